@@ -74,6 +74,7 @@ interface Shared {
   readonly open: boolean;
   readonly journal: Journal;
   readonly tally: Tally;
+  readonly inspect: AgentOptions['inspect'];
   /** Why the client closes; null while it is open. */
   closed(): ClientContext['closed'];
   /** @throws Plane3Error `client.closed` after `close()`, or if the connection was closed for good. */
@@ -179,6 +180,7 @@ function sharedParts(options: Connected, closed: Shared['closed']): Shared {
     open: options.open !== undefined,
     journal: guardedJournal(options.journal ?? stderrJournal),
     tally: new Tally(),
+    inspect: options.inspect,
     closed,
     mustBeOpen,
   };
@@ -240,7 +242,7 @@ function readingParts(options: Connected, shared: Shared, others: PostingParts &
     isPending: (copy, signal) => lookups.isPending(copy, signal),
     isTaken: (message, seq, isCopy) => {
       if (message.replyTo === undefined) return false;
-      for (const listener of listeners.of(message)) listener.offered(message, seq);
+      listeners.offer(message, seq ?? undefined);
       return taken.has(message, isCopy);
     },
     park: async ({ copySeq, seq }, note, signal) => {

@@ -27,8 +27,8 @@ import type { Message } from '../domain/wire/message.ts';
 import type { Journal } from '../services/ports.ts';
 import type { Tally } from '../services/tally.ts';
 import { type Abortable, abortably, mustNotBeAborted, orAborted } from './abort.ts';
+import { type AskOptions, ask } from './asking/ask.ts';
 import type { Cancelled, Job, JobRequest } from './asking/jobs.ts';
-import { type AskOptions, Question } from './asking/question.ts';
 import { type Assembly, assemble, type Connected, connect, warnUnlessReady } from './assembly.ts';
 import type { ThreadRead } from './lookups.ts';
 import { type JoinOptions, join } from './membership/join.ts';
@@ -56,8 +56,8 @@ export { isReply } from '../domain/client/direct.ts';
 export { Plane3Error } from '../domain/errors/catalogue.ts';
 export { type Message, type Part, textOf } from '../domain/wire/message.ts';
 export { type JournalOptions, openJournal } from '../services/log.ts';
+export type { AskOptions } from './asking/ask.ts';
 export type { Cancelled, Job, JobRequest } from './asking/jobs.ts';
-export type { AskOptions } from './asking/question.ts';
 export type { Left, Standing } from './membership/memberships.ts';
 export type { WatchIntervals } from './membership/plane-watch.ts';
 export type { AgentOptions } from './options.ts';
@@ -231,7 +231,7 @@ export class Agent implements AsyncDisposable {
   async ask(request: PostRequest | DirectRequest, options: AskOptions = {}): Promise<Message> {
     this.#parts.mustBeOpen();
     mustBeAddressed(request);
-    return new Question({ ...this.#parts, agent: this }, request, options).reply();
+    return ask(this.#parts, request, options);
   }
 
   /**
@@ -239,8 +239,8 @@ export class Agent implements AsyncDisposable {
    * daemon it is `unknown`.
    * @throws Plane3Error `job.malformed`, `name.token`, `direct.off`, `rail.refused`, `client.closed`.
    */
-  job(request: JobRequest): Promise<Job> {
-    return this.#parts.jobs.look(request);
+  job(request: JobRequest, { signal }: Abortable = {}): Promise<Job> {
+    return abortably(signal, () => this.#parts.jobs.look(request, { signal }));
   }
 
   /**
@@ -248,8 +248,8 @@ export class Agent implements AsyncDisposable {
    * may still follow, and then counts.
    * @throws as `job`; `rail.silent` without a daemon, after which the post may or may not have been taken back.
    */
-  cancel(request: JobRequest): Promise<Cancelled> {
-    return this.#parts.jobs.cancel(request);
+  cancel(request: JobRequest, { signal }: Abortable = {}): Promise<Cancelled> {
+    return abortably(signal, () => this.#parts.jobs.cancel(request, { signal }));
   }
 
   /** @internal The agents that have sent this one a direct post with this id. */

@@ -1,30 +1,31 @@
 /** Looks at the agent's direct posts, and takes them back. */
 import { setTimeout as pause } from 'node:timers/promises';
 import { directChannel, markOf } from '../../domain/client/direct.ts';
-import { type JobState, jobState } from '../../domain/client/job.ts';
+import { type JobEvidence, type JobState, judgeJob } from '../../domain/client/job.ts';
 import { agentNamed, isNamed, nameOf } from '../../domain/client/thread.ts';
 import { messageOf, Plane3Error } from '../../domain/errors/catalogue.ts';
 import type { Message } from '../../domain/wire/message.ts';
 import type { PostState } from '../../domain/wire/rail.ts';
+import type { Abortable } from '../abort.ts';
 import { batched } from '../batches.ts';
-import { type AskDaemon, ifKnown } from '../daemon.ts';
+import { type AskDaemon, ifKnown, isRefusal, isSilence } from '../daemon.ts';
 import type { Lookups } from '../lookups.ts';
 import type { Direct } from '../posting/direct.ts';
 
 export interface JobRequest {
   /** The name or principal of the recipient. */
   readonly to: string;
-  /** Of the direct post. If the agent has used it several times, the latest that is pending or parked is meant. */
+  /** The id of the direct post. If the agent has used the id several times, the latest post that is pending or parked is meant. */
   readonly id: string;
 }
 
 export interface Job extends JobRequest, JobState {
-  /** Its sequence in CHAT; null if the post was not found. */
+  /** The post's sequence in CHAT; null if the post was not found. */
   readonly seq: number | null;
 }
 
 export interface Cancelled extends Job {
-  /** Whether this call has taken it back. It may have a reply all the same, as `state` shows. */
+  /** Whether this call has taken the job back. The job may have a reply all the same, as `state` shows. */
   readonly cancelled: boolean;
   /** Why the cancel could not be recorded. The daemon then knows of it only until it restarts. */
   readonly unrecorded?: string;
@@ -48,113 +49,152 @@ async function untilKnown<T>(ask: () => Promise<T>, isKnown: (answer: T) => bool
     await pause(AGAIN_MS);
   }
 }
+
 const isKnown = (record: PostState): boolean => record.state !== 'unknown';
-const recordId = ({ to }: JobRequest, seq: number): string => `cancelled-${nameOf(to)}-${seq}`;
+
+/** The id of the post with which a sender records a cancel on its own channel. */
+const cancelId = ({ to }: JobRequest, seq: number): string => `cancelled-${nameOf(to)}-${seq}`;
+
+/** The sequence of a job's post. `gone`: there is no such post. `unknown`: there may be one. */
+type Found = number | 'gone' | 'unknown';
 
 export class Jobs {
   readonly #setting: JobsSetting;
-  readonly #own: string;
-  /** Null if the record has no such post. A daemon of an earlier release does not say. */
-  readonly #findSent = batched<string, number | null | 'again' | undefined>(async (to, ids) => {
+  readonly #ownChannel: string;
+
+  /** Finds a job in the daemon's record. `again`: the daemon does not know yet. An earlier daemon never knows. */
+  readonly #findSent = batched<string, Found | 'again'>(async (to, ids) => {
     const answer = await ifKnown(this.#setting.ask('findSent', { to, ids }));
-    return answer?.seqs ?? ids.map(() => answer && 'again');
+    if (answer === undefined) return ids.map(() => 'unknown');
+    return answer.seqs?.map((seq) => seq ?? 'gone') ?? ids.map(() => 'again');
   });
-  readonly #takeBack = batched<number, PostState>(
-    async (to, seqs) => (await this.#setting.ask('settlePosts', { to, seqs })).states,
-  );
+
+  /**
+   * Removes a job, and answers with the state that the job had. An abort keeps a request from being sent. But the answer
+   * to a sent request is awaited even then, so that the cancel is recorded.
+   */
+  readonly #takeBack = batched<{ seq: number } & Abortable, PostState>(async (to, calls) => {
+    const wanted = calls.filter(({ signal }) => !signal?.aborted);
+    const seqs = wanted.map(({ seq }) => seq);
+    const answer = seqs.length > 0 ? await this.#setting.ask('settlePosts', { to, seqs }) : undefined;
+    return calls.map((call) => answer?.states[wanted.indexOf(call)] ?? { state: 'unknown' });
+  });
 
   constructor(setting: JobsSetting) {
     this.#setting = setting;
-    this.#own = directChannel(setting.principal);
+    this.#ownChannel = directChannel(setting.principal);
   }
 
-  async look(request: JobRequest): Promise<Job> {
+  async look(request: JobRequest, options: Abortable): Promise<Job> {
     const job = checked(request);
     try {
-      return await this.#look(job, await this.#find(job));
+      const found = await this.#find(job, options);
+      return await this.#judge(job, found, options);
     } catch (error) {
-      if (!(error instanceof Plane3Error && error.is('rail.silent'))) throw error;
+      if (!isSilence(error)) throw error;
       return { ...job, seq: null, state: 'unknown', why: 'daemon' };
     }
   }
 
-  /** It is recorded afterwards, so that no record says what has not happened. A repeated call makes up for a missing one. */
-  async cancel(request: JobRequest): Promise<Cancelled> {
-    const { direct, principal } = this.#setting;
+  async cancel(request: JobRequest, options: Abortable): Promise<Cancelled> {
     const job = checked(request);
-    const seq = await this.#find(job);
-    const had =
-      typeof seq === 'number' ? await untilKnown(() => this.#takeBack(nameOf(job.to), seq), isKnown) : undefined;
-    const cancelled = had?.state === 'pending' || had?.state === 'parked';
-    if (typeof seq !== 'number' || !(cancelled || had?.why === 'cancelled')) {
-      return { ...(await this.#look(job, seq)), cancelled };
-    }
-    const record = {
-      id: recordId(job, seq),
-      replyTo: job.id,
-      text: `${principal} has taken back its post to ${job.to}`,
+    const seq = await this.#find(job, options);
+    const unchanged = async (): Promise<Cancelled> => ({ ...(await this.#judge(job, seq, options)), cancelled: false });
+    if (typeof seq !== 'number') return unchanged();
+
+    const takeBack = (): Promise<PostState> => {
+      options.signal?.throwIfAborted();
+      return this.#takeBack(nameOf(job.to), { seq, signal: options.signal });
     };
-    const unrecorded = await direct
-      .inTurn(() =>
-        direct.send({ channel: this.#own, name: principal }, record, { mark: { reply: true, cancelled: seq } }),
-      )
-      .then(() => undefined, messageOf);
-    const state = jobState({ state: 'absent' }, (await this.#replies(job, seq)).replies, true, Date.now());
+    const before = await untilKnown(takeBack, isKnown);
+    const cancelled = before.state === 'pending' || before.state === 'parked';
+    if (!cancelled && before.why !== 'cancelled') return unchanged();
+
+    const unrecorded = await this.#recordCancel(job, seq);
+    const posts = await this.#readReplies(job, seq, options);
+    const state = judgeJob({ ...posts, record: { state: 'gone', why: 'cancelled' } });
     return { ...job, seq, ...state, cancelled, ...(unrecorded !== undefined && { unrecorded }) };
   }
 
   /** The agents that have sent this one a direct post with this id, each with its lifecycle. Undefined if that is unknown. */
   async sendersOf(id: string): Promise<{ principal: string; uid: string }[] | undefined> {
-    const { thread, isCut } = await this.#thread(id, 0);
-    const senders = thread.flatMap((post) => {
-      const uid = post.id === id ? markOf(post)?.uid : undefined;
-      return uid === undefined ? [] : [[post.from.id, uid] as const];
-    });
-    if (isCut && senders.length === 0) return undefined;
-    return [...new Map(senders)].map(([principal, uid]) => ({ principal, uid }));
+    const { thread, isCut } = await this.#readThread(id, 0, {});
+    const uids = new Map<string, string>();
+    for (const post of thread) {
+      const mark = markOf(post);
+      if (post.id === id && mark !== undefined) uids.set(post.from.id, mark.uid);
+    }
+    if (isCut && uids.size === 0) return undefined;
+    return [...uids].map(([principal, uid]) => ({ principal, uid }));
   }
 
-  /** The sequence of the post; undefined if there is none. */
-  async #find({ to, id }: JobRequest): Promise<number | 'unknown' | undefined> {
+  /**
+   * A cancel is recorded after the removal, so that no post claims what has not happened. A repeated cancel makes up for
+   * a missing post.
+   * @returns Why the post was not stored; undefined if it was.
+   */
+  async #recordCancel(job: JobRequest, seq: number): Promise<string | undefined> {
+    const { direct, principal } = this.#setting;
+    const address = { channel: this.#ownChannel, name: principal };
+    const post = { id: cancelId(job, seq), replyTo: job.id, text: `${principal} has taken back its post to ${job.to}` };
+    try {
+      await direct.inTurn(() => direct.send(address, post, { mark: { reply: true, cancelled: seq } }));
+      return undefined;
+    } catch (error) {
+      return messageOf(error);
+    }
+  }
+
+  /** The daemon's record has the jobs that are pending or parked. Other jobs are searched for in the history. */
+  async #find({ to, id }: JobRequest, { signal }: Abortable): Promise<Found> {
     const { lookups, principal } = this.#setting;
-    const find = () => this.#findSent(nameOf(to), id);
-    const found = await untilKnown(find, (answer) => answer !== 'again').catch((error: unknown) => {
-      const isOff = error instanceof Plane3Error && error.is('rail.refused') && error.facts.code === 'direct.off';
-      throw isOff ? new Plane3Error('direct.off', { principal }) : error;
+    const findSent = () => this.#findSent(nameOf(to), id, signal);
+    const inRecord = await untilKnown(findSent, (answer) => answer !== 'again').catch((error: unknown) => {
+      throw isRefusal(error, 'direct.off') ? new Plane3Error('direct.off', { principal }) : error;
     });
-    if (typeof found === 'number') return found;
-    const { items, isCut } = await lookups.history(directChannel(to), { id, after: 0 });
-    const own = items.findLast(({ msg }) => msg.id === id && msg.from.id === principal);
-    return own?.seq ?? (found === null && !isCut ? undefined : 'unknown');
+    if (typeof inRecord === 'number') return inRecord;
+
+    const { items, isCut } = await lookups.history(directChannel(to), { id, after: 0 }, signal);
+    const inHistory = items.findLast(({ msg }) => msg.id === id && msg.from.id === principal);
+    if (inHistory !== undefined) return inHistory.seq;
+    return inRecord === 'gone' && !isCut ? 'gone' : 'unknown';
   }
 
-  async #look(job: JobRequest, found: number | 'unknown' | undefined): Promise<Job> {
+  async #judge(job: JobRequest, found: Found, options: Abortable): Promise<Job> {
     const seq = typeof found === 'number' ? found : null;
-    const record: PostState =
-      seq === null
-        ? { state: found === undefined ? 'gone' : 'unknown' }
-        : await untilKnown(() => this.#setting.lookups.state(nameOf(job.to), seq), isKnown);
+    const record = await this.#readRecord(job, found, options);
     const now = Date.now();
-    const { replies, isCancelled } = await this.#replies(job, seq);
-    return { ...job, seq, ...jobState(record, replies, isCancelled, now) };
+    const posts = await this.#readReplies(job, seq, options);
+    return { ...job, seq, ...judgeJob({ record, ...posts }, now) };
   }
 
-  async #replies({ to, id }: JobRequest, seq: number | null): Promise<{ replies: Message[]; isCancelled: boolean }> {
+  async #readRecord({ to }: JobRequest, found: Found, { signal }: Abortable): Promise<PostState> {
+    if (typeof found !== 'number') return { state: found };
+    return untilKnown(() => this.#setting.lookups.state(nameOf(to), found, signal), isKnown);
+  }
+
+  async #readReplies(job: JobRequest, seq: number | null, options: Abortable): Promise<Omit<JobEvidence, 'record'>> {
     const { lookups, principal } = this.#setting;
-    const [{ thread }, { agent }] = await Promise.all([this.#thread(id, seq ?? 0), lookups.address(nameOf(to))]);
-    const posts = thread.filter(({ replyTo }) => replyTo === id);
-    const isRecord = (post: Message): boolean => post.id === recordId({ to, id }, seq ?? markOf(post)?.cancelled ?? 0);
-    return {
-      replies: posts.filter(({ from }) => from.id !== principal && isNamed(from.id, agent?.principal ?? to)),
-      isCancelled: posts.some((post) => post.from.id === principal && isRecord(post)),
-    };
+    const [{ thread, isCut }, { agent }] = await Promise.all([
+      this.#readThread(job.id, seq ?? 0, options),
+      lookups.address(nameOf(job.to), options.signal),
+    ]);
+    const recipient = agent?.principal ?? job.to;
+    const posts = thread.filter(({ replyTo }) => replyTo === job.id);
+    const replies = posts.filter(({ from }) => from.id !== principal && isNamed(from.id, recipient));
+    const isCancelled = posts.some((post) => {
+      // If the job's own post has left the history, any cancel of this id and recipient counts.
+      const cancelledSeq = seq ?? markOf(post)?.cancelled ?? 0;
+      return post.from.id === principal && post.id === cancelId(job, cancelledSeq);
+    });
+    return { replies, isCancelled, isCut };
   }
 
-  /** On the agent's own channel, oldest first. A pending post may have left the history. */
-  async #thread(id: string, after: number): Promise<{ thread: Message[]; isCut: boolean }> {
+  /** A thread on the agent's own channel, oldest first. It includes pending posts, which may have left the history. */
+  async #readThread(id: string, after: number, { signal }: Abortable): Promise<{ thread: Message[]; isCut: boolean }> {
     const { history, pending } = this.#setting.lookups;
-    const reads = await Promise.all([history, pending].map((read) => read(this.#own, { id, after })));
-    const items = reads.flatMap(({ items }) => items).sort((a, b) => a.seq - b.seq);
+    const reads = await Promise.all([history, pending].map((read) => read(this.#ownChannel, { id, after }, signal)));
+    const items = reads.flatMap((read) => read.items).sort((a, b) => a.seq - b.seq);
     return { thread: items.map(({ msg }) => msg), isCut: reads.some(({ isCut }) => isCut) };
   }
 }

@@ -1,13 +1,9 @@
-/** Asks a question and waits for its reply: the work of the machine `question`. It never pulls, so it uses up no other post. */
-import { randomUUID } from 'node:crypto';
-import { createActor, fromCallback, fromPromise, waitFor } from 'xstate';
-import { type DirectOutcome, directChannel, markOf } from '../../domain/client/direct.ts';
-import { agentNamed, isNamed, nameOf, Thread } from '../../domain/client/thread.ts';
-import { messageOf, Plane3Error } from '../../domain/errors/catalogue.ts';
-import { parseChannel } from '../../domain/names.ts';
+/** The work of the machine `question`. It reports facts to the machine, and keeps the posts and errors that the machine must not hold. */
+import { type Actor, createActor, fromCallback, fromPromise, type SnapshotFrom } from 'xstate';
+import { markOf } from '../../domain/client/direct.ts';
+import { Findings } from '../../domain/client/question.ts';
+import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import type { Message } from '../../domain/wire/message.ts';
-import type { PostState } from '../../domain/wire/rail.ts';
-import { chatOfChannel } from '../../domain/wire/subjects.ts';
 import {
   type AskedFact,
   type HeardFact,
@@ -16,39 +12,26 @@ import {
   questionMachine,
   type RecallFact,
 } from '../../machines/client/question.machine.ts';
+import { onAbort } from '../abort.ts';
 import type { AgentConnection } from '../agent-connection.ts';
 import type { Lookups } from '../lookups.ts';
+import type { AgentOptions } from '../options.ts';
 import type { Address } from '../posting/addresses.ts';
-import { type Direct, type DirectRequest, isDirectRequest } from '../posting/direct.ts';
-import type { Posted, PostRequest } from '../posting/posting.ts';
+import type { Direct, DirectRequest } from '../posting/direct.ts';
+import type { PostRequest } from '../posting/posting.ts';
+import type { AskOptions } from './ask.ts';
 import type { Jobs } from './jobs.ts';
+import { Progress } from './progress.ts';
 import type { ReplyListeners } from './reply-listeners.ts';
+import { ReplySearch } from './reply-search.ts';
 import type { TakenReplies } from './taken-replies.ts';
-
-export interface AskOptions {
-  /** How long to wait for a reply once the question is stored, in milliseconds. Default: 5 minutes. */
-  readonly waitMs?: number;
-  /** Ends the wait with its reason. The question stays. */
-  readonly signal?: AbortSignal;
-  /** Called when the question is stored, or known to have been asked before; `earlier` is that post, if it was found. */
-  readonly onAsked?: (question: Posted, earlier?: Message) => void;
-  /** Called when the recipient of a direct question asks back. Its question is no answer, and stays pending. */
-  readonly onQuestion?: (question: Message) => void;
-  /** Called once if a direct question is pending while no reader of its recipient is connected. */
-  readonly onNoReader?: () => void;
-  /** The `id` was never used before, so the history is not searched for it. */
-  readonly isNewId?: boolean;
-  /** Only a reply of this agent counts: a name or a principal. */
-  readonly from?: string;
-  /** The reply to a direct question also stays in the agent's inbox. */
-  readonly keepPending?: boolean;
-  /** Called during the wait when the broker or the daemon stops answering, and with undefined when both are back. */
-  readonly onAway?: (what: 'broker' | 'daemon' | undefined) => void;
-}
 
 /** What the questions of a client share. */
 export interface Asker {
-  readonly agent: { readonly space: string; readonly principal: string; readonly open: boolean };
+  readonly space: string;
+  readonly principal: string;
+  readonly open: boolean;
+  readonly inspect: AgentOptions['inspect'];
   readonly link: AgentConnection;
   readonly direct: Direct;
   readonly jobs: Jobs;
@@ -57,311 +40,187 @@ export interface Asker {
   readonly taken: TakenReplies;
 }
 
-/** A longer timer would fire at once. */
-const LONGEST_WAIT_MS = 2 ** 31 - 1;
+/** A checked call of `ask`. */
+export interface Call {
+  readonly request: PostRequest | DirectRequest;
+  readonly options: AskOptions;
+  readonly id: string;
+  /** The channel on which replies come. */
+  readonly channel: string;
+  /** The agent whose reply counts, as the caller has named it. */
+  readonly recipient: string | undefined;
+  /** Undefined unless the question is a direct post. */
+  readonly address: Address | undefined;
+  readonly waitMs: number;
+}
 
-const ENDS = {
-  parked: 'has parked it',
-  'no-reply': 'is done with it, and had no output',
-  recipient: 'does not have it: it was retired, has left its channel, or took no direct posts',
-  quota: 'does not have it: it was at its quota of pending posts',
-  removed: 'does not have it: it is neither pending nor in the history, as after a purge',
-  cancelled: 'does not have it: it was cancelled',
-};
+/** An effect finds its question by its actor system. As an input, the question would be shown to the inspector. */
+const questions = new WeakMap<object, Question>();
+const questionOf = (system: object): Question => questions.get(system) as Question;
+
+/** The machine learns only the code of an error, because the error's message may quote a post. */
+function effectOf<Fact>(work: (question: Question, signal: AbortSignal) => Promise<Fact>) {
+  return fromPromise<Fact, undefined>(({ system, signal }) => {
+    const question = questionOf(system);
+    return work(question, signal).catch((error: unknown) => {
+      if (!signal.aborted) question.failure ??= error;
+      throw new Error(error instanceof Plane3Error ? error.code : 'unexpected');
+    });
+  });
+}
+
+/** All questions share one definition, which is costly to make. */
+const machine = questionMachine.provide({
+  actors: {
+    hearReplies: fromCallback(({ system, sendBack }) => questionOf(system).listen(sendBack)),
+    recallQuestion: effectOf((question, signal) => question.recall(signal)),
+    postQuestion: effectOf((question, signal) => question.post(signal)),
+    findReply: effectOf((question, signal) => question.look(signal)),
+  },
+  // Each pause ends at a whole second, so that the looks of many questions share their requests.
+  delays: { lookAgain: () => LOOK_MS - (performance.now() % 1_000) },
+});
 
 export class Question {
-  /** The question of each running machine. All share one definition, which is costly to make. */
-  static readonly #running = new WeakMap<object, Question>();
-  static readonly #machine = questionMachine.provide({
-    actors: {
-      hearReplies: fromCallback(({ system, sendBack }) => (Question.#running.get(system) as Question).#hear(sendBack)),
-      recallQuestion: Question.#effect((question, left) => question.#recall(left)),
-      postQuestion: Question.#effect((question, left) => question.#post(left)),
-      findReply: Question.#effect((question, left) => question.#look(left)),
-    },
-    // At a whole second, so that all questions look together.
-    delays: { lookAgain: () => LOOK_MS - (performance.now() % 1_000) },
-  });
-
-  static #effect<Fact>(work: (question: Question, left: AbortSignal) => Promise<Fact>) {
-    return fromPromise<Fact, undefined>(({ system, signal }) => {
-      const question = Question.#running.get(system) as Question;
-      return work(question, signal).catch((error: unknown) => {
-        if (!signal.aborted) question.#failure ??= error;
-        throw error;
-      });
-    });
-  }
-
+  readonly findings: Findings;
+  readonly search: ReplySearch;
+  /** What the call returns in the state `Answered`. */
+  answer: Message | undefined;
+  /** What the call throws in the state `Failed`. */
+  failure: unknown;
   readonly #asker: Asker;
-  readonly #request: PostRequest | DirectRequest;
-  readonly #options: AskOptions;
-  /** Where replies come. */
-  readonly #channel: string;
-  /** Whose reply counts. */
-  readonly #from: string | undefined;
-  /** Of a direct question. */
-  #address: Address | undefined;
-  readonly #id: string;
-  readonly #thread: Thread;
-  /** Why no reply will come. */
-  #end: keyof typeof ENDS | undefined;
-  /** The record has shown it as pending, so an earlier notice of a park is out of date. */
-  #wasPending = false;
-  /** From the daemon's record: only the first park of a post makes a notice. */
-  #parkCode: number | undefined;
-  /** From here on, a reply is one to this call. */
-  #isAsked = false;
-  /** Its answer was kept from the client's reader, so it must be returned whatever else happens. */
-  #isTaken = false;
-  #hadNoReader = false;
-  readonly #askedBack = new Set<string>();
-  #away: 'broker' | 'daemon' | undefined;
-  /** Up to where the history was read. */
-  #after = 0;
-  /** Why the last look failed. */
-  #unread: string | undefined;
-  #isOmitted = false;
-  #failure: unknown;
-  #fail: (failure: unknown) => void = () => {};
+  readonly #call: Call;
+  readonly #progress: Progress;
+  readonly #actor: Actor<typeof machine>;
 
-  constructor(asker: Asker, request: PostRequest | DirectRequest, options: AskOptions) {
-    const { principal } = asker.agent;
+  constructor(asker: Asker, call: Call) {
+    const { principal, inspect } = asker;
+    const { id, request, options, address, waitMs } = call;
+    const recipient = address?.principal ?? call.recipient;
     this.#asker = asker;
-    this.#request = request;
-    this.#options = options;
-    const from = isDirectRequest(request) ? request.to : options.from;
-    this.#from = from === undefined ? undefined : agentNamed(from);
-    this.#channel = isDirectRequest(request) ? directChannel(principal) : parseChannel(request.channel);
-    this.#id = request.id ?? randomUUID();
-    this.#thread = new Thread(this.#id, principal);
+    this.#call = call;
+    this.#progress = new Progress(options);
+    this.findings = new Findings({ id, asker: principal, recipient, isDirect: address !== undefined });
+    this.search = new ReplySearch({ asker, call, findings: this.findings, progress: this.#progress });
+
+    const named = request.id !== undefined && !options.isNewId;
+    this.#actor = createActor(machine, { id: 'question', input: { named, waitMs }, ...(inspect && { inspect }) });
+    questions.set(this.#actor.system, this);
   }
 
-  async reply(): Promise<Message> {
-    const { waitMs = 300_000, signal, isNewId } = this.#options;
-    const { agent, link, direct } = this.#asker;
-    const [channel, id, request] = [this.#channel, this.#id, this.#request];
-    if (id === '') throw new Plane3Error('post.malformed', { channel, reason: 'a reply cannot name an empty id' });
-    if (!(typeof waitMs === 'number' && waitMs >= 0 && waitMs <= LONGEST_WAIT_MS)) {
-      throw new Plane3Error('ask.wait', { input: String(waitMs), most: LONGEST_WAIT_MS });
-    }
-    if (isDirectRequest(request)) this.#address = await direct.addressOfQuestion(request, { signal });
-    await link.renewFor('sub', chatOfChannel(agent.space, channel));
-    signal?.throwIfAborted();
-    const actor = createActor(Question.#machine, { input: { named: request.id !== undefined && !isNewId, waitMs } });
-    Question.#running.set(actor.system, this);
-    await waitFor(actor.start(), ({ status }) => status === 'done', signal && { signal }).catch((error: unknown) => {
-      this.#failure = error;
+  /** Runs the machine, and resolves with its final snapshot. */
+  run(): Promise<SnapshotFrom<typeof machine>> {
+    const actor = this.#actor;
+    return new Promise((resolve, reject) => {
+      const stopListening = onAbort(this.#call.options.signal, () => actor.send({ type: 'call.aborted' }));
+      const complete = (): void => {
+        stopListening();
+        this.#takeOutcome();
+        resolve(actor.getSnapshot());
+      };
+      actor.subscribe({ complete, error: reject });
+      actor.start();
     });
-    const state = this.#isTaken ? 'Answered' : actor.getSnapshot().value;
-    actor.stop();
-    if (state === 'Answered') {
-      this.#take();
-      return this.#answer ?? this.#unanswered();
-    }
-    if (state !== 'TimedOut') throw this.#failure;
-    const why = this.#unread ?? (this.#isOmitted ? 'is too large to be read from there' : undefined);
-    const doubt = why === undefined ? '' : `; one may be in the history, but ${why}`;
-    throw new Plane3Error('ask.timeout', { id, channel, seconds: waitMs / 1_000, doubt });
   }
 
-  /** Replies and outcomes, oldest first. */
-  get #replies(): Message[] {
-    return this.#thread.replies.filter((reply) => this.#isFromRecipient(reply) && !this.#isQuestion(reply));
-  }
-
-  /** A reply counts more than an outcome: a parked question may have been retried. */
-  get #answer(): Message | undefined {
-    return this.#replies.find((reply) => this.#outcomeOf(reply) === undefined);
-  }
-
-  get #isOver(): boolean {
-    return this.#end !== undefined || this.#answer !== undefined;
-  }
-
-  #isFromRecipient({ from }: Message): boolean {
-    const recipient = this.#address?.principal ?? this.#from;
-    return recipient === undefined || isNamed(from.id, recipient);
-  }
-
-  #isQuestion(message: Message): boolean {
-    const mark = this.#address && markOf(message);
-    return mark !== undefined && !mark.reply && mark.outcome === undefined;
-  }
-
-  #outcomeOf(message: Message | undefined): DirectOutcome | undefined {
-    return message && this.#address && markOf(message)?.outcome;
-  }
-
-  /** Has what ended a direct question confirmed, and the outcomes before it. */
-  #take(): void {
-    if (this.#address === undefined || this.#options.keepPending) return;
-    const answer = this.#answer;
-    for (const reply of this.#replies) {
-      const isUsed = markOf(reply)?.reply && (reply === answer || this.#outcomeOf(reply));
-      if (isUsed) this.#asker.taken.add(reply, { seq: this.#thread.seqOf(reply), asked: this.#thread.seq ?? 0 });
-    }
-  }
-
-  #unanswered(): never {
-    const end = this.#end ?? 'recipient';
-    const outcome = end === 'parked' || end === 'no-reply' ? end : 'gone';
-    const notice = this.#replies.findLast((reply) => this.#outcomeOf(reply) === outcome);
-    const exitCode = (outcome === 'parked' ? this.#parkCode : undefined) ?? (notice && markOf(notice)?.exitCode);
-    const what = `${ENDS[end]}${exitCode ? ` (exit code ${exitCode})` : ''}`;
-    const name = notice?.from.id ?? (outcome === 'gone' ? undefined : this.#address?.principal) ?? this.#from ?? '';
-    const advice =
-      outcome === 'parked'
-        ? '"cotal parked" shows why, and can retry it; the same id then waits for that run.'
-        : 'The same id gives this outcome again.';
-    throw new Plane3Error('ask.unanswered', { id: this.#id, name, what, outcome, exitCode, advice });
-  }
-
-  /**
-   * @param seq Undefined for a live post.
-   * @param isPast It is from the history, so a question in return may have been answered.
-   */
-  #add(message: Message, seq?: number, isPast = false): void {
-    this.#thread.add(message, seq);
-    const { principal } = this.#asker.agent;
-    if (message.replyTo !== this.#id || this.#address === undefined || !this.#isAsked) return;
-    const cancelled = message.from.id === principal ? markOf(message)?.cancelled : undefined;
-    if (cancelled !== undefined && cancelled === this.#thread.seq) this.#end ??= 'cancelled';
-    if (!this.#isFromRecipient(message) || (seq !== undefined && seq <= (this.#thread.seq ?? 0))) return;
-    // A park that is not news may have been retried since, which only the record says.
-    if (seq === undefined || this.#outcomeOf(message) === 'no-reply') this.#end ??= this.#outcomeOf(message);
-    if (!isPast && this.#isQuestion(message) && !this.#askedBack.has(message.id)) {
-      this.#askedBack.add(message.id);
-      // Later, because the same page may have the answer.
-      Promise.resolve()
-        .then(() => this.#isOver || this.#options.onQuestion?.(message))
-        .catch(this.#fail);
-    }
-  }
-
-  #hear(tell: (fact: HeardFact) => void): () => void {
-    const heard = (message: Message, seq?: number): void => {
-      this.#add(message, seq);
-      if (this.#isOver) tell({ type: 'reply.found' });
-    };
-    this.#fail = (failure) => {
-      this.#failure ??= failure;
-      tell({ type: 'live.lost' });
-    };
-    return this.#asker.listeners.add(this.#channel, this.#id, {
+  /** @returns A function that stops listening. */
+  listen(tell: (fact: HeardFact) => void): () => void {
+    const { channel, id } = this.#call;
+    return this.#asker.listeners.add(channel, id, {
       bound: () => tell({ type: 'live.bound' }),
-      heard,
-      offered: (message, seq) => {
-        // Without the sequence of the question, a copy may be that of an older reply.
-        if (!this.#isAsked || (this.#request.id !== undefined && this.#thread.seq === undefined)) return;
-        heard(message, seq ?? undefined);
-        this.#isTaken ||= this.#isOver;
-        if (this.#isOver) this.#take();
-      },
-      lost: this.#fail,
+      heard: (message, seq) => this.#hear(message, seq),
+      lost: (failure) => this.#fail(failure),
     });
   }
 
-  async #recall(left: AbortSignal): Promise<RecallFact> {
-    const { lookups, jobs } = this.#asker;
-    const [id, thread, address, { text, parts }] = [this.#id, this.#thread, this.#address, this.#request];
-    await this.#reading(left, async () => {
-      const read = await lookups.history(address?.channel ?? this.#channel, { id, after: 0 }, left);
-      for (const { msg, seq } of read.items) thread.add(msg, seq);
-      this.#isOmitted ||= read.isCut;
-      this.#after = address === undefined ? read.after : (thread.seq ?? 0);
-      if (thread.seq !== undefined || address === undefined) return;
-      // The reply may have outlasted its question.
-      const { items } = await lookups.pending(this.#channel, { id, after: 0 }, left);
-      for (const { msg, seq } of items) thread.add(msg, seq);
-      // Without a text it cannot be sent again, so only the record can tell its sequence.
-      if (!text && !parts?.length) thread.seq = (await jobs.look({ to: address.name, id })).seq ?? undefined;
-    });
-    if (thread.seq === undefined && (address === undefined || this.#answer === undefined)) {
-      return { type: 'question.missing' };
-    }
-    this.#isAsked = true;
-    this.#options.onAsked?.({ id, seq: thread.seq ?? null, duplicate: true, delivery: 'unknown' }, thread.question);
+  async recall(signal: AbortSignal): Promise<RecallFact> {
+    const { id, address, options } = this.#call;
+    await this.search.recall(signal);
+    const { seq, question } = this.findings.thread;
+    const hasDirectAnswer = address !== undefined && this.findings.answer !== undefined;
+    if (seq === undefined && !hasDirectAnswer) return { type: 'question.missing' };
+    options.onAsked?.({ id, seq: seq ?? null, duplicate: true, delivery: 'unknown' }, question);
     return { type: 'question.known' };
   }
 
-  async #post(left: AbortSignal): Promise<AskedFact> {
-    const [id, request, address, { direct }] = [this.#id, this.#request, this.#address, this.#asker];
-    const posted = await direct.inTurn(() => {
-      left.throwIfAborted();
-      this.#isAsked = true;
-      return address
-        ? direct.send(address, { ...request, id }, { signal: left })
-        : direct.post({ ...request, channel: this.#channel, id }, { signal: left });
-    });
-    this.#thread.seq = posted.seq;
-    this.#after = posted.seq ?? 0;
+  async post(signal: AbortSignal): Promise<AskedFact> {
+    const { direct } = this.#asker;
+    const { id, request, options, address } = this.#call;
+    const question = { ...request, id };
+    const posted = await direct.inTurn(() =>
+      address ? direct.send(address, question, { signal }) : direct.post(question, { signal }),
+    );
+    this.findings.thread.seq = posted.seq;
+    // Only an earlier attempt of this call can have used a random id.
     const duplicate = request.id !== undefined && posted.duplicate;
-    this.#options.onAsked?.({ ...posted, duplicate });
-    // A look also finds out that no daemon answers.
-    const isNew = !duplicate && !this.#isOver && posted.delivery !== 'queued' && posted.direct?.to !== null;
-    return { type: isNew ? 'question.stored' : 'question.known' };
+    options.onAsked?.({ ...posted, duplicate });
+
+    const mayHaveOutcome = duplicate || this.findings.outcome() !== undefined;
+    // The first look tells the caller that no daemon answers, so that look must not wait.
+    const isDaemonAway = posted.delivery === 'queued' || posted.direct?.to === null;
+    return { type: mayHaveOutcome || isDaemonAway ? 'question.known' : 'question.stored' };
   }
 
-  async #look(left: AbortSignal): Promise<LookFact> {
-    const { lookups } = this.#asker;
-    const [id, address, asked] = [this.#id, this.#address, this.#thread.seq ?? 0];
-    await this.#reading(left, async () => {
-      // First, so that a reply which was the recipient's last act is still found.
-      const state = address && !this.#isOver ? await this.#stateOf(address, asked, left) : undefined;
-      for (const source of ['history', 'pending'] as const) {
-        if (this.#answer !== undefined) return;
-        const read = await lookups[source](
-          this.#channel,
-          { id, after: source === 'history' ? this.#after : asked },
-          left,
-        );
-        left.throwIfAborted();
-        for (const { msg, seq } of read.items) this.#add(msg, seq, source === 'history');
-        this.#isOmitted ||= read.isCut;
-        if (source === 'history') this.#after = read.after;
-      }
-      if (state !== undefined) this.#judge(state);
-    });
-    return { type: this.#isOver ? 'reply.found' : 'reply.missing' };
+  async look(signal: AbortSignal): Promise<LookFact> {
+    const { record, pending = [] } = (await this.search.look(signal)) ?? {};
+    const outcome = this.findings.outcome(record);
+    if (outcome !== undefined) return { type: 'outcome.found', outcome };
+    if (record?.readers === 0) this.#progress.noReader();
+    for (const message of pending) this.#tellIfAskingBack(message);
+    return { type: 'outcome.missing' };
   }
 
-  /** A refusal, as to an agent that no longer takes direct posts, must not keep the replies from being read. */
-  #stateOf({ name }: Address, seq: number, left: AbortSignal): Promise<PostState> {
-    return this.#asker.lookups.state(nameOf(name), seq, left).catch((error: unknown) => {
-      if (error instanceof Plane3Error && error.is('rail.refused')) return { state: 'absent' };
-      throw error;
-    });
-  }
-
-  /** Absence alone proves nothing: a reader may confirm first and reply later. */
-  #judge({ state, why = 'removed', readers, exitCode }: PostState): void {
-    this.#parkCode = exitCode;
-    if (readers === 0 && !this.#hadNoReader && !this.#isOver) this.#options.onNoReader?.();
-    this.#hadNoReader ||= readers === 0;
-    this.#wasPending ||= state === 'pending';
-    const isToldParked = !this.#wasPending && this.#outcomeOf(this.#replies.at(-1)) === 'parked';
-    if (state === 'parked' || (state === 'absent' && isToldParked)) this.#end ??= 'parked';
-    if (state === 'gone' && !(why === 'removed' && this.#isOmitted)) this.#end ??= why;
-  }
-
-  /** Notes why a read has failed. Without a daemon, live replies are still heard. */
-  async #reading(left: AbortSignal, read: () => Promise<void>): Promise<void> {
-    if (this.#asker.agent.open) return;
-    try {
-      await read();
-      left.throwIfAborted();
-      this.#unread = undefined;
-      this.#tellAway(undefined);
-    } catch (error) {
-      if (!(error instanceof Plane3Error) || left.aborted) throw error;
-      this.#unread = messageOf(error);
-      if (error.is('rail.silent')) this.#tellAway(this.#away ?? (this.#asker.link.isUp() ? 'daemon' : 'broker'));
+  /** @param seq Undefined for a live post. */
+  #hear(message: Message, seq: number | undefined): void {
+    const { findings } = this;
+    if (seq !== undefined && !this.#isAfterQuestion(seq)) return;
+    if (!this.#actor.getSnapshot().hasTag('asked')) {
+      // A notice may be about an older question with this id. If it is about this question, a look finds it again.
+      if (!findings.isNotice(message)) findings.addPost(message, seq);
+      return;
     }
+    findings.addPost(message, seq);
+    const outcome = findings.outcome();
+    if (outcome === undefined) {
+      this.#tellIfAskingBack(message);
+      return;
+    }
+    this.#actor.send({ type: 'outcome.found', outcome });
+    // While the machine waits for the question's acknowledgement, the reader must not surface the reply.
+    if (this.#actor.getSnapshot().status === 'active') this.#takeOutcome();
   }
 
-  #tellAway(what: 'broker' | 'daemon' | undefined): void {
-    if (what !== this.#away) this.#options.onAway?.(what);
-    this.#away = what;
+  /** Until the question's sequence is known, only a random id proves that a stored reply is not an older one. */
+  #isAfterQuestion(seq: number): boolean {
+    const questionSeq = this.findings.thread.seq;
+    return questionSeq === undefined ? this.#call.request.id === undefined : seq > (questionSeq ?? 0);
+  }
+
+  #tellIfAskingBack(message: Message): void {
+    if (!this.findings.isAskingBack(message)) return;
+    // The callback may call the client, so it must not run in the middle of the reader's step.
+    Promise.resolve()
+      .then(() => this.#progress.askedBack(message))
+      .catch((error: unknown) => this.#fail(error));
+  }
+
+  #fail(failure: unknown): void {
+    if (this.#actor.getSnapshot().status !== 'active') return;
+    this.failure ??= failure;
+    this.#actor.send({ type: 'call.failed' });
+  }
+
+  /** Once the machine has an outcome, the answer is fixed. A direct question's answer and notices are then confirmed. */
+  #takeOutcome(): void {
+    const { outcome } = this.#actor.getSnapshot().context;
+    if (outcome === null) return;
+    if (outcome.state === 'answered') this.answer ??= this.findings.answer;
+    const { address, options } = this.#call;
+    if (address === undefined || options.keepPending) return;
+    const { thread, notices } = this.findings;
+    const used = this.answer === undefined ? notices : [...notices, this.answer];
+    for (const reply of used.filter((each) => markOf(each)?.reply)) {
+      this.#asker.taken.add(reply, { seq: thread.seqOf(reply), asked: thread.seq ?? 0 });
+    }
   }
 }

@@ -7,67 +7,81 @@ import { listen } from '../../services/nats/connection/listening.ts';
 import type { AgentConnection } from '../agent-connection.ts';
 
 export interface Listener {
+  /** The broker has the subscription. */
   bound(): void;
-  /** A post that has the question's id, or replies to it. */
-  heard(message: Message): void;
-  /** The client's reader is about to surface such a post. */
-  offered(message: Message, seq: number | null): void;
+  /** A post that has the question's id, or replies to it. `seq` is undefined for a live post. */
+  heard(message: Message, seq: number | undefined): void;
   lost(failure: Error): void;
 }
 
 interface Subscription {
   readonly byId: Map<string, Set<Listener>>;
-  /** Resolves when the broker has it; undefined until somebody asks after a lost connection. */
+  /** Resolves when the broker has the subscription. After a lost connection, the next question checks that anew. */
   bound: Promise<unknown> | undefined;
+  /** Runs while no question listens. */
   idle: NodeJS.Timeout | undefined;
+  /** Ends the subscription, and fails its questions. */
   lose(reason: string): void;
+}
+
+export interface ListenersSetting {
+  readonly link: AgentConnection;
+  readonly space: string;
+  /** The agent's principal. */
+  readonly member: string;
+  readonly open: boolean;
 }
 
 /** A subscription outlasts its last question, so that the next one need not wait for the broker. */
 const IDLE_MS = 2_000;
 
 export class ReplyListeners {
-  readonly #of: { link: AgentConnection; space: string; member: string; open: boolean };
+  readonly #setting: ListenersSetting;
   readonly #byChannel = new Map<string, Subscription>();
 
-  constructor(of: { link: AgentConnection; space: string; member: string; open: boolean }) {
-    this.#of = of;
+  constructor(setting: ListenersSetting) {
+    this.#setting = setting;
   }
 
-  /** @returns A function that ends it. */
+  /** @returns A function that removes the listener. */
   add(channel: string, id: string, listener: Listener): () => void {
     const subscription = this.#byChannel.get(channel) ?? this.#subscribe(channel);
     const { byId, lose } = subscription;
     clearTimeout(subscription.idle);
-    byId.set(id, (byId.get(id) ?? new Set()).add(listener));
-    subscription.bound ??= this.#of.link.connection.flush();
+    const listeners = byId.get(id) ?? new Set();
+    listeners.add(listener);
+    byId.set(id, listeners);
+    subscription.bound ??= this.#setting.link.connection.flush();
     // A connection that is down fails only the questions that have not been asked yet.
     subscription.bound.then(listener.bound, (error: unknown) => {
       subscription.bound = undefined;
       listener.lost(this.#failure(channel, messageOf(error)));
     });
     return () => {
-      byId.get(id)?.delete(listener);
-      if (byId.get(id)?.size === 0) byId.delete(id);
+      listeners.delete(listener);
+      if (listeners.size === 0) byId.delete(id);
       if (byId.size === 0) subscription.idle = setTimeout(lose, IDLE_MS, 'idle').unref();
     };
   }
 
-  /** Those of the questions that a post belongs to. */
-  of({ channel, id, replyTo }: Message): Listener[] {
+  /** Shows a post to the questions that it belongs to. The client's reader does so too, before it surfaces a reply. */
+  offer(message: Message, seq?: number): void {
+    const { channel, id, replyTo = id } = message;
     const byId = this.#byChannel.get(channel)?.byId;
-    return byId === undefined ? [] : [...new Set([id, replyTo ?? id])].flatMap((each) => [...(byId.get(each) ?? [])]);
+    for (const questionId of new Set([id, replyTo])) {
+      for (const listener of byId?.get(questionId) ?? []) listener.heard(message, seq);
+    }
   }
 
   #failure(channel: string, reason: string): Error {
-    const { link, space, member, open } = this.#of;
+    const { link, space, member, open } = this.#setting;
     if (link.connection.isClosed()) return new Plane3Error('client.closed', { member, reason: link.causeOf(reason) });
     const isDenied = !open && !link.allows('sub', chatOfChannel(space, channel));
     return new Plane3Error(isDenied ? 'ask.denied' : 'ask.deaf', { member, channel, reason });
   }
 
   #subscribe(channel: string): Subscription {
-    const { link, space } = this.#of;
+    const { link, space } = this.#setting;
     const subject = chatOfChannel(space, channel);
     const lose = (reason: string): void => {
       if (this.#byChannel.get(channel) !== subscription) return;
@@ -75,7 +89,8 @@ export class ReplyListeners {
       stopHearing();
       listening.stop();
       const failure = this.#failure(channel, reason);
-      for (const listener of [...subscription.byId.values()].flatMap((all) => [...all])) listener.lost(failure);
+      const listeners = [...subscription.byId.values()].flatMap((ofQuestion) => [...ofQuestion]);
+      for (const listener of listeners) listener.lost(failure);
     };
     const subscription: Subscription = { byId: new Map(), bound: undefined, idle: undefined, lose };
     const lost = (): void => {
@@ -83,8 +98,9 @@ export class ReplyListeners {
     };
     const stopHearing = watchOf(link.connection).hear({ closed: lose, lost });
     const message = (heard: { subject: string; data: Uint8Array }): void => {
-      const read = subscription.byId.size === 0 ? undefined : readPost(space, heard.subject, heard.data);
-      if (read?.kind === 'post') for (const listener of this.of(read.message)) listener.heard(read.message);
+      if (subscription.byId.size === 0) return;
+      const read = readPost(space, heard.subject, heard.data);
+      if (read.kind === 'post') this.offer(read.message);
     };
     const listening = listen(link.broker, { to: [{ subject, message }], lost: lose });
     this.#byChannel.set(channel, subscription);

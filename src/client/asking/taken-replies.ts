@@ -1,23 +1,36 @@
 /** Confirms the replies and outcomes that have ended direct questions, in batches and after `ask` has returned. */
 import { setTimeout as pause } from 'node:timers/promises';
-import { messageOf, Plane3Error } from '../../domain/errors/catalogue.ts';
+import { messageOf } from '../../domain/errors/catalogue.ts';
 import type { Message } from '../../domain/wire/message.ts';
 import type { PostState } from '../../domain/wire/rail.ts';
 import type { Journal } from '../../services/ports.ts';
 import { batched, fits, fittingCount } from '../batches.ts';
-import { type AskDaemon, ifKnown } from '../daemon.ts';
+import { type AskDaemon, ifKnown, isRefusal } from '../daemon.ts';
 import { Lookups } from '../lookups.ts';
 
 type Reply = { from: string; id: string; replyTo: string };
-/** `seq`: undefined until it is known to be stored. `asked`: the sequence of its question. */
-type Due = { readonly reply: Reply; readonly identity: string; seq: number | undefined; readonly asked: number };
 
+/** A reply that is not confirmed yet. */
+interface Due {
+  readonly key: string;
+  readonly reply: Reply;
+  readonly identity: string;
+  /** Undefined until the reply is known to be stored. */
+  seq: number | undefined;
+  /** The sequence of its question. */
+  readonly asked: number;
+}
+
+/** The state that each reply had when the daemon was asked to confirm it. One that was `pending` is confirmed now. */
+type States = Map<Due, PostState['state'] | undefined>;
+
+/** How long replies are gathered for one batch. */
 const GATHER_MS = 200;
 const AGAIN_MS = 3_000;
-/** A reply is heard before it is stored. These are the waits for that. */
+/** A reply is heard before it is stored, so its confirmation is tried after each of these pauses. */
 const STORED_WAITS_MS = [0, 30, 300, 1_000];
 const REMEMBERED = 10_000;
-/** An earlier daemon confirms only posts that have a copy, and those are the first. */
+/** An earlier daemon confirms only posts that have a copy, and only so many of the oldest pending posts have one. */
 const COPIES = 256;
 
 const replyOf = ({ from, id, replyTo = '' }: Message): Reply => ({ from: from.id, id, replyTo });
@@ -34,9 +47,9 @@ export class TakenReplies {
   readonly #taken = new Set<string>();
   readonly #due = new Map<string, Due>();
   #timer: NodeJS.Timeout | undefined;
-  #why = '';
+  #whyUnconfirmed = '';
 
-  /** @param channel The agent's own. */
+  /** @param channel The channel on which the agent gets direct posts. */
   constructor(ask: AskDaemon, channel: string, journal: Journal) {
     this.#lookups = new Lookups(ask);
     this.#channel = channel;
@@ -47,20 +60,26 @@ export class TakenReplies {
   add(message: Message, seqs: Pick<Due, 'seq' | 'asked'>): void {
     const key = keyOf(message);
     if (this.#taken.has(key)) return;
-    const [oldest = key] = this.#taken.add(key);
-    if (this.#taken.size > REMEMBERED) this.#taken.delete(oldest);
-    this.#due.set(key, { reply: replyOf(message), identity: identityOf(message), ...seqs });
-    this.#later(GATHER_MS);
+    this.#taken.add(key);
+    if (this.#taken.size > REMEMBERED) {
+      const [oldest = key] = this.#taken;
+      this.#taken.delete(oldest);
+    }
+    this.#due.set(key, { key, reply: replyOf(message), identity: identityOf(message), ...seqs });
+    this.#confirmAfter(GATHER_MS);
   }
 
-  /** @param isCopy The client's reader has its copy, and confirms that itself. */
+  /**
+   * Whether a question has taken this reply.
+   * @param isCopy The client's reader has the reply's copy, and confirms that copy itself.
+   */
   has(message: Message, isCopy: boolean): boolean {
     if (this.#taken.size === 0) return false;
     if (isCopy) this.#due.delete(keyOf(message));
     return this.#taken.has(keyOf(message));
   }
 
-  /** Resolves when all that were taken so far are confirmed, or the daemon has failed to do that. */
+  /** Resolves when all replies that were taken so far are confirmed, or the daemon has failed to do that. */
   async confirm(): Promise<void> {
     if (this.#due.size > 0) await this.#inTurn('');
   }
@@ -68,74 +87,101 @@ export class TakenReplies {
   async close(): Promise<void> {
     await this.confirm();
     if (this.#due.size > 0)
-      this.#journal.tell('client.unconfirmed-replies', { count: this.#due.size, reason: this.#why });
+      this.#journal.tell('client.unconfirmed-replies', { count: this.#due.size, reason: this.#whyUnconfirmed });
     this.#due.clear();
     clearTimeout(this.#timer);
   }
 
-  #later(ms: number): void {
+  #confirmAfter(ms: number): void {
     this.#timer ??= setTimeout(() => {
       this.#timer = undefined;
       void this.confirm();
     }, ms).unref();
   }
 
+  /** One round of confirmations runs at a time. */
   readonly #inTurn = batched<void, void>(async () => {
     await this.#confirmDue().catch((error: unknown) => {
-      this.#why = messageOf(error);
+      this.#whyUnconfirmed = messageOf(error);
       // A retired agent has nothing pending.
-      if (error instanceof Plane3Error && Object(error.facts).code === 'rail.no-lifecycle') this.#due.clear();
+      if (isRefusal(error, 'rail.no-lifecycle')) this.#due.clear();
     });
-    if (this.#due.size > 0) this.#later(AGAIN_MS);
+    if (this.#due.size > 0) this.#confirmAfter(AGAIN_MS);
     return [];
   });
 
   async #confirmDue(): Promise<void> {
-    let left = [...this.#due];
-    this.#why = 'the daemon has not found them yet';
+    let left = [...this.#due.values()];
+    this.#whyUnconfirmed = 'the daemon has not found them yet';
     for (const waitMs of STORED_WAITS_MS) {
       await pause(waitMs);
-      // Another reader of the agent may have confirmed it. Only the history tells that from a reply that is not stored yet.
-      if (waitMs > 0) await Promise.all(left.map(([, due]) => due.seq ?? this.#findStored(due)));
-      for (const rest = [...left]; rest.length > 0; ) {
-        const part = rest.splice(0, fittingCount(rest.map(([, { reply }]) => reply)));
-        const states = await this.#settle(part.map(([, due]) => due));
-        for (const [key, due] of part) {
-          const [state, isSure] = [states.get(due)?.state, due.seq !== undefined || waitMs === STORED_WAITS_MS.at(-1)];
-          if (state === 'pending' || (state === 'absent' && isSure)) this.#due.delete(key);
-        }
-      }
-      left = left.filter(([key]) => this.#due.has(key));
+      if (waitMs > 0) await Promise.all(left.map((due) => this.#findInHistory(due)));
+      await this.#confirmInBatches(left, { isLastTry: waitMs === STORED_WAITS_MS.at(-1) });
+      left = left.filter(({ key }) => this.#due.has(key));
       if (left.length === 0) return;
     }
   }
 
-  async #findStored(due: Due): Promise<void> {
+  async #confirmInBatches(all: readonly Due[], { isLastTry }: { isLastTry: boolean }): Promise<void> {
+    const rest = [...all];
+    while (rest.length > 0) {
+      const count = fittingCount(rest.map(({ reply }) => reply));
+      const batch = rest.splice(0, count);
+      const byId = await this.#confirmById(batch);
+      const bySeq = await this.#confirmBySeq(batch.filter((due) => !byId.has(due)));
+      for (const [due, state] of [...byId, ...bySeq]) {
+        // An absent reply is either not stored yet, or another reader of the agent has confirmed it.
+        const isSettledElsewhere = state === 'absent' && (due.seq !== undefined || isLastTry);
+        if (state === 'pending' || isSettledElsewhere) this.#due.delete(due.key);
+      }
+    }
+  }
+
+  /** Leaves out a reply whose id is empty or fits into no request, and all replies if the daemon is an earlier one. */
+  async #confirmById(batch: readonly Due[]): Promise<States> {
+    const named = batch.filter(({ reply }) => reply.id !== '' && fits(reply));
+    if (named.length === 0) return new Map();
+    const answer = await ifKnown(this.#ask('settlePosts', { replies: named.map(({ reply }) => reply) }));
+    if (answer === undefined) return new Map();
+    return new Map(named.map((due, at) => [due, answer.states[at]?.state]));
+  }
+
+  async #confirmBySeq(batch: readonly Due[]): Promise<States> {
+    await this.#findInPending(batch.filter(({ seq }) => seq === undefined));
+    const states: States = new Map();
+    for (const due of batch) {
+      if (due.seq === undefined) {
+        states.set(due, 'absent');
+      } else {
+        const { again } = await this.#ask('confirmPost', { seq: due.seq });
+        states.set(due, again ? 'unknown' : 'pending');
+      }
+    }
+    return states;
+  }
+
+  /** Notes the sequence of a reply if the history has it. */
+  async #findInHistory(due: Due): Promise<void> {
+    if (due.seq !== undefined) return;
     const { items } = await this.#lookups.history(this.#channel, { id: due.reply.replyTo, after: due.asked });
     due.seq = items.find(({ msg }) => identityOf(msg) === due.identity)?.seq;
   }
 
-  /** By their sequences if the daemon is an earlier one, or if their ids are empty or fit into no request. */
-  async #settle(all: Due[]): Promise<Map<Due | undefined, PostState>> {
-    const named = all.filter(({ reply }) => reply.id !== '' && fits(reply));
-    const replies = named.map(({ reply }) => reply);
-    const answer = named.length > 0 ? await ifKnown(this.#ask('settlePosts', { replies })) : undefined;
-    const states = new Map(answer?.states.map((state, at) => [named[at], state]));
-    const rest = all.filter((due) => !states.has(due));
-    const unknown = new Map(rest.flatMap((due) => (due.seq === undefined ? [[due.identity, due]] : [])));
-    for (let [after, more, others] = [0, true, 0]; more && others < COPIES && unknown.size > 0; ) {
+  /** Notes the sequences of those replies that are among the oldest pending posts. */
+  async #findInPending(wanted: readonly Due[]): Promise<void> {
+    if (wanted.length === 0) return;
+    const byIdentity = new Map(wanted.map((due) => [due.identity, due]));
+    let after = 0;
+    let otherPosts = 0;
+    while (otherPosts < COPIES) {
       const page = await this.#ask('peekPending', { after });
       for (const { seq, msg } of page.items) {
-        const due = unknown.get(identityOf(msg));
-        if (due === undefined) others++;
+        const due = byIdentity.get(identityOf(msg));
+        if (due === undefined) otherPosts++;
         else due.seq ??= seq;
       }
-      ({ after, more } = page);
+      if (!page.more) return;
+      after = page.after;
     }
-    for (const due of rest) {
-      const confirmed = due.seq === undefined ? undefined : await this.#ask('confirmPost', { seq: due.seq });
-      states.set(due, { state: confirmed === undefined ? 'absent' : confirmed.again ? 'unknown' : 'pending' });
-    }
-    return states;
   }
 }

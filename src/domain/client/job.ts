@@ -31,27 +31,53 @@ export interface JobState {
   readonly reply?: Message;
 }
 
+export interface JobEvidence {
+  readonly record: PostState;
+  /**
+   * The recipient's posts that name the job, oldest first. They were read after the record, and count more than it: a
+   * reader replies before it confirms, and may reply after a cancel.
+   */
+  readonly replies: readonly Message[];
+  /** The sender has recorded that it took the job back. */
+  readonly isCancelled: boolean;
+  /** A reply may be missing from `replies`, because it was too large to be read. */
+  readonly isCut: boolean;
+}
+
+/** Whether a post that names a job answers it. A notice does not, nor does a question in return. */
+export function isAnswer(message: Message): boolean {
+  const mark = markOf(message);
+  return mark === undefined || (mark.reply === true && mark.outcome === undefined);
+}
+
+const withExitCode = (exitCode: number | undefined): Pick<JobState, 'exitCode'> =>
+  exitCode === undefined ? {} : { exitCode };
+
 /**
- * @param replies Of the recipient, oldest first. They were read after the record, and count more: a reader replies before
- *   it confirms, and may do so after a cancel.
+ * Judges a job for `ask`, `job` and `cancel`.
+ * @param now When the record was read. Without it, a running job has no `since`.
  */
-export function jobState(record: PostState, replies: readonly Message[], isCancelled: boolean, now: number): JobState {
-  const reply = replies.find((each) => markOf(each) === undefined || (markOf(each)?.reply && !markOf(each)?.outcome));
+export function judgeJob({ record, replies, isCancelled, isCut }: JobEvidence, now?: number): JobState {
+  const reply = replies.find(isAnswer);
   if (reply !== undefined) return { state: 'answered', reply };
-  const { outcome, exitCode } = replies.map(markOf).findLast((mark) => mark?.outcome) ?? {};
-  const exit = (code?: number) => (code === undefined ? {} : { exitCode: code });
-  if (outcome === 'no-reply') return { state: 'done', ...exit(exitCode) };
-  // Only the first park of a post makes a notice.
-  if (record.state === 'parked') return { state: 'parked', ...exit(record.exitCode) };
-  if (record.state === 'pending') {
-    const { delivered, returned, runningMs, readers } = record;
-    const known = readers === undefined ? {} : { readers };
-    if (runningMs !== undefined) return { state: 'running', since: now - runningMs, ...known };
-    return delivered && !returned ? { state: 'unknown', why: 'unreported', ...known } : { state: 'queued', ...known };
-  }
+  const lastNotice = replies.map(markOf).findLast((mark) => mark?.outcome);
+  if (lastNotice?.outcome === 'no-reply') return { state: 'done', ...withExitCode(lastNotice.exitCode) };
+  // Only the notice of a job's first park is stored, so the exit code comes from the record.
+  if (record.state === 'parked') return { state: 'parked', ...withExitCode(record.exitCode) };
+  if (record.state === 'pending') return judgePending(record, now);
   if (isCancelled) return { state: 'gone', why: 'cancelled' };
-  if (record.state === 'gone') return { state: 'gone', why: record.why ?? 'removed' };
-  return { state: 'unknown', why: record.state === 'absent' ? 'no-notice' : 'daemon' };
+  if (record.state === 'unknown') return { state: 'unknown', why: 'daemon' };
+  const { why = 'removed' } = record;
+  // Absence alone proves nothing: a reader may confirm first and reply later.
+  const mayBeAnswered = record.state === 'absent' || (why === 'removed' && isCut);
+  return mayBeAnswered ? { state: 'unknown', why: 'no-notice' } : { state: 'gone', why };
+}
+
+function judgePending({ delivered, returned, runningMs, readers }: PostState, now: number | undefined): JobState {
+  const known = readers === undefined ? {} : { readers };
+  if (runningMs !== undefined)
+    return { state: 'running', ...(now !== undefined && { since: now - runningMs }), ...known };
+  return delivered && !returned ? { state: 'unknown', why: 'unreported', ...known } : { state: 'queued', ...known };
 }
 
 /** For people, such as `running since 2026-01-01T12:00:00.000Z (40 s)`. */

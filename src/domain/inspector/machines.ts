@@ -116,7 +116,7 @@ export const contextReviews: Readonly<Record<string, ContextReview>> = {
   reading: { shown: ['connected', 'follow', 'failures', 'why'] },
   'durable-membership': { shown: ['channel', 'backstop', 'asked', 'failures', 'why', 'dropped'] },
   'inbox-call': { shown: ['explicit'] },
-  question: { shown: ['named', 'waitMs'] },
+  question: { shown: ['named', 'waitMs', 'outcome'] },
   'provider-link': {
     shown: ['failures', 'unauthorized', 'end', 'failure', 'guidanceMs', 'waitMs'],
     hidden: { tokenRereads: 'only a limit, but no field with "token" in its name is shown' },

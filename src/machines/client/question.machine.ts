@@ -1,47 +1,75 @@
 /**
- * question: one call of `agent.ask()`, from the question to its first reply.
+ * question: one call of `agent.ask()`, from the question to its outcome. The call returns or throws according to the
+ * final state. Posts and errors stay outside the machine, because an inspector sees all that is in it.
  *
  *   K1  it listens before it asks, so a reply is never too quick; an agent that may not listen does not ask
  *   K2  a question whose id the caller chose is looked for first, and not asked again if the history has it
  *   K3  it looks at the stores at intervals, because live posts are lost with a connection; at once only if the question
  *       is not new
  *   K4  it times out only after a last look
- *   K5  it ends as answered only with a reply or the outcome of a direct post, and fails if it can no longer listen
+ *   K5  each outcome has its own final state; without an outcome, an abort or a failure ends the question
+ *   K6  an outcome that overtakes the acknowledgement of a new question is kept, and counts whatever happens next
  */
-import { setup } from 'xstate';
-import { callbackEffect, type EffectFailed, effect, ignoreLateErrors, ongoing, promiseEffect } from '../effects.ts';
+import { assign, setup } from 'xstate';
+import type { Outcome } from '../../domain/client/question.ts';
+import {
+  callbackEffect,
+  type EffectFailed,
+  effect,
+  fact,
+  ignoreLateErrors,
+  ongoing,
+  promiseEffect,
+} from '../effects.ts';
 
-export type HeardFact = { type: 'live.bound' } | { type: 'live.lost' } | { type: 'reply.found' };
-/** `known`: it may have its reply or outcome already. */
+type Found = { type: 'outcome.found'; outcome: Outcome };
+export type HeardFact = { type: 'live.bound' } | Found;
+/** `known`: the question may have its outcome already. */
 export type AskedFact = { type: 'question.stored' } | { type: 'question.known' };
 /** `missing` also if the history cannot be read. */
 export type RecallFact = { type: 'question.known' } | { type: 'question.missing' };
-export type LookFact = { type: 'reply.found' } | { type: 'reply.missing' };
-export type QuestionEvent = HeardFact | AskedFact | RecallFact | LookFact | EffectFailed;
+export type LookFact = Found | { type: 'outcome.missing' };
+/** `failed`: the subscription to replies is lost, or a callback of the caller has thrown. */
+type CallFact = { type: 'call.aborted' } | { type: 'call.failed' };
+export type QuestionEvent = HeardFact | AskedFact | RecallFact | LookFact | CallFact | EffectFailed;
 
-export interface QuestionContext {
-  /** The caller chose the id. */
+export interface QuestionInput {
+  /** The caller chose the id, and may have used it before. */
   readonly named: boolean;
   readonly waitMs: number;
+}
+
+export interface QuestionContext extends QuestionInput {
+  readonly outcome: Outcome | null;
 }
 
 export const LOOK_MS = 3_000;
 
 const question = setup({
-  types: { context: {} as QuestionContext, input: {} as QuestionContext, events: {} as QuestionEvent },
+  types: { context: {} as QuestionContext, input: {} as QuestionInput, events: {} as QuestionEvent },
   actors: {
     hearReplies: callbackEffect<HeardFact, undefined>('hearReplies'),
     recallQuestion: promiseEffect<RecallFact, undefined>('recallQuestion'),
     postQuestion: promiseEffect<AskedFact, undefined>('postQuestion'),
     findReply: promiseEffect<LookFact, undefined>('findReply'),
   },
-  guards: { isNamed: ({ context }) => context.named },
+  actions: { keepOutcome: assign((_, { outcome }: Found) => ({ outcome })) },
+  guards: {
+    isNew: ({ context }) => !context.named,
+    isAnswered: ({ context }) => context.outcome?.state === 'answered',
+    isParked: ({ context }) => context.outcome?.state === 'parked',
+    isDone: ({ context }) => context.outcome?.state === 'done',
+    isCancelled: ({ context }) => context.outcome?.why === 'cancelled',
+  },
   delays: { deadline: ({ context }) => context.waitMs, lookAgain: LOOK_MS },
 });
 
+const DECIDED = '#question.Decided';
+const keepOutcome = { type: 'keepOutcome', params: fact } as const;
+
 export const questionMachine = question.createMachine({
   id: 'question',
-  context: ({ input }) => input,
+  context: ({ input }) => ({ ...input, outcome: null }),
   initial: 'Open',
   on: { ...ignoreLateErrors },
   states: {
@@ -49,37 +77,72 @@ export const questionMachine = question.createMachine({
       invoke: ongoing('hearReplies'),
       initial: 'Subscribing',
       states: {
-        Subscribing: { on: { 'live.bound': [{ guard: 'isNamed', target: 'Recalling' }, { target: 'Posting' }] } },
+        Subscribing: { on: { 'live.bound': [{ guard: 'isNew', target: 'Posting' }, { target: 'Recalling' }] } },
         Recalling: {
           description: 'The broker recognizes an id for two hours only.',
           invoke: effect('recallQuestion'),
           on: { 'question.known': 'Waiting', 'question.missing': 'Posting' },
         },
         Posting: {
+          tags: 'asked',
           invoke: effect('postQuestion'),
-          on: { 'question.stored': 'Waiting.Resting', 'question.known': 'Waiting' },
+          initial: 'Sending',
+          states: {
+            Sending: {
+              on: {
+                'question.stored': '#question.Open.Waiting.Resting',
+                'question.known': '#question.Open.Waiting',
+                // Under an id that was used before, the outcome may be that of an older question.
+                'outcome.found': { guard: 'isNew', target: 'Overtaken', actions: keepOutcome },
+              },
+            },
+            Overtaken: {
+              description: 'The reply is kept from the reader, so the call must return it.',
+              on: {
+                'outcome.found': { actions: keepOutcome },
+                'question.stored': DECIDED,
+                'question.known': DECIDED,
+                'call.aborted': DECIDED,
+                'call.failed': DECIDED,
+                'effect.failed': DECIDED,
+              },
+            },
+          },
         },
         Waiting: {
+          tags: 'asked',
           initial: 'Looking',
           states: {
-            Looking: {
-              invoke: effect('findReply'),
-              on: { 'reply.missing': 'Resting' },
-            },
+            Looking: { invoke: effect('findReply'), on: { 'outcome.missing': 'Resting' } },
             Resting: { after: { lookAgain: 'Looking' } },
           },
           after: { deadline: 'Overdue' },
-          on: { 'reply.found': '#question.Answered' },
+          on: { 'outcome.found': { target: DECIDED, actions: keepOutcome } },
         },
         Overdue: {
+          tags: 'asked',
           invoke: { ...effect('findReply'), id: 'lastLook' },
-          on: { 'reply.found': '#question.Answered', 'reply.missing': '#question.TimedOut' },
+          on: { 'outcome.found': { target: DECIDED, actions: keepOutcome }, 'outcome.missing': '#question.TimedOut' },
         },
       },
-      on: { 'live.lost': 'Failed', 'effect.failed': 'Failed' },
+      on: { 'call.aborted': 'Aborted', 'call.failed': 'Failed', 'effect.failed': 'Failed' },
+    },
+    Decided: {
+      always: [
+        { guard: 'isAnswered', target: 'Answered' },
+        { guard: 'isParked', target: 'Parked' },
+        { guard: 'isDone', target: 'NoReply' },
+        { guard: 'isCancelled', target: 'Cancelled' },
+        { target: 'Gone' },
+      ],
     },
     Answered: { type: 'final' },
+    Parked: { type: 'final' },
+    NoReply: { description: 'The recipient is done, and had no output.', type: 'final' },
+    Cancelled: { type: 'final' },
+    Gone: { description: 'The recipient does not have the question.', type: 'final' },
     TimedOut: { type: 'final' },
+    Aborted: { type: 'final' },
     Failed: { type: 'final' },
   },
 });

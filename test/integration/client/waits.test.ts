@@ -84,6 +84,10 @@ it('every call that waits ends with its signal, and all share one listener', asy
     fixture.connect(late, options),
     posts[0].isPending(options),
     bob.post({ to: 'ann', text: 'never' }, options),
+    bob.ask({ to: 'ann', text: 'never' }, options),
+    bob.ask({ channel: 'team.a', text: 'never' }, options),
+    ann.job({ to: 'bob', id: IDS[0] }, options),
+    ann.cancel({ to: 'bob', id: IDS[0] }, options),
     bob.join('team.a', options),
     bob.leave('team.b', options),
     bob.thread('team.a', 'id', options),
@@ -107,6 +111,7 @@ it('every call that waits ends with its signal, and all share one listener', asy
   expect(listeners).toHaveLength(1);
   await bob.post({ to: 'ann', text: 'later' });
   expect(await textsOn(ann, 'to.ann')).toEqual(['later']);
+  expect(await textsOn(ann, 'team.a')).toEqual([]);
   expect((await bob.pendingCount()).pending).toBe(3);
 });
 

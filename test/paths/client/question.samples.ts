@@ -1,20 +1,31 @@
+import { isDeepStrictEqual } from 'node:util';
 import { questionMachine } from '../../../src/machines/client/question.machine.ts';
-import { samplesOf } from '../../support/paths/samples.ts';
+import { named, samplesOf } from '../../support/paths/samples.ts';
 
-const looks = [{ type: 'reply.found' }, { type: 'reply.missing' }];
+const OUTCOMES = {
+  Answered: { state: 'answered' },
+  Parked: { state: 'parked', exitCode: 3 },
+  NoReply: { state: 'done' },
+  Cancelled: { state: 'gone', why: 'cancelled' },
+  Gone: { state: 'gone', why: 'quota' },
+};
+const found = Object.entries(OUTCOMES).map(([name, outcome]) => named(name, { type: 'outcome.found', outcome }));
+const looks = [...found, { type: 'outcome.missing' }];
+const finalOf = (outcome) => Object.keys(OUTCOMES).find((name) => isDeepStrictEqual(OUTCOMES[name], outcome));
+const OVERTAKEN = 'Open.Posting.Overtaken';
 
 export const samples = samplesOf(questionMachine, {
   inputs: { random: { named: false, waitMs: 60_000 }, named: { named: true, waitMs: 60_000 } },
-  events: [{ type: 'live.bound' }, { type: 'live.lost' }, { type: 'reply.found' }],
+  events: [{ type: 'live.bound' }, { type: 'call.failed' }, { type: 'call.aborted' }, ...found],
   answers: {
     recallQuestion: [{ type: 'question.known' }, { type: 'question.missing' }],
     postQuestion: [{ type: 'question.stored' }, { type: 'question.known' }],
     findReply: looks,
     lastLook: looks,
   },
-  clamp: ({ named }) => ({ named }),
+  clamp: ({ named, outcome }) => ({ named, outcome: finalOf(outcome) }),
   bounded: { 'Open.Subscribing': 'the subscription is confirmed or lost with the next ping' },
-  happy: ['Open.Subscribing', 'Open.Posting', 'Open.Waiting.Resting', 'Answered'],
+  happy: ['Open.Subscribing', 'Open.Posting.Sending', 'Open.Waiting.Resting', 'Answered'],
   promises: [
     {
       clause: 'K1',
@@ -40,7 +51,7 @@ export const samples = samplesOf(questionMachine, {
     {
       clause: 'K3',
       says: 'once the question is stored the deadline starts, and only one that is not new looks for its reply at once',
-      when: (step) => step.heard('question.stored', 'question.known'),
+      when: (step) => !step.before.is(OVERTAKEN) && step.heard('question.stored', 'question.known'),
       holds: (step) =>
         (step.armed('deadline') &&
           (step.started('findReply') !== undefined) === step.heard('question.known') &&
@@ -50,7 +61,7 @@ export const samples = samplesOf(questionMachine, {
     {
       clause: 'K3',
       says: 'a search of the history that finds no reply is repeated after a pause, within the same deadline',
-      when: (step) => (step.from === 'findReply' && step.heard('reply.missing')) || step.elapsed === 'lookAgain',
+      when: (step) => (step.from === 'findReply' && step.heard('outcome.missing')) || step.elapsed === 'lookAgain',
       holds: (step) =>
         (!step.armed('deadline') &&
           (step.elapsed === undefined ? step.armed('lookAgain') : step.started('findReply') !== undefined)) ||
@@ -62,22 +73,44 @@ export const samples = samplesOf(questionMachine, {
       when: ({ before }) => before.is('Open'),
       holds: (step) =>
         ((step.started('lastLook') !== undefined) === (step.elapsed === 'deadline') &&
-          step.after.is('TimedOut') === (step.from === 'lastLook' && step.heard('reply.missing'))) ||
+          step.after.is('TimedOut') === (step.from === 'lastLook' && step.heard('outcome.missing'))) ||
         'it gives up too early, or never',
     },
     {
       clause: 'K5',
-      says: 'a question counts as answered only by a reply that is found after the question was stored',
-      when: ({ before }) => before.is('Open'),
-      holds: ({ before, after, heard }) =>
-        after.is('Answered') === (heard('reply.found') && (before.is('Open.Waiting') || before.is('Open.Overdue'))) ||
-        'the reply is dropped or made up',
+      says: 'an outcome that is found after the question was stored ends it in the final state of that outcome',
+      when: ({ before, heard }) => heard('outcome.found') && (before.is('Open.Waiting') || before.is('Open.Overdue')),
+      holds: ({ after, fact }) => after.is(finalOf(fact.outcome)) || 'the outcome is dropped, or taken for another',
     },
     {
       clause: 'K5',
-      says: 'a lost subscription to replies or a failed broker operation fails the question, and nothing else does',
-      when: ({ before }) => before.is('Open'),
-      holds: ({ after, heard }) => after.is('Failed') === heard('live.lost', 'effect.failed') || 'it waits in vain',
+      says: 'without an outcome, an abort ends the question as aborted and a failure as failed, and nothing else does',
+      when: ({ before }) => before.is('Open') && !before.is(OVERTAKEN),
+      holds: ({ after, heard }) =>
+        (after.is('Failed') === heard('call.failed', 'effect.failed') &&
+          after.is('Aborted') === heard('call.aborted')) ||
+        'it waits in vain',
+    },
+    {
+      clause: 'K6',
+      says: 'before the question is stored, an outcome is kept only while a question with a new id is being posted',
+      when: ({ before, heard }) =>
+        heard('outcome.found') && ['Open.Subscribing', 'Open.Recalling', 'Open.Posting'].some(before.is),
+      holds: ({ before, after, fact }) => {
+        const counts = before.is('Open.Posting') && !before.context.named;
+        return (
+          (after.is(OVERTAKEN) === counts && isDeepStrictEqual(after.context.outcome, counts ? fact.outcome : null)) ||
+          'a quick reply is dropped, or an old one is taken'
+        );
+      },
+    },
+    {
+      clause: 'K6',
+      says: 'a kept outcome decides the question when the posting ends, even by an abort or a failure',
+      when: ({ before, heard }) =>
+        before.is(OVERTAKEN) &&
+        heard('question.stored', 'question.known', 'call.aborted', 'call.failed', 'effect.failed'),
+      holds: ({ before, after }) => after.is(finalOf(before.context.outcome)) || 'a confirmed reply is lost',
     },
   ],
 });

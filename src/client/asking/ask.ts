@@ -1,0 +1,110 @@
+/** `agent.ask()`: checks the request, runs the question's machine, and returns or throws what its final state says. */
+import { randomUUID } from 'node:crypto';
+import { directChannel } from '../../domain/client/direct.ts';
+import { agentNamed } from '../../domain/client/thread.ts';
+import { Plane3Error } from '../../domain/errors/catalogue.ts';
+import { parseChannel } from '../../domain/names.ts';
+import type { Message } from '../../domain/wire/message.ts';
+import { chatOfChannel } from '../../domain/wire/subjects.ts';
+import { mustNotBeAborted, orAborted } from '../abort.ts';
+import { type DirectRequest, isDirectRequest } from '../posting/direct.ts';
+import type { Posted, PostRequest } from '../posting/posting.ts';
+import { type Asker, type Call, Question } from './question.ts';
+
+export interface AskOptions {
+  /** How long to wait for a reply once the question is stored, in milliseconds. Default: 5 minutes. */
+  readonly waitMs?: number;
+  /** Ends the wait with its reason. A question that was sent stays, and one that was not is never sent. */
+  readonly signal?: AbortSignal | undefined;
+  /** Called when the question is stored, or known to have been asked before; `earlier` is that post, if it was found. */
+  readonly onAsked?: (question: Posted, earlier?: Message) => void;
+  /** Called when the recipient of a direct question asks back. Its question is no answer, and stays pending. */
+  readonly onQuestion?: (question: Message) => void;
+  /** Called once if a direct question is pending while no reader of its recipient is connected. */
+  readonly onNoReader?: () => void;
+  /** The `id` was never used before, so the history is not searched for it. */
+  readonly isNewId?: boolean;
+  /** Only a reply of this agent counts: a name or a principal. */
+  readonly from?: string;
+  /** The reply to a direct question also stays in the agent's inbox. */
+  readonly keepPending?: boolean;
+  /** Called during the wait when the broker or the daemon stops answering, and with undefined when both are back. */
+  readonly onAway?: (what: 'broker' | 'daemon' | undefined) => void;
+}
+
+const WAIT_MS = 300_000;
+/** A longer timer would fire at once. */
+const LONGEST_WAIT_MS = 2 ** 31 - 1;
+
+const WHY_GONE: Readonly<Record<string, string>> = {
+  recipient: 'it was retired, has left its channel, or took no direct posts',
+  quota: 'it was at its quota of pending posts',
+  removed: 'it is neither pending nor in the history, as after a purge',
+};
+
+export async function ask(asker: Asker, request: PostRequest | DirectRequest, options: AskOptions): Promise<Message> {
+  const call = await prepare(asker, request, options);
+  const question = new Question(asker, call);
+  const { value: finalState, context } = await question.run();
+  const { exitCode, why = 'removed' } = context.outcome ?? {};
+
+  const unanswered = (outcome: 'parked' | 'no-reply' | 'gone', what: string): Error => {
+    const principal = question.findings.notices.at(-1)?.from.id ?? call.address?.principal;
+    return new Plane3Error('ask.unanswered', {
+      id: call.id,
+      name: (outcome === 'gone' ? undefined : principal) ?? call.recipient ?? '',
+      what: exitCode ? `${what} (exit code ${exitCode})` : what,
+      outcome,
+      exitCode,
+      advice:
+        outcome === 'parked'
+          ? '"cotal parked" shows why, and can retry it; the same id then waits for that run.'
+          : 'The same id gives this outcome again.',
+    });
+  };
+
+  switch (finalState) {
+    case 'Answered':
+      return question.answer as Message;
+    case 'Parked':
+      throw unanswered('parked', 'has parked it');
+    case 'NoReply':
+      throw unanswered('no-reply', 'is done with it, and had no output');
+    case 'Cancelled':
+      throw unanswered('gone', 'does not have it: it was cancelled');
+    case 'Gone':
+      throw unanswered('gone', `does not have it: ${WHY_GONE[why]}`);
+    case 'TimedOut':
+      throw timedOut(call, question.search.whyIncomplete);
+    case 'Aborted':
+      throw options.signal?.reason;
+    default:
+      throw question.failure;
+  }
+}
+
+/** Checks the request, finds its recipient, and gets a credential that may hear the replies. */
+async function prepare(asker: Asker, request: PostRequest | DirectRequest, options: AskOptions): Promise<Call> {
+  const { link, direct, space, principal } = asker;
+  const { waitMs = WAIT_MS, signal } = options;
+  const isDirect = isDirectRequest(request);
+  const from = isDirect ? request.to : options.from;
+  const recipient = from === undefined ? undefined : agentNamed(from);
+  const channel = isDirect ? directChannel(principal) : parseChannel(request.channel);
+  const id = request.id ?? randomUUID();
+  if (id === '') throw new Plane3Error('post.malformed', { channel, reason: 'a reply cannot name an empty id' });
+  if (!(typeof waitMs === 'number' && waitMs >= 0 && waitMs <= LONGEST_WAIT_MS)) {
+    throw new Plane3Error('ask.wait', { input: String(waitMs), most: LONGEST_WAIT_MS });
+  }
+  mustNotBeAborted(signal);
+
+  const address = isDirect ? await orAborted(direct.addressOfQuestion(request, { signal }), signal) : undefined;
+  const renewing = link.renewFor('sub', chatOfChannel(space, channel));
+  if (renewing !== undefined) await orAborted(renewing, signal);
+  return { request, options, id, channel, recipient, address, waitMs };
+}
+
+function timedOut({ id, channel, waitMs }: Call, whyIncomplete: string | undefined): Error {
+  const doubt = whyIncomplete === undefined ? '' : `; one may be in the history, but ${whyIncomplete}`;
+  return new Plane3Error('ask.timeout', { id, channel, seconds: waitMs / 1_000, doubt });
+}

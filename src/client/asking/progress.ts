@@ -1,0 +1,40 @@
+/** Tells the caller of `ask` what happens during the wait, and each thing only once. */
+import type { Message } from '../../domain/wire/message.ts';
+import type { AskOptions } from './ask.ts';
+
+export class Progress {
+  readonly #options: AskOptions;
+  /** The ids of the recipient's questions in return. */
+  readonly #askedBack: string[] = [];
+  #hadNoReader = false;
+  #isAway = false;
+
+  constructor(options: AskOptions) {
+    this.#options = options;
+  }
+
+  /** Rejects if the callback throws or rejects. */
+  async askedBack(question: Message): Promise<void> {
+    if (this.#askedBack.includes(question.id)) return;
+    this.#askedBack.push(question.id);
+    await this.#options.onQuestion?.(question);
+  }
+
+  noReader(): void {
+    if (this.#hadNoReader) return;
+    this.#hadNoReader = true;
+    this.#options.onNoReader?.();
+  }
+
+  away(what: 'broker' | 'daemon'): void {
+    if (this.#isAway) return;
+    this.#isAway = true;
+    this.#options.onAway?.(what);
+  }
+
+  back(): void {
+    if (!this.#isAway) return;
+    this.#isAway = false;
+    this.#options.onAway?.(undefined);
+  }
+}
