@@ -1,6 +1,7 @@
 /**
- * A question of 200 bytes and its answer: `agent.ask()` to a library agent and to `cotal work --reply -- cat`, beside the
- * same exchange by hand and beside BullMQ. Figures and ratios are medians of runs that take turns.
+ * A question of 200 bytes and its answer: `agent.ask()` to a read loop, to `agent.work()` and to
+ * `cotal work --reply -- cat`, beside the same exchange by hand and beside BullMQ.
+ * Figures and ratios are medians of runs that take turns.
  */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -60,20 +61,23 @@ export const bench: Bench = {
     const place: Place = { folder: mkdtempSync(join(tmpdir(), 'plane3-ask-')), ends: [] };
     try {
       const bullmq = await onBullmq(place);
-      const { ask, floor, worker, asker } = await onPlane3(place);
+      const { ask, floor, work, worker, asker } = await onPlane3(place);
       const rows: Record<string, [System, count: number, lanes: number]> = {
         askInTurn: [ask, 60, 1],
+        workInTurn: [work, 60, 1],
         floorInTurn: [floor, 60, 1],
         bullmqInTurn: [bullmq, 60, 1],
         workerInTurn: [worker, 30, 1],
         floor: [floor, 400, LANES],
         ask: [ask, 400, LANES],
+        work: [work, 400, LANES],
         askAtOnce: [ask, AT_ONCE, AT_ONCE],
         bullmq: [bullmq, 400, LANES],
         bullmqAtOnce: [bullmq, AT_ONCE, AT_ONCE],
         worker: [worker, 100, LANES],
       };
-      for (const system of [ask, floor, bullmq, worker]) await load(system, system === worker ? LANES : 200, LANES);
+      for (const system of [ask, work, floor, bullmq, worker])
+        await load(system, system === worker ? LANES : 200, LANES);
       const turns: Record<string, Figures>[] = [];
       while (turns.length < (quick ? 1 : TURNS)) {
         say(`turn ${turns.length + 1}`);
@@ -94,6 +98,10 @@ export const bench: Bench = {
         throughputRatio: ratio('perSecond', 'ask', 'floor'),
         latencyRatio: ratio('latencyMs', 'askInTurn', 'floorInTurn'),
         atOnceRatio: ratio('perSecond', 'askAtOnce', 'ask'),
+        workToLoop: {
+          throughputRatio: ratio('perSecond', 'work', 'ask'),
+          latencyRatio: ratio('latencyMs', 'workInTurn', 'askInTurn'),
+        },
         toBullmq: {
           throughputRatio: ratio('perSecond', 'ask', 'bullmq'),
           latencyRatio: ratio('latencyMs', 'askInTurn', 'bullmqInTurn'),

@@ -65,7 +65,7 @@ export const groups: readonly Group[] = [
     files: [
       'cli/{deliver,down,elsewhere,heal,instants,life,lost-files,lost-store,manager,provider,readers,repair,unknown,up}',
       'cli/{kept-posts,keys,mcp-confirm,parking-room,purge,secrets,small-posts,store-limit,store-progress,test-run,timer,usual-bounds,verbs,work}',
-      'cli/{crew,direct-outages,jobs,recipes}',
+      'cli/{crew,direct-outages,jobs,library-pool,recipes}',
       'integration/auth/{current-agents,unfinished}',
       'integration/client/slow',
       'integration/daemon/{broker,broker-store,credential,instants,many-spaces,silent-server,sweep}',

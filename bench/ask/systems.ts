@@ -71,6 +71,8 @@ export async function onPlane3(place: Place) {
 
   const [alice, bob] = [await add('alice'), await add('bob'), await add('cat'), await add('away')];
   serve(bob, ({ message }) => bob.reply(message, { text: textOf(message) }));
+  const handy = await add('handy');
+  void handy.work(({ message }) => textOf(message), { concurrency: LANES });
   const words = ['work', '--as', 'cat', '--reply', '--concurrency', `${LANES}`, '--', 'cat'];
   const working = spawn(COTAL, words, { ...options, stdio: 'ignore' });
   endsWith(place, working);
@@ -88,7 +90,13 @@ export async function onPlane3(place: Place) {
       carol.post({ channel: 'questions', text }).catch(reject);
     }).finally(() => waiting.delete(text));
 
-  return { ask: asking(alice, 'bob'), worker, floor: { pids, ask: byHand }, asker: alice };
+  return {
+    ask: asking(alice, 'bob'),
+    work: asking(alice, 'handy'),
+    worker,
+    floor: { pids, ask: byHand },
+    asker: alice,
+  };
 }
 
 /** Needs `redis-server`. BullMQ is no dependency, so it is installed into a cache at the first run. */

@@ -21,7 +21,7 @@ import { Daemon } from './daemon.ts';
 import { Lookups } from './lookups.ts';
 import { Memberships } from './membership/memberships.ts';
 import { PlaneWatch } from './membership/plane-watch.ts';
-import { type AgentOptions, whoIs } from './options.ts';
+import { type AgentOptions, checkAgentOptions, whoIs } from './options.ts';
 import { Patience } from './patience.ts';
 import { Addresses } from './posting/addresses.ts';
 import { bindPosting } from './posting/bind-posting.ts';
@@ -114,6 +114,7 @@ export interface Assembly extends Parts {
 
 /** @throws as `connectAgent`. */
 export async function connect(options: AgentOptions): Promise<Connected> {
+  checkAgentOptions(options);
   const { credential, identity, broker } = await abortably(options.signal, () => whoIs(options));
   const { url = broker?.url, timeoutMs = TIMEOUT_MS } = options;
   if (!url)

@@ -6,14 +6,7 @@
  * const agent = await connectAgent({ url, creds });
  * const { state, reason } = await agent.join('team.general');   // 'durable', or 'live' and why
  * await agent.post({ channel: 'team.general', text: 'hello', mentions: ['bob'] });
- * for await (const post of agent.read({ follow: true })) {
- *   try {
- *     await handle(post.message);  // may take minutes
- *     await post.confirm();        // otherwise the post is delivered again
- *   } catch {
- *     await post.retryLater();     // later posts go ahead; post.attempt counts
- *   }
- * }
+ * await agent.work(({ message, signal }) => summarize(textOf(message), { signal }));   // the result is the reply
  * ```
  *
  * The client reports only what it knows: `durable` means that the daemon granted the membership, `confirmed` that the
@@ -51,6 +44,9 @@ import type {
   Recipients,
   ThreadPage,
 } from './results.ts';
+import type { WorkHandler } from './working/handler.ts';
+import { type PoolSetting, runPool } from './working/pool.ts';
+import { type WorkOptions, work } from './working/work.ts';
 
 export { isReply } from '../domain/client/direct.ts';
 export { Plane3Error } from '../domain/errors/catalogue.ts';
@@ -80,6 +76,9 @@ export type {
   Recipients,
   ThreadPage,
 } from './results.ts';
+export { NotNowError, ParkNowError, type WorkHandler, type WorkItem, type WorkResult } from './working/handler.ts';
+export type { WorkOutcome } from './working/outcome.ts';
+export type { WorkOptions } from './working/work.ts';
 export type {
   Abortable,
   Batch,
@@ -378,6 +377,21 @@ export class Agent implements AsyncDisposable {
   /** For a caller that takes further batches while it still works on earlier ones. @throws as `read`. */
   openRead(): OpenRead {
     return this.#parts.inbox.open();
+  }
+
+  /**
+   * Runs the handler for each pending post, by the rules of `cotal work`. What it returns is the reply, and then the post is
+   * confirmed. If it throws, it is run again, and after the last attempt the post is parked; see also `ParkNowError` and
+   * `NotNowError`. While the mesh is away, results wait for it. Resolves after `signal`, `limit` or `close()`.
+   * @throws Plane3Error `client.option`, `client.unknown-option`, `mesh.open`, and as `read`.
+   */
+  work(handler: WorkHandler, options: WorkOptions = {}): Promise<void> {
+    return work(this.#parts, handler, options);
+  }
+
+  /** @internal `work` with any runner, such as that of `cotal work`. */
+  workWith(setting: PoolSetting): Promise<void> {
+    return runPool(this.#parts, setting);
   }
 
   /** Sets the status in the agent's presence, such as `available` or `busy`. */

@@ -7,6 +7,7 @@ import { Plane3Error } from '../domain/errors/catalogue.ts';
 import { parseSpace, parseToken } from '../domain/names.ts';
 import { type Credential, readCreds } from '../services/credential.ts';
 import type { Journal } from '../services/ports.ts';
+import { aNumber, aWait, checkArgument, checkOptions, orDigits } from './check-options.ts';
 import type { Standing } from './membership/memberships.ts';
 import type { WatchIntervals } from './membership/plane-watch.ts';
 
@@ -54,6 +55,21 @@ export interface AgentOptions {
   readonly inspect?: ((event: InspectionEvent) => void) | Observer<InspectionEvent>;
   /** Ends the wait of `connectAgent`. It has no effect on an agent that is connected. */
   readonly signal?: AbortSignal | undefined;
+}
+
+/** Node.js fires a longer timer at once. */
+const LONGEST_TIMER_MS = 2 ** 31 - 1;
+
+/** @throws Plane3Error `client.option`. */
+export function checkAgentOptions(options: AgentOptions): void {
+  checkOptions(options, {
+    timeoutMs: orDigits(aNumber(1, LONGEST_TIMER_MS)),
+    preferDurableMs: aWait,
+    remembered: orDigits(aNumber(0)),
+  });
+  for (const [name, interval] of Object.entries(options.watch ?? {})) {
+    checkArgument(`watch.${name}`, interval, orDigits(aNumber(0, LONGEST_TIMER_MS)));
+  }
 }
 
 /** Open mode has no lifecycles, so every agent has the same uid. */

@@ -46,6 +46,7 @@ import { scanMachine } from './reader/scan.machine.ts';
 import { membershipMachine } from './registry/membership.machine.ts';
 import { registryMachine } from './registry/registry.machine.ts';
 import { timerWriterMachine } from './timers/timer-writer.machine.ts';
+import { workPoolMachine } from './work/work-pool.machine.ts';
 import { workerMachine } from './work/worker.machine.ts';
 import { fanoutMachine } from './writer/fanout.machine.ts';
 
@@ -101,7 +102,7 @@ const parts: Readonly<Record<string, readonly AnyStateMachine[]>> = {
   provider: [providerLinkMachine, providerSocketMachine, providerAgentMachine, reaperMachine, repairRunMachine],
   mcp: [inboxCallMachine],
   inspector: [doorMachine],
-  work: [workerMachine],
+  work: [workPoolMachine, workerMachine],
 };
 
 /**

@@ -206,8 +206,15 @@ export const supervision: readonly Program[] = [
     roots: [each('inbox-call', 'call', 'answers an MCP inbox call, then confirms')],
   },
   {
-    name: 'cotal work, beside its agent',
-    roots: [{ name: 'worker', restart: 'never', about: 'runs a command for each post' }],
+    name: 'agent.work, cotal work',
+    roots: [
+      {
+        name: 'work-pool',
+        restart: 'never',
+        about: 'starts, drains and stops a worker’s slots',
+        children: [each('worker', 'slot', 'runs a handler or command for each post')],
+      },
+    ],
   },
   { name: 'cotal provider', roots: [nameWait, each('provider-link', 'hosted node', 'keeps a provider connected')] },
   {

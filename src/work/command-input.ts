@@ -1,4 +1,4 @@
-/** What a command is told about its post. All of it is the sender's text, except for sender, channel and sequence. */
+/** What a command is told about its post. All of it is the sender's text, except for space, sender, channel and sequence. */
 import { createHash } from 'node:crypto';
 import type { Surfaced } from '../client/client.ts';
 import { hopsOf } from '../domain/client/reply.ts';
@@ -36,8 +36,9 @@ function idsOf({ id, replyTo = '', contextId = '' }: Surfaced['message']): strin
 export const variablesOf = (
   { message, channel, seq }: Surfaced,
   attempt: number,
-  mostHops: number,
+  maxHops: number,
 ): Record<string, string> => ({
+  COTAL_SPACE: message.space,
   COTAL_FROM: message.from.id,
   COTAL_CHANNEL: channel,
   COTAL_SEQ: String(seq),
@@ -46,6 +47,6 @@ export const variablesOf = (
   COTAL_CONTEXT_ID: safeWord(message.contextId ?? ''),
   COTAL_IDS: idsOf(message),
   COTAL_HOPS: String(hopsOf(message)),
-  COTAL_MAX_HOPS: String(mostHops),
+  COTAL_MAX_HOPS: String(maxHops),
   COTAL_ATTEMPT: String(attempt),
 });

@@ -26,7 +26,7 @@ it('examples/agent.ts joins a channel, posts a greeting, prints the posts it rec
     },
   );
   const lines: string[] = [];
-  createInterface({ input: child.stdout }).on('line', (line) => lines.push(line));
+  for (const input of [child.stdout, child.stderr]) createInterface({ input }).on('line', (line) => lines.push(line));
   const ended = once(child, 'exit');
   try {
     await until(
@@ -38,7 +38,7 @@ it('examples/agent.ts joins a channel, posts a greeting, prints the posts it rec
     await alice.post({ channel: 'team.general', parts: [{ kind: 'data', data: {} }] });
     await alice.post({ channel: 'team.general', text: 'welcome' });
     await until(
-      () => lines.includes('alice: welcome') && lines.includes('attempt 2 failed: Error: the post has no text'),
+      () => lines.includes('alice: welcome') && lines.some((line) => line.includes('is parked: the post has no text')),
       () => lines,
       30_000,
     );

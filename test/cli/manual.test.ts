@@ -42,7 +42,7 @@ it('the commands of concepts.md succeed, and print what the page shows', async (
 });
 
 it.each([
-  { name: 'readme', page: 'README.md', module: 'plane3/client', says: undefined },
+  { name: 'readme', page: 'README.md', module: 'plane3/client', says: 'noted' },
   { name: 'library', page: 'docs/agents.md', module: 'plane3/client', says: 'noted' },
   { name: 'stock', page: 'docs/reference/protocol.md', module: '@nats-io/transport-node', says: 'hello' },
 ])('the example agent in $page joins, reads and confirms', async ({ name, page, module, says }) => {
@@ -53,8 +53,8 @@ it.each([
   await peer.post({ channel: 'team.plan', text: 'are you there?' });
   await until(() => example.output().includes('are you there?'), example.output);
   await until(async () => (await same.pendingCount()).pending === 0, example.output);
-  if (says === undefined) return;
-  expect(await example.ended).toEqual([0, `${peer.principal}: are you there?\n`]);
+  // The README's worker goes on.
+  if (name !== 'readme') expect(await example.ended).toEqual([0, `${peer.principal}: are you there?\n`]);
   expect((await readAll(peer, { limit: 1, idleMs: 30_000 })).map(textOf)).toEqual([says]);
 });
 

@@ -3,7 +3,7 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { textOf } from '../../src/client/client.ts';
-import { replyOf } from '../../src/work/reply.ts';
+import { replyOf } from '../../src/client/working/reply.ts';
 import { untilHandedOff } from '../support/agents.ts';
 import { RunningMesh } from '../support/running-mesh.ts';
 import { until } from '../support/until.ts';
@@ -12,7 +12,7 @@ import { runs } from '../support/workstation.ts';
 const mesh = new RunningMesh();
 const { ws } = mesh;
 const here = { cwd: ws.root };
-const bounds = { mostHops: 8, earlier: 0, maxPayload: 2 ** 20 };
+const bounds = { maxHops: 8, earlier: 0, maxPayload: 2 ** 20 };
 const read = (name: string): string =>
   existsSync(join(ws.root, name)) ? readFileSync(join(ws.root, name), 'utf8') : '';
 
@@ -137,9 +137,21 @@ it('cotal work --reply parks a post when the command’s output is endless, too 
   expect((await replies()).map((reply) => [textOf(reply).length, reply.hops])).toEqual([[900_000, 2]]);
 });
 
+it('a run gets COTAL_SPACE, and cotal warns inside a run whose space is not the default', async () => {
+  const { replies } = await member('sam', 'where?');
+  await worked('sam', '--reply --limit 1', 'echo "$COTAL_SPACE"');
+  expect((await replies()).map(textOf)).toEqual(['main']);
+  const post = async (variables: string, flags = '') =>
+    (await mesh.shell(`${variables} cotal post team.sam hello --as to_sam ${flags}`)).output;
+  const inRun = 'COTAL_SEQ=1 COTAL_SPACE';
+  expect(await post(`${inRun}=test`)).toMatch(/^! this command uses the space main, but its worker is in test.*\n✓/);
+  const quiet = [post(`${inRun}=main`), post(`${inRun}=test`, '--space main'), post('COTAL_SPACE=test')];
+  for (const output of await Promise.all(quiet)) expect(output).toMatch(/^✓/);
+});
+
 it('cotal work does not reply with output that exceeds the broker’s lowered max_payload', () => {
   const post = { channel: 'team.a', seq: 1, message: { id: 'q', ts: 1, from: { id: 'local.ann' } } };
-  const reply = (bytes: number) => replyOf(post, Buffer.alloc(bytes, 'x'), { ...bounds, maxPayload: 65_536 });
+  const reply = (bytes: number) => replyOf(post, { text: 'x'.repeat(bytes) }, { ...bounds, maxPayload: 65_536 });
   expect(reply(70_000)).toEqual({ unfit: 'its output exceeds the 61440 bytes of a reply' });
   expect(reply(60_000)).toMatchObject({ replyTo: 'q' });
 });
@@ -183,7 +195,7 @@ it('stopping cotal work ends the command and gives the post back, even if the co
 it('cotal work confirms a post whose reply is already in the history without running the command again', async () => {
   const { agent } = await member('fay', 'question');
   const { posts, giveBack } = await agent.take();
-  await agent.post(replyOf(posts[0], Buffer.from('stored before a crash'), bounds));
+  await agent.post(replyOf(posts[0], { text: 'stored before a crash' }, bounds));
   await giveBack();
   expect(await worked('fay', '--reply --limit 1', 'touch fay')).toMatchObject([{ outcome: 'confirmed' }]);
   expect(existsSync(join(ws.root, 'fay'))).toBe(false);

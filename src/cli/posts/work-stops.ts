@@ -32,6 +32,7 @@ export function stopsOf({ out, stopped }: Call, drainMs: number | undefined): St
   drain.addEventListener('abort', () => {
     if (drainMs === undefined) return stopNow(drain.reason);
     say(`• stopping (${drain.reason}): no new post is taken, and runs have ${drainMs / 1_000} s to finish`);
+    // This also ends the waits for stdout and stderr, which may outlast the runs.
     setTimeout(() => stopNow('the time of --drain is over'), drainMs).unref();
     setTimeout(() => {
       for (const signal of STOP_SIGNALS) process.on(signal, () => stopNow(`${signal}, the second signal`));

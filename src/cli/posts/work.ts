@@ -1,12 +1,13 @@
 /** `cotal work`: runs a command for each post of an agent. */
-import type { Agent } from '../../client/client.ts';
+import type { Agent, WorkOutcome } from '../../client/client.ts';
+import { LONGEST_MS, MAX_CONCURRENCY, type WorkRules, withDefaults } from '../../client/working/rules.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { coveredByAny } from '../../domain/names.ts';
 import { idText } from '../../domain/terminal-text.ts';
 import { JoinedChannels } from '../../services/local/joined-channels.ts';
 import { INPUTS } from '../../work/command-input.ts';
-import { EXIT_LATER, EXIT_PARK, type Outcome } from '../../work/job.ts';
-import { mustExist } from '../../work/run.ts';
+import { EXIT_LATER, EXIT_PARK } from '../../work/command-run.ts';
+import { mustExist } from '../../work/subprocess.ts';
 import { work } from '../../work/worker.ts';
 import { asAgent, warningsBesidesDaemon } from '../shared/as-agent.ts';
 import { duration, integerIn, oneOf } from '../shared/flags.ts';
@@ -32,10 +33,6 @@ interface Options {
   readonly limit?: number;
 }
 
-const DAY_MS = 86_400_000;
-/** So many posts can be unconfirmed at a time. */
-const WINDOW = 256;
-
 const RULES = `
 The command gets the post on stdin, and COTAL_FROM, COTAL_CHANNEL, COTAL_ID and
 COTAL_ATTEMPT in its environment. Exit 0 confirms the post, ${EXIT_PARK} parks it, and ${EXIT_LATER}
@@ -43,7 +40,9 @@ means "not now" and costs no attempt. After any other exit it is run again.`;
 
 /** A bare number counts seconds, as for timeout(1). */
 const time = (name: string) => (text: string) =>
-  /^\s*\d+\s*$/.test(text) ? 1_000 * integerIn(name, 1, DAY_MS / 1_000)(text) : duration(name, 'ms', 1, DAY_MS)(text);
+  /^\s*\d+\s*$/.test(text)
+    ? 1_000 * integerIn(name, 1, LONGEST_MS / 1_000)(text)
+    : duration(name, 'ms', 1, LONGEST_MS)(text);
 
 export const define: Define = (command, frame) => {
   command
@@ -67,7 +66,7 @@ export const define: Define = (command, frame) => {
     .option(
       '--concurrency <n>',
       'work on this many posts at once, in no fixed order (default: 1)',
-      integerIn('--concurrency', 1, WINDOW),
+      integerIn('--concurrency', 1, MAX_CONCURRENCY),
     )
     .option(
       '--drain <duration>',
@@ -137,26 +136,32 @@ function workAs({ out }: Call, agent: Agent, command: string[], options: Options
     input: options.input ?? 'text',
     replies: options.reply === true,
     output: out.json ? stderr : stdout,
-    attempts: options.attempts ?? 3,
-    timeoutMs: options.timeout ?? 30 * 60_000,
-    graceMs: options.grace ?? 5_000,
-    backOffMs: options.backoff ?? 1_000,
-    pauseMs: options.pause ?? 60_000,
-    onlyMine: options.onlyMine,
-    mostHops: options.maxHops ?? 8,
-    mostDeliveries: options.maxDeliveries,
-    concurrency: options.concurrency,
-    limit: options.limit,
-    tell: (outcome) =>
-      out.json ? void stdout.write(`${JSON.stringify(outcome)}\n`) : say(`${lineOf(outcome)} (${detailsOf(outcome)})`),
-    tellPause: ({ streak, waitMs }) => say(`! ${streak} posts in a row have failed; pausing for ${waitMs / 1_000} s`),
+    rules: rulesOf(options),
+    listener: {
+      outcome: (outcome) => {
+        if (out.json) void stdout.write(`${JSON.stringify(outcome)}\n`);
+        else say(`${lineOf(outcome)} (${detailsOf(outcome)})`);
+      },
+      stalled: ({ channel, seq }, why) => say(`! ${channel} #${seq} waits: ${why}`),
+      paused: ({ streak, waitMs }) => say(`! ${streak} posts in a row have failed; pausing for ${waitMs / 1_000} s`),
+    },
   });
 }
 
-const detailsOf = ({ id, durationMs }: Outcome): string =>
+const rulesOf = (options: Options): WorkRules =>
+  withDefaults({
+    ...options,
+    timeoutMs: options.timeout,
+    graceMs: options.grace,
+    backoffMs: options.backoff,
+    pauseMs: options.pause,
+    drainMs: options.drain,
+  });
+
+const detailsOf = ({ id, durationMs }: WorkOutcome): string =>
   durationMs === undefined ? idText(id) : `${idText(id)}, ran ${durationMs / 1_000} s`;
 
-function lineOf({ outcome, channel, seq, from, attempt, reason, replySeq, waitMs = 0 }: Outcome): string {
+function lineOf({ outcome, channel, seq, from, attempt, reason, replySeq, waitMs = 0 }: WorkOutcome): string {
   const post = `${channel} #${seq} of ${from}`;
   const again = `next run in ${waitMs / 1_000} s`;
   const reach = from.startsWith('hosted.') ? ', for local readers only: the link is one-way' : '';

@@ -40,10 +40,14 @@ export interface CommandEntry {
   readonly commands?: readonly CommandEntry[];
 }
 
+/** A container sets COTAL_SPACE too, so it takes a variable of the post to recognize a run. */
+const spaceInRun = (env: NodeJS.ProcessEnv): string | undefined => (env.COTAL_SEQ ? env.COTAL_SPACE : undefined);
+
 export class Frame {
   readonly #out: Output;
   readonly #shared: () => SharedOptions;
   #stop: AbortController | undefined;
+  #hasWarnedOfSpace = false;
   code: ExitCode = 0;
   /** All commands, for those that need the whole list. */
   readonly commands: readonly CommandEntry[];
@@ -63,8 +67,8 @@ export class Frame {
       const call: Call = {
         out: this.#out,
         shared,
-        workspace: () => workspaceOf(shared),
-        workspaceToCreate: () => workspaceToCreate(shared),
+        workspace: () => this.#checked(workspaceOf(shared), shared),
+        workspaceToCreate: () => this.#checked(workspaceToCreate(shared), shared),
         stopped: () => this.#stopped(),
       };
       try {
@@ -73,6 +77,19 @@ export class Frame {
         if (!this.#isStop(error)) throw error;
       }
     };
+  }
+
+  /** Inside a run of `cotal work`, warns once if the default space is not that of the worker. */
+  #checked(workspace: Workspace, shared: SharedOptions): Workspace {
+    const workersSpace = spaceInRun(process.env);
+    const isOther = workersSpace !== undefined && workersSpace !== workspace.space;
+    if (isOther && shared.space === undefined && !this.#hasWarnedOfSpace) {
+      this.#hasWarnedOfSpace = true;
+      this.warn(
+        `! this command uses the space ${workspace.space}, but its worker is in ${workersSpace}; add --space "$COTAL_SPACE" to stay there`,
+      );
+    }
+    return workspace;
   }
 
   /** Whether the error only says that the command was asked to stop, which is no failure. */

@@ -8,10 +8,11 @@ import type { ClientContext } from '../../machines/client/client.machine.ts';
 import { readingMachine } from '../../machines/client/reading.machine.ts';
 import { ask, listen } from '../../services/bind-effects.ts';
 import type { AgentConnection } from '../agent-connection.ts';
+import { aSignal, aWait, aWholeNumber, checkOptions, orDigits } from '../check-options.ts';
 import type { Daemon } from '../daemon.ts';
 import type { Confirmed, OwnCopies } from './copies.ts';
 import { type Beat, Demand } from './demand.ts';
-import type { LiveQueue } from './live-queue.ts';
+import { LiveQueue } from './live-queue.ts';
 import { Puller } from './puller.ts';
 import { type Reading, ReadLoop } from './read-loop.ts';
 import type { Receiver, Surfaced } from './receiver.ts';
@@ -56,6 +57,16 @@ export interface OpenRead {
   end(): Promise<void>;
 }
 
+/** The read of a worker. It surfaces only copies, because nothing would keep a live post whose run fails. */
+export interface SlotRead {
+  /** Waits for the next post, and holds it. Undefined after `stopPulling`, and once the client closes. */
+  next(freeSlots: () => number): Promise<Surfaced | undefined>;
+  /** No further post surfaces. The posts that are held stay so. */
+  stopPulling(): void;
+  /** Returns the posts that are still held. */
+  end(): Promise<void>;
+}
+
 export interface InboxSetting {
   readonly link: AgentConnection;
   readonly daemon: Daemon;
@@ -70,6 +81,14 @@ export interface InboxSetting {
 }
 
 const SETTLED = { type: 'copies.settled' } as const;
+/** The daemon holds large posts back until it hears that they are wanted. A slot that has waited this long tells it. */
+const ANNOUNCE_MS = 50;
+/** Stays empty: it stands for the live posts in a read that takes none. */
+const NO_LIVE_POSTS = new LiveQueue({ limit: 0, dropped: () => {} });
+
+const aLimit = orDigits(aWholeNumber(0));
+const READ_OPTIONS = { limit: aLimit, idleMs: aWait, signal: aSignal };
+const TAKE_OPTIONS = { limit: aLimit, waitMs: aWait, signal: aSignal };
 
 export class Inbox {
   readonly #setting: InboxSetting;
@@ -150,6 +169,7 @@ export class Inbox {
    *   consumer is gone (with `follow`: for good), `client.pull-lost`.
    */
   async *read(options: ReadOptions = {}): AsyncGenerator<Surfaced, void, void> {
+    checkOptions(options, READ_OPTIONS);
     const { limit = Number.POSITIVE_INFINITY, idleMs = 0, follow = false } = options;
     const { loop, end } = this.#begin(options);
     try {
@@ -164,13 +184,17 @@ export class Inbox {
   }
 
   /** Reads posts as a batch, for callers that cannot stay in a loop, such as the handler of a request. */
-  async take({ limit = 20, waitMs = 0, signal }: TakeOptions): Promise<Batch> {
+  async take(options: TakeOptions): Promise<Batch> {
+    checkOptions(options, TAKE_OPTIONS);
+    const { limit = 20, waitMs = 0, signal } = options;
     const { loop, end } = this.#begin(signal === undefined ? {} : { signal });
     const posts = await gather(loop, limit, waitMs).catch(async (error: unknown) => {
       await end();
       throw error;
     });
-    if (posts.length < limit && (signal?.aborted === true || this.#setting.closed() !== null)) posts.length = 0;
+    const isOver = signal?.aborted === true || this.#setting.closed() !== null;
+    // A batch that was cut short goes back as a whole.
+    if (isOver && posts.length < limit) posts.length = 0;
     if (posts.length === 0) await end();
     else loop.pause();
     return { posts, giveBack: end, confirm: () => Promise.all(posts.map((post) => post.confirm())).finally(end) };
@@ -180,7 +204,9 @@ export class Inbox {
     let current: AbortSignal | undefined;
     const { loop, end } = this.#begin({ follow: true }, () => current?.aborted === true);
     const wake = (): void => loop.wake();
-    const take = ({ limit = 20, waitMs = 0, signal }: TakeOptions = {}): Promise<Surfaced[]> => {
+    const take = async (options: TakeOptions = {}): Promise<Surfaced[]> => {
+      checkOptions(options, TAKE_OPTIONS);
+      const { limit = 20, waitMs = 0, signal } = options;
       current = signal;
       loop.resume();
       signal?.addEventListener('abort', wake);
@@ -192,9 +218,29 @@ export class Inbox {
     return { take, end };
   }
 
+  openForSlots(): SlotRead {
+    const pulling = new AbortController();
+    const { loop, end } = this.#begin({ follow: true, hasSlots: true, signal: pulling.signal });
+    const next = async (freeSlots: () => number): Promise<Surfaced | undefined> => {
+      const announcing = setTimeout(() => loop.announce(freeSlots()), ANNOUNCE_MS);
+      try {
+        const post = await loop.next(freeSlots(), Number.POSITIVE_INFINITY);
+        post?.hold();
+        return post;
+      } finally {
+        clearTimeout(announcing);
+      }
+    };
+    const stopPulling = (): void => {
+      pulling.abort();
+      loop.pause();
+    };
+    return { next, stopPulling, end };
+  }
+
   /** `end` resolves when the copies have gone back; it may be called again. */
   #begin(
-    { follow = false, liveOnly = false, signal }: ReadOptions,
+    { follow = false, liveOnly = false, hasSlots = false, signal }: ReadOptions & { hasSlots?: boolean },
     isAborted = () => signal?.aborted === true,
   ): { loop: ReadLoop; end(): Promise<void> } {
     const { link, daemon, copies, receiver, live, space, member, closed } = this.#setting;
@@ -207,7 +253,8 @@ export class Inbox {
     const loop: ReadLoop = new ReadLoop({
       reading,
       receiver,
-      live,
+      live: hasSlots ? NO_LIVE_POSTS : live,
+      hasSlots,
       puller,
       demand: puller && copies && new Demand({ link, daemon, member: copies.member, changed: () => loop.wake(), beat }),
       turn: this.#turn,
@@ -224,7 +271,7 @@ export class Inbox {
       signal?.removeEventListener('abort', wake);
       loop.end();
       const isIdle = (): boolean => reading.getSnapshot().status !== 'active' || reading.getSnapshot().matches('Idle');
-      // It rejects if the actor is stopped, which is as good.
+      // The wait rejects if the actor is stopped, and then the read has ended too.
       if (!isIdle()) await waitFor(reading, isIdle).catch(() => {});
       this.#loop = undefined;
     };
@@ -244,8 +291,9 @@ async function gather(loop: ReadLoop, limit: number, waitMs: number): Promise<Su
     const post = await loop.next(limit - posts.length, posts.length === 0 ? waitMs : 0);
     if (post === undefined) break;
     post.hold();
+    posts.push(post);
     // A live post leaves the pull waiting for the rest of `waitMs`.
-    if (posts.push(post) === 1) loop.endWait();
+    if (posts.length === 1) loop.endWait();
   }
   return posts;
 }

@@ -7,7 +7,7 @@ import type { PulledCopy } from './copies.ts';
 /** A reader is fast after so many posts in a row, none of which took longer than this. */
 const FAST_POSTS = 16;
 const FAST_MS = 250;
-/** It then pulls what it handles in this time, at most a page. */
+/** A fast reader pulls what it handles in this time, at most a page. */
 const BATCH_MS = 250;
 const PAGE = 64;
 
@@ -21,9 +21,15 @@ export class Pace {
     return this.#behind === 0;
   }
 
+  /** How many copies one pull may ask for, however fast the reader is. */
+  get available(): number {
+    return Math.max(1, Math.min(PAGE, this.#behind ?? 0));
+  }
+
+  /** How many copies to pull for a reader that handles one after the other. */
   get batch(): number {
     if (this.#posts < FAST_POSTS) return 1;
-    return Math.max(1, Math.min(PAGE, this.#behind ?? 0, Math.ceil(BATCH_MS / this.#meanMs)));
+    return Math.min(this.available, Math.ceil(BATCH_MS / this.#meanMs));
   }
 
   /** Redeliveries are pulled one by one: a copy that went back a second time would queue behind the others. */

@@ -30,7 +30,7 @@ export class Puller {
   #pull: (Pull & { readonly waitingSince: number }) | undefined;
   /** When the broker last had no copy. */
   #emptyAt = Number.NEGATIVE_INFINITY;
-  /** A time at or after which it had none. */
+  /** The earliest time for which the broker's last "no copy" holds. */
   #emptyFrom = Number.NEGATIVE_INFINITY;
   /** Until when the copies that have not surfaced may do so. */
   #freshUntil = Number.POSITIVE_INFINITY;
@@ -67,12 +67,12 @@ export class Puller {
     return performance.now() - this.#emptyAt <= EMPTY_MS;
   }
 
-  /** Whether it has said so at this time or later. */
+  /** Whether the broker has said that it has no copy, at this time or later. */
   isEmptySince(time: number): boolean {
     return this.isEmpty && this.#emptyFrom >= time;
   }
 
-  /** Whether it has no copy, as far as is known. */
+  /** Whether the broker has no copy, as far as is known. */
   get isDry(): boolean {
     return this.isEmpty || this.waitedMs > EMPTY_MS;
   }
@@ -85,7 +85,7 @@ export class Puller {
   /** Pulls up to `wanted` copies. It waits for one only with `waitMs`; `ended` is not called for a cancelled pull. */
   pull(wanted: number, waitMs: number, ended: () => void): void {
     const { copies, receiver, changed } = this.#setting;
-    const batch = waitMs > 0 ? 1 : Math.min(this.pace.batch, wanted);
+    const batch = waitMs > 0 ? 1 : wanted;
     let found = 0;
     const askedAt = performance.now();
     if (!receiver.isAhead) this.#freshUntil = Number.POSITIVE_INFINITY;

@@ -28,6 +28,8 @@ export interface ReadLoopSetting {
   readonly demand: Demand | undefined;
   readonly receiver: Receiver;
   readonly live: LiveQueue;
+  /** The caller starts work on all the posts that it wants at once, and takes only copies. */
+  readonly hasSlots: boolean;
   /** Since when only live posts have surfaced, without a pull. It outlasts a read, which may be for a single post. */
   readonly turn: { liveSince: number | undefined };
   /** Undefined in open mode, where nothing depends on the connection. */
@@ -104,6 +106,12 @@ export class ReadLoop {
     this.#setting.demand?.renew();
   }
 
+  /** Tells the daemon anew how many posts the waiting caller takes. */
+  announce(wanted: number): void {
+    this.resume();
+    this.#setting.demand?.want(wanted);
+  }
+
   /** Ends a pull that has waited at least this long, so that the broker is asked anew. */
   endWait(leastMs = 0): void {
     if ((this.#setting.puller?.waitedMs ?? -1) >= leastMs) this.pause();
@@ -116,13 +124,14 @@ export class ReadLoop {
   }
 
   #take(askedAt: number): Surfaced | undefined {
-    const { puller, receiver, turn } = this.#setting;
+    const { puller, receiver, demand, turn, hasSlots } = this.#setting;
     const now = performance.now();
     const isCopiesTurn = now - (turn.liveSince ?? now) > TURN_MS && now - askedAt < TURN_MS;
     const copies = puller === undefined || puller.isDry ? 'none' : isCopiesTurn ? 'next' : 'unknown';
-    const post = receiver.take(copies, () => this.#setting.demand?.tookCopy());
+    const tookCopy = (): void => demand?.tookCopy();
+    const post = hasSlots ? receiver.takeCopy(tookCopy) : receiver.take(copies, tookCopy);
     if (post === undefined) return undefined;
-    if (post.durable) this.#setting.demand?.tookCopy();
+    if (post.durable) tookCopy();
     else turn.liveSince ??= now;
     const slow = puller?.isAhead === true ? setTimeout(() => this.pause(), AHEAD_MS).unref() : undefined;
     this.#current = { since: now, durable: post.durable, slow };
@@ -158,7 +167,8 @@ export class ReadLoop {
     const mayWait =
       (puller.isEmpty && !isLast) || (leftMs === Number.POSITIVE_INFINITY && live.isEmpty && puller.pace.isCaughtUp);
     const waitMs = leftMs > 0 ? Math.ceil(Math.min(leftMs, LONGEST_WAIT_MS)) : LOOK_MS;
-    puller.pull(wanted, mayWait ? waitMs : 0, () => {
+    const batch = this.#setting.hasSlots ? puller.pace.available : puller.pace.batch;
+    puller.pull(Math.min(wanted, batch), mayWait ? waitMs : 0, () => {
       turn.liveSince = undefined;
     });
   }

@@ -176,7 +176,7 @@ export class Receiver {
    * @param skipped Called for a copy that is confirmed without surfacing.
    */
   take(copies: 'next' | 'unknown' | 'none', skipped?: () => void): Surfaced | undefined {
-    const { live, isLeaving, isTaken } = this.#setting;
+    const { live, isTaken } = this.#setting;
     if (this.#current?.state === 'current') {
       this.#current.state = 'passed';
       this.#setting.runsChanged?.();
@@ -191,6 +191,12 @@ export class Receiver {
       const source = seq === null ? 'live' : 'backfill';
       return this.#surface(receipt, { message, channel: message.channel, seq, source, redelivered: false }, uncopied);
     }
+    return this.takeCopy(skipped);
+  }
+
+  /** As `take`, for a caller that holds every post and wants none without a copy. */
+  takeCopy(skipped?: () => void): Surfaced | undefined {
+    const { isLeaving, isTaken } = this.#setting;
     for (const [receipt, { message, copy }] of this.#ahead) {
       this.#ahead.delete(receipt);
       if (isLeaving(copy)) {

@@ -20,7 +20,12 @@ export const clientErrors = defineErrors({
   'client.reading': {
     kind: 'refuse',
     template: 'this client is already reading the inbox of {member}',
-    help: 'End the other read() first, or share its posts.',
+    help: 'End the other read() or work() first, or share its posts.',
+  },
+  'client.unknown-option': {
+    kind: 'refuse',
+    template: 'there is no option "{option}", only {known}',
+    help: 'Nothing was done.',
   },
   'client.delay': {
     kind: 'refuse',

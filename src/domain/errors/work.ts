@@ -19,6 +19,21 @@ export const workErrors = defineErrors({
     help: 'Nothing was posted. "cotal work --reply" can answer such a post.',
     exit: 65,
   },
+  'work.withdrawn': {
+    kind: 'refuse',
+    template: '{channel} #{seq} is no longer pending',
+    help: 'It was cancelled or purged, or another reader has settled it. The result of its handler is not posted.',
+  },
+  'work.timeout': {
+    kind: 'retry',
+    template: 'the handler of {channel} #{seq} has no result within {ms} ms',
+    help: 'This is a failed attempt. The option timeoutMs of work() sets the limit.',
+  },
+  'work.stopped': {
+    kind: 'retry',
+    template: 'the worker has stopped before the handler of {channel} #{seq} was done',
+    help: 'The post goes to the next worker. The option drainMs of work() gives handlers time to finish.',
+  },
   'park.no-copy': {
     kind: 'refuse',
     template: 'the post {id} of {channel} arrived without a durable copy, so it cannot be parked',

@@ -157,6 +157,9 @@ export const shownFields: Readonly<Record<string, Shown>> = {
   // Worker.
   timeoutMs: 'name',
   graceMs: 'name',
+  drainMs: 'name',
+  concurrency: 'name',
+  workers: 'name',
   pauseMs: 'name',
   streak: 'name',
   isClosing: 'name',

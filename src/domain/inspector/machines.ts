@@ -107,6 +107,7 @@ export const contextReviews: Readonly<Record<string, ContextReview>> = {
   connection: { shown: [] },
   posting: { shown: [] },
   'room-wait': { shown: ['limit', 'awaited', 'isOverdue'] },
+  'work-pool': { shown: ['concurrency', 'drainMs', 'attempts', 'graceMs', 'backOffMs', 'pauseMs', 'workers'] },
   worker: {
     shown: [
       ...['attempts', 'graceMs', 'backOffMs', 'pauseMs'],

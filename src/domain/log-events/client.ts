@@ -48,5 +48,35 @@ export const clientEvents = defineEvents({
     line: '! client: {count} replies that ask has returned may stay pending: {reason}',
     meaning: 'The client was closed before the daemon had confirmed them. A reader of the agent gets them again.',
   },
+  'client.work-failed': {
+    level: 'warn',
+    line: '! client: attempt {attempt} at {channel} #{seq} failed ({reason}); next run in {waitMs} ms',
+    meaning: 'A handler of `work()` has thrown or timed out. The reason is the message of its error.',
+  },
+  'client.work-parked': {
+    level: 'error',
+    line: '✗ client: {channel} #{seq} is parked: {reason}; see "cotal parked"',
+    meaning: '`work()` has set a post aside. It stays until it is retried or dropped.',
+  },
+  'client.work-paused': {
+    level: 'warn',
+    line: '! client: {streak} posts in a row have failed; pausing for {waitMs} ms',
+    meaning: 'The fault is hardly that of the posts, so `work()` slows down until a run succeeds.',
+  },
+  'client.work-waits': {
+    level: 'warn',
+    line: '! client: {channel} #{seq} waits: {reason}',
+    meaning: '`work()` keeps the post and the result of its handler, and asks the mesh again every second.',
+  },
+  'client.work-stuck': {
+    level: 'warn',
+    line: '! client: the handler of {channel} #{seq} ignores its signal; it keeps its slot until it returns',
+    meaning: 'A handler goes on after its time-out or a cancel. Pass its signal to whatever it waits for.',
+  },
+  'client.work-unanswered': {
+    level: 'warn',
+    line: '! client: {channel} #{seq} is done, but not answered: {reason}',
+    meaning: 'No reply can reach the sender. The result of the handler is dropped, and the post is confirmed.',
+  },
   'client.closed': { level: 'error', meaning: 'The connection was closed for good, and why.' },
 });

@@ -1,14 +1,15 @@
 /**
- * worker: runs a command for each post, one post at a time; `--concurrency` runs several of these. The post and the
- * processes are in `src/work/`.
+ * worker: one slot of a `work-pool`. It takes one post at a time, and runs a handler or a command for it. The post itself
+ * is in `src/client/working/job.ts`.
  *
  *   J1  a post is confirmed only after a run has succeeded and its reply is stored, or if its reply was found
  *   J2  a post is kept until it is confirmed, parked or withdrawn, so no later post overtakes it
  *   J3  only failed runs count. After `attempts` of them the post is parked
  *   J4  after three posts in a row have failed, every run waits for a pause that grows, until one succeeds
- *   J5  a run that has failed or is cut short ends with all of its processes: TERM, then KILL
+ *   J5  a run that has failed or is cut short is told to end, then killed, and keeps its slot until it is gone
  *   J6  a stop or a fault starts no run and gives the post back. What a finished run has earned is still tried once
- *   J7  what the mesh does not answer, or refuses for now, is asked again, without another run
+ *   J7  what the mesh does not answer, or refuses for now, is asked again, without another run. A post that comes
+ *       again after an outage is first left to the worker that had it
  *   J8  a run, or the wait for the next one, ends when its post is no longer pending, and nothing follows from it
  *   J9  a drain starts no run. The one that has begun may finish, and is not counted if it fails
  */
@@ -24,19 +25,24 @@ export type TakeFact = { type: 'post.taken' } | { type: 'limit.reached' };
 export type CheckFact =
   | { type: 'post.due' }
   | { type: 'post.answered' }
-  /** It has been delivered too often. */
+  /** The post has come again after an outage, so another worker may be about to settle it. */
+  | { type: 'post.contested' }
+  /** The post has been delivered too often. */
   | { type: 'post.exhausted' }
   | Withdrawn
   | Stalled;
 export type RunFact =
   | { type: 'run.succeeded' }
   | { type: 'run.failed' }
-  /** The command said "not now". */
+  /** The run said "not now". */
   | { type: 'run.deferred' }
-  /** The command said that no run of this post can succeed. */
+  /** The run said that no run of this post can succeed. */
   | { type: 'run.rejected' }
-  /** It has printed more than a reply holds, and may still be running. */
+  /** The command has printed more than a reply holds, and may still be running. */
   | { type: 'run.overflowed' };
+/** Nothing is left of the run: its processes have ended, or its handler has returned. */
+export type RunGone = { type: 'run.gone' };
+export type EndCause = 'failure' | 'deferral' | 'rejection' | 'timeout' | 'overflow' | 'withdrawal' | 'stop';
 export type ReplyFact =
   /** The reply is stored, or there is none. */
   | { type: 'reply.settled' }
@@ -55,13 +61,13 @@ export type WorkerEvent =
   | EffectFailed
   | TakeFact
   | { type: 'post.released' }
-  | { type: 'processes.gone' }
+  | RunGone
   | { type: 'drain.requested' }
   | { type: 'stop.requested' };
 
 export interface WorkerInput {
   readonly attempts: number;
-  /** Between TERM and KILL. */
+  /** How long a run has to end before it is killed. */
   readonly graceMs: number;
   /** The first wait before a repeated run, and the first pause. */
   readonly backOffMs: number;
@@ -75,8 +81,8 @@ export interface WorkerContext extends WorkerInput {
   readonly retries: number;
   /** Posts that have failed since the last one that was confirmed. */
   readonly streak: number;
-  /** Why the run's processes are ended. */
-  readonly cause: 'failure' | 'deferral' | 'rejection' | 'timeout' | 'overflow' | 'withdrawal' | 'stop' | null;
+  /** Why the run is ended. */
+  readonly cause: EndCause | null;
   /** No further post is taken. Each of these three implies those above it. */
   readonly isClosing: boolean;
   /** No further run is started. */
@@ -105,11 +111,11 @@ const worker = setup({
   actors: {
     takePost: promiseEffect<TakeFact, undefined>('takePost'),
     checkPost: promiseEffect<CheckFact, { retries: number }>('checkPost'),
-    runCommand: promiseEffect<RunFact, { attempts: number }>('runCommand'),
+    runPost: promiseEffect<RunFact, { attempts: number }>('runPost'),
     timeRun: promiseEffect<{ type: 'run.overdue' }, undefined>('timeRun'),
     watchPost: promiseEffect<Withdrawn, undefined>('watchPost'),
-    terminateRun: promiseEffect<{ type: 'processes.gone' }, Pick<WorkerContext, 'cause'>>('terminateRun'),
-    killRun: promiseEffect<{ type: 'processes.gone' }, undefined>('killRun'),
+    terminateRun: promiseEffect<RunGone, Pick<WorkerContext, 'cause'>>('terminateRun'),
+    killRun: promiseEffect<RunGone, undefined>('killRun'),
     postReply: promiseEffect<ReplyFact, undefined>('postReply'),
     confirmPost: promiseEffect<SettleFact, undefined>('confirmPost'),
     parkPost: promiseEffect<SettleFact, undefined>('parkPost'),
@@ -143,14 +149,15 @@ const worker = setup({
     grace: ({ context }) => context.graceMs,
     rest: ({ context }) => restMs(context),
     askAgain: 1_000,
+    /** Several times `askAgain`, at which the other worker repeats its requests. */
+    yield: 4_000,
   },
 });
 
 const giveUp = { target: '#worker.Releasing', actions: 'keepStopping' } as const;
 const stalled = [{ guard: 'isStopping', target: '#worker.Releasing' }, { target: 'Stalled' }] as const;
 const drain = { target: '#worker.Releasing', actions: 'keepDraining' } as const;
-const endRun = (cause: WorkerContext['cause']) =>
-  ({ target: 'Ending', actions: { type: 'keepCause', params: { cause } } }) as const;
+const endRun = (cause: EndCause) => ({ target: 'Ending', actions: { type: 'keepCause', params: { cause } } }) as const;
 const stopRun = { target: 'Ending', actions: ['keepStopping', endRun('stop').actions] } as const;
 
 /** The state in which an effect is asked of the mesh until it answers. */
@@ -202,15 +209,22 @@ export const workerMachine = worker.createMachine({
       on: {
         'post.due': [{ guard: not('isDraining'), target: 'Running' }, { target: 'Releasing' }],
         'post.answered': 'Confirming',
+        'post.contested': [{ guard: not('isDraining'), target: 'Yielding' }, { target: 'Releasing' }],
         'post.exhausted': 'Parking',
         'post.withdrawn': 'Releasing',
         'drain.requested': drain,
       },
     },
 
+    Yielding: {
+      description: 'The worker that had the post before the outage gets time to post its result.',
+      after: { yield: 'Checking' },
+      on: { 'drain.requested': drain, 'stop.requested': giveUp },
+    },
+
     Running: {
       invoke: [
-        effect('runCommand', ({ context }) => ({ attempts: context.failures + 1 })),
+        effect('runPost', ({ context }) => ({ attempts: context.failures + 1 })),
         effect('timeRun'),
         effect('watchPost'),
       ],
@@ -238,7 +252,7 @@ export const workerMachine = worker.createMachine({
         Killing: { invoke: effect('killRun') },
       },
       on: {
-        'processes.gone': [
+        'run.gone': [
           { guard: 'isUnfit', target: 'Parking' },
           { guard: or(['isWithdrawn', 'isDraining']), target: 'Releasing' },
           { guard: 'isDeferred', target: 'Resting' },

@@ -16,8 +16,6 @@ import { managerIdentity } from '../../../src/services/local/manager-identity.ts
 import { findMesh } from '../../../src/services/local/mesh-registry.ts';
 import { credsPath, keepCreds, mint, openCreds } from '../../../src/services/local/mint.ts';
 import { markStopped } from '../../../src/services/local/process-record.ts';
-import { Outlet } from '../../../src/work/outlet.ts';
-import { work } from '../../../src/work/worker.ts';
 import { drawnTree, watchRunningTree } from '../../support/actor-tree.ts';
 import { connectAsAccount, joinDurably } from '../../support/agents.ts';
 import { registerMesh } from '../../support/cli.ts';
@@ -85,10 +83,9 @@ async function runAgents(mesh: Mesh): Promise<void> {
     await inbox.read({ limit: 1, wait_seconds: 0 }, { id: 1, signal: new AbortController().signal });
     await inbox.close();
   });
-  await tree.during('cotal work, beside its agent', async () => {
+  await tree.during('agent.work, cotal work', async () => {
     const stop = new AbortController();
-    const outlet = new Outlet({ fd: 2, stop: stop.signal });
-    const working = work({ agent: ann, command: ['true'], stop: stop.signal, stdout: outlet, stderr: outlet });
+    const working = ann.work(() => {}, { signal: stop.signal });
     stop.abort();
     await working;
   });

@@ -15,7 +15,7 @@ const isDrain = (step: WorkerStep): boolean => step.heard('drain.requested') && 
 const isFault = (step: WorkerStep): boolean => step.heard('effect.failed') && step.from !== 'terminateRun';
 /** The processes of a run were ended for one of these causes, and are gone now. */
 const hasEnded = (step: WorkerStep, ...causes: string[]): boolean =>
-  step.heard('processes.gone') && causes.includes(step.before.context.cause);
+  step.heard('run.gone') && causes.includes(step.before.context.cause);
 const hasFailed = (step: WorkerStep): boolean =>
   hasEnded(step, 'failure', 'timeout') && !step.before.context.isDraining;
 const isUnfit = (step: WorkerStep): boolean => hasEnded(step, 'rejection', 'overflow');
@@ -44,12 +44,12 @@ export const samples = samplesOf(workerMachine, {
   events: facts('limit.reached', 'drain.requested', 'stop.requested'),
   answers: {
     takePost: facts('post.taken', 'limit.reached'),
-    checkPost: facts('post.due', 'post.answered', 'post.exhausted', 'post.withdrawn', 'mesh.stalled'),
-    runCommand: facts('run.succeeded', 'run.failed', 'run.deferred', 'run.rejected', 'run.overflowed'),
+    checkPost: facts('post.due', 'post.answered', 'post.contested', 'post.exhausted', 'post.withdrawn', 'mesh.stalled'),
+    runPost: facts('run.succeeded', 'run.failed', 'run.deferred', 'run.rejected', 'run.overflowed'),
     timeRun: facts('run.overdue'),
     watchPost: facts('post.withdrawn'),
-    terminateRun: facts('processes.gone'),
-    killRun: facts('processes.gone'),
+    terminateRun: facts('run.gone'),
+    killRun: facts('run.gone'),
     postReply: facts('reply.settled', 'reply.unfit', 'post.withdrawn', 'mesh.stalled'),
     confirmPost: facts('post.settled', 'mesh.stalled'),
     parkPost: facts('post.settled', 'mesh.stalled'),
@@ -75,7 +75,7 @@ export const samples = samplesOf(workerMachine, {
   promises: [
     {
       clause: 'J1',
-      says: 'the worker posts a reply after its command has succeeded, and in no other case',
+      says: 'the worker posts a reply after its run has succeeded, and in no other case',
       when: isFirstAsk,
       holds: (step) => starts(step, 'postReply') === step.heard('run.succeeded') || 'it is posted, or lost',
     },
@@ -88,7 +88,7 @@ export const samples = samplesOf(workerMachine, {
     },
     {
       clause: 'J1',
-      says: 'before every run of the command, the worker checks that the post still needs to be handled',
+      says: 'before every run, the worker checks that the post still needs to be handled',
       when: (step) => step.heard('post.taken') || (step.elapsed === 'rest' && step.before.is('Resting')),
       holds: (step) =>
         (starts(step, 'checkPost') && step.started('checkPost')?.retries > 0 === step.before.is('Resting')) ||
@@ -96,10 +96,10 @@ export const samples = samplesOf(workerMachine, {
     },
     {
       clause: 'J1',
-      says: 'the worker runs its command only for a post that still needs handling, and never while it drains or stops',
+      says: 'the worker starts a run only for a post that still needs handling, and never while it drains or stops',
       when: () => true,
       holds: (step) =>
-        step.started('runCommand')?.attempts ===
+        step.started('runPost')?.attempts ===
           (step.heard('post.due') && !step.before.context.isDraining ? step.before.context.failures + 1 : undefined) ||
         'it runs without a reason, or not at all',
     },
@@ -109,14 +109,16 @@ export const samples = samplesOf(workerMachine, {
       when: ({ before }) => before.begun && before.status === 'active' && !before.is('Releasing'),
       holds: (step) => {
         const { before } = step;
-        const isIdle = ['Resting', ...Object.keys(ASKED).map((state) => `${state}.Stalled`)].some(before.is);
+        const isIdle = ['Resting', 'Yielding', ...Object.keys(ASKED).map((state) => `${state}.Stalled`)].some(
+          before.is,
+        );
         const isDue =
           (!['Waiting', 'Running'].some(before.is) &&
             (step.heard('post.settled', 'post.withdrawn') || isFault(step))) ||
           hasEnded(step, 'withdrawal') ||
           (isStop(step) && isIdle) ||
-          (isDrain(step) && ['Checking', 'Resting'].some(before.is)) ||
-          (before.context.isDraining && step.heard('post.due', 'processes.gone') && !isUnfit(step)) ||
+          (isDrain(step) && ['Checking', 'Yielding', 'Resting'].some(before.is)) ||
+          (before.context.isDraining && step.heard('post.due', 'post.contested', 'run.gone') && !isUnfit(step)) ||
           (before.context.isStopping && step.heard('mesh.stalled'));
         return starts(step, 'releasePost') === isDue || 'a later post overtakes it, or it is kept for ever';
       },
@@ -144,14 +146,14 @@ export const samples = samplesOf(workerMachine, {
     },
     {
       clause: 'J3',
-      says: 'only a failed or timed-out run of the command counts as a failed attempt',
+      says: 'only a failed or timed-out run counts as a failed attempt',
       when: ({ before, after }) => before.begun && after.context.failures >= before.context.failures,
       holds: (step) =>
         step.after.context.failures === step.before.context.failures + Number(hasFailed(step)) || 'it miscounts',
     },
     {
       clause: 'J3',
-      says: 'the worker parks a post only if its last attempt failed, the command rejected it, the output cannot be posted, or it came too often',
+      says: 'the worker parks a post only if its last attempt failed, the run rejected it, the output cannot be posted, or it came too often',
       when: isFirstAsk,
       holds: (step) =>
         starts(step, 'parkPost') === (isSpent(step) || isUnfit(step) || step.heard('reply.unfit', 'post.exhausted')) ||
@@ -159,7 +161,7 @@ export const samples = samplesOf(workerMachine, {
     },
     {
       clause: 'J3',
-      says: 'a failed run of the command with attempts left is retried after a wait that doubles each time and is logged',
+      says: 'a failed run with attempts left is retried after a wait that doubles each time and is logged',
       when: (step) =>
         (hasEnded(step, 'deferral') && !step.before.context.isDraining) || (hasFailed(step) && !isSpent(step)),
       holds: (step) => {
@@ -188,7 +190,7 @@ export const samples = samplesOf(workerMachine, {
     },
     {
       clause: 'J5',
-      says: 'when a run fails, times out, prints too much, loses its post or is stopped, its processes get SIGTERM and a deadline',
+      says: 'when a run fails, times out, prints too much, loses its post or is stopped, it is told to end, with a deadline',
       when: (step) => step.before.is('Running') && step.heard(...Object.keys(CAUSES)),
       holds: (step) =>
         (step.started('terminateRun')?.cause === CAUSES[step.fact.type] && step.armed('grace')) ||
@@ -196,13 +198,13 @@ export const samples = samplesOf(workerMachine, {
     },
     {
       clause: 'J5',
-      says: 'every run of the command has a time-out',
-      when: (step) => starts(step, 'runCommand'),
+      says: 'every run has a time-out',
+      when: (step) => starts(step, 'runPost'),
       holds: (step) => starts(step, 'timeRun') || 'it may hang for ever',
     },
     {
       clause: 'J5',
-      says: "the worker sends SIGKILL to the run's processes only when SIGTERM failed to end them in time",
+      says: 'the worker kills a run only if it has not ended in time',
       when: () => true,
       holds: (step) =>
         starts(step, 'killRun') ===
@@ -239,8 +241,14 @@ export const samples = samplesOf(workerMachine, {
       },
     },
     {
+      clause: 'J7',
+      says: 'a post that comes again after an outage waits for the worker that had it, and is then checked again',
+      when: (step) => (step.heard('post.contested') && !step.before.context.isDraining) || step.elapsed === 'yield',
+      holds: (step) => (step.elapsed ? starts(step, 'checkPost') : step.armed('yield')) || 'a finished run is repeated',
+    },
+    {
       clause: 'J8',
-      says: 'while its command runs or waits to be repeated, the worker watches whether the post is still pending',
+      says: 'while a run goes on or waits to be repeated, the worker watches whether the post is still pending',
       when: ({ after }) => ['Running', 'Resting'].some(after.is),
       holds: ({ after }) => after.running('watchPost') || 'a purged post is worked on',
     },
@@ -248,7 +256,7 @@ export const samples = samplesOf(workerMachine, {
       clause: 'J9',
       says: 'a drain or --limit leaves a run alone, and the worker remembers to take no further post',
       when: (step) => step.before.is('Running') && step.heard('drain.requested', 'limit.reached'),
-      holds: (step) => (!step.stopped('runCommand') && step.after.context.isClosing) || 'work is wasted',
+      holds: (step) => (!step.stopped('runPost') && step.after.context.isClosing) || 'work is wasted',
     },
     {
       clause: 'J9',

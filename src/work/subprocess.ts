@@ -1,4 +1,4 @@
-/** One run of a command, in a session of its own. It is over when the command exits, whoever holds its pipes. */
+/** The process of a command, in a session of its own. It is over when the command exits, whoever holds its pipes. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { accessSync, constants, statSync } from 'node:fs';
@@ -12,7 +12,7 @@ import type { Pipes } from './pipes.ts';
 import { keepOpen, Relay } from './relay.ts';
 import { killSession, terminateSession } from './session.ts';
 
-export interface RunSetting {
+export interface SubprocessSetting {
   readonly command: readonly string[];
   readonly stdin: string;
   readonly variables: Readonly<Record<string, string>>;
@@ -23,7 +23,7 @@ export interface RunSetting {
   readonly pipes: Pipes | undefined;
 }
 
-export type RunEnd = { kind: 'exited'; code: number | null; signal: string | null } | { kind: 'overflowed' };
+export type SubprocessEnd = { kind: 'exited'; code: number | null; signal: string | null } | { kind: 'overflowed' };
 
 const STDERR_BYTES = 2_000;
 /** What the command wrote before its exit is read within one turn. Pipes that stay open are those of its children. */
@@ -47,18 +47,18 @@ export function mustExist(name: string): void {
   throw new Plane3Error('work.command', { name, reason: isPath ? 'it is no executable file' : 'it is not on PATH' });
 }
 
-export class Run {
+export class Subprocess {
   /** Rejects with `work.command` if the command could not be started. */
-  readonly ended: Promise<RunEnd>;
+  readonly ended: Promise<SubprocessEnd>;
   /** Undefined if the command could not be started. */
   readonly session: number | undefined;
-  readonly #exited: Promise<RunEnd>;
+  readonly #exited: Promise<SubprocessEnd>;
   readonly #stdout: Buffer[] = [];
   readonly #relay = new Relay();
   #stderr = Buffer.alloc(0);
   #hasExited = false;
 
-  constructor({ command: [name = '', ...args], stdin, variables, stdout, stderr, pipes }: RunSetting) {
+  constructor({ command: [name = '', ...args], stdin, variables, stdout, stderr, pipes }: SubprocessSetting) {
     // A command prints differently to a terminal, so it gets that itself.
     const terminal = 'fd' in stdout && !stdout.isLog && isatty(stdout.fd) ? stdout : undefined;
     const [input, output, errors] = pipes?.theirs ?? (['pipe', 'pipe', 'pipe'] as const);
@@ -77,7 +77,7 @@ export class Run {
     streams.stderr?.on('data', (chunk: Buffer) => {
       this.#stderr = Buffer.concat([this.#stderr, chunk]).subarray(-STDERR_BYTES);
     });
-    const overflowed = new Promise<RunEnd>((end) => {
+    const overflowed = new Promise<SubprocessEnd>((end) => {
       if ('fd' in stdout) return;
       let bytes = 0;
       streams.stdout?.on('data', (chunk: Buffer) => {
@@ -126,7 +126,7 @@ export class Run {
   }
 }
 
-async function exitOf(child: ChildProcess, name: string, outputs: readonly Readable[]): Promise<RunEnd> {
+async function exitOf(child: ChildProcess, name: string, outputs: readonly Readable[]): Promise<SubprocessEnd> {
   const closed = Promise.allSettled(outputs.map((stream) => once(stream, 'close')));
   const [code, signal] = await once(child, 'exit').catch((error: unknown) => {
     throw new Plane3Error('work.command', { name, reason: messageOf(error) }, { cause: error });

@@ -3,8 +3,8 @@
  * or more workers it branches at every reply.
  */
 import { createHash } from 'node:crypto';
-import type { Surfaced } from '../client/client.ts';
-import { hopsOf } from '../domain/client/reply.ts';
+import { hopsOf } from '../../domain/client/reply.ts';
+import type { Surfaced } from '../reading/receiver.ts';
 import { replyId } from './reply.ts';
 
 export interface Chain {
@@ -21,15 +21,21 @@ export class Chains {
     const { id, replyTo } = post.message;
     const keyOf = (each: string): string => createHash('sha256').update(`${post.channel} ${each}`).digest('base64');
     const parent = hopsOf(post.message) > 0 && replyTo ? keyOf(replyTo) : undefined;
-    const chain = (parent && this.#byId.get(parent)) || { replies: 0 };
-    for (const key of [...(parent ? [parent] : []), keyOf(id), keyOf(replyId(post))]) {
-      this.#byId.delete(key);
-      this.#byId.set(key, chain);
-    }
+    const known = parent === undefined ? undefined : this.#byId.get(parent);
+    const chain = known ?? { replies: 0 };
+    if (parent !== undefined) this.#remember(parent, chain);
+    this.#remember(keyOf(id), chain);
+    this.#remember(keyOf(replyId(post)), chain);
+    return chain;
+  }
+
+  /** A Map keeps the order of insertion, so its first key is the one that was used longest ago. */
+  #remember(key: string, chain: Chain): void {
+    this.#byId.delete(key);
+    this.#byId.set(key, chain);
     for (const oldest of this.#byId.keys()) {
       if (this.#byId.size <= REMEMBERED_IDS) break;
       this.#byId.delete(oldest);
     }
-    return chain;
   }
 }

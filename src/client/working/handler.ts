@@ -1,0 +1,54 @@
+/** What the handler of `agent.work()` is given, and what it may return or throw. */
+import { plainJson } from '../../domain/client/plain-json.ts';
+import { messageOf } from '../../domain/errors/catalogue.ts';
+import type { Message } from '../../domain/wire/message.ts';
+import type { ReplyContent, Unfit } from './reply.ts';
+
+export interface WorkItem {
+  readonly message: Message;
+  readonly channel: string;
+  /** The post's sequence in the stream CHAT. */
+  readonly seq: number | null;
+  /** 1, plus the runs of this post that have failed in this worker. */
+  readonly attempt: number;
+  /**
+   * Aborts when the result is no longer wanted. Its reason is the Plane3Error `work.withdrawn` after a cancel or a purge,
+   * `work.timeout`, or `work.stopped` at the end of a drain and at `close()`.
+   */
+  readonly signal: AbortSignal;
+}
+
+/** The reply to a post. With nothing or an empty text, the sender of a direct post gets the notice `no-reply`. */
+export type WorkResult = string | ReplyContent | null | undefined;
+
+export type WorkHandler = (item: WorkItem) => WorkResult | void | Promise<WorkResult> | Promise<void>;
+
+/** A handler throws this if no run of its post can succeed. The post is parked at once, with the message as its reason. */
+export class ParkNowError extends Error {
+  override readonly name = 'ParkNowError';
+}
+
+/** A handler throws this to be run again after the back-off, as at a rate limit. No attempt is counted. */
+export class NotNowError extends Error {
+  override readonly name = 'NotNowError';
+}
+
+/** The reply in what a handler has returned. It is a copy, so later changes do not reach a reply that has to wait. */
+export function contentOf(returned: unknown): ReplyContent | Unfit | undefined {
+  if (returned === undefined || returned === null || returned === '') return undefined;
+  if (typeof returned === 'string') return { text: returned };
+  try {
+    const { text, parts } = Object(returned);
+    if (text === undefined && parts === undefined) {
+      return { unfit: `its handler must return a text, { parts } or nothing, not this ${typeof returned}` };
+    }
+    // Posting checks the types of both fields.
+    return plainJson({ text, parts }, 'reply', refuse) as ReplyContent;
+  } catch (error) {
+    return { unfit: `its reply cannot be posted: ${messageOf(error)}` };
+  }
+}
+
+function refuse(reason: string): never {
+  throw new TypeError(reason);
+}

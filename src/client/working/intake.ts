@@ -1,0 +1,82 @@
+/**
+ * Takes the posts for all slots of a worker from one read. It pulls for all free slots at once and never ahead of them,
+ * so the other posts stay in order and free for other workers.
+ */
+import type { SlotRead } from '../reading/inbox.ts';
+import type { Surfaced } from '../reading/receiver.ts';
+
+interface FreeSlot {
+  fill(post: Surfaced | undefined): void;
+  fail(error: unknown): void;
+}
+
+export class Intake {
+  readonly #read: SlotRead;
+  /** In the order in which they became free. */
+  readonly #freeSlots = new Set<FreeSlot>();
+  #remaining: number;
+  #isFilling = false;
+
+  /** @param limit How many posts to take in all. */
+  constructor(read: SlotRead, limit: number) {
+    this.#read = read;
+    this.#remaining = limit;
+  }
+
+  /**
+   * Waits for a post, behind the earlier callers. Undefined at the limit, and once the read is over.
+   * @param signal The slot is given up. If it has just got a post, that post goes back.
+   */
+  take(signal: AbortSignal): Promise<Surfaced | undefined> {
+    signal.throwIfAborted();
+    const taken = new Promise<Surfaced | undefined>((fill, fail) => {
+      const slot = { fill, fail };
+      this.#freeSlots.add(slot);
+      signal.addEventListener('abort', () => {
+        this.#giveUp(slot);
+        taken.then(giveBack, () => {});
+      });
+    });
+    if (!this.#isFilling) void this.#fillSlots();
+    return taken;
+  }
+
+  #giveUp(slot: FreeSlot): void {
+    this.#freeSlots.delete(slot);
+    slot.fill(undefined);
+    // Slots are given up only in a drain or at the limit, so no slot will ask for a post again.
+    this.#read.stopPulling();
+  }
+
+  async #fillSlots(): Promise<void> {
+    const wanted = (): number => Math.min(this.#freeSlots.size, this.#remaining);
+    this.#isFilling = true;
+    try {
+      while (wanted() > 0) {
+        const post = await this.#read.next(wanted);
+        if (post === undefined) break;
+        this.#handOut(post);
+      }
+      for (const slot of this.#freeSlots) slot.fill(undefined);
+    } catch (error) {
+      for (const slot of this.#freeSlots) slot.fail(error);
+    }
+    this.#freeSlots.clear();
+    this.#isFilling = false;
+  }
+
+  #handOut(post: Surfaced): void {
+    const [slot] = this.#freeSlots;
+    if (slot === undefined) {
+      giveBack(post);
+      return;
+    }
+    this.#freeSlots.delete(slot);
+    this.#remaining--;
+    slot.fill(post);
+  }
+}
+
+function giveBack(post: Surfaced | undefined): void {
+  void post?.retryLater({ delayMs: 0 });
+}

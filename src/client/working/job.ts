@@ -1,0 +1,314 @@
+/** The work on one post. Each public method is an effect or an action of the machine `worker`. */
+import { setTimeout as pause } from 'node:timers/promises';
+import { markOf, whyNoRun } from '../../domain/client/direct.ts';
+import { Plane3Error } from '../../domain/errors/catalogue.ts';
+import { lastingAs, mayPass } from '../../domain/errors/passing.ts';
+import type {
+  CheckFact,
+  EndCause,
+  ReplyFact,
+  RunFact,
+  RunGone,
+  SettleFact,
+  Stalled,
+  Withdrawn,
+} from '../../machines/work/worker.machine.ts';
+import { orAborted } from '../abort.ts';
+import type { Assembly } from '../assembly.ts';
+import { isRefusal } from '../daemon.ts';
+import type { WaitOptions } from '../patience.ts';
+import type { PostRequest } from '../posting/posting.ts';
+import type { Surfaced } from '../reading/receiver.ts';
+import type { Chain } from './chains.ts';
+import type { Outages } from './outages.ts';
+import type { WorkListener, WorkOutcome } from './outcome.ts';
+import { replyId, replyOf, type Unfit } from './reply.ts';
+import type { WorkRules } from './rules.ts';
+import type { Run, RunEnd, Runner } from './runner.ts';
+import { NO_BROKER, troubleOf } from './trouble.ts';
+
+export interface JobSetting {
+  readonly client: Assembly;
+  readonly runner: Runner;
+  readonly rules: WorkRules;
+  readonly listener: WorkListener;
+  readonly outages: Outages;
+  /** Aborted when a stopping worker no longer waits for the mesh. */
+  readonly deadline: AbortSignal;
+}
+
+interface Attempt {
+  readonly number: number;
+  readonly run: Run;
+  end?: RunEnd;
+  /** Whether an outcome has told the duration of the run. */
+  isTold: boolean;
+}
+
+const POST_SETTLED = { type: 'post.settled' } as const;
+const REPLY_SETTLED = { type: 'reply.settled' } as const;
+const RUN_GONE = { type: 'run.gone' } as const;
+/** How often the daemon is asked whether a post is still pending. */
+const WATCH_MS = 2_000;
+
+export class Job {
+  readonly #setting: JobSetting;
+  readonly #post: Surfaced;
+  readonly #chain: Chain;
+  #lastAttempt: Attempt | undefined;
+  /** What the next outcome says about the last run, or about why there was none. */
+  #details: Pick<WorkOutcome, 'reason' | 'exitCode' | 'error' | 'replySeq'> = {};
+  /** The outcome that is told when the post is released. */
+  #fate: 'returned' | 'confirmed' | 'parked' | 'withdrawn' = 'returned';
+  /** Why the mesh has not taken the last request. */
+  #stalledBy: string | undefined;
+  /** Whether another worker has had time to settle the post since the mesh was last away. */
+  #hasYielded = false;
+  /** The history has no reply to the post up to this sequence. */
+  #searchedTo: number;
+
+  constructor(setting: JobSetting, post: Surfaced, chain: Chain) {
+    this.#setting = setting;
+    this.#post = post;
+    this.#chain = chain;
+    this.#searchedTo = post.seq ?? 0;
+  }
+
+  /** The machine repeats what the mesh does not answer, so the client is not to do that too. */
+  get #oneTry(): WaitOptions {
+    return { waitMs: 0, signal: this.#setting.deadline };
+  }
+
+  get #attempt(): Attempt {
+    if (this.#lastAttempt === undefined) throw new Error('the post has not been run');
+    return this.#lastAttempt;
+  }
+
+  /** A post that was kept through a wait may have been withdrawn since. One that came before may have its reply. */
+  check(retries: number): Promise<CheckFact> {
+    const { client, runner, rules, outages } = this.#setting;
+    const { message, redelivered, attempt: deliveries } = this.#post;
+    const wasKept = retries > 0 || this.#stalledBy !== undefined || this.#hasYielded;
+    const isContested = redelivered && retries === 0 && outages.isRecent && !this.#hasYielded;
+    return this.#unlessStalled(async () => {
+      const reason = whyNoRun(message, client.principal, rules.onlyMine);
+      if (reason !== undefined) {
+        this.#details = { reason: `not run: ${reason}` };
+        return { type: 'post.answered' };
+      }
+      if ((wasKept || isContested) && (await this.#isWithdrawn('wait'))) return this.#withdrawn();
+      if (isContested) {
+        this.#hasYielded = true;
+        return { type: 'post.contested' };
+      }
+      const mayHaveReply = runner.replies && (wasKept || redelivered);
+      if (mayHaveReply && (await this.#isAnswered().catch(lastingAs(false)))) {
+        this.#details = { reason: 'it was answered before' };
+        return { type: 'post.answered' };
+      }
+      if (deliveries <= rules.maxDeliveries) return { type: 'post.due' };
+      this.#details = { reason: `it was delivered ${deliveries - 1} times and never finished` };
+      return { type: 'post.exhausted' };
+    });
+  }
+
+  /** Resolves when the post is no longer pending. */
+  async watch(signal: AbortSignal): Promise<Withdrawn> {
+    do await pause(WATCH_MS, undefined, { signal });
+    while (!(await this.#isWithdrawn('go on')));
+    signal.throwIfAborted();
+    return this.#withdrawn();
+  }
+
+  /** @param whileAway What to do while the mesh is away. With a daemon that is too old to know, the work goes on. */
+  async #isWithdrawn(whileAway: 'wait' | 'go on'): Promise<boolean> {
+    try {
+      return !(await this.#post.isPending());
+    } catch (error) {
+      if (!(error instanceof Plane3Error) || error.is('client.closed')) throw error;
+      if (isRefusal(error, 'rail.no-lifecycle')) return true;
+      if (whileAway === 'go on' || isRefusal(error, 'rail.unknown-op') || !mayPass(error)) return false;
+      throw error;
+    }
+  }
+
+  #withdrawn(): Withdrawn {
+    this.#fate = 'withdrawn';
+    return { type: 'post.withdrawn' };
+  }
+
+  async #isAnswered(): Promise<boolean> {
+    const { direct, lookups, principal } = this.#setting.client;
+    const id = replyId(this.#post);
+    const channel = await direct.replyChannel(this.#post.message);
+    const { items, after } = await lookups.history(channel, { id, after: this.#searchedTo });
+    if (items.some(({ msg }) => msg.id === id && msg.from.id === principal)) return true;
+    this.#searchedTo = after;
+    return false;
+  }
+
+  /** The fact holds only the kind of the end: `inspect` sees it, and a handler's error may quote the post. */
+  async run(number: number, signal: AbortSignal): Promise<RunFact> {
+    const run = this.#setting.runner.start(this.#post, number);
+    const attempt: Attempt = { number, run, isTold: false };
+    this.#lastAttempt = attempt;
+    this.#details = {};
+    const end = await run.ended;
+    signal.throwIfAborted();
+    attempt.end = end;
+    const { type, ...failure } = end;
+    if (type !== 'run.succeeded') this.#details = failure;
+    return { type };
+  }
+
+  async time(signal: AbortSignal): Promise<{ type: 'run.overdue' }> {
+    const reason = await this.#attempt.run.overdue(signal);
+    signal.throwIfAborted();
+    this.#details = { reason };
+    return { type: 'run.overdue' };
+  }
+
+  async terminate(cause: EndCause, signal: AbortSignal): Promise<RunGone> {
+    await this.#lastAttempt?.run.terminate(cause, signal);
+    return RUN_GONE;
+  }
+
+  async kill(): Promise<RunGone> {
+    await this.#lastAttempt?.run.kill();
+    return RUN_GONE;
+  }
+
+  abandon(): void {
+    this.#lastAttempt?.run.abandon?.();
+  }
+
+  reply(): Promise<ReplyFact> {
+    const { message } = this.#post;
+    const reply = this.#replyOfRun();
+    return this.#unlessStalled(async () => {
+      const channel = await this.#setting.client.direct.replyChannel(message);
+      const isDirect = channel !== this.#post.channel;
+      if (reply === undefined && !isDirect) return REPLY_SETTLED;
+      if (isDirect && markOf(message)?.onlyFailures) {
+        if (reply !== undefined) await this.#attempt.run.unposted();
+        return REPLY_SETTLED;
+      }
+      if (reply !== undefined && 'unfit' in reply) return this.#unfit(reply.unfit);
+      if (await this.#isWithdrawn('go on')) return this.#withdrawn();
+      return reply === undefined ? this.#postNoReply() : this.#postReply(reply, channel);
+    });
+  }
+
+  #replyOfRun(): PostRequest | Unfit | undefined {
+    const { client, rules } = this.#setting;
+    const result = this.#attempt.run.result();
+    if (result === undefined || 'unfit' in result) return result;
+    const bounds = { maxHops: rules.maxHops, earlier: this.#chain.replies, maxPayload: client.broker.maxPayload };
+    return replyOf(this.#post, result, bounds);
+  }
+
+  async #postNoReply(): Promise<ReplyFact> {
+    const { client } = this.#setting;
+    const notice = { exitCode: this.#attempt.end?.exitCode, id: replyId(this.#post) };
+    await client.replies.noReply(this.#post, { ...notice, ...this.#oneTry }).catch(lastingAs(undefined));
+    return REPLY_SETTLED;
+  }
+
+  async #postReply(reply: PostRequest, channel: string): Promise<ReplyFact> {
+    const { client } = this.#setting;
+    try {
+      const { seq } = await client.replies.reply(this.#post.message, reply, this.#oneTry);
+      this.#details = { replySeq: seq };
+      this.#chain.replies++;
+    } catch (error) {
+      if (!(error instanceof Plane3Error) || error.is('client.closed')) throw error;
+      const refusal = whyUnreachable(error, client.principal, channel);
+      if (refusal === undefined && mayPass(error)) throw error;
+      if (refusal === undefined) return this.#unfit(`its reply cannot be posted: ${error.message}`);
+      await this.#attempt.run.unposted(refusal);
+      this.#details = { reason: `done, but not answered: ${refusal}` };
+    }
+    return REPLY_SETTLED;
+  }
+
+  #unfit(reason: string): ReplyFact {
+    const exitCode = this.#attempt.end?.exitCode;
+    this.#details = { reason, ...(exitCode !== undefined && { exitCode }) };
+    return { type: 'reply.unfit' };
+  }
+
+  async confirm(): Promise<SettleFact> {
+    const confirmed = await this.#post.confirm();
+    if (confirmed.kind === 'unanswered') return this.#stalled(NO_BROKER);
+    this.#fate = 'confirmed';
+    return POST_SETTLED;
+  }
+
+  park(): Promise<SettleFact> {
+    const { reason = '', exitCode } = this.#details;
+    const stderr = this.#lastAttempt?.run.diagnostics;
+    return this.#unlessStalled(async () => {
+      const isParked = await this.#post.park(reason, { exitCode, stderr, ...this.#oneTry });
+      this.#fate = isParked ? 'parked' : 'withdrawn';
+      return POST_SETTLED;
+    });
+  }
+
+  /** Tells what became of the post. Unless it is confirmed or parked, it goes back. */
+  async release(): Promise<{ type: 'post.released' }> {
+    if (this.#fate === 'withdrawn') this.#details = {};
+    this.#tell(this.#fate);
+    const isSettled = this.#fate === 'confirmed' || this.#fate === 'parked';
+    // A closing client has given the post back already, and another reader may have it by now.
+    const isClosing = this.#setting.client.closed() !== null;
+    if (!isSettled && !isClosing) await this.#post.retryLater({ delayMs: 0 });
+    return { type: 'post.released' };
+  }
+
+  tellRest(waitMs: number): void {
+    const isDeferred = this.#attempt.end?.type === 'run.deferred';
+    this.#tell(isDeferred ? 'deferred' : 'failed', { waitMs });
+  }
+
+  #tell(outcome: WorkOutcome['outcome'], rest: Pick<WorkOutcome, 'waitMs'> = {}): void {
+    const { channel, seq, message } = this.#post;
+    const attempt = this.#lastAttempt;
+    const post = { channel, seq, id: message.id, from: message.from.id, attempt: attempt?.number ?? 1 };
+    const duration = attempt?.isTold === false && { durationMs: Math.round(attempt.run.durationMs) };
+    if (attempt !== undefined) attempt.isTold = true;
+    this.#setting.listener.outcome({ outcome, ...post, ...this.#details, ...duration, ...rest });
+  }
+
+  /** A daemon, or room on the disk, may come back. Any other error is a fault of the worker, and ends it. */
+  async #unlessStalled<Fact>(request: () => Promise<Fact>): Promise<Fact | Stalled> {
+    const { deadline } = this.#setting;
+    try {
+      const fact = await orAborted(request(), deadline);
+      this.#stalledBy = undefined;
+      return fact;
+    } catch (error) {
+      if (deadline.aborted) return { type: 'mesh.stalled' };
+      if (!(error instanceof Plane3Error && mayPass(error))) throw error;
+      return this.#stalled(troubleOf(error));
+    }
+  }
+
+  #stalled(why: string): Stalled {
+    const { listener, outages } = this.#setting;
+    // The figures in a reason change all the time, and make it no other reason.
+    const kind = why.replace(/[\d.]+/g, '');
+    if (kind !== this.#stalledBy) listener.stalled(this.#post, why);
+    this.#stalledBy = kind;
+    this.#hasYielded = false;
+    outages.note();
+    return { type: 'mesh.stalled' };
+  }
+}
+
+/** Why no reply at all can reach the sender; undefined if the error is about something else. */
+function whyUnreachable({ code }: Plane3Error, principal: string, channel: string): string | undefined {
+  if (code === 'post.denied') return `${principal} may not post to ${channel}`;
+  if (code === 'direct.unknown') return 'its asker is gone';
+  if (code === 'post.one-way') return 'the link is one-way';
+  return undefined;
+}

@@ -1,0 +1,199 @@
+/** Runs the machine `work-pool` on a client. `agent.work()` and `cotal work` give it a runner each. */
+import { type Actor, type AnyActorRef, createActor, type EventObject, fromPromise, toPromise } from 'xstate';
+import { Plane3Error } from '../../domain/errors/catalogue.ts';
+import { type WorkPoolEvent, workPoolMachine } from '../../machines/work/work-pool.machine.ts';
+import { type TakeFact, workerMachine } from '../../machines/work/worker.machine.ts';
+import { ask } from '../../services/bind-effects.ts';
+import { watchOf } from '../../services/nats/connection/connection-watch.ts';
+import { onAbort } from '../abort.ts';
+import type { Assembly } from '../assembly.ts';
+import type { SlotRead } from '../reading/inbox.ts';
+import { Chains } from './chains.ts';
+import { Intake } from './intake.ts';
+import { Job, type JobSetting } from './job.ts';
+import { Outages } from './outages.ts';
+import type { WorkOutcome } from './outcome.ts';
+
+export interface PoolSetting extends Pick<JobSetting, 'runner' | 'rules' | 'listener'> {
+  /** No further run begins, and the runs are ended after `rules.drainMs`. */
+  readonly drain?: AbortSignal | undefined;
+  /** The runs are ended now. */
+  readonly stop?: AbortSignal | undefined;
+}
+
+/**
+ * Works until a stop, a drain, the last post or `close()`.
+ * @throws Plane3Error `mesh.open`, what ends a read, and the first fault of the runner or the listener.
+ */
+export async function runPool(client: Assembly, setting: PoolSetting): Promise<void> {
+  if (client.open) throw new Plane3Error('mesh.open', { space: client.space });
+  if (setting.drain?.aborted || setting.stop?.aborted) return;
+  await new Pool(client, setting).run();
+}
+
+class Pool {
+  readonly #client: Assembly;
+  readonly #setting: PoolSetting;
+  readonly #read: SlotRead;
+  readonly #intake: Intake;
+  readonly #jobSetting: JobSetting;
+  readonly #actor: Actor<typeof workPoolMachine>;
+  readonly #chains = new Chains();
+  readonly #outages = new Outages();
+  readonly #deadline = new AbortController();
+  /** The job of each actor of the machine `worker`. The machines hold no post, so `inspect` sees none. */
+  readonly #jobs = new Map<AnyActorRef | undefined, Job>();
+  #takenCount = 0;
+  #fault: { readonly error: unknown } | undefined;
+
+  constructor(client: Assembly, setting: PoolSetting) {
+    const { runner, rules } = setting;
+    this.#client = client;
+    this.#setting = setting;
+    this.#read = client.inbox.openForSlots();
+    this.#intake = new Intake(this.#read, rules.limit);
+    const listener = { ...setting.listener, outcome: (outcome: WorkOutcome) => void this.#tellOutcome(outcome) };
+    this.#jobSetting = { client, runner, rules, listener, outages: this.#outages, deadline: this.#deadline.signal };
+
+    const { concurrency, drainMs, attempts, graceMs, backoffMs, pauseMs } = rules;
+    const input = { concurrency, drainMs, attempts, graceMs, backOffMs: backoffMs, pauseMs };
+    const { inspect } = client;
+    this.#actor = createActor(this.#poolMachine(), { input, ...(inspect && { inspect }) });
+  }
+
+  async run(): Promise<void> {
+    const { drain, stop } = this.#setting;
+    const ended = toPromise(this.#actor.start());
+    const unsubscribes = [
+      onAbort(drain, () => this.#send({ type: 'drain.requested' })),
+      onAbort(stop, () => this.#send({ type: 'stop.requested' })),
+      watchOf(this.#client.link.connection).hear({ reconnected: () => this.#reconnected() }),
+      this.#client.actor.subscribe(() => this.#stopIfClosed()).unsubscribe,
+    ];
+    try {
+      await ended;
+    } finally {
+      for (const unsubscribe of unsubscribes) unsubscribe();
+    }
+    if (this.#fault !== undefined) throw this.#fault.error;
+  }
+
+  #poolMachine(): typeof workPoolMachine {
+    return workPoolMachine.provide({
+      actors: {
+        worker: this.#workerMachine(),
+        endRead: ask(async () => {
+          await this.#read.end();
+          return { type: 'read.ended' };
+        }),
+      },
+      actions: {
+        reportCrash: (_, { effect, message }) => {
+          this.#fault ??= { error: new Error(`${effect} failed: ${message}`) };
+        },
+        abandonRuns: () => {
+          for (const job of this.#jobs.values()) job.abandon();
+        },
+        abortRequests: () => this.#deadline.abort(),
+      },
+    });
+  }
+
+  #workerMachine(): typeof workerMachine {
+    return workerMachine.provide({
+      actors: {
+        takePost: this.#effect((worker, _, signal) => this.#takePost(worker, signal)),
+        checkPost: this.#onJob((job, { retries }) => job.check(retries)),
+        runPost: this.#onJob((job, { attempts }, signal) => job.run(attempts, signal)),
+        timeRun: this.#onJob((job, _, signal) => job.time(signal)),
+        watchPost: this.#onJob((job, _, signal) => job.watch(signal)),
+        terminateRun: this.#onJob((job, { cause }, signal) => job.terminate(cause ?? 'stop', signal)),
+        killRun: this.#onJob((job) => job.kill()),
+        postReply: this.#onJob((job) => job.reply()),
+        confirmPost: this.#onJob((job) => job.confirm()),
+        parkPost: this.#onJob((job) => job.park()),
+        releasePost: this.#onJob((job) => job.release()),
+      },
+      actions: {
+        reportTaken: () => this.#countTaken(),
+        tellRest: ({ self }, { waitMs }) => this.#jobOf(self).tellRest(waitMs),
+        tellPause: (_, pause) => this.#setting.listener.paused(pause),
+      },
+    });
+  }
+
+  /** An effect of a worker. The machine hears only the message of an error, so the error itself is kept here. */
+  #effect<Fact extends EventObject, Input>(
+    work: (worker: AnyActorRef | undefined, input: NoInfer<Input>, signal: AbortSignal) => Promise<NoInfer<Fact>>,
+  ) {
+    return fromPromise<Fact, Input>(async ({ self, input, signal }) => {
+      try {
+        return await work(self._parent, input, signal);
+      } catch (error) {
+        const isAskedFor = error === this.#setting.stop?.reason || this.#client.closed()?.asked === true;
+        if (!signal.aborted && !isAskedFor) this.#fail(error);
+        throw error;
+      }
+    });
+  }
+
+  #onJob<Fact extends EventObject, Input>(
+    work: (job: Job, input: NoInfer<Input>, signal: AbortSignal) => Promise<NoInfer<Fact>>,
+  ) {
+    return this.#effect<Fact, Input>((worker, input, signal) => work(this.#jobOf(worker), input, signal));
+  }
+
+  #jobOf(worker: AnyActorRef | undefined): Job {
+    const job = this.#jobs.get(worker);
+    if (job === undefined) throw new Error(`${worker?.id} has no post`);
+    return job;
+  }
+
+  async #takePost(worker: AnyActorRef | undefined, signal: AbortSignal): Promise<TakeFact> {
+    this.#jobs.delete(worker);
+    await this.#setting.runner.ready?.();
+    const post = await this.#intake.take(signal);
+    if (post === undefined) return { type: 'limit.reached' };
+    this.#jobs.set(worker, new Job(this.#jobSetting, post, this.#chains.of(post)));
+    return { type: 'post.taken' };
+  }
+
+  #countTaken(): void {
+    this.#takenCount++;
+    if (this.#takenCount < this.#setting.rules.limit) return;
+    // This is an action of a worker, and XState warns if the pool's actions run inside it.
+    queueMicrotask(() => this.#send({ type: 'limit.reached' }));
+  }
+
+  /** The listener may be a user's function, which may throw or reject. */
+  async #tellOutcome(outcome: WorkOutcome): Promise<void> {
+    try {
+      await this.#setting.listener.outcome(outcome);
+    } catch (error) {
+      this.#fail(error);
+    }
+  }
+
+  #reconnected(): void {
+    this.#outages.note();
+    // The broker's wait for the confirmations has run on during the outage.
+    this.#client.receiver.extend();
+  }
+
+  #stopIfClosed(): void {
+    const closed = this.#client.closed();
+    if (closed === null) return;
+    const facts = { member: this.#client.principal, reason: closed.reason };
+    if (!closed.asked) this.#fail(new Plane3Error('client.closed', facts));
+    this.#send({ type: 'stop.requested' });
+  }
+
+  #fail(error: unknown): void {
+    this.#fault ??= { error };
+    this.#send({ type: 'fault.found' });
+  }
+
+  #send(event: WorkPoolEvent): void {
+    if (this.#actor.getSnapshot().status === 'active') this.#actor.send(event);
+  }
+}

@@ -1,0 +1,47 @@
+/** What a worker runs for each post: a function for `agent.work()`, a process for `cotal work`. */
+import type { EndCause, RunFact } from '../../machines/work/worker.machine.ts';
+import type { Surfaced } from '../reading/receiver.ts';
+import type { ReplyContent, Unfit } from './reply.ts';
+
+export interface Runner {
+  /** Whether the result of a run is posted as a reply. */
+  readonly replies: boolean;
+  /** No post is taken before this resolves. */
+  ready?(): Promise<unknown>;
+  /** @param attempt 1, plus the runs of this post that have failed. */
+  start(post: Surfaced, attempt: number): Run;
+}
+
+export interface RunEnd {
+  readonly type: RunFact['type'];
+  /** Why the run has not succeeded. */
+  readonly reason?: string;
+  readonly exitCode?: number;
+  /** What a handler has thrown. */
+  readonly error?: unknown;
+}
+
+/** One attempt at a post. */
+export interface Run {
+  /** A rejection is a fault of the worker, and no failed attempt. */
+  readonly ended: Promise<RunEnd>;
+  /** How long the run took, or has taken so far. */
+  readonly durationMs: number;
+  /** What a parked post keeps of the run: the end of its output, or a stack trace. */
+  readonly diagnostics: string;
+  /** Resolves when the run has outlasted its time-out, with the words for that failure. */
+  overdue(signal: AbortSignal): Promise<string>;
+  /** Asks the run to end. Resolves when nothing of it is left, or at the signal. */
+  terminate(cause: EndCause, signal: AbortSignal): Promise<void>;
+  /** The run has not ended within the grace period. Resolves when its slot is free. */
+  kill(): Promise<void>;
+  /** The worker stops. A run that cannot be killed is no longer waited for. */
+  abandon?(): void;
+  /** The result of a successful run; undefined if it has nothing to say. */
+  result(): ReplyContent | Unfit | undefined;
+  /**
+   * The result is not posted, and the post is confirmed once this resolves.
+   * @param refusal Why the mesh does not take the reply; undefined if the sender wants none.
+   */
+  unposted(refusal?: string): Promise<void>;
+}
