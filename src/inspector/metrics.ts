@@ -7,7 +7,6 @@ import {
   type MetricName,
   metricOf,
   metrics,
-  NAMED_AGENTS,
   type NodeCounts,
 } from '../domain/inspector/metrics.ts';
 import type { RankingAnswer } from '../domain/inspector/overview.ts';
@@ -131,8 +130,7 @@ export class Metrics {
     this.#add('plane3_unattended_agents', {}, unattended.length);
     const lists = { plane3_waiting_post_age_seconds: posts, plane3_unattended_job_age_seconds: unattended };
     for (const [name, ages] of Object.entries(lists)) {
-      for (const { agent, ageMs } of ages.slice(0, NAMED_AGENTS))
-        this.#add(name as MetricName, { agent }, ageMs / 1000);
+      for (const { agent, ageMs } of ages) this.#add(name as MetricName, { agent }, ageMs / 1000);
     }
   }
 

@@ -127,6 +127,7 @@ export interface Posts {
     channel: string;
     after: number;
     sender?: string;
+    limit?: number;
   }): Promise<{ kind: 'read'; posts: StoredPost[]; more: boolean } | Silent>;
   /** Subjects that are at their message limit, so that retention may have removed posts. */
   fullSubjects(): Promise<{ kind: 'read'; subjects: string[] } | Silent>;
@@ -291,6 +292,8 @@ export interface CopyToStore {
 export interface MemberConsumerInfo {
   /** The consumer is done with everything up to this sequence and will not deliver it (again). */
   readonly floor: number;
+  /** It has delivered no copy above this sequence. */
+  readonly deliveredTo: number;
   /** Copies that it has not delivered yet. */
   readonly pending: number;
   /** Copies that it has delivered and that are not confirmed yet. */
@@ -307,6 +310,8 @@ export interface Copies extends MemberMessages {
   barrier(): Promise<{ kind: 'stands' } | Refused | Denied | Silent>;
   /** `damaged`: there are further copies, which the broker cannot read. A missing copy then proves no confirmation. */
   held(of: { member: Member }): Promise<{ kind: 'read'; copies: HeldCopy[]; damaged?: true } | Silent>;
+  /** The member's next readable copies above a sequence, ascending. */
+  page(of: { member: Member; after: number; limit: number }): Promise<{ kind: 'read'; copies: HeldCopy[] } | Silent>;
   pageOfAll(of: { after: number; limit: number }): Promise<PageOfAll<HeldCopy> | Silent>;
   /** The state of the member's durable consumer; `absent`: it has none. */
   consumerInfo(of: { member: Member }): Promise<({ kind: 'read' } & MemberConsumerInfo) | { kind: 'absent' } | Silent>;

@@ -120,7 +120,13 @@ export function copiesContract(on: () => Fixture): void {
       await fixture.confirm(ann, last - 1);
       await fixture.passOver(ann, [last]);
       const next = await store(ann, copyOf(3));
-      expect(await placeWith(ann, 1)).toEqual({ kind: 'read', floor: last, pending: 1, unconfirmed: 0 });
+      expect(await placeWith(ann, 1)).toEqual({
+        kind: 'read',
+        floor: last,
+        deliveredTo: last,
+        pending: 1,
+        unconfirmed: 0,
+      });
       expect((await held(ann)).map(({ seq }) => seq)).toEqual([last, next]);
       expect(await copies.consumerInfo({ member: { ...ann, uid: 'nobody'.padEnd(26, 'u') } })).toEqual({
         kind: 'absent',

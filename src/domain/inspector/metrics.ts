@@ -1,6 +1,6 @@
 /**
  * All metrics of plane3 as data; `/metrics`, `docs/reference/metrics.md` and the Grafana dashboard are generated from it.
- * Channels and posts are never labels, because the number of their values grows with use. Agents are, up to `NAMED_AGENTS`.
+ * Channels and posts are never labels, because the number of their values grows with use. Agents are, while their posts wait.
  */
 export interface MetricEntry {
   readonly kind: 'counter' | 'gauge';
@@ -22,8 +22,6 @@ export type Expiry =
 
 /** How many nodes of the broker are in each state. */
 export type NodeCounts = Readonly<Record<'up' | 'jetstream_off' | 'down', number>>;
-
-export const NAMED_AGENTS = 10;
 
 const defineMetrics = <const T extends Record<string, MetricEntry>>(entries: T): T => entries;
 
@@ -95,7 +93,7 @@ export const metrics = defineMetrics({
   },
   plane3_waiting_post_age_seconds: {
     kind: 'gauge',
-    help: `Age of the oldest pending post of an agent that is no reply or notice, for the ${NAMED_AGENTS} agents with the oldest.`,
+    help: "Age of an agent's oldest pending post, apart from direct replies and notices.",
     labels: ['agent'],
     panel: 'Oldest owed',
     unit: 's',

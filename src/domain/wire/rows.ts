@@ -52,6 +52,8 @@ export const floorRowSchema = z.looseObject({
   floor: z.int().min(0),
   discarded: shortfallSchema.extend({ last: z.number() }).optional(),
   invalid: z.array(invalidPostSchema).optional(),
+  /** Direct posts above the floor that their senders have taken back: the sequence and a digest of each. */
+  cancelled: z.array(z.tuple([sequenceSchema, z.string()])).optional(),
 });
 export type FloorRow = z.infer<typeof floorRowSchema>;
 export type Discarded = NonNullable<FloorRow['discarded']>;

@@ -53,9 +53,13 @@ interface Membership {
 export class RoutingIndex {
   readonly #channels = new Map<string, { row: ChannelRow | undefined; revision: number }>();
   readonly #members = new Map<string, Map<string, Membership>>();
+  /** The same memberships by the member's key, and then by channel. */
+  readonly #byMember = new Map<string, Map<string, Membership>>();
   readonly #memberRevisions = new Map<string, number>();
   readonly #acls = new Map<string, { member: Member; acl: AclState; revision: number }>();
   readonly #byName = new Map<string, Set<string>>();
+  /** The keys of all lifecycles, also retired ones, by the name in their principal. */
+  readonly #byActor = new Map<string, Set<string>>();
 
   applyChannel(key: string, row: ChannelRow | undefined, revision: number): void {
     if (revision >= (this.#channels.get(key)?.revision ?? 0)) this.#channels.set(key, { row, revision });
@@ -71,6 +75,9 @@ export class RoutingIndex {
     const ofChannel = this.#members.get(channel);
     ofChannel?.delete(key);
     if (ofChannel?.size === 0) this.#members.delete(channel);
+    const ofMember = this.#byMember.get(key);
+    ofMember?.delete(channel);
+    if (ofMember?.size === 0) this.#byMember.delete(key);
   }
 
   /**
@@ -84,7 +91,10 @@ export class RoutingIndex {
   #keep(channel: string, member: Member, row: MemberRow | undefined): void {
     const ofChannel = this.#members.get(channel) ?? new Map<string, Membership>();
     const key = memberKey(member);
-    this.#members.set(channel, ofChannel.set(key, { member, key, principal: principalOf(member), row }));
+    const ofMember = this.#byMember.get(key) ?? new Map<string, Membership>();
+    const membership = { member, key, principal: principalOf(member), row };
+    this.#members.set(channel, ofChannel.set(key, membership));
+    this.#byMember.set(key, ofMember.set(channel, membership));
   }
 
   applyAcl(member: Member, acl: AclState, revision: number): void {
@@ -93,6 +103,8 @@ export class RoutingIndex {
     if (known !== undefined && revision < known.revision) return;
     if (known?.acl.kind === 'grant') this.#byName.get(mentionName(known.acl.name))?.delete(key);
     this.#acls.set(key, { member, acl, revision });
+    const actor = mentionName(member.actor);
+    this.#byActor.set(actor, (this.#byActor.get(actor) ?? new Set<string>()).add(key));
     if (acl.kind !== 'grant') return;
     const name = mentionName(acl.name);
     const holders = this.#byName.get(name) ?? new Set<string>();
@@ -119,21 +131,29 @@ export class RoutingIndex {
 
   /** The lifecycles that have this name, also retired ones. */
   named(name: string): { member: Member; acl: AclState }[] {
-    return [...this.#acls.values()].filter(({ member }) => mentionName(member.actor) === name);
+    return [...(this.#byActor.get(name) ?? [])].flatMap((key) => this.#acls.get(key) ?? []);
   }
 
   *memberships(): Iterable<{ channel: string; member: Member; row: MemberRow }> {
-    for (const [channel, members] of this.#members) {
-      for (const { member, row } of members.values()) if (row !== undefined) yield { channel, member, row };
+    for (const channel of this.#members.keys()) yield* this.membersOf(channel);
+  }
+
+  *membersOf(channel: string): Iterable<{ channel: string; member: Member; row: MemberRow }> {
+    for (const { member, row } of this.#members.get(channel)?.values() ?? []) {
+      if (row !== undefined) yield { channel, member, row };
+    }
+  }
+
+  /** @param key `owner.actor.uid` */
+  *membershipsOf(key: string): Iterable<{ channel: string; member: Member; row: MemberRow }> {
+    for (const [channel, { member, row }] of this.#byMember.get(key) ?? []) {
+      if (row !== undefined) yield { channel, member, row };
     }
   }
 
   /** Channels of which nobody knows whether this lifecycle (`owner.actor.uid`) is a member. */
   unreadableOf(key: string): string[] {
-    return [...this.#members].flatMap(([channel, members]) => {
-      const known = members.get(key);
-      return known !== undefined && known.row === undefined ? [channel] : [];
-    });
+    return [...(this.#byMember.get(key) ?? [])].flatMap(([channel, { row }]) => (row === undefined ? [channel] : []));
   }
 
   /** Finds the recipients of a post: by interval on durable channels, by unambiguous mentions on live ones. */

@@ -8,12 +8,14 @@ import type { RoutingIndex } from '../../domain/writer/routing.ts';
 const MAX_NAMES = 2_000;
 
 export function channelMembers(
-  index: Pick<RoutingIndex, 'memberships' | 'acl'>,
+  index: Pick<RoutingIndex, 'membershipsOf' | 'membersOf' | 'acl'>,
   caller: { member: Member; acl: AclState },
 ): DataOf<'channelMembers'> {
   const own = memberKey(caller.member);
-  const open = [...index.memberships()].filter(({ row }) => row.state !== 'left');
-  const joined = open.filter(({ channel, member }) => memberKey(member) === own && mayRead(caller.acl, channel));
+  const joined = [...index.membershipsOf(own)].filter(
+    ({ channel, row }) => row.state !== 'left' && mayRead(caller.acl, channel),
+  );
+  const open = joined.flatMap(({ channel }) => [...index.membersOf(channel)]).filter(({ row }) => row.state !== 'left');
   const others = new Map(joined.map(({ channel }): [string, string[]] => [channel, []]));
   for (const { channel, member } of open) {
     const [names, acl] = [others.get(channel), index.acl(member)];

@@ -4,7 +4,6 @@
  * from the store again, except for posts that were delivered but not acknowledged, which it takes over.
  */
 
-import { setTimeout as pause } from 'node:timers/promises';
 import type { Numbers } from '../../domain/daemon/numbers.ts';
 import { messageOf } from '../../domain/errors/catalogue.ts';
 import type { RankingAnswer } from '../../domain/inspector/overview.ts';
@@ -31,6 +30,7 @@ import { MembershipWork } from '../registry/membership-work.ts';
 import { ParkingRoom } from '../storage/parking-room.ts';
 import type { StoreSize } from '../storage/store-size.ts';
 import type { Tally } from '../tally.ts';
+import { CancelledPosts } from '../writer/cancelled-posts.ts';
 import { EntryWriter } from '../writer/entry-writer.ts';
 import { FanoutWork, type Unsettled } from '../writer/fanout-work.ts';
 import { InvalidPosts } from '../writer/invalid-posts.ts';
@@ -42,6 +42,7 @@ import { PendingRequests } from './pending-requests.ts';
 import { answerRequest, deliveryHandlers, type Handlers } from './rail-work.ts';
 import { readerHandlers, trackClient } from './readers.ts';
 import { RequestLimit } from './request-limit.ts';
+import { briefly } from './short-waits.ts';
 
 export interface PeriodSetting {
   readonly space: string;
@@ -71,8 +72,6 @@ export type PeriodEvent = { type: 'membership.asked'; key: string; ask: Ask } | 
 
 /** How long a sender that asks about its post waits for the writer. */
 const ROUTED_MS = 3_000;
-/** The same for a request that may answer `unknown`. */
-const STATE_MS = 1_000;
 const NOT_FOLLOWED: Silent = { kind: 'silent', why: 'no rows are followed' };
 
 export class ServingPeriod {
@@ -93,6 +92,7 @@ export class ServingPeriod {
   readonly #setting: PeriodSetting;
   readonly #tell: (news: PeriodEvent) => void;
   readonly #revisions = new RevisionWaiters((channel) => this.index.classRevision(channel));
+  readonly #cancelled: CancelledPosts;
   readonly #invalid: InvalidPosts;
   readonly #parkedCopies: ParkedCopies;
   readonly #record: PostRecord;
@@ -139,11 +139,13 @@ export class ServingPeriod {
     this.entryWriter = new EntryWriter({ ...shared, stored: (stored) => members.stored(stored) });
     const grantsIndexed = async () => (await this.#watch?.caughtUp()) ?? NOT_FOLLOWED;
     this.#invalid = new InvalidPosts(setting);
+    this.#cancelled = new CancelledPosts(ports);
     this.fanout = new FanoutWork(
       {
         ...shared,
         quota: new Quota(shared),
         invalid: this.#invalid,
+        cancelled: this.#cancelled,
         entryWriter: this.entryWriter,
         grantsIndexed,
         settled: (member) => members.known(member)?.settled,
@@ -210,12 +212,13 @@ export class ServingPeriod {
         members: this.members,
         reports: this.reports,
         uncopied: () => this.fanout.uncopied,
-        overQuota: (seq, members) =>
-          this.fanout.overQuota(seq, members, () => pause(ROUTED_MS, undefined, { ref: false })),
+        overQuota: (seq, members, aside) =>
+          this.fanout.overQuota(seq, members, (settled) => aside(briefly(settled, ROUTED_MS))),
         isRouted: (seq) => this.fanout.isSettled(seq),
-        routed: (seq) => Promise.race([this.fanout.settledTo(seq), pause(STATE_MS, undefined, { ref: false })]),
+        routed: (seq) => this.fanout.settledTo(seq),
         record: this.#record,
-        takenBack: new Set(),
+        cancelled: this.#cancelled,
+        cancelUnrouted: (posts) => this.fanout.cancel(posts),
         shortfalls: this.#shortfalls,
         settle: (member, settles) => this.#review(memberKey(member), { settles }),
         isDelivering: (member) => this.members.isDelivering(member),
@@ -244,8 +247,8 @@ export class ServingPeriod {
     return this.ports.rails.serve({
       ...listener,
       request: (request) => {
-        const answered = requestLimit.take(request, () =>
-          trackClient(this, request, (each) => answerRequest(all, each)),
+        const answered = requestLimit.take(request, (aside) =>
+          trackClient(this, request, (each) => answerRequest(all, each, aside)),
         );
         answered.catch((error: unknown) => {
           const message = messageOf(error);
@@ -284,7 +287,7 @@ export class ServingPeriod {
   #review(member: string, of: ReviewScope) {
     const answer = this.reader.reviews.ask(member, of);
     this.members.of(member).reviewAsked();
-    return answer;
+    return answer.finally(() => this.#record.reviewed(member, of.settles?.keys()));
   }
 
   readonly requestHandOff = (key: string): boolean =>

@@ -1,45 +1,48 @@
-/** Says what the record has of a direct post, and settles posts that nobody is going to pull. */
+/** Says what has become of a sender's direct posts, and takes them back. No answer waits for the writer's backlog. */
 import { directChannel, markOf } from '../../domain/client/direct.ts';
-import { type Member, principalOf } from '../../domain/names.ts';
-import { readJson } from '../../domain/wire/message.ts';
+import { type Member, memberKey, principalOf } from '../../domain/names.ts';
+import { readPost } from '../../domain/wire/message.ts';
 import type { ArgsOf, DataOf, PostState } from '../../domain/wire/rail.ts';
 import type { AclState } from '../../domain/wire/rows.ts';
-import type { Parked, Posts } from '../ports.ts';
+import type { Parked, StoredPost } from '../ports.ts';
 import { memberOf } from '../reader/authorize.ts';
+import { shortId } from '../reader/listed-posts.ts';
+import { pageOf, readAt } from '../reader/read-at.ts';
 import type { ReaderReports } from '../reader/reader-reports.ts';
-import { type Found, type Listed, type PostRecord, shortId } from '../reader/record.ts';
+import type { Found } from '../reader/record.ts';
+import { type CancelledPosts, type PostPrint, printOf } from '../writer/cancelled-posts.ts';
 import type { Shortfalls } from '../writer/shortfalls.ts';
+import { type ConfirmPorts, settlePending } from './confirm-posts.ts';
 import { type DirectPorts, directAddress, viewOf } from './direct.ts';
+import type { Aside } from './read-turns.ts';
+import { briefly, onceListed } from './short-waits.ts';
 
-export interface StatePorts extends DirectPorts {
-  readonly posts: Posts;
+export interface StatePorts extends DirectPorts, ConfirmPorts {
   readonly parked: Parked;
-  readonly record: PostRecord;
-  /** The latest posts that were taken back. Their senders may have missed the answer, or have no room to record it. */
-  readonly takenBack: Set<number>;
-  readonly reports: Pick<ReaderReports, 'attendance' | 'runOf'>;
+  readonly cancelled: Pick<CancelledPosts, 'isFinal' | 'noteFinal'>;
+  readonly reports: Pick<ReaderReports, 'attendance' | 'readerCount' | 'runOf'>;
   readonly shortfalls: Pick<Shortfalls, 'hasMissed'>;
-  /** Whether the writer has stored the entries of this post. */
-  isRouted(seq: number): boolean;
-  /** Waits for that, but not for long. */
-  routed(seq: number): Promise<void>;
-  /** Has the member's lane remove these entries and their copies: INBOX sequence → sequence of the post. */
-  settle(member: Member, entries: ReadonlyMap<number, number>): Promise<unknown>;
+  /** Has the writer pass these posts, and stores that. Returns the sequences of those for which it was not too late. */
+  cancelUnrouted(posts: readonly PostPrint[]): Promise<ReadonlySet<number> | 'silent'>;
 }
-
-const TAKEN_BACK_MAX = 100_000;
 
 type Sender = { member: Member; acl: AclState };
+type Sent = ArgsOf<'postStates'>;
 type States = DataOf<'postStates'> | 'silent';
-type Reply = { from: string; id: string; replyTo?: string | undefined };
 
-/** Waits for the writer to pass this post, or the last one that exists, and returns that sequence. */
-async function untilRouted({ posts, routed }: StatePorts, seq = Number.POSITIVE_INFINITY): Promise<number | 'silent'> {
-  const frontier = await posts.frontier();
-  if (frontier.kind === 'silent') return 'silent';
-  await routed(Math.min(seq, frontier.seq));
-  return frontier.seq;
+interface Look {
+  /** By sequence. A post that is left out is `unknown`. */
+  readonly states: Map<number, PostState>;
+  readonly recipient?: Member;
+  /** The posts that the record has. */
+  readonly found: readonly Found[];
+  /** The pending posts that wait for the writer. */
+  readonly unrouted: readonly PostPrint[];
 }
+
+const inOrder = (seqs: readonly number[], states: Look['states']): States => ({
+  states: seqs.map((seq) => states.get(seq) ?? { state: 'unknown' }),
+});
 
 /** Another agent may have had the sender's name before. */
 function ownPosts({ index }: StatePorts, sender: Sender): (seq: number, uid: string | undefined) => boolean {
@@ -47,125 +50,151 @@ function ownPosts({ index }: StatePorts, sender: Sender): (seq: number, uid: str
   return (seq, uid) => (uid ? uid === sender.member.uid : seq > floor);
 }
 
-async function lookAtSent(ports: StatePorts, sender: Sender, { to, seqs }: ArgsOf<'postStates'>) {
-  const { index, record, shortfalls } = ports;
-  const [from, channel] = [principalOf(sender.member), directChannel(to)];
-  const [address, last] = await Promise.all([directAddress(ports, from, to), untilRouted(ports, Math.max(...seqs))]);
-  if (address === 'silent' || last === 'silent') return 'silent';
+async function lookAtSent(
+  ports: StatePorts,
+  sender: Sender,
+  { to, seqs, isForRemoval = false }: Sent & { isForRemoval?: boolean },
+): Promise<Look | 'silent'> {
+  const from = principalOf(sender.member);
+  const address = await directAddress(ports, from, to);
+  if (address === 'silent') return address;
   const { principal, lifecycleUid, joinCursor = Number.POSITIVE_INFINITY } = address.agent ?? {};
-  const member = principal === undefined ? undefined : memberOf(`${principal}.${lifecycleUid}`);
+  const states = new Map<number, PostState>();
+  for (const seq of seqs) if (seq <= joinCursor) states.set(seq, { state: 'gone', why: 'recipient' });
+  if (principal === undefined) return { states, found: [], unrouted: [] };
+  const recipient = memberOf(`${principal}.${lifecycleUid}`);
+
   const isOwn = ownPosts(ports, sender);
   const routed = new Set(seqs.filter((seq) => seq > joinCursor && ports.isRouted(seq)));
-  const isWanted = (post: Listed): boolean =>
-    routed.has(post.seq) && isOwn(post.seq, post.uid) && post.from === from && post.channel === channel;
-  const found = member === undefined || routed.size === 0 ? [] : await record.find(member, isWanted);
-  if (found === 'silent') return 'silent';
-  if (found === 'unknown') return { states: seqs.map((): PostState => ({ state: 'unknown' })), found: [], member };
-  // A post that is being parked or retried is in both places, and counts as pending.
-  const bySeq = new Map(found.toSorted((a, b) => a.state.localeCompare(b.state)).map((post) => [post.seq, post]));
-  const absent = [...routed].filter((seq) => !bySeq.has(seq));
-  const kept = await inHistory(ports, { channel, sender: from }, absent);
-  if (kept === 'silent') return 'silent';
-  const row = member && index.membership(channel, member);
-  const states = seqs.map((seq): PostState => {
-    const post = bySeq.get(seq);
-    if (post?.state === 'parked') return { state: 'parked', exitCode: post.exitCode };
-    if (post !== undefined) return { state: 'pending', delivered: post.delivered, ...reported(ports, principal, seq) };
-    if (seq <= joinCursor) return { state: 'gone', why: 'recipient' };
-    if (!routed.has(seq)) return { state: 'unknown' };
-    if (!kept.has(seq) || !isOwn(seq, kept.get(seq))) return { state: 'gone', why: 'removed' };
-    if (ports.takenBack.has(seq)) return { state: 'gone', why: 'cancelled' };
-    const isMissed = row && shortfalls.hasMissed({ channel, member, generation: row.generation }, seq, row.shortfall);
-    return isMissed ? { state: 'gone', why: 'quota' } : { state: 'absent' };
-  });
-  return { states, found, member };
+  const query = { member: recipient, channel: directChannel(to), seqs: [...routed], isForRemoval };
+  const recorded =
+    routed.size === 0 ? [] : await ports.record.find(query, (post) => post.from === from && isOwn(post.seq, post.uid));
+  if (recorded === 'silent') return recorded;
+  const found = recorded === 'unknown' ? [] : recorded;
+  const readers = ports.reports.readerCount(principal);
+  for (const { seq, state, delivered, exitCode } of found) {
+    // A post that is being parked or retried is in both places, and counts as pending.
+    if (state === 'pending') states.set(seq, { state, delivered, readers, ...reportedRun(ports, principal, seq) });
+    else if (!states.has(seq)) states.set(seq, { state, exitCode });
+  }
+
+  const rest = new Set(seqs.filter((seq) => !states.has(seq) && !(routed.has(seq) && recorded === 'unknown')));
+  const history = await inHistory(ports, sender, recipient, rest);
+  if (history === 'silent') return history;
+  const unrouted: PostPrint[] = [];
+  for (const seq of rest) {
+    const post = history.get(seq);
+    if (post !== undefined && ports.cancelled.isFinal(post.print)) {
+      states.set(seq, { state: 'gone', why: 'cancelled' });
+    } else if (routed.has(seq)) {
+      states.set(seq, post === undefined ? { state: 'gone', why: 'removed' } : withoutEntry(ports, recipient, seq));
+    } else if (post?.isForRecipient) {
+      states.set(seq, { state: 'pending', delivered: false, readers });
+      unrouted.push(post.print);
+    }
+  }
+  return { states, recipient, found, unrouted };
 }
 
-function reported({ reports }: StatePorts, principal = '', seq: number): Partial<PostState> {
-  const [{ readers }, run] = [reports.attendance(principal), reports.runOf(principal, seq)];
-  return { readers, ...(run === 'returned' ? { returned: true } : { runningMs: run }) };
+function reportedRun({ reports }: StatePorts, principal: string, seq: number): Partial<PostState> {
+  const run = reports.runOf(principal, seq);
+  return run === 'returned' ? { returned: true } : { runningMs: run };
+}
+
+/** The state of a routed post that only the history has. */
+function withoutEntry({ index, shortfalls }: StatePorts, member: Member, seq: number): PostState {
+  const channel = directChannel(member.actor);
+  const row = index.membership(channel, member);
+  const isMissed = row && shortfalls.hasMissed({ channel, member, generation: row.generation }, seq, row.shortfall);
+  return isMissed ? { state: 'gone', why: 'quota' } : { state: 'absent' };
+}
+
+/** Those of these sequences that are the sender's own posts on the recipient's channel. */
+async function inHistory(ports: StatePorts, sender: Sender, recipient: Member, seqs: Iterable<number>) {
+  const of = { channel: directChannel(recipient.actor), sender: principalOf(sender.member) };
+  const isOwn = ownPosts(ports, sender);
+  const kept = new Map<number, { print: PostPrint; isForRecipient: boolean }>();
+  const keep = (post: StoredPost): void => {
+    const read = readPost(ports.space, post.subject, post.data);
+    if (read.kind !== 'post' || !isOwn(post.seq, markOf(read.message)?.uid)) return;
+    const { targets } = ports.index.route(read.message, of.sender, post.seq);
+    const isForRecipient = targets.some(({ key }) => key === memberKey(recipient));
+    kept.set(post.seq, { print: printOf(post), isForRecipient });
+  };
+  const read = await readAt(
+    seqs,
+    async (range) => {
+      const page = await ports.posts.page({ ...of, ...range });
+      return page.kind === 'silent' ? 'silent' : pageOf(page.posts);
+    },
+    keep,
+  );
+  return read === 'silent' ? read : kept;
 }
 
 /** A post may be pending for longer than the history has it. */
 export async function findSent(
   ports: StatePorts,
   sender: Sender,
-  { to, ids }: ArgsOf<'findSent'>,
+  args: ArgsOf<'findSent'>,
+  aside: Aside,
 ): Promise<DataOf<'findSent'> | 'silent'> {
-  const [from, channel, wanted] = [principalOf(sender.member), directChannel(to), new Set(ids.map(shortId))];
-  const address = await directAddress(ports, from, to);
+  const from = principalOf(sender.member);
+  const ids = args.ids.map(shortId);
+  const address = await directAddress(ports, from, args.to);
   if (address === 'silent') return address;
   if (address.agent === undefined) return { seqs: ids.map(() => null) };
   const isOwn = ownPosts(ports, sender);
-  const found = await ports.record.find(
-    memberOf(`${address.agent.principal}.${address.agent.lifecycleUid}`),
-    (post) => wanted.has(post.id) && post.from === from && post.channel === channel && isOwn(post.seq, post.uid),
+  const member = memberOf(`${address.agent.principal}.${address.agent.lifecycleUid}`);
+  const query = { member, channel: directChannel(args.to), ids };
+  const found = await onceListed(ports, aside, () =>
+    ports.record.find(query, (post) => post.from === from && isOwn(post.seq, post.uid)),
   );
   if (typeof found === 'string') return found === 'silent' ? found : {};
   const latest = new Map(found.sort((a, b) => a.seq - b.seq).map(({ id, seq }) => [id, seq]));
-  return { seqs: ids.map((id) => latest.get(shortId(id)) ?? null) };
+  return { seqs: ids.map((id) => latest.get(id) ?? null) };
 }
 
-/** Those of these sequences that are posts of the sender on the channel, each with the lifecycle in its mark. */
-async function inHistory({ posts }: StatePorts, of: { channel: string; sender: string }, seqs: readonly number[]) {
-  const kept = new Map<number, string | undefined>();
-  for (let left = seqs; left.length > 0; ) {
-    const page = await posts.page({ ...of, after: Math.min(...left) - 1 });
-    if (page.kind === 'silent') return 'silent';
-    for (const { seq, data } of page.posts) if (left.includes(seq)) kept.set(seq, markOf(Object(readJson(data)))?.uid);
-    left = left.filter((seq) => page.more && seq > (page.posts.at(-1)?.seq ?? seq));
-  }
-  return kept;
+export async function sentStates(ports: StatePorts, sender: Sender, sent: Sent): Promise<States> {
+  const look = await lookAtSent(ports, sender, sent);
+  return look === 'silent' ? look : inOrder(sent.seqs, look.states);
 }
 
-export async function sentStates(ports: StatePorts, sender: Sender, args: ArgsOf<'postStates'>): Promise<States> {
-  const look = await lookAtSent(ports, sender, args);
-  return look === 'silent' ? look : { states: look.states };
-}
-
-export async function takeBack(ports: StatePorts, sender: Sender, args: ArgsOf<'postStates'>): Promise<States> {
-  const look = await lookAtSent(ports, sender, args);
+/** A post that is answered as `pending` or `parked` is taken back, and stays so if the daemon crashes. */
+export async function takeBack(ports: StatePorts, sender: Sender, sent: Sent): Promise<States> {
+  const look = await lookAtSent(ports, sender, { ...sent, isForRemoval: true });
   if (look === 'silent') return look;
-  if (look.member !== undefined) await settle(ports, look.member, look.found);
-  for (const { at, state } of look.found) {
+  const { states, recipient, found, unrouted } = look;
+  if (recipient === undefined) return inOrder(sent.seqs, states);
+  const passed = await ports.cancelUnrouted(unrouted);
+  if (passed === 'silent') return passed;
+  // The writer is storing the entries of the other posts just now.
+  for (const [seq] of unrouted) if (!passed.has(seq)) states.delete(seq);
+  await settlePending(ports, recipient, found);
+  for (const { at, state } of found) {
     if (state === 'parked' && (await ports.parked.remove({ key: at })).kind !== 'removed') return 'silent';
   }
-  const { takenBack } = ports;
-  for (const { seq } of look.found) takenBack.add(seq);
-  for (const seq of takenBack) {
-    if (takenBack.size <= TAKEN_BACK_MAX) break;
-    takenBack.delete(seq);
-  }
-  return { states: look.states };
+  ports.cancelled.noteFinal(found.map(({ seq }) => [seq]));
+  return inOrder(sent.seqs, states);
 }
 
-export async function confirmReplies(ports: StatePorts, member: Member, replies: readonly Reply[]): Promise<States> {
-  const keyOf = ({ from, id, replyTo }: Reply): string => JSON.stringify([from, id, replyTo]);
-  const keys = replies.map(({ from, id, replyTo = '' }) => keyOf({ from, id: shortId(id), replyTo: shortId(replyTo) }));
-  const [wanted, channel] = [new Set(keys), directChannel(member.actor)];
-  const last = await untilRouted(ports);
-  if (last === 'silent') return last;
-  const isRouted = ports.isRouted(last);
-  const found = await ports.record.pending(member, (post) => post.channel === channel && wanted.has(keyOf(post)));
-  if (found === 'silent') return found;
-  const settled = new Set(found === 'unknown' ? [] : (await settle(ports, member, found)).map(keyOf));
-  const missing = isRouted && found !== 'unknown' ? 'absent' : 'unknown';
-  return { states: keys.map((key) => ({ state: settled.has(key) ? 'pending' : missing })) };
-}
-
-export async function confirmPost(
+/** Asks once more for the posts whose state is `unknown`, after a short wait for the writer and the record. */
+export async function askTwice(
   ports: StatePorts,
-  member: Member,
-  { seq }: ArgsOf<'confirmPost'>,
-): Promise<DataOf<'confirmPost'> | 'silent'> {
-  const found = ports.isRouted(seq) ? await ports.record.pending(member, (post) => post.seq === seq) : 'unknown';
-  if (found === 'silent') return found;
-  if (found !== 'unknown') await settle(ports, member, found);
-  return { again: found === 'unknown' };
-}
-
-async function settle(ports: StatePorts, member: Member, found: readonly Found[]): Promise<Found[]> {
-  const pending = found.filter(({ state }) => state === 'pending');
-  if (pending.length > 0) await ports.settle(member, new Map(pending.map(({ at, seq }) => [at, seq])));
-  return pending;
+  aside: Aside,
+  seqs: number[],
+  ask: (seqs: number[]) => Promise<States>,
+): Promise<States> {
+  const first = await ask(seqs);
+  if (first === 'silent') return first;
+  const unknown = seqs.filter((_, position) => first.states[position]?.state === 'unknown');
+  if (unknown.length === 0) return first;
+  const frontier = await ports.posts.frontier();
+  if (frontier.kind === 'silent') return first;
+  // The writer would remember a wait for a sequence that does not exist.
+  const last = Math.min(Math.max(...unknown), frontier.seq);
+  await aside(briefly(Promise.all([ports.routed(last), ports.record.listed()])));
+  const second = await ask(unknown);
+  if (second === 'silent') return first;
+  return { states: first.states.map((each) => (each.state === 'unknown' ? (second.states.shift() ?? each) : each)) };
 }

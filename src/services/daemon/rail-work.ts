@@ -20,15 +20,17 @@ import {
 } from '../../domain/wire/rail.ts';
 import { type AclState, type InvalidPost, mayRead } from '../../domain/wire/rows.ts';
 import { memberRowKey } from '../../domain/wire/subjects.ts';
-import type { Posts, RailRequest, StoredPost } from '../ports.ts';
+import type { Posts, RailRequest } from '../ports.ts';
 import { checkCopies, checkCopy } from '../reader/check-copy.ts';
 import { attendanceOf, type OwedPorts, owedTo, owedToAll } from '../reader/owed-answers.ts';
 import { listParked, type ParkingPorts, parkPost, unparkPost } from '../reader/parking.ts';
 import { peekPending } from '../reader/peek.ts';
 import { channelMembers } from './channel-members.ts';
+import { confirmPost, confirmReplies } from './confirm-posts.ts';
 import { directAddress, viewOf } from './direct.ts';
 import { readHistory } from './history.ts';
-import { confirmPost, confirmReplies, findSent, type StatePorts, sentStates, takeBack } from './post-states.ts';
+import { askTwice, findSent, type StatePorts, sentStates, takeBack } from './post-states.ts';
+import type { Aside } from './read-turns.ts';
 import { readPendingThreads, readThreads } from './thread.ts';
 
 /**
@@ -64,6 +66,8 @@ export type Silence = 'silent';
 type Handler<O extends DeliveryOp | AdminOp> = (asked: {
   principal: string;
   args: ArgsOf<O>;
+  /** For waits that must not hold up the agent's other reads. */
+  aside: Aside;
 }) => Promise<DataOf<O> | Silence>;
 export type Handlers = { [O in DeliveryOp | AdminOp]?: Handler<O> };
 
@@ -77,7 +81,7 @@ export interface RailPorts extends OwedPorts, ParkingPorts, StatePorts {
   isDelivering(member: string): boolean;
   invalid(): InvalidPost[];
   /** How many of these members get no entry of the post, because of their quota. */
-  overQuota(seq: number, members: readonly string[]): Promise<number>;
+  overQuota(seq: number, members: readonly string[], aside: Aside): Promise<number>;
   /** Sends a request to the actor of this membership. Resolves with its answer, or never. */
   ask(key: string, ask: { kind: 'join' } | { kind: 'leave'; generation: number }): Promise<JoinAnswer | LeaveAnswer>;
   /** Resolves once posts are routed with this revision of the channel's row. */
@@ -89,14 +93,14 @@ export interface RailPorts extends OwedPorts, ParkingPorts, StatePorts {
 }
 
 /** Answers one request, at most once. */
-export async function answerRequest(handlers: Handlers, request: RailRequest): Promise<void> {
+export async function answerRequest(handlers: Handlers, request: RailRequest, aside: Aside): Promise<void> {
   const read = readRequest(request.rail, request.principal, request.body);
   const op = read.kind === 'request' ? read.op : 'request';
   try {
     if (read.kind === 'refused') throw read.error;
     const handler = handlers[read.op] as Handler<DeliveryOp> | undefined;
     if (handler === undefined) throw new Plane3Error('rail.not-wired', { op, reason: 'it was started without it' });
-    const data = await handler({ principal: request.principal, args: read.args });
+    const data = await handler({ principal: request.principal, args: read.args, aside });
     if (data !== 'silent') request.reply(op, { ok: true, data });
   } catch (error) {
     if (!(error instanceof Plane3Error)) throw error;
@@ -124,17 +128,17 @@ export function deliveryHandlers(ports: RailPorts): Handlers {
 
   /** A handler that works for the caller's lifecycle. */
   const forMember =
-    <Args, Data>(work: (ports: RailPorts, member: Member, args: Args) => Promise<Data>) =>
-    async ({ principal, args }: { principal: string; args: Args }): Promise<Data | Silence> => {
+    <Args, Data>(work: (ports: RailPorts, member: Member, args: Args, aside: Aside) => Promise<Data>) =>
+    async ({ principal, args, aside }: { principal: string; args: Args; aside: Aside }): Promise<Data | Silence> => {
       const lifecycle = await lifecycleOf(principal);
-      return lifecycle === 'silent' ? 'silent' : work(ports, lifecycle.member, args);
+      return lifecycle === 'silent' ? 'silent' : work(ports, lifecycle.member, args, aside);
     };
 
-  const threads: Handler<'readThreads'> = async ({ principal, args }) => {
+  const threads: Handler<'readThreads'> = async ({ principal, args, aside }) => {
     const lifecycle = await lifecycleOf(principal);
     if (lifecycle === 'silent') return 'silent';
     const view = viewOf(index, lifecycle, args.channel, true);
-    return args.pending ? readPendingThreads(ports, lifecycle.member, args) : readThreads(ports, args, view);
+    return args.pending ? readPendingThreads(ports, lifecycle.member, args, aside) : readThreads(ports, args, view);
   };
 
   /** Refuses to answer while the writer fails to copy posts: the entries then do not show all that is pending. */
@@ -168,9 +172,10 @@ export function deliveryHandlers(ports: RailPorts): Handlers {
     listMemberships: async ({ principal, args: { lifecycleUid, after } }) => {
       await changes.settled(principal);
       const key = memberKey(memberOf(principal, lifecycleUid));
-      const memberships = [...index.memberships()]
-        .filter(({ member }) => memberKey(member) === key)
-        .map(({ row }) => ({ ...row, ageMs: ports.clock.now().wallMs - row.updatedAt }));
+      const memberships = [...index.membershipsOf(key)].map(({ row }) => ({
+        ...row,
+        ageMs: ports.clock.now().wallMs - row.updatedAt,
+      }));
       const unreadable = index.unreadableOf(key);
       if (after === undefined) return { memberships, unreadable };
       const rest = memberships
@@ -196,24 +201,25 @@ export function deliveryHandlers(ports: RailPorts): Handlers {
       });
     },
 
-    readThread: ({ principal, args: { id, ...args } }) => threads({ principal, args: { ...args, ids: [id] } }),
+    readThread: ({ args: { id, ...args }, ...asked }) => threads({ ...asked, args: { ...args, ids: [id] } }),
     readThreads: threads,
 
-    postStates: async ({ principal, args }) => {
-      const lifecycle = await lifecycleOf(principal);
-      return lifecycle === 'silent' ? 'silent' : sentStates(ports, lifecycle, args);
-    },
-
-    findSent: async ({ principal, args }) => {
-      const lifecycle = await lifecycleOf(principal);
-      return lifecycle === 'silent' ? 'silent' : findSent(ports, lifecycle, args);
-    },
-
-    settlePosts: async ({ principal, args: { to = '', seqs = [], replies } }) => {
+    postStates: async ({ principal, args, aside }) => {
       const lifecycle = await lifecycleOf(principal);
       if (lifecycle === 'silent') return 'silent';
-      if (replies !== undefined) return confirmReplies(ports, lifecycle.member, replies);
-      return moving(to, () => takeBack(ports, lifecycle, { to, seqs }));
+      return askTwice(ports, aside, args.seqs, (seqs) => sentStates(ports, lifecycle, { ...args, seqs }));
+    },
+
+    findSent: async ({ principal, args, aside }) => {
+      const lifecycle = await lifecycleOf(principal);
+      return lifecycle === 'silent' ? 'silent' : findSent(ports, lifecycle, args, aside);
+    },
+
+    settlePosts: async ({ principal, args: { to = '', seqs = [], replies }, aside }) => {
+      const lifecycle = await lifecycleOf(principal);
+      if (lifecycle === 'silent') return 'silent';
+      if (replies !== undefined) return confirmReplies(ports, lifecycle.member, replies, aside);
+      return askTwice(ports, aside, seqs, (left) => moving(to, () => takeBack(ports, lifecycle, { to, seqs: left })));
     },
 
     directAddress: ({ principal, args: { name } }) => directAddress(ports, principal, name),
@@ -234,11 +240,11 @@ export function deliveryHandlers(ports: RailPorts): Handlers {
       return { route: 'copies', delivering: ports.isDelivering(memberKey(member)) };
     },
 
-    postRecipients: async ({ principal, args: { channel, seq } }) => {
-      const found: StoredPost[] = [];
-      const range = await posts.range({ channel, after: seq - 1, upTo: seq }, async (page) => found.push(...page) > 0);
-      if (range.kind === 'silent') return 'silent';
-      const read = found[0] && readPost(space, found[0].subject, found[0].data);
+    postRecipients: async ({ principal, args: { channel, seq }, aside }) => {
+      const page = await posts.page({ channel, sender: principal, after: seq - 1, limit: 1 });
+      if (page.kind === 'silent') return 'silent';
+      const post = page.posts.find((each) => each.seq === seq);
+      const read = post && readPost(space, post.subject, post.data);
       if (read?.kind !== 'post' || read.principal !== principal) {
         throw new Plane3Error('rail.bad-args', {
           op: 'postRecipients',
@@ -247,7 +253,7 @@ export function deliveryHandlers(ports: RailPorts): Handlers {
       }
       const recipients = index.recipients(read.message, principal, seq);
       const members = index.route(read.message, principal, seq).targets.map(({ key }) => key);
-      const overQuota = await ports.overQuota(seq, members);
+      const overQuota = await ports.overQuota(seq, members, aside);
       return overQuota === 0
         ? recipients
         : { ...recipients, count: Math.max(0, recipients.count - overQuota), overQuota };

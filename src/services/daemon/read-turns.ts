@@ -15,6 +15,12 @@ const RESTS_AFTER_MS = { least: 10, most: 100 };
 /** How long after its request an agent counts as active. */
 const ACTIVE_MS = 250;
 
+/**
+ * Gives up the turn until `awaited` has settled, and then queues for the next one. Whoever calls it must hold nothing that
+ * another read may wait for.
+ */
+export type Aside = (awaited: Promise<unknown>) => Promise<unknown>;
+
 export class ReadTurns {
   readonly #clock: Clock;
   /** The last read that each principal has asked for, which resolves with its duration. */
@@ -34,7 +40,25 @@ export class ReadTurns {
     this.#active = [{ principal, at: this.#clock.now().monotonicMs }, ...(other === undefined ? [] : [other])];
   }
 
-  async run(principal: string, read: () => Promise<void>): Promise<void> {
+  async run(principal: string, read: (aside: Aside) => Promise<void>): Promise<void> {
+    let endTurn = await this.#beginTurn(principal);
+    try {
+      await read(async (awaited) => {
+        endTurn();
+        await awaited;
+        endTurn = await this.#beginTurn(principal);
+      });
+    } finally {
+      endTurn();
+    }
+  }
+
+  /** Resolves with the function that ends the turn. */
+  #beginTurn(principal: string): Promise<() => void> {
+    return new Promise((begin) => void this.#queueUp(principal, () => new Promise((end) => begin(end))));
+  }
+
+  async #queueUp(principal: string, read: () => Promise<void>): Promise<void> {
     const inTurn = (): Promise<number> => this.#inTurn(read);
     const earlier = this.#last.get(principal);
     const done = earlier?.then((tookMs) => this.#rest(principal, tookMs)).then(inTurn, inTurn) ?? inTurn();

@@ -8,7 +8,7 @@ import { describeError, Plane3Error } from '../../domain/errors/catalogue.ts';
 import { storeReadOf } from '../../domain/wire/rail.ts';
 import type { Clock, RailRequest } from '../ports.ts';
 import type { Tally } from '../tally.ts';
-import { ReadTurns } from './read-turns.ts';
+import { type Aside, ReadTurns } from './read-turns.ts';
 
 /** Per principal and rail. This is more than a client with very many channels asks at once. */
 export const IN_FLIGHT_MAX = 1_024;
@@ -26,7 +26,7 @@ export class RequestLimit {
   }
 
   /** Does the work for this request, unless its sender has too many in progress. */
-  async take({ rail, principal, body, reply }: RailRequest, work: () => Promise<void>): Promise<void> {
+  async take({ rail, principal, body, reply }: RailRequest, work: (aside: Aside) => Promise<void>): Promise<void> {
     this.#turns.noteRequest(principal);
     const read = storeReadOf(body);
     const key = `${rail} ${principal} ${read === undefined ? 'other' : 'read'}`;
@@ -40,10 +40,10 @@ export class RequestLimit {
     this.#counts.set(key, count + 1);
     const { waitsMs } = Object(body);
     const until = this.#clock.now().monotonicMs + (typeof waitsMs === 'number' ? waitsMs : Number.POSITIVE_INFINITY);
-    const ifAwaited = async (): Promise<void> =>
-      this.#clock.now().monotonicMs > until ? this.#tally.add('requests.not-taken', rail) : work();
+    const ifAwaited = async (aside: Aside): Promise<void> =>
+      this.#clock.now().monotonicMs > until ? this.#tally.add('requests.not-taken', rail) : work(aside);
     try {
-      await (read === undefined ? work() : this.#turns.run(principal, ifAwaited));
+      await (read === undefined ? work((awaited) => awaited) : this.#turns.run(principal, ifAwaited));
     } finally {
       const left = (this.#counts.get(key) ?? 1) - 1;
       if (left === 0) this.#counts.delete(key);

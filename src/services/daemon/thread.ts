@@ -4,10 +4,17 @@ import { type Message, messageSchema, readJson, readPost, shaped } from '../../d
 import { type ArgsOf, type DataOf, REPLY_FRAME } from '../../domain/wire/rail.ts';
 import type { Posts, Rows } from '../ports.ts';
 import { loadAuthorizer } from '../reader/authorize.ts';
-import { type PostRecord, shortId } from '../reader/record.ts';
+import { shortId } from '../reader/listed-posts.ts';
+import type { Hint } from '../reader/post-list.ts';
+import type { PostRecord } from '../reader/record.ts';
 import type { View } from './direct.ts';
+import type { Aside } from './read-turns.ts';
+import { onceListed } from './short-waits.ts';
 
 type Page = DataOf<'readThreads'>;
+
+/** Pending posts in one page. Each takes a request. */
+const PENDING_PAGE = 256;
 
 /** Fills a page. The function takes each post, or only passes its sequence; it returns false once the page is full. */
 function filling(page: Page, maxPayload: number): (seq: number, msg: Message | undefined) => boolean {
@@ -42,27 +49,43 @@ export async function readThreads(
   return page;
 }
 
+/** The sequences of the first posts, up to the one that fills a page. */
+function firstPage(hints: readonly Hint[], maxPayload: number): number[] {
+  const seqs: number[] = [];
+  let room = maxPayload;
+  for (const { seq, bytes } of hints.toSorted((a, b) => a.seq - b.seq)) {
+    if (room <= 0 || seqs.length === PENDING_PAGE) break;
+    seqs.push(seq);
+    room -= bytes;
+  }
+  return seqs;
+}
+
 /** It has only what a hand-off would give the member now. */
 export async function readPendingThreads(
   { record, rows, maxPayload }: { record: PostRecord; rows: Rows; maxPayload(): number },
   member: Member,
   { channel, ids, after = 0 }: ArgsOf<'readThreads'>,
+  aside: Aside,
 ): Promise<Page | 'silent'> {
   const wanted = new Set(ids.map(shortId));
-  const found = await record.find(
-    member,
-    (post) => post.channel === channel && post.seq > after && isAnyOf(wanted, post),
-  );
-  if (found === 'silent') return 'silent';
-  const page: Page = { items: [], after, more: found === 'unknown' };
-  if (found === 'unknown' || found.length === 0) return page;
+  const hints = await onceListed({ record }, aside, () => record.hints({ member, channel, ids: [...wanted] }));
+  if (hints === 'silent') return hints;
+  if (hints === 'unknown') return { items: [], after, more: true };
+  const later = hints.filter(({ seq }) => seq > after);
+  const seqs = firstPage(later, maxPayload());
+  const page: Page = { items: [], after, more: seqs.length < later.length };
+  if (seqs.length === 0) return page;
+  const found = await record.find({ member, channel, seqs }, (post) => isAnyOf(wanted, post));
+  if (found === 'silent') return found;
+  if (found === 'unknown') return { ...page, more: true };
   const authorizer = await loadAuthorizer(rows, member, found);
   if (authorizer.kind === 'silent') return 'silent';
   const take = filling(page, maxPayload());
   for (const each of found.sort((a, b) => a.seq - b.seq)) {
     const post = authorizer.disposition(each).kind === 'release' ? await record.read(member, each) : undefined;
     if (post === 'silent') return 'silent';
-    if (!take(each.seq, post && shaped(messageSchema, readJson(post)))) break;
+    if (!take(each.seq, post && shaped(messageSchema, readJson(post)))) return page;
   }
-  return page;
+  return page.more ? { ...page, after: Math.max(...seqs) } : page;
 }

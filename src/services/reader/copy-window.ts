@@ -3,43 +3,46 @@ import type { HeldCopy } from '../ports.ts';
 
 export type HowSettled = 'confirmed' | 'terminated';
 
-/** The size of a smaller copy is not remembered: it counts as this. */
+/** A smaller copy counts as this. */
 const SMALL_BYTES = 512;
 
 export class CopyWindow {
-  /** DLV sequence → INBOX sequence of the entry. */
-  readonly #entries = new Map<number, number>();
-  /** What larger copies have beyond `SMALL_BYTES`, by DLV sequence, and the sum of that. */
-  readonly #excess = new Map<number, number>();
-  #excessBytes = 0;
+  /** By DLV sequence. */
+  readonly #copies = new Map<number, HeldCopy>();
+  #bytes = 0;
+  /** Copies of one channel share this string: in V8, a substring keeps the whole text that it was cut from in memory. */
+  #lastChannel = '';
 
   get size(): number {
-    return this.#entries.size;
+    return this.#copies.size;
   }
   /** At least the size of the copies. */
   get bytes(): number {
-    return this.size * SMALL_BYTES + this.#excessBytes;
+    return this.#bytes;
+  }
+  get all(): HeldCopy[] {
+    return [...this.#copies.values()];
   }
   get seqs(): number[] {
-    return [...this.#entries.keys()];
+    return [...this.#copies.keys()];
   }
   get entrySeqs(): number[] {
-    return [...this.#entries.values()];
+    return this.all.map(({ entrySeq }) => entrySeq);
   }
 
-  add({ seq, entrySeq, bytes }: HeldCopy): void {
-    this.#entries.set(seq, entrySeq);
-    if (bytes <= SMALL_BYTES) return;
-    this.#excess.set(seq, bytes - SMALL_BYTES);
-    this.#excessBytes += bytes - SMALL_BYTES;
+  add(copy: HeldCopy): void {
+    this.remove(copy.seq);
+    if (copy.channel !== this.#lastChannel) this.#lastChannel = copy.channel;
+    this.#copies.set(copy.seq, { ...copy, channel: this.#lastChannel });
+    this.#bytes += Math.max(copy.bytes, SMALL_BYTES);
   }
 
   /** Returns the sequence of the copy's entry; undefined if the copy is not in the window. */
   remove(seq: number): number | undefined {
-    const entrySeq = this.#entries.get(seq);
-    this.#entries.delete(seq);
-    this.#excessBytes -= this.#excess.get(seq) ?? 0;
-    this.#excess.delete(seq);
-    return entrySeq;
+    const copy = this.#copies.get(seq);
+    if (copy === undefined) return undefined;
+    this.#copies.delete(seq);
+    this.#bytes -= Math.max(copy.bytes, SMALL_BYTES);
+    return copy.entrySeq;
   }
 }

@@ -99,7 +99,7 @@ export class MemberState {
   get position(): Readonly<Pick<Position, 'mark' | 'handledTo' | 'hasPassedStale'>> {
     return this.#position;
   }
-  get copies(): Readonly<Pick<CopyWindow, 'size' | 'seqs' | 'entrySeqs'>> {
+  get copies(): Readonly<Pick<CopyWindow, 'size' | 'all' | 'seqs' | 'entrySeqs'>> {
     return this.#copies;
   }
   get settled(): Readonly<Pick<SettledEntries, 'seqs' | 'count' | 'isGivenUp' | 'isYielding'>> {

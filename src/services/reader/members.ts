@@ -16,7 +16,7 @@ import type { Scan } from './scan.ts';
 
 /** What all states together may hold. A post counts once for each member that keeps it. */
 export interface Usage {
-  /** About 32 bytes each. */
+  /** About 110 bytes each. */
   copies: number;
   /** Upcoming entries, about 8 bytes each without their posts. */
   entries: number;

@@ -23,7 +23,7 @@ export interface OwedPorts {
   /** The copies that a member may have at a time. */
   readonly window: number;
   readonly members: Pick<Members, 'find' | 'known'>;
-  readonly reports: Pick<ReaderReports, 'attendance' | 'runOf'>;
+  readonly reports: Pick<ReaderReports, 'attendance' | 'readerCount' | 'runOf'>;
 }
 
 type Owed = DataOf<'pendingCount'>;
@@ -42,7 +42,8 @@ export function attendanceOf({ reports }: OwedPorts, member: Member, { pending }
 export async function owedTo(ports: OwedPorts, member: Member): Promise<Owed | 'silent'> {
   const [owed, held] = await Promise.all([ports.entries.counts({ member }), ports.copies.counts({ member })]);
   if (owed.kind === 'silent' || held.kind === 'silent') return 'silent';
-  return owedOf(ports, { member, owed, held, shortfall: shortfalls(ports).get(memberKey(member)) });
+  const key = memberKey(member);
+  return owedOf(ports, { member, owed, held, shortfall: shortfalls(ports, key).get(key) });
 }
 
 /** A page of all members, by key, that have something pending or parked, or did not get some posts because of their quota. */
@@ -115,10 +116,10 @@ function channelsByMember({ index }: OwedPorts): Map<string, string[]> {
   return all;
 }
 
-/** What members did not get because of their quota, summed over their open memberships. */
-function shortfalls({ index }: OwedPorts): Map<string, Shortfall> {
+/** What members did not get because of their quota, summed over their open memberships. `only`: one member's key. */
+function shortfalls({ index }: OwedPorts, only?: string): Map<string, Shortfall> {
   const all = new Map<string, Shortfall>();
-  for (const { member, row } of index.memberships()) {
+  for (const { member, row } of only === undefined ? index.memberships() : index.membershipsOf(only)) {
     if (row.shortfall === undefined || !isOpen(row)) continue;
     const key = memberKey(member);
     all.set(key, mergeShortfalls(all.get(key), row.shortfall));

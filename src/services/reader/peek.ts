@@ -6,9 +6,10 @@ import { type Member, memberKey } from '../../domain/names.ts';
 import { planLane } from '../../domain/reader/lane-plan.ts';
 import { messageSchema, readJson, shaped } from '../../domain/wire/message.ts';
 import { type DataOf, REPLY_FRAME } from '../../domain/wire/rail.ts';
-import type { HeldEntry, Silent } from '../ports.ts';
+import type { HeldEntry } from '../ports.ts';
 import { loadAuthorizer } from './authorize.ts';
 import { type BodyPorts, postBytes, withPosts } from './bodies.ts';
+import { heldCopies } from './known-copies.ts';
 import { collectedOf, type OwedPorts } from './owed-answers.ts';
 
 type Page = DataOf<'peekPending'>;
@@ -61,37 +62,27 @@ export async function peekPending(
   return page;
 }
 
-/** The member's copies, in order. Reading them can take many megabytes, so its state is used if the store has as many. */
-async function copiesOf(
-  { copies, members }: Pick<OwedPorts, 'copies' | 'members'>,
-  member: Member,
-): Promise<{ kind: 'read'; copies: readonly { entrySeq: number }[]; damaged?: true } | Silent> {
-  const key = memberKey(member);
-  const stored = await copies.counts({ member });
-  if (stored.kind === 'silent') return stored;
-  const state = members.known(key);
-  const isKnown = state?.copies.size === (stored.counts.get(key) ?? 0) && state.position.mark.handedTo > 0;
-  if (!isKnown) return copies.held({ member });
-  return { kind: 'read', copies: state.copies.entrySeqs.map((entrySeq) => ({ entrySeq })) };
-}
-
 /** The entries that are not confirmed, by sequence, and whether a reader has had each. Confirmed ones stay for a while. */
 export async function stillPending(
   { rows, copies, members }: OwedPorts,
   member: Member,
-  entries: readonly HeldEntry[],
+  entries: readonly Omit<HeldEntry, 'post'>[],
 ): Promise<Map<number, boolean> | 'silent'> {
   // The mark first: an entry at or below it had its copy by then.
   const marked = await rows.mark({ member });
-  const [held, consumer] = await Promise.all([copiesOf({ copies, members }, member), copies.consumerInfo({ member })]);
+  const [held, consumer] = await Promise.all([
+    heldCopies({ copies, members }, member),
+    copies.consumerInfo({ member }),
+  ]);
   if (marked.kind === 'silent' || held.kind === 'silent' || consumer.kind === 'silent') return 'silent';
   const { awaiting, waiting } = planLane(
     entries.map(({ seq, storedAt, entry }) => ({ seq, storedAt, channel: entry?.channel })),
     new Set(held.copies.map(({ entrySeq }) => entrySeq)),
     { ...marked.mark, storedAt: marked.storedAt, ...(held.damaged && { handedTo: 0 }) },
   );
-  // The consumer delivers copies in order, so those that it has out are the first.
-  const out = held.copies.slice(0, consumer.kind === 'read' ? consumer.unconfirmed : 0);
+  // The consumer delivers copies in order, so those that it has out are the first. Its count can include purged copies.
+  const { unconfirmed = 0, deliveredTo = 0 } = consumer.kind === 'read' ? consumer : {};
+  const out = held.copies.slice(0, unconfirmed).filter(({ seq }) => seq <= deliveredTo);
   const delivered = new Set(out.map(({ entrySeq }) => entrySeq));
   const settled = collectedOf({ members }, memberKey(member));
   return new Map([...awaiting, ...waiting].filter((seq) => !settled.has(seq)).map((seq) => [seq, delivered.has(seq)]));

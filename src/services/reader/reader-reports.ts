@@ -68,11 +68,17 @@ export class ReaderReports {
     agent.returned.clear();
   }
 
-  attendance(principal: string): Attendance {
+  /** Undefined if it is not known whether the agent has a connected reader. */
+  readerCount(principal: string): number | undefined {
     const agent = this.#find(principal);
-    const readers = [...(agent?.readers.values() ?? [])];
+    const count = agent?.readers.size ?? 0;
     const knownFrom = Math.max(agent?.unknownUntil ?? NEVER, agent?.isNew ? NEVER : this.#completeAt);
-    if (readers.length === 0 && this.#now() < knownFrom) return {};
+    return count === 0 && this.#now() < knownFrom ? undefined : count;
+  }
+
+  attendance(principal: string): Attendance {
+    if (this.readerCount(principal) === undefined) return {};
+    const readers = [...(this.#agents.get(principal)?.readers.values() ?? [])];
     return { readers: readers.length, running: new Set(readers.flatMap(({ runs }) => [...runs.keys()])).size };
   }
 

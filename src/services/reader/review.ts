@@ -2,6 +2,7 @@
 import type { Member } from '../../domain/names.ts';
 import type { HeldCopy } from '../ports.ts';
 import { loadAuthorizer, postRefOf } from './authorize.ts';
+import { heldCopies } from './known-copies.ts';
 import type { LanePorts } from './lane-work.ts';
 import type { MemberState } from './member-state.ts';
 import { handOffAgain } from './passed-over.ts';
@@ -21,7 +22,8 @@ export async function review(ports: LanePorts, state: MemberState) {
   const { key, member } = state;
   state.beginReview();
   const requests = reviews.of(key);
-  const held = await copies.held({ member });
+  const onlySettles = requests.length > 0 && requests.every((request) => request.settles !== undefined);
+  const held = await (onlySettles ? heldCopies(ports, member) : copies.held({ member }));
   if (held.kind === 'silent') return SILENT;
   const there = new Set(held.copies.map((copy) => copy.seq));
   const missed = held.damaged ? [] : state.copies.seqs.filter((seq) => !there.has(seq));
@@ -63,7 +65,9 @@ export async function review(ports: LanePorts, state: MemberState) {
   // Only its removal records that an entry which was never handed off is settled.
   const uncopied = [...settles.keys()].filter((seq) => seq > state.position.handledTo);
   state.entriesSettled([...new Set([...state.settled.seqs, ...left, ...uncopied])]);
-  if (!(await removeSettled(ports, state)) && uncopied.length > 0) return SILENT;
+  // The same holds for an entry whose hand-off was never marked.
+  const isUnmarked = [...settles.keys()].some((seq) => seq > state.position.mark.handedTo);
+  if (!(await removeSettled(ports, state)) && (uncopied.length > 0 || isUnmarked)) return SILENT;
   if (requests.some((request) => request.again) && !(await handOffAgain(ports, state))) return SILENT;
   for (const request of requests) {
     // Without an ACL row nobody can say what a changed grant still covers. The answer waits until there is one.

@@ -1,9 +1,9 @@
 /**
- * Finds the agents whose posts have waited longest, for the alerts. Replies and notices do not count, since nobody has to
- * read them. Telling them from other posts takes a read of each, so a look has a budget: it remembers how far it got with
- * each member, and begins with those that it has not seen for longest.
+ * Finds the agents whose posts have waited longest, for the alerts. Direct replies and notices do not count, since nobody
+ * has to read them; a reply on a channel may be a worker's job. Telling them apart takes a read of each, so a look has a
+ * budget: it remembers how far it got with each member, and begins with those that it has not seen for longest.
  */
-import { directChannel, isReply } from '../../domain/client/direct.ts';
+import { directChannel, markOf } from '../../domain/client/direct.ts';
 import { type Member, principalOf, readMember } from '../../domain/names.ts';
 import { messageSchema, readJson, shaped } from '../../domain/wire/message.ts';
 import { type BodyPorts, withPosts } from './bodies.ts';
@@ -62,7 +62,7 @@ export class WaitingPosts {
     });
     const away = behind.flatMap(({ key, member }) => {
       const acl = index.acl(member);
-      const isAway = acl?.kind === 'grant' && acl.direct && reports.attendance(principalOf(member)).readers === 0;
+      const isAway = acl?.kind === 'grant' && acl.direct && reports.readerCount(principalOf(member)) === 0;
       return isAway ? [{ key, member, channel: directChannel(member.actor) }] : [];
     });
     const [posts, unattended] = await Promise.all([this.#ages('posts', behind), this.#ages('unattended', away)]);
@@ -99,7 +99,7 @@ async function findOldest(ports: Ports, place: Place, budget: Budget): Promise<'
     const confirmed = collectedOf(ports, key);
     for (const held of page.entries) {
       let counts = held.entry !== undefined && !confirmed.has(held.seq);
-      if (counts && held.seq !== known) {
+      if (counts && held.seq !== known && held.entry?.channel === directChannel(member.actor)) {
         if (held.body !== undefined) {
           if (isSpent(budget)) return undefined;
           budget.reads--;
@@ -108,7 +108,7 @@ async function findOldest(ports: Ports, place: Place, budget: Budget): Promise<'
         const whole = await withPosts(ports, [held]);
         if (whole.kind === 'silent') return 'silent';
         const message = shaped(messageSchema, readJson(whole.entries[0]?.post ?? held.post));
-        counts = message === undefined || !isReply(message);
+        counts = message === undefined || markOf(message)?.reply !== true;
       }
       if (counts) {
         place.oldest = { seq: held.seq, ageMs: Math.max(0, wallMs - held.storedAt) };

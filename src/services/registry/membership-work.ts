@@ -134,7 +134,7 @@ export class MembershipWork {
     const before = new StoredBefore();
     let recalled: { kind: string } | undefined;
     const read = await posts.range({ channel, after: joinCursor, upTo }, async (page) => {
-      recalled ??= await before.readMember(this.#ports.entries, member, joinCursor);
+      recalled ??= await before.readMember(this.#ports.entries, { member, channel }, joinCursor);
       if (recalled.kind === 'silent') return false;
       const entries = await fanout.entriesFor(page, only, before);
       if ('kind' in entries) return false;

@@ -11,6 +11,7 @@ import type {
   StoredPost,
 } from '../ports.ts';
 import { Admission, type AdmissionPorts, type SentEntry } from './admission.ts';
+import type { PostPrint } from './cancelled-posts.ts';
 import { EarlyPosts } from './early-posts.ts';
 import type { EntryWriter } from './entry-writer.ts';
 import type { OwedCounts } from './owed.ts';
@@ -66,6 +67,8 @@ export class FanoutWork {
   #shouldLinger = false;
   /** Highest sequence that was delivered to the writer's durable consumer, by this daemon or an earlier one. */
   #position = 0;
+  /** Posts above this sequence were never routed, by this daemon or an earlier one. It is known while posts are pulled. */
+  #routedTo = 0;
   /** Mentions in posts up to here can be resolved: the index has every ACL row that existed before them. */
   #grantsKnownTo = 0;
   readonly #storedBefore = new StoredBefore();
@@ -121,9 +124,11 @@ export class FanoutWork {
     if (quota.kind === 'silent') return quota;
     this.#losses.discarded = floor.row?.discarded;
     this.#ports.invalid.resume(floor.row?.invalid);
+    this.#ports.cancelled.resume(floor.row?.cancelled);
     const opened = await posts.open({ floor: floor.row?.floor ?? this.#smallestJoin() });
     if (opened.kind !== 'opened') return opened;
     this.#position = Math.max(this.#position, opened.position);
+    this.#routedTo = this.#position;
     if (opened.made) journal.tell('fanout.remade', { position: opened.position });
     if (floor.row === undefined) await this.#losses.saveFloor(opened.floor);
     const dropped = await this.#dropCopied(opened.floor);
@@ -263,7 +268,7 @@ export class FanoutWork {
     const reports: DeferredReport[] = [];
     let bytes = 0;
     for (const post of this.#buffer.slice(from, from + this.#ports.batchSize)) {
-      const copies = routePost(this.#ports, post, this.#grantsKnownTo, (entry) => admission.check(entry));
+      const copies = this.#routePost(post, (entry) => admission.check(entry));
       if (copies === undefined) break;
       const count = entries.length + copies.entries.length;
       bytes += post.data.length * copies.entries.length;
@@ -276,6 +281,24 @@ export class FanoutWork {
     return posts.length === 0 || admission.uncounted.size > 0 ? undefined : { posts, entries, reports };
   }
 
+  #routePost(post: StoredPost, check: Admission['check']): Routed | undefined {
+    this.#routedTo = Math.max(this.#routedTo, post.seq);
+    return routePost(this.#ports, post, this.#grantsKnownTo, check);
+  }
+
+  /** Cancels those of these direct posts that were never routed, and returns their sequences once that is stored. */
+  async cancel(prints: readonly PostPrint[]): Promise<ReadonlySet<number> | 'silent'> {
+    const { cancelled, posts } = this.#ports;
+    if (this.#listener === undefined) return new Set();
+    const skipped = prints.filter(([seq]) => seq > this.#routedTo).filter((print) => cancelled.skip(print));
+    if (skipped.length === 0) return new Set();
+    const consumer = await posts.consumerInfo();
+    if (consumer.kind === 'silent') return 'silent';
+    if ((await this.#losses.saveFloor(consumer.floor)).kind !== 'stored') return 'silent';
+    cancelled.noteFinal(skipped);
+    return new Set(skipped.map(([seq]) => seq));
+  }
+
   #admission(before: StoredBefore, storing?: readonly SentEntry[]): Admission {
     const { owed, quota, settled } = this.#ports;
     return new Admission(
@@ -286,14 +309,17 @@ export class FanoutWork {
 
   /**
    * How many of these members, for whom the post is meant, get no entry because of their quota.
-   * @param patience Ends the wait for a post that the writer has not passed yet.
+   * @param wait Waits for a post that the writer has not passed yet, but not for long.
    */
-  async overQuota(seq: number, members: readonly string[], patience: () => Promise<unknown>): Promise<number> {
+  async overQuota(
+    seq: number,
+    members: readonly string[],
+    wait: (settled: Promise<void>) => Promise<unknown>,
+  ): Promise<number> {
     const { owed, quota, shortfalls } = this.#ports;
     await quota.read();
     const ahead = this.#buffer.length + Math.max(0, seq - this.#position);
-    if (members.some((key) => owed.of(key) + ahead > quota.at(seq)))
-      await Promise.race([this.settledTo(seq), patience()]);
+    if (members.some((key) => owed.of(key) + ahead > quota.at(seq))) await wait(this.settledTo(seq));
     return shortfalls.ofPost(seq);
   }
 
@@ -305,7 +331,7 @@ export class FanoutWork {
     for (;;) {
       const admission = this.#admission(before);
       const check = (entry: SentEntry) => (entry.key === only ? admission.check(entry) : undefined);
-      const routed = posts.map((post) => routePost(this.#ports, post, this.#grantsKnownTo, check) ?? EMPTY_ROUND);
+      const routed = posts.map((post) => this.#routePost(post, check) ?? EMPTY_ROUND);
       if (admission.uncounted.size === 0) {
         for (const report of routed.flatMap(({ reports }) => reports)) if (report.key === only) report.emit();
         return routed.flatMap(({ entries }) => entries.filter(({ key }) => key === only));

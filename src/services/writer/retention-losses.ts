@@ -1,6 +1,7 @@
 import type { Discarded, Shortfall } from '../../domain/wire/rows.ts';
 import type { Clock, Journal, Posts, Rows } from '../ports.ts';
 import type { Tally } from '../tally.ts';
+import type { CancelledPosts } from './cancelled-posts.ts';
 import type { InvalidPosts } from './invalid-posts.ts';
 import { mergeShortfalls } from './shortfalls.ts';
 
@@ -17,6 +18,7 @@ interface RetentionPorts {
   readonly journal: Journal;
   readonly tally: Tally;
   readonly invalid: InvalidPosts;
+  readonly cancelled: CancelledPosts;
 }
 
 export class RetentionLosses {
@@ -39,12 +41,13 @@ export class RetentionLosses {
     if (lost !== undefined) await this.#tellLost(lost);
   }
 
-  /** Stores the consumer's floor, in case somebody deletes the consumer, with all that was discarded or invalid. */
-  saveFloor(floor: number): Promise<unknown> {
+  /** Stores the consumer's floor, in case somebody deletes the consumer, with all that was discarded, invalid or cancelled. */
+  saveFloor(floor: number): ReturnType<Rows['writeFloor']> {
     return this.#ports.rows.writeFloor({
       floor,
       ...(this.discarded === undefined ? {} : { discarded: this.discarded }),
       ...this.#ports.invalid.toSave(),
+      ...this.#ports.cancelled.toSave(floor),
     });
   }
 

@@ -1,5 +1,6 @@
 /** Turns one post into the entries of those who are entitled to it. */
 import { createHash } from 'node:crypto';
+import { directChannel } from '../../domain/client/direct.ts';
 import { INLINE_BYTES } from '../../domain/wire/body.ts';
 import { carriedSize, encodeEntry, entryIdentity } from '../../domain/wire/entry.ts';
 import { type Message, readPost } from '../../domain/wire/message.ts';
@@ -7,6 +8,7 @@ import type { RoutingIndex, Target } from '../../domain/writer/routing.ts';
 import type { EntryToStore, Journal, StoredPost } from '../ports.ts';
 import type { Tally } from '../tally.ts';
 import type { Excess, SentEntry } from './admission.ts';
+import type { CancelledPosts } from './cancelled-posts.ts';
 import type { InvalidPosts } from './invalid-posts.ts';
 import type { Shortfalls } from './shortfalls.ts';
 
@@ -15,6 +17,7 @@ export interface RoutingPorts {
   readonly index: RoutingIndex;
   readonly shortfalls: Shortfalls;
   readonly invalid: InvalidPosts;
+  readonly cancelled: CancelledPosts;
   readonly journal: Journal;
   readonly tally: Tally;
   /** Of the store (`src/domain/wire/format.ts`). */
@@ -75,7 +78,10 @@ export function routePost(
   }
   const entryFor = entriesOf({ seq: post.seq, data, message, isInline: ports.format() < 2 });
   const entries: SentEntry[] = [];
+  const isCancelled = ports.cancelled.isSkipped(post);
   for (const target of route.targets) {
+    // Other members of the recipient's channel keep the post, as they do after a later cancel.
+    if (isCancelled && channel === directChannel(target.member.actor)) continue;
     const entry = entryFor(target);
     const excess = check(entry);
     if (excess === undefined) {

@@ -57,10 +57,14 @@ export class StoredBefore {
     return READ;
   }
 
-  /** Adds one member's entries of posts above `floor`. */
-  async readMember(entries: Entries, member: Member, floor: number): Promise<Read> {
+  /** Adds one member's entries of a channel's posts above `floor`. */
+  async readMember(
+    entries: Entries,
+    { member, channel }: { member: Member; channel: string },
+    floor: number,
+  ): Promise<Read> {
     for (let after: number | undefined = 0; after !== undefined; ) {
-      const page = await entries.page({ member, after, limit: PAGE });
+      const page = await entries.page({ member, channel, after, limit: PAGE });
       if (page.kind === 'silent') return unlessDamaged(page);
       for (const held of page.entries) this.#add(memberKey(member), held, floor);
       after = page.more ? page.entries.at(-1)?.seq : undefined;

@@ -27,6 +27,11 @@ export function memoryCopies({ wire, incarnation }: { wire: Wire; incarnation: s
         const { kept } = dlv.page({ filter: copiesOf(space, member), after: 0, limit: Number.POSITIVE_INFINITY });
         return { kind: 'read', copies: kept.map((each) => heldCopy(space, member, each)) };
       }),
+    page: ({ member, after, limit }) =>
+      wire.look('copies.page', () => {
+        const { kept } = dlv.page({ filter: copiesOf(space, member), after, limit });
+        return { kind: 'read', copies: kept.map((each) => heldCopy(space, member, each)) };
+      }),
     consumerInfo: ({ member }) => wire.look('copies.consumerInfo', () => deliveries.info(member)),
     pageOfAll: (of) => pageOfAll(store, of, (member, each) => heldCopy(space, member, each)),
     remove: ({ seqs }) => removeSeqs(store, seqs),

@@ -60,7 +60,7 @@ export class MemoryDeliveries {
     const delivered = this.#delivered.get(memberKey(member)) ?? 0;
     const all = this.#stream.page({ filter: copiesOf(this.#space, member), after: delivered, limit: MAX_ACK_PENDING });
     const floor = taken.size === 0 ? delivered : Math.min(...taken.keys()) - 1;
-    return { kind: 'read', floor, pending: all.kept.length, unconfirmed: taken.size };
+    return { kind: 'read', floor, deliveredTo: delivered, pending: all.kept.length, unconfirmed: taken.size };
   }
 
   /** Simulates a broker that keeps a copy but has forgotten that it must deliver it. */

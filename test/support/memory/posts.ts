@@ -105,9 +105,9 @@ export function memoryPosts(wire: Wire): Posts {
         return { kind: 'read' };
       }),
 
-    page: ({ channel, after, sender = '*.*' }) =>
+    page: ({ channel, after, sender = '*.*', limit = PAGE }) =>
       wire.look('posts.page', () => {
-        const { kept, pending } = chat.page({ filter: chatSubject(space, sender, channel), after, limit: PAGE });
+        const { kept, pending } = chat.page({ filter: chatSubject(space, sender, channel), after, limit });
         return { kind: 'read', posts: kept.map(asPost), more: pending > 0 };
       }),
 

@@ -74,10 +74,10 @@ export function natsRows({ broker, space }: { broker: GatedBroker; space: string
       const listed = await acls.subjects(`${head}${principal}.*`);
       if (listed.kind !== 'read') return silence(listed);
       const found: { member: Member; acl: Grant }[] = [];
-      for (const subject of listed.subjects.keys()) {
-        const member = readMember(subject.slice(head.length));
-        if (member === undefined) continue;
-        const read = await aclOf(member);
+      const named = [...listed.subjects.keys()].flatMap((subject) => readMember(subject.slice(head.length)) ?? []);
+      // Together, so that the retired lifecycles of a name take no requests of their own.
+      const reads = await Promise.all(named.map(async (member) => ({ member, read: await aclOf(member) })));
+      for (const { member, read } of reads) {
         if (read.kind === 'silent') return read;
         if (read.acl.kind === 'grant') found.push({ member, acl: read.acl });
       }

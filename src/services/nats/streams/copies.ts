@@ -71,6 +71,11 @@ export function natsCopies({
       const [count = 0] = stored.counts.values();
       return count > copies.length ? { kind: 'read', copies, damaged: true } : { kind: 'read', copies };
     },
+    async page({ member, after, limit }) {
+      const page = await store.page({ filter: copiesOf(space, member), after, limit });
+      if (page.kind !== 'read') return page.damaged ? { kind: 'read', copies: [] } : page;
+      return { kind: 'read', copies: page.messages.map((message) => heldCopy(space, member, message)) };
+    },
     pageOfAll: (of) => pageOfAll(store, of, (member, message) => heldCopy(space, member, message)),
     remove: ({ seqs, ...how }) => store.remove(seqs, how),
     purge: ({ member, channel, upTo }) =>
@@ -85,7 +90,13 @@ export function natsCopies({
       if (info.kind !== 'reply') return silence(info);
       const { ack_floor, delivered, num_pending, num_ack_pending } = info.value;
       const floor = num_ack_pending === 0 ? delivered.stream_seq : ack_floor.stream_seq;
-      return { kind: 'read', floor, pending: num_pending, unconfirmed: num_ack_pending };
+      return {
+        kind: 'read',
+        floor,
+        deliveredTo: delivered.stream_seq,
+        pending: num_pending,
+        unconfirmed: num_ack_pending,
+      };
     },
     counts: ({ member }) => countsOf(store, space, 'dlv', member),
     removeForeign: ({ subjects, upTo }) => removeSubjects(store, subjects, upTo),

@@ -143,8 +143,8 @@ export function natsPosts({ broker, space }: { broker: GatedBroker; space: strin
     newest: ({ channel, limit }, take) =>
       readNewestFirst(store, { filter: chatOfChannel(space, channel), limit }, (message) => take(asPost(message))),
 
-    async page({ channel, after, sender = '*.*' }) {
-      const page = await store.page({ filter: chatSubject(space, sender, channel), after, limit: PAGE });
+    async page({ channel, after, sender = '*.*', limit = PAGE }) {
+      const page = await store.page({ filter: chatSubject(space, sender, channel), after, limit });
       if (page.kind !== 'read') return page;
       return { kind: 'read', posts: page.messages.map(asPost), more: page.pending > 0 && page.messages.length > 0 };
     },

@@ -1,0 +1,73 @@
+/** Confirms pending posts that their member is not going to pull, with or without a copy. */
+import { directChannel } from '../../domain/client/direct.ts';
+import type { Member } from '../../domain/names.ts';
+import type { ArgsOf, DataOf } from '../../domain/wire/rail.ts';
+import { readChatSubject } from '../../domain/wire/subjects.ts';
+import type { Posts } from '../ports.ts';
+import { shortId } from '../reader/listed-posts.ts';
+import type { Found, PostRecord } from '../reader/record.ts';
+import type { Aside } from './read-turns.ts';
+import { briefly, onceListed } from './short-waits.ts';
+
+export interface ConfirmPorts {
+  readonly space: string;
+  readonly posts: Posts;
+  readonly record: PostRecord;
+  /** Whether the writer has stored the entries of this post. */
+  isRouted(seq: number): boolean;
+  /** Resolves once it has, or fails to copy posts. */
+  routed(seq: number): Promise<void>;
+  /** Has the member's lane remove these entries and their copies: INBOX sequence → sequence of the post. */
+  settle(member: Member, entries: ReadonlyMap<number, number>): Promise<unknown>;
+}
+
+type Reply = { from: string; id: string; replyTo?: string | undefined };
+
+const keyOf = ({ from, id, replyTo }: Reply): string => JSON.stringify([from, id, replyTo]);
+
+export async function confirmReplies(
+  ports: ConfirmPorts,
+  member: Member,
+  replies: readonly Reply[],
+  aside: Aside,
+): Promise<DataOf<'settlePosts'> | 'silent'> {
+  const named = replies.map(({ from, id, replyTo = '' }) => ({ from, id: shortId(id), replyTo: shortId(replyTo) }));
+  const wanted = new Set(named.map(keyOf));
+  const frontier = await ports.posts.frontier();
+  if (frontier.kind === 'silent') return 'silent';
+  if (!ports.isRouted(frontier.seq)) await aside(briefly(ports.routed(frontier.seq)));
+  const isRouted = ports.isRouted(frontier.seq);
+  const query = { member, channel: directChannel(member.actor), ids: named.map(({ id }) => id), isForRemoval: true };
+  const found = await onceListed(ports, aside, () =>
+    ports.record.find(query, (post) => wanted.has(keyOf(post)), ['pending']),
+  );
+  if (found === 'silent') return found;
+  if (found === 'unknown') return { states: named.map(() => ({ state: 'unknown' })) };
+  await settlePending(ports, member, found);
+  const settled = new Set(found.map(keyOf));
+  const missing = isRouted ? 'absent' : 'unknown';
+  return { states: named.map((reply) => ({ state: settled.has(keyOf(reply)) ? 'pending' : missing })) };
+}
+
+/** The history says on which channel to look. If the post has left the history, all channels are searched. */
+export async function confirmPost(
+  ports: ConfirmPorts,
+  member: Member,
+  { seq }: ArgsOf<'confirmPost'>,
+  aside: Aside,
+): Promise<DataOf<'confirmPost'> | 'silent'> {
+  if (!ports.isRouted(seq)) return { again: true };
+  const history = await ports.posts.between({ after: Math.max(0, seq - 1), upTo: seq });
+  if (history.kind === 'silent') return 'silent';
+  const channel = readChatSubject(ports.space, history.posts[0]?.subject ?? '')?.channel;
+  const query = { member, channel, seqs: [seq], isForRemoval: true };
+  const found = await onceListed(ports, aside, () => ports.record.find(query, () => true, ['pending']));
+  if (found === 'silent') return found;
+  if (found !== 'unknown') await settlePending(ports, member, found);
+  return { again: found === 'unknown' };
+}
+
+export async function settlePending(ports: ConfirmPorts, member: Member, found: readonly Found[]): Promise<void> {
+  const pending = found.filter(({ state }) => state === 'pending');
+  if (pending.length > 0) await ports.settle(member, new Map(pending.map(({ at, seq }) => [at, seq])));
+}

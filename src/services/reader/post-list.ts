@@ -1,0 +1,69 @@
+/**
+ * Where in INBOX a member's posts were seen, by their sequences and ids. The list has only numbers, about 100 bytes for a
+ * post, so it gives hints: a post may have gone since, and two ids may have the same hash.
+ */
+import { crc32 } from 'node:zlib';
+
+/** `at`: the sequence in INBOX. `seq`: the sequence in CHAT. */
+export interface Hint {
+  readonly at: number;
+  readonly seq: number;
+  readonly bytes: number;
+}
+
+/** Posts by their sequences in CHAT, or those that have one of the ids or reply to it. */
+export type PostKeys = { readonly seqs: readonly number[] } | { readonly ids: readonly string[] };
+
+/** Negative, so that it is no sequence, and so small that V8 allocates nothing for it. */
+const hashOf = (id: string): number => -1 - (crc32(id) >>> 2);
+
+export class PostList {
+  /** `at`, `seq` and `bytes` of one post after the other. */
+  readonly #numbers: number[] = [];
+  /** Offsets in `numbers`, by sequence and by hash. */
+  readonly #offsets = new Map<number, number | number[]>();
+  readonly #gone = new Set<number>();
+  #readTo = 0;
+
+  /** Everything up to this sequence of INBOX was read. */
+  get readTo(): number {
+    return this.#readTo;
+  }
+
+  /** Including the posts that are gone. */
+  get size(): number {
+    return this.#numbers.length / 3;
+  }
+
+  /** Adds a page that was read above an earlier `readTo`, and covers everything up to `upTo`. */
+  addPage(posts: readonly (Hint & { id: string; replyTo: string | undefined })[], upTo: number): void {
+    for (const { at, seq, bytes, id, replyTo } of posts) {
+      if (at <= this.#readTo) continue;
+      const offset = this.#numbers.length;
+      this.#numbers.push(at, seq, bytes);
+      this.#index(seq, offset);
+      if (id) this.#index(hashOf(id), offset);
+      if (replyTo) this.#index(hashOf(replyTo), offset);
+    }
+    this.#readTo = Math.max(this.#readTo, upTo);
+  }
+
+  hints(wanted: PostKeys): Hint[] {
+    const keys = new Set('seqs' in wanted ? wanted.seqs : wanted.ids.map(hashOf));
+    const offsets = new Set([...keys].flatMap((key) => this.#offsets.get(key) ?? []));
+    return [...offsets].flatMap((offset) => {
+      const [at = 0, seq = 0, bytes = 0] = this.#numbers.slice(offset, offset + 3);
+      return this.#gone.has(at) ? [] : { at, seq, bytes };
+    });
+  }
+
+  noteGone(at: number): void {
+    this.#gone.add(at);
+  }
+
+  #index(key: number, offset: number): void {
+    const known = this.#offsets.get(key);
+    if (Array.isArray(known)) known.push(offset);
+    else this.#offsets.set(key, known === undefined ? offset : [known, offset]);
+  }
+}

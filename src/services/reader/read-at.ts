@@ -1,0 +1,37 @@
+/** Reads the messages at given sequences from a store that can only be read in pages. */
+
+const PAGE = 256;
+
+/** Messages by their sequences. The page covers everything up to `upTo`. */
+type Page<T> = { readonly messages: ReadonlyMap<number, T>; readonly upTo: number };
+
+export const pageOf = <T extends { readonly seq: number }>(ascending: readonly T[]): Page<T> => ({
+  messages: new Map(ascending.map((message) => [message.seq, message])),
+  upTo: ascending.at(-1)?.seq ?? 0,
+});
+
+/**
+ * Passes each wanted message that exists to `take`. A page is at most twice as long as the number of wanted messages in the
+ * page before it, so neighbours share a request, and at most three messages are read for each sequence.
+ */
+export async function readAt<T>(
+  seqs: Iterable<number>,
+  readPage: (range: { after: number; limit: number }) => Promise<Page<T> | 'silent'>,
+  take: (message: T) => void,
+): Promise<'read' | 'silent'> {
+  const wanted = new Set(seqs);
+  const ascending = [...wanted].sort((a, b) => a - b);
+  let readTo = 0;
+  let limit = 1;
+  for (const [position, seq] of ascending.entries()) {
+    if (seq <= readTo) continue;
+    const page = await readPage({ after: seq - 1, limit: Math.min(limit, ascending.length - position) });
+    if (page === 'silent') return page;
+    if (page.upTo < seq) break;
+    const hits = [...page.messages].filter(([each]) => wanted.has(each));
+    for (const [, message] of hits) take(message);
+    readTo = page.upTo;
+    limit = Math.min(PAGE, Math.max(1, 2 * hits.length));
+  }
+  return 'read';
+}
