@@ -52,6 +52,9 @@ it('members, pending, status and the gauges tell connected from away, and runnin
       (await (await fetch(`${url}/metrics`)).text()).match(/^plane3_\w+\{agent="local.(boss|pool)"/gm);
     return until(async () => String((await read()) ?? []) === String(agents), read);
   };
+  // Agents that have waited for longer must not hide it.
+  const away = await all(...Array.from({ length: 10 }, (_, n) => `away${n}`));
+  for (const { principal } of away) await boss.post({ to: principal, text: 'unread' });
   for (const text of ['p1', 'p2', 'p3']) await boss.post({ to: 'pool', text });
   await says('cotal pending pool', /3 pending, the oldest for \d+ s; no reader connected\n/);
   await says('cotal members to.pool', /members +local.pool \(offline: local.pool\)\n/);

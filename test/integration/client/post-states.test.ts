@@ -39,6 +39,7 @@ it('a sender sees and takes back its own direct posts, with a copy, without one 
     sent.push((await ann.post({ to: 'ben', text: `${n}`.padEnd(n % 2 ? 3_000 : 0), id: `${n}` })).seq);
   const seqs = [0, 1, 2, 3, 298, 299, 300].map((n) => sent[n]);
   const asked = { to: 'Ben', seqs };
+  await until(async () => (await ann.states('postStates', asked)).at(-1) !== 'pending', 'it is not routed');
   expect((await ann.states('postStates', asked)).slice(-2)).toEqual(['pending', 'quota']);
   for await (const post of ben.read({ follow: true, limit: 2 }))
     await (post.seq === seqs[0] ? post.confirm() : post.park('no'));

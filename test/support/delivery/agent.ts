@@ -29,6 +29,8 @@ export class Agent {
   readonly member: Member;
   readonly credential: Credential;
   readonly connection: NatsConnection;
+  /** Its requests say that it announces its reads. */
+  announces: true | undefined;
   readonly #mesh: MeshSpace;
 
   private constructor(
@@ -48,9 +50,9 @@ export class Agent {
   static async add(
     mesh: MeshSpace,
     name: string,
-    grants: { read?: readonly string[]; post?: readonly string[] } = {},
+    grants: { read?: readonly string[]; post?: readonly string[]; direct?: boolean } = {},
   ): Promise<Agent> {
-    const added = await mesh.addAgent({ name, read: grants.read ?? ['>'], post: grants.post ?? ['>'] });
+    const added = await mesh.addAgent({ ...grants, name, read: grants.read ?? ['>'], post: grants.post ?? ['>'] });
     return new Agent(mesh, name, added, await mesh.connect(added.credential));
   }
 
@@ -59,7 +61,7 @@ export class Agent {
     const subject = railSubject(this.#mesh.space, 'delivery', this.principal);
     const reply = await this.connection.request(
       subject,
-      JSON.stringify({ op, args, from: of.from ?? { id: this.principal, name: this.name } }),
+      JSON.stringify({ op, args, announces: this.announces, from: of.from ?? { id: this.principal, name: this.name } }),
       {
         timeout: of.timeoutMs ?? 30_000,
         noMux: true,

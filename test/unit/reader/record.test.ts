@@ -1,46 +1,61 @@
 /** The lists in which the daemon finds the posts of members with long backlogs. */
+import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { PostRecord } from '../../../src/services/reader/record.ts';
+import { PostLists } from '../../../src/services/reader/post-lists.ts';
+import { pageOf, readAt } from '../../../src/services/reader/read-at.ts';
 
-const QUOTA = 100_000;
-const post = new TextEncoder().encode(JSON.stringify({ id: 'q', from: { id: 'local.ann' } }));
-
-/** Every member but `idle` is at the default quota, and a page takes 10 ms. */
-function backlogs() {
-  const read = { pages: 0 };
-  const countOf = (name: string) => (name.includes('idle') ? 0 : QUOTA);
-  const page = async ({ member, after, limit }) => {
-    const length = Math.min(limit, countOf(member.actor) - after);
-    const entries = Array.from({ length }, (_, n) => ({ seq: after + n + 1, entry: {}, post }));
-    if (length > 0) read.pages++;
-    return { kind: 'read', entries, more: after + length < countOf(member.actor) };
+/** Every member has so many direct jobs. */
+function backlogs(count: number, more = {}) {
+  const read = { posts: 0 };
+  const readPage = async (_, { after, limit }) => {
+    const seqs = Array.from({ length: Math.min(limit, count - after) }, (_, n) => after + n + 1);
+    const upTo = after + seqs.length;
+    read.posts += seqs.length;
+    return { posts: seqs.map((seq) => ({ at: seq, seq, bytes: 1, id: `job${seq}` })), upTo, more: upTo < count };
   };
-  const record = new PostRecord({
-    entries: { page },
-    parked: { page: async () => ({ kind: 'read', posts: [], upTo: 0, more: false }) },
-    owed: { of: countOf },
-    clock: { now: () => ({ monotonicMs: read.pages * 10 }) },
-  });
-  const find = (actor: string) => record.find({ owner: 'local', actor, uid: 'u' }, () => false);
-  /** Asks again while the answer is `unknown`, with requests of another member in between. */
-  const listed = async (actor: string) => {
-    for (let left = 10; left > 0 && (await find(actor)) === 'unknown'; left--) await find('idle');
-    return find(actor);
+  const lists = new PostLists({ readPage, owed: { of: () => count }, ...more });
+  const findLast = async (actor: string) => {
+    const complete = await lists.complete({ member: { owner: 'local', actor, uid: 'u' }, state: 'pending' });
+    return complete.list?.hints({ ids: [`job${count}`] }).at(-1).seq ?? complete;
   };
-  return { find, listed };
+  return { lists, findLast, read };
 }
 
-it('the backlog of a member at its quota is listed to its end, and makes way for the next such list', async () => {
-  const { find, listed } = backlogs();
-  expect([await listed('bob'), await listed('cy')]).toEqual([[], []]);
-  expect(await find('bob')).toBe('unknown');
+it('ten long backlogs are listed without further requests, and no post is read twice', async () => {
+  const { lists, findLast, read } = backlogs(15_000);
+  const findAll = () => Promise.all([...'abcdefghij'].map(findLast));
+  expect(await findAll()).toEqual(Array(10).fill('unknown'));
+  await lists.listed();
+  for (const _ of [1, 2]) expect(await findAll()).toEqual(Array(10).fill(15_000));
+  expect(read.posts).toBe(150_000);
 });
 
 it('backlogs that are asked for in turns are all listed, although they do not fit into memory together', async () => {
-  const { find } = backlogs();
-  const open = new Set(['a', 'b', 'c', 'd', 'e']);
-  for (let turns = 0; turns < 25; turns++) {
-    for (const actor of open) if ((await find(actor)) !== 'unknown') open.delete(actor);
+  const { lists, findLast } = backlogs(5_000, { mostListed: 12_000 });
+  const open = new Set('abcde');
+  for (let turns = 0; turns < 5; turns++) {
+    await Promise.all([...open].map(async (actor) => (await findLast(actor)) === 5_000 && open.delete(actor)));
+    await lists.listed();
   }
   expect([...open]).toEqual([]);
+  expect(await Promise.all([...'abcde'].map(findLast))).toContain('unknown');
+});
+
+it('reading by sequences finds all that exist, and reads at most three messages for each', async () => {
+  const seqs = fc.uniqueArray(fc.integer({ min: 1, max: 120 }), { maxLength: 100, size: 'max' });
+  await fc.assert(
+    fc.asyncProperty(seqs, seqs, async (stored, wanted) => {
+      const messages = stored.toSorted((a, b) => a - b).map((seq) => ({ seq }));
+      const found = [];
+      let read = 0;
+      const readPage = async ({ after, limit }) => {
+        const page = messages.filter(({ seq }) => seq > after).slice(0, limit);
+        read += page.length;
+        return pageOf(page);
+      };
+      await readAt(wanted, readPage, (message) => found.push(message));
+      expect(found).toEqual(messages.filter(({ seq }) => wanted.includes(seq)));
+      expect(read).toBeLessThanOrEqual(3 * wanted.length);
+    }),
+  );
 });

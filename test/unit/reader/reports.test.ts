@@ -68,13 +68,13 @@ it('the daemon keeps at most 256 readers of an agent', () => {
   expect(bob().readers).toBe(256);
 });
 
-it('a look at the oldest posts is bounded, passes over replies, and reaches every member in the end', async () => {
+it('a look at the oldest posts is bounded, passes over direct replies, and reaches every member in the end', async () => {
   const world = bench();
   const period = await world.period();
   const { entries } = period.ports;
   let seq = 0;
-  const store = (name: string, more: object) => {
-    const [member, channel] = [memberNamed(name), `to.${name}`];
+  const store = (name: string, more: object, channel = `to.${name}`) => {
+    const member = memberNamed(name);
     const entry = { channel, seq: ++seq, reason: 'durable-channel', generation: 1 } as const;
     const from = { id: 'local.x', name: 'x' };
     const post = encodeRow({ id: `p${seq}`, ts: 1, space: 'main', from, channel, parts: [], ...more });
@@ -87,11 +87,14 @@ it('a look at the oldest posts is bounded, passes over replies, and reaches ever
   world.clock.advance(60_000);
   await store('cron', { replyTo: 'job', direct: { uid: 'u' } });
   world.clock.advance(1_000);
-  for (let n = 0; n < 600; n++) await store(`m${n}`, n % 2 ? {} : { replyTo: 'question' });
+  const reply = { replyTo: 'question', direct: { uid: 'u', reply: true } };
+  for (let n = 0; n < 600; n++) await store(`m${n}`, n % 2 ? {} : reply);
+  await store('worker', { replyTo: 'step' }, 'team.jobs');
   const pages = vi.spyOn(entries, 'page');
   await period.waiting();
   expect(pages.mock.calls.length).toBeLessThanOrEqual(256);
   for (const _ of [1, 2]) await period.waiting();
   const { posts } = await period.waiting();
-  expect([posts.length, posts[0]]).toEqual([301, { agent: 'local.cron', ageMs: 1_000 }]);
+  expect([posts.length, posts[0]]).toEqual([302, { agent: 'local.cron', ageMs: 1_000 }]);
+  expect(posts).toContainEqual({ agent: 'local.worker', ageMs: 0 });
 });
