@@ -40,22 +40,23 @@ export class ReadTurns {
     this.#active = [{ principal, at: this.#clock.now().monotonicMs }, ...(other === undefined ? [] : [other])];
   }
 
-  async run(principal: string, read: (aside: Aside) => Promise<void>): Promise<void> {
-    let endTurn = await this.#beginTurn(principal);
-    try {
-      await read(async (awaited) => {
-        endTurn();
-        await awaited;
-        endTurn = await this.#beginTurn(principal);
+  run(principal: string, read: (aside: Aside) => Promise<void>): Promise<void> {
+    let endTurn = (): void => {};
+    const inNextTurn = (begin: () => void): void => {
+      void this.#queueUp(principal, () => {
+        const ended = new Promise<void>((end) => {
+          endTurn = end;
+        });
+        begin();
+        return ended;
       });
-    } finally {
+    };
+    const aside: Aside = async (awaited) => {
       endTurn();
-    }
-  }
-
-  /** Resolves with the function that ends the turn. */
-  #beginTurn(principal: string): Promise<() => void> {
-    return new Promise((begin) => void this.#queueUp(principal, () => new Promise((end) => begin(end))));
+      await awaited;
+      await new Promise<void>(inNextTurn);
+    };
+    return new Promise<void>((done) => inNextTurn(() => done(read(aside)))).finally(() => endTurn());
   }
 
   async #queueUp(principal: string, read: () => Promise<void>): Promise<void> {
