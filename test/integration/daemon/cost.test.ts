@@ -47,6 +47,7 @@ const table: Record<string, Row> = {
     scans: { what: 'the channels to which the sender has posted', most: 1_000, turns: 'shared reads' },
   },
   postRecipients: { args: ({ spoken }) => ({ channel: 'team.talk', seq: spoken }) },
+  writerFloor: { args: () => ({}) },
   pendingCount: { args: () => ({}) },
   readHistory: {
     args: () => ({ channel: 'team.talk', limit: 10 }),

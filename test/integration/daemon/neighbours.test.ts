@@ -132,9 +132,10 @@ it('a cancel that could not be stored is not reported, and only the sender can c
 
 it.each([2, 256])('after %i delivered jobs were cancelled together, the next one is queued', async (count) => {
   const client = await stage.client(ann);
-  // The broker's purge acts differently if DLV has an older copy of somebody else.
+  // The broker goes on counting purged copies as delivered if DLV has a copy that is older than a confirmed one.
   await stage.post(bob.principal, 'to.ann');
-  await until(async () => (await ann.asked('pendingCount', {})).handedOff === 1, 'there is no older copy');
+  await sendJob('confirmed');
+  await bob.read(1, 60_000);
   const seqs = await all(count, (n) => sendJob(`job${n}`));
   await bob.take(count, 60_000);
   await stage.fannedOut();
