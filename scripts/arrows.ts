@@ -100,6 +100,24 @@ export const RULES: readonly Rule[] = [
   },
   { from: 'src/inspector/', to: ['src/domain/', 'src/machines/', 'src/services/'], packages: 'any' },
   { from: 'src/launcher/', to: ['src/domain/', 'src/machines/', 'src/services/'], packages: 'any' },
+  {
+    from: 'src/embedding/',
+    to: [
+      'src/domain/',
+      'src/machines/',
+      'src/services/',
+      'src/manager/',
+      'src/inspector/',
+      'src/launcher/credentials.ts',
+      'src/main.ts',
+    ],
+    packages: 'any',
+  },
+  {
+    from: 'src/testing/',
+    to: ['src/domain/', 'src/services/', 'src/client/', 'src/manager/', 'src/launcher/', 'src/embedding/'],
+    packages: 'any',
+  },
   { from: 'src/torture/', to: ['src/domain/', 'src/services/', 'src/client/', 'src/manager/'], packages: 'any' },
   { from: 'src/cli/', to: ['src/'], packages: 'any' },
   { from: 'src/main.ts', to: ['src/'], packages: 'any' },
@@ -113,7 +131,7 @@ export function importsOf(source: string): string[] {
 }
 
 /** The package's entry points, which may re-export from other files. */
-const entryPoints = ['src/main.ts', 'src/client/client.ts', 'src/manager/embed.ts'];
+const entryPoints = ['src/main.ts', 'src/client/client.ts', 'src/embedding/manager.ts'];
 
 /** Whether a file only re-exports from other files. */
 function isBarrel(file: string, source: string): boolean {

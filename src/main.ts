@@ -1,12 +1,14 @@
 /** The delivery daemon: its parts, and the root state machine that runs them. */
 
-import { type Actor, createActor, type InspectionEvent } from 'xstate';
+import { type Actor, type AnyActorRef, createActor } from 'xstate';
 import { KnownServers } from './domain/daemon/known-servers.ts';
 import { daemonExhibit } from './inspector/daemon-exhibit.ts';
 import type { Exhibit } from './inspector/metrics.ts';
-import type { systemMachine } from './machines/daemon/system.machine.ts';
+import { nestedSystemMachine, systemMachine } from './machines/daemon/system.machine.ts';
+import type { Inspect } from './services/bind-effects.ts';
 import { adminHandlers, ProcessProof } from './services/daemon/admin-ops.ts';
 import { bindSystem, HOLDER, systemInput } from './services/daemon/bind-daemon.ts';
+import { childOf } from './services/daemon/children.ts';
 import { CredentialRenewal } from './services/daemon/credential-renewal.ts';
 import { daemonRecord } from './services/daemon/daemon-record.ts';
 import type { PeriodEvent } from './services/daemon/period.ts';
@@ -15,7 +17,7 @@ import { roomHandlers } from './services/daemon/room.ts';
 import { type Ended, runDaemon } from './services/daemon/run-daemon.ts';
 import { ServingPeriods } from './services/daemon/serving-periods.ts';
 import { readSetting } from './services/daemon/setting.ts';
-import { Start } from './services/daemon/start.ts';
+import { Start, type StartRequest } from './services/daemon/start.ts';
 import { stopSignals } from './services/daemon/stop-signals.ts';
 import { systemServices } from './services/daemon/system-services.ts';
 import { Fence } from './services/fence.ts';
@@ -27,7 +29,7 @@ import type { Tally } from './services/tally.ts';
 export { Plane3Error } from './domain/errors/catalogue.ts';
 export type { StoreIdentity } from './domain/manager/store-proof.ts';
 export { type JournalOptions, openJournal } from './services/log.ts';
-export type { Clock, Ended, Journal, SecretStore };
+export type { Clock, Ended, Inspect, Journal, SecretStore };
 
 export interface DaemonOptions {
   readonly space: string;
@@ -56,7 +58,9 @@ export interface DaemonOptions {
   /** Whether to stop on SIGTERM, SIGINT and SIGHUP. Default: true. */
   readonly signals?: boolean;
   /** Receives every XState inspection event of the daemon's actors. */
-  readonly inspect?: (event: InspectionEvent) => void;
+  readonly inspect?: Inspect;
+  /** @internal Set by `openManager`, which has found the broker, and runs the daemon below an actor of its own. */
+  readonly nesting?: Pick<StartRequest, 'broker'> & { readonly parent: AnyActorRef; onRefusal(error: unknown): void };
 }
 
 export interface DeliveryDaemon {
@@ -75,9 +79,10 @@ export interface DeliveryDaemon {
 export function createDaemon(options: DaemonOptions): DeliveryDaemon {
   const setting = readSetting(options);
   const { space, incarnation, numbers, clock, tally } = setting;
+  const { nesting, inspect } = options;
 
   // Credential, broker and connection, and the renewal of the credential.
-  const start = new Start({ ...options, space, numbers, clock });
+  const start = new Start({ ...options, space, numbers, clock, broker: nesting?.broker });
   const renewal = new CredentialRenewal({ ...setting, start });
   // Writer, reader and registry work in serving periods, and only while the fence says that the lease holds.
   const fence = new Fence({ clock, fenceMs: numbers.leaseFenceMs });
@@ -90,7 +95,7 @@ export function createDaemon(options: DaemonOptions): DeliveryDaemon {
   const handlers = {
     ...adminHandlers({ proof, sweeper, store: () => start.store, own: () => start.keeper.current.claims.name }),
     ...roomHandlers(() => periods.broker(), space),
-    ...renewal.handlers(() => actor.system.get('credential')),
+    ...renewal.handlers(() => childOf(actor, 'credential')),
   };
   // The process: its health, and its signals.
   const readiness = readinessOf({ fence, periods, actor: () => actor });
@@ -98,10 +103,15 @@ export function createDaemon(options: DaemonOptions): DeliveryDaemon {
   const signals = options.signals === false ? undefined : stopSignals(stop);
 
   const parts = { ...setting, start, renewal, fence, record, periods, proof, handlers, readiness, stalls, signals };
-  const actor: DeliveryDaemon['actor'] = createActor(bindSystem(systemServices(parts)), {
-    input: systemInput({ incarnation, standby: options.standby === true, numbers }),
-    ...(options.inspect === undefined ? {} : { inspect: options.inspect }),
-  });
+  const services = { ...systemServices(parts), onRefusal: nesting?.onRefusal };
+  const actor: DeliveryDaemon['actor'] = createActor(
+    bindSystem(services, nesting ? nestedSystemMachine : systemMachine),
+    {
+      input: systemInput({ incarnation, standby: options.standby === true, numbers }),
+      ...(inspect && { inspect }),
+      ...(nesting && { id: 'system', parent: nesting.parent }),
+    },
+  );
   const isAlive = (): boolean => actor.getSnapshot().status === 'active';
   return {
     actor,
@@ -113,7 +123,7 @@ export function createDaemon(options: DaemonOptions): DeliveryDaemon {
   };
 
   function tell(news: PeriodEvent): void {
-    actor.system.get('daemon')?.send(news);
+    childOf(actor, 'daemon')?.send(news);
   }
 
   function stop(reason = 'stop'): void {

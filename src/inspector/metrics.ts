@@ -37,7 +37,7 @@ export interface Exhibit {
   /** Milliseconds since the epoch. */
   credentialExpiresAt?(): number | undefined;
   expiries?(): Promise<readonly Expiry[]>;
-  nodes?(): Promise<NodeCounts>;
+  nodes?(): Promise<NodeCounts> | undefined;
   gauges?(): Readonly<Partial<Record<MetricName, number>>>;
 }
 

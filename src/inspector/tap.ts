@@ -98,6 +98,12 @@ function machineOf(logic: unknown): string | undefined {
   return String(logic.id);
 }
 
+/** The nearest machine above an actor. The machines of an embedded part run below an effect. */
+function machineAbove({ _parent: parent }: AnyActorRef): AnyActorRef | undefined {
+  if (parent === undefined || ('logic' in parent && machineOf(parent.logic) !== undefined)) return parent;
+  return machineAbove(parent) ?? parent;
+}
+
 /** How many more actors may start before the next search for those that ended unnoticed. */
 const SWEEP_STEP = 256;
 
@@ -182,7 +188,7 @@ export class Tap {
       ref,
       session: ref.sessionId,
       id: ref.id,
-      parent: parent?.sessionId,
+      parent: machineAbove(ref)?.sessionId,
       root,
       machine: machineOf('logic' in ref ? ref.logic : undefined),
       effect: typeof ref.src === 'string' ? ref.src : '(inline)',

@@ -249,7 +249,7 @@ function start(options: ChildrenOptions, what: ChildName, awaitsLease: boolean):
 const NODE_FLAGS = ['--disable-warning=ExperimentalWarning', '--max-semi-space-size=16'];
 
 /** Node options and the path of the CLI, either from source or from the build. */
-function programOf(): string[] {
+export function programOf(): string[] {
   const source = import.meta.url.endsWith('.ts');
   const file = fileURLToPath(new URL(source ? '../cli/cotal.ts' : '../cli/cotal.js', import.meta.url));
   return [...(source ? ['--conditions=plane3-source', '--preserve-symlinks'] : []), ...NODE_FLAGS, file];

@@ -11,6 +11,8 @@ export interface CredentialKeeper {
   readonly root: string;
   readonly keys: MeshKeys;
   readonly journal: Journal;
+  /** Whether a space without observer and evictor gets both, as at its first start. Default: true. */
+  readonly createsEvictor?: boolean;
 }
 
 /** A daemon starts with at least this fraction of its credential's lifetime left. */
@@ -22,7 +24,12 @@ const DELIVERY_LEAST = 0.5;
 const PAIR_LEAST = 0.25;
 
 /** Issues what is needed, and returns the names of the new credentials. */
-export async function keepCredentials({ root, keys, journal }: CredentialKeeper): Promise<string[]> {
+export async function keepCredentials({
+  root,
+  keys,
+  journal,
+  createsEvictor = true,
+}: CredentialKeeper): Promise<string[]> {
   const { space } = keys.space;
   const accounts = accountsOf(keys.space);
   const profiles = standingProfiles({ space, accounts });
@@ -53,7 +60,7 @@ export async function keepCredentials({ root, keys, journal }: CredentialKeeper)
     const newObserver = await mint(keys, { profile: profiles.observer, name: 'local.observer' });
     const newEvictor = await mint(keys, { profile: profiles.evictor, name: 'local.evictor' });
     // An evictor that is missing beside an observer was removed on purpose.
-    const isEvicting = evictor.kind !== 'missing' || observer.kind === 'missing';
+    const isEvicting = evictor.kind !== 'missing' || (createsEvictor && observer.kind === 'missing');
     if (isEvicting) keepCreds(credsPath(root, space, 'evictor'), newEvictor);
     keepCreds(credsPath(root, space, 'observer'), newObserver);
     const names = isEvicting ? ['observer', 'evictor'] : ['observer'];

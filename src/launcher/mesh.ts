@@ -33,9 +33,9 @@ import type { BrokerTls } from '../services/local/broker-config.ts';
 import { keepCertificates } from '../services/local/certificates.ts';
 import { findMesh, recordMeshLocked } from '../services/local/mesh-registry.ts';
 import { mint } from '../services/local/mint.ts';
-import { findNatsServer } from '../services/local/nats-binary.ts';
+import { cotalHome, findNatsServer } from '../services/local/nats-binary.ts';
 import { checkOwnCertificate } from '../services/local/own-certificate.ts';
-import { clearStopped, recordOther } from '../services/local/process-record.ts';
+import { clearStopped, hostOf, recordOther } from '../services/local/process-record.ts';
 import { inspectProcess, startOf } from '../services/local/processes.ts';
 import { readSettings, saveSettings, trustOf } from '../services/local/saved-settings.ts';
 import { connectOnce } from '../services/nats/connection/connect.ts';
@@ -62,6 +62,8 @@ import { updateSpace } from './update-space.ts';
 
 export interface MeshOptions {
   readonly root: string;
+  /** The folder of the mesh registry. Default: COTAL_HOME. */
+  readonly home?: string | undefined;
   readonly asked: AskedSettings;
   readonly numbers: Numbers;
   readonly journal: Journal;
@@ -230,7 +232,13 @@ export class Mesh {
   #firstPort(): number {
     const { root } = this.#options;
     const { port } = this.settings;
-    return port === FREE_PORT && dependantsOf(root).length > 0 ? (readSettings(root)?.port ?? port) : port;
+    if (port !== FREE_PORT) return port;
+    const isDialled = dependantsOf(root).length > 0 || this.#isEmbedded('delivery') || this.#isEmbedded('manager');
+    return isDialled ? (readSettings(root)?.port ?? port) : port;
+  }
+
+  #isEmbedded(what: 'delivery' | 'manager'): boolean {
+    return hostOf({ root: this.#options.root, what, space: this.#space }) !== undefined;
   }
 
   /**
@@ -274,7 +282,7 @@ export class Mesh {
       });
     }
     saveSettings(root, this.settings);
-    const hasManager = this.settings.managers?.[space];
+    const hasManager = this.#isEmbedded('manager') || this.settings.managers?.[space];
     if (keys !== undefined) await limitStore({ ...this.#access(keys), hasManager }, journal);
   }
 
@@ -301,13 +309,14 @@ export class Mesh {
 
   /** Records the mesh on this machine, so that other commands find it. */
   async record(): Promise<void> {
-    const { root, journal } = this.#options;
+    const { root, journal, home = cotalHome() } = this.#options;
     const space = this.#space;
-    const before = findMesh({ space, root });
+    const before = findMesh({ space, root, home });
     if (before !== undefined && before.root !== root) {
       journal.tell('up.record-replaced', { space, recorded: before.root, root });
     }
     await recordMeshLocked({
+      home,
       record: {
         space,
         root,

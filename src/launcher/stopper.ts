@@ -11,6 +11,7 @@ import { defaultSpace } from '../services/local/default-space.ts';
 import { credsPath } from '../services/local/mint.ts';
 import {
   clearStale,
+  hostOf,
   knownProcesses,
   markStopped,
   type ProcessName,
@@ -73,7 +74,7 @@ export function stopper({ root, space, numbers, journal }: StopperOptions): Stop
       if (starting !== undefined) return found(target, starting);
       const unrecorded = target === 'broker' ? brokerOfRoot(root) : unrecordedProcesses(name(target))[0];
       if (unrecorded !== undefined) return found(target, unrecorded);
-      if (record.kind === 'none') return { type: 'process.none', record: 'absent' };
+      if (record.kind !== 'stale') return { type: 'process.none', record: 'absent' };
       if (!seen.has(target)) journal.tell('stop.cleared', { target, reason: record.reason });
       return { type: 'process.none', record: record.dead ? 'dead' : 'unreadable' };
     },
@@ -81,6 +82,7 @@ export function stopper({ root, space, numbers, journal }: StopperOptions): Stop
     awaitDeath: (process, tell) => when(POLL_MS, () => !isSame(process, inspectProcess(process.pid)), tell),
     removeTraces: ({ target, confirmed }) => {
       clearStale(name(target));
+      if (hostOf(name(target)) !== undefined) return;
       // Nothing in the folder of a standby could issue it again.
       if (confirmed && target === 'delivery' && !isStandby(root))
         rmSync(credsPath(root, space, target), { force: true });

@@ -10,7 +10,7 @@ import { accountsOf, addPlaneAccount, type MeshKeys, meshKeys, type SpaceKeys } 
 import { authorityPath } from '../services/local/certificates.ts';
 import { namesIn, syncFolders } from '../services/local/files.ts';
 import { mint } from '../services/local/mint.ts';
-import { knownProcesses } from '../services/local/process-record.ts';
+import { hasProcess } from '../services/local/process-record.ts';
 import { brokerFolder } from '../services/local/workspace.ts';
 import { connectOnce } from '../services/nats/connection/connect.ts';
 import { parseDriverError } from '../services/nats/connection/driver-errors.ts';
@@ -60,8 +60,7 @@ const hasStreams = (store: string): boolean => namesIn(join(store, 'streams')).l
 /** Whether a daemon or manager has outlived the broker, or a broker that is not ours may serve the space. */
 async function isInUse({ root, space, last }: Move, keys: MeshKeys): Promise<boolean> {
   for (const what of ['delivery', 'manager'] as const) {
-    const { record, starting } = knownProcesses({ root, what, space });
-    if (record.kind === 'running' || starting.length > 0) return true;
+    if (hasProcess({ root, what, space })) return true;
   }
   if (last === undefined) return false;
   try {

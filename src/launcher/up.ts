@@ -9,7 +9,7 @@ import type { AskedSettings } from '../domain/launcher/mesh-settings.ts';
 import type { ChildName } from '../machines/launcher/child.machine.ts';
 import type { ChildStatus, LauncherEnd } from '../machines/launcher/launcher.machine.ts';
 import { type HttpAddresses, whyTaken } from '../services/local/http-addresses.ts';
-import { isStopped, knownProcesses, logPath, readProcess } from '../services/local/process-record.ts';
+import { hostOf, isStopped, knownProcesses, logPath, readProcess } from '../services/local/process-record.ts';
 import { type Reservation, reserve } from '../services/local/reservation.ts';
 import { brokerUrl, readSettings } from '../services/local/saved-settings.ts';
 import { cotalFolder, hideFromGit } from '../services/local/workspace.ts';
@@ -24,6 +24,10 @@ import { stopper } from './stopper.ts';
 export interface UpOptions {
   readonly root: string;
   readonly asked: AskedSettings;
+  /** The folder of the mesh registry. Default: COTAL_HOME. */
+  readonly home?: string;
+  /** Whether to start a delivery daemon. Default: true. */
+  readonly delivery?: boolean;
   /** Whether to start a manager. Default: true. */
   readonly manager?: boolean;
   readonly isForeground: boolean;
@@ -46,13 +50,15 @@ export interface UpReport {
   readonly mode: 'auth' | 'open';
   /** `pid` is null for servers that somebody else runs. */
   readonly broker: { readonly pid: number | null; readonly url: string; readonly durability: 'strict' | 'relaxed' };
-  /** Null in open mode. `standby`: another daemon serves, and this one waits to take over. */
+  /** Null if `up` runs none. `standby`: another daemon serves, and this one waits to take over. */
   readonly delivery: {
     readonly pid: number | null;
     readonly responder: 'bound' | 'unbound';
     readonly standby?: true;
   } | null;
   readonly manager: { readonly pid: number | null } | null;
+  /** The parts that another program runs, each with the pid of that program. Absent if there is none. */
+  readonly embedded?: Readonly<Partial<Record<ChildName, number>>>;
   readonly log: string;
 }
 
@@ -68,6 +74,17 @@ export interface UpEnded {
 const CHILDREN: readonly ChildName[] = ['delivery', 'manager'];
 const GOOD: ReadonlySet<LauncherEnd> = new Set(['launched', 'stopped']);
 
+/** The parts that are left to a host. One that a command of the workspace serves is adopted instead. */
+function embeddedParts(root: string, space: string): Partial<Record<ChildName, number>> {
+  const embedded: Partial<Record<ChildName, number>> = {};
+  for (const what of CHILDREN) {
+    const name = { root, what, space };
+    const pid = hostOf(name);
+    if (pid !== undefined && readProcess(name).kind !== 'running') embedded[what] = pid;
+  }
+  return embedded;
+}
+
 /** @throws Plane3Error if an option or a setting in the environment is invalid; nothing was started then. */
 export function createUp(options: UpOptions) {
   const { root, asked, isForeground, journal, progress } = options;
@@ -79,11 +96,16 @@ export function createUp(options: UpOptions) {
   const before = readSettings(root);
   const isOpen = asked.open || before?.mode === 'open';
   if (isOpen && asked.tls) throw new Plane3Error('up.open-tls', {});
-  const mesh = new Mesh({ root, asked, numbers, journal, progress });
+  const mesh = new Mesh({ root, home: options.home, asked, numbers, journal, progress });
   const plane = planeProbe({ mesh, space, timeoutMs: numbers.effectTimeoutMs });
   const lockFile = `${cotalFolder(root)}/up.lock`;
   let lock: Reservation | undefined;
   let brokerPid = 0;
+  const embedded = embeddedParts(root, space);
+  const isWanted = (what: ChildName): boolean => options[what] !== false && embedded[what] === undefined;
+  // Only a daemon can stand by for a host: `up` counts a manager that waits for its lease as one that failed.
+  const standsBy = (what: ChildName): boolean =>
+    what === 'delivery' && options.standby === true && options.delivery !== false;
 
   const reportUp = (standing: Readonly<Partial<Record<ChildName, ChildStatus>>>): void => {
     const { mode, durability } = mesh.settings;
@@ -103,6 +125,7 @@ export function createUp(options: UpOptions) {
               ...(standing.delivery === 'serving' && record.kind !== 'running' && { standby: true }),
             },
       manager: standing.manager === undefined ? null : { pid: manager.kind === 'running' ? manager.pid : null },
+      ...(Object.keys(embedded).length > 0 && { embedded }),
       log: logPath({ root, what: 'delivery', space }),
     });
   };
@@ -175,7 +198,7 @@ export function createUp(options: UpOptions) {
     {
       input: {
         isForeground,
-        children: isOpen ? [] : CHILDREN.filter((each) => each !== 'manager' || options.manager !== false),
+        children: isOpen ? [] : CHILDREN.filter((what) => isWanted(what) || standsBy(what)),
         retryMs: numbers.restartWaitMs,
       },
       ...(options.inspect === undefined ? {} : { inspect: options.inspect }),

@@ -13,6 +13,8 @@ import { leaseMachine } from './daemon/lease.machine.ts';
 import { nameWaitMachine } from './daemon/name-wait.machine.ts';
 import { railsMachine } from './daemon/rails.machine.ts';
 import { systemMachine } from './daemon/system.machine.ts';
+import { hostMachine } from './embedding/host.machine.ts';
+import { partMachine } from './embedding/part.machine.ts';
 import { doorMachine } from './inspector/door.machine.ts';
 import { adoptionMachine } from './launcher/adoption.machine.ts';
 import { childMachine } from './launcher/child.machine.ts';
@@ -90,6 +92,7 @@ const parts: Readonly<Record<string, readonly AnyStateMachine[]>> = {
     storeLimitMachine,
     storeProofMachine,
   ],
+  embedding: [hostMachine, partMachine],
   launcher: [
     launcherMachine,
     childMachine,

@@ -82,3 +82,8 @@ export const ignoreLateErrors: Readonly<Record<never, never>> = { 'xstate.error.
 export const failuresOf = (kind: string): Readonly<Record<never, never>> => ({
   [`xstate.error.actor.${kind}.*`]: onError,
 });
+
+/** The same for their outputs, which are facts. */
+export const outputsOf = (kind: string): Readonly<Record<never, never>> => ({
+  [`xstate.done.actor.${kind}.*`]: onDone,
+});

@@ -54,6 +54,36 @@ const gateRepair: Supervised = {
   children: [railWait, family],
 };
 const retirement = each('retirement', 'request', 'retires an agent', family);
+const manager: Supervised = {
+  name: 'manager',
+  restart: 'backoff',
+  about: 'orders the manager’s start, service and stop',
+  children: [
+    lease,
+    {
+      name: 'store-proof',
+      restart: 'never',
+      about: 'checks where the daemon reads its credential',
+      children: [railWait],
+    },
+    gateRepair,
+    {
+      name: 'registration',
+      restart: 'never',
+      about: 'registers a manager, and shuts out the last one',
+      children: [family],
+    },
+    { name: 'store-limit', restart: 'always', about: 'refuses posts before the store is full' },
+    {
+      name: 'renewal',
+      restart: 'always',
+      about: 'renews the daemon’s credentials in the manager',
+      children: [railWait],
+    },
+    retirement,
+    each('attach', 'session', 'issues and revokes a session’s credential', railWait),
+  ],
+};
 
 export const supervision: readonly Program[] = [
   {
@@ -111,37 +141,20 @@ export const supervision: readonly Program[] = [
     ],
   },
   {
-    name: 'cotal manager',
+    name: 'cotal manager, openManager',
     roots: [
       nameWait,
       {
-        name: 'manager',
+        name: 'host',
         restart: 'never',
-        about: 'orders the manager’s start, service and stop',
+        about: 'runs manager and daemon in one process',
         children: [
-          lease,
           {
-            name: 'store-proof',
+            name: 'part',
             restart: 'never',
-            about: 'checks where the daemon reads its credential',
-            children: [railWait],
+            about: 'starts an embedded daemon or manager again',
+            children: [{ name: 'system', restart: 'backoff', about: 'starts and ends the daemon' }, manager],
           },
-          gateRepair,
-          {
-            name: 'registration',
-            restart: 'never',
-            about: 'registers a manager, and shuts out the last one',
-            children: [family],
-          },
-          { name: 'store-limit', restart: 'always', about: 'refuses posts before the store is full' },
-          {
-            name: 'renewal',
-            restart: 'always',
-            about: 'renews the daemon’s credentials in the manager',
-            children: [railWait],
-          },
-          retirement,
-          each('attach', 'session', 'issues and revokes a session’s credential', railWait),
         ],
       },
       each('rail-wait', 'grant', 'tells the daemon of a changed grant'),

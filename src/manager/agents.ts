@@ -25,7 +25,7 @@ import type { Workstation } from './workstation.ts';
 
 type Station = Pick<Workstation, 'root' | 'keys' | 'ports' | 'connection'>;
 
-interface Patterns {
+export interface Patterns {
   readonly read?: readonly string[] | undefined;
   readonly post?: readonly string[] | undefined;
   /** Gives the agent the channel `to.NAME` and the right to post to those of the others. A later grant keeps that. */
@@ -82,7 +82,8 @@ function writable(credsPath: string): string {
  * The keys to sign with, after what the servers know was merged in. A space that has had only one signing key can do
  * without that, as it must on a broker that takes no account JWTs from clients.
  */
-async function currentKeys({ keys, ports: { keyring } }: Omit<Station, 'connection'>): Promise<MeshKeys> {
+async function currentKeys({ keys, ports: { keyring, lost } }: Omit<Station, 'connection'>): Promise<MeshKeys> {
+  lost?.throwIfAborted();
   if (keyring === undefined) return keys;
   try {
     return { ...keys, space: await keyring.sync() };
@@ -197,8 +198,13 @@ export async function finishRotation(station: Omit<Workstation, 'connection'>, p
  * Signs the agents of this workspace with the newest signing key, then drops the older keys and the revocations of their
  * users. Copies of the earlier credentials are refused afterwards.
  */
-export const resignAgents = (station: Omit<Workstation, 'connection'>, asked: ResignRequest = {}): Promise<Resigned> =>
-  resignAll(keyPorts(station), asked);
+export async function resignAgents(
+  station: Omit<Workstation, 'connection'>,
+  asked: ResignRequest = {},
+): Promise<Resigned> {
+  station.ports.lost?.throwIfAborted();
+  return resignAll(keyPorts(station), asked);
+}
 
 const keyPorts = ({ root, dial, ports }: Omit<Workstation, 'connection'>): KeyPorts => ({
   rows: ports.rows,
@@ -231,8 +237,10 @@ async function reissue(
 }
 
 /** The agents of the space, ordered by principal. @throws Plane3Error `agent.list`. */
-export const listAgents = ({ connection, ports }: Station): Promise<ListedAgent[]> =>
-  readRoster({ connection, space: ports.space });
+export async function listAgents({ connection, ports }: Station): Promise<ListedAgent[]> {
+  ports.lost?.throwIfAborted();
+  return readRoster({ connection, space: ports.space });
+}
 
-const checked = <O extends 'provision' | 'grant'>(op: O, args: object): ManagerArgs<O> =>
+export const checked = <O extends 'provision' | 'grant' | 'retire'>(op: O, args: object): ManagerArgs<O> =>
   readManagerRequest('', { op, args }).args;

@@ -13,7 +13,7 @@ import type { Journal } from '../services/ports.ts';
 import { bindRailWait } from './bind-rail.ts';
 import type { ManagerPorts } from './ports.ts';
 
-export interface RenewalPorts extends Pick<ManagerPorts, 'rows' | 'line' | 'clock' | 'numbers'> {
+export interface RenewalPorts extends Pick<ManagerPorts, 'rows' | 'line' | 'clock' | 'numbers' | 'inspect' | 'lost'> {
   /** The principal of this manager, written to the renewal lease. */
   readonly holder: string;
   readonly journal: Journal;

@@ -1,5 +1,5 @@
 /**
- * `plane3/manager`: the library for your own manager process. Each function here runs one state machine and returns a
+ * The steps of `plane3/manager`, for a manager of your own. Each function here runs one state machine and returns a
  * promise; the machines are exported too. Each of them takes a signal: when it is aborted, the promise rejects with
  * its reason, and nothing more is sent.
  *
@@ -10,9 +10,7 @@
  *   await register(ports, { endpoint: 'manager', instance, incarnation }, { signal });
  */
 
-import { randomBytes } from 'node:crypto';
 import { createActor } from 'xstate';
-import { railWaitBounds } from '../domain/manager/manager-numbers.ts';
 import type { AttachInput, AttachOutcome } from '../machines/manager/attach.machine.ts';
 import type { EvictionOutcome, Freeze } from '../machines/manager/eviction.machine.ts';
 import type { FamilyOutcome } from '../machines/manager/family.machine.ts';
@@ -29,10 +27,10 @@ import { bindRailWait, bindStoreProof } from './bind-rail.ts';
 import { bindRenewal, type RenewalPorts } from './bind-renewal.ts';
 import { bindRetirement } from './bind-retirement.ts';
 import { bindStoreLimit } from './bind-store-limit.ts';
+import { clearingBounds, proofInput, railBounds, railWaitInput, registrationInput } from './handshakes.ts';
 import type { EmbeddedPorts, ManagerPorts } from './ports.ts';
-import { ADMIN_RAIL } from './rail-line.ts';
 import { type Retired, retireBy } from './retire.ts';
-import { type Cancellable, runToEnd } from './run.ts';
+import { type Cancellable, type Oversight, runToEnd } from './run.ts';
 import { type Attached, sessionOf } from './session.ts';
 import type { Workstation } from './workstation.ts';
 
@@ -48,51 +46,40 @@ export { registrationMachine } from '../machines/manager/registration.machine.ts
 export { renewalMachine } from '../machines/manager/renewal.machine.ts';
 export { retirementMachine } from '../machines/manager/retirement.machine.ts';
 export { storeProofMachine } from '../machines/manager/store-proof.machine.ts';
+export type { Inspect } from '../services/bind-effects.ts';
 export { type Credential, credsText, readCreds } from '../services/credential.ts';
 export { type JournalOptions, openJournal } from '../services/log.ts';
 export type { Dial } from '../services/nats/connection/connect.ts';
 export type { Clock, Journal, SecretStore, WritableStore } from '../services/ports.ts';
 export { addAgent, grantAgent, type IssuedAgent, listAgents, resignAgents, rotateAgent } from './agents.ts';
+export { bindHandshakes, type Handshakes } from './handshakes.ts';
 export { type ManagerPortsOptions, managerPorts } from './ports.ts';
 export { revoker } from './revoker.ts';
 export type { ListedAgent } from './roster.ts';
 export { standingCredentials } from './standing.ts';
 export { openWorkstation, type Workstation, type WorkstationOptions } from './workstation.ts';
 export type { Attached, AttachPorts, Cancellable, EmbeddedPorts, ManagerPorts, RenewalPorts };
-
-const opId = (): string => randomBytes(12).toString('hex');
-export const railBounds = ({ numbers }: Pick<ManagerPorts, 'numbers'>, waitMs = numbers.railWaitMs) => ({
-  rail: ADMIN_RAIL,
-  wait: railWaitBounds(numbers, waitMs),
-});
-
-export const clearingBounds = (ports: Pick<ManagerPorts, 'numbers'>, waitMs?: number) => ({
-  ...railBounds(ports, waitMs),
-  batch: ports.numbers.evictionBatch,
-});
+export { clearingBounds, railBounds };
 
 /**
  * Repeats a request until a daemon answers, for up to `waitMs` (default 60 s). The default request asks for the
  * identity of the daemon's store.
  */
 export function waitForRail(
-  ports: Pick<ManagerPorts, 'line' | 'numbers'>,
+  ports: Pick<ManagerPorts, 'line' | 'numbers'> & Oversight,
   asked: { op?: string; args?: unknown; waitMs?: number } = {},
   cancel: Cancellable = {},
 ): Promise<RailWaitOutcome> {
-  const { op = 'reloadStoreIdentity', args = { challenge: randomBytes(24).toString('hex') }, waitMs } = asked;
-  const { rail, wait } = railBounds(ports, waitMs);
-  return runToEnd(bindRailWait(ports), { ...wait, rail, op, args }, cancel);
+  return runToEnd(bindRailWait(ports), railWaitInput(ports, asked), ports, cancel);
 }
 
 /** Checks that the lease holder reads its credentials from `store`. */
 export function proveStore(
-  ports: Pick<ManagerPorts, 'line' | 'rows' | 'space' | 'numbers'>,
+  ports: Pick<ManagerPorts, 'line' | 'rows' | 'space' | 'numbers'> & Oversight,
   { store, waitMs }: { store: SecretStore; waitMs?: number },
   cancel: Cancellable = {},
 ): Promise<ProofOutcome> {
-  const challenge = randomBytes(24).toString('hex');
-  return runToEnd(bindStoreProof({ ...ports, store }), { ...railBounds(ports, waitMs), challenge }, cancel);
+  return runToEnd(bindStoreProof({ ...ports, store }), proofInput(ports, waitMs), ports, cancel);
 }
 
 /**
@@ -100,11 +87,11 @@ export function proveStore(
  * result is recorded before the next one is sent.
  */
 export function evictHolders(
-  ports: Pick<ManagerPorts, 'line' | 'rows' | 'numbers'>,
+  ports: Pick<ManagerPorts, 'line' | 'rows' | 'numbers'> & Oversight,
   { holders, waitMs, ...freeze }: Freeze & { holders: readonly string[]; waitMs?: number },
   cancel: Cancellable = {},
 ): Promise<EvictionOutcome> {
-  return runToEnd(bindEviction(ports), { ...freeze, holders, ...clearingBounds(ports, waitMs) }, cancel);
+  return runToEnd(bindEviction(ports), { ...freeze, holders, ...clearingBounds(ports, waitMs) }, ports, cancel);
 }
 
 /** Revokes every credential of a frozen family, then evicts the holders. */
@@ -113,7 +100,7 @@ export function evictFamily(
   { waitMs, ...freeze }: Freeze & { waitMs?: number },
   cancel: Cancellable = {},
 ): Promise<FamilyOutcome> {
-  return runToEnd(bindFamily(ports), { ...freeze, ...clearingBounds(ports, waitMs) }, cancel);
+  return runToEnd(bindFamily(ports), { ...freeze, ...clearingBounds(ports, waitMs) }, ports, cancel);
 }
 
 /**
@@ -124,7 +111,7 @@ export function repairGate(
   { endpoint, instance, waitMs }: Family & { waitMs?: number },
   cancel: Cancellable = {},
 ): Promise<RepairOutcome> {
-  return runToEnd(bindGateRepair(ports), { endpoint, instance, ...clearingBounds(ports, waitMs) }, cancel);
+  return runToEnd(bindGateRepair(ports), { endpoint, instance, ...clearingBounds(ports, waitMs) }, ports, cancel);
 }
 
 /**
@@ -133,17 +120,10 @@ export function repairGate(
  */
 export function register(
   ports: EmbeddedPorts,
-  { waitMs, ...of }: Family & { incarnation: string; opId?: string; waitMs?: number },
+  asked: Family & { incarnation: string; opId?: string; waitMs?: number },
   cancel: Cancellable = {},
 ): Promise<RegistrationOutcome> {
-  const input = {
-    ...of,
-    opId: of.opId ?? opId(),
-    by: ports.principal,
-    ...clearingBounds(ports, waitMs),
-    windowMs: ports.numbers.executorWindowMs,
-  };
-  return runToEnd(bindRegistration(ports), input, cancel);
+  return runToEnd(bindRegistration(ports), registrationInput(ports, asked), ports, cancel);
 }
 
 /**
@@ -156,7 +136,7 @@ export function retire(
   { principal, waitMs }: { principal: string; waitMs?: number },
   cancel: Cancellable = {},
 ): Promise<Retired> {
-  const run = (input: RetirementInput) => runToEnd(bindRetirement(ports), input, cancel);
+  const run = (input: RetirementInput) => runToEnd(bindRetirement(ports), input, ports, cancel);
   return retireBy(run, ports, { principal, ...clearingBounds(ports, waitMs) }, cancel);
 }
 
@@ -170,7 +150,7 @@ export function renewCredentials(
   cancel: Cancellable = {},
 ): Promise<never> {
   const input = { ...railBounds(ports, waitMs), retryMs: ports.numbers.renewalRetryMs };
-  return runToEnd(bindRenewal(ports), input, cancel) as Promise<never>;
+  return runToEnd(bindRenewal(ports), input, ports, cancel) as Promise<never>;
 }
 
 /**
@@ -184,7 +164,7 @@ export function keepStoreLimit(
   cancel: Cancellable = {},
 ): Promise<never> {
   const { machine, close } = bindStoreLimit({ station, journal });
-  return runToEnd(machine, undefined as never, cancel).finally(close) as Promise<never>;
+  return runToEnd(machine, undefined as never, station.ports, cancel).finally(close) as Promise<never>;
 }
 
 /**
@@ -197,6 +177,8 @@ export async function attach(
   cancel: Cancellable = {},
 ): Promise<Attached | { refused: AttachOutcome }> {
   cancel.signal?.throwIfAborted();
+  ports.lost?.throwIfAborted();
+  const { inspect = ports.inspect } = cancel;
   const input: AttachInput = { session, ...railBounds(ports, waitMs) };
-  return sessionOf(createActor(bindAttach(ports), { input }).start(), cancel);
+  return sessionOf(createActor(bindAttach(ports), { input, ...(inspect && { inspect }) }).start(), cancel);
 }

@@ -193,7 +193,7 @@ export async function grantAgent(of: GrantRequest): Promise<Granted> {
   if (rotate && of.read === undefined) return { ...granted, effect: 'withdrawn', reason: '' };
   const wait = railWaitBounds(ports.numbers, ports.numbers.commandWaitMs);
   const args = { principal, lifecycleUid: uid };
-  const told = await runToEnd(bindRailWait(ports), { ...wait, rail: ADMIN_RAIL, op: 'reauthorize', args });
+  const told = await runToEnd(bindRailWait(ports), { ...wait, rail: ADMIN_RAIL, op: 'reauthorize', args }, ports);
   const effect = told.type === 'wait.answered' ? 'withdrawn' : 'when-the-daemon-is-back';
   return { ...granted, effect, reason: 'message' in told ? told.message : '' };
 }

@@ -17,6 +17,7 @@ import { mint } from '../services/local/mint.ts';
 import { authenticatorOf, connectLasting } from '../services/nats/connection/connect.ts';
 import { isTrouble } from './auth-rows.ts';
 import { activeRow, type Family, rowKeyOf } from './bind-family.ts';
+import { keepRenewed } from './own-renewal.ts';
 import type { Workstation } from './workstation.ts';
 
 interface Kept {
@@ -52,21 +53,10 @@ export class KeptIdentities {
     for (const name of KEPT_IDENTITIES) await this.#openOne(name);
   }
 
-  /** Signs every credential again, for the next reconnect. If that fails, the old credential stays. */
-  renew(): void {
-    for (const [name, { presents }] of this.#open) {
-      void this.#issue(name).then(
-        (credential) => {
-          presents.credential = credential;
-        },
-        () => {},
-      );
-    }
-  }
-
   async close(): Promise<void> {
-    await Promise.all([...this.#open.values()].map(({ connection }) => connection.close().catch(() => {})));
+    const open = [...this.#open.values()];
     this.#open.clear();
+    await Promise.all(open.map(({ connection }) => connection.close().catch(() => {})));
   }
 
   async #issue(name: KeptIdentity): Promise<Credential> {
@@ -98,6 +88,10 @@ export class KeptIdentities {
         maxPingOut: numbers.maxPingOut,
       },
     );
+    const renew = async (): Promise<void> => {
+      presents.credential = await this.#issue(name);
+    };
+    keepRenewed(connection, () => presents.credential, renew);
     this.#open.set(name, { presents, connection });
   }
 }

@@ -2,14 +2,15 @@
 import { rmSync } from 'node:fs';
 import type { NatsConnection } from '@nats-io/nats-core';
 import { Plane3Error } from '../domain/errors/catalogue.ts';
+import type { ManagerArgs } from '../domain/manager/manager-rail.ts';
 import type { RetirementInput } from '../machines/manager/retirement.machine.ts';
 import { agentCredsPath, credsPath, keepCreds, openCreds } from '../services/local/mint.ts';
 import type { Journal } from '../services/ports.ts';
-import { addAgent, grantAgent } from './agents.ts';
-import { clearingBounds, railBounds } from './embed.ts';
+import { addAgent, checked, grantAgent, listAgents } from './agents.ts';
+import { clearingBounds, railBounds } from './handshakes.ts';
 import { lifecycleOf } from './lifecycle.ts';
 import type { ManagerHandlers } from './manager-rail.ts';
-import { retireBy } from './retire.ts';
+import { type Retired, retireBy } from './retire.ts';
 import { type Attached, sessionOf } from './session.ts';
 import { asRoots, bindTasks, outcomeOf, type StartTask, type TaskServices } from './tasks.ts';
 
@@ -39,8 +40,39 @@ function forgetCreds(path: string, uid: string): void {
   }
 }
 
+/** What a manager does for agents, whether it is asked on its rail or by the program that embeds it. */
+export interface AgentWork {
+  addAgent(asked: Parameters<typeof addAgent>[1]): ReturnType<typeof addAgent>;
+  grantAgent(asked: Parameters<typeof grantAgent>[1]): ReturnType<typeof grantAgent>;
+  retireAgent(asked: ManagerArgs<'retire'>): Promise<Omit<Retired, 'type'> & { readonly principal: string }>;
+  listAgents(): ReturnType<typeof listAgents>;
+}
+
+export function agentWork(of: Required<ManagerWork>): AgentWork {
+  const { ports, start } = of;
+  return {
+    addAgent: (asked) => {
+      const by = { managerInstance: of.family.instance, processEpoch: of.processEpoch() };
+      return addAgent({ ...of, connection: of.goals() }, asked, by);
+    },
+    grantAgent: (asked) => grantAgent(of, asked),
+    retireAgent: async (args) => {
+      const { principal, lifecycleUid: uid } = checked('retire', args);
+      const run = (input: RetirementInput) => outcomeOf(start({ kind: 'retirement', input }));
+      const asked = { principal, ...(uid !== undefined && { uid }), ...clearingBounds(ports) };
+      const { type: _, ...outcome } = await retireBy(run, ports, asked);
+      if (outcome.end === 'retired' || outcome.end === 'already') {
+        forgetCreds(agentCredsPath(of, principal), outcome.uid);
+      }
+      return { principal, ...outcome };
+    },
+    listAgents: () => listAgents({ ...of, connection: ports.connection() }),
+  };
+}
+
 export function managerHandlers(of: ManagerWork): ManagerHandlers {
   const { root, space, ports, start = asRoots(bindTasks(of)) } = of;
+  const agents = agentWork({ ...of, start });
   const sessions = new Map<string, Attached>();
   const busy = new Set<string>();
   const sessionPath = (session: string): string => credsPath(root, space, `sessions/${session}`);
@@ -65,23 +97,14 @@ export function managerHandlers(of: ManagerWork): ManagerHandlers {
       sessions: [...sessions.keys()],
     }),
     provision: async (args) => {
-      const by = { managerInstance: of.family.instance, processEpoch: of.processEpoch() };
-      const { principal, lifecycleUid } = await addAgent({ ...of, connection: of.goals() }, args, by);
+      const { principal, lifecycleUid } = await agents.addAgent(args);
       return { principal, lifecycleUid };
     },
     grant: async (args) => {
-      const { creds: _secret, credsPath: _path, ...granted } = await grantAgent(of, args);
+      const { creds: _secret, credsPath: _path, ...granted } = await agents.grantAgent(args);
       return granted;
     },
-    retire: async ({ principal, lifecycleUid: uid }) => {
-      const run = (input: RetirementInput) => outcomeOf(start({ kind: 'retirement', input }));
-      const asked = { principal, ...(uid !== undefined && { uid }), ...clearingBounds(ports) };
-      const { type: _, ...outcome } = await retireBy(run, ports, asked);
-      if (outcome.end === 'retired' || outcome.end === 'already') {
-        forgetCreds(agentCredsPath(of, principal), outcome.uid);
-      }
-      return { principal, ...outcome };
-    },
+    retire: agents.retireAgent,
     attach: ({ session }) =>
       alone(session, async () => {
         const attached = await sessionOf(start({ kind: 'attach', input: { session, ...railBounds(ports) } }));

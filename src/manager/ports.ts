@@ -1,6 +1,7 @@
 /** What the manager's machines need from outside. Your own manager can bring its own implementation. */
 import type { NatsConnection } from '@nats-io/nats-core';
 import { type ManagerNumbers, managerNumbers } from '../domain/manager/manager-numbers.ts';
+import type { Inspect } from '../services/bind-effects.ts';
 import type { Keyring } from '../services/keys/keyring.ts';
 import { systemClock } from '../services/local/clock.ts';
 import type { Dial } from '../services/nats/connection/connect.ts';
@@ -31,9 +32,13 @@ export interface ManagerPorts {
   }): Promise<{ type: 'revoked' } | Trouble>;
   /** The keys of the workspace. Without it, a retirement relies on `revoke` alone, and no signing key is dropped. */
   readonly keyring?: Keyring | undefined;
+  /** Receives the XState inspection events of every machine that runs on these ports. */
+  readonly inspect?: Inspect | undefined;
+  /** Aborted when the broker has ended the connection for good. Calls then reject with its reason. */
+  readonly lost?: AbortSignal | undefined;
 }
 
-export interface ManagerPortsOptions {
+export interface ManagerPortsOptions extends Pick<ManagerPorts, 'inspect' | 'lost'> {
   readonly space: string;
   /**
    * The principal (`owner.actor`) of the manager's connection. Gates record it, and a repair checks whether it is still
@@ -61,5 +66,7 @@ export function managerPorts(of: ManagerPortsOptions): EmbeddedPorts {
   const { space, principal, connection, dial, revoke, keyring, numbers = managerNumbers, clock = systemClock } = of;
   const line = new RailLine({ space, principal, dial, clock });
   const rows = new ManagerRows({ space, connection, timeoutMs: numbers.effectTimeoutMs });
-  return { space, principal, connection, rows, line, clock, numbers, revoke, keyring, close: () => line.close() };
+  const { inspect, lost } = of;
+  const close = (): Promise<void> => line.close();
+  return { space, principal, connection, rows, line, clock, numbers, revoke, keyring, inspect, lost, close };
 }

@@ -1,14 +1,14 @@
 /** The manager process: connects the manager machine to the workspace's keys and store, and to the broker. */
 
 import { randomBytes } from 'node:crypto';
-import { type Actor, createActor, type InspectionEvent } from 'xstate';
+import { type Actor, type AnyActorRef, createActor } from 'xstate';
 import { inboxPrefix } from '../domain/auth/permissions.ts';
 import { readManagerNumbers } from '../domain/config.ts';
 import { messageOf } from '../domain/errors/catalogue.ts';
 import type { Expiry } from '../domain/inspector/metrics.ts';
 import { parseSpace } from '../domain/names.ts';
 import { type ManagerEnd, managerMachine } from '../machines/manager/manager.machine.ts';
-import { ask, listen } from '../services/bind-effects.ts';
+import { ask, type Inspect, listen } from '../services/bind-effects.ts';
 import { bindLease } from '../services/daemon/bind-lease.ts';
 import { onceResolved } from '../services/daemon/bind-name-wait.ts';
 import { credentialExpiry } from '../services/daemon/expiries.ts';
@@ -27,10 +27,10 @@ import { bindGateRepair, bindRegistration } from './bind-gate.ts';
 import { bindStoreProof } from './bind-rail.ts';
 import { bindRenewal } from './bind-renewal.ts';
 import { bindStoreLimit } from './bind-store-limit.ts';
-import { clearingBounds, railBounds } from './embed.ts';
+import { clearingBounds, proofInput, railBounds, registrationInput } from './handshakes.ts';
 import { KeptIdentities } from './kept-identities.ts';
 import { serveManagerRail } from './manager-rail.ts';
-import { managerHandlers } from './manager-work.ts';
+import { type AgentWork, agentWork, managerHandlers } from './manager-work.ts';
 import { standingCredentials } from './standing.ts';
 import { asChildren, bindTasks } from './tasks.ts';
 import { supplyOwnDaemon } from './waiting-daemon.ts';
@@ -45,16 +45,18 @@ export interface ManagerOptions {
   readonly tls?: { readonly caFile?: string };
   readonly journal: Journal;
   /** Identifies this run of the manager on the lease row. */
-  readonly incarnation?: string;
+  readonly incarnation?: string | undefined;
   /** If another manager holds the lease, wait for it instead of ending. */
   readonly standby?: boolean;
   readonly env?: Readonly<Record<string, string | undefined>>;
   /** The store that the daemon reads. Default: the workspace's files. */
-  readonly store?: WritableStore;
-  /** Stops waiting for the broker's host name to resolve; `openManager` then rejects with the signal's reason. */
+  readonly store?: WritableStore | undefined;
+  /** Stops waiting for the broker's host name to resolve; the opening then rejects with the signal's reason. */
   readonly signal?: AbortSignal;
   /** Receives every XState inspection event of the manager's actors. */
-  readonly inspect?: (event: InspectionEvent) => void;
+  readonly inspect?: Inspect | undefined;
+  /** The actor in whose system the manager runs. Default: it is a root. */
+  readonly parent?: AnyActorRef;
 }
 
 export interface ManagerEnded {
@@ -65,6 +67,7 @@ export interface ManagerEnded {
 
 export interface ManagerProcess {
   readonly actor: Actor<typeof managerMachine>;
+  readonly agents: AgentWork;
   /** Of its own credentials. */
   expiries(): Expiry[];
   /** As it last measured the store; undefined unless it serves. */
@@ -73,14 +76,11 @@ export interface ManagerProcess {
   stop(signal: string): void;
 }
 
-/** How often the manager renews its own credentials. */
-const OWN_RENEWAL_MS = 6 * 3_600_000;
-
 /**
  * @throws Plane3Error if a setting is invalid or keys are missing, the client's error if the broker cannot be
  *   reached. Nothing was started then.
  */
-export async function openManager(options: ManagerOptions): Promise<ManagerProcess> {
+export async function openManagerProcess(options: ManagerOptions): Promise<ManagerProcess> {
   const { root } = options;
   const journal = guardedJournal(options.journal);
   const space = parseSpace(options.space);
@@ -88,23 +88,30 @@ export async function openManager(options: ManagerOptions): Promise<ManagerProce
   const clock = systemClock;
   const incarnation = options.incarnation ?? randomBytes(12).toString('hex');
   const identity = await managerIdentity({ root, space });
-  const { url, tls } = options;
+  const { url, tls, inspect, parent } = options;
   const record = processRecord({ root, what: 'manager', space });
   record.begin();
   const opened = onceResolved(
-    () =>
-      openWorkstation({
+    async () => {
+      const { store, signal } = options;
+      const station = await openWorkstation({
         root,
         space,
         url,
         numbers,
         clock,
-        ...(tls === undefined ? {} : { tls }),
-        ...(options.store === undefined ? {} : { store: options.store }),
-      }),
+        inspect,
+        ...(tls && { tls }),
+        ...(store && { store }),
+      });
+      // After a stop during the dial, nobody waits for this station.
+      if (signal?.aborted) await station.close();
+      return station;
+    },
     {
       clock,
       numbers,
+      inspect,
       unresolved: unresolvedName,
       tell: (facts) => journal.tell('manager.nameless', facts),
       ...(options.signal === undefined ? {} : { signal: options.signal }),
@@ -118,23 +125,19 @@ export async function openManager(options: ManagerOptions): Promise<ManagerProce
   let processEpoch = 0;
 
   const kept = new KeptIdentities({ root, space, identity, family, station, numbers });
-  const own = setInterval(() => {
-    void station.renewOwn().catch(() => {});
-    kept.renew();
-  }, OWN_RENEWAL_MS);
-  own.unref();
 
   const tasks = { space, family, lifecycleUid: identity.lifecycleUid, keys, ports, serves: true };
-  const handlers = managerHandlers({
+  const work = {
     ...tasks,
     root,
     incarnation,
     goals: () => kept.get('goal_writer')?.connection ?? station.connection,
     journal,
     processEpoch: () => processEpoch,
-    mayRenew: () => actor.getSnapshot().context.mayRenew,
+    mayRenew: (): boolean => actor.getSnapshot().context.mayRenew,
     start: asChildren(() => actor),
-  });
+  };
+  const handlers = managerHandlers(work);
   const standing = standingCredentials({ keys, space, store });
 
   const supply = supplyOwnDaemon({
@@ -181,6 +184,9 @@ export async function openManager(options: ManagerOptions): Promise<ManagerProce
           return { type: 'services.open' };
         } catch (error) {
           return { type: 'services.refused', reason: messageOf(error) };
+        } finally {
+          // A stop during the opening has closed only the connections that were open by then.
+          if (signal.aborted) await kept.close();
         }
       }),
       serveRail: listen((tell) => {
@@ -216,6 +222,7 @@ export async function openManager(options: ManagerOptions): Promise<ManagerProce
       },
       tellRegistered: (_, { processEpoch: epoch, holders, requests }) =>
         journal.tell('manager.registered', { processEpoch: epoch, holders, requests }),
+      tellWaiting: (_, { holder }) => journal.tell('manager.waiting', { holder }),
       tellServing: () => journal.tell('manager.serving', { space }),
       tellDoubt: (_, { why }) => journal.tell('manager.doubt', { why }),
       tellStopping: (_, { signal }) => journal.tell('manager.signalled', { signal, space }),
@@ -224,23 +231,18 @@ export async function openManager(options: ManagerOptions): Promise<ManagerProce
   });
   const repair = { ...family, ...clearingBounds(ports) };
   const actor: ManagerProcess['actor'] = createActor(machine, {
-    ...(options.inspect === undefined ? {} : { inspect: options.inspect }),
+    ...(inspect && { inspect }),
+    ...(parent && { id: 'manager', parent }),
     input: {
       lease: { holder: ports.principal, incarnation, standby: options.standby === true },
-      proof: { ...railBounds(ports), challenge: randomBytes(24).toString('hex') },
+      proof: proofInput(ports),
       repair,
-      registration: {
-        ...repair,
-        opId: randomBytes(12).toString('hex'),
-        by: ports.principal,
-        incarnation,
-        windowMs: numbers.executorWindowMs,
-      },
+      registration: registrationInput(ports, { ...family, incarnation }),
       renewal: { ...railBounds(ports, numbers.commandWaitMs), retryMs: numbers.renewalRetryMs },
     },
   });
-  // The client gives up a connection if the broker refuses its credential twice in a row, for example because it had
-  // expired while the machine was suspended. Without this connection the lease can never be held again.
+  // The client gives up a connection if the broker refuses its credential several times in a row.
+  // Without this connection the lease can never be held again.
   void station.connection.closed().then((error) => {
     if (!actor.getSnapshot().matches({ Running: 'Up' })) return;
     const message = error instanceof Error ? whyOf(error) : 'it was closed';
@@ -248,6 +250,7 @@ export async function openManager(options: ManagerOptions): Promise<ManagerProce
   });
   return {
     actor,
+    agents: agentWork(work),
     intake: () => (actor.getSnapshot().hasTag('serving') ? storeLimit.intake() : undefined),
     expiries: () => [
       ...credentialExpiry('manager', station.credential()),
@@ -261,7 +264,6 @@ export async function openManager(options: ManagerOptions): Promise<ManagerProce
         actor.subscribe({
           error: reject,
           complete: () => {
-            clearInterval(own);
             void supply.stop();
             const { end, message } = actor.getSnapshot().output ?? { end: 'faulted' as const, message: 'no output' };
             if (end !== 'stopped') journal.tell('manager.refused', { message });

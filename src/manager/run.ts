@@ -1,5 +1,7 @@
 /** Runs a state machine as a promise of its output. */
 import { type AnyStateMachine, createActor, type InputFrom, type OutputFrom } from 'xstate';
+import type { Inspect } from '../services/bind-effects.ts';
+import type { ManagerPorts } from './ports.ts';
 
 export interface Cancellable {
   /**
@@ -7,28 +9,38 @@ export interface Cancellable {
    * reason.
    */
   readonly signal?: AbortSignal;
+  /** Receives the XState inspection events of this call, in place of the `inspect` of the ports. */
+  readonly inspect?: Inspect;
 }
+
+/** What ports contribute to every machine that runs on them. */
+export type Oversight = Pick<ManagerPorts, 'inspect' | 'lost'>;
 
 export function runToEnd<Machine extends AnyStateMachine>(
   machine: Machine,
   input: InputFrom<Machine>,
-  { signal }: Cancellable = {},
+  ports: Oversight,
+  { signal, inspect = ports.inspect }: Cancellable = {},
 ): Promise<OutputFrom<Machine>> {
+  const signals = [signal, ports.lost].filter((each) => each !== undefined);
   return new Promise((resolve, reject) => {
-    if (signal?.aborted === true) return reject(signal.reason);
-    const actor = createActor(machine, { input } as never);
+    for (const each of signals) each.throwIfAborted();
+    const actor = createActor(machine, { input, inspect } as never);
     const cancel = () => {
-      reject(signal?.reason);
+      reject(signals.find(({ aborted }) => aborted)?.reason);
       actor.stop();
     };
-    signal?.addEventListener('abort', cancel, { once: true });
+    const stopListening = (): void => {
+      for (const each of signals) each.removeEventListener('abort', cancel);
+    };
+    for (const each of signals) each.addEventListener('abort', cancel);
     actor.subscribe({
       error: (error) => {
-        signal?.removeEventListener('abort', cancel);
+        stopListening();
         reject(error);
       },
       complete: () => {
-        signal?.removeEventListener('abort', cancel);
+        stopListening();
         resolve((actor.getSnapshot() as { output?: unknown }).output as OutputFrom<Machine>);
       },
     });

@@ -4,7 +4,7 @@
  */
 import { messageOf } from '../domain/errors/catalogue.ts';
 import { duePlan } from '../domain/manager/renewal.ts';
-import { knownProcesses } from '../services/local/process-record.ts';
+import { hasProcess } from '../services/local/process-record.ts';
 import type { Journal, Stoppable } from '../services/ports.ts';
 import type { RenewalPorts } from './bind-renewal.ts';
 
@@ -34,8 +34,7 @@ async function signDue({ root, space, journal, standing, sign, isWanted }: Suppl
   try {
     const { due, waitMs } = duePlan(await standing(), Date.now());
     if (due.length === 0 || !isWanted()) return waitMs;
-    const { record, starting } = knownProcesses({ root, what: 'delivery', space });
-    if (record.kind === 'running' || starting.length > 0) await sign(due);
+    if (hasProcess({ root, what: 'delivery', space })) await sign(due);
     return waitMs;
   } catch (error) {
     if (isWanted())

@@ -2,7 +2,19 @@
  * Turns promises and listeners of the ports into effects of machines. Inside `machine.provide`, input and facts have the
  * types that the machine declares.
  */
-import { type EventObject, fromCallback, fromPromise } from 'xstate';
+import {
+  type ActorLogic,
+  type AnyStateMachine,
+  createMachine,
+  type EventFromLogic,
+  type EventObject,
+  fromCallback,
+  fromPromise,
+  type InputFrom,
+  type InspectionEvent,
+  type Observer,
+  type SnapshotFrom,
+} from 'xstate';
 import { messageOf } from '../domain/errors/catalogue.ts';
 import type { Journal, Stoppable } from './ports.ts';
 
@@ -36,3 +48,23 @@ export const listen = <Fact extends EventObject, Input>(
     const listening = start(sendBack as (fact: Fact) => void, input);
     return () => void listening.stop();
   });
+
+/** Receives XState's inspection events: a function, or an observer such as the `inspect` of Stately's inspector. */
+export type Inspect = Observer<InspectionEvent> | ((event: InspectionEvent) => void);
+
+/** A machine whose effects are bound, and which takes `Asked` as its input. */
+export type Invocable<Machine extends AnyStateMachine, Asked> = ActorLogic<
+  SnapshotFrom<Machine>,
+  EventFromLogic<Machine>,
+  Asked
+>;
+
+/** The same chart with the same effects, whose input is completed for each of its actors. */
+export function withInput<Machine extends AnyStateMachine, Asked>(
+  { config, implementations }: Machine,
+  complete: (asked: Asked) => InputFrom<Machine>,
+): Invocable<Machine, Asked> {
+  const context = ({ input }: { input: Asked }) => config.context({ input: complete(input) });
+  const machine: AnyStateMachine = createMachine({ ...config, context } as never);
+  return machine.provide(implementations) as never;
+}

@@ -25,7 +25,9 @@ export function watchRunningTree() {
   let program = '(no program)';
   const { start } = Actor.prototype;
   const spy = vi.spyOn(Actor.prototype, 'start').mockImplementation(function (this: Actor<never>) {
-    const [name, parent] = [machineOf(this), this._parent];
+    const name = machineOf(this);
+    // The machines of an embedded part run below an effect.
+    const parent = this._parent && machineOf(this._parent) === undefined ? this._parent._parent : this._parent;
     if (name !== undefined) seen.add(parent ? `${machineOf(parent)} → ${name}` : `${program}: ${name}`);
     return start.call(this);
   });

@@ -5,7 +5,7 @@ import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import type { RecordedProcess } from '../../domain/launcher/process-record.ts';
 import { stopOf } from '../../launcher/stopper.ts';
 import type { StopOutcome } from '../../machines/launcher/stop.machine.ts';
-import { logPath } from '../../services/local/process-record.ts';
+import { hostOf, logPath } from '../../services/local/process-record.ts';
 import { readSettings } from '../../services/local/saved-settings.ts';
 import type { ExitCode } from '../shared/failure.ts';
 import { type Define, examples } from '../shared/frame.ts';
@@ -13,6 +13,9 @@ import { journalOf } from '../shared/journal.ts';
 import { Progress } from '../shared/progress.ts';
 
 const PARTS: readonly RecordedProcess[] = ['delivery', 'manager', 'broker'];
+
+/** `host`: the pid of a program that embeds the part, and is left alone. */
+type Stopped = StopOutcome & { readonly host: number | undefined };
 
 export const define: Define = (command, frame) => {
   command.addArgument(new Argument('[part]', 'the part to stop (default: all of them)').choices(PARTS));
@@ -22,19 +25,19 @@ export const define: Define = (command, frame) => {
       const journal = journalOf('down', logPath({ root, what: 'delivery', space }));
       const numbers = readNumbers(process.env);
       const progress = new Progress();
-      const outcomes: StopOutcome[] = [];
+      const outcomes: Stopped[] = [];
       try {
         for (const target of part === undefined ? PARTS : [part]) {
           progress.say(`stopping ${target}`);
           const outcome = await stopOf({ root, space, numbers, journal }, target);
-          outcomes.push(outcome);
+          outcomes.push({ ...outcome, host: hostOf({ root, what: target, space }) });
           refuse(outcome, part === undefined);
         }
       } finally {
         progress.stop();
       }
       call.out.answer(
-        { stopped: outcomes.map(({ target, end, pid }) => ({ target, end, pid: pid === 0 ? null : pid })) },
+        { stopped: outcomes.map(({ target, end, pid, host }) => ({ target, end, pid: pid === 0 ? null : pid, host })) },
         outcomes
           .map((each) => (each.target === 'broker' && each.end !== 'stopped' && leftAlone(root)) || textOf(each))
           .join('\n'),
@@ -56,8 +59,11 @@ function refuse({ target, end, pid, message }: StopOutcome, isWhole: boolean): v
   if (end === 'failed') throw new Plane3Error('down.failed', { target, reason: message });
 }
 
-function textOf({ target, end, pid, message }: StopOutcome): string {
-  if (end === 'stopped') return `✓ ${target} stopped (pid ${pid})`;
+function textOf({ target, end, pid, message, host }: Stopped): string {
+  const stopped = `✓ ${target} stopped (pid ${pid})`;
+  const embedded = `• ${target} is embedded in process ${host}, which keeps running`;
+  if (end === 'stopped') return host === undefined ? stopped : `${stopped}\n${embedded}`;
+  if (host !== undefined) return embedded;
   return end === 'needed' ? `• ${target} keeps running, because ${message} needs it` : `• ${target} was not running`;
 }
 

@@ -2,8 +2,8 @@
 import { Option } from 'commander';
 import { describeError, Plane3Error } from '../../domain/errors/catalogue.ts';
 import { areAmong } from '../../domain/servers.ts';
+import { openManager } from '../../embedding/open-manager.ts';
 import { reportEnd } from '../../launcher/end-report.ts';
-import { openManager } from '../../manager/process.ts';
 import type { AskedHttp } from '../../services/local/http-addresses.ts';
 import { clearStopped, isStopped, logPath } from '../../services/local/process-record.ts';
 import type { ExitCode } from '../shared/failure.ts';
@@ -11,7 +11,7 @@ import { portOf, urls } from '../shared/flags.ts';
 import { type Define, examples } from '../shared/frame.ts';
 import { journalOf } from '../shared/journal.ts';
 import { isOpen } from '../shared/open-mesh.ts';
-import { httpFlag, inspectFlag, inspectPort, recordFlag, watched } from '../shared/watching.ts';
+import { httpFlag, inspectFlag, inspectPort, recordFlag } from '../shared/watching.ts';
 import { brokerOf } from '../shared/workspace.ts';
 import { httpOrOff } from './http-flags.ts';
 
@@ -55,59 +55,45 @@ export const define: Define = (command, frame) => {
       if (launched === undefined) clearStopped(name);
       else if (isStopped(name)) return 0;
       const stopped = call.stopped();
-      const [http, record] = [flags.http === 'off' ? undefined : flags.http, flags.record];
-      const watch = await watched({ ...name, journal, inspect: inspectPort(flags.inspect), http, record });
       try {
         const address = brokerOf(workspace, server);
         if (isOpen(address)) throw new Plane3Error('mesh.open', { space });
         if (server !== undefined && !areAmong(server, address.url)) {
           throw new Plane3Error('start.server', { input: server, space, recorded: address.url });
         }
-        const tls = address.tls ?? (flags.tls === true ? {} : undefined);
         const manager = await openManager({
           root,
           space,
           url: address.url,
+          tls: address.tls ?? (flags.tls === true ? {} : undefined),
           journal,
-          signal: stopped,
           // If `cotal up` started this manager, wait for the lease of one that was killed: it expires within seconds.
           standby: flags.standby === true || launched !== undefined,
-          ...(watch === undefined ? {} : { inspect: watch.inspect }),
-          ...(tls === undefined ? {} : { tls }),
-          ...(launched === undefined ? {} : { incarnation: launched }),
-        });
-        // The manager has no counters and no pending posts.
-        watch?.show({
-          counts: () => ({}),
-          ready: () => manager.actor.getSnapshot().hasTag('serving'),
-          alive: () => manager.actor.getSnapshot().status === 'active',
-          stalledMs: () => 0,
-          owed: async () => undefined,
-          intake: async () => manager.intake(),
-          expiries: async () => manager.expiries(),
+          // `cotal up` or systemd starts the process again.
+          restarts: false,
+          signals: false,
+          incarnation: launched,
+          inspectorPort: inspectPort(flags.inspect),
+          http: flags.http === 'off' ? undefined : flags.http,
+          record: flags.record,
         });
         const stop = () => manager.stop(String(stopped.reason));
         stopped.addEventListener('abort', stop);
-        const running = manager.run();
         if (stopped.aborted) stop();
-        const ended = await running;
+        const ended = await manager.run();
+        if (ended.help !== '') call.out.remark(`  ${ended.help}`);
         if (launched !== undefined) reportEnd(ended);
         else if (ended.end === 'lease-refused')
           call.out.remark('  Another manager already serves this space. With --standby, this one waits to take over.');
         return ended.code;
       } catch (error) {
-        if (stopped.aborted && error === stopped.reason) {
-          journal.tell('manager.signalled', { signal: String(stopped.reason), space });
-          return 0;
-        }
+        if (error instanceof Plane3Error && error.is('record.file')) throw error;
         const { message } = describeError(error);
         journal.tell('manager.refused', { message });
         if (launched !== undefined) reportEnd({ end: 'refused', message });
         if (!(error instanceof Plane3Error)) return 1;
         call.out.remark(`  ${error.help}`);
         return error.exit === 64 ? 64 : 1;
-      } finally {
-        await watch?.close();
       }
     }),
   );

@@ -30,6 +30,7 @@ interface UpFlags extends StoreFlags {
   readonly tlsCert?: string;
   readonly tlsKey?: string;
   readonly tlsCa?: string;
+  readonly delivery: boolean;
   readonly manager: boolean;
   readonly replicas?: number;
   readonly durability?: MeshSettings['durability'];
@@ -59,6 +60,10 @@ export const define: Define = (command, frame) => {
       '--tls-ca <file>',
       "the authority of the broker's certificate, if the system does not know it",
       nonEmpty('--tls-ca'),
+    )
+    .option(
+      '--no-delivery',
+      'do not start a delivery daemon, because your program runs it; a manager waits 60 s for it',
     )
     .option('--no-manager', 'do not start a manager; nothing renews the daily credential of the daemon then')
     .option(
@@ -114,6 +119,7 @@ export const define: Define = (command, frame) => {
       const up = createUp({
         root,
         asked,
+        delivery: flags.delivery,
         manager: flags.manager,
         isForeground: flags.detach !== true,
         standby: flags.standby === true,
@@ -155,6 +161,7 @@ export const define: Define = (command, frame) => {
     'cotal up                          # in the foreground; Ctrl-C stops it',
     'cotal up --detach                 # in the background; "cotal down" stops it',
     'cotal up --standby                # after a crash, or while a daemon elsewhere serves',
+    'cotal up --detach --no-delivery --no-manager   # only the broker, for a program that embeds the rest',
     'cotal up --tls --host 0.0.0.0',
     'cotal up --server 10.0.0.1:4222,10.0.0.2:4222,10.0.0.3:4222 --replicas 3',
     'cotal up --detach --http 9464 --manager-http 9465',
@@ -186,7 +193,8 @@ const settingsFromFlags = (space: string, flags: UpFlags): AskedSettings => {
   };
 };
 
-function textOf({ healthy, mode, broker, delivery, manager, log }: UpReport, space: string, stays: boolean): string {
+function textOf(report: UpReport, space: string, stays: boolean): string {
+  const { healthy, mode, broker, delivery, manager, embedded = {}, log } = report;
   return [
     healthy
       ? `✓ the mesh of space ${space} is up`
@@ -200,7 +208,13 @@ function textOf({ healthy, mode, broker, delivery, manager, log }: UpReport, spa
     ...(manager === null
       ? []
       : [`  manager   ${manager.pid === null ? 'not serving yet' : `running (pid ${manager.pid})`}`]),
-    ...(manager === null && delivery !== null && !stays
+    ...Object.entries(embedded).map(
+      ([what, pid]) => `  ${what.padEnd(8)}  left to the program that embeds it (pid ${pid})`,
+    ),
+    ...(mode === 'auth' && delivery === null && embedded.delivery === undefined
+      ? ['  delivery  not started: posts wait until a daemon runs']
+      : []),
+    ...(manager === null && embedded.manager === undefined && delivery !== null && !stays
       ? ['  manager   not started: run "cotal doctor --fix" every few hours, or the delivery daemon ends within a day']
       : []),
     `  log       ${log}`,

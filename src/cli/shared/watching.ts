@@ -4,10 +4,9 @@
  */
 
 import { addressText, type HostPort, parseAddress } from '../../domain/servers.ts';
-import type { AddressName } from '../../inspector/address.ts';
-import type { Watch } from '../../inspector/watch.ts';
-import type { Journal } from '../../services/ports.ts';
 import { portOf } from './flags.ts';
+
+export { watched } from '../../inspector/watched.ts';
 
 export const inspectFlag = '--inspect [port]';
 
@@ -27,19 +26,3 @@ export function httpAddressOf(flag: string, text: string): HostPort {
 }
 export const httpText = (address: HostPort): string =>
   address.host === LOOPBACK ? String(address.port) : addressText(address);
-
-/** Undefined if none of these options is used. */
-export async function watched(
-  options: AddressName & {
-    readonly journal: Journal;
-    readonly inspect: number | undefined;
-    readonly http?: HostPort | undefined;
-    readonly record?: string | undefined;
-  },
-): Promise<Watch | undefined> {
-  const steps = process.env.COTAL_LOG_LEVEL === 'debug';
-  const { inspect, http, record } = options;
-  if (inspect === undefined && http === undefined && record === undefined && !steps) return undefined;
-  const { watchProcess } = await import('../../inspector/watch.ts');
-  return watchProcess({ ...options, steps, http: http?.port, httpHost: http?.host });
-}

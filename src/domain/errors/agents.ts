@@ -42,6 +42,21 @@ export const agentErrors = defineErrors({
     template: 'cannot tell whether a manager is running, because its lease could not be read: {reason}',
     help: 'Nothing was changed. Check the mesh with "cotal doctor", then try again.',
   },
+  'manager.option': {
+    kind: 'refuse',
+    template: 'the option "{option}" of the manager cannot be used: {reason}',
+    help: 'Nothing was started.',
+  },
+  'manager.ended': {
+    kind: 'refuse',
+    template: 'the manager has ended: {reason}',
+    help: 'Nothing was changed. The result of run() has the cause; openManager starts a new one.',
+  },
+  'manager.expired': {
+    kind: 'refuse',
+    template: 'the credential of this workstation has expired, and the broker at {url} accepts no new one',
+    help: 'Compare the clocks of this machine and of the broker, then open the workstation again.',
+  },
   'manager.refused': {
     kind: 'refuse',
     template: 'the manager refused: {reason}',

@@ -2,6 +2,11 @@ import { defineErrors } from './define.ts';
 
 /** Errors of `cotal up`, `cotal down` and `cotal doctor`. */
 export const launcherErrors = defineErrors({
+  'up.not-started': {
+    kind: 'refuse',
+    template: 'the mesh for a test did not start: {reason}',
+    help: 'Its folder was removed. {advice}',
+  },
   'up.port-in-use': {
     kind: 'refuse',
     template: 'another program is using port {port} on {host}',
@@ -46,7 +51,7 @@ export const launcherErrors = defineErrors({
   'up.rebuild-served': {
     kind: 'refuse',
     template: 'cannot rebuild the store while another delivery daemon of space {space} is connected',
-    help: 'The store was not changed. Stop the daemons outside this workspace, standbys too, then run "cotal up" again.',
+    help: 'The store was not changed. Stop the daemons outside this workspace, standbys and programs that embed a part too, then run "cotal up" again.',
   },
   'up.differs': {
     kind: 'refuse',

@@ -166,6 +166,14 @@ export const shownFields: Readonly<Record<string, Shown>> = {
   isDraining: 'name',
   isStopping: 'name',
 
+  // Embedding.
+  running: 'name',
+  restarts: 'name',
+  serving: 'name',
+  failed: 'name',
+  unclear: 'name',
+  outlook: 'name',
+
   // Launcher and stop.
   name: 'name',
   names: 'text',

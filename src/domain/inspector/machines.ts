@@ -36,6 +36,10 @@ export const contextReviews: Readonly<Record<string, ContextReview>> = {
   'timer-writer': { shown: ['failures'] },
   door: { shown: ['port', 'backOffMs', 'backOffLimitMs', 'failures', 'why'] },
 
+  // Embedding.
+  host: { shown: ['running', 'restarts', 'serving', 'failed', 'signal', 'end', 'message', 'help'] },
+  part: { shown: ['name', 'restarts', 'failures', 'unclear', 'end', 'message', 'help'] },
+
   // Launcher and stop.
   launcher: {
     shown: [

@@ -27,50 +27,72 @@ export type SeenProcess =
   | { readonly kind: 'gone' }
   | ({ readonly kind: 'alive'; readonly start?: string } & Partial<Command>);
 
+export interface StoredRecord extends RecordedIdentity {
+  /**
+   * Only a program that embeds the part writes this, because its command line names no workspace: the device and inode of
+   * the workspace's folder. They stay when the folder is renamed, and differ in a copy.
+   */
+  readonly embeddedIn?: string;
+}
+
 /**
- * `dead`: the recorded process is proved not to run any more. `host`: the pid of the very process that wrote the record,
- * which is not `cotal` and is never signalled.
+ * `embedded`: the part runs inside another program, its *host*, which is never signalled. `dead`: the recorded process is
+ * proved not to run any more.
  */
 export type RecordVerdict =
   | ({ readonly kind: 'running' } & RecordedIdentity)
-  | { readonly kind: 'stale'; readonly reason: string; readonly dead: boolean; readonly host?: number };
+  | ({ readonly kind: 'embedded' } & RecordedIdentity)
+  | { readonly kind: 'stale'; readonly reason: string; readonly dead: boolean };
 
 const START = /^[0-9a-f-]{8,64} \d{1,20}$/;
 const UNKNOWN = '-';
 
-export const recordText = ({ pid, start }: RecordedIdentity): string => `${pid}\n${start}\n`;
+export const recordText = ({ pid, start, embeddedIn }: StoredRecord): string =>
+  `${pid}\n${start}\n${embeddedIn === undefined ? '' : `embedded ${embeddedIn}\n`}`;
 
 /** Reads a record, or returns why it is not valid. */
-export function readRecord(text: string): RecordedIdentity | { readonly reason: string } {
+export function readRecord(text: string): StoredRecord | { readonly reason: string } {
   const [pid = '', start = '', ...rest] = text.split('\n');
   if (!/^[1-9]\d{0,9}$/.test(pid)) return { reason: 'its first line is not a pid' };
-  if (!text.endsWith('\n') || rest.join('') !== '') return { reason: 'it is half written' };
+  const tail = rest.join('');
+  const [, embeddedIn] = /^embedded (\d+:\d+)$/.exec(tail) ?? [];
+  if (!text.endsWith('\n') || (tail !== '' && embeddedIn === undefined)) return { reason: 'it is half written' };
   if (start !== UNKNOWN && !START.test(start)) return { reason: 'its second line is not a start time' };
-  return { pid: Number(pid), start };
+  return { pid: Number(pid), start, ...(embeddedIn && { embeddedIn }) };
 }
 
 /**
  * Compares a record with what the system says about its pid. `isWanted`: whether a command line is the right program.
+ * `folder`: the device and inode of the folder in which the record lies.
  */
 export function judgeRecord(
-  record: RecordedIdentity,
+  record: StoredRecord,
   seen: SeenProcess,
   isWanted: (process: Command) => boolean,
+  folder?: string,
 ): RecordVerdict {
   const { pid, start } = record;
-  const stale = (reason: string, more?: object): RecordVerdict => ({ kind: 'stale', reason, dead: true, ...more });
+  const stale = (reason: string): RecordVerdict => ({ kind: 'stale', reason, dead: true });
   if (seen.kind === 'gone') return stale(`process ${pid} is gone`);
   if (seen.start !== undefined && start !== UNKNOWN && seen.start !== start) {
     return stale(`process ${pid} is another one: it started at another time`);
   }
+  if (record.embeddedIn !== undefined) {
+    return record.embeddedIn === folder
+      ? { kind: 'embedded', pid, start }
+      : stale(`process ${pid} serves another workspace`);
+  }
   const { argv } = seen;
   if (argv !== undefined && !isWanted({ ...seen, argv })) {
-    // A copied workspace has the record of the original's daemon.
-    const isHost = seen.start === start && readCommand('delivery', argv) === undefined;
-    return stale(`process ${pid} is another program (${basename(argv[0] ?? '')})`, isHost ? { host: pid } : {});
+    if (seen.start === start && isEarlierHost(argv)) return { kind: 'embedded', pid, start };
+    return stale(`process ${pid} is another program (${basename(argv[0] ?? '')})`);
   }
   return { kind: 'running', pid, start: start === UNKNOWN ? (seen.start ?? UNKNOWN) : start };
 }
+
+/** Up to 0.5.0, a host did not mark its record. It is a Node.js program, but not the `cotal` of another workspace. */
+const isEarlierHost = (argv: readonly string[]): boolean =>
+  basename(argv[0] ?? '').startsWith('node') && !argv.some((word) => PROGRAM.test(basename(word)));
 
 /** Whether a pid still belongs to the process that was found. Checked before every signal. */
 export const isSame = (found: RecordedIdentity, seen: SeenProcess): boolean =>

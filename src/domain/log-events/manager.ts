@@ -7,6 +7,16 @@ export const managerEvents = defineEvents({
     line: '! manager: the name of the broker, {host}, does not resolve ({reason}); next try in {seconds} s',
     meaning: 'The start waits for DNS, at growing intervals, for at most COTAL_MANAGER_NAME_WAIT_MS.',
   },
+  'manager.waiting': {
+    level: 'info',
+    line: '• manager: standing by, while {holder} holds the lease',
+    meaning: 'Another manager serves, or a crashed one has left its lease. This one takes over when the lease ends.',
+  },
+  'part.restarting': {
+    level: 'warn',
+    line: '! {name}: starting again in {seconds} s: {message}',
+    meaning: 'An embedded daemon or manager has ended for a cause that may pass.',
+  },
   'manager.proof': {
     level: 'info',
     line: '• manager: store proof {end}: {message}',

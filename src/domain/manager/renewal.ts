@@ -43,3 +43,12 @@ export function duePlan(
 /** Pause after pass number `passes` since nothing was due. It gets longer, but never goes past the next check. */
 export const restAfter = (of: { passes: number; limitMs: number; waitMs: number }): number =>
   Math.min(backOff(of.passes, FIRST_REST_MS, of.limitMs), of.waitMs);
+
+/** A manager signs its own credentials at this age, so that nearly their whole lifetime is left for a suspension. */
+const OWN_AGE_MS = 6 * 3_600_000;
+
+export const isOwnDue = (life: Life, nowMs: number): boolean =>
+  nowMs - life.iat * 1000 >= OWN_AGE_MS || untilHalf(life, nowMs) === 0;
+
+/** The interval at which a manager checks one of its own credentials. */
+export const ownCheckMs = (life: Life): number => Math.min(LONGEST_MS, tickOf(life));

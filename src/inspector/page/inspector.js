@@ -101,7 +101,7 @@ function draw() {
     the(`${id}-tab`, HTMLElement).ariaCurrent = String(isShown);
   }
   if (!isOverview) return drawMachines(view());
-  const daemon = [...history.actors.values()].find(({ machine }) => machine === 'daemon');
+  const daemon = [...history.actors.values()].findLast(({ machine }) => machine === 'daemon');
   drawOverview(isLive ? overview : undefined, daemon?.ended === Infinity ? undefined : daemon?.now, room);
   drawMembers(isLive ? ranking : { kind: 'unknown', why: 'the daemon does not answer' });
 }

@@ -17,7 +17,13 @@ import type { Credential } from '../../services/credential.ts';
 import { accountsOf, type MeshKeys, meshKeys } from '../../services/local/auth-store.ts';
 import { portsOf } from '../../services/local/broker.ts';
 import { credsPath, mint } from '../../services/local/mint.ts';
-import { isStopped, knownProcesses, unrecordedProcesses } from '../../services/local/process-record.ts';
+import {
+  hasProcess,
+  isStopped,
+  knownProcesses,
+  readProcess,
+  unrecordedProcesses,
+} from '../../services/local/process-record.ts';
 import { inspectProcess } from '../../services/local/processes.ts';
 import { holderNow } from '../../services/local/reservation.ts';
 import { brokerUrl, isStandby, readSettings, trustOf } from '../../services/local/saved-settings.ts';
@@ -32,6 +38,7 @@ import { findCredential } from '../credentials.ts';
 import { lossFacts } from '../rebuild/losses.ts';
 import { accountsFact } from '../two-accounts.ts';
 import { clusterFacts } from './cluster-facts.ts';
+import { embeddedFact } from './embedded-fact.ts';
 import { certificateFacts, credentialFact, LEAST_LEFT } from './expiry-facts.ts';
 import { type Fact, type FactOptions, fact, type Opened } from './fact.ts';
 import { keyFacts } from './key-facts.ts';
@@ -164,8 +171,8 @@ const profileOf = (profile: 'manager' | 'operator' | 'provisioner' | 'health', s
  */
 function isManaged({ root, space }: FactOptions, settings: MeshSettings | undefined): boolean {
   if (settings?.managers?.[space] === true) return true;
-  const { record, starting } = knownProcesses({ root, what: 'manager', space });
-  return record.kind !== 'none' || starting.length > 0;
+  const name = { root, what: 'manager', space } as const;
+  return readProcess(name).kind !== 'none' || hasProcess(name);
 }
 
 function processFacts({ root, space }: FactOptions, what: RecordedProcess): Fact[] {
@@ -186,16 +193,11 @@ function processFacts({ root, space }: FactOptions, what: RecordedProcess): Fact
   }
   const waiting = record.kind === 'running' ? undefined : starting.find(standsBy);
   const upFacts = up === undefined ? [] : [fact('up.process', true, { pid: up }, `"cotal up" is running (pid ${up})`)];
+  const embedded = embeddedFact(name, record);
+  if (embedded !== undefined) return [embedded, ...upFacts];
   if (what === 'delivery' && waiting !== undefined) {
     return [
       fact('delivery.process', true, { pid: waiting, standby: true }, `standing by (pid ${waiting})`),
-      ...upFacts,
-    ];
-  }
-  if (what === 'delivery' && record.kind === 'stale' && record.host !== undefined) {
-    const embedded = `embedded: ${record.reason}, which "cotal down" does not stop`;
-    return [
-      fact('delivery.process', true, { pid: record.host, embedded: true, reason: record.reason }, embedded),
       ...upFacts,
     ];
   }

@@ -25,7 +25,7 @@ export async function repair({ root, space }: { root: string; space: string }): 
     const name = { root, what, space };
     if (restoreRecord(name)) done.push(`wrote the process record of ${what} again`);
     const { record } = knownProcesses(name);
-    if (record.kind !== 'stale' || (what === 'delivery' && record.host !== undefined)) continue;
+    if (record.kind !== 'stale') continue;
     clearStale(name);
     done.push(`removed the stale process record of ${what} (${record.reason})`);
   }

@@ -13,6 +13,7 @@ import { greetingOf, lacksJetStream } from '../../services/nats/connection/greet
 import { probeLease } from '../../services/nats/rails/serving-probe.ts';
 import { describeOff } from '../../services/nats/system/nodes.ts';
 import { findCredential } from '../credentials.ts';
+import { embeddedFact } from './embedded-fact.ts';
 import { certificateFacts, credentialFact, LEAST_LEFT } from './expiry-facts.ts';
 import { type Fact, type FactOptions, fact } from './fact.ts';
 import { leaseFact } from './lease-fact.ts';
@@ -94,6 +95,8 @@ function processFact({ root, space }: FactOptions): Fact {
     starting: [waiting],
   } = knownProcesses({ root, what: 'delivery', space });
   if (record.kind === 'running') return fact(name, true, { pid: record.pid }, `serving (pid ${record.pid})`);
+  const embedded = embeddedFact({ root, what: 'delivery', space }, record);
+  if (embedded !== undefined) return embedded;
   if (waiting === undefined) return fact(name, false, { record: record.kind, starting: [] }, 'not running');
   return fact(name, true, { pid: waiting.pid, standby: true }, `standing by (pid ${waiting.pid})`);
 }

@@ -3,6 +3,7 @@ import type { Numbers } from '../../domain/daemon/numbers.ts';
 import { messageOf, Plane3Error } from '../../domain/errors/catalogue.ts';
 import { bucketStream, buckets, FANOUT_CONSUMER, streams } from '../../domain/wire/subjects.ts';
 import { type RefilledPart, rebuildMachine } from '../../machines/launcher/rebuild.machine.ts';
+import { hostOf } from '../../services/local/process-record.ts';
 import { askLiveness } from '../../services/nats/rails/liveness.ts';
 import type { Journal } from '../../services/ports.ts';
 import { Steps } from '../steps.ts';
@@ -154,5 +155,7 @@ async function stopWriters({ root, space, manager }: Store, { numbers, journal }
     principal: PRINCIPAL,
     timeoutMs: ASK_DAEMONS_MS,
   });
-  if (others.length > 0) throw new Plane3Error('up.rebuild-served', { space });
+  // A host that waits for the store answers nobody, but would begin to serve in the middle of the rebuild.
+  const isEmbedded = (['delivery', 'manager'] as const).some((what) => hostOf({ root, what, space }) !== undefined);
+  if (others.length > 0 || isEmbedded) throw new Plane3Error('up.rebuild-served', { space });
 }

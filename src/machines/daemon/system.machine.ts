@@ -105,105 +105,112 @@ const gone = {
   ],
 } as const;
 
-export const systemMachine = system.createMachine({
-  id: 'system',
-  context: ({ input }) => ({ ...input, connection: input.credential.connection, end: 'stopped', message: '' }),
-  invoke: {
-    id: 'daemon',
-    systemId: 'daemon',
-    src: 'daemon',
-    input: ({ context }) => context.daemon,
-    onDone: '.Ended',
-    onError: { target: '.Ended', actions: { type: 'keepEnd', params: surprise } },
-  },
-  initial: 'Starting',
-  on: {
-    ...ignoreLateErrors,
-    'stop.requested': { actions: { type: 'stopDaemon', params: fact } },
-    'daemon.ended': { actions: { type: 'keepEnd', params: fact } },
-  },
-  states: {
-    Starting: { on: { 'daemon.connected': 'Watching' } },
-    Watching: {
-      description: 'From here on the broker is watched, through the resident connection only.',
-      invoke: [
-        {
-          id: 'brokerWatch',
-          src: 'brokerWatch',
-          input: ({ context }) => context.brokerWatch,
-          onError: { actions: 'lost' },
-        },
-        {
-          id: 'credential',
-          systemId: 'credential',
-          src: 'credential',
-          input: ({ context }) => context.credential,
-          onError: { actions: 'lost' },
-        },
-        { id: 'hearConnection', src: 'hearConnection', onError: { actions: 'lost' } },
-        {
-          id: 'answerLiveness',
-          src: 'answerLiveness',
-          onError: { actions: 'unanswered' },
-        },
-      ],
-      initial: 'Binding',
-      states: {
-        Binding: { description: 'Connected, but the daemon does not serve.', on: { 'daemon.serving': 'Serving' } },
-        Serving: {
-          tags: 'serving',
-          invoke: {
-            id: 'timerWriter',
-            systemId: 'timer-writer',
-            src: 'timerWriter',
-            onError: { actions: { type: 'tellTimersLost', params: ({ event }) => ({ why: reasonOf({ event }) }) } },
+const chart = (known: (systemId: string) => { systemId?: string }) =>
+  system.createMachine({
+    id: 'system',
+    context: ({ input }) => ({ ...input, connection: input.credential.connection, end: 'stopped', message: '' }),
+    invoke: {
+      id: 'daemon',
+      ...known('daemon'),
+      src: 'daemon',
+      input: ({ context }) => context.daemon,
+      onDone: '.Ended',
+      onError: { target: '.Ended', actions: { type: 'keepEnd', params: surprise } },
+    },
+    initial: 'Starting',
+    on: {
+      ...ignoreLateErrors,
+      'stop.requested': { actions: { type: 'stopDaemon', params: fact } },
+      'daemon.ended': { actions: { type: 'keepEnd', params: fact } },
+    },
+    states: {
+      Starting: { on: { 'daemon.connected': 'Watching' } },
+      Watching: {
+        description: 'From here on the broker is watched, through the resident connection only.',
+        invoke: [
+          {
+            id: 'brokerWatch',
+            src: 'brokerWatch',
+            input: ({ context }) => context.brokerWatch,
+            onError: { actions: 'lost' },
           },
-          on: {
-            'daemon.started': {
-              actions: [
-                { type: 'tellStarted', params: fact },
-                { type: 'toCredential', params: fact },
-              ],
+          {
+            id: 'credential',
+            ...known('credential'),
+            src: 'credential',
+            input: ({ context }) => context.credential,
+            onError: { actions: 'lost' },
+          },
+          { id: 'hearConnection', src: 'hearConnection', onError: { actions: 'lost' } },
+          {
+            id: 'answerLiveness',
+            src: 'answerLiveness',
+            onError: { actions: 'unanswered' },
+          },
+        ],
+        initial: 'Binding',
+        states: {
+          Binding: { description: 'Connected, but the daemon does not serve.', on: { 'daemon.serving': 'Serving' } },
+          Serving: {
+            tags: 'serving',
+            invoke: {
+              id: 'timerWriter',
+              ...known('timer-writer'),
+              src: 'timerWriter',
+              onError: { actions: { type: 'tellTimersLost', params: ({ event }) => ({ why: reasonOf({ event }) }) } },
             },
-            'daemon.quiesced': { target: 'Binding', actions: { type: 'tellQuiesced', params: fact } },
+            on: {
+              'daemon.started': {
+                actions: [
+                  { type: 'tellStarted', params: fact },
+                  { type: 'toCredential', params: fact },
+                ],
+              },
+              'daemon.quiesced': { target: 'Binding', actions: { type: 'tellQuiesced', params: fact } },
+            },
+          },
+        },
+        on: {
+          'broker.disconnected': outage,
+          'broker.closed': outage,
+          'broker.reconnected': { guard: resident, actions: { type: 'toWatch', params: fact } },
+          'credential.expired': {
+            guard: resident,
+            actions: [
+              { type: 'toWatch', params: fact },
+              { type: 'toCredential', params: fact },
+            ],
+          },
+          /** Everything in the daemon uses the old connection, so it starts a new serving period on the new one. */
+          'connection.replaced': {
+            actions: [
+              { type: 'keepConnection', params: fact },
+              { type: 'toWatch', params: fact },
+              { type: 'toDaemon', params: { type: 'connection.replaced' } },
+            ],
+          },
+          'credential.lapsed': { target: 'Ending', actions: { type: 'toDaemon', params: fact } },
+          'broker.gone': gone,
+          'broker.past-backstop': gone,
+          'liveness.lost': { actions: { type: 'tellLivenessLost', params: fact } },
+          'connection.lost-track': {
+            target: 'Ending',
+            actions: { type: 'stopDaemon', params: ({ event }) => ({ signal: event.why }) },
           },
         },
       },
-      on: {
-        'broker.disconnected': outage,
-        'broker.closed': outage,
-        'broker.reconnected': { guard: resident, actions: { type: 'toWatch', params: fact } },
-        'credential.expired': {
-          guard: resident,
-          actions: [
-            { type: 'toWatch', params: fact },
-            { type: 'toCredential', params: fact },
-          ],
-        },
-        /** Everything in the daemon uses the old connection, so it starts a new serving period on the new one. */
-        'connection.replaced': {
-          actions: [
-            { type: 'keepConnection', params: fact },
-            { type: 'toWatch', params: fact },
-            { type: 'toDaemon', params: { type: 'connection.replaced' } },
-          ],
-        },
-        'credential.lapsed': { target: 'Ending', actions: { type: 'toDaemon', params: fact } },
-        'broker.gone': gone,
-        'broker.past-backstop': gone,
-        'liveness.lost': { actions: { type: 'tellLivenessLost', params: fact } },
-        'connection.lost-track': {
-          target: 'Ending',
-          actions: { type: 'stopDaemon', params: ({ event }) => ({ signal: event.why }) },
-        },
+      Ending: {
+        description:
+          'The broker watch or the credential has ended, so the daemon ends too. Connection events no longer ' +
+          'matter.',
       },
+      Ended: { type: 'final' },
     },
-    Ending: {
-      description:
-        'The broker watch or the credential has ended, so the daemon ends too. Connection events no longer ' +
-        'matter.',
-    },
-    Ended: { type: 'final' },
-  },
-  output: ({ context }) => ({ end: context.end, message: context.message }),
-});
+    output: ({ context }) => ({ end: context.end, message: context.message }),
+  });
+
+/** As a root, it has the actor system to itself, and `system.get` finds three of its children. */
+export const systemMachine = chart((systemId) => ({ systemId }));
+
+/** Below another machine it takes no system ids, which would collide with those of a second space or of the program. */
+export const nestedSystemMachine = chart(() => ({}));

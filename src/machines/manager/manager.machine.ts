@@ -129,6 +129,7 @@ const manager = setup({
       'lease',
       (_, event: { type: 'service.ready' | 'stop.requested' } | { type: 'doubt.raised'; why: string }) => event,
     ),
+    tellWaiting: (_, _facts: { holder: string }) => {},
     tellProof: (_, _facts: { end: string; message: string }) => {},
     tellRepair: (_, _facts: { end: string; reason: string }) => {},
     tellRegistered: (_, _facts: { processEpoch: number; holders: number; requests: number }) => {},
@@ -215,7 +216,9 @@ export const managerMachine = manager.createMachine({
             },
           },
           states: {
-            Claiming: { on: { 'lease.held': 'Proving' } },
+            Claiming: {
+              on: { 'lease.held': 'Proving', 'lease.waiting': { actions: { type: 'tellWaiting', params: fact } } },
+            },
             Proving: {
               description: 'Checks that the daemon uses the same credential store.',
               invoke: effect('storeProof', ({ context }) => context.proof),

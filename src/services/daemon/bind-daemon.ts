@@ -50,6 +50,8 @@ export interface DaemonServices extends DeliveryServices {
   closeStores(): void;
   leaveRecord(): void;
   closeAll(): Promise<void>;
+  /** Gets the error of each step that fails. The machine keeps only its message. */
+  onRefusal?: ((error: unknown) => void) | undefined;
 }
 
 export interface SystemServices extends DaemonServices {
@@ -97,16 +99,26 @@ function bindDaemon(services: DaemonServices & { space: string }) {
   const { steps, journal, numbers, space, lease } = services;
   const nowMs = () => lease.clock.now().monotonicMs;
   const pauseMs = (nameless: number) => backOff(nameless, numbers.nameRetryMs, numbers.nameRetryLimitMs);
+  const noted =
+    (work: Step): Step =>
+    async (signal) => {
+      try {
+        await work(signal);
+      } catch (error) {
+        services.onRefusal?.(error);
+        throw error;
+      }
+    };
   return daemonMachine.provide({
     actors: {
-      findRoot: step(steps.findRoot),
-      readCredential: step(steps.readCredential),
-      findBroker: step(steps.findBroker),
-      reachBroker: dialling(steps.reachBroker, nowMs),
-      admitObserver: step(steps.admitObserver),
-      openEndpoint: dialling(steps.openEndpoint, nowMs),
-      armSignals: step(steps.armSignals),
-      writeRecord: step(steps.writeRecord),
+      findRoot: step(noted(steps.findRoot)),
+      readCredential: step(noted(steps.readCredential)),
+      findBroker: step(noted(steps.findBroker)),
+      reachBroker: dialling(noted(steps.reachBroker), nowMs),
+      admitObserver: step(noted(steps.admitObserver)),
+      openEndpoint: dialling(noted(steps.openEndpoint), nowMs),
+      armSignals: step(noted(steps.armSignals)),
+      writeRecord: step(noted(steps.writeRecord)),
       openStores: ask(async () => {
         const opened = await services.openStores();
         return opened.kind === 'open' ? { type: 'step.done' } : { type: 'stores.unopened', why: opened.why };
@@ -140,11 +152,11 @@ function bindDaemon(services: DaemonServices & { space: string }) {
   });
 }
 
-export function bindSystem(services: SystemServices) {
+export function bindSystem(services: SystemServices, machine = systemMachine) {
   const { journal } = services;
   const measure = <Fact extends WindowFact | BackstopFact>(type: Fact['type']) =>
     ask<Fact, { since: number }>(async (of) => ({ type, ...services.measureOutage(of) }) as Fact);
-  return systemMachine.provide({
+  return machine.provide({
     actors: {
       daemon: bindDaemon(services),
       brokerWatch: brokerWatchMachine.provide({

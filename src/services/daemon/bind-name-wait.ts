@@ -4,7 +4,7 @@ import type { Numbers } from '../../domain/daemon/numbers.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { backOff } from '../../domain/pacing.ts';
 import { nameWaitMachine } from '../../machines/daemon/name-wait.machine.ts';
-import { ask } from '../bind-effects.ts';
+import { ask, type Inspect } from '../bind-effects.ts';
 import type { Clock } from '../ports.ts';
 
 export interface NameWaitOptions {
@@ -15,6 +15,7 @@ export interface NameWaitOptions {
   tell(facts: { host: string; reason: string; seconds: number }): void;
   /** Aborting ends the wait. The promise then rejects with the signal's reason. */
   readonly signal?: AbortSignal;
+  readonly inspect?: Inspect | undefined;
 }
 
 /**
@@ -22,7 +23,7 @@ export interface NameWaitOptions {
  *   once.
  */
 export function onceResolved<T>(work: () => Promise<T>, of: NameWaitOptions): Promise<T> {
-  const { clock, numbers, signal } = of;
+  const { clock, numbers, signal, inspect } = of;
   const pauseMs = (nameless: number) => backOff(nameless, numbers.nameRetryMs, numbers.nameRetryLimitMs);
   let done: { value: T } | undefined;
   let failure: unknown;
@@ -48,7 +49,7 @@ export function onceResolved<T>(work: () => Promise<T>, of: NameWaitOptions): Pr
   });
   return new Promise((resolve, reject) => {
     if (signal?.aborted === true) return reject(signal.reason);
-    const actor = createActor(machine, { input: { nameWaitMs: numbers.nameWaitMs } });
+    const actor = createActor(machine, { input: { nameWaitMs: numbers.nameWaitMs }, ...(inspect && { inspect }) });
     const cancel = () => {
       reject(signal?.reason);
       actor.stop();

@@ -13,8 +13,11 @@ export interface DaemonRecord extends Omit<ProcessRecord, 'write'> {
 }
 
 export function daemonRecord({ space, start, fence }: { space: string; start: Start; fence: Fence }): DaemonRecord {
-  const record = (): ProcessRecord | undefined =>
-    start.root === undefined ? undefined : processRecord({ root: start.root, what: 'delivery', space });
+  let own: ProcessRecord | undefined;
+  const record = (): ProcessRecord | undefined => {
+    if (start.root !== undefined) own ??= processRecord({ root: start.root, what: 'delivery', space });
+    return own;
+  };
   return {
     begin: () => record()?.begin(),
     write: () => record()?.write(() => fence.holds()),

@@ -3,6 +3,7 @@ import type { Actor } from 'xstate';
 import type { systemMachine } from '../../machines/daemon/system.machine.ts';
 import type { Fence } from '../fence.ts';
 import type { ResponderState } from '../nats/rails/liveness.ts';
+import { childOf } from './children.ts';
 import type { ServingPeriods } from './serving-periods.ts';
 
 export interface Readiness {
@@ -29,6 +30,6 @@ export function readinessOf(of: {
   return {
     responder,
     isReady: () => responder() === 'bound' && periods.current?.fanout.uncopied === 0,
-    why: () => actor().system.get('daemon')?.getSnapshot().context.why ?? undefined,
+    why: () => childOf(actor(), 'daemon')?.getSnapshot().context.why ?? undefined,
   };
 }

@@ -35,6 +35,8 @@ export interface StartRequest {
   /** Broker URL. Refused if this machine's mesh registry has another one for the space. */
   readonly server?: string;
   readonly tls?: { readonly caFile?: string };
+  /** A broker that the caller has found. The mesh registry is not asked then. */
+  readonly broker?: Pick<Dial, 'url' | 'tls'> | undefined;
   /** File of the delivery credential, instead of the one in the store. */
   readonly creds?: string;
   /** An injected store. Needs no workspace root and ignores the mesh registry. */
@@ -43,6 +45,8 @@ export interface StartRequest {
   readonly clock: Clock;
 }
 
+/** Part of the message, because a program learns nothing else about the end of its daemon. */
+const REMEDY = '; "cotal doctor --fix" issues a new one, and so does openManager({ daemon: true }) at each start';
 const GREETING_MS = 1_000;
 const LOCAL_DEFAULT = 'nats://127.0.0.1:4222';
 
@@ -81,7 +85,7 @@ export class Start {
   async findRoot(): Promise<void> {
     const { root, store, space, creds } = this.#asked;
     if (store === undefined) this.#root = workspaceRoot(root);
-    const own = store ?? fsStore({ root: known(this.#root), space });
+    const own = store ?? readOnly(fsStore({ root: known(this.#root), space }));
     this.#store = creds === undefined ? own : withCreds(own, creds);
   }
 
@@ -91,13 +95,23 @@ export class Start {
     const mesh = root === undefined || existsSync(credsPath(root, space, 'delivery')) ? undefined : readSettings(root);
     if (mesh?.mode === 'open') throw new Plane3Error('start.open-mesh', { space });
     if (mesh?.spaces[space] !== undefined) {
-      throw new Plane3Error('start.credential', { reason: 'delivery.creds is missing; "cotal down" removes it' });
+      throw new Plane3Error('start.credential', {
+        reason: `delivery.creds is missing; "cotal down" removes it${REMEDY}`,
+      });
     }
-    await this.keeper.begin();
+    await this.keeper.begin().catch((error: unknown) => {
+      const hasKeys = root !== undefined && existsSync(authFolder(root));
+      if (!hasKeys || !(error instanceof Plane3Error && error.is('start.credential'))) throw error;
+      throw new Plane3Error('start.credential', { reason: `${error.facts.reason}${REMEDY}` });
+    });
   }
 
   async findBroker(): Promise<void> {
-    const { space, server, tls, numbers } = this.#asked;
+    const { space, server, tls, numbers, broker } = this.#asked;
+    if (broker !== undefined) {
+      this.#broker = { ...broker, name: 'delivery', timeoutMs: numbers.dialTimeoutMs };
+      return;
+    }
     const root = this.#root;
     const record = root === undefined ? undefined : recordFor({ space, root });
     if (record !== undefined && server !== undefined && !areAmong(server, record.url)) {
@@ -199,6 +213,9 @@ export class Start {
     await this.connections.close();
   }
 }
+
+/** The daemon never writes a credential, so it does not get the means to. */
+const readOnly = ({ identity, read }: SecretStore): SecretStore => ({ identity, read });
 
 /**
  * The store with its delivery credential replaced by a file. It has an identity of its own, because whoever renews the

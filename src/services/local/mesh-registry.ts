@@ -93,8 +93,8 @@ function usesServers(root: string): boolean {
 }
 
 /** The same, when another workspace may be recording its mesh right now. */
-export const recordMeshLocked = (asked: { record: Omit<MeshRecord, 'version'> }): Promise<void> =>
-  withFileLock({ path: folderOf(cotalHome()), work: async () => recordMesh(asked) });
+export const recordMeshLocked = (asked: { record: Omit<MeshRecord, 'version'>; home?: string }): Promise<void> =>
+  withFileLock({ path: folderOf(asked.home ?? cotalHome()), work: async () => recordMesh(asked) });
 
 /**
  * The record of a space: that of the workspace `root` if it has one, otherwise the last one, or undefined.

@@ -8,15 +8,17 @@
  *   <what>.<key>.pid.stopping    the reservation of whoever is stopping the process
  *   <what>.<key>.stopped         the process is meant to stay stopped; checked before it is started again
  */
-import { readdirSync, renameSync, rmSync } from 'node:fs';
+import { readdirSync, renameSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import {
   judgeRecord,
   type RecordedIdentity,
   type RecordedProcess,
   type RecordVerdict,
+  readCommand,
   readRecord,
   recordText,
+  type StoredRecord,
 } from '../../domain/launcher/process-record.ts';
 import { spaceKey } from '../../domain/names.ts';
 import type { ProcessRecord } from '../ports.ts';
@@ -42,18 +44,34 @@ export const stoppingPath = (name: ProcessName): string => `${recordPath(name)}.
 const startingPath = (name: ProcessName, pid: number): string => pathOf(name, `.starting.${pid}`);
 const stoppedPath = (name: ProcessName): string => pathOf(name, '.stopped');
 
-/** The record of the current process. */
+/** Those in this process who keep one record: the runs of a part, which may overlap, and the host that restarts them. */
+interface Keepers {
+  readonly all: Set<ProcessRecord>;
+  serving?: ProcessRecord | undefined;
+}
+const keepersByPath = new Map<string, Keepers>();
+
+/** The record of the current process. Its files stay until the last one who has begun it removes it. */
 export function processRecord(name: ProcessName): ProcessRecord {
   const path = recordPath(name);
-  const mine = { pid: process.pid, start: startOf(process.pid) };
-  return {
-    begin: () => recordStarting(name, mine),
+  const mine = ownRecord(name);
+  const keepers = keepersByPath.get(path) ?? { all: new Set() };
+  keepersByPath.set(path, keepers);
+  const record: ProcessRecord = {
+    begin: () => {
+      if (keepers.serving === undefined) recordStarting(name, mine);
+      keepers.all.add(record);
+    },
     write: (may) => {
       if (readIfThere(path) !== recordText(mine)) writeAtomic(path, recordText(mine), undefined, undefined, may);
       // If `may` returned false, the process keeps its starting file and can still be found.
-      if (readIfThere(path) === recordText(mine)) rmSync(startingPath(name, process.pid), { force: true });
+      if (readIfThere(path) !== recordText(mine)) return;
+      rmSync(startingPath(name, process.pid), { force: true });
+      keepers.serving = record;
     },
     leave: () => {
+      if ((keepers.serving ?? record) !== record) return;
+      keepers.serving = undefined;
       // Renaming works even on a full disk. If it fails, the old record stays, and that leads to this process too.
       try {
         if (readIfThere(path) === recordText(mine)) renameSync(path, startingPath(name, process.pid));
@@ -61,10 +79,25 @@ export function processRecord(name: ProcessName): ProcessRecord {
       } catch {}
     },
     remove: () => {
+      keepers.all.delete(record);
+      if (keepers.all.size > 0) return record.leave();
+      keepers.serving = undefined;
       if (readIfThere(path) === recordText(mine)) rmSync(path, { force: true });
       rmSync(startingPath(name, process.pid), { force: true });
     },
   };
+  return record;
+}
+
+function ownRecord(name: ProcessName): StoredRecord {
+  const isCommand = name.what === 'broker' || readCommand(name.what, process.argv) !== undefined;
+  const embeddedIn = isCommand ? undefined : folderIdentity(name.root);
+  return { pid: process.pid, start: startOf(process.pid), ...(embeddedIn && { embeddedIn }) };
+}
+
+function folderIdentity(root: string): string | undefined {
+  const folder = statSync(cotalFolder(root), { bigint: true, throwIfNoEntry: false });
+  return folder && `${folder.dev}:${folder.ino}`;
 }
 
 /** Records that a process is starting. Called by the process itself or by its launcher, whichever is first. */
@@ -87,7 +120,7 @@ function readVerified(name: ProcessName, path: string): RecordReading {
   if (text === undefined) return { kind: 'none' };
   const record = readRecord(text);
   if ('reason' in record) return { kind: 'stale', reason: record.reason, dead: false };
-  return judgeRecord(record, inspectProcess(record.pid), isCommandOf(name));
+  return judgeRecord(record, inspectProcess(record.pid), isCommandOf(name), folderIdentity(name.root));
 }
 
 /** Removes the record if it does not name a running process. */
@@ -98,7 +131,7 @@ export function clearStale(name: ProcessName): void {
 /** All known processes with this name. One that starts to serve during the search may be in both fields. */
 export interface KnownProcesses {
   readonly record: RecordReading;
-  /** Processes that do not serve yet, or do not serve any more. */
+  /** Commands that do not serve yet, or do not serve any more. */
   readonly starting: readonly RecordedIdentity[];
 }
 
@@ -112,6 +145,20 @@ export function knownProcesses(name: ProcessName): KnownProcesses {
   const record = readProcess(name);
   const after = startingProcesses(name).filter(({ pid }) => !before.some((known) => known.pid === pid));
   return { record, starting: [...before, ...after] };
+}
+
+/** The pid of a program that embeds this part, whether it serves or waits. Reads in the order of `knownProcesses`. */
+export function hostOf(name: ProcessName): number | undefined {
+  const [before] = startingProcesses(name, 'embedded');
+  const record = readProcess(name);
+  if (record.kind === 'embedded') return record.pid;
+  return (before ?? startingProcesses(name, 'embedded')[0])?.pid;
+}
+
+/** Whether a command or a host runs this part, serving or not. */
+export function hasProcess(name: ProcessName): boolean {
+  const { record, starting } = knownProcesses(name);
+  return record.kind === 'running' || starting.length > 0 || hostOf(name) !== undefined;
 }
 
 /** Daemons or managers that run although no file names them. */
@@ -130,21 +177,21 @@ export function unrecordedProcesses(name: ProcessName): RecordedIdentity[] {
 
 /** Writes a lost record again, if only one process can be meant. Returns whether it did. */
 export function restoreRecord(name: ProcessName): boolean {
-  if (readProcess(name).kind === 'running') return false;
+  if (['running', 'embedded'].includes(readProcess(name).kind)) return false;
   const [only, ...others] = unrecordedProcesses(name);
   if (only === undefined || others.length > 0) return false;
   recordOther(name, only);
   return true;
 }
 
-function startingProcesses(name: ProcessName): RecordedIdentity[] {
+function startingProcesses(name: ProcessName, kind: 'running' | 'embedded' = 'running'): RecordedIdentity[] {
   const head = `${nameOf(name)}.starting.`;
   return filesOf(name.root).flatMap((file) => {
     // Skip temporary files, which have a suffix after the pid: another process is still writing them.
     if (!file.startsWith(head) || !/^\d+$/.test(file.slice(head.length))) return [];
     const path = join(cotalFolder(name.root), file);
     const seen = readVerified(name, path);
-    if (seen.kind === 'running') return [{ pid: seen.pid, start: seen.start }];
+    if (seen.kind === kind) return [{ pid: seen.pid, start: seen.start }];
     if (seen.kind === 'stale') rmSync(path, { force: true });
     return [];
   });

@@ -62,6 +62,9 @@ async function runManager(mesh: Mesh): Promise<void> {
   await manager.ask('detach', { session: 's1' });
   await manager.ask('reconcileGate');
   await manager.stop();
+  const withDaemon = await servingManager(mesh, { daemon: true });
+  await seen('part → system');
+  await withDaemon.stop();
 }
 
 async function runAgents(mesh: Mesh): Promise<void> {
@@ -173,7 +176,7 @@ it('the state machines that each program starts at run time match those drawn in
   registerMesh(mesh, join(root, 'home'));
 
   const daemon = await tree.during('cotal deliver, createDaemon', () => startInProcess(mesh));
-  await tree.during('cotal manager', () => runManager(mesh));
+  await tree.during('cotal manager, openManager', () => runManager(mesh));
   await tree.during('a command, while no manager answers', async () => {
     for (const words of ['agent grant bob --read >', 'agent retire joe', 'reconcile-gate']) await cotal(root, words);
   });

@@ -5,7 +5,7 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { endpointGateKey, endpointLedgerKey, registrationKey } from '../../../src/domain/manager/auth-rows.ts';
 import { cursorKey } from '../../../src/domain/manager/eviction.ts';
-import { openManager } from '../../../src/manager/process.ts';
+import { openManagerProcess } from '../../../src/manager/process.ts';
 import { managerIdentity } from '../../../src/services/local/manager-identity.ts';
 import { TestJournal } from '../../support/delivery/daemon.ts';
 import {
@@ -43,7 +43,7 @@ const SHORT = { COTAL_MANAGER_RAIL_WAIT_MS: '6000', COTAL_MANAGER_RAIL_ATTEMPT_M
 async function start(env: Record<string, string> = {}) {
   const journal = new TestJournal();
   const { root, space, url } = mesh;
-  const manager = await openManager({ root, space, url, journal, env });
+  const manager = await openManagerProcess({ root, space, url, journal, env });
   const ended = await manager.run();
   return { ...ended, log: journal.lines().join('\n') };
 }

@@ -1,7 +1,7 @@
 /** A manager whose broker has a name that does not resolve when it starts, for a while or for good. */
 import { readdirSync } from 'node:fs';
 import { expect, it } from 'vitest';
-import { type ManagerOptions, openManager } from '../../../src/manager/process.ts';
+import { type ManagerOptions, openManagerProcess } from '../../../src/manager/process.ts';
 import { cotalFolder } from '../../../src/services/local/workspace.ts';
 import { TestJournal } from '../../support/delivery/daemon.ts';
 import { deliverySuite } from '../../support/delivery/suite.ts';
@@ -15,7 +15,7 @@ const QUICK = { COTAL_MANAGER_NAME_RETRY_MS: '20', COTAL_MANAGER_NAME_RETRY_LIMI
 function opening(more: Pick<ManagerOptions, 'env' | 'signal'>) {
   const { root, space, url } = suite.mesh;
   const journal = new TestJournal();
-  const manager = openManager({ root, space, url: `nats://${NAME}:${new URL(url).port}`, journal, ...more });
+  const manager = openManagerProcess({ root, space, url: `nats://${NAME}:${new URL(url).port}`, journal, ...more });
   const starting = () => readdirSync(cotalFolder(root)).filter((file) => file.startsWith('manager.'));
   return { journal, manager, starting };
 }

@@ -7,7 +7,7 @@ import { inboxPrefix } from '../../../src/domain/auth/permissions.ts';
 import { endpointGateKey } from '../../../src/domain/manager/auth-rows.ts';
 import { managerSubject, replyPrefix } from '../../../src/domain/wire/subjects.ts';
 import { familyRows } from '../../../src/manager/bind-family.ts';
-import { openManager } from '../../../src/manager/process.ts';
+import { openManagerProcess } from '../../../src/manager/process.ts';
 import { Fence } from '../../../src/services/fence.ts';
 import { systemClock } from '../../../src/services/local/clock.ts';
 import { managerIdentity } from '../../../src/services/local/manager-identity.ts';
@@ -27,7 +27,7 @@ const PATIENT = 60_000;
 async function started(env: Record<string, string> = {}, url = suite.mesh.url) {
   const journal = new TestJournal();
   const { root, space } = suite.mesh;
-  const manager = await openManager({ root, space, url, journal, env });
+  const manager = await openManagerProcess({ root, space, url, journal, env });
   const ended = manager.run();
   const state = () => JSON.stringify([manager.actor.getSnapshot().value, journal.lines()]);
   return { manager, journal, ended, state };
@@ -77,7 +77,7 @@ it('the manager reports ready only once its rail answers, also over a slow link'
   const operator = await suite.mesh.connect('operator');
   const subject = managerSubject(space, 'local.operator');
   const journal = new TestJournal();
-  const manager = await openManager({ root, space, url: proxy.url, journal, env: {} });
+  const manager = await openManagerProcess({ root, space, url: proxy.url, journal, env: {} });
   const answered = new Promise((resolve, reject) => {
     const looking = manager.actor.subscribe((snapshot) => {
       if (!snapshot.hasTag('serving')) return;
@@ -103,7 +103,7 @@ it('a manager whose rail connection is cut marks its lease row not ready until t
     });
   });
   const journal = new TestJournal();
-  const manager = await openManager({ root, space, url: proxy.url, journal, env: {} });
+  const manager = await openManagerProcess({ root, space, url: proxy.url, journal, env: {} });
   const ended = manager.run();
   const state = () => JSON.stringify([manager.actor.getSnapshot().value, journal.told.slice(-5)]);
   await until(() => manager.actor.getSnapshot().hasTag('serving'), state, PATIENT);

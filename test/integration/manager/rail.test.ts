@@ -5,7 +5,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { endpointGateKey } from '../../../src/domain/manager/auth-rows.ts';
 import { managerSubject, replyPrefix } from '../../../src/domain/wire/subjects.ts';
 import { familyRows } from '../../../src/manager/bind-family.ts';
-import { type ManagerProcess, openManager } from '../../../src/manager/process.ts';
+import { type ManagerProcess, openManagerProcess } from '../../../src/manager/process.ts';
 import { managerIdentity } from '../../../src/services/local/manager-identity.ts';
 import { openCreds } from '../../../src/services/local/mint.ts';
 import { TestJournal } from '../../support/delivery/daemon.ts';
@@ -26,7 +26,7 @@ let family: { endpoint: string; instance: string };
 beforeEach(async () => {
   const { root, space, url } = suite.mesh;
   journal = new TestJournal();
-  manager = await openManager({ root, space, url, journal, env: {} });
+  manager = await openManagerProcess({ root, space, url, journal, env: {} });
   ended = manager.run();
   operator = await suite.mesh.connect('operator');
   stand = await standOf(suite.mesh, { principal: 'local.rival' });

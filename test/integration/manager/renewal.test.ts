@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import type { RenewalPorts } from '../../../src/manager/bind-renewal.ts';
 import { proveStore, renewCredentials, standingCredentials } from '../../../src/manager/embed.ts';
-import { type ManagerOptions, openManager } from '../../../src/manager/process.ts';
+import { type ManagerOptions, openManagerProcess } from '../../../src/manager/process.ts';
 import { type Credential, credsText, fingerprintOf, newPair, readCreds } from '../../../src/services/credential.ts';
 import { operatorKeys, planeOf, spaceKeys } from '../../../src/services/local/auth-store.ts';
 import { fsStore } from '../../../src/services/local/fs-store.ts';
@@ -90,7 +90,7 @@ async function renewer(
 async function managing(more: Partial<ManagerOptions> = {}) {
   const journal = new TestJournal();
   const { root, space, url } = mesh;
-  const manager = await openManager({ root, space, url, journal, env: {}, ...more });
+  const manager = await openManagerProcess({ root, space, url, journal, env: {}, ...more });
   const ended = manager.run();
   const state = () => JSON.stringify([manager.actor.getSnapshot().value, journal.told.slice(-6)]);
   await until(() => manager.actor.getSnapshot().hasTag('serving'), state, PATIENT);
@@ -257,7 +257,7 @@ it('a manager whose keys the broker does not know fails with manager.unauthorize
   await operatorKeys({ root, create: true });
   await spaceKeys({ root, space: mesh.space, create: true });
   const proxy = await TcpProxy.to(mesh.url);
-  const opening = openManager({ root, space: mesh.space, url: proxy.url, journal: new TestJournal(), env: {} });
+  const opening = openManagerProcess({ root, space: mesh.space, url: proxy.url, journal: new TestJournal(), env: {} });
   await expect(opening).rejects.toMatchObject({
     code: 'manager.unauthorized',
     message: expect.stringContaining(`the broker at ${proxy.url} does not accept`),

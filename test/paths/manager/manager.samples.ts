@@ -31,6 +31,12 @@ const TASK = 'task.1';
 const promises: readonly PathPromise<Context>[] = [
   {
     clause: 'MG1',
+    says: 'a manager that waits for the lease of another one logs that it stands by',
+    when: (step) => step.heard('lease.waiting') && step.before.is('Running.Up.Claiming'),
+    holds: (step) => (told(step, 'tellWaiting') && step.after.is('Running.Up.Claiming')) || 'it waits in silence',
+  },
+  {
+    clause: 'MG1',
     says: 'each startup step begins only after the previous one has succeeded',
     when: (step) => Object.keys(ORDER).some((id) => step.started(id) !== undefined),
     holds: (step) =>
@@ -271,6 +277,7 @@ export const samples = samplesOf(managerMachine, {
   },
   events: [
     { type: 'lease.held' },
+    { type: 'lease.waiting', holder: 'local.other', expiresInMs: 9_000 },
     { type: 'lease.ready' },
     { type: 'lease.doubted', why: 'a renewal was not answered' },
     { type: 'lease.refused', holder: 'm.other', expiresInMs: 9_000 },

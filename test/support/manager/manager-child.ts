@@ -4,7 +4,7 @@
  */
 import { cursorSchema } from '../../../src/domain/manager/eviction.ts';
 import { ManagerRows } from '../../../src/manager/auth-rows.ts';
-import { openManager } from '../../../src/manager/process.ts';
+import { openManagerProcess } from '../../../src/manager/process.ts';
 import { openJournal } from '../../../src/services/log.ts';
 
 const [root = '', space = '', url = ''] = process.argv.slice(2);
@@ -21,7 +21,12 @@ ManagerRows.prototype.write = async function (of) {
   return written;
 };
 
-const manager = await openManager({ root, space, url, journal: openJournal({ process: 'manager', level: 'info' }) });
+const manager = await openManagerProcess({
+  root,
+  space,
+  url,
+  journal: openJournal({ process: 'manager', level: 'info' }),
+});
 manager.actor.subscribe((state) => {
   if (state.hasTag('serving')) process.send?.('serving');
 });

@@ -56,9 +56,21 @@ describe('pid files and process identity', () => {
     });
   });
 
-  it('the writer of a pid file is a host, unless it is the daemon of another workspace, as after a copy', () => {
-    const hostOf = (...argv: string[]) => judgeRecord(record, { kind: 'alive', start: START, argv }, no).host;
-    expect([hostOf('node', 'mine.js'), hostOf('node', '/bin/cotal', 'deliver')]).toEqual([17, undefined]);
+  it('the unmarked pid file of an earlier release names a host, unless it names the daemon of another workspace', () => {
+    const kindOf = (...argv: string[]) =>
+      judgeRecord(record, { kind: 'alive', start: record.start, argv }, () => false).kind;
+    expect([kindOf('node', 'mine.js'), kindOf('node', '/bin/cotal', 'deliver')]).toEqual(['embedded', 'stale']);
+  });
+
+  it('the pid file of a host counts in its own workspace under any process title, but not in a copy or after its death', () => {
+    const marked = readRecord(recordText({ ...record, embeddedIn: '8:42' }));
+    const alive = { kind: 'alive', start: record.start, argv: ['my app'] };
+    const kindOf = (seen, folder) => judgeRecord(marked, seen, () => false, folder).kind;
+    expect([kindOf(alive, '8:42'), kindOf(alive, '8:43'), kindOf({ kind: 'gone' }, '8:42')]).toEqual([
+      'embedded',
+      'stale',
+      'stale',
+    ]);
   });
 
   it('a live pid in a pid file counts as running when its start time and command line cannot be compared', () => {

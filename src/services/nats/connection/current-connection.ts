@@ -40,6 +40,8 @@ export class CurrentConnection {
   /** Opens the first connection. Rejects with the client's error. */
   async open(dial: Dial): Promise<void> {
     this.#current = await DaemonConnection.open(dial, this.#setting, ++this.#count);
+    // A stop during the dial found nothing to close.
+    if (this.#closed) await this.#current.close();
   }
 
   /** Opens the next connection, which is used after `moveToNext`. It takes a new number even if the dial fails. */

@@ -1,0 +1,59 @@
+/** A program's calls to its embedded manager. Each goes to the run that serves at that moment. */
+import { type ActorRefFrom, type SnapshotFrom, waitFor } from 'xstate';
+import { Plane3Error } from '../domain/errors/catalogue.ts';
+import type { hostMachine } from '../machines/embedding/host.machine.ts';
+import type { AgentWork } from '../manager/manager-work.ts';
+import { runsOf } from './bind-host.ts';
+
+type HostRef = ActorRefFrom<typeof hostMachine>;
+
+export interface Waiting {
+  /** Ends the wait for the manager, and the call rejects with the signal's reason. Work that has begun goes on. */
+  readonly signal?: AbortSignal | undefined;
+}
+
+type Call<Name extends keyof AgentWork> = (
+  asked: Parameters<AgentWork[Name]>[0],
+  waiting?: Waiting,
+) => ReturnType<AgentWork[Name]>;
+
+/** Each call waits until the manager serves, and rejects with Plane3Error `manager.ended` if it never will again. */
+export interface ManagedAgents {
+  /** As `cotal agent add`. @throws Plane3Error `agent.exists`, `direct.taken`, `rail.bad-args` naming the field. */
+  readonly addAgent: Call<'addAgent'>;
+  /** As `cotal agent grant`: replaces the given lists, and returns the new credential. */
+  readonly grantAgent: Call<'grantAgent'>;
+  /** As `cotal agent retire`. The agent is gone if `end` is `retired` or `already`. */
+  readonly retireAgent: Call<'retireAgent'>;
+  listAgents(waiting?: Waiting): ReturnType<AgentWork['listAgents']>;
+}
+
+/** @throws Plane3Error `manager.ended` if the host stops first. */
+export async function whenHost(
+  host: HostRef,
+  isWanted: (snapshot: SnapshotFrom<typeof hostMachine>) => boolean,
+  { signal }: Waiting = {},
+): Promise<void> {
+  try {
+    await waitFor(host, (now) => now.status === 'active' && now.hasTag('up') && isWanted(now), signal && { signal });
+  } catch {
+    signal?.throwIfAborted();
+    throw new Plane3Error('manager.ended', { reason: host.getSnapshot().context.message || 'its actor was stopped' });
+  }
+}
+
+/** The calls of `openManager`, for an actor of `bindManager`. */
+export function agentsOf(host: HostRef): ManagedAgents {
+  const served = async (waiting?: Waiting): Promise<AgentWork> => {
+    await whenHost(host, ({ context }) => context.serving.includes('manager'), waiting);
+    const { manager } = runsOf(host);
+    if (manager === undefined) throw new Error('the manager serves without a run');
+    return manager.agents;
+  };
+  return {
+    addAgent: async (asked, waiting) => (await served(waiting)).addAgent(asked),
+    grantAgent: async (asked, waiting) => (await served(waiting)).grantAgent(asked),
+    retireAgent: async (asked, waiting) => (await served(waiting)).retireAgent(asked),
+    listAgents: async (waiting) => (await served(waiting)).listAgents(),
+  };
+}

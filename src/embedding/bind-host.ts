@@ -1,0 +1,87 @@
+/** Binds the machines `host` and `part`. One binding serves any number of actors, one after the other or at once. */
+import { type AnyActorRef, fromCallback } from 'xstate';
+import { keepCredentials } from '../launcher/credentials.ts';
+import { type HostInput, hostMachine } from '../machines/embedding/host.machine.ts';
+import { type PartName, partMachine, type StopRequested } from '../machines/embedding/part.machine.ts';
+import { ask, type Invocable, withInput } from '../services/bind-effects.ts';
+import { meshKeys } from '../services/local/auth-store.ts';
+import { processRecord } from '../services/local/process-record.ts';
+import { type HostOptions, type HostSetting, readHostSetting } from './options.ts';
+import { type Runs, refused, runOnce } from './runs.ts';
+
+const runsByHost = new WeakMap<AnyActorRef, Runs>();
+
+export function runsOf(host: AnyActorRef): Runs {
+  const runs = runsByHost.get(host) ?? {};
+  runsByHost.set(host, runs);
+  return runs;
+}
+
+/**
+ * XState stops a child at once when its parent stops, which would leave a lease behind. So the machines of a run join the
+ * system below this effect, but end by themselves: when the effect is stopped, it asks them to.
+ */
+const runPart = (setting: HostSetting) =>
+  fromCallback<StopRequested, { name: PartName }>(({ input, self, sendBack, receive }) => {
+    const host = self._parent?._parent ?? self;
+    const stop = new AbortController();
+    const onServing = (isServing: boolean): void => sendBack({ type: isServing ? 'run.serving' : 'run.paused' });
+    receive((event) => {
+      // As their parent, the effect also hears of the end of the run's machines.
+      if (event.type === 'stop.requested') stop.abort(event.signal);
+    });
+    void runOnce(input.name, { setting, runs: runsOf(host), parent: self, stop, onServing }).then(sendBack);
+    return () => stop.abort('stop');
+  });
+
+export function bindHost(setting: HostSetting): typeof hostMachine {
+  const { root, space, journal } = setting;
+  const part = partMachine.provide({
+    actors: {
+      signCredentials: ask(async () => {
+        try {
+          const keys = await meshKeys({ root, space, create: false });
+          await keepCredentials({ root, keys, journal, createsEvictor: false });
+          return { type: 'credentials.ready' };
+        } catch (error) {
+          const refusal = refused(error);
+          journal.tell('daemon.refused', { message: refusal.message });
+          return refusal;
+        }
+      }),
+      runPart: runPart(setting),
+    },
+    actions: {
+      tellRestart: (_, { name, message, waitMs }) =>
+        journal.tell('part.restarting', { name, message, seconds: waitMs / 1000 }),
+    },
+  });
+  return hostMachine.provide({
+    actors: {
+      part,
+      keepRecords: fromCallback(({ input }) => {
+        const records = input.running.map((what) => processRecord({ root, what, space }));
+        for (const record of records) record.begin();
+        return () => {
+          for (const record of records) record.remove();
+        };
+      }),
+    },
+  });
+}
+
+export const hostInput = ({ daemon, restarts = true }: HostSetting): HostInput => ({
+  running: daemon ? ['delivery', 'manager'] : ['manager'],
+  restarts,
+});
+
+/**
+ * The machine of `openManager`, to invoke in your own XState system. It has the tag `serving` while all its parts serve.
+ * When your machine leaves the `invoke`, the parts release their leases and connections in the background. To wait for
+ * that, send `{ type: 'stop.requested', signal: 'why' }` first, and leave on `onDone`.
+ * @throws Plane3Error naming the option, the variable or the workspace that cannot be used.
+ */
+export function bindManager(options: HostOptions = {}): Invocable<typeof hostMachine, undefined> {
+  const setting = readHostSetting(options);
+  return withInput(bindHost(setting), () => hostInput(setting));
+}

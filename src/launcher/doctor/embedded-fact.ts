@@ -1,0 +1,17 @@
+/** The check of a daemon or manager that runs inside another program. */
+import { hostOf, type ProcessName, type RecordReading } from '../../services/local/process-record.ts';
+import { type Fact, fact } from './fact.ts';
+
+/** Undefined if no program embeds the part, or if a command serves in its place. */
+export function embeddedFact(name: ProcessName, record: RecordReading): Fact | undefined {
+  const pid = record.kind === 'running' ? undefined : hostOf(name);
+  if (pid === undefined) return undefined;
+  const isWaiting = record.kind !== 'embedded';
+  const reason = `process ${pid} is another program`;
+  return fact(
+    `${name.what}.process`,
+    true,
+    { pid, embedded: true, reason, ...(isWaiting && { standby: true }) },
+    `embedded in process ${pid}, which "cotal down" does not stop${isWaiting ? '; waiting to serve' : ''}`,
+  );
+}

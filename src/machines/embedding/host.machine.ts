@@ -1,0 +1,166 @@
+/**
+ * host: the root of a process that runs the manager, and with it the daemon if that was asked for.
+ *
+ *   HO1  the parts start together: the manager waits for the daemon by itself
+ *   HO2  it has the tag `serving` exactly while every part serves
+ *   HO3  a stop, or a part that cannot go on, stops the parts one after the other, the daemon first
+ *   HO4  it ends after its last part, with the first failure as its cause
+ *   HO5  until it stops, `cotal up` and `cotal down` can find the process, also between two runs of a part
+ */
+import { assign, type EventObject, enqueueActions, raise, sendTo, setup } from 'xstate';
+import {
+  callbackEffect,
+  type EffectFailed,
+  fact,
+  failuresOf,
+  ignoreLateErrors,
+  ongoing,
+  outputsOf,
+} from '../effects.ts';
+import {
+  type Ending,
+  type PartEnded,
+  type PartName,
+  type PartReport,
+  partMachine,
+  type StopRequested,
+} from './part.machine.ts';
+
+export interface HostInput {
+  /** In the order in which they stop. */
+  readonly running: readonly PartName[];
+  readonly restarts: boolean;
+}
+
+export interface HostContext extends HostInput, Ending {
+  readonly serving: readonly PartName[];
+  /** The part that could not go on. */
+  readonly failed: PartName | null;
+  /** What the parts are told as the reason of their stop. */
+  readonly signal: string;
+}
+
+export interface HostEnded extends Ending {
+  /** The part that could not go on, if that was the cause. */
+  readonly failed: PartName | null;
+  /** The exit code of `cotal manager`: 0 after a stop, 2 if a frozen gate could not be repaired, otherwise 1. */
+  readonly code: 0 | 1 | 2;
+}
+
+const CODES: Partial<Record<Ending['end'], 0 | 2>> = { stopped: 0, 'repair-refused': 2 };
+
+type Named = { name: PartName };
+const without = (names: readonly PartName[], name: PartName): PartName[] => names.filter((each) => each !== name);
+
+const host = setup({
+  types: {
+    context: {} as HostContext,
+    events: {} as PartReport | PartEnded | StopRequested | EffectFailed,
+    input: {} as HostInput,
+    output: {} as HostEnded,
+  },
+  actors: {
+    part: partMachine,
+    keepRecords: callbackEffect<EventObject, { running: readonly PartName[] }>('keepRecords'),
+  },
+  actions: {
+    startParts: enqueueActions(({ context: { running, restarts }, enqueue }) => {
+      for (const name of running) enqueue.spawnChild('part', { id: `part.${name}`, input: { name, restarts } });
+    }),
+    stopNextPart: sendTo(
+      ({ context }) => `part.${context.running[0]}`,
+      ({ context: { signal } }): StopRequested => ({ type: 'stop.requested', signal }),
+    ),
+    endPart: raise(
+      (_, { effect, message }: EffectFailed): PartEnded => ({
+        type: 'part.ended',
+        name: effect === 'part.delivery' ? 'delivery' : 'manager',
+        end: 'faulted',
+        message,
+        help: '',
+      }),
+    ),
+    keepServing: assign(({ context }, { name }: Named) => ({ serving: [...without(context.serving, name), name] })),
+    forgetServing: assign(({ context }, { name }: Named) => ({ serving: without(context.serving, name) })),
+    forgetPart: enqueueActions(({ context, enqueue }, { name }: Named) => {
+      enqueue.stopChild(`part.${name}`);
+      enqueue.assign({ running: without(context.running, name) });
+    }),
+    keepSignal: assign((_, { signal }: StopRequested) => ({ signal, message: `received ${signal}` })),
+    keepFirstFailure: assign(({ context }, { name, end, message, help }: PartEnded) =>
+      context.end === 'stopped' && end !== 'stopped' ? { failed: name, end, message, help } : {},
+    ),
+    keepFault: assign((_, { message }: EffectFailed) => ({ end: 'faulted' as const, message })),
+  },
+  guards: {
+    isAllServing: ({ context }) => context.running.every((name) => context.serving.includes(name)),
+    isRunning: ({ context }, { name }: Named) => context.running.includes(name),
+    isAllEnded: ({ context }) => context.running.length === 0,
+    isOfRecords: (_, { effect }: EffectFailed) => effect === 'keepRecords',
+  },
+});
+
+export const hostMachine = host.createMachine({
+  id: 'host',
+  context: ({ input }) => ({
+    ...input,
+    serving: [],
+    failed: null,
+    signal: 'stop',
+    end: 'stopped',
+    message: '',
+    help: '',
+  }),
+  initial: 'Hosting',
+  on: { ...ignoreLateErrors },
+  states: {
+    Hosting: {
+      entry: 'startParts',
+      initial: 'Up',
+      states: {
+        Up: {
+          tags: 'up',
+          invoke: ongoing('keepRecords', ({ context: { running } }) => ({ running })),
+          initial: 'Waiting',
+          states: {
+            Waiting: {
+              description: 'A part starts, waits for a lease or for the broker, or is started again.',
+              always: { guard: 'isAllServing', target: 'Serving' },
+            },
+            Serving: { tags: 'serving' },
+          },
+          on: {
+            'part.serving': { actions: { type: 'keepServing', params: fact } },
+            'part.paused': { target: '.Waiting', actions: { type: 'forgetServing', params: fact } },
+            'stop.requested': { target: 'Next', actions: { type: 'keepSignal', params: fact } },
+            'effect.failed': {
+              guard: { type: 'isOfRecords', params: fact },
+              target: 'Next',
+              actions: { type: 'keepFault', params: fact },
+            },
+          },
+        },
+        Next: {
+          description: 'Chooses the next part to stop.',
+          always: [{ guard: 'isAllEnded', target: '#host.Ended' }, { target: 'Stopping' }],
+        },
+        Stopping: { entry: 'stopNextPart' },
+      },
+      on: {
+        ...outputsOf('part'),
+        ...failuresOf('part'),
+        'effect.failed': { actions: { type: 'endPart', params: fact } },
+        'part.ended': {
+          guard: { type: 'isRunning', params: fact },
+          target: '.Next',
+          actions: [
+            { type: 'keepFirstFailure', params: fact },
+            { type: 'forgetPart', params: fact },
+          ],
+        },
+      },
+    },
+    Ended: { type: 'final' },
+  },
+  output: ({ context: { failed, end, message, help } }) => ({ failed, end, message, help, code: CODES[end] ?? 1 }),
+});

@@ -1,0 +1,79 @@
+/** The manager's handshakes with their effects bound. Each takes what its caller knows; the ports supply the rest. */
+import { randomBytes } from 'node:crypto';
+import { railWaitBounds } from '../domain/manager/manager-numbers.ts';
+import type { evictionMachine, Freeze } from '../machines/manager/eviction.machine.ts';
+import type { familyMachine } from '../machines/manager/family.machine.ts';
+import type { gateRepairMachine } from '../machines/manager/gate-repair.machine.ts';
+import type { RailWaitInput, railWaitMachine } from '../machines/manager/rail-wait.machine.ts';
+import type { RegistrationInput, registrationMachine } from '../machines/manager/registration.machine.ts';
+import type { StoreProofInput, storeProofMachine } from '../machines/manager/store-proof.machine.ts';
+import { type Invocable, withInput } from '../services/bind-effects.ts';
+import type { SecretStore } from '../services/ports.ts';
+import { bindEviction, bindFamily, type Family } from './bind-family.ts';
+import { bindGateRepair, bindRegistration } from './bind-gate.ts';
+import { bindRailWait, bindStoreProof } from './bind-rail.ts';
+import type { EmbeddedPorts, ManagerPorts } from './ports.ts';
+import { ADMIN_RAIL } from './rail-line.ts';
+
+type WithNumbers = Pick<ManagerPorts, 'numbers'>;
+/** `waitMs`: how long each request is repeated while no daemon answers. Default: 60 s. */
+type Patience = { waitMs?: number | undefined };
+type AskedOfRail = Patience & { op?: string; args?: unknown };
+type AskedRegistration = Patience & Family & { incarnation: string; opId?: string };
+
+/** Machines for `invoke`. Each has the input and the output of the function of the same name. */
+export interface Handshakes {
+  readonly waitForRail: Invocable<typeof railWaitMachine, AskedOfRail | undefined>;
+  readonly proveStore: Invocable<typeof storeProofMachine, Patience | undefined>;
+  readonly repairGate: Invocable<typeof gateRepairMachine, Patience & Family>;
+  readonly register: Invocable<typeof registrationMachine, AskedRegistration>;
+  readonly evictFamily: Invocable<typeof familyMachine, Patience & Freeze>;
+  readonly evictHolders: Invocable<typeof evictionMachine, Patience & Freeze & { holders: readonly string[] }>;
+}
+
+/** Takes a workstation, or ports and a store of your own. A machine sends nothing more once its `invoke` is left. */
+export function bindHandshakes({ ports, store }: { ports: EmbeddedPorts; store: SecretStore }): Handshakes {
+  return {
+    waitForRail: withInput(bindRailWait(ports), (asked) => railWaitInput(ports, asked)),
+    proveStore: withInput(bindStoreProof({ ...ports, store }), (asked) => proofInput(ports, asked?.waitMs)),
+    repairGate: withInput(bindGateRepair(ports), (asked) => clearingInput(ports, asked)),
+    register: withInput(bindRegistration(ports), (asked) => registrationInput(ports, asked)),
+    evictFamily: withInput(bindFamily(ports), (asked) => clearingInput(ports, asked)),
+    evictHolders: withInput(bindEviction(ports), (asked) => clearingInput(ports, asked)),
+  };
+}
+
+const newChallenge = (): string => randomBytes(24).toString('hex');
+
+export const railBounds = ({ numbers }: WithNumbers, waitMs = numbers.railWaitMs) => ({
+  rail: ADMIN_RAIL,
+  wait: railWaitBounds(numbers, waitMs),
+});
+
+export const clearingBounds = (ports: WithNumbers, waitMs?: number) => ({
+  ...railBounds(ports, waitMs),
+  batch: ports.numbers.evictionBatch,
+});
+
+const clearingInput = <Asked extends Patience>(ports: WithNumbers, { waitMs, ...asked }: Asked) => ({
+  ...asked,
+  ...clearingBounds(ports, waitMs),
+});
+
+export function railWaitInput(ports: WithNumbers, asked: AskedOfRail = {}): RailWaitInput {
+  const { op = 'reloadStoreIdentity', args = { challenge: newChallenge() }, waitMs } = asked;
+  const { rail, wait } = railBounds(ports, waitMs);
+  return { ...wait, rail, op, args };
+}
+
+export const proofInput = (ports: WithNumbers, waitMs?: number): StoreProofInput => ({
+  ...railBounds(ports, waitMs),
+  challenge: newChallenge(),
+});
+
+export const registrationInput = (ports: EmbeddedPorts, asked: AskedRegistration): RegistrationInput => ({
+  ...clearingInput(ports, asked),
+  opId: asked.opId ?? randomBytes(12).toString('hex'),
+  by: ports.principal,
+  windowMs: ports.numbers.executorWindowMs,
+});

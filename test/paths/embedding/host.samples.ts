@@ -1,0 +1,81 @@
+import { hostMachine } from '../../../src/machines/embedding/host.machine.ts';
+import { named, samplesOf } from '../../support/paths/samples.ts';
+
+const reportsOf = (name) => [
+  { type: 'part.serving', name },
+  { type: 'part.paused', name },
+];
+const endsOf = (name) => [
+  named(`${name} stopped`, { type: 'part.ended', name, end: 'stopped', message: 'asked to stop', help: '' }),
+  named(`${name} refused`, { type: 'part.ended', name, end: 'refused', message: `${name} has no keys`, help: '' }),
+];
+const stopsOf = ({ effects }) => effects.filter(({ event }) => event?.type === 'stop.requested');
+const isActive = ({ before }) => before.begun && before.status === 'active';
+
+export const samples = samplesOf(hostMachine, {
+  inputs: {
+    'with the daemon': { running: ['delivery', 'manager'], restarts: true },
+    'manager alone': { running: ['manager'], restarts: false },
+  },
+  events: [...reportsOf('delivery'), ...reportsOf('manager'), { type: 'stop.requested', signal: 'SIGTERM' }],
+  answers: { 'part.delivery': endsOf('delivery'), 'part.manager': endsOf('manager') },
+  spawned: ['part.delivery', 'part.manager'],
+  clamp: ({ running, serving, end }) => ({ running, serving: serving.toSorted(), end }),
+  bounded: {
+    'Hosting.Up.Waiting': 'the parts, which serve or end',
+    'Hosting.Stopping': 'the part, whose stop has time limits',
+  },
+  happy: ['Hosting.Up.Waiting', 'Hosting.Up.Serving', 'stop.requested → Hosting.Stopping', 'Ended'],
+  promises: [
+    {
+      clause: 'HO1',
+      says: 'an embedded manager and its daemon start together',
+      when: ({ before }) => !before.begun,
+      holds: ({ after: { context }, started }) =>
+        context.running.every((name) => started(`part.${name}`)?.restarts === context.restarts) || 'one is missing',
+    },
+    {
+      clause: 'HO2',
+      says: 'a host serves exactly while each of its parts has last reported that it serves',
+      when: (step) => step.heard('part.serving', 'part.paused') && step.before.tagged('up'),
+      holds: ({ before: { context }, after, fact }) => {
+        const serves = (name) => (name === fact.name ? fact.type === 'part.serving' : context.serving.includes(name));
+        return after.tagged('serving') === context.running.every(serves) || 'its tag is wrong';
+      },
+    },
+    {
+      clause: 'HO3',
+      says: 'a stop of a host goes to its first part alone, with the signal',
+      when: (step) => step.heard('stop.requested') && step.before.tagged('up'),
+      holds: (step) =>
+        stopsOf(step)
+          .map(({ to, event }) => `${to} ${event.signal}`)
+          .join() === `part.${step.before.context.running[0]} SIGTERM` || 'another part is stopped',
+    },
+    {
+      clause: 'HO3',
+      says: 'when a part has ended or anything has failed, a host stops its next part, and ends after the last one',
+      when: (step) => isActive(step) && step.heard('part.ended', 'effect.failed'),
+      holds: (step) => {
+        const gone = step.fact.name ?? step.fact.effect.replace('part.', '');
+        const next = step.before.context.running.find((name) => name !== gone);
+        if (next === undefined) return step.after.is('Ended') || 'it goes on';
+        return (step.after.is('Hosting.Stopping') && stopsOf(step)[0]?.to === `part.${next}`) || 'it is not stopped';
+      },
+    },
+    {
+      clause: 'HO4',
+      says: 'a host keeps the first failure as the cause of its end',
+      when: (step) => isActive(step) && step.heard('part.ended', 'effect.failed') && step.fact.end !== 'stopped',
+      holds: ({ before, after, fact }) =>
+        after.context.message === (before.context.end === 'stopped' ? fact : before.context).message ||
+        'it has another',
+    },
+    {
+      clause: 'HO5',
+      says: 'a host keeps its process records until it stops',
+      when: ({ after }) => after.is('Hosting.Up'),
+      holds: ({ after }) => (after.tagged('up') && after.running('keepRecords')) || 'it cannot be found',
+    },
+  ],
+});

@@ -1,0 +1,4 @@
+import { provesPaths } from '../../support/paths/prove.ts';
+import { samples } from './host.samples.ts';
+
+provesPaths('host', samples);
