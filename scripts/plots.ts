@@ -14,8 +14,14 @@ const wanted = new Map<string, string>();
 const shown: string[] = [];
 for (const name of plotted) {
   const file = at(`bench/results/${name}.json`);
-  const result = JSON.parse(readFileSync(file, 'utf8')) as { command: string; at?: string; figures: unknown };
-  shown.push('', `\`${result.command}\`${result.at === undefined ? '' : `, ${result.at}`}:`);
+  const result = JSON.parse(readFileSync(file, 'utf8')) as {
+    command: string;
+    commit?: string;
+    at?: string;
+    figures: unknown;
+  };
+  const source = [`\`${result.command}\``, result.commit && `commit ${result.commit}`, result.at];
+  shown.push('', `${source.filter(Boolean).join(', ')}:`);
   for (const [chart, drawn] of Object.entries(chartsOf(name, result.figures))) {
     wanted.set(`docs/plots/${chart}.svg`, svgOf(drawn));
     shown.push('', `![${drawn.title}](../plots/${chart}.svg)`);

@@ -2,15 +2,16 @@
 import { closeSync, openSync, readSync } from 'node:fs';
 
 const CHUNK_BYTES = 65_536;
+/** Most files are far smaller than a chunk, so all reads share one buffer. */
+const scratch = Buffer.allocUnsafe(CHUNK_BYTES);
 
 function* chunksOf(path: string): Generator<Buffer> {
   const file = openSync(path, 'r');
   try {
     for (;;) {
-      const chunk = Buffer.allocUnsafe(CHUNK_BYTES);
-      const length = readSync(file, chunk);
+      const length = readSync(file, scratch);
       if (length === 0) return;
-      yield chunk.subarray(0, length);
+      yield Buffer.from(scratch.subarray(0, length));
     }
   } finally {
     closeSync(file);
