@@ -68,6 +68,7 @@ export const groups: readonly Group[] = [
       'cli/{crew,direct-outages,jobs,library-pool,recipes}',
       'integration/auth/{current-agents,unfinished}',
       'integration/client/slow',
+      'integration/client/messages',
       'integration/daemon/{broker,broker-store,cost,credential,instants,many-spaces,silent-server,sweep}',
       'integration/manager/{eviction,killed,process,renewal}',
       'integration/nats/{broker-protocol,contract,damaged-store}',

@@ -146,9 +146,12 @@ export function natsEntries({
       const ofChannel = allEntries(space, channel);
       const first = await readByLeader(broker, store.stream, { next_by_subj: ofChannel, seq: 1 });
       if (first.kind !== 'found' || first.message.seq !== seq) return unproven;
-      // That search skips an entry which the leader cannot read.
-      const hasOlder = await store.holds([ofChannel], { from: 1, upTo: seq - 1 });
-      return hasOlder === false ? { kind: 'oldest', channel } : unproven;
+      // That search skips an entry which the leader cannot read, so its index has to agree.
+      const rest = await store.page({ filter: ofChannel, after: seq - 1, limit: 1 });
+      const listed = await store.subjects(ofChannel);
+      if (rest.kind !== 'read' || listed.kind !== 'read') return unproven;
+      const total = [...listed.subjects.values()].reduce((sum, count) => sum + count, 0);
+      return total === rest.messages.length + rest.pending ? { kind: 'oldest', channel } : unproven;
     },
     purgeOfAll: ({ channel, upTo }) => store.purge({ filter: allEntries(space, channel), upTo }),
     remove: ({ seqs, ...how }) => store.remove(seqs, how),
