@@ -5,6 +5,7 @@ import { expect, it, onTestFinished } from 'vitest';
 import { upTo } from '../support/flood.ts';
 import { withStreams } from '../support/outrun.ts';
 import { RunningMesh } from '../support/running-mesh.ts';
+import { until } from '../support/until.ts';
 
 const mesh = new RunningMesh([], {}, { manager: true });
 
@@ -56,8 +57,11 @@ it('Promise.all over 20,000 posts stores each once and in order, and another age
 it('an import goes on by what the daemon says of its writer', async () => {
   await absentMembers('team.c', 10);
   const { agent, events } = await inspected('dan');
-  await Promise.all(upTo(2_000).map((text) => agent.post({ channel: 'team.c', text })));
-  expect(events.map(({ output }) => output?.type)).toContain('writer.near');
+  // A daemon that pauses for seconds is not waited for, so the import lasts until it has answered.
+  const allowances = () => events.filter(({ output }) => output?.type === 'writer.near');
+  const importSome = () => Promise.all(upTo(2_000).map((text) => agent.post({ channel: 'team.c', text })));
+  await until(() => importSome().then(() => allowances().length > 2), 'the writer never comes near', 60_000);
+  expect(events).toContainEqual({ type: 'lead.used' });
 });
 
 it('an aborted post is never sent, and those that were under way report that they are stored', async () => {
