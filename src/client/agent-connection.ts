@@ -13,6 +13,7 @@ import { watchOf } from '../services/nats/connection/connection-watch.ts';
 import { dialError } from '../services/nats/connection/dial-error.ts';
 import { ELECTIONS_MS } from '../services/nats/connection/elections.ts';
 import { GatedBroker } from '../services/nats/connection/gated-broker.ts';
+import { NO_DRIVER_PINGS, trafficOf, watchTraffic } from '../services/nats/connection/traffic.ts';
 
 export interface AgentConnectionOptions {
   readonly url: string;
@@ -28,7 +29,6 @@ export interface AgentConnectionOptions {
 
 export const REFUSED = 'the broker refuses the credential: the agent was retired or rotated, or its grant was narrowed';
 
-const PING_INTERVAL_MS = 5_000;
 /** A narrowed grant revokes the credential before it writes the next one. So many refusals take at least 15 s. */
 const REFUSALS_UNTIL_RENEWED = 60;
 
@@ -72,6 +72,7 @@ export class AgentConnection {
     });
     // Starts to follow the connection, so that `isUp` misses nothing.
     watchOf(connection);
+    watchTraffic(connection);
   }
 
   /** @throws Plane3Error `broker.unreachable`, `credential.refused` or `tls.untrusted`, with the URL and the reason. */
@@ -85,7 +86,7 @@ export class AgentConnection {
         return credentials.shown;
       });
     try {
-      const more = { pingInterval: PING_INTERVAL_MS, ...(authenticator && { authenticator }) };
+      const more = { ...NO_DRIVER_PINGS, ...(authenticator && { authenticator }) };
       return new AgentConnection(
         await connectLasting(options, more, reread && REFUSALS_UNTIL_RENEWED),
         options,
@@ -178,15 +179,10 @@ export class AgentConnection {
     return watchOf(this.connection).isUp();
   }
 
-  /** Resolves when the broker has received everything that was sent, or after the request timeout. */
+  /** Resolves when the broker has received everything that was sent, or when nothing has moved for the request timeout. */
   async flush(): Promise<void> {
-    if (!this.isUp()) return;
-    let timer: NodeJS.Timeout | undefined;
-    const late = new Promise<void>((resolve) => {
-      timer = setTimeout(resolve, this.broker.timeoutMs);
-    });
-    await Promise.race([this.connection.flush().catch(() => undefined), late]);
-    clearTimeout(timer);
+    const { timeoutMs } = this.broker;
+    await trafficOf(this.connection)?.ping(timeoutMs, timeoutMs);
   }
 
   async close(): Promise<void> {

@@ -11,6 +11,7 @@ import { chatSubject, streams } from '../../domain/wire/subjects.ts';
 import { whyOf } from '../../services/nats/connection/driver-errors.ts';
 import { repeated } from '../../services/nats/connection/elections.ts';
 import type { GatedBroker } from '../../services/nats/connection/gated-broker.ts';
+import { trafficOf } from '../../services/nats/connection/traffic.ts';
 import { type EachOutcome, type NotStored, type Outgoing, publishOne } from '../../services/nats/streams/batch.ts';
 import type { Abortable } from '../abort.ts';
 import { compose, type PostRequest, type Sender } from './compose.ts';
@@ -90,9 +91,16 @@ async function broadcast(setting: PostingSetting, message: Message): Promise<Pos
   if (data.length > broker.maxPayload)
     throw new Plane3Error('post.refused', { channel, reason: `${data.length} bytes of ${broker.maxPayload}` });
   broker.connection.publish(subject, data);
-  await broker.connection.flush().catch((error: unknown) => {
+  const traffic = trafficOf(broker.connection);
+  const upload = { bytes: data.length };
+  traffic?.began(upload);
+  try {
+    await broker.connection.flush();
+  } catch (error) {
     throw new Plane3Error('post.unanswered', { id, channel, reason: whyOf(error) }, { cause: error });
-  });
+  } finally {
+    traffic?.ended(upload, { isLate: false });
+  }
   return { id, seq: null, duplicate: false, delivery: 'live' };
 }
 

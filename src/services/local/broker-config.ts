@@ -61,6 +61,8 @@ export function renderConfig(settings: BrokerSettings, folder: string = brokerFo
       port: settings.port,
       ports_file_dir: folder,
       max_control_line: MAX_CONTROL_LINE,
+      // The broker cuts off a client whose backlog takes longer to write, even if it moves. The default is 10 s.
+      write_deadline: '60s',
       jetstream: {
         store_dir: join(folder, 'store'),
         ...(settings.tellsSize ? {} : { max_file_store: NO_SIZE }),

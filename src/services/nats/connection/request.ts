@@ -6,6 +6,7 @@
 import { type Msg, type MsgHdrs, type NatsConnection, nuid, type Payload, TimeoutError } from '@nats-io/nats-core';
 import type { NatsConnectionImpl } from '@nats-io/nats-core/internal';
 import { isPatient } from './patient.ts';
+import { TimeLimit } from './time-limit.ts';
 
 export function request(
   connection: NatsConnection,
@@ -18,12 +19,12 @@ export function request(
   const { protocol } = connection as NatsConnectionImpl;
   return new Promise((resolve, reject) => {
     const resolver = (error: unknown, reply?: Msg): void => {
-      clearTimeout(timer);
+      limit.clear();
       protocol.muxSubscriptions.cancel(open);
       if (error === null && reply !== undefined) resolve(reply);
       else reject(error);
     };
-    const timer = setTimeout(() => resolver(new TimeoutError()), timeout);
+    const limit = new TimeLimit(connection, { ms: timeout, bytes: data?.length }, () => resolver(new TimeoutError()));
     const open = { token: nuid.next(), requestSubject: subject, received: 0, resolver, cancel: resolver };
     try {
       protocol.request(open);

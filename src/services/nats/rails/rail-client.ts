@@ -2,7 +2,7 @@
  * Sends a request to a rail. The reply arrives on a subject below the request's own subject. Outcomes are an answer, a
  * refusal with the daemon's reason, or `silent`, after which the request may or may not have been carried out.
  */
-import { ClosedConnectionError, type Msg, type NatsConnection, nuid } from '@nats-io/nats-core';
+import { type Msg, type NatsConnection, nuid } from '@nats-io/nats-core';
 import { readJson, shaped } from '../../../domain/wire/message.ts';
 import {
   type AdminOp,
@@ -16,6 +16,7 @@ import {
 import { type RailName, railSubject, replyPrefix } from '../../../domain/wire/subjects.ts';
 import type { Denied, Refused, Silent } from '../../ports.ts';
 import { failureOf, type GatedBroker } from '../connection/gated-broker.ts';
+import { requestWithReply } from '../connection/reply-request.ts';
 
 export type RailAnswer<O extends DeliveryOp | AdminOp> =
   | { kind: 'answered'; data: DataOf<O> }
@@ -67,29 +68,7 @@ export function requestOnRail(of: {
   const from = { id: principal, name: principal.slice(principal.indexOf('.') + 1) };
   const body = JSON.stringify({ op, args, from, announces, waitsMs: announces && timeout });
   const reply = `${replyPrefix(subject)}${nuid.next()}`;
-  return orClosed(connection, connection.request(subject, body, { timeout, noMux: true, reply }));
-}
-
-/** Pending requests by connection. They share one listener for the connection's end. */
-const waiting = new WeakMap<NatsConnection, Set<() => void>>();
-
-/**
- * The reply; rejects if the connection is closed first. The client library then drops the request's subscription and
- * its timeout, so that `asking` never settles.
- */
-export function orClosed(connection: NatsConnection, asking: Promise<Msg>): Promise<Msg> {
-  const ends = waiting.get(connection) ?? new Set();
-  if (!waiting.has(connection)) {
-    waiting.set(connection, ends);
-    void connection.closed().then(() => {
-      for (const end of ends) end();
-    });
-  }
-  return new Promise((resolve, reject) => {
-    const end = () => reject(new ClosedConnectionError());
-    ends.add(end);
-    void asking.then(resolve, reject).finally(() => ends.delete(end));
-  });
+  return requestWithReply(connection, subject, body, { reply, timeout });
 }
 
 function readAnswer<O extends DeliveryOp | AdminOp>(op: O, message: Msg): RailAnswer<O> {

@@ -8,6 +8,7 @@
 import { createInbox, type Msg, type NatsConnection, type Subscription } from '@nats-io/nats-core';
 import { watchOf } from '../connection/connection-watch.ts';
 import type { GatedBroker } from '../connection/gated-broker.ts';
+import { TimeLimit } from '../connection/time-limit.ts';
 import { ackSubjectV1 } from './acks.ts';
 import { headOf } from './headers.ts';
 
@@ -78,7 +79,7 @@ export function startPull(asked: PullRequest): Pull {
   const subscription = connection.subscribe(createInbox(broker.inboxPrefix), {
     callback: (error, message) => {
       if (error !== null) return finish('lost');
-      if (!over) alarm.refresh();
+      if (!over) alarm.restart();
       const { code } = headOf(message);
       // A delivery may have a status of its sender's. No status of the broker can be acknowledged.
       if (code === 0 || message.reply?.startsWith('$JS.ACK.')) {
@@ -97,13 +98,13 @@ export function startPull(asked: PullRequest): Pull {
       if (taken >= count) finish(due.how);
     },
   });
-  const alarm = setTimeout(() => finish('lost'), patience);
+  const alarm = new TimeLimit(connection, { ms: patience }, () => finish('lost'));
   const stopHearing = watchOf(connection).hear({ closed: () => finish('lost') });
 
   function finish(how: PullEnd): void {
     if (over) return;
     over = true;
-    clearTimeout(alarm);
+    alarm.clear();
     stopHearing();
     if (how === 'full' && !spent.has(connection)) spent.set(connection, subscription);
     else if (how !== 'cancelled') subscription.unsubscribe();

@@ -1,0 +1,58 @@
+/**
+ * The time limit for an answer. Where the connection's traffic is watched, as an agent's is, the time that request and answer
+ * spend on a slow line does not count. A ping at half time finds out when the request has arrived, and the second half
+ * begins then. A ping at its end arrives behind the answer, if there is one. An answer in the first half costs no ping.
+ */
+import type { NatsConnection } from '@nats-io/nats-core';
+import { type Traffic, trafficOf, type Upload } from './traffic.ts';
+
+export class TimeLimit {
+  readonly #traffic: Traffic | undefined;
+  readonly #upload: Upload;
+  readonly #ms: number;
+  readonly #late: () => void;
+  /** Undefined once the wait is over. */
+  #timer: NodeJS.Timeout | undefined;
+
+  /** @param limit `bytes`: the size of the request. */
+  constructor(connection: NatsConnection, limit: { ms: number; bytes?: number | undefined }, late: () => void) {
+    this.#traffic = trafficOf(connection);
+    this.#upload = { bytes: limit.bytes ?? 0 };
+    this.#ms = limit.ms;
+    this.#late = late;
+    this.#traffic?.began(this.#upload);
+    this.restart();
+  }
+
+  restart(): void {
+    clearTimeout(this.#timer);
+    if (this.#traffic === undefined) this.#timer = setTimeout(this.#late, this.#ms);
+    else this.#waitHalf(this.#traffic, 'first');
+  }
+
+  /** The answer has come, or is no longer awaited. */
+  clear(): void {
+    if (this.#timer !== undefined) this.#end({ isLate: false });
+  }
+
+  #waitHalf(traffic: Traffic, half: 'first' | 'second'): void {
+    const timer = setTimeout(async () => {
+      const outcome = await traffic.ping(this.#ms / 2, this.#ms);
+      if (this.#timer !== timer) return;
+      if (outcome === 'stalled') void traffic.reconnectIfDead();
+      if (half === 'first' && outcome !== 'stalled') {
+        this.#waitHalf(traffic, 'second');
+      } else {
+        this.#end({ isLate: true });
+        this.#late();
+      }
+    }, this.#ms / 2);
+    this.#timer = timer;
+  }
+
+  #end(how: { isLate: boolean }): void {
+    clearTimeout(this.#timer);
+    this.#timer = undefined;
+    this.#traffic?.ended(this.#upload, how);
+  }
+}

@@ -1,0 +1,125 @@
+/**
+ * Tells a slow connection from a dead one, and reconnects a dead one. The driver's own pings cannot: they queue behind a
+ * large message, and the driver reports no byte of a message before it is whole.
+ *
+ * Incoming bytes are seen at the socket. Outgoing bytes vanish into buffers, so an upload is given time by its size.
+ */
+import type { Socket } from 'node:net';
+import type { NatsConnection } from '@nats-io/nats-core';
+import type { NatsConnectionImpl } from '@nats-io/nats-core/internal';
+import { watchOf } from './connection-watch.ts';
+
+/** Options for a connection whose traffic is watched. The driver has no switch for its pings. */
+export const NO_DRIVER_PINGS = { pingInterval: 2 ** 31 - 1, maxPingOut: Number.POSITIVE_INFINITY } as const;
+
+/** The broker is pinged when no byte has come for this long. */
+const QUIET_MS = 5_000;
+/** The connection is dead if it stands still for this long while a ping is unanswered. */
+const DEAD_MS = 10_000;
+/** The slowest upload that is waited for: 128 kbit/s. */
+const LEAST_BYTES_PER_MS = 16;
+/** A backlog arrives in full packets. A heartbeat is smaller, and shows nothing that an answer could be waiting behind. */
+const PACKET_BYTES = 512;
+
+/** A request that has no answer yet. */
+export interface Upload {
+  readonly bytes: number;
+}
+
+type PingOutcome = 'answered' | 'disconnected' | 'stalled';
+
+const watched = new WeakMap<NatsConnection, Traffic>();
+
+/** Watches the traffic of a connection that was opened with `NO_DRIVER_PINGS`, until it is closed. */
+export function watchTraffic(connection: NatsConnection): void {
+  watched.set(connection, new Traffic(connection));
+}
+
+export const trafficOf = (connection: NatsConnection): Traffic | undefined => watched.get(connection);
+
+export class Traffic {
+  readonly #connection: NatsConnection;
+  readonly #uploads = new Set<Upload>();
+  readonly #quiet: NodeJS.Timeout;
+  /** When the last byte came. */
+  #heardAt = performance.now();
+  /** When the last answer or full packet came. */
+  #movedAt = this.#heardAt;
+  #isChecking = false;
+
+  constructor(connection: NatsConnection) {
+    this.#connection = connection;
+    this.#quiet = setInterval(() => void this.reconnectIfDead(), QUIET_MS).unref();
+    this.#listen();
+    watchOf(connection).hear({ reconnected: () => this.#listen(), closed: () => clearInterval(this.#quiet) });
+  }
+
+  #listen(): void {
+    const { socket } = (this.#connection as NatsConnectionImpl).protocol.transport as { socket?: Socket };
+    socket?.on('data', (chunk: Buffer) => {
+      this.#heardAt = performance.now();
+      if (chunk.length >= PACKET_BYTES) this.#movedAt = this.#heardAt;
+      this.#quiet.refresh();
+    });
+  }
+
+  began(upload: Upload): void {
+    if (upload.bytes >= PACKET_BYTES) this.#uploads.add(upload);
+  }
+
+  /** If the request was answered, then by the last bytes that came. */
+  ended(upload: Upload, { isLate }: { isLate: boolean }): void {
+    this.#uploads.delete(upload);
+    if (!isLate) this.#movedAt = this.#heardAt;
+  }
+
+  /**
+   * Pings the broker. When it answers, everything that either side had sent before the ping has arrived.
+   * @param leastMs How long to wait in any case.
+   * @param stillMs For how long the connection may stand still, beside the time of an upload.
+   */
+  async ping(leastMs: number, stillMs: number): Promise<PingOutcome> {
+    if (!watchOf(this.#connection).isUp()) return 'disconnected';
+    const sentAt = performance.now();
+    return new Promise((resolve) => {
+      let isOver = false;
+      let timer: NodeJS.Timeout | undefined;
+      const end = (outcome: PingOutcome): void => {
+        isOver = true;
+        clearTimeout(timer);
+        stopHearing();
+        resolve(outcome);
+      };
+      // The driver never settles the ping of a connection that is closed.
+      const stopHearing = watchOf(this.#connection).hear({ closed: () => end('disconnected') });
+      const check = (): void => {
+        if (isOver) return;
+        const deadline = Math.max(sentAt + leastMs, this.#movedAt + stillMs) + this.#uploadMs();
+        const leftMs = deadline - performance.now();
+        if (leftMs <= 0) end('stalled');
+        // After a pause of this process, timers run before the socket is read, and immediates after that.
+        else timer = setTimeout(() => setImmediate(check), Math.min(leftMs, leastMs)).unref();
+      };
+      check();
+      this.#connection.flush().then(
+        () => end('answered'),
+        () => end('disconnected'),
+      );
+    });
+  }
+
+  /** Each request is answered before the next one has arrived, so the largest one causes the longest silence. */
+  #uploadMs(): number {
+    let largest = 0;
+    for (const { bytes } of this.#uploads) largest = Math.max(largest, bytes);
+    return largest / LEAST_BYTES_PER_MS;
+  }
+
+  async reconnectIfDead(): Promise<void> {
+    if (this.#isChecking) return;
+    this.#isChecking = true;
+    const outcome = await this.ping(DEAD_MS, DEAD_MS);
+    this.#isChecking = false;
+    if (outcome === 'stalled' && watchOf(this.#connection).isUp()) await this.#connection.reconnect();
+  }
+}
