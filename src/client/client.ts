@@ -184,6 +184,7 @@ export class Agent implements AsyncDisposable {
 
   /**
    * Publishes a post on a channel, or with `to` a direct post. `DeliveryTier` explains what the answer guarantees.
+   * Many posts at once wait for their turn. `signal` ends that wait; a post that is under way reports its outcome.
    * @throws Plane3Error `post.malformed`, `post.denied`, `post.refused`, `post.unanswered` if it is unknown whether
    *   the post was stored, `client.closed` if it was not sent; `direct.off`, `direct.unknown`, `direct.whom`.
    */
@@ -400,7 +401,7 @@ export class Agent implements AsyncDisposable {
   }
 
   /**
-   * Disconnects. Unconfirmed copies go back to the broker; memberships remain. Waits for confirmations in progress;
+   * Disconnects. Unconfirmed copies go back to the broker; memberships remain. Waits for posts and confirmations in progress;
    * other requests and joins fail with `client.closed`.
    */
   async close(): Promise<void> {

@@ -37,7 +37,7 @@ export interface AgentOptions {
   readonly journal?: Journal;
   /** Called whenever the state of a membership changes. */
   readonly onStanding?: (standing: Standing) => void;
-  /** Timeout of a request, in milliseconds. Default: 5000. */
+  /** Timeout of a request in milliseconds, without its time on a slow line. Default: 5000. */
   readonly timeoutMs?: number;
   /**
    * A post of a durable channel surfaces as its copy, or live if no daemon makes copies. In that case it still waits
