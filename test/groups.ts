@@ -78,6 +78,7 @@ export const groups: readonly Group[] = [
       'cli/work-{alone,extremes,output}',
       'cli/forgery',
       'model/found',
+      'cli/embedded',
       'cli/hosted-posts',
       'released/{direct,mesh,unfinished,upgrade,workspace}',
       'provider/acceptance-in-process',

@@ -20,7 +20,8 @@ const blocksOf = (page: string, language: string): string[] =>
 function start(page: string, module: string, ...args: string[]) {
   const [code = '', ...others] = blocksOf(page, 'js').filter((block) => block.includes(`from '${module}'`));
   expect([code !== '', others]).toEqual([true, []]);
-  const words = ['--conditions=plane3-source', '--input-type=module', '--eval', code, 'example', mesh.url, ...args];
+  const address = code.includes('openManager') ? [] : [mesh.url];
+  const words = ['--conditions=plane3-source', '--input-type=module', '--eval', code, 'example', ...address, ...args];
   const child = spawn(process.execPath, words, { cwd: project, env: { COTAL_HOME: mesh.ws.home } });
   onTestFinished(() => void child.kill('SIGKILL'));
   let output = '';
@@ -73,8 +74,8 @@ it('the example manager in manager.md adds, grants, lists and retires an agent',
 
 it('the README’s embedded daemon stands by, takes over from the mesh’s own, and ends on Ctrl-C', async () => {
   const [sender, member] = [await mesh.member('author'), await mesh.member('audience', 'team.news')];
-  const daemon = start('README.md', 'plane3', mesh.ws.root);
-  for (const line of ['standing by', 'a daemon answers'])
+  const daemon = start('README.md', 'plane3/manager', mesh.ws.root);
+  for (const line of ['delivery: standing by', 'local.audience'])
     await until(() => daemon.output().includes(line), daemon.output);
   expect(await mesh.shell('cotal down delivery')).toMatchObject({ code: 0 });
   await sender.post({ channel: 'team.news', text: 'embedded' });

@@ -2,7 +2,7 @@
 
 import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { stripTypeScriptTypes } from 'node:module';
 import { tmpdir } from 'node:os';
 import { delimiter, dirname, join } from 'node:path';
@@ -22,6 +22,9 @@ const { engines, exports, version } = JSON.parse(readFileSync(join(home, 'packag
   version: string;
 };
 const oldest = engines.node.replace('>=', '');
+
+/** The project's own XState, which is newer than the one in our lock file. */
+const NEWER_XSTATE = '5.33.4';
 
 const folder = mkdtempSync(join(tmpdir(), 'plane3-package-'));
 const installed = join(folder, 'node_modules', 'plane3');
@@ -54,11 +57,15 @@ beforeAll(() => {
   git('--work-tree', home, '-c', 'user.name=test', '-c', 'user.email=test@localhost', 'commit', '-nm', 'test');
   writeFileSync(join(folder, 'package.json'), '{}');
   const path = (process.env.PATH ?? '').split(delimiter).filter((each) => !each.startsWith(home));
-  execFileSync('npm', ['install', '--prefer-offline', '--no-audit', `git+file://${repository}`], {
-    cwd: folder,
-    env: { ...process.env, PATH: [dirname(node), ...path].join(delimiter) },
-    stdio: 'pipe',
-  });
+  execFileSync(
+    'npm',
+    ['install', '--prefer-offline', '--no-audit', `git+file://${repository}`, `xstate@${NEWER_XSTATE}`],
+    {
+      cwd: folder,
+      env: { ...process.env, PATH: [dirname(node), ...path].join(delimiter) },
+      stdio: 'pipe',
+    },
+  );
 }, 600_000);
 beforeEach(() => {
   ws = new Workstation(
@@ -112,7 +119,7 @@ it('the installed package runs a mesh with the example manager and the example a
   expect(up.code, up.stderr).toBe(0);
   const { url } = up.json<{ broker: { url: string } }>().broker;
 
-  const manager = example('manager', ws.root, 'main', url);
+  const manager = example('own-manager', ws.root, 'main', url);
   expect(await manager.ended).toEqual([0, null]);
   expect(manager.lines.at(-1)).toBe('registration: {"end":"registered","epoch":1}');
 
@@ -158,6 +165,37 @@ it(
   },
   CHROMIUM_MS,
 );
+
+const manualExample = (word: string): string =>
+  readFileSync(join(installed, 'docs', 'manager.md'), 'utf8')
+    .split('```')
+    .find((block) => block.startsWith('ts\n') && block.includes(word))
+    .slice('ts\n'.length);
+
+it('a project with a newer XState of its own strictly compiles and runs the example manager and the manual’s machine', async () => {
+  expect(existsSync(join(installed, 'node_modules', 'xstate'))).toBe(false);
+  cpSync(join(installed, 'examples', 'manager.ts'), join(folder, 'manager.mts'));
+  writeFileSync(join(folder, 'machine.mts'), manualExample('bindManager'));
+  const options = ['--strict', '--exactOptionalPropertyTypes', '--skipLibCheck', '--module', 'nodenext'];
+  const types = ['--types', 'node', '--typeRoots', join(home, 'node_modules', '@types')];
+  const tsc = spawnSync('tsc', [...options, ...types, 'manager.mts', 'machine.mts'], { cwd: folder, encoding: 'utf8' });
+  expect([tsc.status, tsc.stdout]).toEqual([0, '']);
+
+  const up = await ws.run(['up', '--port', 0, '--detach', '--no-delivery', '--no-manager', '--json']);
+  const machine = await ws.shell(`'${node}' ${folder}/machine.mjs ${up.json().broker.url}`);
+  expect(machine).toMatchObject({ code: 0, stdout: 'wait.answered\n' });
+  const manager = ws.shell(`exec '${node}' ${folder}/manager.mjs ${ws.root} > .cotal/said`);
+  await until(() => ws.read('said')?.includes('scout can connect'), 'the example serves', 90_000);
+  process.kill(ws.recorded('manager'), 'SIGTERM');
+  expect(await manager).toMatchObject({ code: 0 });
+});
+
+it('the manual’s vitest example passes, without a warning, in a project that has installed the package', () => {
+  symlinkSync(join(home, 'node_modules', 'vitest'), join(folder, 'node_modules', 'vitest'));
+  writeFileSync(join(folder, 'mesh.test.mts'), manualExample('startMesh'));
+  const ran = spawnSync('vitest', ['run', '--no-color'], { cwd: folder, encoding: 'utf8' });
+  expect(ran).toMatchObject({ status: 0, stderr: '', stdout: expect.stringMatching(/Tests +1 passed/) });
+});
 
 const released = (name: string) => readFileSync(samplePath(name), 'utf8');
 

@@ -1,4 +1,4 @@
-/** examples/manager.ts as a process of its own, against a real daemon. */
+/** examples/own-manager.ts as a process of its own, against a real daemon. */
 
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -9,7 +9,7 @@ import { accountsOf } from '../../../src/services/local/auth-store.ts';
 import { deliverySuite } from '../../support/delivery/suite.ts';
 import { until } from '../../support/until.ts';
 
-const example = fileURLToPath(new URL('../../../examples/manager.ts', import.meta.url));
+const example = fileURLToPath(new URL('../../../examples/own-manager.ts', import.meta.url));
 const suite = deliverySuite();
 
 function run(...args: string[]) {
