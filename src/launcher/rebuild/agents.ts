@@ -23,7 +23,7 @@ import type { AclGrant } from '../../domain/wire/rows.ts';
 import { buckets, chatOfChannel } from '../../domain/wire/subjects.ts';
 import { validAgentFiles } from '../../services/local/agent-files.ts';
 import { listKeys, readGuardedRow, writeRow } from '../../services/nats/rows/rows.ts';
-import { must, PRINCIPAL, type Store } from './store.ts';
+import { type MemberRows, must, PRINCIPAL, type Store } from './store.ts';
 
 /** The agents that have a valid credential in the workspace. */
 export const localAgents = ({ root, keys }: Store): { member: Member; claims: UserClaims }[] =>
@@ -122,8 +122,9 @@ export async function withoutConsumer(store: Store, members: readonly Member[]):
 }
 
 /** The agents that are known to have got their credential. Any other may be one whose `add` has not finished. */
-export async function completeAgents(store: Store): Promise<Member[]> {
-  const withRows = [...(await store.memberships()), ...(await store.marks())];
+export async function completeAgents(store: Store, rows?: MemberRows): Promise<Member[]> {
+  const { memberships, marks } = rows ?? (await store.memberRows());
+  const withRows = [...memberships, ...marks];
   const uids = new Set(withRows.map(({ member }) => member.uid));
   const hasNoRow = (claims: UserClaims): boolean => !uids.has(readIdentity(claims)?.member.uid ?? '');
   const known = [...validAgentFiles(store.root, store.keys.space, hasNoRow), ...withRows];

@@ -4,23 +4,24 @@ import { floorRowSchema } from '../../domain/wire/rows.ts';
 import { bucketStream, buckets, deliveryConsumer, streams } from '../../domain/wire/subjects.ts';
 import { completeAgents, localAgents, withoutConsumer } from './agents.ts';
 import { provenMemberships } from './pending.ts';
-import type { Store } from './store.ts';
+import type { MemberRows, Store } from './store.ts';
 
 /** Streams that lack what other parts refer to. The reference is always read first, because it is written later. */
-export async function emptiedStreams(store: Store): Promise<string[]> {
+export async function emptiedStreams(store: Store, rows?: MemberRows): Promise<string[]> {
+  const { memberships, marks } = rows ?? (await store.memberRows());
   const { chat, inbox, dlv } = streams(store.space);
   const { acl, auth, members } = buckets(store.space);
   const isEmpty = async (bucket: string) => (await store.state(bucketStream(bucket))).messages === 0;
   const found: string[] = [];
   const cursors = [
-    ...(await store.memberships()).map(({ row }) => row.joinCursor),
+    ...memberships.map(({ row }) => row.joinCursor),
     ...(await store.acls()).map(({ acl }) => (acl.kind === 'grant' ? (acl.directAfter ?? acl.addedAfter ?? 0) : 0)),
     ...(await store.channels()).map(({ row }) => row.earlier?.at(-1)?.upTo ?? 0),
     ...(await store.read('lanes', (_, { data }) => shaped(floorRowSchema, readJson(data))?.floor)),
   ];
   const { last_seq } = await store.state(chat);
   if (cursors.some((cursor) => cursor > last_seq)) found.push(chat);
-  if ((await store.marks()).some(({ mark }) => mark.handedTo > 0)) {
+  if (marks.some(({ mark }) => mark.handedTo > 0)) {
     for (const stream of [inbox, dlv]) if ((await store.state(stream)).last_seq === 0) found.push(stream);
   }
   // The first look only saves the search.
@@ -34,7 +35,7 @@ export async function emptiedStreams(store: Store): Promise<string[]> {
 }
 
 /** The consumers that agents have lost. Needs DLV and the auth bucket. */
-export const lostConsumers = async (store: Store): Promise<string[]> =>
-  (await withoutConsumer(store, await completeAgents(store))).map(
+export const lostConsumers = async (store: Store, rows?: MemberRows): Promise<string[]> =>
+  (await withoutConsumer(store, await completeAgents(store, rows))).map(
     (member) => `consumer ${deliveryConsumer(member)} on ${streams(store.space).dlv}`,
   );

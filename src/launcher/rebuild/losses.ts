@@ -37,8 +37,9 @@ export async function lossFacts(workspace: Workspace, access: StoreAccess | unde
       const parts =
         readLosses(workspace).rebuilding?.parts ??
         (await withStore(access, async (store) => {
-          const emptied = await emptiedStreams(store);
-          return emptied.length > 0 ? emptied : lostConsumers(store);
+          const rows = await store.memberRows();
+          const emptied = await emptiedStreams(store, rows);
+          return emptied.length > 0 ? emptied : lostConsumers(store, rows);
         }));
       return parts.map((part) => `${part} has to be rebuilt`);
     }),

@@ -69,6 +69,12 @@ export async function withStore<T>(access: StoreAccess, work: (store: Store) => 
   }
 }
 
+/** The rows that name members. Checks that follow each other can share one read of them. */
+export interface MemberRows {
+  readonly memberships: Awaited<ReturnType<Store['memberships']>>;
+  readonly marks: Awaited<ReturnType<Store['marks']>>;
+}
+
 export class Store {
   readonly root: string;
   readonly space: string;
@@ -153,6 +159,11 @@ export class Store {
       const member = readMember(key);
       return member && { member, acl: aclIn(message) };
     });
+  }
+
+  async memberRows(): Promise<MemberRows> {
+    const [memberships, marks] = await Promise.all([this.memberships(), this.marks()]);
+    return { memberships, marks };
   }
 
   marks(): Promise<{ member: Member; mark: LaneMark }[]> {
