@@ -4,7 +4,7 @@
  */
 
 /** Within this time after an outage, the other workers have reconnected and posted their results. */
-const RECENT_MS = 10_000;
+const RECENT_MS = 15_000;
 
 export class Outages {
   #lastAt = Number.NEGATIVE_INFINITY;

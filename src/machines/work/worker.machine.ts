@@ -149,8 +149,8 @@ const worker = setup({
     grace: ({ context }) => context.graceMs,
     rest: ({ context }) => restMs(context),
     askAgain: 1_000,
-    /** Several times `askAgain`, at which the other worker repeats its requests. */
-    yield: 4_000,
+    /** A mesh that starts may lose a request of the other worker, which takes up to 10 s to time out and is then repeated. */
+    yield: 15_000,
   },
 });
 
@@ -218,8 +218,9 @@ export const workerMachine = worker.createMachine({
 
     Yielding: {
       description: 'The worker that had the post before the outage gets time to post its result.',
+      invoke: effect('watchPost'),
       after: { yield: 'Checking' },
-      on: { 'drain.requested': drain, 'stop.requested': giveUp },
+      on: { 'post.withdrawn': 'Releasing', 'drain.requested': drain, 'stop.requested': giveUp },
     },
 
     Running: {

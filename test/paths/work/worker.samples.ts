@@ -249,7 +249,7 @@ export const samples = samplesOf(workerMachine, {
     {
       clause: 'J8',
       says: 'while a run goes on or waits to be repeated, the worker watches whether the post is still pending',
-      when: ({ after }) => ['Running', 'Resting'].some(after.is),
+      when: ({ after }) => ['Yielding', 'Running', 'Resting'].some(after.is),
       holds: ({ after }) => after.running('watchPost') || 'a purged post is worked on',
     },
     {
