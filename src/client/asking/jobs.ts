@@ -138,7 +138,7 @@ export class Jobs {
     const address = { channel: this.#ownChannel, name: principal };
     const post = { id: cancelId(job, seq), replyTo: job.id, text: `${principal} has taken back its post to ${job.to}` };
     try {
-      await direct.inTurn(() => direct.send(address, post, { mark: { reply: true, cancelled: seq } }));
+      await direct.send(address, post, { mark: { reply: true, cancelled: seq } });
       return undefined;
     } catch (error) {
       return messageOf(error);

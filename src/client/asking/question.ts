@@ -147,9 +147,7 @@ export class Question {
     const { direct } = this.#asker;
     const { id, request, options, address } = this.#call;
     const question = { ...request, id };
-    const posted = await direct.inTurn(() =>
-      address ? direct.send(address, question, { signal }) : direct.post(question, { signal }),
-    );
+    const posted = await (address ? direct.send(address, question, { signal }) : direct.post(question, { signal }));
     this.findings.thread.seq = posted.seq;
     // Only an earlier attempt of this call can have used a random id.
     const duplicate = request.id !== undefined && posted.duplicate;

@@ -31,8 +31,6 @@ export interface DirectSetting {
 
 const DIRECT_CHANNEL = /^to\.(?<name>[a-z\d_]{1,64})$/;
 const ASKER_GONE = 'the agent that asked no longer takes direct posts';
-/** Questions that are being stored at a time. More would only wait in the broker until they time out. */
-const STORING = 64;
 
 /** @throws Plane3Error `post.malformed` unless the request is an object with a channel or `to`. */
 export function mustBeAddressed(request: PostRequest | DirectRequest): void {
@@ -56,8 +54,6 @@ export class Direct {
   readonly #setting: DirectSetting;
   /** The channel on which this agent gets direct posts. */
   readonly #ownChannel: string;
-  #storing = 0;
-  readonly #turns: (() => void)[] = [];
 
   constructor(setting: DirectSetting) {
     this.#setting = setting;
@@ -125,17 +121,6 @@ export class Direct {
     const address = await addresses.find(to, options);
     await this.#mustBeAsker(address, replyTo, options);
     return address;
-  }
-
-  /** Stores a question, in the order of the calls. */
-  async inTurn(store: () => Promise<Posted>): Promise<Posted> {
-    if (this.#storing++ >= STORING) await new Promise<void>((start) => this.#turns.push(start));
-    try {
-      return await store();
-    } finally {
-      this.#storing--;
-      this.#turns.shift()?.();
-    }
   }
 
   /** Publishes a direct post to an address that was found before. */
