@@ -3,6 +3,7 @@ import { getEventListeners } from 'node:events';
 import { setTimeout as pause } from 'node:timers/promises';
 import { expect, it } from 'vitest';
 import { type Agent, type Surfaced, textOf } from '../../../src/client/client.ts';
+import { WINDOW } from '../../../src/client/posting/outbox.ts';
 import { credsText } from '../../../src/services/credential.ts';
 import { fixtureOfEachTest, freezeBroker } from '../../support/agents.ts';
 import { until } from '../../support/until.ts';
@@ -113,6 +114,33 @@ it('every call that waits ends with its signal, and all share one listener', asy
   expect(await textsOn(ann, 'to.ann')).toEqual(['later']);
   expect(await textsOn(ann, 'team.a')).toEqual([]);
   expect((await bob.pendingCount()).pending).toBe(3);
+});
+
+it('a question and a reply that are aborted while they wait behind other posts are never sent', async () => {
+  await fixture.serve();
+  let posting = 0;
+  const inspect = ({ type, actorRef }) => {
+    if (type === '@xstate.actor' && actorRef.id === 'postQuestion') posting++;
+  };
+  const ann = await fixture.connect(await add('ann'), { inspect, timeoutMs: 60_000 });
+  const stop = new AbortController();
+  const { signal } = stop;
+  const channel = 'team.a';
+  // An open question keeps the subscription, so the next question need not wait for the broker.
+  await new Promise((onAsked, fail) => ann.ask({ channel, text: 'first' }, { signal, onAsked }).catch(fail));
+  const [{ msg }] = (await ann.history(channel)).items;
+
+  await freezeBroker(fixture.mesh);
+  const burst = Array.from({ length: WINDOW.posts }, () => ann.post({ channel: 'team.b', text: 'ahead' }));
+  const errors = errorsOf([
+    ann.ask({ channel, text: 'never' }, { signal }),
+    ann.reply(msg, { text: 'never' }, { signal }),
+  ]);
+  await until(() => posting === 2, 'the question is not being posted');
+  stop.abort(enough);
+  expect(await errors.finally(() => fixture.mesh.thaw())).toEqual([enough, enough]);
+  await Promise.all([...burst, ann.post({ channel, text: 'last' })]);
+  expect(await textsOn(ann, channel)).toEqual(['first', 'last']);
 });
 
 it('direct posts keep their order although reads of the credential overtake each other', async () => {
