@@ -49,6 +49,29 @@ it.each(recipes)('the recipe $title prints what the page shows', async ({ script
   expect(await run(script)).toBe(prints);
 });
 
+it('the pipeline keeps its open step when its worker stops, and cancels it when its job is cancelled', async () => {
+  const boss = await mesh.connect(await addAgent(mesh.station, { name: 'boss', direct: true }));
+  const { seq } = await boss.post({ to: 'planner', id: 'PR 1', text: 'the logout page' });
+  const step = async () => (await mesh.shell(`cotal job local.boss.${seq}.PR%201 --to coder --as planner`)).output;
+  const startPlanner = async () => {
+    const planner = mesh.ws.start('work --as planner --reply --grace 1m --limit 1 -- sh plan.sh'.split(' '), {
+      cwd: root,
+      env: { PATH: `${resolve('bin')}:${process.env.PATH}` },
+    });
+    onTestFinished(() => planner.kill('SIGKILL'));
+    await mesh.ws.said(planner, 'no reader of coder');
+    return planner;
+  };
+  const stopped = await startPlanner();
+  stopped.kill('SIGTERM');
+  await stopped.ended;
+  expect(await step()).toContain('queued');
+  const cancelled = await startPlanner();
+  await boss.cancel({ to: 'planner', id: 'PR 1' });
+  await cancelled.ended;
+  expect(await step()).toContain('cancelled');
+});
+
 it("the recipes' workers take any id, and posts from channels, mentions and a hosted plane", async () => {
   const digest = readdirSync(`${root}/files`)[0];
   const jobs = [

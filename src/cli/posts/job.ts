@@ -1,6 +1,7 @@
 /** `cotal job`: says what has become of a direct post, or takes it back. */
 import type { Agent, Cancelled, Job } from '../../client/client.ts';
 import { jobText } from '../../domain/client/job.ts';
+import { idInRun } from '../../domain/client/reply.ts';
 import { agentNamed } from '../../domain/client/thread.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { idText } from '../../domain/terminal-text.ts';
@@ -23,6 +24,12 @@ After a cancel, a run ends within seconds and a waiting "cotal ask" exits 69.`;
 
 const UNUSABLE = ['agent.no-credential', 'credential.refused', 'direct.off', 'rail.not-readable'];
 
+/** A run names its own job by `"$COTAL_ID" --as "$COTAL_FROM"`. The id of any other job is taken as it is typed. */
+function jobId(typed: string, sender: string | undefined): string {
+  const isSenderOfRun = sender !== undefined && sender === process.env.COTAL_FROM;
+  return isSenderOfRun ? (idInRun(process.env, typed) ?? typed) : typed;
+}
+
 export const define: Define = (command, frame) => {
   command
     .argument('<id>', 'the id of the direct post', nonEmpty('the id'))
@@ -30,7 +37,8 @@ export const define: Define = (command, frame) => {
     .option('--as <name>', 'the agent that sent it (default: any of this workspace)')
     .option('--cancel', 'take it back, if it is queued, running or parked')
     .action(
-      frame.action<[id: string, options: Options]>(async (call, id, { to, as, cancel }) => {
+      frame.action<[id: string, options: Options]>(async (call, typed, { to, as, cancel }) => {
+        const id = jobId(typed, as);
         const journal = warningsBesidesDaemon(call.out);
         const unknown = (why: Job['why'] = 'sender'): Job => ({ id, to, seq: null, state: 'unknown', why });
         /** The user has not chosen the agents that the search acts as, so one that cannot be used is no error. */
