@@ -96,7 +96,8 @@ async function purgeChannel({ entries, owed }: LanePorts, { key, member }: Membe
 
 /**
  * Removes copies, with purges only if the member keeps none. After a purge the broker forgets which copies the member has
- * returned, so those of other channels would come only after their ack wait, behind newer ones.
+ * returned, so those of other channels would come only after their ack wait, behind newer ones. It can also go on counting
+ * purged copies that it had delivered against the member's window, so those are removed one by one first.
  */
 async function takeBack(
   { copies }: LanePorts,
@@ -107,6 +108,10 @@ async function takeBack(
   if (refused.length === 0) return true;
   const seqs = refused.map(({ seq }) => seq);
   if (seqs.length < held.length || seqs.length === 1) return (await copies.remove({ seqs })).kind === 'removed';
+  const consumer = await copies.consumerInfo({ member });
+  if (consumer.kind === 'silent') return false;
+  const delivered = consumer.kind === 'read' ? seqs.filter((seq) => seq <= consumer.deliveredTo) : [];
+  if (delivered.length > 0 && (await copies.remove({ seqs: delivered })).kind !== 'removed') return false;
   for (const channel of new Set(refused.map((copy) => copy.channel)))
     if ((await copies.purge({ member, channel, upTo: Math.max(...seqs) })).kind !== 'removed') return false;
   return true;

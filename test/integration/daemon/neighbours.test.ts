@@ -143,7 +143,8 @@ it.each([2, 256])('after %i delivered jobs were cancelled together, the next one
   await sendJob('next');
   await until(async () => (await bob.asked('pendingCount', {})).handedOff === 1, 'it has no copy');
   expect(await client.job({ to: 'bob', id: 'next' })).toMatchObject({ state: 'queued' });
-  expect((await bob.take(1, 20_000)).map(({ id }) => id)).toEqual(['next']);
+  expect(await (await stage.client(bob)).deliveredCount()).toBe(0);
+  expect((await bob.take(1, 60_000)).map(({ id }) => id)).toEqual(['next']);
 });
 
 it('the pending replies to one post come in pages, each once', async () => {
