@@ -2,6 +2,7 @@
  * The lists of the record. INBOX can only be read in order, so each message is read once into a list. A request reads a few
  * pages at most. Longer backlogs are listed outside of any request, one after the other and a page at a time.
  */
+import { setTimeout as pause } from 'node:timers/promises';
 import { memberKey } from '../../domain/names.ts';
 import { PARKED_MAX } from '../../domain/wire/parked.ts';
 import type { OwedCounts } from '../writer/owed.ts';
@@ -16,7 +17,9 @@ export interface ListsPorts {
 }
 
 const PAGE = 256;
-const PAGES_PER_REQUEST = 3;
+const PAGES_PER_REQUEST = 2;
+/** A listing rests for this share of each page's time. Otherwise every step of a request would wait behind a page. */
+const REST_SHARE = 0.5;
 /** Ten backlogs at the default quota, and some short ones. */
 const MOST_LISTED = 1_100_000;
 /** An empty list takes the memory of so many posts. */
@@ -61,8 +64,10 @@ export class PostLists {
   #queue(scope: Scope, list: PostList): void {
     const listRest = async (): Promise<void> => {
       for (;;) {
+        const began = performance.now();
         const page = await this.#extend(scope, list);
         if (page === 'silent' || !page.more) return;
+        await pause(REST_SHARE * (performance.now() - began), undefined, { ref: false });
       }
     };
     // After a failure, the next request reads the same page, and reports what happens.
