@@ -52,6 +52,9 @@ export async function withFleet<T>(setting: FleetSetting, work: (fleet: Fleet) =
       confirmed(nth, textOf(post.message));
     }
   };
+  // The mesh is detached, so a signal to this process does not reach it.
+  const abandon = (): void => void station.dispose().finally(() => process.exit(1));
+  process.on('SIGINT', abandon).on('SIGTERM', abandon);
   try {
     const nodes = isCluster ? await startNodes(station) : [];
     const where = isCluster ? ['--server', nodes.map((node) => node.url).join()] : ['--port', '0'];
@@ -99,5 +102,6 @@ export async function withFleet<T>(setting: FleetSetting, work: (fleet: Fleet) =
   } finally {
     await Promise.allSettled(agents.map((agent) => agent.close()));
     await station.dispose();
+    process.off('SIGINT', abandon).off('SIGTERM', abandon);
   }
 }
