@@ -1,7 +1,7 @@
 /**
  * Draws every machine of the catalogue, and the tree of actors.
  *
- *   npm run generate             writes diagrams/<part>/<machine>.mmd .svg .md, life.svg, the tree as system.svg, and README.md
+ *   npm run generate             writes diagrams/<part>/<machine>.json .svg .md, life.svg, the tree as system.svg, and README.md
  *   npm run generate -- diagrams --check  writes nothing; lists outdated files and overlapping texts; exits 1 if there are any
  */
 import { existsSync, globSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -13,7 +13,7 @@ import { explore } from '../test/support/paths/explore.ts';
 import { goldenTable } from '../test/support/paths/golden.ts';
 import { samplesFor } from '../test/support/paths/proved.ts';
 import { type Chart, chartOf } from './diagrams/chart.ts';
-import { type Drawing, drawingOf, indexOf, treeOf } from './diagrams/drawing.ts';
+import { definitionFile, drawingOf, indexOf, treeOf } from './diagrams/drawing.ts';
 import { lifeChart } from './diagrams/life.ts';
 
 const { values } = parseArgs({
@@ -32,12 +32,11 @@ const onDisk = (file: string): string | undefined => {
 };
 
 const files = new Map<string, string>();
-async function draw(file: string, chart: Chart): Promise<Drawing> {
+async function draw(file: string, chart: Chart): Promise<void> {
   const drawing = await drawingOf(chart);
   files.set(file, drawing.svg);
   for (const overlap of drawing.overlaps) say(`✗ diagrams/${file}: ${overlap}`);
   if (drawing.overlaps.length > 0) process.exitCode = 1;
-  return drawing;
 }
 
 for (const entry of catalogue) {
@@ -49,8 +48,8 @@ for (const entry of catalogue) {
     continue;
   }
   const exploration = explore(entry.machine, samples);
-  const drawing = await draw(chartFile(entry.name), chartOf(entry.name, exploration));
-  files.set(`${pathOf(entry.name)}.mmd`, drawing.mmd);
+  await draw(chartFile(entry.name), chartOf(entry.name, exploration));
+  files.set(`${pathOf(entry.name)}.json`, definitionFile(entry.machine));
   files.set(`${pathOf(entry.name)}.md`, goldenTable(entry.name, exploration));
   if (entry.name === 'daemon') await draw('life.svg', lifeChart(exploration));
 }
@@ -70,7 +69,7 @@ const known = new Set([
   'README.md',
   'life.svg',
   'system.svg',
-  ...machines.flatMap((name) => [chartFile(name), `${pathOf(name)}.mmd`, `${pathOf(name)}.md`]),
+  ...machines.flatMap((name) => [chartFile(name), `${pathOf(name)}.json`, `${pathOf(name)}.md`]),
 ]);
 const forgotten = globSync('**/*.*', { cwd: values.folder }).filter((file) => !known.has(file));
 if (!values.check) for (const file of forgotten) rmSync(new URL(file, folder));

@@ -1,4 +1,5 @@
 import type { AnyStateNode, AnyTransitionDefinition } from 'xstate';
+import { actionOf, guardName, isPlumbing, type NamedAction } from '../../src/inspector/chart-names.ts';
 import { eventName, isInert, pathOf } from '../../test/support/paths/anatomy.ts';
 import type { Exploration } from '../../test/support/paths/explore.ts';
 import { happyStep } from '../../test/support/paths/samples.ts';
@@ -39,53 +40,12 @@ export interface Chart {
 /** Source of the arrows that belong to the machine itself. */
 export const everyState = '(every state)';
 
-interface NamedAction {
-  readonly type: string;
-  readonly params?: unknown;
-}
-
-const actionOf = (action: unknown): NamedAction =>
-  typeof action === 'object' && action !== null
-    ? (action as NamedAction)
-    : { type: typeof action === 'function' ? ((action as { type?: string }).type ?? action.name) : String(action) };
-
-/**
- * Actions that every machine has, and that are not drawn: turning an effect's result into a fact, and XState's timers.
- */
-const isPlumbing = ({ type }: NamedAction): boolean => ['xstate.raise', 'xstate.cancel'].includes(type);
-
 const staticReport = ({ params }: NamedAction): string | undefined => {
   const type = typeof params === 'object' && params !== null ? (params as { type?: unknown }).type : undefined;
   return typeof type === 'string' ? `↑ ${type}` : undefined;
 };
 
 const nameAction = (action: NamedAction): string => staticReport(action) ?? action.type.replace('xstate.', '');
-
-/** The parameters of a guard, if the chart itself defines them and not only the event: `plans` with `kind: 'open'`. */
-function saidIn(params: unknown): string {
-  let said = params;
-  try {
-    if (typeof params === 'function') said = params({ event: {}, context: {} });
-  } catch {
-    return '';
-  }
-  const values = typeof said === 'object' && said !== null ? Object.values(said) : [];
-  return values
-    .filter((value) => typeof value === 'string')
-    .map((value) => ` ${value}`)
-    .join('');
-}
-
-export function guardName(guard: unknown): string {
-  if (typeof guard === 'string') return guard;
-  if (typeof guard === 'function' && 'guards' in guard) {
-    const parts = (guard.guards as unknown[]).map(guardName);
-    return guard.name === 'not' ? `not ${parts.join()}` : parts.join(guard.name === 'or' ? ' or ' : ' and ');
-  }
-  if (typeof guard !== 'object' || guard === null) return 'inline';
-  const { type, params } = guard as { type?: unknown; params?: unknown };
-  return `${String(type)}${saidIn(params)}`;
-}
 
 export function lengthOf(ms: number): string {
   if (ms < 1_000) return `${ms} ms`;

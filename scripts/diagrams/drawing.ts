@@ -1,25 +1,30 @@
 import type { Viz } from '@viz-js/viz';
-import { pathOf } from '../../src/machines/catalogue.ts';
+import type { AnyStateMachine } from 'xstate';
+import { definitionOf } from '../../src/inspector/definitions.ts';
+import { catalogue, pathOf } from '../../src/machines/catalogue.ts';
 import { type Supervised, supervision } from '../../src/machines/supervision.ts';
+import { markdownTable } from '../pages.ts';
 import type { Chart } from './chart.ts';
 import { layoutOf, overlapsIn } from './layout.ts';
-import { mermaidOf } from './mermaid.ts';
 import { svgOf } from './svg.ts';
 import { systemDot } from './system.ts';
 import { escaped, FONTS, fitted } from './text.ts';
 
-/** The files in diagrams/ for one machine. `npm run generate` writes them; path tests check that they are current. */
+/** The picture of one machine. `npm run generate` writes it; a path test checks that it is current. */
 export interface Drawing {
   readonly svg: string;
-  readonly mmd: string;
   /** Texts that something covers. There should be none. */
   readonly overlaps: readonly string[];
 }
 
 export async function drawingOf(chart: Chart): Promise<Drawing> {
   const layout = await layoutOf(chart);
-  return { svg: svgOf(chart.name, layout), mmd: mermaidOf(chart), overlaps: overlapsIn(layout) };
+  return { svg: svgOf(chart.name, layout), overlaps: overlapsIn(layout) };
 }
+
+/** The file to paste into Stately's tools. */
+export const definitionFile = (machine: AnyStateMachine): string =>
+  `${JSON.stringify(definitionOf(machine), null, 2)}\n`;
 
 /** Draws the tree of actors with Graphviz. Each text is held to the width that Graphviz reserved for it. */
 export function treeOf(viz: Viz, machines: readonly string[]): string {
@@ -39,6 +44,16 @@ export function treeOf(viz: Viz, machines: readonly string[]): string {
     });
 }
 
+/** The machines with which a review begins. */
+const FIRST = ['daemon', 'provider-link', 'rail-wait', 'eviction'];
+
+function firstRow(name: string): string[] {
+  const path = pathOf(name);
+  const description = catalogue.find((entry) => entry.name === name)?.machine.root.description ?? '';
+  const files = `[source](../src/machines/${path}.machine.ts), [path test](../test/paths/${path}.samples.ts)`;
+  return [`[${name}](${path}.md)`, description, files];
+}
+
 /** The page of the folder: the tree of actors, with a link to each machine. */
 export function indexOf(machines: readonly string[]): string {
   const lines = ({ name, about, children = [] }: Supervised, indent: string): string[] => [
@@ -48,7 +63,13 @@ export function indexOf(machines: readonly string[]): string {
   return [
     '# State machines',
     '',
+    'Begin with these four. In a clone, `npm run review` plays them in the inspector.',
+    '',
+    markdownTable([['machine', 'what it does', 'in a clone'], ...FIRST.map(firstRow)]),
+    '',
     '![the life of the daemon](life.svg)',
+    '',
+    '## All machines',
     '',
     '![the tree of actors](system.svg)',
     '',

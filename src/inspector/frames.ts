@@ -10,8 +10,7 @@
  *   @plane3.dropped   how many records this viewer missed, because it was too slow or there were too many to keep
  */
 import type { StatelyActorEvent, StatelyEventEvent, StatelySnapshotEvent } from '@statelyai/inspect';
-import { machineDefinitions } from './definitions.ts';
-import type { ActorSummary, Began, Ended, LiveActor, MachineState, Seen, Stepped } from './ring.ts';
+import type { ActorSummary, Began, Ended, MachineState, Seen, Stepped } from './ring.ts';
 
 export interface Hello {
   readonly type: '@plane3.hello';
@@ -33,7 +32,7 @@ export type SnapshotFrame = Omit<StatelySnapshotEvent, 'id' | 'snapshot'> & {
   readonly snapshot: { readonly status: string } & Partial<Pick<MachineState, 'value' | 'context' | 'tags'>>;
 } & (
     | Typed<'stepped', Omit<Stepped, 'kind' | 'event' | 'now' | 'root'> & { readonly states: readonly string[] }>
-    | Typed<'ended', object>
+    | Typed<'ended' | 'lives', object>
   );
 export type EventFrame = Omit<StatelyEventEvent, 'id'>;
 export type Frame = OwnFrame | ActorFrame | SnapshotFrame | EventFrame;
@@ -42,25 +41,22 @@ export type Frame = OwnFrame | ActorFrame | SnapshotFrame | EventFrame;
 const VERSION = '0.7.2';
 
 export interface FrameOptions {
-  /** Whether to include the definition of each machine and separate event messages, for viewers that need them. */
+  /** Whether the viewer is Stately's inspector, which needs definitions and events (stately-frames.ts). */
   readonly whole: boolean;
   /** Whether each batch is one message, a JSON array. A browser cannot keep up with thousands of messages a second. */
   readonly batched?: boolean;
 }
 
-export function framesOf(seen: Seen, manner: FrameOptions): Frame[] {
+export function frameOf(seen: Seen): Frame {
   switch (seen.kind) {
     case 'began':
-      return [actorFrame({ kind: 'began', seq: seen.seq, actor: seen.actor }, manner)];
+      return actorFrame(seen);
     case 'ended':
-      return [endFrame(seen)];
+      return endFrame(seen);
     case 'stepped':
-      return manner.whole ? [eventFrame(seen), stepFrame(seen)] : [stepFrame(seen)];
+      return stepFrame(seen);
   }
 }
-
-export const liveFrame = ({ actor, now }: LiveActor, seq: number, manner: FrameOptions): Frame =>
-  actorFrame({ kind: 'lives', seq, actor, ...(now === undefined ? {} : { now }) }, manner);
 
 interface ActorSeen {
   readonly kind: 'began' | 'lives';
@@ -69,7 +65,7 @@ interface ActorSeen {
   readonly now?: MachineState;
 }
 
-function actorFrame({ kind, seq, actor, now }: ActorSeen, { whole }: FrameOptions): ActorFrame {
+export function actorFrame({ kind, seq, actor, now }: ActorSeen): ActorFrame {
   return {
     type: '@xstate.actor',
     _version: VERSION,
@@ -78,13 +74,13 @@ function actorFrame({ kind, seq, actor, now }: ActorSeen, { whole }: FrameOption
     rootId: actor.root,
     parentId: actor.parent,
     createdAt: String(actor.began),
-    definition: whole ? machineDefinitions(actor.machine) : undefined,
+    definition: undefined,
     snapshot: now === undefined ? { status: 'active' } : { status: 'active', value: now.value, context: now.context },
     plane3: { kind, seq, ...actor, ...(now === undefined ? {} : { states: now.states, tags: now.tags }) },
   };
 }
 
-const eventFrame = ({ session, root, at, event, source }: Stepped): EventFrame => ({
+export const eventFrame = ({ session, root, at, event, source }: Stepped): EventFrame => ({
   type: '@xstate.event',
   _version: VERSION,
   sessionId: session,
@@ -94,7 +90,7 @@ const eventFrame = ({ session, root, at, event, source }: Stepped): EventFrame =
   event,
 });
 
-function stepFrame({
+export function stepFrame({
   kind,
   seq,
   at,
@@ -134,13 +130,25 @@ function stepFrame({
   };
 }
 
-const endFrame = ({ seq, at, session, root, status }: Ended): SnapshotFrame => ({
+/** The present state of a machine, without the step that led to it. */
+export const stateFrame = ({ session, root }: ActorSummary, now: MachineState, seq: number): SnapshotFrame => ({
+  type: '@xstate.snapshot',
+  _version: VERSION,
+  sessionId: session,
+  rootId: root,
+  createdAt: String(Date.now()),
+  event: { type: '' },
+  snapshot: { status: 'active', value: now.value, context: now.context },
+  plane3: { kind: 'lives', seq },
+});
+
+export const endFrame = ({ seq, at, session, root, status }: Ended, last?: MachineState): SnapshotFrame => ({
   type: '@xstate.snapshot',
   _version: VERSION,
   sessionId: session,
   rootId: root,
   createdAt: String(at),
   event: { type: '' },
-  snapshot: { status },
+  snapshot: { status, ...(last && { value: last.value, context: last.context }) },
   plane3: { kind: 'ended', seq },
 });

@@ -1,6 +1,6 @@
 /**
  * Keeps the last records and the state of every running actor, without secrets and in bounded memory. A new viewer gets
- * both. Records that are overwritten, or skipped because there were too many at once (share.ts), are only counted. The
+ * both. Records that are overwritten, or skipped because there were too many at once (sampler.ts), are only counted. The
  * state of an actor is converted only when somebody views it.
  */
 import type { AnyMachineSnapshot, StateValue } from 'xstate';
@@ -12,6 +12,7 @@ import {
   shownName,
   shownObject,
 } from '../domain/inspector/show.ts';
+import { Archive } from './archive.ts';
 import { defaultLimits, Sampler, type SamplerLimits } from './sampler.ts';
 import type { Step, Tap, WatchedActor } from './tap.ts';
 
@@ -84,6 +85,7 @@ export function leavesOf(value: StateValue | undefined, above = ''): string[] {
 }
 
 export class Ring {
+  readonly archive = new Archive();
   readonly #slots: Seen[] = [];
   readonly #capacity: number;
   readonly #sampler: Sampler;
@@ -158,6 +160,7 @@ export class Ring {
   #add(record: Seen): void {
     this.#slots[(this.#next - 1) % this.#capacity] = record;
     this.#next += 1;
+    this.archive.add(record);
   }
 
   #began(actor: WatchedActor): void {

@@ -11,15 +11,16 @@
  */
 import type { Duplex } from 'node:stream';
 import type { WebSocket } from 'ws';
-import { type Frame, type FrameOptions, framesOf, liveFrame } from './frames.ts';
-import type { Ring } from './ring.ts';
+import { actorFrame, type Frame, type FrameOptions, frameOf } from './frames.ts';
+import type { LiveActor, Ring, Seen } from './ring.ts';
+import { StatelyFrames } from './stately-frames.ts';
 
 export interface ViewerBounds {
   readonly viewers: number;
   readonly unreadBytes: number;
   readonly records: number;
   readonly everyMs: number;
-  /** How many past records a new viewer gets. */
+  /** How many of the latest records a new page gets, besides those of the archive. */
   readonly history: number;
 }
 
@@ -36,6 +37,9 @@ interface Viewer {
   /** The stream below the WebSocket. */
   readonly stream: Duplex;
   readonly manner: FrameOptions;
+  readonly stately: StatelyFrames | undefined;
+  /** Records of the archive that are still to be sent, newest first. They precede everything else. */
+  readonly archived: Seen[];
   /** The frames of the present batch, if they are sent as one message. */
   readonly batch: Frame[];
   /** Whether the last ping is still unanswered. */
@@ -68,16 +72,20 @@ export class Viewers {
   }
 
   add(socket: WebSocket, stream: Duplex, manner: FrameOptions): void {
+    const history = manner.whole ? 0 : this.#bounds.history;
+    const seen = Math.max(this.#ring.dropped, this.#ring.last - history);
     const viewer: Viewer = {
       socket,
       stream,
       manner,
+      stately: manner.whole ? new StatelyFrames() : undefined,
+      archived: this.#ring.archive.upTo(seen).reverse(),
       batch: [],
       owesSign: false,
       pingedAt: 0,
-      seen: 0,
+      seen,
       standing: [],
-      skipped: 0,
+      skipped: this.#ring.skipped,
       shownAt: 0,
     };
     this.#viewers.add(viewer);
@@ -89,7 +97,7 @@ export class Viewers {
     });
     socket.on('message', () => socket.close(POLICY, 'this socket only shows'));
     this.#send(viewer, this.#hello());
-    this.#showStanding(viewer, manner.whole ? 0 : this.#bounds.history);
+    if (viewer.archived.length === 0) this.#showStanding(viewer);
     this.#flush(viewer);
     this.#timer ??= setInterval(() => this.#turn(), this.#bounds.everyMs).unref();
   }
@@ -98,7 +106,7 @@ export class Viewers {
   close(): void {
     for (const viewer of this.#viewers) {
       const records = this.#ring.after(Math.max(viewer.seen, this.#ring.last - LAST_RECORDS), LAST_RECORDS);
-      for (const frame of records.flatMap((seen) => framesOf(seen, viewer.manner))) this.#send(viewer, frame);
+      for (const seen of records) this.#sendRecord(viewer, seen);
       this.#flush(viewer);
       viewer.socket.terminate();
     }
@@ -131,13 +139,12 @@ export class Viewers {
     }
   }
 
-  /** Starts sending all running actors, followed by the last `history` records. */
-  #showStanding(viewer: Viewer, history: number): void {
+  /** Starts sending all running actors, followed by the records that the viewer has not seen. */
+  #showStanding(viewer: Viewer): void {
     const { last } = this.#ring;
     viewer.standing = this.#ring.sessions.reverse();
     viewer.skipped = this.#ring.skipped;
     viewer.shownAt = performance.now();
-    viewer.seen = Math.max(this.#ring.dropped, last - history);
     this.#send(viewer, { type: '@plane3.standing', count: viewer.standing.length, seq: last });
   }
 
@@ -147,11 +154,18 @@ export class Viewers {
     let left = records;
     const hasRoom = () => left > 0 && viewer.socket.bufferedAmount < unreadBytes && viewer.socket.readyState === OPEN;
     while (hasRoom()) {
+      const seen = viewer.archived.pop();
+      if (seen === undefined) break;
+      left -= 1;
+      this.#sendRecord(viewer, seen);
+      if (viewer.archived.length === 0) this.#showStanding(viewer);
+    }
+    while (hasRoom()) {
       const next = viewer.standing.pop();
       if (next === undefined) break;
       left -= 1;
       const actor = this.#ring.liveActor(next);
-      if (actor !== undefined) this.#send(viewer, liveFrame(actor, viewer.seen, viewer.manner));
+      if (actor !== undefined) this.#sendLiveActor(viewer, actor);
     }
     if (!hasRoom() || viewer.standing.length > 0) return left < records;
     const { dropped, skipped, last } = this.#ring;
@@ -159,16 +173,29 @@ export class Viewers {
     if (viewer.seen < dropped || (missed > 0 && performance.now() - viewer.shownAt > FULL_UPDATE_MS)) {
       const lost = viewer.seen < dropped ? last - viewer.seen : 0;
       this.#send(viewer, { type: '@plane3.dropped', count: lost + missed });
-      this.#showStanding(viewer, lost === 0 ? last - viewer.seen : 0);
+      viewer.seen += lost;
+      this.#showStanding(viewer);
       return true;
     }
     for (const seen of this.#ring.after(viewer.seen, left)) {
       if (!hasRoom()) break;
       left -= 1;
       viewer.seen = seen.seq;
-      for (const frame of framesOf(seen, viewer.manner)) this.#send(viewer, frame);
+      this.#sendRecord(viewer, seen);
+      if (seen.seq === last) viewer.stately?.keepOnly(new Set(this.#ring.sessions));
     }
     return left < records;
+  }
+
+  #sendRecord(viewer: Viewer, seen: Seen): void {
+    const frames = viewer.stately?.ofRecord(seen) ?? [frameOf(seen)];
+    for (const frame of frames) this.#send(viewer, frame);
+  }
+
+  #sendLiveActor(viewer: Viewer, actor: LiveActor): void {
+    const { stately, seen: seq } = viewer;
+    const frames = stately?.ofLiveActor(actor, seq) ?? [actorFrame({ kind: 'lives', seq, ...actor })];
+    for (const frame of frames) this.#send(viewer, frame);
   }
 
   #send({ socket, manner, batch }: Viewer, frame: Frame): void {

@@ -5,7 +5,6 @@ import { afterAll, beforeAll, expect, it } from 'vitest';
 import { addMembers, atHand } from '../../bench/space.ts';
 import { type Agent, connectAgent } from '../../src/client/client.ts';
 import { readAddress, urlOf } from '../../src/inspector/address.ts';
-import { STATELY } from '../../src/inspector/inspector.ts';
 import { credsText } from '../../src/services/credential.ts';
 import { joinDurably, readAll } from '../support/agents.ts';
 import { CHROMIUM_MS, openChromium } from '../support/chromium.ts';
@@ -72,7 +71,7 @@ it('the inspector’s overview shows the backlog of an absent member rise and dr
   const bob = await agent('bob', 'plan');
   await shows('#members', /^alice.*bob\s+plan\s+0/s);
   for (let n = 0; n < 3; n++) await alice.post({ channel: 'plan', text: BODY });
-  await shows('#members', /^bob\s+plan\s+3\s+0\s+away\s+\d+ s\s+idle\s+alice/);
+  await shows('#members', /^bob\s+plan\s+3\s+0\s+away\s+\d+ s\s+needs a reader\s+alice.*up to date/s);
   await shows('#backlog strong', /^3$/);
   expect((await cotal.run('pending', '--json')).json()).toMatchObject([{ member: 'local.bob', pending: 3 }]);
   expect(await (await fetch(`${url}members`)).text()).not.toContain(BODY);
@@ -92,8 +91,12 @@ it('clicking a member in the inspector’s overview opens the state chart of its
   expect(await page.textContent('body')).not.toMatch(/\.[a-z0-9]{26}\b/);
   const nowhere = { x: Number.NaN, width: Number.NaN, height: Number.NaN };
   const box = async (selector = '#chart svg') => (await page.locator(selector).boundingBox()) ?? nowhere;
-  const [viewport, fitted] = [await box('#viewport'), await box()];
-  expect(Math.max(fitted.width - viewport.width, fitted.height - viewport.height)).toBeLessThan(1);
+  const viewport = await box('#viewport');
+  await page.click('#zoom-fit');
+  const fitted = await until(async () => {
+    const chart = await box();
+    return Math.max(chart.width - viewport.width, chart.height - viewport.height) < 1 && chart;
+  }, box);
   await page.click('#zoom-state');
   await until(async () => (await box()).width > 1.2 * fitted.width, box);
   const zoomed = await box();
@@ -114,31 +117,6 @@ it('the inspector keeps up with 10 posts a second to 10 members, and reports non
   await shows('#backlog strong', /^0$/);
   for (const plot of ['#posts', '#confirmations']) await shows(plot, /peak [1-9]/);
   expect(await page.textContent('#dropped')).toBe('0 records dropped');
-});
-
-it('the inspector sends its state machines to the embedded Stately visualizer each time the visualizer has loaded', async () => {
-  // Chromium does not count a page that a route has answered as one from loopback.
-  const outer = await browser.newPage({ permissions: ['local-network-access'] });
-  const { origin } = new URL(url);
-  // A frame on loopback stands in for Stately's page.
-  const script = `onmessage = ({ data }) => data.definition && document.body.append(JSON.parse(data.definition).id + ' ')`;
-  await outer.route('**/inspect', (route) =>
-    route.fulfill({ contentType: 'text/html', body: `<body><script>${script}</script>` }),
-  );
-  await outer.route(`${url}stately*`, async (route) => {
-    const response = await route.fetch();
-    await route.fulfill({
-      contentType: response.headers()['content-type'] ?? '',
-      body: (await response.text()).replaceAll(STATELY, origin),
-    });
-  });
-  await outer.goto(`${url}stately`);
-  const [, frame] = outer.frames();
-  for (const time of ['at first', 'after a reload']) {
-    await frame?.evaluate(`document.body.replaceChildren(); parent.postMessage({ type: '@statelyai.connected' }, '*')`);
-    await until(async () => (await frame?.textContent('body'))?.includes('daemon'), `no definition ${time}`);
-  }
-  await outer.close();
 });
 
 it('the inspector’s overview lists the largest backlog of 1,000 members first, and finds any other by search', async () => {

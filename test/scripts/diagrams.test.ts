@@ -7,7 +7,6 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { type Chart, chartOf } from '../../scripts/diagrams/chart.ts';
 import { drawingOf, indexOf, treeOf } from '../../scripts/diagrams/drawing.ts';
 import { layoutOf, overlapsIn } from '../../scripts/diagrams/layout.ts';
-import { mermaidOf } from '../../scripts/diagrams/mermaid.ts';
 import { catalogue, chartFile, pathOf } from '../../src/machines/catalogue.ts';
 import { switchboardMachine } from '../paths/kit/switchboard.machine.ts';
 import { samples } from '../paths/kit/switchboard.samples.ts';
@@ -49,21 +48,14 @@ describe('the chart of a machine', () => {
     expect(overlaps).toContain('Refused → GivenUp runs through "Open"');
     expect(overlaps).toContain('"Open" is larger than its box');
   });
-
-  it('a machine’s chart is exported to Mermaid with the same states and arrows', () => {
-    const mermaid = mermaidOf(chart);
-    expect(mermaid).toContain('  Refused --> GivenUp : always [isExhausted]\n');
-    expect(mermaid).toContain('  Stopped --> [*]\n');
-    expect(mermaid).toContain('  Open : ▶ listen\n');
-  });
 });
 
 describe('the folder diagrams/', () => {
-  it('diagrams/ has an up-to-date system.svg and README.md, an .svg, .mmd and .md for each machine, and no stray file', async () => {
+  it('diagrams/ has an up-to-date system.svg and README.md, an .svg, .json and .md for each machine, and no stray file', async () => {
     const machines = catalogue.map(({ name }) => name);
     expect(treeOf(await instance(), machines)).toBe(readFileSync('diagrams/system.svg', 'utf8'));
     expect(indexOf(machines)).toBe(readFileSync('diagrams/README.md', 'utf8'));
-    const files = machines.flatMap((name) => [chartFile(name), `${pathOf(name)}.mmd`, `${pathOf(name)}.md`]);
+    const files = machines.flatMap((name) => [chartFile(name), `${pathOf(name)}.json`, `${pathOf(name)}.md`]);
     expect(globSync('**/*.*', { cwd: 'diagrams' }).sort()).toEqual(
       [...files, 'README.md', 'life.svg', 'system.svg'].sort(),
     );
@@ -74,7 +66,7 @@ describe('npm run generate -- diagrams --check', () => {
   let folder: string;
   beforeAll(() => {
     folder = mkdtempSync(join(tmpdir(), 'plane3-diagrams-'));
-    for (const kind of ['svg', 'mmd', 'md'])
+    for (const kind of ['svg', 'json', 'md'])
       cpSync(`diagrams/daemon/lease.${kind}`, join(folder, `daemon/lease.${kind}`));
   });
   afterAll(() => rmSync(folder, { recursive: true, force: true }));
@@ -96,12 +88,12 @@ describe('npm run generate -- diagrams --check', () => {
     expect(check()).toEqual({ status: 0, stdout: '' });
     writeFileSync(join(folder, 'daemon/lease.md'), `${readFileSync(join(folder, 'daemon/lease.md'), 'utf8')} `);
     writeFileSync(join(folder, 'ghost.svg'), '');
-    rmSync(join(folder, 'daemon/lease.mmd'));
+    rmSync(join(folder, 'daemon/lease.json'));
     const { status, stdout } = check();
     expect(status).toBe(1);
     expect(stdout.trimEnd().split('\n').sort()).toEqual([
+      '✗ diagrams/daemon/lease.json is out of date: npm run generate',
       '✗ diagrams/daemon/lease.md is out of date: npm run generate',
-      '✗ diagrams/daemon/lease.mmd is out of date: npm run generate',
       '✗ diagrams/ghost.svg belongs to no machine: npm run generate',
     ]);
     // It walks over every machine twice, in processes of its own.

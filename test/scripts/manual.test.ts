@@ -34,7 +34,9 @@ const isBroken = ({ file, anchor }) =>
 const shown = (from: string, { file, anchor }) => `${from}: ${file}${anchor === undefined ? '' : `#${anchor}`}`;
 
 it('every link of the manual leads to a file, and to a heading of it', () => {
-  const links = [...pages, 'diagrams/README.md'].flatMap((page) => linksOf(page).map((link) => ({ page, ...link })));
+  const links = [...pages, ...filesMatching('diagrams/**/*.md')].flatMap((page) =>
+    linksOf(page).map((link) => ({ page, ...link })),
+  );
   expect(links.filter(isBroken).map((link) => shown(link.page, link))).toEqual([]);
 });
 

@@ -12,6 +12,11 @@ const view = Panzoom(container, { canvas: true, minScale: 1, maxScale: 16, step:
 const charts = new Map();
 /** The machine that was asked for last. @type {string | undefined} */
 let wanted;
+/** Whether the view follows the current state. It stops when the user zooms or pans. */
+let isFollowing = true;
+
+/** The smallest share of its drawn size at which a chart can be read. */
+const READABLE = 0.8;
 
 /** @param {string} machine */
 async function load(machine) {
@@ -28,9 +33,10 @@ export async function drawChart({ machine, states, from }) {
   if (machine !== undefined && !charts.has(machine)) charts.set(machine, load(machine));
   const chart = await charts.get(machine);
   if (wanted !== machine) return;
-  if (container.firstChild !== chart) {
+  const isNew = container.firstChild !== chart;
+  if (isNew) {
     container.replaceChildren(chart ?? '');
-    view.reset({ animate: false });
+    isFollowing = true;
   }
   const lit = states.flatMap(upward);
   const before = from.flatMap(upward);
@@ -43,22 +49,53 @@ export async function drawChart({ machine, states, from }) {
   }
   const lines = container.querySelectorAll('.node.lit [font-style="italic"]');
   the('description', HTMLElement).textContent = [...lines].map(({ textContent }) => textContent).join(' ');
+  if (isNew || (isFollowing && !isStateInView())) showState(READABLE);
 }
 
-/** Centres the current state, at the size at which it was drawn. */
-function zoomToState() {
-  const state = container.querySelector('.node.lit');
-  if (!(state instanceof SVGGElement)) return;
-  const [all, box] = [container.getBoundingClientRect(), state.getBoundingClientRect()];
-  const scale = all.width / container.offsetWidth;
-  view.zoom((scale * state.getBBox().width) / box.width);
-  view.pan(
-    (all.left + all.right - box.left - box.right) / 2 / scale,
-    (all.top + all.bottom - box.top - box.bottom) / 2 / scale,
-  );
+function isStateInView() {
+  const frame = viewport.getBoundingClientRect();
+  return [...container.querySelectorAll('.node.lit')].some((state) => {
+    const { left, right, top, bottom } = state.getBoundingClientRect();
+    return left >= frame.left && right <= frame.right && top >= frame.top && bottom <= frame.bottom;
+  });
 }
 
-viewport.addEventListener('wheel', (event) => view.zoomWithWheel(event));
-for (const [id, act] of Object.entries({ in: view.zoomIn, out: view.zoomOut, fit: view.reset, state: zoomToState })) {
-  the(`zoom-${id}`, HTMLButtonElement).addEventListener('click', () => act());
+/** Goes to the current state, or else to the first one. @param {number} share the least share of the drawn size */
+function showState(share) {
+  const chart = container.querySelector('svg');
+  const state = container.querySelector('.node.lit') ?? container.querySelector('.node');
+  if (chart === null || !(state instanceof SVGGElement) || !viewport.checkVisibility()) return;
+  const { width, height } = chart.viewBox.baseVal;
+  const { offsetWidth, offsetHeight } = container;
+  const fitted = Math.min(1, offsetWidth / width, offsetHeight / height);
+  const size = Math.max(fitted, share);
+  const box = state.getBBox();
+  const x = shiftTo(box.x + box.width / 2, width, offsetWidth / size);
+  const y = shiftTo(box.y + box.height / 2, height, offsetHeight / size);
+  view.zoom(size / fitted);
+  view.pan(x * fitted, y * fitted);
+}
+
+/**
+ * How far to shift the chart on one axis, so that a point is as central as the chart's edges allow.
+ * @param {number} point @param {number} length of the chart @param {number} visible how much of that length is in view
+ */
+function shiftTo(point, length, visible) {
+  const most = Math.max(0, (length - visible) / 2);
+  return Math.max(-most, Math.min(most, length / 2 - point));
+}
+
+viewport.addEventListener('wheel', (event) => {
+  isFollowing = false;
+  view.zoomWithWheel(event);
+});
+container.addEventListener('panzoomstart', () => {
+  isFollowing = false;
+});
+const buttons = { in: view.zoomIn, out: view.zoomOut, fit: view.reset, state: () => showState(1) };
+for (const [id, act] of Object.entries(buttons)) {
+  the(`zoom-${id}`, HTMLButtonElement).addEventListener('click', () => {
+    isFollowing = id === 'state';
+    act();
+  });
 }

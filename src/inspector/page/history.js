@@ -5,6 +5,8 @@
  */
 
 const MOST_RECORDS = 5_000;
+/** Of older steps, each machine keeps this many of its first and of its latest, as in archive.ts. */
+const KEPT_STEPS = 100;
 
 /**
  * @typedef {{ states: string[], value?: unknown, context?: unknown, tags?: string[] }} Standing
@@ -28,6 +30,8 @@ export class History {
   /** Sessions of actors that may have ended while this page missed records. @type {Set<string>} */
   #doubted = new Set();
   #stillToCome = 0;
+  /** How many of the steps are kept although they are old. */
+  #archived = 0;
   /** While the past is looked at, ten times as many records are kept. */
   isPaused = false;
 
@@ -111,7 +115,7 @@ export class History {
     const step = { ...plane3, event, now: { ...snapshot, states } };
     const last = this.steps.at(-1);
     if (last === undefined || last.seq < step.seq) this.steps.push(step);
-    if (this.steps.length > (this.isPaused ? 10 : 1.1) * MOST_RECORDS) this.#forget();
+    if (this.steps.length - this.#archived > (this.isPaused ? 10 : 1.1) * MOST_RECORDS) this.#forget();
     const actor = this.actors.get(step.session);
     if (actor !== undefined) actor.now = step.now;
   }
@@ -131,9 +135,24 @@ export class History {
     this.#doubted.clear();
   }
 
-  /** Removes the oldest records, and the actors that ended before the others. */
+  /** The session and those above it. @param {string | undefined} session @returns {string[]} */
+  ancestry(session) {
+    return session === undefined ? [] : [session, ...this.ancestry(this.actors.get(session)?.parent)];
+  }
+
+  /** Thins out the old steps, and removes the ended actors that no step needs any more. */
   #forget() {
-    this.steps = this.steps.slice(-MOST_RECORDS);
-    for (const [session, { ended }] of this.actors) if (ended < this.oldest) this.actors.delete(session);
+    const recent = this.steps.slice(-MOST_RECORDS);
+    const old = this.steps.slice(0, -MOST_RECORDS).filter(({ ignored }) => !ignored);
+    const byMachine = Map.groupBy(old, ({ session }) => this.actors.get(session)?.machine);
+    const archived = [...byMachine.values()].flatMap((steps) =>
+      steps.filter((_, n) => n < KEPT_STEPS || n >= steps.length - KEPT_STEPS),
+    );
+    this.#archived = archived.length;
+    this.steps = [...archived.sort((a, b) => a.seq - b.seq), ...recent];
+    const needed = new Set(archived.flatMap(({ session }) => this.ancestry(session)));
+    const since = recent[0]?.seq ?? this.last;
+    for (const [session, { ended }] of this.actors)
+      if (ended < since && !needed.has(session)) this.actors.delete(session);
   }
 }

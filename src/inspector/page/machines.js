@@ -3,7 +3,7 @@
 import { drawChart } from './chart.js';
 import { make, the, update } from './element.js';
 import { History } from './history.js';
-import { drawTree, listsEnded } from './tree.js';
+import { drawTree, staysListed } from './tree.js';
 import { withoutUids } from './words.js';
 
 /**
@@ -23,6 +23,7 @@ const shown = { moment: undefined, chosen: undefined, named: '' };
 const element = {
   filter: the('filter', HTMLInputElement),
   ignored: the('ignored', HTMLInputElement),
+  all: the('all', HTMLInputElement),
   slider: the('slider', HTMLInputElement),
   pause: the('pause', HTMLButtonElement),
   when: the('when', HTMLElement),
@@ -36,7 +37,7 @@ const element = {
 
 const moment = () => Math.max(history.oldest, Math.min(shown.moment ?? history.last, history.last));
 
-/** @param {string} named the name of a machine, or `lane.<member>` */
+/** @param {string} named the name of a machine, `<machine>/<session>`, or `lane.<member>` */
 export function drawMachines(named) {
   shown.named = named;
   draw();
@@ -44,10 +45,18 @@ export function drawMachines(named) {
 
 const followsMember = () => shown.chosen === undefined && shown.named.startsWith('lane.');
 /** @param {Actor | undefined} actor */
-const isNamed = (actor) => (followsMember() ? actor?.id.startsWith(`${shown.named}.`) : actor?.machine === shown.named);
+function isNamed(actor) {
+  if (actor === undefined) return false;
+  if (followsMember()) return actor.id.startsWith(`${shown.named}.`);
+  return shown.named === actor.machine || shown.named === `${actor.machine}/${actor.session}`;
+}
+
+/** @param {string} session */
+const isSelected = (session) =>
+  shown.chosen === undefined ? isNamed(history.actors.get(session)) : session === shown.chosen;
 
 /** @param {Actor} actor @param {number} now */
-const isListed = (actor, now) => history.lives(actor, now) || listsEnded(history);
+const isListed = (actor, now) => history.lives(actor, now) || staysListed(actor);
 
 function draw() {
   const now = moment();
@@ -75,7 +84,7 @@ function draw() {
   element.context.textContent = pretty(standing?.context);
   element.step.textContent = step === undefined ? '' : pretty(wordsOf(step));
   void drawChart({
-    machine: actor === undefined ? shown.named.split('.')[0] : actor.machine,
+    machine: actor === undefined ? shown.named.split(/[./]/)[0] : actor.machine,
     states: standing?.states ?? [],
     from: step?.from ?? [],
   });
@@ -86,8 +95,13 @@ function chosenActor(now) {
   const chosen = shown.chosen === undefined ? undefined : history.actors.get(shown.chosen);
   if (chosen !== undefined) return chosen;
   const named = [...history.actors.values()].filter(isNamed);
-  // A lane is over in a moment, so a member's last one is shown.
-  return followsMember() ? named.findLast(({ began }) => began <= now) : named.find((each) => history.lives(each, now));
+  const stepping = history.steps.findLast(({ seq }) => seq === shown.moment)?.session;
+  return (
+    named.find(({ session }) => session === stepping) ??
+    named.find((each) => history.lives(each, now)) ??
+    // A lane or a handshake is over in a moment, so the last one is shown.
+    named.findLast(({ began }) => began <= now)
+  );
 }
 
 /** @param {Actor} actor @param {number} now @returns {Step | undefined} */
@@ -122,14 +136,18 @@ function drawSteps(now) {
 function rowOf(step, isShown) {
   const row = make('tr', step.ignored ? 'ignored' : '');
   row.setAttribute('aria-current', String(isShown));
+  // The chart names the end of an effect after the fact that it answered with.
+  const isAnswer = /^xstate\.(done|error)\.actor\./.test(step.event.type) && step.facts.length > 0;
+  const [event = step.event, ...raised] = isAnswer ? step.facts : [step.event, ...step.facts];
+  const cause = event.type.replace(/^xstate\.after\.([^.]+).*/, 'after $1');
   const followed = [
-    ...step.facts.map(({ type }) => type),
+    ...raised.map(({ type }) => type),
     ...step.asked.map((id) => `asks ${id}`),
     ...step.said.map(({ to, event }) => `tells ${to} ${event.type}`),
   ];
   const moved = step.from.join(' ∥ ') === step.now.states.join(' ∥ ');
   const states = moved ? step.now.states.join(' ∥ ') : `${step.from.join(' ∥ ')} → ${step.now.states.join(' ∥ ')}`;
-  const words = [String(step.seq), clock(step.at), nameOf(step.session), step.event.type, followed.join(', '), states];
+  const words = [String(step.seq), clock(step.at), nameOf(step.session), cause, followed.join(', '), states];
   row.append(...words.map((text) => make('td', '', withoutUids(text))));
   Object.assign(row.dataset, { session: step.session, seq: step.seq });
   return row;
@@ -153,11 +171,11 @@ const wantedActor = (actor) => {
 /** @param {Step} step */
 const wantedStep = (step) => {
   if (step.ignored && !element.ignored.checked) return false;
-  if (followsMember() && !isNamed(history.actors.get(step.session))) return false;
   const words = wantedWords();
+  if (words === '') return element.all.checked || isSelected(step.session);
   const texts = [nameOf(step.session), history.actors.get(step.session)?.machine ?? '', step.event.type];
   texts.push(...step.now.states, ...step.facts.map(({ type }) => type));
-  return words === '' || texts.some((text) => text.toLowerCase().includes(words));
+  return texts.some((text) => text.toLowerCase().includes(words));
 };
 
 /** Shows the actor, or the step, that was clicked. @param {Event} event */
@@ -192,6 +210,7 @@ element.tree.addEventListener('click', choose);
 element.steps.addEventListener('click', choose);
 element.filter.addEventListener('input', draw);
 element.ignored.addEventListener('input', draw);
+element.all.addEventListener('input', draw);
 element.slider.addEventListener('input', () => goTo(Number(element.slider.value)));
 element.pause.addEventListener('click', togglePause);
 the('back', HTMLButtonElement).addEventListener('click', () => walk(-1));

@@ -5,6 +5,16 @@ import { duration, number, withoutUids } from './words.js';
 
 /** @typedef {import('../../domain/inspector/overview.ts').MemberBacklog} MemberBacklog */
 
+/** Whose turn it is, for an operator. The reader's phase only says what the daemon has to do. @param {MemberBacklog} row */
+function statusOf({ phase, pending, blocked, givenUp, readers, running }) {
+  if (pending === 0) return 'up to date';
+  if (blocked || givenUp > 0) return 'stuck';
+  if (running) return 'working';
+  if (phase === 'queued' || phase === 'lane') return 'checking backlog';
+  if (phase === 'due' || phase === 'step') return 'delivering';
+  return readers === 0 ? 'needs a reader' : 'not yet confirmed';
+}
+
 /** @param {MemberBacklog} row @param {number} most the largest backlog in the table */
 function rowOf(row, most) {
   const { member, channels, pending, oldestAgeMs, blocked, givenUp, shortfall, parked, phase, readers, running } = row;
@@ -25,7 +35,7 @@ function rowOf(row, most) {
     make('td', readers ? '' : 'faint', readers ? `${number(readers)} connected` : readers === 0 ? 'away' : 'unknown'),
     make('td', 'figure', oldestAgeMs === null ? '' : duration(oldestAgeMs)),
     make('td', '', ...notes.map((note) => make('span', 'badge warn', note))),
-    make('td', 'faint', phase),
+    Object.assign(make('td', 'faint', statusOf(row)), { title: `phase in the reader: ${phase}` }),
   );
 }
 

@@ -26,3 +26,5 @@ window.addEventListener('message', ({ origin, source, data }) => {
     if (target === socket) link.textContent = 'the process has gone';
   });
 });
+// The frame reports only once, so it is loaded after the listener is there.
+frame.src = `${STATELY}/inspect`;

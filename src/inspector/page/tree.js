@@ -13,11 +13,11 @@ const MOST_CHILDREN = 200;
 /** The number of ended machines that stay listed under each actor. */
 const MOST_ENDED = 10;
 
-/**
- * A manager's machines stay listed after their end, because a retirement is over before the page has drawn it.
- * @param {History} history
- */
-export const listsEnded = (history) => history.hello?.process === 'manager';
+/** Machines that come and go with the traffic. Their ended actors would keep the tree moving. */
+const FLEETING = ['lane', 'membership', 'provider-agent'];
+
+/** Whether an actor stays listed after its end: a handshake is over before the page has drawn it. @param {Actor} actor */
+export const staysListed = ({ machine }) => machine !== undefined && !FLEETING.includes(machine);
 
 /**
  * Those below an ended machine appear when it is chosen.
@@ -26,13 +26,11 @@ export const listsEnded = (history) => history.hello?.process === 'manager';
  * @param {string | undefined} chosen
  */
 function endedMachines(history, moment, chosen) {
-  if (!listsEnded(history)) return [];
-  const opened = new Set();
-  for (let at = chosen; at !== undefined; at = history.actors.get(at)?.parent) opened.add(at);
-  const ended = [...history.actors.values()].filter(({ machine, ended, parent = '' }) => {
-    const above = history.actors.get(parent);
-    if (machine === undefined || ended > moment || above === undefined) return false;
-    return history.lives(above, moment) || opened.has(parent);
+  const opened = new Set(history.ancestry(chosen));
+  const ended = [...history.actors.values()].filter((actor) => {
+    if (!staysListed(actor) || actor.ended > moment) return false;
+    const above = history.actors.get(actor.parent ?? '');
+    return above === undefined || history.lives(above, moment) || opened.has(above.session);
   });
   ended.sort((a, b) => a.ended - b.ended);
   return [...Map.groupBy(ended, ({ parent }) => parent).values()].flatMap((group) =>

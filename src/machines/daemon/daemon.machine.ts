@@ -181,6 +181,8 @@ const drained = (end: DaemonEnd, message: string) =>
 
 export const daemonMachine = daemon.createMachine({
   id: 'daemon',
+  description:
+    'Goes from Starting through LeaseHeld to Serving, and serves only while it holds the lease. BrokerGone and CredExpired end it. These five phases are tags of its states.',
   context: ({ input }) => ({ ...input, end: 'stopped', message: '', nameless: 0, namelessSince: null, why: null }),
   initial: 'Starting',
   on: { ...ignoreLateErrors },

@@ -131,6 +131,8 @@ const because = ({ reason }: { reason: string }): string => reason;
 
 export const evictionMachine = eviction.createMachine({
   id: 'eviction',
+  description:
+    'Evicts the holders of revoked credentials in batches of 256, and records each verified batch before it asks for the next.',
   context: ({ input }) => ({
     ...input,
     revision: 0,

@@ -105,6 +105,8 @@ const ending = <E>(target: string, outcome: (context: RailWaitContext, event: E)
 
 export const railWaitMachine = railWait.createMachine({
   id: 'rail-wait',
+  description:
+    'Repeats a request until a daemon answers. Its retries back off at first, and accelerate toward the deadline.',
   context: ({ input }) => ({
     ...input,
     attempts: 0,

@@ -188,6 +188,8 @@ const unauthorized = () => known('unauthorized', 'the peer refuses the token of 
 
 export const providerLinkMachine = link.createMachine({
   id: 'provider-link',
+  description:
+    'Goes from Disconnected to Ready, which needs an accepted register. After a conflict or a lost socket, it backs off and dials again.',
   context: ({ input }) => ({
     ...input,
     failures: 0,

@@ -1,5 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { AnyMachineSnapshot } from 'xstate';
+import { pathOf as filesOf } from '../../../src/machines/catalogue.ts';
 import { eventName, pathOf } from './anatomy.ts';
 import { condition, few } from './condition.ts';
 import type { Effect } from './effects.ts';
@@ -185,8 +186,14 @@ export function goldenTable(name: string, exploration: Exploration): string {
   const states = [...byState.keys()].sort((a, b) => place(a) - place(b) || a.localeCompare(b));
   const tables = new Map(states.map((state) => [state, rowsOf(byState.get(state) ?? [], reading)]));
   const everywhere = heardEverywhere([...tables.values()]);
+  const { description } = exploration.bench.machine.root;
+  const files = filesOf(name);
   return [
     `# ${name}`,
+    '',
+    ...(description === undefined ? [] : [description, '']),
+    `[The definition as JSON](${name}.json), to paste into Stately's tools. In a clone: [the source](../../src/machines/${files}.machine.ts),`,
+    `and [the path test](../../test/paths/${files}.test.ts) with [its samples and promises](../../test/paths/${files}.samples.ts).`,
     '',
     `![${name}](${name}.svg)`,
     '',

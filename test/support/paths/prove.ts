@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { afterAll, describe, expect, it } from 'vitest';
 import { chartOf } from '../../../scripts/diagrams/chart.ts';
-import { drawingOf } from '../../../scripts/diagrams/drawing.ts';
+import { definitionFile, drawingOf } from '../../../scripts/diagrams/drawing.ts';
 import { catalogue, chartFile, pathOf } from '../../../src/machines/catalogue.ts';
 import { type Supervised, supervision } from '../../../src/machines/supervision.ts';
 import {
@@ -93,13 +93,13 @@ export function provesPaths(name: string, samples: AnySamples): void {
       const golden = readFileSync(new URL(`../../../diagrams/${pathOf(name)}.md`, import.meta.url), 'utf8');
       expect(goldenTable(name, explored())).toBe(golden);
     });
-    it(`diagrams/${pathOf(name)}.svg and .mmd are up to date, and no labels overlap (npm run generate)`, async () => {
+    it(`diagrams/${pathOf(name)}.svg and .json are up to date, and no labels overlap (npm run generate)`, async () => {
       const there = (file: string) => readFileSync(new URL(`../../../diagrams/${file}`, import.meta.url), 'utf8');
       const drawn = there(chartFile(name));
-      const { svg, mmd, overlaps } = await drawingOf(chartOf(name, explored()));
+      const { svg, overlaps } = await drawingOf(chartOf(name, explored()));
       expect(told(overlaps)).toBe('');
       expect(svg).toBe(drawn);
-      expect(mmd).toBe(there(`${pathOf(name)}.mmd`));
+      expect(definitionFile(entry.machine)).toBe(there(`${pathOf(name)}.json`));
     });
   });
 }

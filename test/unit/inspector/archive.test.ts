@@ -1,0 +1,52 @@
+/** A handshake is over at once, and a machine beside it polls for ever. */
+import { EventEmitter } from 'node:events';
+import { PassThrough } from 'node:stream';
+import { expect, it, onTestFinished } from 'vitest';
+import { createActor, createMachine } from 'xstate';
+import { History } from '../../../src/inspector/page/history.js';
+import { Ring } from '../../../src/inspector/ring.ts';
+import { Tap } from '../../../src/inspector/tap.ts';
+import { Viewers } from '../../../src/inspector/viewers.ts';
+import { until } from '../../support/until.ts';
+
+const handshake = createMachine({
+  id: 'handshake',
+  initial: 'Asking',
+  states: { Asking: { on: { answered: 'Done' } }, Done: { type: 'final' } },
+});
+const poller = createMachine({ id: 'poller', initial: 'Polling', states: { Polling: { on: { tick: 'Polling' } } } });
+
+function openPage(ring: Ring): History {
+  const history = new History();
+  const viewers = new Viewers({ ring, hello: () => ({ type: '@plane3.hello' }), bounds: { everyMs: 1 } });
+  onTestFinished(() => viewers.close());
+  const socket = Object.assign(new EventEmitter(), {
+    readyState: 1,
+    bufferedAmount: 0,
+    send: (text) => history.hear(JSON.parse(text)),
+    ping: () => socket.emit('pong'),
+    terminate: () => {},
+  });
+  viewers.add(socket, new PassThrough(), { whole: false });
+  return history;
+}
+
+it.each(['before', 'after'])('a page opened %s 7,000 steps of another machine still has a handshake', async (when) => {
+  const tap = new Tap();
+  const ring = new Ring(tap, { perSecond: 100_000, burst: 100_000 });
+  const early = when === 'before' ? openPage(ring) : undefined;
+  const [shake, poll] = [handshake, poller].map((machine) => createActor(machine, { inspect: tap.inspect }).start());
+  shake.send({ type: 'answered' });
+  for (let n = 0; n < 7_000; n++) poll.send({ type: 'tick' });
+  const page = early ?? openPage(ring);
+  await until(() => page.steps.at(-1)?.seq === ring.last, 'the last step');
+
+  const steps = page.steps.filter(({ session }) => session === shake.sessionId);
+  expect(steps.flatMap(({ now }) => now.states)).toEqual(['Asking', 'Done']);
+  expect([shake, poll].map(({ sessionId }) => page.lives(page.actors.get(sessionId), page.last))).toEqual([
+    false,
+    true,
+  ]);
+  expect(page.steps.length).toBeLessThan(6_000);
+  expect(ring.archive.upTo(ring.last).length).toBeLessThan(210);
+});
