@@ -21,6 +21,8 @@ for (const command of ['post', 'ask', 'inbox']) {
 remove('dist/worker');
 const { writeProject } = await import('../dist/provider/server/project.js');
 await writeProject('dist/worker', resolve('src/provider/cloudflare'));
-// The demo needs a checkout.
-const examples = readdirSync('examples').filter((name) => name.endsWith('.ts') && name !== 'demo.ts');
+// The demo and the review need a checkout.
+const examples = readdirSync('examples').filter(
+  (name) => name.endsWith('.ts') && !['demo.ts', 'review.ts'].includes(name),
+);
 buildSync({ entryPoints: examples.map((name) => `examples/${name}`), outdir: 'dist/examples', target: 'node20' });
