@@ -17,6 +17,7 @@ const TOOLS: Readonly<Record<string, Readonly<Record<string, Tool>>>> = {
   generate: {
     diagrams: { about: 'diagrams/, from the machines (--machine NAME)', always: true },
     commands: { about: 'docs/reference/commands.md, from the help', always: true },
+    libraries: { about: 'docs/reference/plane3*.md, from the type declarations', always: true },
     errors: { about: 'docs/reference/errors.md', always: true },
     'log-events': { about: 'docs/reference/log-events.md', always: true },
     metrics: { about: 'docs/reference/metrics.md and deploy/grafana.json', always: true },

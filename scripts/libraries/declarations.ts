@@ -1,0 +1,115 @@
+/** Reads emitted `.d.ts` files: what a module exports, and where each name is declared. */
+import { readFileSync } from 'node:fs';
+import { dirname, resolve } from 'node:path';
+import { type ESTree, parseSync, Visitor } from 'vite';
+
+export interface Declaration {
+  readonly name: string;
+  readonly file: string;
+  readonly isType: boolean;
+  /** With its comment, and with all overloads. */
+  text: string;
+  /** The types that it names. */
+  readonly mentions: string[];
+}
+
+/** A name of another module, or of the same one. `file` is undefined for a package. */
+interface Origin {
+  readonly file: string | undefined;
+  readonly name: string;
+}
+
+interface Module {
+  readonly declared: Map<string, Declaration>;
+  readonly imported: Map<string, Origin>;
+  readonly exported: Map<string, Origin>;
+}
+
+/** A longer type was inferred by the compiler, as that of a machine is, and tells a reader nothing. */
+const LONGEST_TYPE = 500;
+
+const modules = new Map<string, Module>();
+
+/** By the exported name. What is marked `@internal` has no declaration, and is left out. */
+export function exportsOf(file: string): Map<string, Declaration> {
+  const found = new Map<string, Declaration>();
+  for (const name of moduleOf(file).exported.keys()) {
+    const declaration = exportedAs({ file, name });
+    if (declaration !== undefined) found.set(name, declaration);
+  }
+  return found;
+}
+
+/** What a name means within a file. Undefined for a global name, and for one of a package. */
+export function declarationOf(file: string, name: string): Declaration | undefined {
+  const { declared, imported } = moduleOf(file);
+  return declared.get(name) ?? exportedAs(imported.get(name));
+}
+
+function exportedAs(wanted: Origin | undefined): Declaration | undefined {
+  if (wanted?.file === undefined) return undefined;
+  const origin = moduleOf(wanted.file).exported.get(wanted.name);
+  return origin?.file === wanted.file ? declarationOf(wanted.file, origin.name) : exportedAs(origin);
+}
+
+function moduleOf(file: string): Module {
+  const module = modules.get(file) ?? readModule(file);
+  modules.set(file, module);
+  return module;
+}
+
+function readModule(file: string): Module {
+  const source = readFileSync(file, 'utf8');
+  const { program, comments, errors } = parseSync(file, source);
+  if (errors.length > 0) throw new Error(`${file} cannot be parsed: ${errors[0]?.message}`);
+  const module: Module = { declared: new Map(), imported: new Map(), exported: new Map() };
+  for (const statement of program.body) {
+    const from = statement.source ? fileOf(statement.source.value, file) : file;
+    if (statement.type === 'ExportAllDeclaration' && from !== undefined) {
+      for (const name of moduleOf(from).exported.keys()) module.exported.set(name, { file: from, name });
+    }
+    for (const { local, imported, exported } of statement.specifiers ?? []) {
+      if (imported) module.imported.set(local.name, { file: from, name: imported.name });
+      if (exported) module.exported.set(exported.name, { file: from, name: local.name });
+    }
+    const node = statement.declaration ?? statement;
+    const name: string | undefined = (node.declarations?.[0] ?? node).id?.name;
+    if (name === undefined) continue;
+    if (node !== statement) module.exported.set(name, { file, name });
+    const isType = node.type === 'TSInterfaceDeclaration' || node.type === 'TSTypeAliasDeclaration';
+    const declaration = module.declared.get(name) ?? { name, file, isType, text: '', mentions: [] };
+    module.declared.set(name, declaration);
+    const comment = comments.find(({ end }) => end + 1 === statement.start);
+    if (comment !== undefined) declaration.text += source.slice(comment.start, statement.start);
+    const code = codeOf(node, source);
+    declaration.text += `${code}\n`;
+    declaration.mentions.push(...typesIn({ ...program, body: [node] }).filter((type) => code.includes(type)));
+  }
+  return module;
+}
+
+const fileOf = (specifier: string, importer: string): string | undefined =>
+  specifier.startsWith('.') ? resolve(dirname(importer), specifier.replace(/\.[jt]s$/, '.d.ts')) : undefined;
+
+function codeOf(node: ESTree.Declaration, source: string): string {
+  const type = node.returnType ?? node.declarations?.[0].id.typeAnnotation;
+  const typeText = type ? source.slice(type.start, type.end) : '';
+  const isInferred = typeText.length > LONGEST_TYPE && typeText.includes('import(');
+  const shownType = isInferred ? typeText.replace(/<.*/s, '<…>') : typeText;
+  return source
+    .slice(node.start, node.end)
+    .replace(typeText, () => shownType)
+    .replace(/^declare /, '')
+    .replaceAll(/import\("[^"]*"\)\./g, '')
+    .replaceAll(/^ *(#private|private .*);\n/gm, '');
+}
+
+function typesIn(program: ESTree.Program): string[] {
+  const names: (string | undefined)[] = [];
+  new Visitor({
+    TSTypeReference: ({ typeName }) => names.push(typeName.name),
+    TSTypeQuery: ({ exprName }) => names.push(exprName.name),
+    TSInterfaceHeritage: ({ expression }) => names.push(expression.name),
+  }).visit(program);
+  return names.filter((name) => name !== undefined);
+}
