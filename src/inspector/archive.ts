@@ -2,7 +2,7 @@
  * Keeps the first and the latest steps of each machine, with the starts and ends of their actors. So a machine that
  * polls cannot displace the handshakes of a start, as it does in the ring.
  */
-import type { Began, Ended, Seen, Stepped } from './ring.ts';
+import type { Began, Ended, Seen, Stepped } from './records.ts';
 
 /** How many of a machine's first steps are kept, and how many of its latest. The page keeps as many. */
 const KEPT_STEPS = 100;

@@ -10,7 +10,7 @@
  *   @plane3.dropped   how many records this viewer missed, because it was too slow or there were too many to keep
  */
 import type { StatelyActorEvent, StatelyEventEvent, StatelySnapshotEvent } from '@statelyai/inspect';
-import type { ActorSummary, Began, Ended, MachineState, Seen, Stepped } from './ring.ts';
+import type { ActorSummary, Began, Ended, MachineState, Seen, Stepped } from './records.ts';
 
 export interface Hello {
   readonly type: '@plane3.hello';

@@ -6,7 +6,7 @@ import type { ShownEvent } from '../domain/inspector/show.ts';
 import { catalogue } from '../machines/catalogue.ts';
 import { chartedEvents, definitionOf, isEndOfChild } from './definitions.ts';
 import { type ActorFrame, actorFrame, endFrame, eventFrame, type Frame, stateFrame, stepFrame } from './frames.ts';
-import type { Ended, LiveActor, MachineState, Seen, Stepped } from './ring.ts';
+import type { Ended, LiveActor, MachineState, Seen, Stepped } from './records.ts';
 
 interface Chart {
   readonly definition: string;

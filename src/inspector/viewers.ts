@@ -12,7 +12,8 @@
 import type { Duplex } from 'node:stream';
 import type { WebSocket } from 'ws';
 import { actorFrame, type Frame, type FrameOptions, frameOf } from './frames.ts';
-import type { LiveActor, Ring, Seen } from './ring.ts';
+import type { LiveActor, Seen } from './records.ts';
+import type { Ring } from './ring.ts';
 import { StatelyFrames } from './stately-frames.ts';
 
 export interface ViewerBounds {

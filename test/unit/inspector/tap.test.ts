@@ -11,7 +11,8 @@ import {
   setup,
   transition,
 } from 'xstate';
-import { Ring, type Seen, type Stepped } from '../../../src/inspector/ring.ts';
+import type { Seen, Stepped } from '../../../src/inspector/records.ts';
+import { Ring } from '../../../src/inspector/ring.ts';
 import { logSteps } from '../../../src/inspector/step-log.ts';
 import { Tap } from '../../../src/inspector/tap.ts';
 import { TestJournal } from '../../support/delivery/daemon.ts';
