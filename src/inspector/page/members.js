@@ -10,9 +10,9 @@ function statusOf({ phase, pending, blocked, givenUp, readers, running }) {
   if (pending === 0) return 'up to date';
   if (blocked || givenUp > 0) return 'stuck';
   if (running) return 'working';
-  if (phase === 'queued' || phase === 'lane') return 'checking backlog';
+  if (phase === 'queued' || phase === 'lane') return 'being checked';
   if (phase === 'due' || phase === 'step') return 'delivering';
-  return readers === 0 ? 'needs a reader' : 'not yet confirmed';
+  return readers === 0 ? 'needs a reader' : 'unconfirmed';
 }
 
 /** @param {MemberBacklog} row @param {number} most the largest backlog in the table */
