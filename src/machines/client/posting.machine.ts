@@ -48,13 +48,8 @@ const posting = setup({
 const failedLimit = ({ event }: { event: EffectFailed }): { limit: string } => ({
   limit: event.effect.slice(ROOM_WAIT.length),
 });
-const waitFailed = {
-  guard: { type: 'isOfWait', params: fact },
-  actions: [
-    { type: 'stopWait', params: failedLimit },
-    { type: 'lift', params: failedLimit },
-  ],
-} as const;
+const liftFailed = { type: 'lift', params: failedLimit } as const;
+const waitFailed = { guard: { type: 'isOfWait', params: fact }, actions: liftFailed } as const;
 const sendOn = { target: '#posting.Sending', actions: { type: 'allow', params: fact } } as const;
 
 export const postingMachine = posting.createMachine({
@@ -71,7 +66,7 @@ export const postingMachine = posting.createMachine({
         { type: 'lift', params: fact },
       ],
     },
-    'effect.failed': waitFailed,
+    'effect.failed': { actions: liftFailed },
   },
   states: {
     Sending: { tags: 'serving', on: { 'lead.used': 'Ahead' } },

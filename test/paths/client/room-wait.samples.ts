@@ -25,7 +25,7 @@ export const samples = samplesOf(roomWaitMachine, {
       { type: 'room.unknown' },
     ],
   },
-  clamp: ({ isOverdue }) => ({ isOverdue }),
+  clamp: ({ isOverdue, awaited }) => ({ isOverdue, awaited }),
   happy: [SENDING, `line.blocked → ${PATIENT}.Asking`, `${PATIENT}.Trying`, SENDING, 'line.idle → Passed'],
   promises: [
     {
@@ -52,6 +52,12 @@ export const samples = samplesOf(roomWaitMachine, {
       says: 'after that pause a post is tried',
       when: (step) => step.elapsed === 'tryAgain',
       holds: (step) => (did(step, 'admit') && step.after.is(`${PATIENT}.Trying`)) || 'room is never found',
+    },
+    {
+      clause: 'RW3',
+      says: 'every wait has a longest time',
+      when: (step) => step.before.is(SENDING) && step.heard('line.blocked'),
+      holds: (step) => step.armed('longestWait') || 'a slow writer holds the posts for ever',
     },
     {
       clause: 'RW3',
