@@ -340,6 +340,34 @@ describe('cotal provider', () => {
     rmSync(file);
   });
 
+  it('cotal provider refuses a mistyped key and that of another workspace at a restart, and keeps its stored token', async () => {
+    const plane = await openPlane();
+    const other = (await cotal.run('hosted', 'workspace', 'add', 'other', '--db', db(), '--json')).last();
+    const words = ['provider', '--url', plane.url, '--node-id', 'kept', '--agent', 'Kim', '--json'];
+    const withKey = (key) => cotalOf(mesh, { env: { COTAL_WORKSPACE_KEY: key } });
+    const right = withKey(plane.key);
+    const first = right.start(...words);
+    await until(() => plane.agent('Kim'), 'the hosted agent is registered');
+    first.child.kill('SIGTERM');
+    await first.ended;
+    await plane.post('for acme');
+
+    for (const [key, reason] of [
+      [other.key, /workspace_mismatch.*"other".*"acme"/s],
+      [`${plane.key}x`, /workspace_key_unknown.*COTAL_WORKSPACE_KEY/s],
+    ]) {
+      const ran = await withKey(key).run(...words);
+      expect([ran.code, ran.stderr]).toEqual([1, expect.stringMatching(reason)]);
+      expect(ran.stdout + ran.stderr).not.toMatch(/_live_|for acme/);
+    }
+    const again = right.start(...words);
+    await until(
+      () => again.lines.join().includes('for acme'),
+      () => again.lines,
+    );
+    await right.dispose();
+  });
+
   it('cotal provider exits 1 and says how to get a new token when its node is already registered but the token is lost', async () => {
     const { url, key } = await openPlane();
     const body = JSON.stringify({ node_id: 'lost', name: 'lost', kind: 'ws', role: 'broker', version: '1' });

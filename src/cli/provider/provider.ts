@@ -10,11 +10,13 @@ import { type Member, parsePrincipal, readMember } from '../../domain/names.ts';
 import { bridgedChannels, coverBridged, parseMap } from '../../domain/provider/bridge.ts';
 import { readLinkNumbers } from '../../domain/provider/link-numbers.ts';
 import type { HostPort } from '../../domain/servers.ts';
+import { terminalText } from '../../domain/terminal-text.ts';
 import { listAgents } from '../../manager/roster.ts';
 import { Bridge } from '../../provider/link/bridge.ts';
 import type { LinkHealth } from '../../provider/link/health.ts';
 import { checkNames, parseBase, startHostedLink, type TokenFrom } from '../../provider/link/hosted-link.ts';
 import type { Deliveries, Delivery } from '../../provider/link/ports.ts';
+import { KEY_REFUSALS } from '../../provider/link/workspace-key.ts';
 import { onceResolved } from '../../services/daemon/bind-name-wait.ts';
 import { meshKeys } from '../../services/local/auth-store.ts';
 import { systemClock } from '../../services/local/clock.ts';
@@ -137,6 +139,13 @@ async function runProvider(call: Call, flags: Flags): Promise<ExitCode> {
   await bridge?.close();
   await watch?.close();
   if (ended.end === 'stopped') return 0;
+  if (ended.failure && KEY_REFUSALS.includes(ended.failure.code)) {
+    call.out.remark(`  ${terminalText(ended.failure.message)}`);
+    call.out.remark(
+      '  The stored token is unchanged. Correct COTAL_WORKSPACE_KEY, or give the node of another workspace its own --node-id.',
+    );
+    return 1;
+  }
   if (ended.failure?.code === 'node_token_proof_required') call.out.remark(`  ${ended.failure.message}`);
   call.out.remark('  No message was lost. Run the command again with a valid token for the node.');
   return 1;

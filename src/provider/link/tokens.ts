@@ -10,6 +10,7 @@ import { z } from 'zod';
 import { newToken } from '../engine/keys.ts';
 import type { HttpTable } from './http.ts';
 import type { TokenSource } from './ports.ts';
+import { checkWorkspaceKey } from './workspace-key.ts';
 
 interface StoredAt {
   readonly origin: string;
@@ -57,11 +58,19 @@ export function madeTokens(of: {
     unstored = undefined;
     return { kind: 'token', token } as const;
   };
+  /** The stored token, once the peer has said that it is of the key's workspace. Until then, each attempt asks. */
+  let checked: string | undefined;
+  const reuse = async (token: string, signal: AbortSignal): ReturnType<TokenSource['read']> => {
+    if (token === checked) return { kind: 'token', token };
+    const check = await checkWorkspaceKey(table, { key: of.workspaceKey, token, signal });
+    if (check.kind === 'same') checked = token;
+    return check.kind === 'refused' ? check : { kind: 'token', token };
+  };
   return {
     async read({ renew, signal }) {
       if (unstored !== undefined) return keep(unstored);
       const kept = store.read(at);
-      if (kept !== undefined && kept !== proposed && !renew) return { kind: 'token', token: kept };
+      if (kept !== undefined && kept !== proposed && !renew) return reuse(kept, signal);
       const proof = kept ?? (await store.write({ ...at, token: newToken('nt_live') }));
       if (kept === undefined) proposed = proof;
       const answer = await table.call({
@@ -82,6 +91,7 @@ export function madeTokens(of: {
       const read = made.safeParse(answer.data).data;
       if (read === undefined) return { kind: 'unavailable', code: 'unreadable', message: 'the token cannot be read' };
       proposed = undefined;
+      checked = read.token;
       return read.token === proof ? { kind: 'token', token: proof } : keep({ token: read.token, before: proof });
     },
   };

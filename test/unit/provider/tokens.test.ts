@@ -28,10 +28,10 @@ it('two processes that save their provider plane tokens to the same file at once
 });
 
 /** Tokens of one node, over a store in memory. `fails`: what the next writes meet, in order. */
-function tokensOver(call: (proof: string | undefined) => HttpAnswer) {
+function tokensOver(call: (proof: string | undefined, bearer: string) => HttpAnswer) {
   const store = { token: undefined as string | undefined, fails: [] as (string | undefined)[] };
   const made = madeTokens({
-    table: { call: async ({ headers }) => call(headers?.['x-relaycast-node-token']) },
+    table: { call: async ({ headers, token }) => call(headers?.['x-relaycast-node-token'], token) },
     store: {
       read: () => store.token,
       write: async ({ token, before }) => {
@@ -71,3 +71,22 @@ it('when the provider plane’s reply to creating a node is lost, the retry succ
   expect(await read()).toEqual({ kind: 'token', token });
   expect(store.token).toBe(token);
 });
+
+it.each<HttpAnswer>([
+  { kind: 'unavailable', code: 'http_503' },
+  { kind: 'refused', status: 404, code: 'not_found' },
+  { kind: 'data', data: {} },
+])(
+  'a stored token is used after the answer %j about its workspace, and checked again at the next attempt',
+  async (unclear) => {
+    let isClear = false;
+    const { store, read } = tokensOver((_, bearer) =>
+      isClear ? { kind: 'data', data: { id: bearer, name: 'acme' } } : unclear,
+    );
+    store.token = 'nt_stored';
+    expect(await read()).toEqual({ kind: 'token', token: 'nt_stored' });
+    isClear = true;
+    expect(await read()).toMatchObject({ kind: 'refused', code: 'workspace_mismatch' });
+    expect(store.token).toBe('nt_stored');
+  },
+);
