@@ -43,6 +43,15 @@ it('a unit of a timer that always fails or hangs reaches its start limit, which 
   }
 });
 
+it.each(['cotal-backup@.service', 'cotal-standby-folder@.service'])(
+  '%s resets its start limit after a success',
+  (unit) => {
+    // Only after a oneshot does ExecStartPost wait for the success of the commands.
+    expect(setting(unit, 'Type')).toBe('oneshot');
+    expect(setting(unit, 'ExecStartPost')).toBe('-+systemctl reset-failed %n');
+  },
+);
+
 it("the worker's unit outlives a job that runs out of memory, and bounds the deliveries of one that kills it", () => {
   expect(setting('cotal-worker@.service', 'OOMPolicy')).toBe('continue');
   expect(setting('cotal-worker@.service', 'ExecStart')).toMatch(/ --max-deliveries \d+ /);
