@@ -36,7 +36,7 @@ export const groups: readonly Group[] = [
     needs: [programs('git')],
     files: [
       '**/cluster',
-      'cli/{adoption,backup,elections,outrun-nodes}',
+      'cli/{adoption,backup,elections,forgery-nodes,outrun-nodes}',
       'integration/daemon/late-commit',
       'integration/nats/replicas',
     ],

@@ -1,9 +1,10 @@
 /** eve posts with any headers, subjects and bodies. Nothing changes for alice and bob. The tests build on each other. */
 import { jetstream } from '@nats-io/jetstream';
 import fc from 'fast-check';
-import { beforeAll, beforeEach, expect, it } from 'vitest';
+import { beforeAll, beforeEach, expect, it, onTestFinished } from 'vitest';
 import { type Agent, type Message, textOf } from '../../src/client/client.ts';
 import { addAgent, type IssuedAgent } from '../../src/manager/embed.ts';
+import { readCreds } from '../../src/services/credential.ts';
 import { meshKeys } from '../../src/services/local/auth-store.ts';
 import { connectOnce } from '../../src/services/nats/connection/connect.ts';
 import { withStorage } from '../../src/services/storage/storage-connection.ts';
@@ -11,14 +12,18 @@ import { StoreLimit } from '../../src/services/storage/store-limit.ts';
 import { joinDurably } from '../support/agents.ts';
 import { bodyOf, forgeries, headWith, postRaw, type RawPost, subjectOf } from '../support/forger.ts';
 import { connectAsAnybody } from '../support/lease-history.ts';
+import { withStreams } from '../support/outrun.ts';
 import { reuseProcess } from '../support/reused-process.ts';
 import { RunningMesh } from '../support/running-mesh.ts';
 import { until } from '../support/until.ts';
 
 reuseProcess();
 
+const SEED = Number(process.env.FC_SEED ?? 1);
 const HISTORY = 20;
 const POSTS_IN_A_ROUND = 200;
+/** The broker stores it, but leaves it out of its counts and its index of subjects. */
+const UNINDEXED = { channel: 'team.\x7f', body: '{}' };
 const PATIENT = { waitMs: 60_000 };
 
 const mesh = new RunningMesh(['--history', `${HISTORY}`], {}, { manager: true });
@@ -52,7 +57,7 @@ const evePosts = (posts: readonly RawPost[]) => postRaw(mesh.url, issued.eve.cre
 
 /** Each round has other posts. They are not shrunk, because the store keeps them. */
 function eveForges(replyTo: string): Promise<void> {
-  const seed = fc.readConfigureGlobal().seed * 100 + rounds++;
+  const seed = SEED * 100 + rounds++;
   return evePosts(fc.sample(forgeries(replyTo), { seed, numRuns: POSTS_IN_A_ROUND, unbiased: true }));
 }
 
@@ -105,7 +110,8 @@ async function takeAsDeadWriter(): Promise<void> {
   connection.subscribe(inbox);
   connection.publish('$JS.API.CONSUMER.MSG.NEXT.CHAT_main.fanout', '{"batch":1000,"no_wait":true}', { reply: inbox });
   const writer = await jetstream(connection).consumers.get('CHAT_main', 'fanout');
-  await until(async () => (await writer.info()).num_pending === 0, 'the posts are not taken');
+  const { state } = await withStreams(mesh.ws, mesh.url, (streams) => streams.info('CHAT_main'));
+  await until(async () => (await writer.info()).delivered.stream_seq === state.last_seq, 'the posts are not taken');
   await connection.close();
 }
 
@@ -146,10 +152,16 @@ it('a reply with bob’s subject in a header is not from bob', async () => {
 });
 
 it('a carriage return in a subject stops neither the daemon nor a subscriber', async () => {
+  // This connection does not recover by a reconnect, as those of bob and the daemon would.
+  const subscriber = await connectOnce({ url: mesh.url, name: 'test', credential: readCreds(issued.bob.creds, 'bob') });
+  onTestFinished(() => subscriber.close());
+  const heard = subscriber.subscribe('cotal.main.chat.*.*.team.>');
+  await subscriber.flush();
   await evePosts([
     { channel: 'team.a\rb', body: '{}' },
     { channel: 'team.plan', reply: 'a\rb', body: '{}' },
   ]);
+  await until(() => heard.getReceived() === 2, 'the subscriber does not hear both posts', PATIENT.waitMs);
   await expectPlans();
 });
 
@@ -178,6 +190,7 @@ it('arbitrary posts change nothing without a daemon, and for the daemon that tak
   await alice.post(question('away'));
   const waiting = alice.ask(question('away'), { waitMs: 120_000 }).then(lineOf, String);
   await cotal('down delivery');
+  await evePosts(Array(300).fill(UNINDEXED));
   await eveForges('away');
   await alicePlans();
   await takeAsDeadWriter();
@@ -205,6 +218,8 @@ it('arbitrary posts change nothing across a backup and a restart', async () => {
 
 it('the operator sees arbitrary posts as those of their sender, and a purge removes them and no others', async () => {
   await eveForges('purge');
+  // They fill a whole file of the broker's store.
+  await evePosts(Array(20).fill({ ...UNINDEXED, body: 'x'.repeat(1_000_000) }));
   // With more than 1,024 subjects, the end of a stream is proven by naming them, and these fill several requests.
   await evePosts(Array.from({ length: 1_100 }, (_, n) => ({ channel: `team.${'y'.repeat(2_500)}${n}`, body: '{}' })));
   await expectPlans();
@@ -214,6 +229,11 @@ it('the operator sees arbitrary posts as those of their sender, and a purge remo
   expect(stdout).not.toMatch(/local\.(alice|bob)/);
 
   await cotal('purge --sender eve --yes');
+  const { state } = await withStreams(mesh.ws, mesh.url, (streams) =>
+    streams.info('CHAT_main', { subjects_filter: '>' }),
+  );
+  const ofPair = Object.entries(state.subjects).filter(([subject]) => !subject.includes('.eve.'));
+  expect(state.messages).toBe(ofPair.reduce((sum, [, count]) => sum + count, 0));
   const usage = await cotal('usage --by sender --json');
   expect(usage.stdout.match(/local\.\w+/g)?.sort()).toEqual(['local.alice', 'local.bob']);
   await expectPlans();

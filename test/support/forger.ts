@@ -1,14 +1,13 @@
 /** The agent eve, who posts within her grants but chooses every byte. Her texts are Latin-1: a character is a byte. */
-import { randomUUID } from 'node:crypto';
-import { connect, credsAuthenticator } from '@nats-io/transport-node';
 import fc from 'fast-check';
+import { readCreds } from '../../src/services/credential.ts';
+import { connectOnce } from '../../src/services/nats/connection/connect.ts';
 
 export interface RawPost {
   readonly channel: string;
   /** The whole block of headers, with its first line. */
   readonly head?: string;
   readonly body: string;
-  /** The end of its reply subject. Without one, the post has no reply subject. */
   readonly reply?: string;
 }
 
@@ -24,19 +23,31 @@ export function bodyOf(name: string, channel: string, replyTo?: string): string 
   return JSON.stringify({ id: '', ts: 1, space: 'main', from, channel, replyTo, parts });
 }
 
-function bytesOf({ channel, head, body, reply }: RawPost, inbox: string): Buffer {
-  const address = subjectOf('eve', channel) + (reply === undefined ? '' : ` ${inbox}.${reply}`);
-  const line = head ? `HPUB ${address} ${head.length} ${head.length + body.length}` : `PUB ${address} ${body.length}`;
-  return Buffer.from(`${line}\r\n${head ?? ''}${body}\r\n`, 'latin1');
+const addressOf = ({ channel, reply = '' }: RawPost): string => `${subjectOf('eve', channel)} ${reply}`;
+
+function bytesOf(post: RawPost): Buffer {
+  const { head = '', body } = post;
+  const size = head.length + body.length;
+  const line = head === '' ? `PUB ${addressOf(post)} ${size}` : `HPUB ${addressOf(post)} ${head.length} ${size}`;
+  return Buffer.from(`${line}\r\n${head}${body}\r\n`, 'latin1');
 }
 
 /** Resolves when CHAT has stored or refused them all. nats.js checks more than other clients, so its checks are left out. */
 export async function postRaw(url: string, creds: string, posts: readonly RawPost[]): Promise<void> {
-  const authenticator = credsAuthenticator(Buffer.from(creds));
-  const inboxPrefix = `_INBOX_${authenticator().nkey}`;
-  const connection = await connect({ servers: url, authenticator, inboxPrefix, reconnect: false });
+  const ca = /-----BEGIN CERTIFICATE.*END CERTIFICATE-----/s.exec(creds)?.[0];
+  const dial = () =>
+    connectOnce({ url, name: 'eve', credential: readCreds(creds, 'eve'), tls: ca && { ca }, timeoutMs: 30_000 });
+  const hasReturn = (post: RawPost): boolean => addressOf(post).includes('\r');
+  // The broker can misread a line with a carriage return, and then closes the connection.
+  for (const post of posts.filter(hasReturn)) {
+    const own = await dial();
+    own.protocol.sendCommand(bytesOf(post));
+    await Promise.any([own.flush(), own.closed()]);
+    await own.close();
+  }
+  const connection = await dial();
   try {
-    for (const post of posts) connection.protocol.sendCommand(bytesOf(post, `${inboxPrefix}.${randomUUID()}`));
+    for (const post of posts) if (!hasReturn(post)) connection.protocol.sendCommand(bytesOf(post));
     await connection.request(subjectOf('eve', 'to.nobody'), bodyOf('eve', 'to.nobody'), { timeout: 60_000 });
   } finally {
     await connection.close();
@@ -97,7 +108,7 @@ export function forgeries(replyTo: string): fc.Arbitrary<RawPost> {
       .tuple(headers, statusLine)
       .map(([some, status]) => headWith([...some, ['Nats-Subject', claimed]], status));
     const cut = fc.tuple(wellFormed, fc.integer({ min: 1, max: 6 })).map(([head, bytes]) => head.slice(0, -bytes));
-    const post = fc.record({
+    return fc.record({
       channel: fc.oneof(
         fc.constant(channel),
         oddEnd.map((end) => channel + end),
@@ -105,9 +116,10 @@ export function forgeries(replyTo: string): fc.Arbitrary<RawPost> {
       ),
       head: fc.oneof({ weight: 3, arbitrary: wellFormed }, { weight: 2, arbitrary: fc.constant('') }, cut, anyBytes),
       body: fc.oneof({ weight: 5, arbitrary: fc.constant(bodyOf(name, channel, replyTo)) }, anyBytes),
-      reply: fc.oneof(fc.constant(undefined), oddEnd),
+      reply: fc.oneof(
+        fc.constantFrom(undefined, claimed),
+        oddEnd.map((end) => `reply${end}`),
+      ),
     });
-    // For a carriage return beside headers, the broker closes the connection.
-    return post.filter(({ head, channel, reply }) => head === '' || !`${channel}${reply}`.includes('\r'));
   });
 }

@@ -1,6 +1,6 @@
 /** Hears the replies to all open questions of a client, with one subscription for each channel. */
 import { messageOf, Plane3Error } from '../../domain/errors/catalogue.ts';
-import { type Message, readPost } from '../../domain/wire/message.ts';
+import { type LiveMessage, type Message, readLivePost } from '../../domain/wire/message.ts';
 import { chatOfChannel } from '../../domain/wire/subjects.ts';
 import { watchOf } from '../../services/nats/connection/connection-watch.ts';
 import { listen } from '../../services/nats/connection/listening.ts';
@@ -97,9 +97,9 @@ export class ReplyListeners {
       subscription.bound = undefined;
     };
     const stopHearing = watchOf(link.connection).hear({ closed: lose, lost });
-    const message = (heard: { subject: string; data: Uint8Array }): void => {
+    const message = (heard: LiveMessage): void => {
       if (subscription.byId.size === 0) return;
-      const read = readPost(space, heard.subject, heard.data);
+      const read = readLivePost(space, heard);
       if (read.kind === 'post') this.offer(read.message);
     };
     const listening = listen(link.broker, { to: [{ subject, message }], lost: lose });

@@ -5,7 +5,7 @@
 
 import { type Member, principalOf } from '../../domain/names.ts';
 import { carriedSize } from '../../domain/wire/entry.ts';
-import { type Message, readPost } from '../../domain/wire/message.ts';
+import { type Message, readLivePost } from '../../domain/wire/message.ts';
 import { chatOfChannel } from '../../domain/wire/subjects.ts';
 import {
   type AskFact,
@@ -175,7 +175,7 @@ function subscribe(of: MembershipServices, channel: string, tell: (fact: LiveFac
     callback: (error, message) => {
       if (error !== null) return end({ type: 'live.refused', reason: 'the broker denied the subscription' });
       if (over) return;
-      const read = readPost(space, message.subject, message.data);
+      const read = readLivePost(space, message);
       if (read.kind === 'poison') {
         tally.add('client.poison-posts', read.why);
         if (tally.get('client.poison-posts', read.why) === 1)

@@ -22,7 +22,7 @@ export interface Holding {
 }
 
 /** In place of a channel that is none: the message is no valid post, but takes room like one. */
-const NO_CHANNEL = '(invalid)';
+export const NO_CHANNEL = '(invalid)';
 /** About what the broker's frame and our headers add to a message. */
 const FRAME = { history: 80, other: 200 };
 

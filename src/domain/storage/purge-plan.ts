@@ -1,7 +1,6 @@
 /** What a purge has to remove, collected from one pass through the store, each stream in ascending order. */
 import { KIB } from '../sizes.ts';
-import { isLiteralSubject } from '../wire/subjects.ts';
-import { type Holding, UsageTable } from './holding.ts';
+import { type Holding, NO_CHANNEL, UsageTable } from './holding.ts';
 
 /** A post is selected if it has all that is given. */
 export interface Selection {
@@ -48,8 +47,12 @@ export class PurgePlan {
   readonly #mixed = new Set<string>();
   readonly #selection: Selection;
   readonly #frontier: Frontier;
+  /** Subjects of CHAT that were purged already. */
+  readonly #purged: ReadonlySet<string>;
 
-  constructor(selection: Selection, frontier: Frontier) {
+  /** @param done The plan of the pass before this one. */
+  constructor(selection: Selection, frontier: Frontier, done?: PurgePlan) {
+    this.#purged = new Set(done?.subjects.keys());
     this.#selection = selection;
     this.#frontier = frontier;
   }
@@ -69,7 +72,9 @@ export class PurgePlan {
     const isErased = this.#selection.post !== undefined;
     const isSingle = isErased || holding.bytes >= SINGLY_BYTES;
     if (kind === 'history') {
-      if (isSingle || !isLiteralSubject(holding.subject)) this.posts.push(seq);
+      // An invalid subject is no filter for its posts. One that ends in a carriage return can even look valid.
+      const hasNoFilter = channel === NO_CHANNEL || this.#purged.has(holding.subject);
+      if (isSingle || hasNoFilter) this.posts.push(seq);
       else this.subjects.set(holding.subject, seq);
     } else if (kind === 'body' || kind === 'parked') {
       (kind === 'body' ? this.bodies : this.parked).push(seq);

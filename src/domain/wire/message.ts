@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { channelSchema, mentionName } from '../names.ts';
 import { normalized } from './normalize.ts';
-import { readChatSubject } from './subjects.ts';
+import { isAckSubject, readChatSubject } from './subjects.ts';
 
 /**
  * A post: a UTF-8 JSON object on the sender's own chat subject. Receivers ignore unknown fields; the writer keeps them.
@@ -176,6 +176,22 @@ export function readPost(space: string, subject: string, sent: Uint8Array): Read
   if (message.channel !== address.channel) return poison('foreign-channel', 'channel: it is not that of the subject');
   if (message.space !== space) return poison('foreign-space', 'space: it is not that of the subject');
   return { kind: 'post', ...address, message, data };
+}
+
+/** A message as a subscriber gets it. */
+export interface LiveMessage {
+  readonly subject: string;
+  readonly reply?: string | undefined;
+  readonly data: Uint8Array;
+}
+
+/**
+ * Reads a message that a subscription has heard. Between the nodes of a cluster, a sender can pass its post off as the
+ * delivery of a consumer, and the broker then shows any subject that the sender names. No post has a delivery's reply subject.
+ */
+export function readLivePost(space: string, { subject, reply, data }: LiveMessage): ReadPost {
+  if (!isAckSubject(reply)) return readPost(space, subject, data);
+  return { kind: 'poison', why: 'foreign-subject', sender: '', reason: 'subject: the broker has not checked it' };
 }
 
 /** Key for deduplication by receivers; undefined for the empty id, which is never a duplicate. */

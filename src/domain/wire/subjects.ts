@@ -43,6 +43,8 @@ export const replyPrefix = (requestSubject: string): string => `${requestSubject
 export const IMPORTED_REPLY = '_R_.';
 export const isReplyOf = (requestSubject: string, reply: string | undefined): reply is string =>
   [replyPrefix(requestSubject), IMPORTED_REPLY].some((prefix) => reply?.startsWith(prefix) && reply !== prefix);
+/** Whether a reply subject is that of a consumer's delivery. */
+export const isAckSubject = (reply: string | undefined): boolean => reply?.startsWith('$JS.ACK.') === true;
 export const livenessSubject = (space: string, principal: string): string =>
   `cotal.${space}.live.delivery.${principal}`;
 
@@ -113,6 +115,7 @@ export const bucketStream = (bucket: string): string => `KV_${bucket}`;
  * no leader for it until all of them are back.
  */
 export const isPresence = (stream: string): boolean => stream.startsWith('KV_cotal_presence_');
+export const isChat = (stream: string): boolean => stream.startsWith('CHAT_');
 export const isAuthBucket = (bucket: string): boolean => bucket.startsWith('cotal_auth_');
 export const keySubject = (bucket: string, key: string): string => `$KV.${bucket}.${key}`;
 

@@ -28,8 +28,13 @@ const ATTEMPTS = 3;
 const RETRY_MS = 100;
 
 /** What a purge would remove now. */
-export async function planPurge(ports: ScanPorts, selection: Selection, frontier?: Frontier): Promise<PurgePlan> {
-  const plan = new PurgePlan(selection, frontier ?? (await frontierOf(ports.broker, ports.space)));
+export async function planPurge(
+  ports: ScanPorts,
+  selection: Selection,
+  frontier?: Frontier,
+  done?: PurgePlan,
+): Promise<PurgePlan> {
+  const plan = new PurgePlan(selection, frontier ?? (await frontierOf(ports.broker, ports.space)), done);
   await scanStore(ports, (holding) => plan.add(holding), selection);
   const found = plan.usage.rows.map(({ sender, channel }) => `${sender} on ${channel}`);
   if (selection.post !== undefined && found.length > 1) {
@@ -49,7 +54,7 @@ export async function purge(ports: PurgePorts, selection: Selection): Promise<Us
   for (let [plan, pass] = [first, 0]; plan.usage.total.bytes > 0; pass++) {
     if (pass === PASSES) throw new Plane3Error('purge.unfinished', { reason: 'some of the posts are still stored' });
     await remove(ports, plan, selection.post !== undefined);
-    plan = await planPurge(ports, selection, frontier);
+    plan = await planPurge(ports, selection, frontier, plan);
   }
   return first.usage;
 }

@@ -51,8 +51,9 @@ export async function scanStore(
     }
   };
   const name = streams(space);
-  const { sender = '*.*', channel = '>', post } = only;
-  const filter = chatSubject(space, sender, channel);
+  const { sender = '*.*', channel, post } = only;
+  // A filter for all of a sender's subjects would miss the invalid ones that the broker's index lacks.
+  const filter = channel === undefined ? '>' : chatSubject(space, sender, channel);
   await scan('history', name.chat, { filter, after: (post ?? 1) - 1, upTo: post ?? now.chat }, inHistory);
   await scan('pending posts', name.inbox, { filter: '>', after: 0, upTo: now.inbox }, (each) =>
     inDelivery(space, 'dinbox', each),

@@ -115,7 +115,7 @@ export function natsPosts({ broker, space }: { broker: GatedBroker; space: strin
       const posts: DeliveredPost[] = [];
       for (let at = after; at < upTo; ) {
         const limit = Math.min(PAGE, upTo - at);
-        const page = await store.page({ filter: `cotal.${space}.chat.>`, after: at, limit });
+        const page = await store.page({ filter: '>', after: at, limit });
         if (page.kind !== 'read') return page;
         const read = page.messages.map((message) => ({ ...asPost(message), receipt: receiptFor(stream, message.seq) }));
         posts.push(...read.filter((post) => post.seq <= upTo));

@@ -6,6 +6,7 @@
  * The pull waits for as many as that status accounts for.
  */
 import { createInbox, type Msg, type NatsConnection, type Subscription } from '@nats-io/nats-core';
+import { isAckSubject } from '../../../domain/wire/subjects.ts';
 import { watchOf } from '../connection/connection-watch.ts';
 import type { GatedBroker } from '../connection/gated-broker.ts';
 import { TimeLimit } from '../connection/time-limit.ts';
@@ -82,7 +83,7 @@ export function startPull(asked: PullRequest): Pull {
       if (!over) alarm.restart();
       const { code } = headOf(message);
       // A delivery may have a status of its sender's. No status of the broker can be acknowledged.
-      if (code === 0 || message.reply?.startsWith('$JS.ACK.')) {
+      if (code === 0 || isAckSubject(message.reply)) {
         asked.message(Object.defineProperty(message, 'reply', { value: ackSubjectV1(message.reply ?? '') }));
         if (++taken >= due.count) finish(due.how);
         return;

@@ -5,7 +5,7 @@
 import { z } from 'zod';
 import { historyIn } from '../../../domain/storage/history-limit.ts';
 import type { StoredMessage } from '../../../domain/wire/stored.ts';
-import { isLiteralSubject } from '../../../domain/wire/subjects.ts';
+import { isChat, isLiteralSubject } from '../../../domain/wire/subjects.ts';
 import type { Denied, Refused, Silent } from '../../ports.ts';
 import { type GatedBroker, silence } from '../connection/gated-broker.ts';
 import { collect, type Page, type Single, single } from './direct-get.ts';
@@ -31,6 +31,12 @@ const PIPELINE = 128;
  */
 const provesAbsence = ({ code, message }: Refused): boolean =>
   code === '10043' || (code === '10057' && ['no message found', 'stream store EOF'].includes(message));
+
+/**
+ * The broker leaves a subject with the byte 0x7f out of its index. It still sends such messages, and counts down for them,
+ * so it can report the end too early. Only in CHAT do senders choose a subject's end.
+ */
+const mayCountTooFew = (filter: string, stream: string): boolean => isChat(stream) && /[*>]$/.test(filter);
 
 const infoSchema = z.object({
   total: z.number().default(0),
@@ -128,8 +134,8 @@ export class StreamStore {
   async page(of: PageQuery): Promise<Page | NoPage> {
     const page = await this.#pageOfReplica(of);
     if (page.kind === 'silent' || page.pending > 0) return page;
-    const replicated = await this.#replicated();
-    if (replicated !== true) return replicated === false ? page : replicated;
+    const isUncertain = mayCountTooFew(of.filter, this.stream) || (await this.#replicated());
+    if (isUncertain !== true) return isUncertain === false ? page : isUncertain;
     const seq = (page.messages.at(-1)?.seq ?? of.after) + 1;
     const next = await readByLeader(this.#broker, this.stream, { next_by_subj: of.filter, seq });
     if (next.kind === 'absent') return page;
