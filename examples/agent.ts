@@ -27,7 +27,7 @@ await agent.work(
   ({ message }) => {
     const text = textOf(message);
     if (text === '') throw new ParkNowError('the post has no text');
-    say(`${message.from.name}: ${text}`);
+    say(`${message.from.id}: ${text}`);
   },
   { signal: stop.signal, drainMs: 10_000 },
 );

@@ -38,7 +38,9 @@ it('examples/agent.ts joins a channel, posts a greeting, prints the posts it rec
     await alice.post({ channel: 'team.general', parts: [{ kind: 'data', data: {} }] });
     await alice.post({ channel: 'team.general', text: 'welcome' });
     await until(
-      () => lines.includes('alice: welcome') && lines.some((line) => line.includes('is parked: the post has no text')),
+      () =>
+        lines.includes('local.alice: welcome') &&
+        lines.some((line) => line.includes('is parked: the post has no text')),
       () => lines,
       30_000,
     );

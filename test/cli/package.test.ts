@@ -136,7 +136,7 @@ it('the installed package runs a mesh with the example manager and the example a
   try {
     await heard('team.plan: durable');
     expect((await ws.run(['post', 'team.plan', 'hello', '--as', 'alice'])).code).toBe(0);
-    await heard('alice: hello');
+    await heard('local.alice: hello');
   } finally {
     bob.child.kill('SIGTERM');
   }
