@@ -3,6 +3,7 @@
  * whether the agent has left the channel or lost its grant meanwhile. A reader that keeps up causes no request.
  */
 import type { Member } from '../../domain/names.ts';
+import { watchOf } from '../../services/nats/connection/connection-watch.ts';
 import type { Stoppable } from '../../services/ports.ts';
 import type { AgentConnection } from '../agent-connection.ts';
 import type { Daemon } from '../daemon.ts';
@@ -22,7 +23,7 @@ export interface RouteWatchSetting {
   closed(channel: string, generation: number): void;
   /** Posts may surface now, or have left the queue. */
   routed(): void;
-  /** A post has waited for its copy, and the daemon's work does not explain that. */
+  /** A post has waited for its copy, and the pull may be the cause. */
   overdue(): void;
 }
 
@@ -30,6 +31,8 @@ export class RouteWatch {
   readonly #setting: RouteWatchSetting;
   readonly #asking = new Set<string>();
   #isStarted = false;
+  /** After a restart, the manager updates the accounts when agents are back already, and their pulls get no answer. */
+  #isPullInDoubt = false;
   /** Undefined while no post waits. */
   #nextRound: NodeJS.Timeout | undefined;
 
@@ -39,9 +42,15 @@ export class RouteWatch {
 
   start(): Stoppable {
     this.#isStarted = true;
+    const stopHearing = watchOf(this.#setting.link.connection).hear({
+      reconnected: () => {
+        this.#isPullInDoubt = true;
+      },
+    });
     return {
       stop: async () => {
         this.#isStarted = false;
+        stopHearing();
         clearTimeout(this.#nextRound);
       },
     };
@@ -79,6 +88,8 @@ export class RouteWatch {
     if (leftGeneration !== undefined) closed(channel, leftGeneration);
     if (route === 'denied') queue.drop(channel);
     else queue.routed(channel, route, before);
-    if (route === 'copies' && delivering !== true) overdue();
+    if (route !== 'copies') return;
+    if (delivering !== true || this.#isPullInDoubt) overdue();
+    this.#isPullInDoubt = false;
   }
 }

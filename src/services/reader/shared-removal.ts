@@ -2,15 +2,26 @@
  * Removes the settled entries of many members with one purge. A purge has no lower end, so two things have to be certain:
  * the reader knows every sequence of a range as settled, and the store proves that the purge reaches nothing below it.
  */
+
+import type { Entries } from '../ports.ts';
+import type { Tally } from '../tally.ts';
+import type { OwedCounts } from '../writer/owed.ts';
 import { MANY_MEMBERS } from './broadcast.ts';
 import type { MemberState } from './member-state.ts';
-import type { RemovalPorts } from './removal.ts';
+import type { Members } from './members.ts';
+
+interface PurgePorts {
+  readonly members: Members;
+  readonly entries: Entries;
+  readonly owed: OwedCounts;
+  readonly tally: Tally;
+}
 
 /** Messages that a purge scans in the time that a single removal takes. */
 const PURGE_SCAN_RATIO = 500;
 
 /** Whether a purge of so many entries is quicker than removing each. */
-export const isWorthPurge = ({ owed }: Pick<RemovalPorts, 'owed'>, count: number): boolean =>
+export const isWorthPurge = ({ owed }: Pick<PurgePorts, 'owed'>, count: number): boolean =>
   count > 1 && owed.total <= PURGE_SCAN_RATIO * (count - 1);
 
 interface Range {
@@ -19,7 +30,7 @@ interface Range {
 }
 
 /** Purges the long ranges of settled entries, from the oldest on, until a pending entry is in the way. */
-export async function removeShared(ports: RemovalPorts): Promise<void> {
+export async function removeShared(ports: PurgePorts): Promise<void> {
   const collecting = ports.members.forRemoval.members;
   for (const { first, last } of rangesOf(collecting)) {
     const count = last - first + 1;
@@ -45,7 +56,7 @@ function rangesOf(states: Iterable<MemberState>): Range[] {
 }
 
 /** Returns whether all entries of the range are gone. Otherwise all stay settled, and each member removes its own. */
-async function purgeRange(ports: RemovalPorts, { first, last }: Range, channel: string | undefined): Promise<boolean> {
+async function purgeRange(ports: PurgePorts, { first, last }: Range, channel: string | undefined): Promise<boolean> {
   const { members, entries, owed, tally } = ports;
   const isInRange = (seq: number): boolean => first <= seq && seq <= last;
   const shares = [...members.forRemoval.members]

@@ -1,0 +1,28 @@
+/** When a late copy makes a client send its pull anew. */
+import { expect, it, onTestFinished, vi } from 'vitest';
+import { LiveQueue } from '../../../src/client/reading/live-queue.ts';
+import { RouteWatch } from '../../../src/client/reading/route-watch.ts';
+import { watchOf } from '../../../src/services/nats/connection/connection-watch.ts';
+import { post } from '../../support/receiver.ts';
+import { until } from '../../support/until.ts';
+
+it('while the daemon is delivering, only the first late copy after a reconnect is overdue', async () => {
+  const connection = { status: () => [], closed: () => new Promise(() => {}), isClosed: () => false };
+  const hear = vi.spyOn(watchOf(connection as never), 'hear');
+  const queue = new LiveQueue({ limit: 10, dropped: () => {} });
+  const daemon = { request: async () => ({ kind: 'answered', data: { route: 'copies', delivering: true } }) };
+  const overdue = vi.fn();
+  const link = { connection, isUp: () => true };
+  const routes = new RouteWatch({ link, daemon, member: {}, queue, overdue, routed: () => {} } as never);
+  onTestFinished(routes.start().stop);
+  const isOverdue = async (id: string) => {
+    overdue.mockClear();
+    queue.add(id, { message: post(id), seq: null, copy: 'expected' }, 0);
+    routes.queued();
+    await until(() => queue.isEmpty, 'the route is not asked for');
+    return overdue.mock.calls.length > 0;
+  };
+  expect(await isOverdue('a')).toBe(false);
+  hear.mock.calls[0]?.[0].reconnected?.();
+  expect([await isOverdue('b'), await isOverdue('c')]).toEqual([true, false]);
+});
