@@ -4,6 +4,7 @@ import { Plane3Error } from '../domain/errors/catalogue.ts';
 import type { hostMachine } from '../machines/embedding/host.machine.ts';
 import type { AgentWork } from '../manager/manager-work.ts';
 import { runsOf } from './bind-host.ts';
+import { Turns } from './turns.ts';
 
 type HostRef = ActorRefFrom<typeof hostMachine>;
 
@@ -42,18 +43,25 @@ export async function whenHost(
   }
 }
 
+/** Calls share the lock of the keys and one connection. Hundreds at a time would run into the time limits of both. */
+const CALLS_AT_ONCE = 4;
+const turnsByHost = new WeakMap<HostRef, Turns>();
+
 /** The calls of `openManager`, for an actor of `bindManager`. */
 export function agentsOf(host: HostRef): ManagedAgents {
-  const served = async (waiting?: Waiting): Promise<AgentWork> => {
-    await whenHost(host, ({ context }) => context.serving.includes('manager'), waiting);
-    const { manager } = runsOf(host);
-    if (manager === undefined) throw new Error('the manager serves without a run');
-    return manager.agents;
-  };
+  const turns = turnsByHost.get(host) ?? new Turns(CALLS_AT_ONCE);
+  turnsByHost.set(host, turns);
+  const served = <T>(call: (agents: AgentWork) => Promise<T>, waiting?: Waiting): Promise<T> =>
+    turns.run(async () => {
+      await whenHost(host, ({ context }) => context.serving.includes('manager'), waiting);
+      const { manager } = runsOf(host);
+      if (manager === undefined) throw new Error('the manager serves without a run');
+      return call(manager.agents);
+    }, waiting?.signal);
   return {
-    addAgent: async (asked, waiting) => (await served(waiting)).addAgent(asked),
-    grantAgent: async (asked, waiting) => (await served(waiting)).grantAgent(asked),
-    retireAgent: async (asked, waiting) => (await served(waiting)).retireAgent(asked),
-    listAgents: async (waiting) => (await served(waiting)).listAgents(),
+    addAgent: (asked, waiting) => served((agents) => agents.addAgent(asked), waiting),
+    grantAgent: (asked, waiting) => served((agents) => agents.grantAgent(asked), waiting),
+    retireAgent: (asked, waiting) => served((agents) => agents.retireAgent(asked), waiting),
+    listAgents: (waiting) => served((agents) => agents.listAgents(), waiting),
   };
 }

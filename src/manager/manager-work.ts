@@ -55,7 +55,14 @@ export function agentWork(of: Required<ManagerWork>): AgentWork {
       const by = { managerInstance: of.family.instance, processEpoch: of.processEpoch() };
       return addAgent({ ...of, connection: of.goals() }, asked, by);
     },
-    grantAgent: (asked) => grantAgent(of, asked),
+    grantAgent: async (asked) => {
+      try {
+        return await grantAgent(of, asked);
+      } finally {
+        // A grant that outlasts the manager has dialled the daemon's rail again.
+        if (ports.connection().isClosed()) await ports.close();
+      }
+    },
     retireAgent: async (args) => {
       const { principal, lifecycleUid: uid } = checked('retire', args);
       const run = (input: RetirementInput) => outcomeOf(start({ kind: 'retirement', input }));

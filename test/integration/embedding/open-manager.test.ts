@@ -9,6 +9,7 @@ import * as library from '../../../src/embedding/manager.ts';
 import { readAddress, urlOf } from '../../../src/inspector/address.ts';
 import { replay } from '../../../src/inspector/replay.ts';
 import { createDaemon } from '../../../src/main.ts';
+import { fsStore } from '../../../src/services/local/fs-store.ts';
 import { listMeshes } from '../../../src/services/local/mesh-registry.ts';
 import { credsPath } from '../../../src/services/local/mint.ts';
 import { hostOf, readProcess } from '../../../src/services/local/process-record.ts';
@@ -74,6 +75,39 @@ it('a program adds, grants and retires agents through its manager, and an observ
   expect([...machines]).toEqual(expect.arrayContaining(expected.split(' ')));
   expect(await manager.stop()).toMatchObject({ end: 'stopped', code: 0, failed: null });
   await expect(manager.listAgents()).rejects.toMatchObject({ code: 'manager.ended' });
+});
+
+it('many calls to an embedded manager take turns, and one that is aborted in the queue does nothing', async () => {
+  const { manager } = await served();
+  const names = Array.from({ length: 12 }, (_, n) => `agent${n}`);
+  const adding = names.map((name) => manager.addAgent({ name }));
+  const impatient = new AbortController();
+  const dropped = manager.addAgent({ name: 'dropped' }, { signal: impatient.signal });
+  const listed = manager.listAgents();
+  impatient.abort('enough');
+  await expect(dropped).rejects.toBe('enough');
+  // The list has its turn when at most three of the others are still under way.
+  expect((await listed).filter(({ state }) => state === 'active').length).toBeGreaterThanOrEqual(9);
+  await Promise.all(adding);
+  expect(await manager.listAgents()).toHaveLength(12);
+});
+
+it('a grant that still waits for the daemon when its manager stops leaves no connection', async () => {
+  const options = await bare();
+  const daemon = createDaemon({ ...options, server: options.url, store: fsStore(options) });
+  const daemonEnded = daemon.run();
+  const asking = Promise.withResolvers();
+  const inspect = ({ snapshot }) => snapshot?.context?.op === 'reauthorize' && asking.resolve();
+  const env = { ...options.env, COTAL_MANAGER_COMMAND_WAIT_MS: '1500' };
+  const manager = await openManager({ ...options, daemon: false, inspect, env });
+  const { principal } = await manager.addAgent({ name: 'scout' });
+  daemon.stop();
+  await daemonEnded;
+  const granted = manager.grantAgent({ principal, read: ['a'] });
+  await asking.promise;
+  await manager.stop();
+  expect(await granted).toMatchObject({ effect: 'when-the-daemon-is-back' });
+  await until(() => sockets() === 0, 'the connections close', PATIENT);
 });
 
 it('an embedded manager serves metrics and the inspector, stops its daemon first, and its recording replays', async () => {
