@@ -1,4 +1,5 @@
 /** `cotal up`: what it starts, refuses, adopts and replaces. */
+import { spawn } from 'node:child_process';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
@@ -229,10 +230,14 @@ describe('cotal up', () => {
     expect(ws.hasCredential()).toBe(false);
   });
 
-  it('cotal status, down and up send no signal to an unrelated program that a stale pid file names', async () => {
+  it('cotal status, down and up send no signal to an unrelated program that a stale pid file names', async ({
+    onTestFinished,
+  }) => {
     mkdirSync(ws.file('space.KEY'), { recursive: true });
-    // This very test: alive, with its own start time, and no daemon.
-    writeFileSync(ws.file('delivery.KEY.pid'), `${process.pid}\n${startOf(process.pid)}\n`);
+    // Alive, with its own start time, and no daemon. A Node.js program would count as the host of an earlier release.
+    const stranger = spawn('sleep', ['600']);
+    onTestFinished(() => void stranger.kill());
+    writeFileSync(ws.file('delivery.KEY.pid'), `${stranger.pid}\n${startOf(stranger.pid)}\n`);
     const status = await ws.run(['status', '--json']);
     expect(status.stdout).toContain('is another program');
     const down = await ws.run(['down', 'delivery']);
@@ -240,6 +245,7 @@ describe('cotal up', () => {
     expect(down.stderr).toContain('no process was signalled');
     expect(ws.recorded('delivery')).toBeUndefined();
     expect((await ws.run([...UP, '--detach'])).code).toBe(0);
+    expect([stranger.exitCode, stranger.signalCode]).toEqual([null, null]);
   });
 
   it('cotal up names a port that is in use, and leaves nothing behind', async () => {
