@@ -8,29 +8,9 @@ import type { Message } from '../../domain/wire/message.ts';
 import { chatOfChannel } from '../../domain/wire/subjects.ts';
 import { mustNotBeAborted, orAborted } from '../abort.ts';
 import { type DirectRequest, isDirectRequest } from '../posting/direct.ts';
-import type { Posted, PostRequest } from '../posting/posting.ts';
-import { type Asker, type Call, Question } from './question.ts';
-
-export interface AskOptions {
-  /** How long to wait for a reply once the question is stored, in milliseconds. Default: 5 minutes. */
-  readonly waitMs?: number;
-  /** Ends the wait with its reason. A question that was sent stays, and one that was not is never sent. */
-  readonly signal?: AbortSignal | undefined;
-  /** Called when the question is stored, or known to have been asked before; `earlier` is that post, if it was found. */
-  readonly onAsked?: (question: Posted, earlier?: Message) => void;
-  /** Called when the recipient of a direct question asks back. Its question is no answer, and stays pending. */
-  readonly onQuestion?: (question: Message) => void;
-  /** Called once if a direct question is pending while no reader of its recipient is connected. */
-  readonly onNoReader?: () => void;
-  /** The `id` was never used before, so the history is not searched for it. */
-  readonly isNewId?: boolean;
-  /** Only a reply of this agent counts: a name or a principal. */
-  readonly from?: string;
-  /** The reply to a direct question also stays in the agent's inbox. */
-  readonly keepPending?: boolean;
-  /** Called during the wait when the broker or the daemon stops answering, and with undefined when both are back. */
-  readonly onAway?: (what: 'broker' | 'daemon' | undefined) => void;
-}
+import type { PostRequest } from '../posting/posting.ts';
+import type { Asker, AskOptions, Call } from './call.ts';
+import { Question } from './question.ts';
 
 const WAIT_MS = 300_000;
 /** A longer timer would fire at once. */

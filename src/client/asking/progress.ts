@@ -1,6 +1,6 @@
 /** Tells the caller of `ask` what happens during the wait, and each thing only once. */
 import type { Message } from '../../domain/wire/message.ts';
-import type { AskOptions } from './ask.ts';
+import type { AskOptions } from './call.ts';
 
 export class Progress {
   readonly #options: AskOptions;

@@ -13,46 +13,9 @@ import {
   type RecallFact,
 } from '../../machines/client/question.machine.ts';
 import { onAbort } from '../abort.ts';
-import type { AgentConnection } from '../agent-connection.ts';
-import type { Lookups } from '../lookups.ts';
-import type { AgentOptions } from '../options.ts';
-import type { Address } from '../posting/addresses.ts';
-import type { Direct, DirectRequest } from '../posting/direct.ts';
-import type { PostRequest } from '../posting/posting.ts';
-import type { AskOptions } from './ask.ts';
-import type { Jobs } from './jobs.ts';
+import type { Asker, Call } from './call.ts';
 import { Progress } from './progress.ts';
-import type { ReplyListeners } from './reply-listeners.ts';
 import { ReplySearch } from './reply-search.ts';
-import type { TakenReplies } from './taken-replies.ts';
-
-/** What the questions of a client share. */
-export interface Asker {
-  readonly space: string;
-  readonly principal: string;
-  readonly open: boolean;
-  readonly inspect: AgentOptions['inspect'];
-  readonly link: AgentConnection;
-  readonly direct: Direct;
-  readonly jobs: Jobs;
-  readonly lookups: Lookups;
-  readonly listeners: ReplyListeners;
-  readonly taken: TakenReplies;
-}
-
-/** A checked call of `ask`. */
-export interface Call {
-  readonly request: PostRequest | DirectRequest;
-  readonly options: AskOptions;
-  readonly id: string;
-  /** The channel on which replies come. */
-  readonly channel: string;
-  /** The agent whose reply counts, as the caller has named it. */
-  readonly recipient: string | undefined;
-  /** Undefined unless the question is a direct post. */
-  readonly address: Address | undefined;
-  readonly waitMs: number;
-}
 
 /** An effect finds its question by its actor system. As an input, the question would be shown to the inspector. */
 const questions = new WeakMap<object, Question>();

@@ -6,8 +6,8 @@ import type { Message } from '../../domain/wire/message.ts';
 import type { PostState } from '../../domain/wire/rail.ts';
 import { isSilence } from '../daemon.ts';
 import type { ThreadRead } from '../lookups.ts';
+import type { Asker, Call } from './call.ts';
 import type { Progress } from './progress.ts';
-import type { Asker, Call } from './question.ts';
 
 interface SearchSetting {
   readonly asker: Asker;

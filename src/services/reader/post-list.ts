@@ -2,7 +2,7 @@
  * Where in INBOX a member's posts were seen, by their sequences and ids. The list has only numbers, about 100 bytes for a
  * post, so it gives hints: a post may have gone since, and two ids may have the same hash.
  */
-import { crc32 } from 'node:zlib';
+import { hash, randomUUID } from 'node:crypto';
 
 /** `at`: the sequence in INBOX. `seq`: the sequence in CHAT. */
 export interface Hint {
@@ -14,8 +14,11 @@ export interface Hint {
 /** Posts by their sequences in CHAT, or those that have one of the ids or reply to it. */
 export type PostKeys = { readonly seqs: readonly number[] } | { readonly ids: readonly string[] };
 
+/** Senders choose their ids. Without a secret, they could give many posts one hash, and a search would read them all. */
+const SECRET = randomUUID();
+
 /** Negative, so that it is no sequence, and so small that V8 allocates nothing for it. */
-const hashOf = (id: string): number => -1 - (crc32(id) >>> 2);
+const hashOf = (id: string): number => -1 - (hash('sha256', SECRET + id, 'buffer').readUInt32BE() >>> 2);
 
 export class PostList {
   /** `at`, `seq` and `bytes` of one post after the other. */

@@ -2,7 +2,6 @@
  * The lists of the record. INBOX can only be read in order, so each message is read once into a list. A request reads a few
  * pages at most. Longer backlogs are listed outside of any request, one after the other and a page at a time.
  */
-import { setTimeout as pause } from 'node:timers/promises';
 import { memberKey } from '../../domain/names.ts';
 import { PARKED_MAX } from '../../domain/wire/parked.ts';
 import type { OwedCounts } from '../writer/owed.ts';
@@ -67,7 +66,8 @@ export class PostLists {
         const began = performance.now();
         const page = await this.#extend(scope, list);
         if (page === 'silent' || !page.more) return;
-        await pause(REST_SHARE * (performance.now() - began), undefined, { ref: false });
+        const restMs = REST_SHARE * (performance.now() - began);
+        await new Promise((rested) => setTimeout(rested, restMs).unref());
       }
     };
     // After a failure, the next request reads the same page, and reports what happens.

@@ -1,0 +1,60 @@
+/** What a call of `ask` is given, by its caller and by the client. */
+import type { Message } from '../../domain/wire/message.ts';
+import type { AgentConnection } from '../agent-connection.ts';
+import type { Lookups } from '../lookups.ts';
+import type { AgentOptions } from '../options.ts';
+import type { Address } from '../posting/addresses.ts';
+import type { Direct, DirectRequest } from '../posting/direct.ts';
+import type { Posted, PostRequest } from '../posting/posting.ts';
+import type { Jobs } from './jobs.ts';
+import type { ReplyListeners } from './reply-listeners.ts';
+import type { TakenReplies } from './taken-replies.ts';
+
+export interface AskOptions {
+  /** How long to wait for a reply once the question is stored, in milliseconds. Default: 5 minutes. */
+  readonly waitMs?: number;
+  /** Ends the wait with its reason. A question that was sent stays, and one that was not is never sent. */
+  readonly signal?: AbortSignal | undefined;
+  /** Called when the question is stored, or known to have been asked before; `earlier` is that post, if it was found. */
+  readonly onAsked?: (question: Posted, earlier?: Message) => void;
+  /** Called when the recipient of a direct question asks back. Its question is no answer, and stays pending. */
+  readonly onQuestion?: (question: Message) => void;
+  /** Called once if a direct question is pending while no reader of its recipient is connected. */
+  readonly onNoReader?: () => void;
+  /** The `id` was never used before, so the history is not searched for it. */
+  readonly isNewId?: boolean;
+  /** Only a reply of this agent counts: a name or a principal. */
+  readonly from?: string;
+  /** The reply to a direct question also stays in the agent's inbox. */
+  readonly keepPending?: boolean;
+  /** Called during the wait when the broker or the daemon stops answering, and with undefined when both are back. */
+  readonly onAway?: (what: 'broker' | 'daemon' | undefined) => void;
+}
+
+/** What the questions of a client share. */
+export interface Asker {
+  readonly space: string;
+  readonly principal: string;
+  readonly open: boolean;
+  readonly inspect: AgentOptions['inspect'];
+  readonly link: AgentConnection;
+  readonly direct: Direct;
+  readonly jobs: Jobs;
+  readonly lookups: Lookups;
+  readonly listeners: ReplyListeners;
+  readonly taken: TakenReplies;
+}
+
+/** A checked call of `ask`. */
+export interface Call {
+  readonly request: PostRequest | DirectRequest;
+  readonly options: AskOptions;
+  readonly id: string;
+  /** The channel on which replies come. */
+  readonly channel: string;
+  /** The agent whose reply counts, as the caller has named it. */
+  readonly recipient: string | undefined;
+  /** Undefined unless the question is a direct post. */
+  readonly address: Address | undefined;
+  readonly waitMs: number;
+}
