@@ -122,7 +122,8 @@ async function store(setting: PostingSetting, message: Message, signal: AbortSig
   };
   const mayTryAgain = ({ kind }: EachOutcome): boolean =>
     kind === 'unanswered' && mayRepeat && !signal?.aborted && !outbox.isClosed;
-  const send = (): Promise<EachOutcome> => repeated(patienceMs, attempt, mayTryAgain);
+  // A frozen node looks like a slow upload. The time allowed for that must not use up the patience for the next node.
+  const send = (): Promise<EachOutcome> => repeated(patienceMs, attempt, mayTryAgain, broker.timeoutMs);
   const bytes = subject.length + data.length + FRAME_BYTES;
   // A cancel must not wait for the burst of jobs that it belongs to.
   const isUrgent = markOf(message)?.cancelled !== undefined;

@@ -10,16 +10,24 @@ const RETRY_MS = 250;
 /** How long to wait for elections: not at all on a single server. */
 export const electionsOn = ({ info }: NatsConnection): number => (info?.cluster === undefined ? 0 : ELECTIONS_MS);
 
-/** Repeats `work`, which must be safe to repeat, while `mayPass` holds of its outcome. Returns the last outcome. */
+/**
+ * Repeats `work`, which must be safe to repeat, while `mayPass` holds of its outcome. Returns the last outcome.
+ * @param firstCountsMs The first attempt uses up at most this much of the limit, however long it takes.
+ */
 export async function repeated<T>(
   limitMs: number,
   work: () => Promise<T>,
   mayPass: (outcome: T) => boolean,
+  firstCountsMs: number = Number.POSITIVE_INFINITY,
 ): Promise<T> {
-  for (const deadline = performance.now() + limitMs; ; await pause(RETRY_MS)) {
-    const outcome = await work();
-    if (performance.now() >= deadline || !mayPass(outcome)) return outcome;
+  const beganAt = performance.now();
+  let outcome = await work();
+  const deadline = Math.max(beganAt, performance.now() - firstCountsMs) + limitMs;
+  while (performance.now() < deadline && mayPass(outcome)) {
+    await pause(RETRY_MS);
+    outcome = await work();
   }
+  return outcome;
 }
 
 /** The same for work that throws. By default it is repeated after errors of kind `retry`. */
