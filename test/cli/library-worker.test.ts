@@ -37,13 +37,14 @@ async function office(jobs: string[] = [], options = {}) {
 
 it('a returned text or parts are the reply, and nothing gives the notice no-reply', async () => {
   const parts = [{ kind: 'data', data: { sum: 3 } }];
-  const results = { text: ' as it is\n', parts: { parts }, nothing: undefined, empty: '' };
+  const silent = { nothing: undefined, empty: '', emptyText: { text: '' }, noParts: { parts: [] } };
+  const results = { text: ' as it is\n', parts: { parts }, ...silent };
   const { work, answer, fates } = await office(Object.keys(results));
-  await work(({ message }) => results[message.id], { limit: 4 });
+  await work(({ message }) => results[message.id], { limit: 6 });
   expect(fates()).toEqual(Object.keys(results).map((id) => `${id} confirmed`));
   expect(textOf(await answer('text'))).toBe(' as it is\n');
   expect((await answer('parts')).parts).toEqual(parts);
-  for (const id of ['nothing', 'empty']) {
+  for (const id of Object.keys(silent)) {
     await expect(answer(id)).rejects.toMatchObject({ facts: { outcome: 'no-reply' } });
   }
 });
@@ -226,6 +227,17 @@ it('an error of onOutcome ends the worker with that error', async () => {
   const error = new Error('no metrics');
   await expect(work(echo, { onOutcome: () => Promise.reject(error) })).rejects.toBe(error);
   expect(textOf(await answer('job'))).toBe('job');
+});
+
+it('after such an error, a handler that ignores its signal does not keep the worker from ending', async () => {
+  const { work, boss, to, logged } = await office(['stuck', 'job']);
+  const error = new Error('no metrics');
+  const handler = async ({ message }) => {
+    if (message.id === 'stuck') await boss.cancel({ to, id: 'stuck' }).then(never);
+    await logged('client.work-stuck');
+  };
+  const options = { concurrency: 2, graceMs: 1, onOutcome: () => Promise.reject(error) };
+  await expect(work(handler, options)).rejects.toBe(error);
 });
 
 it('inspect sees the worker’s machines, but neither a post, nor a reply, nor a handler’s error', async () => {

@@ -42,6 +42,9 @@ export function contentOf(returned: unknown): ReplyContent | Unfit | undefined {
     if (text === undefined && parts === undefined) {
       return { unfit: `its handler must return a text, { parts } or nothing, not this ${typeof returned}` };
     }
+    const hasNoText = text === undefined || text === '';
+    const hasNoParts = parts === undefined || (Array.isArray(parts) && parts.length === 0);
+    if (hasNoText && hasNoParts) return undefined;
     // Posting checks the types of both fields.
     return plainJson({ text, parts }, 'reply', refuse) as ReplyContent;
   } catch (error) {

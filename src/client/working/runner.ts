@@ -35,7 +35,7 @@ export interface Run {
   terminate(cause: EndCause, signal: AbortSignal): Promise<void>;
   /** The run has not ended within the grace period. Resolves when its slot is free. */
   kill(): Promise<void>;
-  /** The worker stops. A run that cannot be killed is no longer waited for. */
+  /** The worker stops or has failed. A run that cannot be killed is not waited for once it is asked to end. */
   abandon?(): void;
   /** The result of a successful run; undefined if it has nothing to say. */
   result(): ReplyContent | Unfit | undefined;

@@ -114,7 +114,7 @@ export const workPoolMachine = pool.createMachine({
         },
         Failing: {
           description: 'Each run that has begun is bounded by its time-out.',
-          entry: broadcast('drain.requested'),
+          entry: ['abandonRuns', broadcast('drain.requested')],
           on: drainOrStop,
         },
         Draining: {

@@ -58,7 +58,7 @@ export const samples = samplesOf(workPoolMachine, {
       holds: (step) => {
         const hasNoTime = isFirstDrain(step) && step.before.context.drainMs === 0;
         const isDue = step.heard('stop.requested') || step.elapsed === 'drain' || hasNoTime;
-        const deeds = [allHear(step, 'stop.requested'), acted(step, 'abandonRuns'), step.armed('lastTry')];
+        const deeds = [allHear(step, 'stop.requested'), step.armed('lastTry')];
         return deeds.every((isDone) => isDone === isDue) || 'it is too early, or never';
       },
     },
@@ -73,6 +73,16 @@ export const samples = samplesOf(workPoolMachine, {
       says: 'after a fault, or the crash of a worker, the other workers finish their runs without a deadline',
       when: (step) => step.before.is('Reading.Working') && (step.heard('fault.found') || isCrash(step)),
       holds: (step) => (allHear(step, 'drain.requested') && !step.armed('drain')) || 'they go on, or are cut short',
+    },
+    {
+      clause: 'J12',
+      says: 'a handler that ignores its signal is waited for until a fault or a stop',
+      when: ({ after }) => after.is('Reading'),
+      holds: (step) => {
+        const isEntered = (state: string): boolean => step.after.is(state) && !step.before.is(state);
+        const isDue = ['Reading.Failing', 'Reading.Stopping'].some(isEntered);
+        return acted(step, 'abandonRuns') === isDue || 'it loses its slot, or keeps the pool from ending';
+      },
     },
     {
       clause: 'J12',
