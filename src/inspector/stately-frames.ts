@@ -62,7 +62,9 @@ export class StatelyFrames {
     const event = known.chart === undefined ? step.event : chartedEvent(step, known.chart);
     if (event === undefined) return [];
     known.now = step.now;
-    return [eventFrame({ ...step, event }), stepFrame({ ...step, event })];
+    // The viewer may never have been told of the sender: the archive keeps no effects, and starts are sampled.
+    const sourceId = this.#known.has(step.source ?? '') ? step.source : undefined;
+    return [{ ...eventFrame({ ...step, event }), sourceId }, stepFrame({ ...step, event })];
   }
 
   #ofEnd(ended: Ended, { now }: KnownActor): Frame[] {

@@ -12,13 +12,14 @@ const machines = new Map();
 const eventsOf = (node) => [...node.transitions.keys(), ...Object.values(node.states).flatMap(eventsOf)];
 const covers = (pattern, type) => pattern === type || (pattern.endsWith('*') && type.startsWith(pattern.slice(0, -1)));
 
-function check({ type, sessionId, definition, snapshot, event }) {
+function check({ type, sessionId, sourceId, definition, snapshot, event }) {
   if (type === '@xstate.actor') {
     if (machines.has(sessionId)) throw new Error('the actor is announced twice');
     machines.set(sessionId, createMachine(JSON.parse(definition)));
   }
   const machine = machines.get(sessionId);
   if (machine === undefined) throw new Error('the actor was not announced');
+  if (sourceId !== undefined && !machines.has(sourceId)) throw new Error('the sender was not announced');
   // This throws for a state that the machine lacks.
   if (snapshot?.value !== undefined) machine.resolveState({ value: snapshot.value, context: {} });
   // Stately's protocol has the empty type for a snapshot without an event.
