@@ -59,6 +59,16 @@ it.each([
   await page.close();
 });
 
+it('a step of the daemon shows its phase, LeaseHeld, which is a tag and no state', async () => {
+  const page = await browser.newPage({ viewport: { width: 1440, height: 900 } });
+  await page.goto(addressOf('#daemon/'));
+  await page.locator('#tree .ended[data-actor="system"]').waitFor();
+  await page.locator('#steps tr', { hasText: 'Leased.Claiming → Leased.Recording' }).click();
+  expect(await page.locator('#tags .badge').allTextContents()).toEqual(['LeaseHeld']);
+  await page.screenshot({ path: 'test-artifacts/review-phase.png' });
+  await page.close();
+});
+
 it('Stately’s receiver finds every state and event in the definition that it got, also after a reload', async () => {
   const url = addressOf('/stately');
   const { origin } = new URL(url);

@@ -95,12 +95,12 @@ export class History {
 
   /** @param {any} frame */
   #began({ plane3, snapshot }) {
-    const { kind, seq, session, id, parent, machine, effect, states } = plane3;
+    const { kind, seq, session, id, parent, machine, effect, states, tags } = plane3;
     this.last = Math.max(this.last, kind === 'began' ? seq : 0);
     const known = this.actors.get(session);
     // An actor that was already running started before anything that this page has seen, unless its start is known.
     const began = kind === 'began' ? seq : (known?.began ?? 0);
-    const now = states === undefined ? known?.now : { ...snapshot, states };
+    const now = states === undefined ? known?.now : { ...snapshot, states, tags };
     this.actors.set(session, { session, id, parent, machine, effect, began, ended: Infinity, now });
     if (kind !== 'lives') return;
     this.#doubted.delete(session);

@@ -30,6 +30,7 @@ const element = {
   tree: the('tree', HTMLElement),
   title: the('title', HTMLElement),
   standing: the('standing', HTMLElement),
+  tags: the('tags', HTMLElement),
   context: the('context', HTMLElement),
   step: the('step', HTMLElement),
   steps: the('steps', HTMLElement),
@@ -81,6 +82,8 @@ function draw() {
     : 'Not running.';
   element.title.textContent = withoutUids(actor?.id ?? shown.named);
   element.standing.textContent = actor === undefined ? absent : (standing?.states ?? []).join(' ∥ ');
+  const badges = (standing?.tags ?? []).map((tag) => make('span', 'badge', tag));
+  update(element.tags, badges);
   element.context.textContent = pretty(standing?.context);
   element.step.textContent = step === undefined ? '' : pretty(wordsOf(step));
   void drawChart({
