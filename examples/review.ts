@@ -47,7 +47,7 @@ const { manager, daemon } = await lateDaemon();
 await restart(manager);
 await conflict();
 await brokerGone(daemon);
-say("\nOpen a scene's address, and step through it with ← and →.");
+say("\nA scene's address opens at its end. Step back with ←, and forward with →.");
 say(`The same in Stately's inspector, which needs the internet: ${page}stately`);
 say('Press Enter to end.');
 const input = createInterface({ input: process.stdin });
