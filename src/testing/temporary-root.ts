@@ -13,8 +13,11 @@ import type { Journal } from '../services/ports.ts';
 /**
  * A shell waits on a pipe that only this process holds. A line dismisses it. If the pipe ends without one, the shell runs
  * its arguments, and removes the folder that it has as its name.
+ *
+ * A preload in NODE_OPTIONS, such as `--import tsx`, does not resolve in that folder, so the first try goes without the
+ * variable. The second is for an installation whose modules resolve only through a preload.
  */
-const GUARD = 'read -r _ || { "$@"; rm -rf -- "$0"; }';
+const GUARD = 'read -r _ || { NODE_OPTIONS= "$@" || "$@"; rm -rf -- "$0"; }';
 
 export interface TemporaryRoot {
   readonly root: string;

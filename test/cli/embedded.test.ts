@@ -159,9 +159,13 @@ it('status and doctor call embedded parts healthy, down and up leave them alone,
 
 it('the broker and the folder of a test mesh go away when the test is killed', async () => {
   const program = `const { root } = await (await import('plane3/testing')).startMesh(); console.log(root + ' runs')`;
-  const test = node(['--input-type=module', '--eval', program]);
+  // Like `--import tsx`, this resolves only in the project's folder.
+  const test = node(['--input-type=module', '--eval', program], { NODE_OPTIONS: '--import xstate' });
   const [, root] = /(\S+) runs/.exec(await test.said(' runs'));
   const { pid } = readProcess({ root, what: 'broker', space: 'main' });
+  onTestFinished(() => {
+    if (runs(pid)) process.kill(pid);
+  });
   expect(runs(pid)).toBe(true);
   test.child.kill('SIGKILL');
   await until(() => !runs(pid) && !existsSync(root), 'nothing is left', PATIENT);
