@@ -1,4 +1,5 @@
 /** `plane3/testing`: a real mesh for a test. The broker is a process of its own; daemon and manager run in this one. */
+import { setMaxListeners } from 'node:events';
 import { join } from 'node:path';
 import { type Agent, connectAgent } from '../client/client.ts';
 import { Plane3Error } from '../domain/errors/catalogue.ts';
@@ -57,11 +58,18 @@ export async function startMesh(options: MeshOptions = {}): Promise<TestMesh> {
     throw error;
   }
 
+  // Without its broker, the manager would keep a call waiting for ever, and the stop with it.
+  const stopping = new AbortController();
+  const { signal } = stopping;
+  setMaxListeners(0, signal);
   const connect = async (name: string, grant?: Patterns): Promise<Agent> => {
-    const creds = grant ? (await manager.addAgent({ ...grant, name })).creds : keptCreds({ root, space }, name);
+    signal.throwIfAborted();
+    const added = grant && (await manager.addAgent({ ...grant, name }, { signal }));
+    const creds = added?.creds ?? keptCreds({ root, space }, name);
     return connectAgent({ url, creds, ...(inspect && { inspect }) });
   };
   const stopAll = async (): Promise<void> => {
+    stopping.abort(new Plane3Error('manager.ended', { reason: 'the mesh was stopped' }));
     await Promise.allSettled(clients.map(async (client) => (await client).close()));
     await manager.stop().finally(remove);
   };
@@ -71,7 +79,6 @@ export async function startMesh(options: MeshOptions = {}): Promise<TestMesh> {
     return stopped;
   };
   const agent: TestMesh['agent'] = async (name, grant) => {
-    if (stopped !== undefined) throw new Plane3Error('manager.ended', { reason: 'the mesh was stopped' });
     const client = connect(name, grant);
     clients.push(client);
     return client;

@@ -63,6 +63,17 @@ it('a test mesh delivers to a member that was away, and leaves no process, folde
   await until(() => sockets() === 0, 'the connections close');
 });
 
+it('a test mesh stops although an agent still waits for a manager that has lost its broker', async () => {
+  const mesh = await served();
+  process.kill(readProcess({ ...mesh, what: 'broker' }).pid, 'SIGKILL');
+  const isServing = () => mesh.manager.actor.getSnapshot().context.serving.includes('manager');
+  await until(() => !isServing(), 'the manager pauses', PATIENT);
+  const refusal = mesh.agent('late', { read: ['a'] }).catch((error) => error);
+  await mesh.stop();
+  expect(await refusal).toMatchObject({ code: 'manager.ended' });
+  expect(existsSync(mesh.root)).toBe(false);
+});
+
 it('a program adds, grants and retires agents through its manager, and an observer sees every handshake', async () => {
   const { machines, inspect } = machineWatcher();
   const { manager } = await served({ inspect });
