@@ -103,11 +103,13 @@ const keepConsumer = (stream: string, name: string, filter?: string) => [
 /**
  * Pull from a consumer, and acknowledge in either format. The line for v2 demands eleven tokens: with fewer, its
  * wildcards for domain and account would match the v1 subject of somebody else's consumer.
+ * @param last `*` allows no further tokens. Between nodes, the broker takes what follows a carriage return in a subject for
+ *   the reply subject, in the plane's account. A consumer listens to further tokens only in v2.
  */
-const pull = (stream: string, name: string) => [
+const pull = (stream: string, name: string, last: '*' | '>' = '>') => [
   consumer('MSG.NEXT', stream, name),
   `$JS.ACK.${stream}.${name}.>`,
-  `$JS.ACK.*.*.${stream}.${name}.*.*.*.*.>`,
+  `$JS.ACK.*.*.${stream}.${name}.*.*.*.*.${last}`,
 ];
 /**
  * Watch a bucket and list its keys: an ordered consumer with flow control. Watch one pattern at a time: with several,
@@ -180,7 +182,7 @@ function agent(space: string, member: Member, read: readonly string[], post: rea
       rail,
       keySubject(bucket.presence, principal),
       consumer('INFO', stream.dlv, deliveryConsumer(member)),
-      ...pull(stream.dlv, deliveryConsumer(member)),
+      ...pull(stream.dlv, deliveryConsumer(member), '*'),
       lastOf(bucket.delivery, LEASE_KEY),
       lastOf(bucket.channels, '>'),
     ],

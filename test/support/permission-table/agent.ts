@@ -89,6 +89,10 @@ export const agent: Part = {
       ],
     ],
     [
+      'acknowledging with further tokens, in which a reply subject could hide',
+      (facts) => [`$JS.ACK._.hash.DLV_main.${own(facts)}.1.1.1.1.0.more`],
+    ],
+    [
       'reading INBOX, DLV or CHAT',
       () =>
         ['INBOX_main', 'DLV_main', 'CHAT_main'].flatMap((name) => [
