@@ -26,6 +26,10 @@ export const samples = samplesOf(hostMachine, {
     'Hosting.Stopping': 'the part, whose stop has time limits',
   },
   happy: ['Hosting.Up.Waiting', 'Hosting.Up.Serving', 'stop.requested → Hosting.Stopping', 'Ended'],
+  equivalent: {
+    'Hosting.Up on stop.requested: → Hosting.Stopping instead of Hosting.Next': 'in Up, no part has ended yet',
+    'Hosting.Up on effect.failed: → Hosting.Stopping instead of Hosting.Next': 'in Up, no part has ended yet',
+  },
   promises: [
     {
       clause: 'HO1',
