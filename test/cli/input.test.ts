@@ -109,6 +109,13 @@ describe('input to commands', () => {
     expect(JSON.parse(exported)).toMatchObject({ principal: 'local.far', servers: `${mesh.url},${other}` });
   });
 
+  it('cotal cluster init warns that several nodes have to trust their agents, and one node need not', async () => {
+    const init = (name: string, nodes: string) =>
+      run(`mkdir ${name} && cotal cluster init --root ${name} --node ${nodes} --out ${name}/nodes`);
+    expect(await init('several', '127.0.0.1:5001,127.0.0.1:5002')).toContain('Add only agents that you trust');
+    expect(await init('single', '127.0.0.1:5001')).not.toContain('trust');
+  });
+
   it('cotal up accepts a settings file with a byte order mark, but refuses one with a misspelled key', async () => {
     const path = mesh.ws.file('broker/mesh.json');
     writeFileSync(path, `\ufeff${readFileSync(path, 'utf8').replaceAll('\n', '\r\n')}`);

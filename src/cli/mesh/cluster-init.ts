@@ -14,6 +14,9 @@ interface InitFlags {
   readonly durability?: Durability;
 }
 
+const TRUST_NEEDED =
+  '! Add only agents that you trust: on a cluster, a fault of nats-server lets one forge senders or damage the store (see SECURITY.md).';
+
 export const define: Define = (command, frame) => {
   command
     .option(
@@ -40,6 +43,7 @@ export const define: Define = (command, frame) => {
       const nodes = await initCluster({ ...workspace, nodes: node, out: resolve(out), tls, durability });
       const servers = nodes.map(({ url }) => url).join();
       if (nodes.length < 3) call.out.remark('! It takes three nodes to outlast the loss of one.');
+      if (nodes.length > 1) call.out.remark(TRUST_NEEDED);
       call.out.answer(
         { nodes, servers },
         [
