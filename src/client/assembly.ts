@@ -269,6 +269,7 @@ function readingParts(options: Connected, shared: Shared, others: PostingParts &
     closed: (channel, generation) => memberships.closed(channel, generation),
     routed: () => inbox.wake(),
     overdue: () => inbox.overdue(),
+    comingCopy: () => inbox.comingCopy,
   });
   return { copies, receiver, reporter, inbox, memberships, routes };
 }

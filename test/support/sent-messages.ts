@@ -1,6 +1,6 @@
 /** A way to a broker without TLS, on which the messages that clients send are counted by their kind. */
 import { once } from 'node:events';
-import { type AddressInfo, connect, createServer } from 'node:net';
+import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { createInterface } from 'node:readline';
 
 /** By `ping`, `pull`, `ack`, `row`, `other`, or the name of an operation of the daemon. */
@@ -11,6 +11,8 @@ export interface CountedWay {
   /** What was sent since the last `reset`. */
   sent(): Sent;
   reset(): void;
+  /** Keeps what the clients send from the broker, until the returned function is called. It is counted at once. */
+  hold(): () => void;
   /** Takes no further connection. */
   close(): void;
 }
@@ -29,9 +31,12 @@ function kindOf(line: string): string | undefined {
 export async function countedWayTo(url: string): Promise<CountedWay> {
   const { hostname, port } = new URL(url);
   let sent: Sent = {};
+  const toBroker = new Set<Socket>();
   const server = createServer({ noDelay: true }, (client) => {
     const broker = connect({ host: hostname, port: Number(port), noDelay: true });
+    toBroker.add(broker);
     const cut = (): void => {
+      toBroker.delete(broker);
       client.destroy();
       broker.destroy();
     };
@@ -49,6 +54,12 @@ export async function countedWayTo(url: string): Promise<CountedWay> {
     sent: () => ({ ...sent }),
     reset: () => {
       sent = {};
+    },
+    hold: () => {
+      for (const socket of toBroker) socket.cork();
+      return () => {
+        for (const socket of toBroker) socket.uncork();
+      };
     },
     close: () => void server.close(),
   };

@@ -157,6 +157,11 @@ export class Inbox {
     this.#loop?.endWait(EVERY_MS);
   }
 
+  /** While a copy is on its way from the broker: resolves when its pull has ended. */
+  get comingCopy(): Promise<void> | undefined {
+    return this.#puller?.comingCopy;
+  }
+
   /** Resolves when no copy and no confirmation is on its way. */
   async quiet(): Promise<void> {
     await this.#puller?.giveBack('ahead');

@@ -51,6 +51,11 @@ export class Puller {
     return performance.now() - (this.#pull?.waitingSince ?? Number.POSITIVE_INFINITY);
   }
 
+  /** While a copy is on its way from the broker: resolves when its pull has ended. */
+  get comingCopy(): Promise<void> | undefined {
+    return this.#pull?.taking();
+  }
+
   /** Whether the client has copies that have not surfaced, or may be about to get some. */
   get isAhead(): boolean {
     return this.isPulling || this.#setting.receiver.isAhead;
@@ -89,7 +94,7 @@ export class Puller {
     let found = 0;
     const askedAt = performance.now();
     if (!receiver.isAhead) this.#freshUntil = Number.POSITIVE_INFINITY;
-    const { cancel } = copies.pull({
+    const pull = copies.pull({
       batch,
       waitMs,
       copy: (message, copy) => {
@@ -108,7 +113,7 @@ export class Puller {
         changed(how === 'gone' || how === 'lost' ? 'pull.lost' : undefined);
       },
     });
-    this.#pull = { cancel, waitingSince: waitMs > 0 ? performance.now() : Number.POSITIVE_INFINITY };
+    this.#pull = { ...pull, waitingSince: waitMs > 0 ? performance.now() : Number.POSITIVE_INFINITY };
   }
 
   #offer(message: Message, copy: PulledCopy): void {

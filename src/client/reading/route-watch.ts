@@ -1,7 +1,9 @@
 /**
  * Asks the daemon about every channel whose live posts or backfill wait in the client: whether copies replace them, and
- * whether the agent has left the channel or lost its grant meanwhile. A reader that keeps up causes no request.
+ * whether the agent has left the channel or lost its grant meanwhile. A reader that keeps up causes no request, and nor does
+ * one whose copy is on its way from a busy broker.
  */
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { Member } from '../../domain/names.ts';
 import { watchOf } from '../../services/nats/connection/connection-watch.ts';
 import type { Stoppable } from '../../services/ports.ts';
@@ -11,8 +13,8 @@ import type { LiveQueue } from './live-queue.ts';
 
 /** A post that has waited this long is asked about, and again at this interval. */
 export const EVERY_MS = 250;
-/** The first round after a quiet time is later, so that fewer copies count as late. */
-const FIRST_MS = 400;
+/** The first round after a quiet time is as late as it may be: without a daemon, a post must surface within 500 ms. */
+const FIRST_MS = 450;
 
 export interface RouteWatchSetting {
   readonly link: AgentConnection;
@@ -25,6 +27,8 @@ export interface RouteWatchSetting {
   routed(): void;
   /** A post has waited for its copy, and the pull may be the cause. */
   overdue(): void;
+  /** While a copy is on its way from the broker: resolves when its pull has ended. */
+  comingCopy(): Promise<void> | undefined;
 }
 
 export class RouteWatch {
@@ -58,12 +62,22 @@ export class RouteWatch {
 
   /** A post has begun to wait. */
   queued(): void {
-    if (this.#isStarted) this.#nextRound ??= setTimeout(() => this.#round(), FIRST_MS).unref();
+    if (this.#isStarted) this.#nextRound ??= this.#roundAfter(FIRST_MS);
+  }
+
+  #roundAfter(ms: number): NodeJS.Timeout {
+    return setTimeout(async () => {
+      // In a busy process, timers run before the socket is read, which may hold news of a copy.
+      await nextTurn();
+      // The copy is likely to replace the post that waits. If it is another post's copy, it surfaces first anyway.
+      await this.#setting.comingCopy();
+      if (this.#isStarted) this.#round();
+    }, ms).unref();
   }
 
   #round(): void {
     const { queue, routed } = this.#setting;
-    this.#nextRound = queue.isEmpty ? undefined : setTimeout(() => this.#round(), EVERY_MS).unref();
+    this.#nextRound = queue.isEmpty ? undefined : this.#roundAfter(EVERY_MS);
     const before = performance.now() - EVERY_MS;
     for (const channel of queue.channelsWaiting(before)) {
       if (this.#asking.has(channel)) continue;

@@ -1,5 +1,7 @@
 /** What a reader sends while it is idle, and for one post. A fleet sends that a thousand times. */
 import { expect, it, onTestFinished, vi } from 'vitest';
+import { Inbox } from '../../../src/client/reading/inbox.ts';
+import { RouteWatch } from '../../../src/client/reading/route-watch.ts';
 import { REPORT_MS } from '../../../src/domain/wire/reports.ts';
 import { HandOff } from '../../../src/services/reader/hand-off.ts';
 import { ReaderDemand } from '../../../src/services/reader/reader-demand.ts';
@@ -46,7 +48,7 @@ it('an idle reader sends one report a beat, which also announces its read and sh
   );
 }, 180_000);
 
-it('a reader whose copy is late asks once whether it will come, and keeps its pull', async () => {
+it('a reader whose copy is late at the daemon asks once whether it will come, and keeps its pull', async () => {
   const { alice, bob, way, next, untilSent } = await waitingReader();
   const late = vi.spyOn(HandOff.prototype, 'authorize').mockImplementation(async function (this: HandOff) {
     late.mockRestore();
@@ -59,4 +61,27 @@ it('a reader whose copy is late asks once whether it will come, and keeps its pu
   const { value: post } = await next;
   expect(await post?.confirm()).toEqual({ kind: 'confirmed' });
   expect(way.sent()).toMatchObject({ channelRoute: 1, pull: 1, ack: 1 });
+});
+
+it('a reader whose copy is late at the broker does not ask, and sends three messages for the post', async () => {
+  const { alice, bob, way, next, untilSent } = await waitingReader();
+  // The wait for the copy begins only when the broker has said that it has one, however slow the daemon is.
+  const waiting = vi.spyOn(RouteWatch.prototype, 'queued').mockImplementation(async function (this: RouteWatch) {
+    waiting.mockRestore();
+    await untilSent('pull', 1);
+    this.queued();
+  });
+  const looked = vi.spyOn(Inbox.prototype, 'comingCopy', 'get');
+  onTestFinished(() => looked.mockRestore());
+  const release = way.hold();
+  await alice.post({ channel, text: 'late' });
+  await until(() => looked.mock.calls.length > 0, 'the copy does not count as late');
+  release();
+  const { value: post } = await next;
+  expect(await post?.confirm()).toEqual({ kind: 'confirmed' });
+  // A request about the route would be counted before this one.
+  await bob.pendingCount();
+  const { reportReader, ping, pendingCount, ...forPost } = way.sent();
+  // The third message is the pull that has waited.
+  expect(forPost).toEqual({ pull: 1, ack: 1 });
 });

@@ -14,14 +14,14 @@ function reader() {
   const pull: OwnCopies['pull'] = ({ waitMs, copy, end }) => {
     if (waitMs > 1_000) {
       waits++;
-      return { cancel: async () => end('cancelled') };
+      return { taking: () => undefined, cancel: async () => end('cancelled') };
     }
     const answered = new Promise((resolve) => setImmediate(resolve)).then(() => {
       const next = stored.shift();
       if (next !== undefined) copy(...next);
       end(next === undefined ? 'empty' : 'full');
     });
-    return { cancel: () => answered };
+    return { taking: () => undefined, cancel: () => answered };
   };
   const { receiver, live } = receiverOf({ announced: () => inbox.wake() });
   const inbox: Inbox = new Inbox({

@@ -1,4 +1,5 @@
-/** When a late copy makes a client send its pull anew. */
+/** When a late copy makes a client ask the daemon, and send its pull anew. */
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { LiveQueue } from '../../../src/client/reading/live-queue.ts';
 import { RouteWatch } from '../../../src/client/reading/route-watch.ts';
@@ -13,7 +14,15 @@ it('while the daemon is delivering, only the first late copy after a reconnect i
   const daemon = { request: async () => ({ kind: 'answered', data: { route: 'copies', delivering: true } }) };
   const overdue = vi.fn();
   const link = { connection, isUp: () => true };
-  const routes = new RouteWatch({ link, daemon, member: {}, queue, overdue, routed: () => {} } as never);
+  const routes = new RouteWatch({
+    link,
+    daemon,
+    member: {},
+    queue,
+    overdue,
+    routed: () => {},
+    comingCopy: () => {},
+  } as never);
   onTestFinished(routes.start().stop);
   const isOverdue = async (id: string) => {
     overdue.mockClear();
@@ -25,4 +34,29 @@ it('while the daemon is delivering, only the first late copy after a reconnect i
   expect(await isOverdue('a')).toBe(false);
   hear.mock.calls[0]?.[0].reconnected?.();
   expect([await isOverdue('b'), await isOverdue('c')]).toEqual([true, false]);
+});
+
+it('a post that waits behind the copy of another post is asked about as soon as that has come', async () => {
+  const connection = { status: () => [], closed: () => new Promise(() => {}), isClosed: () => false };
+  const queue = new LiveQueue({ limit: 10, dropped: () => {} });
+  const request = vi.fn(async () => ({ kind: 'silent' }));
+  const otherCopy = Promise.withResolvers();
+  const comingCopy = vi.fn(() => otherCopy.promise);
+  const link = { connection, isUp: () => true };
+  const routes = new RouteWatch({
+    link,
+    daemon: { request },
+    member: {},
+    queue,
+    comingCopy,
+    routed: () => {},
+  } as never);
+  onTestFinished(routes.start().stop);
+  queue.add('a', { message: post('a'), seq: null, copy: 'expected' }, 0);
+  routes.queued();
+  await until(() => comingCopy.mock.calls.length > 0, 'no round begins');
+  expect(request).not.toHaveBeenCalled();
+  otherCopy.resolve();
+  await nextTurn();
+  expect(queue.take('none')).toMatchObject({ key: 'a' });
 });

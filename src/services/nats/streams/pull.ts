@@ -44,6 +44,8 @@ export interface PullRequest {
 }
 
 export interface Pull {
+  /** While an `imported` pull takes a message that the broker has said it has: resolves when the pull has ended. */
+  taking(): Promise<void> | undefined;
   /** Resolves when no further message can arrive. */
   cancel(): Promise<void>;
 }
@@ -66,6 +68,7 @@ export function startPull(asked: PullRequest): Pull {
   let due: { count: number; how: PullEnd } = { count: batch, how: 'full' };
   /** Whether the request may wait at the broker. Otherwise its answers are already on their way. */
   let isWaiting = waitMs > 0;
+  let isTaking = false;
   let ended = (): void => {};
   const end = new Promise<void>((resolve) => {
     ended = resolve;
@@ -94,7 +97,10 @@ export function startPull(asked: PullRequest): Pull {
       if (!isFull && code !== 404 && code !== 408) return finish(/consumer deleted/i.test(words) ? 'gone' : 'lost');
       isWaiting = false;
       const count = Math.max(taken, batch - Number(message.headers?.get('Nats-Pending-Messages') || batch));
-      if (isFull && count === 0 && !over) return request({ no_wait: true });
+      if (isFull && count === 0 && !over) {
+        isTaking = true;
+        return request({ no_wait: true });
+      }
       due = { count, how: isFull ? 'full' : 'empty' };
       if (taken >= count) finish(due.how);
     },
@@ -128,6 +134,7 @@ export function startPull(asked: PullRequest): Pull {
   });
 
   return {
+    taking: () => (isTaking && !over ? end : undefined),
     cancel: async () => {
       if (over) return;
       if (!isWaiting && broker.shut() === undefined) return end;
