@@ -190,8 +190,9 @@ function sharedParts(options: Connected, closed: Shared['closed']): Shared {
 function postingParts(shared: Shared, tell: (fact: OutboxFact) => void): PostingParts {
   const { link, rows, space, principal, mustBeOpen } = shared;
   const { secret, patienceMs } = link;
-  const outbox = new Outbox(shared.daemon, tell);
-  const setting = { ...shared, secret, patienceMs, tiers: new Tiers(rows), outbox };
+  const isClosing = (): boolean => shared.closed() !== null;
+  const outbox = new Outbox({ daemon: shared.daemon, tell, isClosing });
+  const setting = { ...shared, secret, patienceMs, tiers: new Tiers(rows), outbox, isClosing };
   const publish = async (request: PostRequest, mark?: DirectMark, { signal }: Abortable = {}): Promise<Posted> => {
     mustBeOpen();
     const renewing = link.renewFor('pub', chatSubject(space, principal, request.channel));

@@ -21,12 +21,21 @@ export const WINDOW = { posts: 128, bytes: 1024 * 1024 } as const;
 
 const CLOSED = 'the client was closed while the post waited for room';
 
+export interface OutboxSetting {
+  readonly daemon: Pick<Daemon, 'request'>;
+  /** Sends a fact to the machine `posting`. */
+  tell(fact: OutboxFact): void;
+  /** Whether the machine `client` has begun to close. */
+  isClosing(): boolean;
+}
+
 export class Outbox {
   readonly pacer: Pacer;
   readonly #queue = new PostQueue();
   readonly #underWay = new Set<QueuedPost>();
   readonly #limits = new Map<string, Limit>();
   readonly #tell: (fact: OutboxFact) => void;
+  readonly #isClosing: () => boolean;
   #bytesUnderWay = 0;
   #calls = 0;
   /** How many posts the broker has answered. */
@@ -34,9 +43,9 @@ export class Outbox {
   /** Set by `close`, and called when every post has its outcome. */
   #emptied: (() => void) | undefined;
 
-  /** @param tell Sends a fact to the machine `posting`. */
-  constructor(daemon: Pick<Daemon, 'request'>, tell: (fact: OutboxFact) => void) {
+  constructor({ daemon, tell, isClosing }: OutboxSetting) {
     this.#tell = tell;
+    this.#isClosing = isClosing;
     this.pacer = new Pacer(daemon, () => tell({ type: 'lead.used' }));
   }
 
@@ -100,10 +109,6 @@ export class Outbox {
     });
   }
 
-  get isClosed(): boolean {
-    return this.#emptied !== undefined;
-  }
-
   #sendWaiting(): void {
     for (let post = this.#queue.first; post !== undefined; post = this.#queue.first) {
       if (!this.#moveOn(post)) break;
@@ -161,7 +166,7 @@ export class Outbox {
     const limit = limitReached(outcome, post.channel);
     if (limit === undefined) post.end(outcome);
     else if (post.signal?.aborted) post.fail(post.signal.reason);
-    else if (this.isClosed) post.end(noRoom(CLOSED));
+    else if (this.#isClosing()) post.end(noRoom(CLOSED));
     else this.#waitAt(limit, post);
   }
 

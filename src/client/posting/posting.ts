@@ -52,6 +52,8 @@ export interface PostingSetting extends Sender {
   readonly outbox: Outbox;
   /** Open mode: the broker stores nothing and does not acknowledge posts. */
   readonly open: boolean;
+  /** Whether the machine `client` has begun to close. */
+  isClosing(): boolean;
 }
 
 /**
@@ -105,7 +107,7 @@ async function broadcast(setting: PostingSetting, message: Message): Promise<Pos
 }
 
 async function store(setting: PostingSetting, message: Message, signal: AbortSignal | undefined): Promise<Posted> {
-  const { broker, tiers, outbox, patienceMs } = setting;
+  const { broker, tiers, outbox, patienceMs, isClosing } = setting;
   const { id, channel } = message;
   const outgoing = encode(setting, message);
   const { subject, data } = outgoing;
@@ -121,7 +123,7 @@ async function store(setting: PostingSetting, message: Message, signal: AbortSig
     return sendOnce(setting, outgoing);
   };
   const mayTryAgain = ({ kind }: EachOutcome): boolean =>
-    kind === 'unanswered' && mayRepeat && !signal?.aborted && !outbox.isClosed;
+    kind === 'unanswered' && mayRepeat && !signal?.aborted && !isClosing();
   // A frozen node looks like a slow upload. The time allowed for that must not use up the patience for the next node.
   const send = (): Promise<EachOutcome> => repeated(patienceMs, attempt, mayTryAgain, broker.timeoutMs);
   const bytes = subject.length + data.length + FRAME_BYTES;

@@ -58,7 +58,8 @@ class Mesh {
   }
 
   client() {
-    const outbox = new Outbox(this, (fact) => actor.send(fact));
+    const isClosing = () => actor.getSnapshot().status !== 'active';
+    const outbox = new Outbox({ daemon: this, tell: (fact) => actor.send(fact), isClosing });
     const events = [];
     const actor = createActor(bindPosting(outbox, this, 5_000), { inspect: (event) => events.push(event) }).start();
     events.length = 0;

@@ -37,8 +37,9 @@ function postAfter(silencesMs: number[], patienceMs: number) {
   const sender = { space: 'main', principal: 'local.alice', name: 'alice', secret: 'secret', open: false };
   const broker = { connection, timeoutMs: 5_000, maxPayload: MAX_PAYLOAD, shut: () => undefined };
   const tiers = new Tiers({ lease: async () => ({ kind: 'ready' }), classOf: async () => 'durable' });
-  const outbox = new Outbox({ request: async () => ({ kind: 'silent' }) }, () => {});
-  return post({ ...sender, broker, tiers, outbox, patienceMs }, { channel: 'team.plan', text: 'hello' });
+  const isClosing = () => false;
+  const outbox = new Outbox({ daemon: { request: async () => ({ kind: 'silent' }) }, tell: () => {}, isClosing });
+  return post({ ...sender, broker, tiers, outbox, patienceMs, isClosing }, { channel: 'team.plan', text: 'hello' });
 }
 
 it('a post is sent again although a frozen node was given a minute for a large upload', async () => {
