@@ -15,6 +15,7 @@ import type { Daemon } from '../daemon.ts';
 import { historyOf, Limit, limitReached, noRoom, STORE } from './limit.ts';
 import { Pacer } from './pacer.ts';
 import { type OutgoingPost, PostQueue, type QueuedPost } from './post-queue.ts';
+import { isCutOff } from './reconnects.ts';
 
 /** No further post is sent while this many posts or bytes are under way. */
 export const WINDOW = { posts: 128, bytes: 1024 * 1024 } as const;
@@ -153,7 +154,8 @@ export class Outbox {
     for (const limit of this.#limitsOf(post)) limit.answered(post, { isStored: outcome?.kind === 'stored' });
     if (outcome?.kind === 'unanswered') {
       post.end(outcome);
-      if (this.#answers === answersBefore && !post.signal?.aborted) this.#failBehind(post);
+      const isBrokerSilent = this.#answers === answersBefore && !isCutOff(outcome);
+      if (isBrokerSilent && !post.signal?.aborted) this.#failBehind(post);
     } else if (outcome !== undefined) {
       this.#answered(post, outcome);
     }
@@ -181,10 +183,12 @@ export class Outbox {
 
   /**
    * The broker has answered nothing for the whole time of a post, and each window behind it would take that time again.
-   * A post without an id does not outwait an election, so it says nothing about the chances of posts that do.
+   * A post without an id does not outwait an election, so it says nothing about the chances of posts that do. Nor does an
+   * urgent post about the earlier posts that it has passed, which may be waiting for a lost connection.
    */
   #failBehind(unanswered: QueuedPost): void {
     for (const post of this.#queue.all) {
+      if (post.place < unanswered.place) continue;
       if (unanswered.mayRepeat || !post.mayRepeat) post.end({ kind: 'unanswered', why: 'not-sent' });
     }
   }

@@ -9,14 +9,13 @@ import { carriedSize } from '../../domain/wire/entry.ts';
 import { duplicateKey, type Message } from '../../domain/wire/message.ts';
 import { chatSubject, streams } from '../../domain/wire/subjects.ts';
 import { whyOf } from '../../services/nats/connection/driver-errors.ts';
-import { repeated } from '../../services/nats/connection/elections.ts';
-import type { GatedBroker } from '../../services/nats/connection/gated-broker.ts';
 import { trafficOf } from '../../services/nats/connection/traffic.ts';
 import { type EachOutcome, type NotStored, type Outgoing, publishOne } from '../../services/nats/streams/batch.ts';
 import type { Abortable } from '../abort.ts';
 import { compose, type PostRequest, type Sender } from './compose.ts';
 import type { Outbox } from './outbox.ts';
 import { postRequest } from './post-request.ts';
+import { Sending, type SendingSetting } from './sending.ts';
 import type { DeliveryTier, Reading, Tiers } from './tiers.ts';
 
 export type { PostRequest };
@@ -35,7 +34,8 @@ export interface Posted {
   readonly seq: number | null;
   /**
    * A post with this id was stored within the last two hours, so this one was not, whatever its text. `seq` is
-   * that of the stored post, which may be an earlier attempt whose answer was lost, in a cluster even one of this call.
+   * that of the stored post, which may be an earlier attempt whose answer was lost. In a cluster, and after a reconnect,
+   * it may even be an attempt of this call.
    */
   readonly duplicate: boolean;
   readonly delivery: DeliveryTier;
@@ -43,17 +43,12 @@ export interface Posted {
   readonly direct?: { readonly channel: string; readonly to: string | null };
 }
 
-export interface PostingSetting extends Sender {
-  readonly broker: GatedBroker;
+export interface PostingSetting extends Sender, SendingSetting {
   readonly secret: string;
-  /** How long an unanswered post is sent again with its id. */
-  readonly patienceMs: number;
   readonly tiers: Tiers;
   readonly outbox: Outbox;
   /** Open mode: the broker stores nothing and does not acknowledge posts. */
   readonly open: boolean;
-  /** Whether the machine `client` has begun to close. */
-  isClosing(): boolean;
 }
 
 /**
@@ -107,7 +102,7 @@ async function broadcast(setting: PostingSetting, message: Message): Promise<Pos
 }
 
 async function store(setting: PostingSetting, message: Message, signal: AbortSignal | undefined): Promise<Posted> {
-  const { broker, tiers, outbox, patienceMs, isClosing } = setting;
+  const { broker, tiers, outbox, reconnects } = setting;
   const { id, channel } = message;
   const outgoing = encode(setting, message);
   const { subject, data } = outgoing;
@@ -116,16 +111,13 @@ async function store(setting: PostingSetting, message: Message, signal: AbortSig
   const calledAt = performance.now();
   const mayRepeat = id !== '';
   let reading: Reading | undefined;
-  const attempt = async (): Promise<EachOutcome> => {
-    // The signal may abort in the pause between two attempts.
-    if (signal?.aborted || broker.shut() !== undefined) return { kind: 'unanswered', why: 'not-sent' };
-    reading = tiers.of(channel, calledAt);
+  const attempt = (): Promise<EachOutcome> => {
+    // A reading that began before a reconnect may never be answered.
+    reading = tiers.of(channel, Math.max(calledAt, reconnects.backAt));
     return sendOnce(setting, outgoing);
   };
-  const mayTryAgain = ({ kind }: EachOutcome): boolean =>
-    kind === 'unanswered' && mayRepeat && !signal?.aborted && !isClosing();
-  // A frozen node looks like a slow upload. The time allowed for that must not use up the patience for the next node.
-  const send = (): Promise<EachOutcome> => repeated(patienceMs, attempt, mayTryAgain, broker.timeoutMs);
+  const sending = new Sending(setting, { mayRepeat, signal, sendOnce: attempt });
+  const send = (): Promise<EachOutcome> => sending.send();
   const bytes = subject.length + data.length + FRAME_BYTES;
   // A cancel must not wait for the burst of jobs that it belongs to.
   const isUrgent = markOf(message)?.cancelled !== undefined;

@@ -1,6 +1,7 @@
 import { createHmac } from 'node:crypto';
 import { describe, expect, it } from 'vitest';
 import { type Agent, connectAgent } from '../../../src/client/client.ts';
+import { WINDOW } from '../../../src/client/posting/outbox.ts';
 import { readJson } from '../../../src/domain/wire/message.ts';
 import { buckets } from '../../../src/domain/wire/subjects.ts';
 import { credsText } from '../../../src/services/credential.ts';
@@ -101,6 +102,33 @@ describe('posting', () => {
     await expect(lost).rejects.toMatchObject({ code: 'post.unanswered' });
     fixture.mesh.thaw();
     expect(await alice.post({ channel: CHANNEL, text: 'x', id: 'x' })).toMatchObject({ seq: 1, duplicate: true });
+  });
+
+  it('an import outlasts a restart of the broker, and each post is stored once and in order', async () => {
+    const alice = await fixture.connect(await fixture.add('alice'), { timeoutMs: 60_000 });
+    const texts = Array.from({ length: 3 * WINDOW.posts }, (_, nth) => String(nth));
+    await freezeBroker(fixture.mesh);
+    const importing = Promise.allSettled(texts.map((text) => alice.post({ channel: CHANNEL, text })));
+    await fixture.mesh.killBroker();
+    await until(() => alice.whyCutOff, 'alice is still connected');
+    await fixture.mesh.startBroker();
+    const outcomes = (await importing).map(({ value, reason }) => reason?.code ?? `${value.seq} ${value.delivery}`);
+    expect(outcomes).toEqual(texts.map((_, nth) => `${nth + 1} queued`));
+  });
+
+  it('a signal or close() ends the wait of posts for a lost connection', async () => {
+    const alice = await fixture.connect(await fixture.add('alice'), { timeoutMs: 60_000 });
+    const stop = new AbortController();
+    await freezeBroker(fixture.mesh);
+    const codeOf = (options = {}) => alice.post({ channel: CHANNEL, text: 'x' }, options).catch(({ code }) => code);
+    const aborted = codeOf({ signal: stop.signal });
+    const others = Array.from({ length: 2 * WINDOW.posts }, () => codeOf());
+    await fixture.mesh.killBroker();
+    await until(() => alice.whyCutOff, 'alice is still connected');
+    stop.abort();
+    expect(await aborted).toBe('post.unanswered');
+    await alice.close();
+    expect(new Set(await Promise.all(others))).toEqual(new Set(['post.unanswered']));
   });
 
   it('a mention on a live channel surfaces once to an agent that was offline', async () => {

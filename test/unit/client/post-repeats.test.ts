@@ -1,13 +1,17 @@
 /** For how long an unanswered post is sent again, on a simulated clock. */
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import { TimeoutError } from '@nats-io/nats-core';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
-import { Outbox } from '../../../src/client/posting/outbox.ts';
+import { Outbox, WINDOW } from '../../../src/client/posting/outbox.ts';
 import { post } from '../../../src/client/posting/posting.ts';
+import { Reconnects } from '../../../src/client/posting/reconnects.ts';
 import { Tiers } from '../../../src/client/posting/tiers.ts';
 import { streams } from '../../../src/domain/wire/subjects.ts';
+import { watchOf } from '../../../src/services/nats/connection/connection-watch.ts';
 import { ELECTIONS_MS } from '../../../src/services/nats/connection/elections.ts';
 
 const MAX_PAYLOAD = 1024 * 1024;
+const NEVER = Number.POSITIVE_INFINITY;
 const ACK = Buffer.from(JSON.stringify({ stream: streams('main').chat, seq: 7 }));
 
 beforeEach(() => void vi.useFakeTimers({ toFake: ['performance'] }));
@@ -19,6 +23,8 @@ function connectionWith(silencesMs: number[]) {
   return {
     info: { max_payload: MAX_PAYLOAD },
     closed: () => new Promise(() => {}),
+    isClosed: () => false,
+    status: () => [],
     subscribe: (_subject: string, { callback }) => {
       answer = callback;
       return { unsubscribe: () => {} };
@@ -26,21 +32,42 @@ function connectionWith(silencesMs: number[]) {
     publish: () => {
       const silenceMs = silencesMs.shift();
       if (silenceMs === undefined) return answer(null, { data: ACK });
+      if (silenceMs === NEVER) return;
       vi.advanceTimersByTime(silenceMs);
       answer(new TimeoutError());
     },
   };
 }
 
-function postAfter(silencesMs: number[], patienceMs: number) {
+/** A sender whose connection is lost and comes back on demand. */
+function senderAfter(silencesMs: number[], patienceMs: number) {
   const connection = connectionWith(silencesMs);
+  const hear = vi.spyOn(watchOf(connection), 'hear');
+  const reconnects = new Reconnects(connection);
+  const [listener] = hear.mock.calls[0];
+  let shut: object | undefined;
   const sender = { space: 'main', principal: 'local.alice', name: 'alice', secret: 'secret', open: false };
-  const broker = { connection, timeoutMs: 5_000, maxPayload: MAX_PAYLOAD, shut: () => undefined };
+  const broker = { connection, timeoutMs: 5_000, maxPayload: MAX_PAYLOAD, shut: () => shut };
   const tiers = new Tiers({ lease: async () => ({ kind: 'ready' }), classOf: async () => 'durable' });
   const isClosing = () => false;
   const outbox = new Outbox({ daemon: { request: async () => ({ kind: 'silent' }) }, tell: () => {}, isClosing });
-  return post({ ...sender, broker, tiers, outbox, patienceMs, isClosing }, { channel: 'team.plan', text: 'hello' });
+  const setting = { ...sender, broker, tiers, outbox, reconnects, patienceMs, isClosing };
+  return {
+    outbox,
+    post: (more = {}, options = {}) => post(setting, { channel: 'team.plan', text: 'hello', ...more }, options),
+    lose: () => {
+      shut = { why: 'the connection is down' };
+      listener.lost();
+    },
+    restore: () => {
+      shut = undefined;
+      listener.reconnected();
+    },
+  };
 }
+
+const postAfter = (silencesMs: number[], patienceMs: number) => senderAfter(silencesMs, patienceMs).post();
+const outcomeOf = (posting) => posting.then(({ seq }) => seq).catch(({ code }) => code);
 
 it('a post is sent again although a frozen node was given a minute for a large upload', async () => {
   expect(await postAfter([67_000, 12_000], ELECTIONS_MS)).toMatchObject({ seq: 7 });
@@ -53,4 +80,47 @@ it.each([
 ])('a post is given up %s', async (_, silencesMs, patienceMs) => {
   await expect(postAfter(silencesMs, patienceMs)).rejects.toMatchObject({ code: 'post.unanswered' });
   expect(silencesMs).toEqual([]);
+});
+
+it('a post that was cut off is sent again, also if the restarted mesh drops its first answer', async () => {
+  const { post, lose, restore } = senderAfter([NEVER, 5_000], 0);
+  const posting = post();
+  lose();
+  await nextTurn();
+  restore();
+  expect(await outcomeOf(posting)).toBe(7);
+});
+
+it('posts without an id are not sent again, but those that were never sent outlast the reconnect', async () => {
+  const { outbox, post, lose, restore } = senderAfter(Array(WINDOW.posts).fill(NEVER), 0);
+  outbox.allow(Number.POSITIVE_INFINITY);
+  const outcomes = Promise.all(Array.from({ length: WINDOW.posts + 2 }, () => outcomeOf(post({ id: '' }))));
+  lose();
+  await nextTurn();
+  restore();
+  expect(await outcomes).toEqual([...Array(WINDOW.posts).fill('post.unanswered'), 7, 7]);
+});
+
+it('without a connection a new post fails at once, and those that were cut off after 30 s', async () => {
+  vi.useFakeTimers({ toFake: ['performance', 'setTimeout', 'clearTimeout'] });
+  const { post, lose } = senderAfter([NEVER], 0);
+  const ended = vi.fn();
+  void outcomeOf(post()).then(ended);
+  lose();
+  expect(await outcomeOf(post())).toBe('post.unanswered');
+  await vi.advanceTimersByTimeAsync(29_999);
+  expect(ended).not.toHaveBeenCalled();
+  await vi.advanceTimersByTimeAsync(1);
+  expect(ended).toHaveBeenCalledWith('post.unanswered');
+});
+
+it('a cancel that fails without a connection leaves the posts alone that it has passed', async () => {
+  const { outbox, post, lose, restore } = senderAfter([], 0);
+  outbox.allow(0);
+  const paced = post();
+  lose();
+  expect(await outcomeOf(post({}, { mark: { uid: 'uid', cancelled: 1 } }))).toBe('post.unanswered');
+  restore();
+  outbox.allow(1);
+  expect(await outcomeOf(paced)).toBe(7);
 });
