@@ -403,7 +403,7 @@ export class Agent implements AsyncDisposable {
 
   /**
    * Disconnects. Unconfirmed copies go back to the broker; memberships remain. Waits for posts and confirmations in progress;
-   * other requests and joins fail with `client.closed`.
+   * other requests and joins fail with `client.closed`. A running `work()` is stopped first, and posts the results that it has.
    */
   async close(): Promise<void> {
     if (this.#parts.actor.getSnapshot().status !== 'active') return;

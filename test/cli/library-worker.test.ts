@@ -187,6 +187,30 @@ it('posts are pulled for the free slots only, and close() aborts their handlers 
   expect(await take(12)).toEqual(Array(12).fill(2));
 });
 
+it('close() first posts the results of the handlers that have returned, and gives the other posts back', async () => {
+  const { work, clerk, answer, fates } = await office(['running', 'finished']);
+  const returning = Promise.withResolvers();
+  const handler = ({ message }) => {
+    if (message.id === 'running') return never();
+    returning.resolve();
+    return 'result';
+  };
+  const working = work(handler, { concurrency: 2 });
+  await returning.promise;
+  await Promise.all([clerk.close(), clerk.close()]);
+  expect(fates().sort()).toEqual(['finished confirmed', 'running returned']);
+  expect(textOf(await answer('finished'))).toBe('result');
+  await working;
+});
+
+it('a handler may close its own agent', async () => {
+  const { work, clerk, fates } = await office(['job']);
+  let closing: Promise<void>;
+  await work(() => (closing = clerk.close()));
+  await closing;
+  expect(fates()).toEqual(['job returned']);
+});
+
 it('a worker with more slots than its limit runs exactly that many posts', async () => {
   const { work, fates } = await office([...'abcdefgh']);
   await work(echo, { concurrency: 256, limit: 5 });

@@ -1,6 +1,7 @@
 /** Runs the machine `work-pool` on a client. `agent.work()` and `cotal work` give it a runner each. */
 import { type Actor, type AnyActorRef, createActor, type EventObject, fromPromise, toPromise } from 'xstate';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
+import type { WorkReport } from '../../machines/client/client.machine.ts';
 import { type WorkPoolEvent, workPoolMachine } from '../../machines/work/work-pool.machine.ts';
 import { type TakeFact, workerMachine } from '../../machines/work/worker.machine.ts';
 import { ask } from '../../services/bind-effects.ts';
@@ -64,6 +65,7 @@ class Pool {
   async run(): Promise<void> {
     const { drain, stop } = this.#setting;
     const ended = toPromise(this.#actor.start());
+    this.#tellClient({ type: 'work.began' });
     const unsubscribes = [
       onAbort(drain, () => this.#send({ type: 'drain.requested' })),
       onAbort(stop, () => this.#send({ type: 'stop.requested' })),
@@ -74,6 +76,7 @@ class Pool {
       await ended;
     } finally {
       for (const unsubscribe of unsubscribes) unsubscribe();
+      this.#tellClient({ type: 'work.ended' });
     }
     if (this.#fault !== undefined) throw this.#fault.error;
   }
@@ -180,7 +183,16 @@ class Pool {
     this.#client.receiver.extend();
   }
 
+  #tellClient(report: WorkReport): void {
+    const { actor } = this.#client;
+    if (actor.getSnapshot().status === 'active') actor.send(report);
+  }
+
   #stopIfClosed(): void {
+    if (this.#client.actor.getSnapshot().hasTag('stoppingWorker')) {
+      // A handler that has just returned is heard first, so that its run counts as finished.
+      setImmediate(() => this.#send({ type: 'stop.requested' }));
+    }
     const closed = this.#client.closed();
     if (closed === null) return;
     const facts = { member: this.#client.principal, reason: closed.reason };

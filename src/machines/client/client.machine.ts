@@ -5,6 +5,7 @@
  *   C2  the reading and every membership hear when the connection is lost, and when it is back
  *   C3  it closes in order: the reading returns its copies, then the memberships stop, then the connection ends
  *   C4  if the connection is closed for good or a child fails, it closes in the same way, and keeps the reason
+ *   C5  a close first waits for a running worker to stop, which needs the open client to post the results that it has
  */
 import { assign, type EventObject, enqueueActions, sendTo, setup } from 'xstate';
 import {
@@ -22,7 +23,14 @@ import { postingMachine } from './posting.machine.ts';
 import { readingMachine } from './reading.machine.ts';
 
 export type MembershipRequest = { type: 'join.requested' | 'leave.requested'; channel: string };
-export type ClientEvent = ConnectionReport | MembershipRequest | EffectFailed | { type: 'close.requested' };
+/** A `work-pool` has begun or ended on this client. It is a root of its own. */
+export type WorkReport = { type: 'work.began' } | { type: 'work.ended' };
+export type ClientEvent =
+  | ConnectionReport
+  | MembershipRequest
+  | WorkReport
+  | EffectFailed
+  | { type: 'close.requested' };
 
 export interface ClientContext {
   /** The channels that have an actor. */
@@ -76,6 +84,8 @@ const brokenByFailure = [
   { type: 'tellClosed', params: failure },
 ] as const;
 
+const closeAsAsked = { target: '#client.Running.EndingRead', actions: 'keepAsked' } as const;
+
 export const clientMachine = client.createMachine({
   id: 'client',
   context: { channels: [], closed: null },
@@ -89,12 +99,25 @@ export const clientMachine = client.createMachine({
         Open: {
           tags: 'serving',
           invoke: [ongoing('announcePresence'), ongoing('watchRoutes')],
+          initial: 'NoWorker',
+          states: {
+            NoWorker: {
+              on: { 'work.began': 'Working', 'close.requested': closeAsAsked },
+            },
+            Working: {
+              on: { 'work.ended': 'NoWorker', 'close.requested': 'StoppingWorker' },
+            },
+            StoppingWorker: {
+              description: 'The worker ends its runs, and posts the results of those that have finished.',
+              tags: 'stoppingWorker',
+              on: { 'work.ended': closeAsAsked },
+            },
+          },
           on: {
             'join.requested': { actions: { type: 'ask', params: fact } },
             'leave.requested': { actions: { type: 'ask', params: fact } },
             'connection.lost': { actions: { type: 'broadcast', params: fact } },
             'connection.restored': { actions: [{ type: 'broadcast', params: fact }, 'checkPlane'] },
-            'close.requested': { target: 'EndingRead', actions: 'keepAsked' },
             'connection.closed': {
               target: 'EndingRead',
               actions: [

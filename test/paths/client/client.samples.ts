@@ -7,6 +7,14 @@ import type { Step } from '../../support/paths/seen.ts';
 type ClientStep = Step<ContextFrom<typeof clientMachine>>;
 
 const open = 'Running.Open';
+const stoppingWorker = `${open}.StoppingWorker`;
+/** Whether the step carries out a close that the caller has asked for. */
+const closesAsAsked = (step: ClientStep): boolean =>
+  step.before.is(stoppingWorker)
+    ? step.heard('work.ended')
+    : step.before.is(`${open}.NoWorker`) && step.heard('close.requested');
+const closes = (step: ClientStep): boolean =>
+  closesAsAsked(step) || (step.before.is(open) && step.heard('connection.closed', 'effect.failed'));
 const sent = ({ effects }: ClientStep): string[] =>
   effects.flatMap((effect) => (effect.kind === 'send' ? [`${effect.event.type} to ${effect.to}`] : []));
 const acted = ({ effects }: ClientStep, action: string): unknown[] =>
@@ -22,12 +30,14 @@ export const samples = samplesOf(clientMachine, {
     { type: 'connection.lost' },
     { type: 'connection.restored' },
     { type: 'connection.closed', reason: 'authorization violation' },
+    { type: 'work.began' },
+    { type: 'work.ended' },
     { type: 'close.requested' },
   ],
   answers: { reading: [undefined], disconnect: [{ type: 'socket.closed' }] },
   spawned: ['membership.a', 'membership.team.b'],
   clamp: ({ channels, closed }) => ({ channels: [...channels].sort(), asked: closed?.asked }),
-  happy: [open, 'close.requested → Running.EndingRead', 'Disconnecting', 'Closed'],
+  happy: [`${open}.NoWorker`, 'close.requested → Running.EndingRead', 'Disconnecting', 'Closed'],
   promises: [
     {
       clause: 'C1',
@@ -65,10 +75,7 @@ export const samples = samplesOf(clientMachine, {
     {
       clause: 'C3',
       says: 'closing the client first stops reading posts, while the connection and the memberships keep running',
-      when: (step) =>
-        step.before.is(open) &&
-        step.heard('close.requested', 'connection.closed', 'effect.failed') &&
-        step.from !== 'reading',
+      when: (step) => closes(step) && step.from !== 'reading',
       holds: (step) =>
         (step.after.is('Running.EndingRead') && isDeepStrictEqual(sent(step), ['close.requested to reading'])) ||
         'copies are left behind',
@@ -91,12 +98,12 @@ export const samples = samplesOf(clientMachine, {
     {
       clause: 'C4',
       says: 'the reason for closing is logged if the client closes by itself, but not if the caller asked it to close',
-      when: (step) => step.before.is(open) && step.heard('close.requested', 'connection.closed', 'effect.failed'),
+      when: closes,
       holds: (step) => {
         const { reason = '', asked } = step.after.context.closed ?? {};
         const logged = acted(step, 'tellClosed').map((facts) => (facts as { reason: string }).reason);
         return (
-          (asked === step.heard('close.requested') &&
+          (asked === closesAsAsked(step) &&
             reason.includes(step.fact.reason ?? step.fact.message ?? 'closed') &&
             isDeepStrictEqual(logged, asked ? [] : [reason])) ||
           'nobody learns why'
@@ -108,6 +115,20 @@ export const samples = samplesOf(clientMachine, {
       says: 'a later reason to close does not overwrite the first one',
       when: ({ before }) => before.begun && !before.is(open),
       holds: ({ before, after }) => isDeepStrictEqual(before.context.closed, after.context.closed) || 'it is replaced',
+    },
+    {
+      clause: 'C5',
+      says: 'the client knows whether a worker runs on it',
+      when: (step) => step.before.is(open) && !step.before.is(stoppingWorker) && step.heard('work.began', 'work.ended'),
+      holds: (step) =>
+        step.after.is(step.heard('work.began') ? `${open}.Working` : `${open}.NoWorker`) || 'a close would not know',
+    },
+    {
+      clause: 'C5',
+      says: 'a close tells a running worker to stop, and the client stays open until it has',
+      when: (step) => step.before.is(open) && !step.before.is(`${open}.NoWorker`) && step.heard('close.requested'),
+      holds: ({ after }) =>
+        (after.tagged('stoppingWorker') && after.context.closed === null) || 'finished results are dropped',
     },
   ],
 });
