@@ -72,8 +72,8 @@ export class OwnCopies {
   readonly member: Member;
   readonly durable: string;
   readonly stream: string;
-  /** How often to extend the ack wait of a copy, so that two extensions in a row may be lost. */
-  extendEveryMs = 15_000;
+  /** How long the broker waits for the confirmation of a copy before it delivers the copy again. */
+  ackWaitMs = 60_000;
   #isMissed = false;
   /** The consumer as far as it is known. It numbers its deliveries, so a number that does not rise is of a new one. */
   #consumer = { lastDelivery: 0 };
@@ -86,6 +86,11 @@ export class OwnCopies {
     this.durable = deliveryConsumer(setting.member);
     this.stream = streams(setting.space).dlv;
     this.#ackHead = `$JS.ACK.${this.stream}.${this.durable}.`;
+  }
+
+  /** How often to extend the ack wait of a copy, so that two extensions in a row may be lost. */
+  get extendEveryMs(): number {
+    return this.ackWaitMs / 4;
   }
 
   /**
@@ -137,7 +142,7 @@ export class OwnCopies {
     const found = await this.#info();
     switch (found.kind) {
       case 'reply':
-        this.extendEveryMs = found.value.config.ack_wait / MILLISECOND / 4;
+        this.ackWaitMs = found.value.config.ack_wait / MILLISECOND;
         return undefined;
       case 'silent':
         return { why: `the broker did not answer (${found.why})`, certain: false };

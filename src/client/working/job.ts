@@ -16,7 +16,7 @@ import type {
 import { orAborted } from '../abort.ts';
 import type { Assembly } from '../assembly.ts';
 import { isRefusal } from '../daemon.ts';
-import type { WaitOptions } from '../patience.ts';
+import { isDaemonAway, type WaitOptions } from '../patience.ts';
 import type { PostRequest } from '../posting/posting.ts';
 import type { Surfaced } from '../reading/receiver.ts';
 import type { Chain } from './chains.ts';
@@ -86,16 +86,17 @@ export class Job {
 
   /** A post that was kept through a wait may have been withdrawn since. One that came before may have its reply. */
   check(retries: number): Promise<CheckFact> {
-    const { client, runner, rules, outages } = this.#setting;
+    const { client, runner, rules } = this.#setting;
     const { message, redelivered, attempt: deliveries } = this.#post;
     const wasKept = retries > 0 || this.#stalledBy !== undefined || this.#hasYielded;
-    const isContested = redelivered && retries === 0 && outages.isRecent && !this.#hasYielded;
+    const mayBeContested = redelivered && retries === 0 && !this.#hasYielded;
     return this.#unlessStalled(async () => {
       const reason = whyNoRun(message, client.principal, rules.onlyMine);
       if (reason !== undefined) {
         this.#details = { reason: `not run: ${reason}` };
         return { type: 'post.answered' };
       }
+      const isContested = mayBeContested && (await this.#followsOutage());
       if ((wasKept || isContested) && (await this.#isWithdrawn('wait'))) return this.#withdrawn();
       if (isContested) {
         this.#hasYielded = true;
@@ -110,6 +111,21 @@ export class Job {
       this.#details = { reason: `it was delivered ${deliveries - 1} times and never finished` };
       return { type: 'post.exhausted' };
     });
+  }
+
+  /** Whether the post may have come again because the mesh was away, so that another worker may still have it. */
+  async #followsOutage(): Promise<boolean> {
+    const { client, runner, outages } = this.#setting;
+    const ageMs = Date.now() - this.#post.message.ts;
+    const mayHaveExpired = ageMs >= (client.copies?.ackWaitMs ?? 0);
+    if (outages.isRecent || !mayHaveExpired) return outages.isRecent;
+    try {
+      await outages.learnOfEarlier();
+    } catch (error) {
+      // A worker that posts no replies needs no daemon, and does not wait for one here.
+      if (runner.replies || !isDaemonAway(error)) throw error;
+    }
+    return outages.isRecent;
   }
 
   /** Resolves when the post is no longer pending. */

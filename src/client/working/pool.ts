@@ -40,7 +40,7 @@ class Pool {
   readonly #jobSetting: JobSetting;
   readonly #actor: Actor<typeof workPoolMachine>;
   readonly #chains = new Chains();
-  readonly #outages = new Outages();
+  readonly #outages: Outages;
   readonly #deadline = new AbortController();
   /** The job of each actor of the machine `worker`. The machines hold no post, so `inspect` sees none. */
   readonly #jobs = new Map<AnyActorRef | undefined, Job>();
@@ -51,6 +51,7 @@ class Pool {
     const { runner, rules } = setting;
     this.#client = client;
     this.#setting = setting;
+    this.#outages = new Outages(client.daemon.ask);
     this.#read = client.inbox.openForSlots();
     this.#intake = new Intake(this.#read, rules.limit);
     const listener = { ...setting.listener, outcome: (outcome: WorkOutcome) => void this.#tellOutcome(outcome) };

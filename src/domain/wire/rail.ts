@@ -244,6 +244,8 @@ export const deliveryOps = {
   },
   /** The writer has fanned out every post up to this sequence. The daemon answers from memory. */
   writerFloor: { args: z.strictObject({}), data: z.object({ floor: z.int().min(0) }) },
+  /** For how long the daemon has served without interruption, in milliseconds. It answers from memory. */
+  servedFor: { args: z.strictObject({}), data: z.object({ ms: z.number().min(0) }) },
   pendingCount: {
     args: z.strictObject({}),
     data: owedSchema,

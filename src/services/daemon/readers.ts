@@ -37,6 +37,7 @@ export const readerHandlers = (ports: ReaderPorts): Handlers => ({
     const allDurable = demand.channelsOf(principal).every((channel) => index.classOf(channel) === 'durable');
     return { noted: true, allDurable };
   },
+  servedFor: async () => ({ ms: Math.round(ports.reports.listenedMs) }),
   readersOf: async ({ args }) => ({ agents: args.principals.map((principal) => ports.reports.attendance(principal)) }),
 });
 

@@ -28,7 +28,7 @@ interface Agent {
 export class ReaderReports {
   readonly #clock: Clock;
   readonly #agents = new Map<string, Agent>();
-  #completeAt = Number.POSITIVE_INFINITY;
+  #listeningSince = Number.POSITIVE_INFINITY;
 
   constructor({ clock }: { clock: Clock }) {
     this.#clock = clock;
@@ -36,7 +36,12 @@ export class ReaderReports {
 
   /** Reports are heard from now on. */
   listening(): void {
-    this.#completeAt = this.#now() + FIRST_REPORTS_MS;
+    this.#listeningSince = this.#now();
+  }
+
+  /** For how long reports have been heard. */
+  get listenedMs(): number {
+    return Math.max(0, this.#now() - this.#listeningSince);
   }
 
   added(principal: string): void {
@@ -72,7 +77,8 @@ export class ReaderReports {
   readerCount(principal: string): number | undefined {
     const agent = this.#find(principal);
     const count = agent?.readers.size ?? 0;
-    const knownFrom = Math.max(agent?.unknownUntil ?? NEVER, agent?.isNew ? NEVER : this.#completeAt);
+    const completeAt = this.#listeningSince + FIRST_REPORTS_MS;
+    const knownFrom = Math.max(agent?.unknownUntil ?? NEVER, agent?.isNew ? NEVER : completeAt);
     return count === 0 && this.#now() < knownFrom ? undefined : count;
   }
 

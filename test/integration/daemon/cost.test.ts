@@ -48,6 +48,7 @@ const table: Record<string, Row> = {
   },
   postRecipients: { args: ({ spoken }) => ({ channel: 'team.talk', seq: spoken }) },
   writerFloor: { args: () => ({}) },
+  servedFor: { args: () => ({}) },
   pendingCount: { args: () => ({}) },
   readHistory: {
     args: () => ({ channel: 'team.talk', limit: 10 }),
