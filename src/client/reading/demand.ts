@@ -1,6 +1,6 @@
 /**
- * Tells the daemon about one read. It holds back large posts of a member that is away, and never hears a pull. An empty
- * pull therefore ends a read only after the daemon has said that nothing more is coming, or has not answered.
+ * Announces one read to the daemon. The daemon holds back the large posts of a member that is away, and it never hears a
+ * pull. So an empty pull ends a read only after the daemon has said that no more copies are coming, or has not answered.
  */
 import type { Member } from '../../domain/names.ts';
 import { READING_MS } from '../../domain/wire/rail.ts';
@@ -8,12 +8,12 @@ import type { Announcement } from '../../domain/wire/reports.ts';
 import type { AgentConnection } from '../agent-connection.ts';
 import type { Daemon } from '../daemon.ts';
 
-/** How long a daemon may delay the end of a read that has had neither a copy nor an answer. */
+/** How long a read waits for the daemon's first answer, if the read has had no copy either. */
 const ANSWER_GRACE_MS = 1_000;
-/** How long copies may be said to be coming without one, in timeouts of a request. */
+/** How long a read waits for copies that the daemon has promised, in timeouts of a request. */
 const COMING_TIMEOUTS = 2;
 
-/** Sends the reader's report. Resolves with whether that has carried the announcement. */
+/** Sends the reader's report. Resolves with true if the report has carried the announcement. */
 export type Beat = (read: Announcement) => Promise<boolean>;
 
 export class Demand {
@@ -22,12 +22,15 @@ export class Demand {
   readonly #member: Member;
   readonly #changed: () => void;
   readonly #beat: Beat;
+  /** How many more posts the reader takes. */
   #wanted = 0;
   #isAnnounced = false;
   #heartbeat: NodeJS.Timeout | undefined;
-  /** The question that has no answer yet. */
+  /** The announcement that the daemon has not answered yet, with the time of its sending. */
   #open: { readonly at: number } | undefined;
+  /** When the reader last took a copy. */
   #copyAt = Number.NEGATIVE_INFINITY;
+  /** Since when the daemon has promised a copy that has not come. */
   #comingSince: number | undefined;
   #noneSince: number | undefined;
   #daemonIs: 'unknown' | 'answers' | 'deaf' = 'unknown';
@@ -40,7 +43,7 @@ export class Demand {
     this.#beat = of.beat;
   }
 
-  /** Since when no copy is expected that the broker does not have yet; undefined if one may be. */
+  /** Since when the daemon has no further copy to hand off; undefined while it may have one. */
   get noneSince(): number | undefined {
     return this.#noneSince;
   }
@@ -62,7 +65,7 @@ export class Demand {
     this.ask();
   }
 
-  /** The read goes on after a pause, so what the daemon has said is old. */
+  /** The read goes on after a pause, so the daemon's earlier answers no longer count. */
   renew(): void {
     this.#isAnnounced = false;
     this.#open = undefined;
@@ -72,19 +75,19 @@ export class Demand {
     this.#daemonIs = 'unknown';
   }
 
-  /** The reader no longer waits. Unless it takes everything, it needs no further copy until it waits again. */
+  /** The reader has stopped waiting. A reader with a limit wants no further copy until it waits again. */
   rest(): void {
     if (Number.isFinite(this.#wanted)) this.#wanted = 0;
   }
 
-  /** The broker had a copy. Its confirmation may make room for another. */
+  /** The reader has taken a copy. Once that copy is confirmed, the daemon may hand off another. */
   tookCopy(): void {
     this.#copyAt = performance.now();
     this.#comingSince = undefined;
     if (this.#daemonIs !== 'deaf') this.#noneSince = undefined;
   }
 
-  /** Asks whether more is coming, unless that is known. */
+  /** Asks the daemon whether more copies are coming, unless it is being asked or has said no. */
   ask(): void {
     if (this.#open !== undefined || this.#noneSince !== undefined) return;
     const open = { at: performance.now() };
@@ -100,7 +103,7 @@ export class Demand {
       if (more === undefined || isOverdue || (!more && this.#copyAt < open.at)) this.#noneSince = now;
       this.#changed();
     };
-    // A daemon that hangs has left every member at least one copy.
+    // The daemon never holds back a member's first copy. So a read that found none need not wait for a daemon that hangs.
     const doubt = setTimeout(
       () => this.#daemonIs === 'unknown' && this.#copyAt < 0 && hear(undefined),
       ANSWER_GRACE_MS,
@@ -124,7 +127,7 @@ export class Demand {
     return { lifecycleUid: this.#member.uid, ...(Number.isFinite(wanted) && { wanted: Math.ceil(wanted) }) };
   }
 
-  /** Whether more is coming; undefined without an answer, as from a daemon of an earlier release. */
+  /** Announces the read. Resolves with whether more copies are coming; undefined if no daemon answers, or an earlier one refuses. */
   async #say(wanted: number): Promise<boolean | undefined> {
     const answer = await this.#daemon.request('reading', this.#announcement(wanted)).catch(() => undefined);
     return answer?.kind === 'answered' ? answer.data.more : undefined;

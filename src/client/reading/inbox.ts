@@ -40,7 +40,7 @@ export interface TakeOptions {
   readonly signal?: AbortSignal;
 }
 
-/** Posts that are kept from other readers. Unless it is empty, call one of its functions before you read again. */
+/** Posts that are kept from other readers. Unless the batch is empty, call `confirm` or `giveBack` before you read again. */
 export interface Batch {
   readonly posts: readonly Surfaced[];
   /** Confirms all of its posts. */
@@ -51,17 +51,17 @@ export interface Batch {
 
 /** A read that outlasts its batches. Their posts are kept from other readers until each is confirmed or put off. */
 export interface OpenRead {
-  /** The next posts, in one call at a time. It waits for a lost connection until `signal` ends that. */
+  /** The next posts. Make one call at a time. While the connection is lost, the call waits until `signal` aborts. */
   take(options?: TakeOptions): Promise<Surfaced[]>;
   /** Returns the posts that are still kept. */
   end(): Promise<void>;
 }
 
-/** The read of a worker. It surfaces only copies, because nothing would keep a live post whose run fails. */
+/** The read of a worker. It surfaces only copies, because a live post would be lost if its run failed. */
 export interface SlotRead {
   /** Waits for the next post, and holds it. Undefined after `stopPulling`, and once the client closes. */
   next(freeSlots: () => number): Promise<Surfaced | undefined>;
-  /** No further post surfaces. The posts that are held stay so. */
+  /** No further post surfaces. The posts that are held stay held. */
   stopPulling(): void;
   /** Returns the posts that are still held. */
   end(): Promise<void>;
@@ -81,9 +81,9 @@ export interface InboxSetting {
 }
 
 const SETTLED = { type: 'copies.settled' } as const;
-/** The daemon holds large posts back until it hears that they are wanted. A slot that has waited this long tells it. */
+/** The daemon holds large posts back until they are wanted. When a slot has waited this long, the read is announced again. */
 const ANNOUNCE_MS = 50;
-/** Stays empty: it stands for the live posts in a read that takes none. */
+/** An empty queue, for a read that takes no live posts. */
 const NO_LIVE_POSTS = new LiveQueue({ limit: 0, dropped: () => {} });
 
 const aLimit = orDigits(aWholeNumber(0));
@@ -142,17 +142,17 @@ export class Inbox {
     reading.subscribe({ next: wake, error: wake });
   }
 
-  /** There is a new post, or something else changed. */
+  /** Has the read loop look again: there is a new post, or a pull or the machine has moved on. */
   wake(): void {
     this.#loop?.wake();
   }
 
-  /** The daemon has withdrawn copies, maybe some that were pulled already. What the broker still has comes again. */
+  /** The daemon has withdrawn copies, maybe some that were pulled already. Those go back, and the valid ones come again. */
   withdrawn(): void {
     this.#loop?.pause();
   }
 
-  /** A copy should have come. When its accounts are updated, the broker stops answering the pulls that wait. */
+  /** Sends the pull anew, because a copy is late. The broker stops answering waiting pulls when its accounts are updated. */
   overdue(): void {
     this.#loop?.endWait(EVERY_MS);
   }
@@ -243,7 +243,7 @@ export class Inbox {
     return { next, stopPulling, end };
   }
 
-  /** `end` resolves when the copies have gone back; it may be called again. */
+  /** Begins a read. Its `end` resolves when the copies have gone back, and may be called more than once. */
   #begin(
     { follow = false, liveOnly = false, hasSlots = false, signal }: ReadOptions & { hasSlots?: boolean },
     isAborted = () => signal?.aborted === true,
@@ -297,7 +297,7 @@ async function gather(loop: ReadLoop, limit: number, waitMs: number): Promise<Su
     if (post === undefined) break;
     post.hold();
     posts.push(post);
-    // A live post leaves the pull waiting for the rest of `waitMs`.
+    // If the first post came live, the pull still waits for the rest of `waitMs`, and would delay the batch.
     if (posts.length === 1) loop.endWait();
   }
   return posts;

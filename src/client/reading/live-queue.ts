@@ -3,7 +3,8 @@
  *
  *   Q1  The posts of a channel surface in the order in which they were queued, except for those that were put off.
  *   Q2  A post that gets a copy surfaces from here only while no daemon makes copies, and only when no copy is waiting.
- *   Q3  A post that may get a copy waits until a later copy, or a second without any, shows that it does not.
+ *   Q3  A post that may get a copy waits until it is clear that it gets none: a later post's copy has come, or no copy
+ *       has come for a second.
  *   Q4  The queue is bounded. The oldest posts are dropped, because live delivery is at-most-once.
  */
 import type { Message } from '../../domain/wire/message.ts';
@@ -13,17 +14,17 @@ import type { Message } from '../../domain/wire/message.ts';
  *
  *   expected   the membership is durable
  *   possible   the membership may have been durable, or the post mentions the agent on a live channel
- *   none       it has none
- *   precedes   it has none, and is older than the channel's copies
+ *   none       the post gets no copy
+ *   precedes   the post gets no copy, and is older than the channel's copies, so it surfaces before them
  */
 export type CopyOutlook = 'expected' | 'possible' | 'none' | 'precedes';
 
 /**
  * How a channel's posts reach the agent now.
  *
- *   copies     a daemon copies them
+ *   copies     a daemon makes a copy of each post
  *   live       the channel is live; a daemon copies only mentions
- *   unserved   nobody copies them
+ *   unserved   no daemon makes copies
  */
 export type Route = 'copies' | 'live' | 'unserved';
 
@@ -39,7 +40,7 @@ interface Queued extends Uncopied {
   readonly queuedAt: number;
   readonly notBefore: number;
   copy: CopyOutlook;
-  /** The route that was last found since the post was queued, and since when it has been that. */
+  /** The channel's route by the last request since the post was queued, and when that route was first found. */
   route?: { readonly is: Route; readonly since: number };
 }
 
@@ -48,6 +49,7 @@ interface Channel {
   lastCopyAt: number;
 }
 
+/** How long a channel must be without a copy before a post that may get one surfaces (Q3). */
 const QUIET_MS = 1_000;
 
 export class LiveQueue {
@@ -66,7 +68,7 @@ export class LiveQueue {
     return this.#all.size === 0;
   }
 
-  /** Whether time alone may let a post surface. One that expects its copy waits for that, or for its route. */
+  /** Whether a post may become due just because time passes. A post that expects a copy needs the copy or a route first. */
   get isTimed(): boolean {
     for (const { copy, route } of this.#all) if (copy !== 'expected' || route !== undefined) return true;
     return false;
@@ -89,7 +91,7 @@ export class LiveQueue {
     channel.posts.set(key, post);
     this.#all.add(post);
     if (this.#all.size <= this.#limit) return;
-    // A post that has a copy is not lost, so it goes first.
+    // A post that expects a copy is dropped first, because the copy still delivers it.
     for (const each of this.#all) if (each.copy === 'expected') return this.#remove(each);
     const [oldest = post] = this.#all;
     this.#remove(oldest);
@@ -97,8 +99,8 @@ export class LiveQueue {
   }
 
   /**
-   * A copy replaces its post. Copies come in order, so older posts that were in doubt have none.
-   * @param copy `heardAt`: when its post came live, if it did. Live posts have no sequence, but they come in order too.
+   * A copy replaces its post. Copies come in order, so an older post that only may get a copy gets none.
+   * @param copy `heardAt`: when the copy's post arrived live, if it did. Live posts have no sequence, but they come in order too.
    */
   copyArrived(copy: { channel: string; key: string; seq: number; heardAt: number | undefined }): void {
     const channel = this.#channels.get(copy.channel);
@@ -119,7 +121,7 @@ export class LiveQueue {
     });
   }
 
-  /** Applies a route to the posts that were queued before this time. */
+  /** Applies a route to the posts that were queued before this time. A post whose copy will come leaves the queue. */
   routed(channel: string, route: Route, before: number): void {
     for (const post of this.#channels.get(channel)?.posts.values() ?? []) {
       if (post.queuedAt > before) return;
@@ -135,8 +137,8 @@ export class LiveQueue {
   }
 
   /**
-   * The oldest post that may surface.
-   * @param copies Whether a copy is to surface `next`, it is `unknown` if there is one, or the broker has `none`.
+   * Removes and returns the oldest post that may surface.
+   * @param copies `next`: a copy is to surface next. `unknown`: the broker may have a copy. `none`: the broker has none.
    */
   take(copies: 'next' | 'unknown' | 'none'): (Uncopied & { readonly key: string }) | undefined {
     const now = performance.now();

@@ -1,20 +1,22 @@
 /**
  * Decides how many copies a reader pulls at a time: one, unless it has shown that it works through a backlog quickly.
- * Its time includes the wait for each confirmation, which a busy broker makes longer: single pulls would add to that.
+ * A post's time includes the wait for its confirmation, which is longer on a busy broker. The limit for a fast reader is
+ * generous for that reason, since single pulls would make the broker busier still.
  */
 import type { PulledCopy } from './copies.ts';
 
 /** A reader is fast after so many posts in a row, none of which took longer than this. */
 const FAST_POSTS = 16;
 const FAST_MS = 250;
-/** A fast reader pulls what it handles in this time, at most a page. */
+/** A fast reader pulls as many copies as it handles in this time, and at most `PAGE`. */
 const BATCH_MS = 250;
 const PAGE = 64;
 
 export class Pace {
+  /** How many posts in a row were handled quickly, and their mean time. */
   #posts = 0;
   #meanMs = 0;
-  /** The copies that the broker still had at the last delivery; undefined if that is unknown. */
+  /** How many copies the broker still had at the last delivery; undefined if that is unknown. */
   #behind: number | undefined;
 
   get isCaughtUp(): boolean {
@@ -37,7 +39,7 @@ export class Pace {
     this.#behind = deliveries === 1 ? behind : undefined;
   }
 
-  /** Copies went back, so some may be pending. After the end of a read, the next one starts slowly. */
+  /** Copies went back, so the broker's count is unknown again. `all` ends a read, and the next read starts with single pulls. */
   gaveBack(which: 'ahead' | 'all'): void {
     this.#behind = undefined;
     if (which === 'all') this.#posts = 0;

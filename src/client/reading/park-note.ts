@@ -4,7 +4,7 @@ import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { firstIssue } from '../../domain/wire/message.ts';
 import { type Note, REASON_CHARS, STDERR_CHARS } from '../../domain/wire/parked.ts';
 
-/** Of the command that failed. */
+/** The exit code and the error output of the command that failed. */
 export interface ParkDetails {
   readonly exitCode?: number | undefined;
   readonly stderr?: string | undefined;

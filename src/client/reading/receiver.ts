@@ -70,24 +70,27 @@ export interface ReceiverSetting {
   readonly live: LiveQueue;
   /** Called when a post without a copy was queued. */
   announced(): void;
-  /** Called when `runs` may have changed. `returned`: the sequence of a post whose copy goes back. */
+  /** Called when `runs` may have changed. `returned` is the sequence of a post whose copy goes back to the broker. */
   runsChanged?(returned?: number): void;
   /** Whether posts of this channel may still be queued. */
   isJoined(channel: string): boolean;
   /** Whether the copy is of a membership whose leave the daemon has not answered yet. */
   isLeaving(copy: PulledCopy): boolean;
   isPending(copy: PulledCopy, signal?: AbortSignal): Promise<boolean>;
-  /** Whether a question of this client takes the post as its reply. It is then confirmed without surfacing. */
+  /** Whether a question of this client takes the post as its reply. Such a post is confirmed without surfacing. */
   isTaken?(message: Message, seq: number | null, isCopy: boolean): boolean;
-  /** Has the daemon keep the post of this copy. False if the copy is gone. */
+  /** Asks the daemon to park the post of this copy. False if the copy is gone. */
   park(copy: PulledCopy, note: Note, signal?: AbortSignal): Promise<boolean>;
-  /** Called first: a park removes the copy, so nothing would repeat what a crash leaves undone after it. */
+  /** Called before `park`. A park removes the copy, so work that came after it would not be repeated after a crash. */
   beforePark?(post: Pick<Surfaced, 'message' | 'seq' | 'isPending'>, note: Note, signal?: AbortSignal): Promise<void>;
   readonly patience: Patience;
 }
 
 const LONGEST_DELAY_MS = 30 * 24 * 3_600_000;
-/** The leave withdraws such a copy. If it is never carried out, the copy is still there for the next client. */
+/**
+ * How long a copy is put off while the leave of its channel is unanswered. The leave withdraws the copy. If the leave is
+ * never carried out, the copy is still there for the next client.
+ */
 const LEAVING_MS = 10_000;
 const backOffMs = (attempt: number): number => Math.min(1_000 * 2 ** (attempt - 1), 300_000);
 
@@ -98,8 +101,10 @@ export class Receiver {
   readonly #ahead = new Map<Receipt, { message: Message; copy: PulledCopy }>();
   /** Posts that have surfaced and were neither confirmed nor returned, in order. */
   readonly #open = new Set<Receipt>();
+  /** The post that surfaced last. */
   #current: Receipt | undefined;
   #anonymousCount = 0;
+  /** The confirmations, returns and parks that are in progress. */
   readonly #requests = new Set<Promise<unknown>>();
 
   constructor(setting: ReceiverSetting) {
@@ -116,7 +121,7 @@ export class Receiver {
     return this.#ahead.size > 0;
   }
 
-  /** Whether the broker may have a copy of a post that the caller confirmed without it. */
+  /** Whether the caller has confirmed a post before its copy came, so that the broker may still have the copy. */
   get awaitsCopies(): boolean {
     return this.#receipts.awaitsCopies;
   }
@@ -128,7 +133,7 @@ export class Receiver {
     );
   }
 
-  /** A live post without an id cannot be matched with its copy, so only the copy surfaces if there will be one. */
+  /** Queues a live post or backfill. A live post without an id cannot be matched with its copy, so it is dropped if it expects one. */
   offerUncopied(post: Uncopied, delayMs = 0): void {
     const { message, seq, copy } = post;
     const arrival = this.#receipts.arrived(message);
@@ -152,7 +157,7 @@ export class Receiver {
     const arrival = this.#receipts.arrived(message);
     const receipt = this.#receipts.open(this.#receipts.keyAt(arrival.key, seq), { seq, awaitsCopy: false });
     this.#setting.live.copyArrived({ channel, seq, key: receipt.key, heardAt: arrival.firstAt });
-    // A stream that was created anew assigns its sequences again. Confirming the older post must not settle this one.
+    // A stream that was created anew assigns its sequences again. The confirmation of an older post must not settle this copy.
     for (const other of this.#open) other.copies.delete(copy.copySeq);
     receipt.copies.set(copy.copySeq, copy);
     const { state, notBefore } = receipt;
@@ -194,7 +199,7 @@ export class Receiver {
     return this.takeCopy(skipped);
   }
 
-  /** As `take`, for a caller that holds every post and wants none without a copy. */
+  /** As `take`, but it surfaces only copies. A caller that uses it directly holds every post that it gets. */
   takeCopy(skipped?: () => void): Surfaced | undefined {
     const { isLeaving, isTaken } = this.#setting;
     for (const [receipt, { message, copy }] of this.#ahead) {
@@ -286,14 +291,14 @@ export class Receiver {
     await Promise.all([...receipts].map((receipt) => this.#return(receipt, 0)));
   }
 
-  /** The copies are kept, because the caller may still confirm the post. */
+  /** Gives the post's copies back to the broker. The receipt keeps them, because the caller may still confirm the post. */
   async #return(receipt: Receipt, delayMs: number): Promise<void> {
     this.#close(receipt, 'new');
     await Promise.all([...receipt.copies.values()].map((copy) => this.#track(copy.giveBack(delayMs))));
   }
 
   #confirm(own: Receipt): Promise<Confirmed> {
-    // The post may have been forgotten, and have arrived again since.
+    // The caller's receipt may have been forgotten. If the post has arrived again since, it has a new receipt.
     const receipt = this.#receipts.get(own.key) ?? own;
     this.#close(receipt, 'confirmed');
     this.#receipts.remember(receipt);
@@ -301,8 +306,8 @@ export class Receiver {
   }
 
   /**
-   * Acknowledges the copies of a parked post: the daemon removes one, and an older daemon none. The post does not count as
-   * confirmed, so the copy of a retry surfaces.
+   * Acknowledges the copies of a parked post, because the daemon removes only one of them, and an older daemon none. The
+   * post does not count as confirmed, so it surfaces again when it is retried.
    */
   async #forget(receipt: Receipt, copies: readonly PulledCopy[]): Promise<void> {
     for (const copy of copies) {
@@ -322,7 +327,7 @@ export class Receiver {
     this.#setting.runsChanged?.((isReturned && receipt.seq) || undefined);
   }
 
-  /** A post has one copy, unless the daemon handed it off again after a crash. */
+  /** Confirms all copies of a post. A post has several only if the daemon handed it off again after a crash. */
   #confirmCopies(receipt: Receipt): Promise<Confirmed> {
     let all: Promise<Confirmed> | undefined;
     for (const copy of receipt.copies.values()) {

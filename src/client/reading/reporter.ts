@@ -1,36 +1,38 @@
 /**
- * Tells the daemon that this connection reads, and on which posts it works. Changes are gathered, so a post costs no
- * request, and one that is handled quickly is never reported. A report may be lost: a daemon may not know the
- * operation, and the next report says everything again.
+ * Tells the daemon that this connection reads, and on which posts the caller works. Changes are gathered for a moment, so a
+ * post that is handled quickly is never reported and costs no request. A lost or refused report does no harm, because
+ * each report lists all runs again.
  *
- * The report is all that an idle reader sends to the daemon. It also announces the read again, and its answer spares the
- * memberships their reads of rows.
+ * The report is all that an idle reader sends to the daemon. The report also renews the announcement of the read, and
+ * the daemon's answer tells the memberships what they would otherwise read from the rows.
  */
 import { randomUUID } from 'node:crypto';
 import { type Announcement, REPORT_MS, REPORTED_MAX, type Report } from '../../domain/wire/reports.ts';
 import type { RailAnswer } from '../daemon.ts';
 
 const GATHER_MS = 200;
+/** An idle reporter's own timer is this much slower than the read's heartbeat, so that the heartbeat sends the report. */
 const BEAT_FIRST_MS = 1_000;
 
 export interface ReporterSetting {
   /** The posts that the caller works on, each with its sequence and the monotonic time at which it surfaced. */
   runs(): (readonly [seq: number, since: number])[];
   send(report: Report): Promise<RailAnswer<'reportReader'>>;
-  /** Whether the reports show that a daemon serves, and that all channels of the agent are durable. */
+  /** Called after each report. `isAssured`: a daemon has answered that all channels of the agent are durable. */
   assured(isAssured: boolean): void;
 }
 
 export class Reporter {
   readonly #setting: ReporterSetting;
   readonly #reader = randomUUID();
+  /** The sequences of the posts that went back to the broker since the last report. */
   readonly #returned = new Set<number>();
   #isReading = false;
   #heartbeat: NodeJS.Timeout | undefined;
   #gathering: NodeJS.Timeout | undefined;
-  /** The runs of the last report. */
+  /** The runs of the last report, as text for a comparison. */
   #reported = '';
-  /** Whether the daemon that answered last takes an announcement with a report. */
+  /** Whether the daemon that answered last accepts the announcement of a read inside a report. */
   #takesReading = false;
 
   constructor(setting: ReporterSetting) {
@@ -42,7 +44,10 @@ export class Reporter {
     this.#heartbeat = setTimeout(() => void this.#report(), GATHER_MS).unref();
   }
 
-  /** @param returned The sequence of a post that goes back to the broker. */
+  /**
+   * The runs may have changed.
+   * @param returned The sequence of a post that goes back to the broker.
+   */
   changed(returned?: number): void {
     if (!this.#isReading) return;
     if (returned !== undefined) this.#returned.add(returned);
@@ -55,13 +60,13 @@ export class Reporter {
   /** Reports at the read's heartbeat. Resolves with false if the read has to be announced in a request of its own. */
   async beat(reading: Announcement): Promise<boolean> {
     if (this.#isReading && this.#takesReading) await this.#report(reading);
-    // That report is refused if a daemon of an earlier release has taken over.
+    // If a daemon of an earlier release has taken over, it has refused the report with the announcement.
     if (this.#takesReading) return true;
     if (this.#isReading) void this.#report();
     return false;
   }
 
-  /** Call it once the posts have gone back. */
+  /** Signs the reader off. Call it after the unconfirmed posts have gone back, so that the last report names them. */
   end(): void {
     if (!this.#isReading) return;
     this.#isReading = false;

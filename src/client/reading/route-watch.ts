@@ -11,7 +11,7 @@ import type { AgentConnection } from '../agent-connection.ts';
 import type { Daemon } from '../daemon.ts';
 import type { LiveQueue } from './live-queue.ts';
 
-/** A post that has waited this long is asked about, and again at this interval. */
+/** The daemon is asked about a post that has waited this long. Rounds follow each other at this interval too. */
 export const EVERY_MS = 250;
 /** The first round after a quiet time is as late as it may be: without a daemon, a post must surface within 500 ms. */
 const FIRST_MS = 450;
@@ -25,7 +25,7 @@ export interface RouteWatchSetting {
   closed(channel: string, generation: number): void;
   /** Posts may surface now, or have left the queue. */
   routed(): void;
-  /** A post has waited for its copy, and the pull may be the cause. */
+  /** A copy is late, and the cause may be a pull that the broker no longer answers. */
   overdue(): void;
   /** While a copy is on its way from the broker: resolves when its pull has ended. */
   comingCopy(): Promise<void> | undefined;
@@ -33,9 +33,13 @@ export interface RouteWatchSetting {
 
 export class RouteWatch {
   readonly #setting: RouteWatchSetting;
+  /** The channels whose request has no answer yet. */
   readonly #asking = new Set<string>();
   #isStarted = false;
-  /** After a restart, the manager updates the accounts when agents are back already, and their pulls get no answer. */
+  /**
+   * Set by a reconnect. A restarted manager updates the accounts after the agents have reconnected, and the broker then
+   * stops answering the pulls that wait.
+   */
   #isPullInDoubt = false;
   /** Undefined while no post waits. */
   #nextRound: NodeJS.Timeout | undefined;
@@ -95,7 +99,7 @@ export class RouteWatch {
     const { link, daemon, member, queue, closed, overdue } = this.#setting;
     const answer = await daemon.request('channelRoute', { channel, lifecycleUid: member.uid });
     if (!link.isUp()) return;
-    // A daemon that is too busy to answer still copies. One that does not know the question cannot say so.
+    // A daemon that refuses because it is busy still makes copies. A daemon that lacks the operation counts as absent.
     if (answer.kind === 'refused' && answer.code !== 'rail.unknown-op') return;
     if (answer.kind !== 'answered') return queue.routed(channel, 'unserved', before);
     const { route, leftGeneration, delivering } = answer.data;
