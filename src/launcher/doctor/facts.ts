@@ -14,6 +14,7 @@ import { MANAGER_TTL_MS } from '../../domain/wire/layout.ts';
 import { readJson, shaped } from '../../domain/wire/message.ts';
 import { managerSubject, railSubject, streams } from '../../domain/wire/subjects.ts';
 import type { Credential } from '../../services/credential.ts';
+import { claimsOnce } from '../../services/local/agent-files.ts';
 import { accountsOf, type MeshKeys, meshKeys } from '../../services/local/auth-store.ts';
 import { portsOf } from '../../services/local/broker.ts';
 import { credsPath, mint } from '../../services/local/mint.ts';
@@ -93,7 +94,18 @@ export async function factsOf(options: FactOptions): Promise<Fact[]> {
     facts.push(...processFacts(options, 'delivery'));
     const canAsk = typeof opened !== 'string' && opened.publicKey !== undefined;
     const reach = { url: address ?? '', timeoutMs: ASK_MS, ...(tls && { tls }) };
-    const ofKeys = keyFacts(canAsk ? { root, space, dial: reach, connection: opened.connection } : undefined);
+    const dial = (credential: Credential) => connectOnce({ ...reach, name: 'doctor', credential });
+    const fileClaims = claimsOnce(options);
+    // These checks grow with the number of agents, so they run beside the others.
+    const ofLosses = lossFacts(
+      options,
+      canAsk && keys ? { root, keys, dial, timeoutMs: ASK_MS } : undefined,
+      fileClaims,
+    );
+    const ofKeys = keyFacts(
+      canAsk ? { root, space, dial: reach, connection: opened.connection } : undefined,
+      fileClaims,
+    );
     const hasManager = isManaged(options, settings);
     if (hasManager) {
       const operator = () => open({ address: address ?? '', tls, keys, space, profile: 'operator' });
@@ -101,8 +113,6 @@ export async function factsOf(options: FactOptions): Promise<Fact[]> {
       facts.push(...(canAsk ? await managerFacts(options, opened, operator) : unknownFacts(MANAGER_FACTS)));
     }
     facts.push(...(canAsk ? await planeFacts(options, opened) : unknownFacts(PLANE_FACTS)));
-    const dial = (credential: Credential) =>
-      connectOnce({ url: address ?? '', name: 'doctor', timeoutMs: ASK_MS, credential, ...(tls && { tls }) });
     facts.push(
       await writesFact({
         options,
@@ -116,7 +126,7 @@ export async function factsOf(options: FactOptions): Promise<Fact[]> {
         provisioner: () => open({ address: address ?? '', tls, keys, space, profile: 'provisioner' }),
       }),
     );
-    facts.push(...(await lossFacts(options, canAsk && keys ? { root, keys, dial, timeoutMs: ASK_MS } : undefined)));
+    facts.push(...(await ofLosses));
     facts.push(accountsFact(keys), ...(await ofKeys), ...credentialFacts(options, keys), ...linkFacts(options));
     if (settings && keys && address) {
       const observer = {
@@ -260,8 +270,9 @@ async function planeFacts(options: FactOptions, { connection, publicKey = '' }: 
       name: 'delivery.rail',
       rail: 'ctl.delivery-admin',
       subject: railSubject(space, 'delivery-admin', PRINCIPAL),
-      op: 'principalLiveness',
-      args: { principal: PRINCIPAL },
+      // The daemon answers this from memory, however large the fleet is.
+      op: 'readersOf',
+      args: { principals: [] },
     }),
     await owedFact(connection, space),
     (await parkedFact(connection, space, ASK_MS)).fact,

@@ -3,6 +3,7 @@
  * workspace, and the ledger has every connection.
  */
 import type { NatsConnection } from '@nats-io/nats-core';
+import type { UserClaims } from '../../domain/auth/claims.ts';
 import { listFor, merge } from '../../domain/auth/revocations.ts';
 import { messageOf } from '../../domain/errors/catalogue.ts';
 import { headKey, headSchema } from '../../domain/manager/auth-rows.ts';
@@ -11,7 +12,7 @@ import { buckets } from '../../domain/wire/subjects.ts';
 import { type Keyring, type KeyringOptions, keyring } from '../../services/keys/keyring.ts';
 import { type Ledger, unknownAmong } from '../../services/keys/unknown-credentials.ts';
 import { ACCOUNT_JWT_LIMIT, roomIn } from '../../services/local/account-jwt.ts';
-import { agentFiles } from '../../services/local/agent-files.ts';
+import { agentFiles, type ClaimsByPath } from '../../services/local/agent-files.ts';
 import { admits, signedBy } from '../../services/local/space-keys.ts';
 import { interruptedRotations, RotationNote, resigning } from '../../services/local/unfinished.ts';
 import { describeFailure } from '../../services/nats/connection/driver-errors.ts';
@@ -23,14 +24,20 @@ const WARN_SHARE = 0.8;
 /** After this time, the second step of `agent resign` counts as forgotten. */
 const ROLLOUT_MS = 24 * 3_600_000;
 
-/** @param asked.connection With the permissions of a manager. */
-export function keyFacts(asked: (KeyringOptions & { connection: NatsConnection }) | undefined): Promise<Fact[]> {
+/**
+ * @param asked.connection With the permissions of a manager.
+ * @param fileClaims A read of the agents' files that other checks share.
+ */
+export function keyFacts(
+  asked: (KeyringOptions & { connection: NatsConnection }) | undefined,
+  fileClaims?: () => ClaimsByPath,
+): Promise<Fact[]> {
   const checks = {
     'revocations.room': roomFact,
     'revocations.sent': sentFact,
     'agents.known': knownFact,
     'agents.rotated': rotatedFact,
-    'agents.accepted': acceptedFact,
+    'agents.accepted': (name: string, ring: Keyring, ledger: Ledger) => acceptedFact(name, ring, ledger, fileClaims),
     'agents.resigned': resignedFact,
   };
   return Promise.all(
@@ -91,7 +98,12 @@ async function rotatedFact(name: string, { root }: Keyring, { space }: Ledger): 
 }
 
 /** The files of retired agents, which an older copy of the workspace still has, are rightly refused. */
-async function acceptedFact(name: string, ring: Keyring, { space, connection }: Ledger): Promise<Fact> {
+async function acceptedFact(
+  name: string,
+  ring: Keyring,
+  { space, connection }: Ledger,
+  fileClaims?: () => ClaimsByPath,
+): Promise<Fact> {
   const workspace = { root: ring.root, space };
   const { space: keys } = await ring.keys();
   const held = (await ring.held()).filter(({ account }) => account === keys.account.publicKey);
@@ -102,7 +114,8 @@ async function acceptedFact(name: string, ring: Keyring, { space, connection }: 
     signingKeys: theirs.signingKeys.length > 0 ? theirs.signingKeys : [0],
   }));
   const refused: string[] = [];
-  for (const { principal } of agentFiles(workspace, (claims) => !servers.every((each) => admits(each, claims)))) {
+  const isRefused = (claims: UserClaims): boolean => !servers.every((each) => admits(each, claims));
+  for (const { principal } of agentFiles(workspace, isRefused, fileClaims?.())) {
     if (new RotationNote(workspace, principal).isRunning) continue;
     const head = await readGuardedRow({
       connection: connection(),

@@ -21,7 +21,7 @@ import { memberConsumer } from '../../domain/wire/layout.ts';
 import { readJson, shaped } from '../../domain/wire/message.ts';
 import type { AclGrant } from '../../domain/wire/rows.ts';
 import { buckets, chatOfChannel } from '../../domain/wire/subjects.ts';
-import { validAgentFiles } from '../../services/local/agent-files.ts';
+import { type ClaimsByPath, validAgentFiles } from '../../services/local/agent-files.ts';
 import { listKeys, readGuardedRow, writeRow } from '../../services/nats/rows/rows.ts';
 import { type MemberRows, must, PRINCIPAL, type Store } from './store.ts';
 
@@ -122,12 +122,12 @@ export async function withoutConsumer(store: Store, members: readonly Member[]):
 }
 
 /** The agents that are known to have got their credential. Any other may be one whose `add` has not finished. */
-export async function completeAgents(store: Store, rows?: MemberRows): Promise<Member[]> {
+export async function completeAgents(store: Store, rows?: MemberRows, fileClaims?: ClaimsByPath): Promise<Member[]> {
   const { memberships, marks } = rows ?? (await store.memberRows());
   const withRows = [...memberships, ...marks];
   const uids = new Set(withRows.map(({ member }) => member.uid));
   const hasNoRow = (claims: UserClaims): boolean => !uids.has(readIdentity(claims)?.member.uid ?? '');
-  const known = [...validAgentFiles(store.root, store.keys.space, hasNoRow), ...withRows];
+  const known = [...validAgentFiles(store.root, store.keys.space, hasNoRow, fileClaims), ...withRows];
   return [...new Map(known.map(({ member }) => [member.uid, member])).values()];
 }
 

@@ -2,6 +2,7 @@
 import { readJson, shaped } from '../../domain/wire/message.ts';
 import { floorRowSchema } from '../../domain/wire/rows.ts';
 import { bucketStream, buckets, deliveryConsumer, streams } from '../../domain/wire/subjects.ts';
+import type { ClaimsByPath } from '../../services/local/agent-files.ts';
 import { completeAgents, localAgents, withoutConsumer } from './agents.ts';
 import { provenMemberships } from './pending.ts';
 import type { MemberRows, Store } from './store.ts';
@@ -34,8 +35,21 @@ export async function emptiedStreams(store: Store, rows?: MemberRows): Promise<s
   return found.map((name) => `stream ${name}`);
 }
 
+/** What the caller has read already, and need not be read again. */
+export interface AlreadyRead {
+  readonly rows?: MemberRows;
+  readonly fileClaims?: ClaimsByPath;
+  /** Consumers on DLV that exist. Only the other agents are asked about, one by one. */
+  readonly consumers?: ReadonlySet<string>;
+}
+
 /** The consumers that agents have lost. Needs DLV and the auth bucket. */
-export const lostConsumers = async (store: Store, rows?: MemberRows): Promise<string[]> =>
-  (await withoutConsumer(store, await completeAgents(store, rows))).map(
-    (member) => `consumer ${deliveryConsumer(member)} on ${streams(store.space).dlv}`,
-  );
+export async function lostConsumers(
+  store: Store,
+  { rows, fileClaims, consumers }: AlreadyRead = {},
+): Promise<string[]> {
+  const agents = await completeAgents(store, rows, fileClaims);
+  const inDoubt = agents.filter((member) => !consumers?.has(deliveryConsumer(member)));
+  const lost = await withoutConsumer(store, inDoubt);
+  return lost.map((member) => `consumer ${deliveryConsumer(member)} on ${streams(store.space).dlv}`);
+}

@@ -3,11 +3,16 @@ import { join } from 'node:path';
 import { z } from 'zod';
 import { describeError } from '../../domain/errors/catalogue.ts';
 import { spaceKey } from '../../domain/names.ts';
+import { streams } from '../../domain/wire/subjects.ts';
+import type { ClaimsByPath } from '../../services/local/agent-files.ts';
+import { accountsOf } from '../../services/local/auth-store.ts';
 import { readJsonFile, SECRET_FILE, SECRET_FOLDER, writeAtomic } from '../../services/local/files.ts';
+import { mint } from '../../services/local/mint.ts';
 import { cotalFolder } from '../../services/local/workspace.ts';
+import { certainConsumers } from '../../services/nats/system/consumer-names.ts';
 import { type Fact, fact } from '../doctor/fact.ts';
 import { emptiedStreams, lostConsumers } from './damage.ts';
-import { type StoreAccess, withStore } from './store.ts';
+import { PRINCIPAL, type StoreAccess, withStore } from './store.ts';
 
 const lossesSchema = z.object({
   version: z.literal(1),
@@ -28,19 +33,19 @@ export const keepLosses = (workspace: Workspace, losses: Losses): void =>
 
 /** How long the check fails after a loss. */
 const REPORT_FOR_MS = 24 * 3_600_000;
+/** The life of the credential that lists the consumers. */
+const LIFE_S = 60;
 
 /** `store.content`: whether something has to be rebuilt. `store.lost`: what a rebuild could not bring back. */
-export async function lossFacts(workspace: Workspace, access: StoreAccess | undefined): Promise<Fact[]> {
+export async function lossFacts(
+  workspace: Workspace,
+  access: StoreAccess | undefined,
+  fileClaims: () => ClaimsByPath,
+): Promise<Fact[]> {
   return [
     await check('store.content', 'no stream has lost its content, and no agent its consumer', async () => {
       if (access === undefined) throw new Error('the broker does not answer');
-      const parts =
-        readLosses(workspace).rebuilding?.parts ??
-        (await withStore(access, async (store) => {
-          const rows = await store.memberRows();
-          const emptied = await emptiedStreams(store, rows);
-          return emptied.length > 0 ? emptied : lostConsumers(store, rows);
-        }));
+      const parts = readLosses(workspace).rebuilding?.parts ?? (await lostParts(access, fileClaims));
       return parts.map((part) => `${part} has to be rebuilt`);
     }),
     await check('store.lost', 'no loss was recorded in the last 24 hours', async () =>
@@ -49,6 +54,24 @@ export async function lossFacts(workspace: Workspace, access: StoreAccess | unde
         .map(({ part, what, at }) => `with ${part} (${new Date(at).toISOString()}): ${what}`),
     ),
   ];
+}
+
+function lostParts(access: StoreAccess, fileClaims: () => ClaimsByPath): Promise<string[]> {
+  // Without this list, each agent's consumer is asked for.
+  const listing = listedConsumers(access).catch(() => new Set<string>());
+  return withStore(access, async (store) => {
+    const rows = await store.memberRows();
+    const emptied = await emptiedStreams(store, rows);
+    if (emptied.length > 0) return emptied;
+    return lostConsumers(store, { rows, fileClaims: fileClaims(), consumers: await listing });
+  });
+}
+
+async function listedConsumers({ keys, dial, timeoutMs }: StoreAccess): Promise<Set<string>> {
+  const connection = await dial(await mint(keys, { profile: { profile: 'health' }, name: PRINCIPAL, lifeS: LIFE_S }));
+  const account = accountsOf(keys.space).plane;
+  const stream = streams(keys.space.space).dlv;
+  return certainConsumers({ connection, account, stream, timeoutMs }).finally(() => connection.close());
 }
 
 async function check(name: string, good: string, find: () => Promise<string[]>): Promise<Fact> {

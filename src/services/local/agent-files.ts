@@ -41,25 +41,54 @@ function claimsAt(path: string): UserClaims | undefined {
 
 type ClaimsFilter = (claims: UserClaims) => boolean;
 
-/** @param isWanted Spares the other files the check of their keys, which takes seconds for a fleet. */
-export function agentFiles(
-  workspace: { root: string; space: string },
-  isWanted: ClaimsFilter = () => true,
-): AgentFile[] {
+type Workspace = { root: string; space: string };
+
+/** The claims in each agent's file, by its path. */
+export type ClaimsByPath = ReadonlyMap<string, UserClaims>;
+
+function readClaims(workspace: Workspace): ClaimsByPath {
   const folder = dirname(agentCredsPath(workspace, 'any'));
-  return namesIn(folder)
-    .filter((name) => name.endsWith('.creds'))
-    .sort()
-    .flatMap((name) => {
-      const path = join(folder, name);
-      const claims = claimsAt(path);
-      return claims !== undefined && isWanted(claims) ? (agentFile(path) ?? []) : [];
-    });
+  const names = namesIn(folder).filter((name) => name.endsWith('.creds'));
+  const found = new Map<string, UserClaims>();
+  for (const name of names.sort()) {
+    const path = join(folder, name);
+    const claims = claimsAt(path);
+    if (claims !== undefined) found.set(path, claims);
+  }
+  return found;
+}
+
+/** Reads the files at its first call. So several checks of a fleet can share one read. */
+export function claimsOnce(workspace: Workspace): () => ClaimsByPath {
+  let read: ClaimsByPath | undefined;
+  return () => (read ??= readClaims(workspace));
+}
+
+/**
+ * @param isWanted Spares the other files the check of their keys, which takes seconds for a fleet.
+ * @param earlier An earlier read of the files. The wanted ones are read again, and judged by what they hold now.
+ */
+export function agentFiles(
+  workspace: Workspace,
+  isWanted: ClaimsFilter = () => true,
+  earlier: ClaimsByPath = readClaims(workspace),
+): AgentFile[] {
+  return [...earlier]
+    .filter(([, claims]) => isWanted(claims))
+    .flatMap(([path]) => agentFile(path) ?? [])
+    .filter(({ credential }) => isWanted(credential.claims));
 }
 
 /** Those that the broker accepts. */
-export const validAgentFiles = (root: string, keys: SpaceKeys, isWanted?: ClaimsFilter): AgentFile[] =>
-  agentFiles({ root, space: keys.space }, isWanted).filter(({ credential }) => admits(keys, credential.claims));
+export function validAgentFiles(
+  root: string,
+  keys: SpaceKeys,
+  isWanted?: ClaimsFilter,
+  earlier?: ClaimsByPath,
+): AgentFile[] {
+  const files = agentFiles({ root, space: keys.space }, isWanted, earlier);
+  return files.filter(({ credential }) => admits(keys, credential.claims));
+}
 
 /**
  * Signs a file with the newest signing key, unless it has been replaced since it was read. The time of issue stays, so a
