@@ -15,11 +15,20 @@ import type { Daemon } from '../daemon.ts';
 import { historyOf, Limit, limitReached, noRoom, STORE } from './limit.ts';
 import { Pacer } from './pacer.ts';
 import { type OutgoingPost, PostQueue, type QueuedPost } from './post-queue.ts';
+import { isCutOff } from './reconnects.ts';
 
 /** No further post is sent while this many posts or bytes are under way. */
 export const WINDOW = { posts: 128, bytes: 1024 * 1024 } as const;
 
 const CLOSED = 'the client was closed while the post waited for room';
+
+export interface OutboxSetting {
+  readonly daemon: Pick<Daemon, 'request'>;
+  /** Sends a fact to the machine `posting`. */
+  tell(fact: OutboxFact): void;
+  /** Whether the machine `client` has begun to close. */
+  isClosing(): boolean;
+}
 
 export class Outbox {
   readonly pacer: Pacer;
@@ -27,6 +36,7 @@ export class Outbox {
   readonly #underWay = new Set<QueuedPost>();
   readonly #limits = new Map<string, Limit>();
   readonly #tell: (fact: OutboxFact) => void;
+  readonly #isClosing: () => boolean;
   #bytesUnderWay = 0;
   #calls = 0;
   /** How many posts the broker has answered. */
@@ -34,9 +44,9 @@ export class Outbox {
   /** Set by `close`, and called when every post has its outcome. */
   #emptied: (() => void) | undefined;
 
-  /** @param tell Sends a fact to the machine `posting`. */
-  constructor(daemon: Pick<Daemon, 'request'>, tell: (fact: OutboxFact) => void) {
+  constructor({ daemon, tell, isClosing }: OutboxSetting) {
     this.#tell = tell;
+    this.#isClosing = isClosing;
     this.pacer = new Pacer(daemon, () => tell({ type: 'lead.used' }));
   }
 
@@ -100,10 +110,6 @@ export class Outbox {
     });
   }
 
-  get isClosed(): boolean {
-    return this.#emptied !== undefined;
-  }
-
   #sendWaiting(): void {
     for (let post = this.#queue.first; post !== undefined; post = this.#queue.first) {
       if (!this.#moveOn(post)) break;
@@ -148,7 +154,8 @@ export class Outbox {
     for (const limit of this.#limitsOf(post)) limit.answered(post, { isStored: outcome?.kind === 'stored' });
     if (outcome?.kind === 'unanswered') {
       post.end(outcome);
-      if (this.#answers === answersBefore && !post.signal?.aborted) this.#failBehind(post);
+      const isBrokerSilent = this.#answers === answersBefore && !isCutOff(outcome);
+      if (isBrokerSilent && !post.signal?.aborted) this.#failBehind(post);
     } else if (outcome !== undefined) {
       this.#answered(post, outcome);
     }
@@ -161,7 +168,7 @@ export class Outbox {
     const limit = limitReached(outcome, post.channel);
     if (limit === undefined) post.end(outcome);
     else if (post.signal?.aborted) post.fail(post.signal.reason);
-    else if (this.isClosed) post.end(noRoom(CLOSED));
+    else if (this.#isClosing()) post.end(noRoom(CLOSED));
     else this.#waitAt(limit, post);
   }
 
@@ -176,10 +183,12 @@ export class Outbox {
 
   /**
    * The broker has answered nothing for the whole time of a post, and each window behind it would take that time again.
-   * A post without an id does not outwait an election, so it says nothing about the chances of posts that do.
+   * A post without an id does not outwait an election, so it says nothing about the chances of posts that do. Nor does an
+   * urgent post about the earlier posts that it has passed, which may be waiting for a lost connection.
    */
   #failBehind(unanswered: QueuedPost): void {
     for (const post of this.#queue.all) {
+      if (post.place < unanswered.place) continue;
       if (unanswered.mayRepeat || !post.mayRepeat) post.end({ kind: 'unanswered', why: 'not-sent' });
     }
   }

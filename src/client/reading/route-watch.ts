@@ -1,7 +1,9 @@
 /**
  * Asks the daemon about every channel whose live posts or backfill wait in the client: whether copies replace them, and
- * whether the agent has left the channel or lost its grant meanwhile. A reader that keeps up causes no request.
+ * whether the agent has left the channel or lost its grant meanwhile. A reader that keeps up causes no request, and nor does
+ * one whose copy is on its way from a busy broker.
  */
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { Member } from '../../domain/names.ts';
 import { watchOf } from '../../services/nats/connection/connection-watch.ts';
 import type { Stoppable } from '../../services/ports.ts';
@@ -9,10 +11,10 @@ import type { AgentConnection } from '../agent-connection.ts';
 import type { Daemon } from '../daemon.ts';
 import type { LiveQueue } from './live-queue.ts';
 
-/** A post that has waited this long is asked about, and again at this interval. */
+/** The daemon is asked about a post that has waited this long. Rounds follow each other at this interval too. */
 export const EVERY_MS = 250;
-/** The first round after a quiet time is later, so that fewer copies count as late. */
-const FIRST_MS = 400;
+/** The first round after a quiet time is as late as it may be: without a daemon, a post must surface within 500 ms. */
+const FIRST_MS = 450;
 
 export interface RouteWatchSetting {
   readonly link: AgentConnection;
@@ -23,15 +25,21 @@ export interface RouteWatchSetting {
   closed(channel: string, generation: number): void;
   /** Posts may surface now, or have left the queue. */
   routed(): void;
-  /** A post has waited for its copy, and the pull may be the cause. */
+  /** A copy is late, and the cause may be a pull that the broker no longer answers. */
   overdue(): void;
+  /** While a copy is on its way from the broker: resolves when its pull has ended. */
+  comingCopy(): Promise<void> | undefined;
 }
 
 export class RouteWatch {
   readonly #setting: RouteWatchSetting;
+  /** The channels whose request has no answer yet. */
   readonly #asking = new Set<string>();
   #isStarted = false;
-  /** After a restart, the manager updates the accounts when agents are back already, and their pulls get no answer. */
+  /**
+   * Set by a reconnect. A restarted manager updates the accounts after the agents have reconnected, and the broker then
+   * stops answering the pulls that wait.
+   */
   #isPullInDoubt = false;
   /** Undefined while no post waits. */
   #nextRound: NodeJS.Timeout | undefined;
@@ -58,12 +66,22 @@ export class RouteWatch {
 
   /** A post has begun to wait. */
   queued(): void {
-    if (this.#isStarted) this.#nextRound ??= setTimeout(() => this.#round(), FIRST_MS).unref();
+    if (this.#isStarted) this.#nextRound ??= this.#roundAfter(FIRST_MS);
+  }
+
+  #roundAfter(ms: number): NodeJS.Timeout {
+    return setTimeout(async () => {
+      // In a busy process, timers run before the socket is read, which may hold news of a copy.
+      await nextTurn();
+      // The copy is likely to replace the post that waits. If it is another post's copy, it surfaces first anyway.
+      await this.#setting.comingCopy();
+      if (this.#isStarted) this.#round();
+    }, ms).unref();
   }
 
   #round(): void {
     const { queue, routed } = this.#setting;
-    this.#nextRound = queue.isEmpty ? undefined : setTimeout(() => this.#round(), EVERY_MS).unref();
+    this.#nextRound = queue.isEmpty ? undefined : this.#roundAfter(EVERY_MS);
     const before = performance.now() - EVERY_MS;
     for (const channel of queue.channelsWaiting(before)) {
       if (this.#asking.has(channel)) continue;
@@ -81,7 +99,7 @@ export class RouteWatch {
     const { link, daemon, member, queue, closed, overdue } = this.#setting;
     const answer = await daemon.request('channelRoute', { channel, lifecycleUid: member.uid });
     if (!link.isUp()) return;
-    // A daemon that is too busy to answer still copies. One that does not know the question cannot say so.
+    // A daemon that refuses because it is busy still makes copies. A daemon that lacks the operation counts as absent.
     if (answer.kind === 'refused' && answer.code !== 'rail.unknown-op') return;
     if (answer.kind !== 'answered') return queue.routed(channel, 'unserved', before);
     const { route, leftGeneration, delivering } = answer.data;
