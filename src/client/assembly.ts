@@ -24,11 +24,10 @@ import { PlaneWatch } from './membership/plane-watch.ts';
 import { type AgentOptions, checkAgentOptions, whoIs } from './options.ts';
 import { Patience } from './patience.ts';
 import { Addresses } from './posting/addresses.ts';
-import { bindPosting } from './posting/bind-posting.ts';
+import { bindPosting, bindReconnectWait } from './posting/bind-posting.ts';
 import { Direct } from './posting/direct.ts';
 import { Outbox } from './posting/outbox.ts';
 import { type Posted, type PostRequest, post } from './posting/posting.ts';
-import { Reconnects } from './posting/reconnects.ts';
 import { Replies } from './posting/replies.ts';
 import { Tiers } from './posting/tiers.ts';
 import { Presence } from './presence.ts';
@@ -84,7 +83,7 @@ interface Shared {
 
 interface PostingParts {
   readonly outbox: Outbox;
-  readonly reconnects: Reconnects;
+  readonly tiers: Tiers;
   readonly direct: Direct;
   readonly replies: Replies;
 }
@@ -194,8 +193,8 @@ function postingParts(shared: Shared, tell: (fact: OutboxFact) => void): Posting
   const { secret, patienceMs } = link;
   const isClosing = (): boolean => shared.closed() !== null;
   const outbox = new Outbox({ daemon: shared.daemon, tell, isClosing });
-  const reconnects = new Reconnects(link.connection);
-  const setting = { ...shared, secret, patienceMs, tiers: new Tiers(rows), outbox, reconnects, isClosing };
+  const tiers = new Tiers(rows);
+  const setting = { ...shared, secret, patienceMs, tiers, outbox, isClosing };
   const publish = async (request: PostRequest, mark?: DirectMark, { signal }: Abortable = {}): Promise<Posted> => {
     mustBeOpen();
     const renewing = link.renewFor('pub', chatSubject(space, principal, request.channel));
@@ -204,7 +203,7 @@ function postingParts(shared: Shared, tell: (fact: OutboxFact) => void): Posting
     return post(setting, request, { mark, signal });
   };
   const direct = new Direct({ ...shared, addresses: new Addresses(shared), publish });
-  return { outbox, reconnects, direct, replies: new Replies({ ...shared, direct }) };
+  return { outbox, tiers, direct, replies: new Replies({ ...shared, direct }) };
 }
 
 function askingParts(shared: Shared, { direct }: PostingParts): AskingParts {
@@ -284,6 +283,7 @@ function rootMachine(options: Connected, parts: Parts): typeof clientMachine {
     actors: {
       connection: link.machine(() => inbox.quiet()),
       posting: bindPosting(parts.outbox, parts.daemon, link.broker.timeoutMs),
+      reconnectWait: bindReconnectWait(parts.outbox, parts.tiers),
       reading: inbox.machine(),
       membership: memberships.machine(),
       announcePresence: listen(() => {
@@ -293,7 +293,6 @@ function rootMachine(options: Connected, parts: Parts): typeof clientMachine {
       watchRoutes: listen(() => (open ? { stop: async () => {} } : routes.start())),
       disconnect: ask(async () => {
         reporter.end();
-        parts.reconnects.endWaits();
         await parts.outbox.close();
         await taken.close().finally(() => link.close());
         return { type: 'socket.closed' };

@@ -5,6 +5,7 @@ import { durableMembershipMachine } from './client/durable-membership.machine.ts
 import { postingMachine } from './client/posting.machine.ts';
 import { questionMachine } from './client/question.machine.ts';
 import { readingMachine } from './client/reading.machine.ts';
+import { reconnectWaitMachine } from './client/reconnect-wait.machine.ts';
 import { roomWaitMachine } from './client/room-wait.machine.ts';
 import { brokerWatchMachine } from './daemon/broker-watch.machine.ts';
 import { credentialMachine } from './daemon/credential.machine.ts';
@@ -75,6 +76,7 @@ const parts: Readonly<Record<string, readonly AnyStateMachine[]>> = {
     connectionMachine,
     postingMachine,
     roomWaitMachine,
+    reconnectWaitMachine,
     readingMachine,
     durableMembershipMachine,
     questionMachine,

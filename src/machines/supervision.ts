@@ -202,6 +202,7 @@ export const supervision: readonly Program[] = [
             about: 'keeps a burst of posts near the writer',
             children: [each('room-wait', 'limit', 'holds posts back until they fit')],
           },
+          { name: 'reconnect-wait', restart: 'never', about: 'holds posts back while the connection is lost' },
           { name: 'reading', restart: 'never', about: 'pulls a client’s copies, and returns unread ones' },
           {
             name: 'durable-membership',

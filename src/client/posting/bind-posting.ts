@@ -1,9 +1,14 @@
-/** Connects the machines `posting` and `room-wait` with the outbox. They get counts and the names of limits, and no post. */
+/**
+ * Connects the machines `posting`, `room-wait` and `reconnect-wait` with the outbox. They get counts and the names of limits,
+ * and no post.
+ */
 import { postingMachine } from '../../machines/client/posting.machine.ts';
+import { reconnectWaitMachine } from '../../machines/client/reconnect-wait.machine.ts';
 import { LEAST_PATIENCE_MS, roomWaitMachine } from '../../machines/client/room-wait.machine.ts';
 import { ask, listen } from '../../services/bind-effects.ts';
 import type { Daemon } from '../daemon.ts';
 import type { Outbox } from './outbox.ts';
+import type { Tiers } from './tiers.ts';
 
 export function bindPosting(outbox: Outbox, daemon: Pick<Daemon, 'request'>, timeoutMs: number): typeof postingMachine {
   const roomWait = roomWaitMachine.provide({
@@ -30,6 +35,20 @@ export function bindPosting(outbox: Outbox, daemon: Pick<Daemon, 'request'>, tim
       allowAll: () => outbox.allow(Number.POSITIVE_INFINITY),
       // Only a wait that has failed leaves posts in its line.
       lift: (_, { limit }) => outbox.lift(limit, 'the wait for room has failed'),
+    },
+  });
+}
+
+export function bindReconnectWait(outbox: Outbox, tiers: Tiers): typeof reconnectWaitMachine {
+  return reconnectWaitMachine.provide({
+    actions: {
+      hold: () => outbox.hold(),
+      resume: () => {
+        tiers.forget();
+        outbox.resume();
+      },
+      giveUp: () => outbox.giveUp(),
+      endRecovery: () => outbox.endRecovery(),
     },
   });
 }

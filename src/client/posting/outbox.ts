@@ -1,11 +1,12 @@
 /**
- * Sends an agent's posts in the order of their calls. Three things can make the next post wait:
+ * Sends an agent's posts in the order of their calls. Four things can make the next post wait:
  *
  *   the window   only so many posts and bytes are under way; more would wait in the broker until they time out
  *   the pacer    a burst stays only a little ahead of the writer
  *   a limit      the broker has no room; the post steps aside into that limit's line, so other channels can go on
+ *   a hold       the connection is lost; the posts that were under way go back to their places
  *
- * An answer of the broker makes room in the window. The machines `posting` and `room-wait` end the other two waits.
+ * An answer of the broker makes room in the window. The machines `posting`, `room-wait` and `reconnect-wait` end the other waits.
  */
 import type { OutboxFact } from '../../machines/client/posting.machine.ts';
 import type { Room } from '../../machines/client/room-wait.machine.ts';
@@ -14,13 +15,15 @@ import { onAbort } from '../abort.ts';
 import type { Daemon } from '../daemon.ts';
 import { historyOf, Limit, limitReached, noRoom, STORE } from './limit.ts';
 import { Pacer } from './pacer.ts';
-import { type OutgoingPost, PostQueue, type QueuedPost } from './post-queue.ts';
-import { isCutOff } from './reconnects.ts';
+import { NOT_SENT, type OutgoingPost, PostQueue, type QueuedPost, type Turn } from './post-queue.ts';
 
 /** No further post is sent while this many posts or bytes are under way. */
 export const WINDOW = { posts: 128, bytes: 1024 * 1024 } as const;
 
 const CLOSED = 'the client was closed while the post waited for room';
+const CUT_OFF = { kind: 'unanswered', why: 'disconnected' } as const;
+/** A post that was cut off this often fails. It may be too large for its line, and would hold up the others for ever. */
+const MOST_CUT_OFFS = 3;
 
 export interface OutboxSetting {
   readonly daemon: Pick<Daemon, 'request'>;
@@ -37,6 +40,9 @@ export class Outbox {
   readonly #limits = new Map<string, Limit>();
   readonly #tell: (fact: OutboxFact) => void;
   readonly #isClosing: () => boolean;
+  /** What the machine `reconnect-wait` has ordered last. */
+  #mode: 'plain' | 'holding' | 'recovering' = 'plain';
+  readonly #isRecovering = (): boolean => this.#mode === 'recovering';
   #bytesUnderWay = 0;
   #calls = 0;
   /** How many posts the broker has answered. */
@@ -65,9 +71,18 @@ export class Outbox {
           settle(value);
         };
       const place = this.#calls++;
-      const post: QueuedPost = { ...outgoing, place, signal, phase: 'new', end: ending(resolve), fail: ending(reject) };
+      const post: QueuedPost = {
+        ...outgoing,
+        place,
+        signal,
+        phase: 'new',
+        cutOffs: 0,
+        end: ending(resolve),
+        fail: ending(reject),
+      };
       const stopListening = onAbort(signal, () => {
-        if (post.phase !== 'under way') post.fail(signal?.reason);
+        if (post.phase === 'cut off') post.end(CUT_OFF);
+        else if (post.phase !== 'under way') post.fail(signal?.reason);
       });
       this.#queue.add(post);
       this.#sendWaiting();
@@ -101,16 +116,46 @@ export class Outbox {
     this.#limits.delete(name);
   }
 
+  /** Takes back the posts that are under way, so that no later post overtakes their repeats, and sends no others. */
+  hold(): void {
+    this.#mode = 'holding';
+    for (const post of this.#underWay) {
+      this.#endTurn(post, { isStored: false });
+      post.cutOffs++;
+      post.phase = 'cut off';
+      if (post.mayRepeat && post.cutOffs < MOST_CUT_OFFS && !post.signal?.aborted) this.#queue.add(post);
+      else post.end(CUT_OFF);
+    }
+  }
+
+  /** Ends a hold, because the connection is back. */
+  resume(): void {
+    this.#mode = 'recovering';
+    this.#sendWaiting();
+  }
+
+  endRecovery(): void {
+    this.#mode = 'plain';
+  }
+
+  /** Ends a hold, and fails the posts that have waited for the connection. */
+  giveUp(): void {
+    this.#mode = 'plain';
+    for (const post of this.#queue.all) post.end(NOT_SENT);
+  }
+
   /** For the time after the machines have stopped. Refuses the posts that wait for room, and sends all others. */
   close(): Promise<void> {
     return new Promise((resolve) => {
       this.#emptied = resolve;
+      this.#mode = 'plain';
       for (const name of this.#limits.keys()) this.lift(name, CLOSED);
       this.allow(Number.POSITIVE_INFINITY);
     });
   }
 
   #sendWaiting(): void {
+    if (this.#mode === 'holding') return;
     for (let post = this.#queue.first; post !== undefined; post = this.#queue.first) {
       if (!this.#moveOn(post)) break;
     }
@@ -147,19 +192,25 @@ export class Outbox {
     this.#bytesUnderWay += post.bytes;
     for (const limit of this.#limitsOf(post)) limit.sent(post);
 
-    const outcome = await post.send().catch(post.fail);
+    const { cutOffs } = post;
+    const turn: Turn = { isCutOff: () => post.cutOffs !== cutOffs, isRecovering: this.#isRecovering };
+    const outcome = await post.send(turn).catch(post.fail);
+    if (turn.isCutOff()) return;
 
-    this.#underWay.delete(post);
-    this.#bytesUnderWay -= post.bytes;
-    for (const limit of this.#limitsOf(post)) limit.answered(post, { isStored: outcome?.kind === 'stored' });
+    this.#endTurn(post, { isStored: outcome?.kind === 'stored' });
     if (outcome?.kind === 'unanswered') {
       post.end(outcome);
-      const isBrokerSilent = this.#answers === answersBefore && !isCutOff(outcome);
-      if (isBrokerSilent && !post.signal?.aborted) this.#failBehind(post);
+      if (this.#answers === answersBefore && !post.signal?.aborted) this.#failBehind(post);
     } else if (outcome !== undefined) {
       this.#answered(post, outcome);
     }
     this.#sendWaiting();
+  }
+
+  #endTurn(post: QueuedPost, how: { isStored: boolean }): void {
+    this.#underWay.delete(post);
+    this.#bytesUnderWay -= post.bytes;
+    for (const limit of this.#limitsOf(post)) limit.answered(post, how);
   }
 
   #answered(post: QueuedPost, outcome: EachOutcome): void {
@@ -183,13 +234,11 @@ export class Outbox {
 
   /**
    * The broker has answered nothing for the whole time of a post, and each window behind it would take that time again.
-   * A post without an id does not outwait an election, so it says nothing about the chances of posts that do. Nor does an
-   * urgent post about the earlier posts that it has passed, which may be waiting for a lost connection.
+   * A post without an id does not outwait an election, so it says nothing about the chances of posts that do.
    */
   #failBehind(unanswered: QueuedPost): void {
     for (const post of this.#queue.all) {
-      if (post.place < unanswered.place) continue;
-      if (unanswered.mayRepeat || !post.mayRepeat) post.end({ kind: 'unanswered', why: 'not-sent' });
+      if (unanswered.mayRepeat || !post.mayRepeat) post.end(NOT_SENT);
     }
   }
 }

@@ -1,6 +1,17 @@
 /** Posts that wait to be sent, in the order of their calls. */
 import type { EachOutcome } from '../../services/nats/streams/batch.ts';
 
+/** The outcome of a post that was not sent, or not again. */
+export const NOT_SENT = { kind: 'unanswered', why: 'not-sent' } as const;
+
+/** One turn of a post to be sent. It can take several attempts. */
+export interface Turn {
+  /** Whether the connection was lost during this turn. The outbox has then taken the post back, and ignores the outcome. */
+  isCutOff(): boolean;
+  /** Whether the connection came back a moment ago, so that the broker may not answer yet. */
+  isRecovering(): boolean;
+}
+
 /** What the outbox knows of a post. Its content stays with `send`. */
 export interface OutgoingPost {
   readonly channel: string;
@@ -11,15 +22,20 @@ export interface OutgoingPost {
   /** It goes ahead of the other posts, and is not paced. */
   readonly isUrgent: boolean;
   /** Sends the post, and waits for the broker's answer. */
-  send(): Promise<EachOutcome>;
+  send(turn: Turn): Promise<EachOutcome>;
 }
 
 export interface QueuedPost extends OutgoingPost {
   /** Its place among the agent's calls. */
   readonly place: number;
   readonly signal: AbortSignal | undefined;
-  /** `refused`: the broker had no room for it, and it waits again. `over`: its caller has the outcome. */
-  phase: 'new' | 'under way' | 'refused' | 'over';
+  /**
+   * `refused`: the broker had no room for it, and it waits again. `cut off`: it lost its connection, may have been stored,
+   * and waits again. `over`: its caller has the outcome.
+   */
+  phase: 'new' | 'under way' | 'refused' | 'cut off' | 'over';
+  /** How often its connection was lost while it was under way. */
+  cutOffs: number;
   end(outcome: EachOutcome): void;
   fail(error: unknown): void;
 }

@@ -9,13 +9,15 @@ import { carriedSize } from '../../domain/wire/entry.ts';
 import { duplicateKey, type Message } from '../../domain/wire/message.ts';
 import { chatSubject, streams } from '../../domain/wire/subjects.ts';
 import { whyOf } from '../../services/nats/connection/driver-errors.ts';
+import { ELECTIONS_MS, repeated } from '../../services/nats/connection/elections.ts';
+import type { GatedBroker } from '../../services/nats/connection/gated-broker.ts';
 import { trafficOf } from '../../services/nats/connection/traffic.ts';
 import { type EachOutcome, type NotStored, type Outgoing, publishOne } from '../../services/nats/streams/batch.ts';
 import type { Abortable } from '../abort.ts';
 import { compose, type PostRequest, type Sender } from './compose.ts';
 import type { Outbox } from './outbox.ts';
+import { NOT_SENT, type Turn } from './post-queue.ts';
 import { postRequest } from './post-request.ts';
-import { Sending, type SendingSetting } from './sending.ts';
 import type { DeliveryTier, Reading, Tiers } from './tiers.ts';
 
 export type { PostRequest };
@@ -43,12 +45,17 @@ export interface Posted {
   readonly direct?: { readonly channel: string; readonly to: string | null };
 }
 
-export interface PostingSetting extends Sender, SendingSetting {
+export interface PostingSetting extends Sender {
+  readonly broker: GatedBroker;
   readonly secret: string;
+  /** How long an unanswered post is sent again with its id. 0 on a single server, where only a reconnect causes repeats. */
+  readonly patienceMs: number;
   readonly tiers: Tiers;
   readonly outbox: Outbox;
   /** Open mode: the broker stores nothing and does not acknowledge posts. */
   readonly open: boolean;
+  /** Whether the machine `client` has begun to close. */
+  isClosing(): boolean;
 }
 
 /**
@@ -102,22 +109,37 @@ async function broadcast(setting: PostingSetting, message: Message): Promise<Pos
 }
 
 async function store(setting: PostingSetting, message: Message, signal: AbortSignal | undefined): Promise<Posted> {
-  const { broker, tiers, outbox, reconnects } = setting;
+  const { broker, tiers, outbox, patienceMs, isClosing } = setting;
   const { id, channel } = message;
   const outgoing = encode(setting, message);
   const { subject, data } = outgoing;
   if (carriedSize(data, channel) > broker.maxPayload) await mustNeedNoCopy(setting, message, data);
 
+  // Another node may soon take the connection. A single server that is down may stay so, and the caller hears of it at once.
+  if (patienceMs === 0 && broker.shut() !== undefined) throw errorOf(setting, message, NOT_SENT);
+
   const calledAt = performance.now();
   const mayRepeat = id !== '';
   let reading: Reading | undefined;
-  const attempt = (): Promise<EachOutcome> => {
-    // A reading that began before a reconnect may never be answered.
-    reading = tiers.of(channel, Math.max(calledAt, reconnects.backAt));
+  const attempt = async (turn: Turn): Promise<EachOutcome> => {
+    // Each of these can happen in the pause between two attempts.
+    if (signal?.aborted || turn.isCutOff() || broker.shut() !== undefined) return NOT_SENT;
+    reading = tiers.of(channel, calledAt);
     return sendOnce(setting, outgoing);
   };
-  const sending = new Sending(setting, { mayRepeat, signal, sendOnce: attempt });
-  const send = (): Promise<EachOutcome> => sending.send();
+  const mayTryAgain = (turn: Turn, { kind }: EachOutcome): boolean => {
+    if (kind !== 'unanswered' || !mayRepeat || turn.isCutOff()) return false;
+    if (signal?.aborted || isClosing()) return false;
+    return patienceMs > 0 || turn.isRecovering();
+  };
+  // A frozen node looks like a slow upload. The time allowed for that must not use up the patience for the next node.
+  const send = (turn: Turn): Promise<EachOutcome> =>
+    repeated(
+      patienceMs || ELECTIONS_MS,
+      () => attempt(turn),
+      (outcome) => mayTryAgain(turn, outcome),
+      broker.timeoutMs,
+    );
   const bytes = subject.length + data.length + FRAME_BYTES;
   // A cancel must not wait for the burst of jobs that it belongs to.
   const isUrgent = markOf(message)?.cancelled !== undefined;

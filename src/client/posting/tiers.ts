@@ -52,6 +52,12 @@ export class Tiers {
     });
   }
 
+  /** Shares no reading that began before now. One that began before a reconnect may never be answered. */
+  forget(): void {
+    this.#offered = undefined;
+    this.#latest = undefined;
+  }
+
   async #read(channel: string): Promise<DeliveryTier> {
     const [lease, deliveryClass] = await Promise.all([this.#rows.lease(), this.#rows.classOf(channel)]);
     if (deliveryClass === 'live') return 'live';

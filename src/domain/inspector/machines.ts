@@ -111,6 +111,7 @@ export const contextReviews: Readonly<Record<string, ContextReview>> = {
   connection: { shown: [] },
   posting: { shown: [] },
   'room-wait': { shown: ['limit', 'awaited', 'isOverdue'] },
+  'reconnect-wait': { shown: [] },
   'work-pool': { shown: ['concurrency', 'drainMs', 'attempts', 'graceMs', 'backOffMs', 'pauseMs', 'workers'] },
   worker: {
     shown: [

@@ -2,7 +2,7 @@
  * client: the root of an agent's actors: its connection, its posting, its reading, and one membership for each channel.
  *
  *   C1  all joins and leaves of a channel go to one actor
- *   C2  the reading and every membership hear when the connection is lost, and when it is back
+ *   C2  the reading, the posts' wait and every membership hear when the connection is lost, and when it is back
  *   C3  it closes in order: the reading returns its copies, then the memberships stop, then the connection ends
  *   C4  if the connection is closed for good or a child fails, it closes in the same way, and keeps the reason
  *   C5  a close first waits for a running worker to stop, which needs the open client to post the results that it has
@@ -21,6 +21,7 @@ import { type ConnectionReport, connectionMachine } from './connection.machine.t
 import { durableMembershipMachine } from './durable-membership.machine.ts';
 import { postingMachine } from './posting.machine.ts';
 import { readingMachine } from './reading.machine.ts';
+import { reconnectWaitMachine } from './reconnect-wait.machine.ts';
 
 export type MembershipRequest = { type: 'join.requested' | 'leave.requested'; channel: string };
 /** A `work-pool` has begun or ended on this client. It is a root of its own. */
@@ -46,6 +47,7 @@ const client = setup({
   actors: {
     connection: connectionMachine,
     posting: postingMachine,
+    reconnectWait: reconnectWaitMachine,
     reading: readingMachine,
     membership: durableMembershipMachine,
     announcePresence: callbackEffect<EventObject, undefined>('announcePresence'),
@@ -61,7 +63,8 @@ const client = setup({
       enqueue.sendTo(membershipId(channel), { type });
     }),
     broadcast: enqueueActions(({ context, enqueue }, { type }: { type: 'connection.lost' | 'connection.restored' }) => {
-      for (const id of [...context.channels.map(membershipId), 'reading']) enqueue.sendTo(id, { type });
+      for (const id of [...context.channels.map(membershipId), 'reading', 'reconnectWait'])
+        enqueue.sendTo(id, { type });
     }),
     endReading: sendTo('reading', { type: 'close.requested' }),
     stopMemberships: enqueueActions(({ context, enqueue }) => {
@@ -93,7 +96,12 @@ export const clientMachine = client.createMachine({
   on: { ...ignoreLateErrors },
   states: {
     Running: {
-      invoke: [ongoing('connection'), ongoing('posting'), { ...ongoing('reading'), onDone: 'Disconnecting' }],
+      invoke: [
+        ongoing('connection'),
+        ongoing('posting'),
+        ongoing('reconnectWait'),
+        { ...ongoing('reading'), onDone: 'Disconnecting' },
+      ],
       initial: 'Open',
       states: {
         Open: {

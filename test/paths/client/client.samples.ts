@@ -44,8 +44,10 @@ export const samples = samplesOf(clientMachine, {
       says: 'a new client starts its connection, posting, reading, presence and route-watching actors all at once',
       when: ({ before }) => !before.begun,
       holds: ({ after }) =>
-        (after.is(open) &&
-          ['connection', 'posting', 'reading', 'announcePresence', 'watchRoutes'].every(after.running)) ||
+        (after.is(`${open}.NoWorker`) &&
+          ['connection', 'posting', 'reconnectWait', 'reading', 'announcePresence', 'watchRoutes'].every(
+            after.running,
+          )) ||
         'a part is missing',
     },
     {
@@ -64,10 +66,10 @@ export const samples = samplesOf(clientMachine, {
     },
     {
       clause: 'C2',
-      says: 'a lost or restored connection is reported to the actors for reading posts and for each membership',
+      says: 'a lost or restored connection is reported to the actors for reading posts, for holding them back and for each membership',
       when: (step) => step.before.is(open) && step.heard('connection.lost', 'connection.restored'),
       holds: (step) => {
-        const wanted = [...memberships(step), 'reading'].map((id) => `${step.fact.type} to ${id}`);
+        const wanted = [...memberships(step), 'reading', 'reconnectWait'].map((id) => `${step.fact.type} to ${id}`);
         const checks = step.heard('connection.restored') ? 1 : 0;
         return (isDeepStrictEqual(sent(step), wanted) && acted(step, 'checkPlane').length === checks) || 'it is lost';
       },

@@ -1,13 +1,13 @@
 /** For how long an unanswered post is sent again, on a simulated clock. */
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { TimeoutError } from '@nats-io/nats-core';
-import { afterEach, beforeEach, expect, it, vi } from 'vitest';
+import { afterEach, beforeEach, expect, it, onTestFinished, vi } from 'vitest';
+import { createActor } from 'xstate';
+import { bindReconnectWait } from '../../../src/client/posting/bind-posting.ts';
 import { Outbox, WINDOW } from '../../../src/client/posting/outbox.ts';
 import { post } from '../../../src/client/posting/posting.ts';
-import { Reconnects } from '../../../src/client/posting/reconnects.ts';
 import { Tiers } from '../../../src/client/posting/tiers.ts';
 import { streams } from '../../../src/domain/wire/subjects.ts';
-import { watchOf } from '../../../src/services/nats/connection/connection-watch.ts';
 import { ELECTIONS_MS } from '../../../src/services/nats/connection/elections.ts';
 
 const MAX_PAYLOAD = 1024 * 1024;
@@ -42,26 +42,25 @@ function connectionWith(silencesMs: number[]) {
 /** A sender whose connection is lost and comes back on demand. */
 function senderAfter(silencesMs: number[], patienceMs: number) {
   const connection = connectionWith(silencesMs);
-  const hear = vi.spyOn(watchOf(connection), 'hear');
-  const reconnects = new Reconnects(connection);
-  const [listener] = hear.mock.calls[0];
   let shut: object | undefined;
   const sender = { space: 'main', principal: 'local.alice', name: 'alice', secret: 'secret', open: false };
   const broker = { connection, timeoutMs: 5_000, maxPayload: MAX_PAYLOAD, shut: () => shut };
   const tiers = new Tiers({ lease: async () => ({ kind: 'ready' }), classOf: async () => 'durable' });
   const isClosing = () => false;
   const outbox = new Outbox({ daemon: { request: async () => ({ kind: 'silent' }) }, tell: () => {}, isClosing });
-  const setting = { ...sender, broker, tiers, outbox, reconnects, patienceMs, isClosing };
+  const setting = { ...sender, broker, tiers, outbox, patienceMs, isClosing };
+  const actor = createActor(bindReconnectWait(outbox, tiers)).start();
+  onTestFinished(() => void actor.stop());
   return {
     outbox,
     post: (more = {}, options = {}) => post(setting, { channel: 'team.plan', text: 'hello', ...more }, options),
     lose: () => {
       shut = { why: 'the connection is down' };
-      listener.lost();
+      actor.send({ type: 'connection.lost' });
     },
     restore: () => {
       shut = undefined;
-      listener.reconnected();
+      actor.send({ type: 'connection.restored' });
     },
   };
 }
@@ -86,6 +85,25 @@ it('a post that was cut off is sent again, also if the restarted mesh drops its 
   const { post, lose, restore } = senderAfter([NEVER, 5_000], 0);
   const posting = post();
   lose();
+  await nextTurn();
+  restore();
+  expect(await outcomeOf(posting)).toBe(7);
+});
+
+it('a post that loses its connection for the third time fails, and the next one is stored', async () => {
+  const { post, lose, restore } = senderAfter([NEVER, NEVER, NEVER], 0);
+  const posting = outcomeOf(post());
+  for (let losses = 0; losses < 3; losses++) {
+    lose();
+    restore();
+  }
+  expect([await posting, await outcomeOf(post())]).toEqual(['post.unanswered', 7]);
+});
+
+it('on a cluster, a post that is made without a connection waits for the next node', async () => {
+  const { post, lose, restore } = senderAfter([], ELECTIONS_MS);
+  lose();
+  const posting = post({ id: '' });
   await nextTurn();
   restore();
   expect(await outcomeOf(posting)).toBe(7);

@@ -1,0 +1,4 @@
+import { provesPaths } from '../../support/paths/prove.ts';
+import { samples } from './reconnect-wait.samples.ts';
+
+provesPaths('reconnect-wait', samples);
