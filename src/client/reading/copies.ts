@@ -7,12 +7,12 @@ import { z } from 'zod';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { isSameMember, type Member } from '../../domain/names.ts';
 import { readCopy } from '../../domain/wire/copy.ts';
+import type { HeaderLookup } from '../../domain/wire/entry.ts';
 import type { Message } from '../../domain/wire/message.ts';
 import { deliveryConsumer, streams } from '../../domain/wire/subjects.ts';
 import { electionsOn, repeated } from '../../services/nats/connection/elections.ts';
 import { failureOf, type GatedBroker, silence } from '../../services/nats/connection/gated-broker.ts';
 import { request } from '../../services/nats/connection/request.ts';
-import { headOf } from '../../services/nats/streams/headers.ts';
 import { type Pull, type PullEnd, startPull } from '../../services/nats/streams/pull.ts';
 import type { Journal } from '../../services/ports.ts';
 import type { Tally } from '../../services/tally.ts';
@@ -164,16 +164,16 @@ export class OwnCopies {
       batch: asked.batch,
       waitMs: asked.waitMs,
       imported: true,
-      message: (message) => {
+      message: (message, header) => {
         this.#isMissed = false;
-        const read = this.#read(message);
+        const read = this.#read(message, header);
         if (read !== undefined) asked.copy(read.message, read.copy);
       },
       end: asked.end,
     });
   }
 
-  #read(message: Msg): { message: Message; copy: PulledCopy } | undefined {
+  #read(message: Msg, header: HeaderLookup): { message: Message; copy: PulledCopy } | undefined {
     const { space, member } = this.#setting;
     const { reply = '' } = message;
     // This is not a delivery of our consumer, so there is nothing to acknowledge.
@@ -184,7 +184,7 @@ export class OwnCopies {
       .map(Number);
     if (delivery <= this.#consumer.lastDelivery) this.#consumer = { lastDelivery: 0 };
     const consumer = Object.assign(this.#consumer, { lastDelivery: delivery });
-    const read = readCopy(space, message.subject, headOf(message).header, message.data);
+    const read = readCopy(space, message.subject, header, message.data);
     if (read.kind === 'foreign') return this.#foreign(read.why, reply);
     if (!isSameMember(read.member, member)) return this.#foreign('foreign-member', reply);
     const { channel, seq, generation, msg } = read.copy;

@@ -21,8 +21,9 @@ it('our reader finds the same status and the same last value of each header as n
     fc.property(headers, statusLine, headerName, (sent, status, other) => {
       const message = messageWith(headWith(sent, status));
       const names = [other, ...sent.map(([name]) => name)];
-      const { code, header } = headOf(message);
+      const { code, description, header } = headOf(message);
       expect(code).toBe(message.headers.code);
+      if (code > 0) expect(description).toBe(message.headers.description);
       expect(names.map(header)).toEqual(names.map((name) => message.headers.last(name)));
     }),
   );

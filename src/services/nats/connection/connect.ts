@@ -13,6 +13,7 @@ import { watchOf } from './connection-watch.ts';
 import { dialError } from './dial-error.ts';
 import { parseDriverError } from './driver-errors.ts';
 import { guardMessageLines } from './message-lines.ts';
+import { poolWrites } from './pooled-writes.ts';
 
 export interface Dial {
   /** One URL, or several with commas. */
@@ -69,7 +70,7 @@ function tlsOptions(
 }
 
 const connect = (options: NodeConnectionOptions): Promise<NatsConnection> =>
-  connectDriver(options).then(guardMessageLines);
+  connectDriver(options).then(guardMessageLines).then(poolWrites);
 
 /** Refusals in a row that end a connection. The first may be of a credential that has been renewed since. */
 const REFUSALS = 2;

@@ -115,3 +115,6 @@ export function unresolvedName(error: unknown): { host: string; reason: string }
   const [host, reason] = ['hostname' in error ? error.hostname : '', 'code' in error ? error.code : ''];
   return { host: String(host), reason: String(reason) };
 }
+
+/** Whether a reply of the JetStream API has the field of a refusal. */
+export const hasError = (reply: unknown): boolean => Object(reply).error !== undefined;

@@ -17,7 +17,7 @@ import {
   publishEach,
 } from '../streams/batch.ts';
 import { isLeaderless } from '../streams/leaderless.ts';
-import { describeFailure, parseDriverError } from './driver-errors.ts';
+import { describeFailure, hasError, parseDriverError } from './driver-errors.ts';
 import { request } from './request.ts';
 
 const errorSchema = z.looseObject({ error: z.looseObject({ err_code: z.number(), description: z.string() }) });
@@ -30,6 +30,7 @@ const CONCURRENCY = 32;
 export class GatedBroker {
   #freeBytes = IN_FLIGHT_BYTES;
   readonly #turns: { readonly bytes: number; start(): void }[] = [];
+  readonly #afterTurn: (() => void)[] = [];
 
   readonly connection: NatsConnection;
   readonly timeoutMs: number;
@@ -109,6 +110,15 @@ export class GatedBroker {
     }
   }
 
+  /** As `setImmediate`, but all calls of one turn of the event loop run together, so their requests share a write. */
+  afterTurn(send: () => void): void {
+    this.#afterTurn.push(send);
+    if (this.#afterTurn.length > 1) return;
+    setImmediate(() => {
+      for (const each of this.#afterTurn.splice(0)) each();
+    });
+  }
+
   /** Sends a request and waits for the reply. */
   async request(subject: string, body?: object): Promise<{ kind: 'reply'; message: Msg } | Refused | Denied | Silent> {
     const shut = this.shut();
@@ -133,7 +143,7 @@ export class GatedBroker {
     const reply = await this.inTurn(() => this.request(`$JS.API.${subject}`, body));
     if (reply.kind !== 'reply') return reply;
     const json = readJson(reply.message.data);
-    const refused = shaped(errorSchema, json);
+    const refused = hasError(json) ? shaped(errorSchema, json) : undefined;
     if (refused !== undefined) {
       return { kind: 'refused', code: String(refused.error.err_code), message: refused.error.description };
     }

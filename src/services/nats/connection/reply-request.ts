@@ -9,6 +9,7 @@ import {
   type Subscription,
   TimeoutError,
 } from '@nats-io/nats-core';
+import { endSpent, spend } from './spent-subscriptions.ts';
 import { TimeLimit } from './time-limit.ts';
 
 const NO_RESPONDERS = 503;
@@ -21,6 +22,9 @@ export interface ReplyOptions {
   readonly isAnswer?: (message: Msg) => boolean;
 }
 
+/** The driver passes the denial of a publish to the first subscription that has its subject in `requestSubject`. */
+type ReplySubscription = Subscription & { requestSubject?: string | undefined };
+
 export function requestWithReply(
   connection: NatsConnection,
   subject: string,
@@ -28,43 +32,55 @@ export function requestWithReply(
   options: ReplyOptions,
 ): Promise<Msg> {
   const { reply, timeout, headers, isAnswer = () => true } = options;
-  let subscription: Subscription | undefined;
-  let limit: TimeLimit | undefined;
-  const answered = new Promise<Msg>((resolve, reject) => {
-    limit = new TimeLimit(connection, { ms: timeout, bytes: data.length }, () => reject(new TimeoutError()));
-    const callback = (error: Error | null, message: Msg): void => {
-      if (error !== null) reject(error);
-      else if (message.headers?.code === NO_RESPONDERS) reject(new NoRespondersError(subject));
-      else if (isAnswer(message)) resolve(message);
+  return new Promise((resolve, reject) => {
+    const open = openRequestsOf(connection);
+    const end = (): boolean => {
+      limit.clear();
+      return open.delete(fail);
     };
-    // The driver passes the denial of a publish to the subscription that has its subject in `requestSubject`.
-    subscription = Object.assign(connection.subscribe(reply, { callback }), { requestSubject: subject });
-    connection.publish(subject, data, { reply, ...(headers && { headers }) });
-  });
-  return orClosed(connection, answered).finally(() => {
-    limit?.clear();
-    subscription?.unsubscribe();
+    const fail = (error: unknown): void => {
+      if (!end()) return;
+      subscription.unsubscribe();
+      reject(error);
+    };
+    const answer = (message: Msg): void => {
+      end();
+      subscription.requestSubject = undefined;
+      spend(connection, subscription);
+      resolve(message);
+    };
+    const callback = (error: Error | null, message: Msg): void => {
+      if (!open.has(fail)) return;
+      if (error !== null) fail(error);
+      else if (message.headers?.code === NO_RESPONDERS) fail(new NoRespondersError(subject));
+      else if (isAnswer(message)) answer(message);
+    };
+
+    endSpent(connection);
+    const subscription: ReplySubscription = connection.subscribe(reply, { callback });
+    subscription.requestSubject = subject;
+    const limit = new TimeLimit(connection, { ms: timeout, bytes: data.length }, () => fail(new TimeoutError()));
+    open.add(fail);
+    try {
+      connection.publish(subject, data, { reply, ...(headers && { headers }) });
+    } catch (error) {
+      fail(error);
+    }
   });
 }
 
-/** Pending requests by connection. They share one listener for the connection's end. */
-const waiting = new WeakMap<NatsConnection, Set<() => void>>();
+type Fail = (error: unknown) => void;
 
-/**
- * The reply; rejects if the connection is closed first. The client library then drops the request's subscription
- * without telling it.
- */
-function orClosed(connection: NatsConnection, asking: Promise<Msg>): Promise<Msg> {
-  const ends = waiting.get(connection) ?? new Set();
-  if (!waiting.has(connection)) {
-    waiting.set(connection, ends);
-    void connection.closed().then(() => {
-      for (const end of ends) end();
-    });
-  }
-  return new Promise((resolve, reject) => {
-    const end = () => reject(new ClosedConnectionError());
-    ends.add(end);
-    void asking.then(resolve, reject).finally(() => ends.delete(end));
+const openRequests = new WeakMap<NatsConnection, Set<Fail>>();
+
+/** The requests that fail when the connection is closed. The client library then drops their subscriptions without telling them. */
+function openRequestsOf(connection: NatsConnection): Set<Fail> {
+  const known = openRequests.get(connection);
+  if (known !== undefined) return known;
+  const open = new Set<Fail>();
+  openRequests.set(connection, open);
+  void connection.closed().then(() => {
+    for (const fail of open) fail(new ClosedConnectionError());
   });
+  return open;
 }

@@ -6,6 +6,7 @@
 import { type Msg, type MsgHdrs, type NatsConnection, nuid, type Payload, TimeoutError } from '@nats-io/nats-core';
 import type { NatsConnectionImpl } from '@nats-io/nats-core/internal';
 import { isPatient } from './patient.ts';
+import { endSpent } from './spent-subscriptions.ts';
 import { TimeLimit } from './time-limit.ts';
 
 export function request(
@@ -27,6 +28,7 @@ export function request(
     const limit = new TimeLimit(connection, { ms: timeout, bytes: data?.length }, () => resolver(new TimeoutError()));
     const open = { token: nuid.next(), requestSubject: subject, received: 0, resolver, cancel: resolver };
     try {
+      endSpent(connection);
       protocol.request(open);
       const reply = `${protocol.muxSubscriptions.baseInbox}${open.token}`;
       connection.publish(subject, data, headers === undefined ? { reply } : { reply, headers });

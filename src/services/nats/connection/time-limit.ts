@@ -13,6 +13,8 @@ export class TimeLimit {
   readonly #late: () => void;
   /** Undefined once the wait is over. */
   #timer: NodeJS.Timeout | undefined;
+  /** Whether the timer of the first half is running. Refreshing it is cheaper than making a new one. */
+  #isEarly = false;
 
   /** @param limit `bytes`: the size of the request. */
   constructor(connection: NatsConnection, limit: { ms: number; bytes?: number | undefined }, late: () => void) {
@@ -25,7 +27,12 @@ export class TimeLimit {
   }
 
   restart(): void {
+    if (this.#isEarly) {
+      this.#timer?.refresh();
+      return;
+    }
     clearTimeout(this.#timer);
+    this.#isEarly = true;
     if (this.#traffic === undefined) this.#timer = setTimeout(this.#late, this.#ms);
     else this.#waitHalf(this.#traffic, 'first');
   }
@@ -37,6 +44,7 @@ export class TimeLimit {
 
   #waitHalf(traffic: Traffic, half: 'first' | 'second'): void {
     const timer = setTimeout(async () => {
+      this.#isEarly = false;
       const outcome = await traffic.ping(this.#ms / 2, this.#ms);
       if (this.#timer !== timer) return;
       if (outcome === 'stalled') void traffic.reconnectIfDead();
@@ -53,6 +61,7 @@ export class TimeLimit {
   #end(how: { isLate: boolean }): void {
     clearTimeout(this.#timer);
     this.#timer = undefined;
+    this.#isEarly = false;
     this.#traffic?.ended(this.#upload, how);
   }
 }

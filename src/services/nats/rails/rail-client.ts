@@ -35,6 +35,8 @@ export interface RailQuestion<O extends DeliveryOp | AdminOp> {
   readonly args: ArgsOf<O>;
 }
 
+const ALL_OPS = { ...deliveryOps, ...adminOps };
+
 const railOf = (op: DeliveryOp | AdminOp): RailName => (op in deliveryOps ? 'delivery' : 'delivery-admin');
 
 export async function askRail<O extends DeliveryOp | AdminOp>(asked: RailQuestion<O>): Promise<RailAnswer<O>> {
@@ -79,7 +81,7 @@ function readAnswer<O extends DeliveryOp | AdminOp>(op: O, message: Msg): RailAn
       ? { kind: 'unreadable' }
       : { kind: 'refused', code: reply.error.code, message: reply.error.message };
   }
-  const { data: schema } = { ...deliveryOps, ...adminOps }[op];
+  const { data: schema } = ALL_OPS[op];
   const data = shaped<unknown>(schema, reply.data);
   return data === undefined ? { kind: 'unreadable' } : { kind: 'answered', data: data as DataOf<O> };
 }

@@ -12,7 +12,13 @@ import { Plane3Error } from '../../../domain/errors/catalogue.ts';
 import { inBatches } from '../../../domain/wire/batches.ts';
 import { readJson } from '../../../domain/wire/message.ts';
 import { watchOf } from '../connection/connection-watch.ts';
-import { CONFLICT_CODES, DUPLICATE_IN_BATCH, ID_IN_PROCESS, parseDriverError } from '../connection/driver-errors.ts';
+import {
+  CONFLICT_CODES,
+  DUPLICATE_IN_BATCH,
+  hasError,
+  ID_IN_PROCESS,
+  parseDriverError,
+} from '../connection/driver-errors.ts';
 import { request } from '../connection/request.ts';
 
 /** The broker's limit for messages in one batch. */
@@ -67,7 +73,10 @@ export async function publishBatch(asked: {
     throw new Plane3Error('batch.size', { count: messages.length, most: BATCH_MAX });
   }
   // The broker sets up a store for every batch, which takes milliseconds. A single message is atomic without it.
-  if (messages.length === 1) return batchOfOne(await publishOne({ connection, message: last, timeoutMs }));
+  if (messages.length === 1) {
+    const ask = request.bind(undefined, connection);
+    return batchOfOne(await publishOne({ connection, message: last, timeoutMs, request: ask }));
+  }
   const id = nuid.next();
   const ready = messages.map((message, i) => {
     const head = headersOf(message);
@@ -167,18 +176,18 @@ export async function publishOne(asked: {
 }
 
 const errorSchema = z.object({ err_code: z.number(), description: z.string() });
-const ackSchema = z.union([
-  z.object({ error: errorSchema }),
-  z.object({
-    stream: z.string().min(1),
-    seq: z.number(),
-    duplicate: z.boolean().optional(),
-    count: z.number().optional(),
-  }),
-]);
+const storedSchema = z.object({
+  stream: z.string().min(1),
+  seq: z.number(),
+  duplicate: z.boolean().optional(),
+  count: z.number().optional(),
+});
+const ackSchema = z.union([z.object({ error: errorSchema }), storedSchema]);
 
 function readAck(data: Uint8Array): z.infer<typeof ackSchema> | undefined {
-  const ack = ackSchema.safeParse(readJson(data));
+  const reply = readJson(data);
+  // A schema that does not match costs more than one that does.
+  const ack = (hasError(reply) ? ackSchema : storedSchema).safeParse(reply);
   return ack.success ? ack.data : undefined;
 }
 

@@ -29,7 +29,7 @@ const consumerSchema = z.looseObject({
   num_pending: z.int(),
   num_ack_pending: z.int(),
 });
-const eventSchema = z.looseObject({ stream: z.string(), consumer: z.string(), stream_seq: z.int().min(1) });
+const eventSchema = z.object({ stream: z.string(), consumer: z.string(), stream_seq: z.int().min(1) });
 
 export function natsCopies({
   broker,

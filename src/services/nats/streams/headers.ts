@@ -30,12 +30,21 @@ function withoutBlanks(value: string): string {
   return value.slice(start, end);
 }
 
+export interface Head {
+  readonly code: number;
+  /** The words behind the status. */
+  readonly description: string;
+  readonly header: HeaderLookup;
+}
+
 /**
  * The status of a message (0 if it has none) and its headers. The client has no public way to their bytes. A sender can
  * write a status too, so the status alone does not prove that the broker has written the message.
  */
-export function headOf(message: Msg): { code: number; header: HeaderLookup } {
+export function headOf(message: Msg): Head {
   const { _rdata: bytes, _msg } = message as unknown as { _rdata: Uint8Array; _msg: { hdr: number } };
   const text = _msg.hdr > 0 ? Buffer.from(bytes.buffer, bytes.byteOffset, _msg.hdr).toString() : '';
-  return { code: text.startsWith('NATS/1.0 ') ? Number(text.slice(9, 12)) : 0, header: headersIn(text) };
+  const header = headersIn(text);
+  if (!text.startsWith('NATS/1.0 ')) return { code: 0, description: '', header };
+  return { code: Number(text.slice(9, 12)), description: text.slice(13, text.indexOf(LINE_END)), header };
 }

@@ -5,10 +5,12 @@
  * A cluster sends a message only once its delivery is replicated, so the status that ends a pull can overtake messages.
  * The pull waits for as many as that status accounts for.
  */
-import { createInbox, type Msg, type NatsConnection, type Subscription } from '@nats-io/nats-core';
+import { createInbox, type Msg } from '@nats-io/nats-core';
+import type { HeaderLookup } from '../../../domain/wire/entry.ts';
 import { isAckSubject } from '../../../domain/wire/subjects.ts';
 import { watchOf } from '../connection/connection-watch.ts';
 import type { GatedBroker } from '../connection/gated-broker.ts';
+import { endSpent, spend } from '../connection/spent-subscriptions.ts';
 import { TimeLimit } from '../connection/time-limit.ts';
 import { ackSubjectV1 } from './acks.ts';
 import { headOf } from './headers.ts';
@@ -39,7 +41,7 @@ export interface PullRequest {
    */
   readonly imported?: boolean;
   /** `reply` is in the v1 format, whichever the server uses. */
-  message(message: Msg): void;
+  message(message: Msg, header: HeaderLookup): void;
   end(how: PullEnd): void;
 }
 
@@ -54,9 +56,6 @@ const GRACE_MS = 5_000;
 /** A pull brings at most this much and one message. The broker cuts a connection on which 64 MiB are pending. */
 const PULL_BYTES = 16 * 1024 * 1024;
 const MILLISECOND = 1_000_000;
-
-/** The subscription of a pull that got all it asked for. It ends with the next pull, which saves a write to the socket. */
-const spent = new WeakMap<NatsConnection, Subscription>();
 
 export function startPull(asked: PullRequest): Pull {
   const { broker, stream, durable, batch, waitMs } = asked;
@@ -75,25 +74,26 @@ export function startPull(asked: PullRequest): Pull {
   const heartbeatMs = Math.min(HEARTBEAT_MS, Math.floor(waitMs / 2));
   const patience = Math.min(waitMs, HEARTBEAT_MS) + GRACE_MS;
 
-  spent.get(connection)?.unsubscribe();
-  spent.delete(connection);
+  endSpent(connection);
   const subscription = connection.subscribe(createInbox(broker.inboxPrefix), {
     callback: (error, message) => {
       if (error !== null) return finish('lost');
       if (!over) alarm.restart();
-      const { code } = headOf(message);
+      const { code, description, header } = headOf(message);
       // A delivery may have a status of its sender's. No status of the broker can be acknowledged.
       if (code === 0 || isAckSubject(message.reply)) {
-        asked.message(Object.defineProperty(message, 'reply', { value: ackSubjectV1(message.reply ?? '') }));
+        const reply = ackSubjectV1(message.reply ?? '');
+        if (reply !== message.reply) Object.defineProperty(message, 'reply', { value: reply });
+        asked.message(message, header);
         if (++taken >= due.count) finish(due.how);
         return;
       }
       if (code === 100) return;
-      const words = message.headers?.description ?? '';
-      const isFull = /exceeds maxbytes|batch completed/i.test(words);
-      if (!isFull && code !== 404 && code !== 408) return finish(/consumer deleted/i.test(words) ? 'gone' : 'lost');
+      const isFull = /exceeds maxbytes|batch completed/i.test(description);
+      if (!isFull && code !== 404 && code !== 408)
+        return finish(/consumer deleted/i.test(description) ? 'gone' : 'lost');
       isWaiting = false;
-      const count = Math.max(taken, batch - Number(message.headers?.get('Nats-Pending-Messages') || batch));
+      const count = Math.max(taken, batch - Number(header('Nats-Pending-Messages') || batch));
       if (isFull && count === 0 && !over) return request({ no_wait: true });
       due = { count, how: isFull ? 'full' : 'empty' };
       if (taken >= count) finish(due.how);
@@ -107,7 +107,7 @@ export function startPull(asked: PullRequest): Pull {
     over = true;
     alarm.clear();
     stopHearing();
-    if (how === 'full' && !spent.has(connection)) spent.set(connection, subscription);
+    if (how === 'full') spend(connection, subscription);
     else if (how !== 'cancelled') subscription.unsubscribe();
     ended();
     asked.end(how);

@@ -234,7 +234,7 @@ export class StreamStore {
    */
   last(subject: string): Promise<Single> {
     return new Promise((settle, fail) => {
-      if (this.#asked.size === 0) setImmediate(() => void this.#askLasts());
+      if (this.#asked.size === 0) this.#broker.afterTurn(() => void this.#askLasts());
       this.#asked.set(subject, [...(this.#asked.get(subject) ?? []), { settle, fail }]);
     });
   }
