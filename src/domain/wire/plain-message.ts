@@ -3,9 +3,17 @@
  * the schema refuses, and returns what the schema would. Every other value is left to the schema.
  */
 import { isChannel } from '../names.ts';
-import type { Message } from './message.ts';
 
 type Fields = Record<string, unknown>;
+
+type PlainMessage = Fields & {
+  id: string;
+  ts: number;
+  space: string;
+  from: { id: string; name: string };
+  channel: string;
+  parts: { kind: 'text'; text: string }[];
+};
 
 export const isObject = (value: unknown): value is Fields =>
   typeof value === 'object' && value !== null && !Array.isArray(value);
@@ -17,14 +25,14 @@ const isScalar = (value: unknown): boolean => isText(value) || typeof value === 
 /** Such a value is within the limits of nesting and of numbers. */
 const isFlat = (value: unknown): boolean => (isObject(value) ? Object.values(value).every(isScalar) : isScalar(value));
 
-const isSender = (from: unknown): from is Message['from'] =>
+const isSender = (from: unknown): from is PlainMessage['from'] =>
   isObject(from) && isText(from.id) && isText(from.name) && Object.keys(from).length === 2;
 
 const isTextPart = (part: unknown): boolean =>
   isObject(part) && part.kind === 'text' && isText(part.text) && Object.keys(part).length === 2;
 
 /** @param body A value of JSON. */
-export function plainMessage(body: unknown): Message | undefined {
+export function plainMessage(body: unknown): PlainMessage | undefined {
   if (!isObject(body)) return undefined;
   const { id, ts, space, from, channel, mentions, parts, replyTo, contextId } = body;
   if (!isText(id) || !isText(space) || !isSender(from)) return undefined;
@@ -47,5 +55,5 @@ export function plainMessage(body: unknown): Message | undefined {
     if (name === '__proto__' || !isFlat(body[name])) return undefined;
     message[name] = body[name];
   }
-  return message as Message;
+  return message as PlainMessage;
 }
