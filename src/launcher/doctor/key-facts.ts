@@ -82,8 +82,11 @@ async function sentFact(name: string, ring: Keyring): Promise<Fact> {
 }
 
 async function knownFact(name: string, ring: Keyring, ledger: Ledger): Promise<Fact> {
-  const scan = await ring.connected();
-  const strays = [...new Set((await unknownAmong(ledger, scan.connections)).map((claims) => claims.name))].sort();
+  const verdicts = new Map<string, Promise<boolean>>();
+  // The ledger is read while the scan waits for further servers. A failed read is reported by the call after the scan.
+  const scan = await ring.connected((seen) => void unknownAmong(ledger, seen, verdicts).catch(() => {}));
+  const unknown = await unknownAmong(ledger, scan.connections, verdicts);
+  const strays = [...new Set(unknown.map((claims) => claims.name))].sort();
   if (strays.length > 0) {
     return fact(name, false, { strays }, `connected with a credential that the ledger lacks: ${strays.join(', ')}`);
   }

@@ -34,8 +34,11 @@ export interface Keyring {
   sync(): Promise<SpaceKeys>;
   /** The JWTs that the servers have of both accounts. */
   held(): Promise<AccountJwt[]>;
-  /** The credentials that are connected to the agents' account. */
-  connected(): Promise<ScanResult<UserClaims>>;
+  /**
+   * The credentials that are connected to the agents' account.
+   * @param seen Gets those that were found so far, while the scan waits for further servers.
+   */
+  connected(seen?: (credentials: readonly UserClaims[]) => void): Promise<ScanResult<UserClaims>>;
 }
 
 /** @param connection With the permissions of the claims profile. */
@@ -88,7 +91,7 @@ export function keyring({ root, space, dial }: KeyringOptions): Keyring {
       asking('claims', async (connection, now) =>
         [...new Set(await lookUp(connection, now))].flatMap((jwt) => readAccountJwt(jwt, now.operator.operator) ?? []),
       ),
-    connected: () =>
+    connected: (seen) =>
       asking('observer', (connection, now, user) => {
         const awaited = { urls: clusterInfoOf(connection).urls, expected: [] };
         const scan = new AccountScan(sweepNumbers, awaited, {
@@ -96,7 +99,8 @@ export function keyring({ root, space, dial }: KeyringOptions): Keyring {
           read: ({ jwt = '' }) => readUserClaims(jwt),
         });
         const observing = { connection, inboxPrefix: inboxPrefix(user), account: now.space.account.publicKey };
-        return scanAccount(observing, scan, sweepNumbers);
+        const answered = (): void => seen?.(scan.result().connections);
+        return scanAccount({ ...observing, answered }, scan, sweepNumbers);
       }),
   };
 }

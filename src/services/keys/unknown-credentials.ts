@@ -24,9 +24,16 @@ export interface Ledger {
   connection(): NatsConnection;
 }
 
-/** @throws Plane3Error `agent.list` if the ledger cannot be read. */
-export async function unknownAmong(ledger: Ledger, credentials: readonly UserClaims[]): Promise<UserClaims[]> {
-  const isUnknown = async (claims: UserClaims): Promise<boolean> => {
+/**
+ * @param verdicts By user key, whether it is unknown. Calls that share this map read each row once.
+ * @throws Plane3Error `agent.list` if the ledger cannot be read.
+ */
+export async function unknownAmong(
+  ledger: Ledger,
+  credentials: readonly UserClaims[],
+  verdicts: Map<string, Promise<boolean>> = new Map(),
+): Promise<UserClaims[]> {
+  const judge = async (claims: UserClaims): Promise<boolean> => {
     const member = readIdentity(claims)?.member;
     if (member === undefined) return false;
     const key = ledgerKey(member.uid, claims.sub);
@@ -34,6 +41,11 @@ export async function unknownAmong(ledger: Ledger, credentials: readonly UserCla
     if (read.kind === 'failed')
       throw new Plane3Error('agent.list', { what: key, reason: describeFailure(read.failure) });
     return read.kind === 'absent' || shaped(ledgerSchema, readJson(read.data))?.state === 'revoked';
+  };
+  const isUnknown = (claims: UserClaims): Promise<boolean> => {
+    const verdict = verdicts.get(claims.sub) ?? judge(claims);
+    verdicts.set(claims.sub, verdict);
+    return verdict;
   };
   const unknown: UserClaims[] = [];
   const distinct = [...new Map(credentials.map((claims) => [claims.sub, claims])).values()];

@@ -11,6 +11,8 @@ export interface ObserverConnection {
   readonly inboxPrefix: string;
   /** Public key of the account. */
   readonly account: string;
+  /** Called after each answer of a server, while the scan may still wait for others. */
+  answered?(): void;
 }
 
 const NO_RESPONDERS = 503;
@@ -33,7 +35,7 @@ export async function scanAccount<T>(
 
 /** Asks every server for one page. Ends when all servers known to owe one have answered, or after `capMs`. */
 function askPage<T>(
-  { connection, inboxPrefix, account }: ObserverConnection,
+  { connection, inboxPrefix, account, answered }: ObserverConnection,
   scan: AccountScan<T>,
   { settleMs, capMs }: Pick<SweepNumbers, 'settleMs' | 'capMs'>,
 ): Promise<void> {
@@ -58,6 +60,7 @@ function askPage<T>(
         if (error !== null) return lose(error.message);
         if (message.headers?.code === NO_RESPONDERS) return lose('no server answered');
         scan.take(readJson(message.data));
+        answered?.();
         if (scan.isSettled) return end();
         clearTimeout(settle);
         // Unknown servers get only `settleMs`. If a known server is silent or owes a page, only the cap ends the wait.
