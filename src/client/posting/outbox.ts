@@ -138,10 +138,11 @@ export class Outbox {
     this.#mode = 'plain';
   }
 
-  /** Ends a hold, and fails the posts that have waited for the connection. */
+  /** Ends a hold, and fails the posts that have waited for the connection, also those in the line of a limit. */
   giveUp(): void {
     this.#mode = 'plain';
-    for (const post of this.#queue.all) post.end(NOT_SENT);
+    const lines = [...this.#limits.values()].map((limit) => limit.line);
+    for (const post of [this.#queue, ...lines].flatMap((queue) => queue.all)) post.end(NOT_SENT);
   }
 
   /** For the time after the machines have stopped. Refuses the posts that wait for room, and sends all others. */

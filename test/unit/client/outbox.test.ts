@@ -225,3 +225,28 @@ describe('posts that wait for room', () => {
     expect([(await waiting).message, mesh.stored]).toEqual([expect.stringMatching(/was closed/), numbers(1_000)]);
   });
 });
+
+describe('posts that wait for room when the connection is lost', () => {
+  /** A burst has been refused, and one of its posts is under way again while the others are in the line. */
+  async function burstAtLimit() {
+    const mesh = new Mesh({ room: 0 });
+    const client = mesh.client();
+    const outcomes: object[] = [];
+    for (const n of numbers(5)) void client.post(n).then((outcome) => outcomes.push(outcome));
+    await pass(50);
+    mesh.room = 200;
+    while (mesh.stored.length === 0) await pass(20);
+    expect(mesh.underWay).toHaveLength(1);
+    client.outbox.hold();
+    return { mesh, outbox: client.outbox, outcomes };
+  }
+
+  it('fail with the others if it stays away', async () => {
+    const { mesh, outbox, outcomes } = await burstAtLimit();
+    mesh.daemon = 'missing';
+    await pass(30_000);
+    outbox.giveUp();
+    await pass(1);
+    expect(outcomes.slice(1)).toEqual(Array(4).fill({ kind: 'unanswered', why: 'not-sent' }));
+  });
+});
