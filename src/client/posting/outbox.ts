@@ -25,6 +25,12 @@ const CUT_OFF = { kind: 'unanswered', why: 'disconnected' } as const;
 /** A post that was cut off this often fails. It may be too large for its line, and would hold up the others for ever. */
 const MOST_CUT_OFFS = 3;
 
+/** A refusal promises that nothing was stored. That is not known of a post that was cut off before. */
+function outcomeOfAllTurns({ cutOffs }: QueuedPost, last: EachOutcome): EachOutcome {
+  const isRefusal = last.kind === 'refused' || last.kind === 'denied';
+  return isRefusal && cutOffs > 0 ? CUT_OFF : last;
+}
+
 export interface OutboxSetting {
   readonly daemon: Pick<Daemon, 'request'>;
   /** Sends a fact to the machine `posting`. */
@@ -77,7 +83,7 @@ export class Outbox {
         signal,
         phase: 'new',
         cutOffs: 0,
-        end: ending(resolve),
+        end: ending((outcome: EachOutcome) => resolve(outcomeOfAllTurns(post, outcome))),
         fail: ending(reject),
       };
       const stopListening = onAbort(signal, () => {

@@ -249,4 +249,23 @@ describe('posts that wait for room when the connection is lost', () => {
     await pass(1);
     expect(outcomes.slice(1)).toEqual(Array(4).fill({ kind: 'unanswered', why: 'not-sent' }));
   });
+
+  it('do not count as refused if they were cut off, because they may be stored', async () => {
+    const { mesh, outbox, outcomes } = await burstAtLimit();
+    outbox.resume();
+    await pass(10_000);
+    expect(mesh.stored).toEqual([0, 1]);
+    expect(outcomes.map(({ kind }) => kind)).toEqual(['stored', 'unanswered', 'refused', 'refused', 'refused']);
+  });
+});
+
+it('a post that was cut off does not count as denied if the grant has been narrowed since', async () => {
+  const { outbox } = new Mesh().client();
+  const send = vi.fn().mockResolvedValue({ kind: 'denied', subject: 'a' });
+  send.mockReturnValueOnce(new Promise(() => {}));
+  const outgoing = { channel: 'a', bytes: 100, mayRepeat: true, isUrgent: false, send };
+  const cutOff = outbox.send(outgoing);
+  outbox.hold();
+  outbox.resume();
+  expect([(await cutOff).kind, (await outbox.send(outgoing)).kind]).toEqual(['unanswered', 'denied']);
 });
