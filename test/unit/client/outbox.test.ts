@@ -225,3 +225,47 @@ describe('posts that wait for room', () => {
     expect([(await waiting).message, mesh.stored]).toEqual([expect.stringMatching(/was closed/), numbers(1_000)]);
   });
 });
+
+describe('posts that wait for room when the connection is lost', () => {
+  /** A burst has been refused, and one of its posts is under way again while the others are in the line. */
+  async function burstAtLimit() {
+    const mesh = new Mesh({ room: 0 });
+    const client = mesh.client();
+    const outcomes: object[] = [];
+    for (const n of numbers(5)) void client.post(n).then((outcome) => outcomes.push(outcome));
+    await pass(50);
+    mesh.room = 200;
+    while (mesh.stored.length === 0) await pass(20);
+    expect(mesh.underWay).toHaveLength(1);
+    client.outbox.hold();
+    return { mesh, outbox: client.outbox, outcomes };
+  }
+
+  it('fail with the others if it stays away', async () => {
+    const { mesh, outbox, outcomes } = await burstAtLimit();
+    mesh.daemon = 'missing';
+    await pass(30_000);
+    outbox.giveUp();
+    await pass(1);
+    expect(outcomes.slice(1)).toEqual(Array(4).fill({ kind: 'unanswered', why: 'not-sent' }));
+  });
+
+  it('do not count as refused if they were cut off, because they may be stored', async () => {
+    const { mesh, outbox, outcomes } = await burstAtLimit();
+    outbox.resume();
+    await pass(10_000);
+    expect(mesh.stored).toEqual([0, 1]);
+    expect(outcomes.map(({ kind }) => kind)).toEqual(['stored', 'unanswered', 'refused', 'refused', 'refused']);
+  });
+});
+
+it('a post that was cut off does not count as denied if the grant has been narrowed since', async () => {
+  const { outbox } = new Mesh().client();
+  const send = vi.fn().mockResolvedValue({ kind: 'denied', subject: 'a' });
+  send.mockReturnValueOnce(new Promise(() => {}));
+  const outgoing = { channel: 'a', bytes: 100, mayRepeat: true, isUrgent: false, send };
+  const cutOff = outbox.send(outgoing);
+  outbox.hold();
+  outbox.resume();
+  expect([(await cutOff).kind, (await outbox.send(outgoing)).kind]).toEqual(['unanswered', 'denied']);
+});
