@@ -58,7 +58,9 @@ async function expectAllData(mesh: MeshSample): Promise<void> {
   await mesh.expectPending('bob.agent.json');
   await expectQuestions(mesh);
   await mesh.expectDelivering();
-  const { stdout } = await mesh.cotal('doctor');
+  // The sample has kept its old signing key for longer than the day that a rollout may take.
+  const { stdout } = await mesh.cotal('doctor', 1);
+  expect(stdout.match(/(?<=^✗ )\S+/gm)).toEqual(['agents.resigned']);
   expect(stdout).toMatch(/store\.space.*--max-store 200 MiB.*16 MiB/);
   expect(stdout).toMatch(/agents\.resigned.*replaced signing keys are accepted/);
   expect(await mesh.up('--history 501')).toContain('--history of space main is now 501; it was 500');
@@ -82,6 +84,7 @@ it('the workspace of release 8ba61e5 starts with all its data, its ports, its li
   await expectAllData(mesh);
 
   await mesh.cotal('agent resign --drop-old');
+  await mesh.cotal('doctor');
   await expect(mesh.as(OLD_KEY, async () => {})).rejects.toMatchObject({ code: 'credential.refused' });
   expect(await mesh.as('asker', async (asker) => asker.principal)).toBe('local.asker');
 });
@@ -89,6 +92,7 @@ it('the workspace of release 8ba61e5 starts with all its data, its ports, its li
 it('the backup of release 8ba61e5 is restored with all its data, its limits and its old signing key', async () => {
   const mesh = new MeshSample('8ba61e5', { manager: true });
   await mesh.cotal('restore mesh.backup');
+  await mesh.expireCredentials();
   await mesh.up();
   await expectAllData(mesh);
 });
