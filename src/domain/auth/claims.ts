@@ -29,7 +29,7 @@ export type UserClaims = z.infer<typeof userClaimsSchema>;
 export function readUserClaims(jwt: string): UserClaims | undefined {
   const [, body, signature, ...rest] = jwt.split('.');
   if (body === undefined || signature === undefined || rest.length > 0) return undefined;
-  const parsed = userClaimsSchema.safeParse(readJson(fromBase64Url(body)));
+  const parsed = userClaimsSchema.safeParse(readEncodedJson(body));
   return parsed.success ? parsed.data : undefined;
 }
 
@@ -47,11 +47,15 @@ export function accountsIn(claims: UserClaims): Accounts {
   return { plane, agents: tag?.slice(AGENTS_TAG.length).toUpperCase() ?? plane };
 }
 
-/** Decodes base64url; empty if the text is not valid. */
-function fromBase64Url(text: string): Uint8Array {
-  if (!/^[\w-]*$/.test(text) || text.length % 4 === 1) return new Uint8Array();
+/** Parses UTF-8 JSON in base64url; undefined if it is not valid. */
+function readEncodedJson(text: string): unknown {
+  if (/[^\w-]/.test(text) || text.length % 4 === 1) return undefined;
   const binary = atob(text.replaceAll('-', '+').replaceAll('_', '/'));
-  const bytes = new Uint8Array(binary.length);
-  for (let at = 0; at < binary.length; at++) bytes[at] = binary.charCodeAt(at);
-  return bytes;
+  if (/[\x80-\xff]/.test(binary)) return readJson(Uint8Array.from(binary, (char) => char.charCodeAt(0)));
+  // Claims are usually ASCII, which needs no decoding.
+  try {
+    return JSON.parse(binary);
+  } catch {
+    return undefined;
+  }
 }

@@ -56,12 +56,17 @@ describe('claims', () => {
     expect(signed && accountOf(signed)).toBe('A');
   });
 
+  const user = (name: string) => JSON.stringify({ sub: 'U', iss: 'A', name, iat: 1, nats: { type: 'user' } });
+
   it.each([
     ['the JWT of an account', jwt({ sub: 'A', iss: 'O', name: 'n', iat: 1, nats: { type: 'account' } })],
     ['an empty string', ''],
     ['a JWT with only two parts', 'a.b'],
     ['a JWT with characters that are not base64url', 'a.b!.c'],
     ['a JWT whose payload is not JSON', `a.${Buffer.from('x').toString('base64url')}.c`],
+    ['a JWT whose payload is not UTF-8', `a.${Buffer.from(user('ü'), 'latin1').toString('base64url')}.c`],
+    ['a JWT whose payload has a byte order mark', `a.${Buffer.from(`\ufeff${user('n')}`).toString('base64url')}.c`],
+    ['a JWT in plain base64', `a.${Buffer.from(user('???')).toString('base64')}.c`],
   ])('no user claims are read from %s', (_, text) => {
     expect(readUserClaims(text)).toBeUndefined();
   });
