@@ -64,6 +64,25 @@ it('takes nothing that the schema refuses or reads otherwise', () => {
   }
 });
 
+it('agrees with the schema about any post, however many of its fields are strange', () => {
+  const name = fc.oneof(fc.constantFrom(...Object.keys(POST), '__proto__', 'toJSON', '7'), fc.stringMatching(/^\w*$/));
+  const value = fc.oneof(fc.constantFrom(...STRANGE, ...Object.values(POST)), fc.json({ maxDepth: 2 }));
+  const kept = fc.shuffledSubarray(Object.entries(POST), { minLength: Object.keys(POST).length - 2 });
+  let plain = 0;
+  fc.assert(
+    fc.property(kept, fc.array(fc.tuple(name, value), { maxLength: 4 }), (valid, strange) => {
+      // Of two fields with one name, the later one counts.
+      const text = objectOf([...valid, ...strange]);
+      const message = plainMessage(JSON.parse(text));
+      if (message === undefined) return;
+      plain++;
+      expect(Object.entries(message)).toEqual(Object.entries(messageSchema.parse(JSON.parse(text))));
+    }),
+    { numRuns: 3_000 },
+  );
+  expect(plain).toBeGreaterThan(300);
+});
+
 it('a copy is read as its schema says', () => {
   const member = { owner: 'local', actor: 'bob', uid: 'b'.repeat(26) };
   const headers = copyHeaders({ member, entrySeq: 1, incarnation: 'test' });
