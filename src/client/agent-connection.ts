@@ -52,6 +52,8 @@ export class AgentConnection {
   #tell: (fact: SocketFact) => void = () => {};
   /** What calls wait for while the connection is renewed. */
   #renewal: { readonly done: Promise<void>; end(): void } | undefined;
+  /** The renewals that are being considered, by action and subject. Calls that share one go on in their order. */
+  readonly #checks = new Map<string, Promise<void>>();
 
   private constructor(
     connection: NatsConnection,
@@ -147,11 +149,20 @@ export class AgentConnection {
    * request timeout; undefined if there is nothing to wait for.
    */
   renewFor(action: 'pub' | 'sub', subject: string): Promise<void> | undefined {
-    if (this.#reread === undefined || this.allows(action, subject)) return this.#renewal?.done;
-    return this.newestCredential().then((newest) => {
-      if (this.allows(action, subject, newest) && !this.allows(action, subject)) this.#renew();
-      return this.#renewal?.done;
-    });
+    if (this.#reread === undefined) return this.#renewal?.done;
+    const key = `${action} ${subject}`;
+    const begun = this.#checks.get(key);
+    if (begun !== undefined) return begun;
+    if (this.allows(action, subject)) return this.#renewal?.done;
+    const check = this.#renewIfAllowed(action, subject).finally(() => this.#checks.delete(key));
+    this.#checks.set(key, check);
+    return check;
+  }
+
+  async #renewIfAllowed(action: 'pub' | 'sub', subject: string): Promise<void> {
+    const newest = await this.newestCredential();
+    if (this.allows(action, subject, newest) && !this.allows(action, subject)) this.#renew();
+    await this.#renewal?.done;
   }
 
   #renew(): void {

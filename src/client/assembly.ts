@@ -198,7 +198,8 @@ function postingParts(shared: Shared, tell: (fact: OutboxFact) => void): Posting
   const publish = async (request: PostRequest, mark?: DirectMark, { signal }: Abortable = {}): Promise<Posted> => {
     mustBeOpen();
     const renewing = link.renewFor('pub', chatSubject(space, principal, request.channel));
-    if (renewing !== undefined) await orAborted(renewing, signal);
+    // Without a signal, the wait would end a few microtasks sooner, and the post would overtake those that have one.
+    if (renewing !== undefined) await orAborted(renewing, signal ?? new AbortController().signal);
     signal?.throwIfAborted();
     return post(setting, request, { mark, signal });
   };
