@@ -9,6 +9,7 @@ import { connect as connectDriver, type NodeConnectionOptions } from '@nats-io/t
 import { inboxPrefix } from '../../../domain/auth/permissions.ts';
 import { parseAddress, splitServers } from '../../../domain/servers.ts';
 import type { Credential } from '../../credential.ts';
+import { closeAbandonedDials } from './abandoned-dials.ts';
 import { watchOf } from './connection-watch.ts';
 import { dialError } from './dial-error.ts';
 import { parseDriverError } from './driver-errors.ts';
@@ -69,8 +70,10 @@ function tlsOptions(
   };
 }
 
-const connect = (options: NodeConnectionOptions): Promise<NatsConnection> =>
-  connectDriver(options).then(guardMessageLines).then(poolWrites);
+function connect(options: NodeConnectionOptions): Promise<NatsConnection> {
+  closeAbandonedDials();
+  return connectDriver(options).then(guardMessageLines).then(poolWrites);
+}
 
 /** Refusals in a row that end a connection. The first may be of a credential that has been renewed since. */
 const REFUSALS = 2;
