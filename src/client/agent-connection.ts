@@ -2,6 +2,7 @@
  * The agent's connection. It reconnects forever, until it is closed or the broker permanently refuses the credential.
  * All requests of the agent go through it; while it is down, they fail at once.
  */
+import { setTimeout as pause } from 'node:timers/promises';
 import type { NatsConnection } from '@nats-io/nats-core';
 import { allows, inboxPrefix } from '../domain/auth/permissions.ts';
 import { isCluster } from '../domain/servers.ts';
@@ -48,11 +49,11 @@ export class AgentConnection {
   readonly patienceMs: number;
   readonly #credentials: Credentials | undefined;
   readonly #reread: AgentConnectionOptions['reread'];
-  /** Sends a fact to the running actor of `machine()`. */
-  #tell: (fact: SocketFact) => void = () => {};
+  /** Sends a fact to the actor of `machine()`. Undefined while none runs. */
+  #tell: ((fact: SocketFact) => void) | undefined;
   /** What calls wait for while the connection is renewed. */
   #renewal: { readonly done: Promise<void>; end(): void } | undefined;
-  /** The renewals that are being considered, by action and subject. Calls that share one go on in their order. */
+  /** The renewals that are being considered, by action and subject, so that a burst reads the credential once. */
   readonly #checks = new Map<string, Promise<void>>();
 
   private constructor(
@@ -123,6 +124,7 @@ export class AgentConnection {
           return {
             stop: async () => {
               stopHearing();
+              this.#tell = undefined;
               this.#renewal?.end();
             },
           };
@@ -145,8 +147,8 @@ export class AgentConnection {
   }
 
   /**
-   * Connects again if only a newer credential allows the subject. Resolves when the connection is back, or after the
-   * request timeout; undefined if there is nothing to wait for.
+   * Connects again if only a newer credential allows the subject. Resolves when the connection is back; undefined if there is
+   * nothing to wait for. Reading the credential and connecting each get the request timeout.
    */
   renewFor(action: 'pub' | 'sub', subject: string): Promise<void> | undefined {
     if (this.#reread === undefined) return this.#renewal?.done;
@@ -160,13 +162,14 @@ export class AgentConnection {
   }
 
   async #renewIfAllowed(action: 'pub' | 'sub', subject: string): Promise<void> {
-    const newest = await this.newestCredential();
+    const tooLate = pause(this.broker.timeoutMs, undefined, { ref: false });
+    const newest = await Promise.race([this.newestCredential(), tooLate]);
     if (this.allows(action, subject, newest) && !this.allows(action, subject)) this.#renew();
     await this.#renewal?.done;
   }
 
   #renew(): void {
-    if (this.#renewal !== undefined || this.connection.isClosed()) return;
+    if (this.#renewal !== undefined || this.#tell === undefined || this.connection.isClosed()) return;
     let resolve = (): void => {};
     const done = new Promise<void>((resolved) => {
       resolve = resolved;

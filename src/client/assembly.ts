@@ -28,6 +28,7 @@ import { bindPosting, bindReconnectWait } from './posting/bind-posting.ts';
 import { Direct } from './posting/direct.ts';
 import { Outbox } from './posting/outbox.ts';
 import { type Posted, type PostRequest, post } from './posting/posting.ts';
+import { RenewalLine } from './posting/renewal-line.ts';
 import { Replies } from './posting/replies.ts';
 import { Tiers } from './posting/tiers.ts';
 import { Presence } from './presence.ts';
@@ -82,6 +83,7 @@ interface Shared {
 }
 
 interface PostingParts {
+  readonly renewalLine: RenewalLine;
   readonly outbox: Outbox;
   readonly tiers: Tiers;
   readonly direct: Direct;
@@ -195,16 +197,14 @@ function postingParts(shared: Shared, tell: (fact: OutboxFact) => void): Posting
   const outbox = new Outbox({ daemon: shared.daemon, tell, isClosing });
   const tiers = new Tiers(rows);
   const setting = { ...shared, secret, patienceMs, tiers, outbox, isClosing };
+  const renewalLine = new RenewalLine();
   const publish = async (request: PostRequest, mark?: DirectMark, { signal }: Abortable = {}): Promise<Posted> => {
     mustBeOpen();
     const renewing = link.renewFor('pub', chatSubject(space, principal, request.channel));
-    // Without a signal, the wait would end a few microtasks sooner, and the post would overtake those that have one.
-    if (renewing !== undefined) await orAborted(renewing, signal ?? new AbortController().signal);
-    signal?.throwIfAborted();
-    return post(setting, request, { mark, signal });
+    return renewalLine.pass(renewing, signal, () => post(setting, request, { mark, signal }));
   };
   const direct = new Direct({ ...shared, addresses: new Addresses(shared), publish });
-  return { outbox, tiers, direct, replies: new Replies({ ...shared, direct }) };
+  return { renewalLine, outbox, tiers, direct, replies: new Replies({ ...shared, direct }) };
 }
 
 function askingParts(shared: Shared, { direct }: PostingParts): AskingParts {
@@ -294,6 +294,7 @@ function rootMachine(options: Connected, parts: Parts): typeof clientMachine {
       watchRoutes: listen(() => (open ? { stop: async () => {} } : routes.start())),
       disconnect: ask(async () => {
         reporter.end();
+        await parts.renewalLine.emptied();
         await parts.outbox.close();
         await taken.close().finally(() => link.close());
         return { type: 'socket.closed' };

@@ -21,3 +21,39 @@ it('posts to a newly granted channel keep their order, with and without a signal
   expect(seqs).toEqual(seqs.toSorted((a, b) => a - b));
   expect(reads).toBeLessThan(5);
 });
+
+it('a post to a channel that was granted before does not overtake one that waits, and an aborted one is left out', async () => {
+  const added = await mesh.add('bob');
+  const bob = await mesh.connect(added, { creds: () => pause(30, readFileSync(added.credsPath)) });
+  await grantAgent(mesh.station, { principal: bob.principal, post: ['team.>', 'new.>'] });
+
+  const abort = new AbortController();
+  const aborted = bob.post({ channel: 'new.plan', text: 'never' }, abort).catch((reason) => reason);
+  const channels = ['new.plan', 'team.logs', 'new.notes', 'team.logs'];
+  const posts = channels.map((channel) => bob.post({ channel, text: channel }));
+  abort.abort('no longer wanted');
+  const seqs = (await Promise.all(posts)).map(({ seq }) => seq);
+  expect(seqs).toEqual(channels.map((_, n) => seqs[0] + n));
+  expect(await aborted).toBe('no longer wanted');
+});
+
+it('a credential that cannot be read holds up the posts behind a denied one only for the request timeout', async () => {
+  const added = await mesh.add('dee');
+  let reads = 0;
+  const creds = () => (++reads === 1 ? readFileSync(added.credsPath) : new Promise(() => {}));
+  const dee = await mesh.connect(added, { creds, timeoutMs: 2_000 });
+
+  const denied = dee.post({ channel: 'new.plan', text: 'no' }).catch(({ code }) => code);
+  expect(await dee.post({ channel: 'team.logs', text: 'yes' })).toMatchObject({ duplicate: false });
+  expect(await denied).toBe('post.denied');
+});
+
+it('close() sends the posts that wait behind a denied one', async () => {
+  const added = await mesh.add('eve');
+  const eve = await mesh.connect(added, { creds: () => pause(100, readFileSync(added.credsPath)) });
+
+  const denied = eve.post({ channel: 'new.plan', text: 'no' }).catch(({ code }) => code);
+  const behind = eve.post({ channel: 'team.logs', text: 'yes' });
+  const [posted, code] = await Promise.all([behind, denied, eve.close()]);
+  expect([posted.duplicate, code]).toEqual([false, 'post.denied']);
+});
