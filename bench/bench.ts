@@ -113,6 +113,8 @@ const isTry = values.quick || (minutes !== undefined && minutes < (bench.minutes
 if (values.checkout === undefined && (!isTry || values.keep)) {
   const words = ['npm run -s bench --', what, '--json'];
   if (minutes !== undefined) words.push('--minutes', String(minutes));
+  if (values.quick) words.push('--quick');
+  if (isTry) words.push('--keep');
   const kept = record(what, { command: words.join(' '), commit, on, figures, kept: values.part.length > 0 });
   process.stderr.write(`kept: ${kept}\n`);
 }
