@@ -9,11 +9,11 @@ import { type Agent, connectAgent } from '../src/client/client.ts';
 import { streams } from '../src/domain/wire/subjects.ts';
 import { credsText } from '../src/services/credential.ts';
 
-import { startInProcess } from '../test/support/delivery/daemon.ts';
 import { countIn } from '../test/support/delivery/store.ts';
 import { startMesh } from '../test/support/mesh.ts';
 import { until } from '../test/support/until.ts';
 import type { Asked, Bench } from './bench.ts';
+import { startDaemon } from './child.ts';
 import { rounded } from './figures.ts';
 
 const MEMBERS = 20;
@@ -34,7 +34,7 @@ const sizeOf = (folder: string): number =>
 
 async function measure({ posts, bytes }: { posts: number; bytes: number }, { say }: Asked) {
   const mesh = await startMesh();
-  const daemon = await startInProcess(mesh);
+  const daemon = await startDaemon(mesh);
   const agents: Agent[] = [];
   try {
     for (let n = 0; n <= MEMBERS; n++) {

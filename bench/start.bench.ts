@@ -35,7 +35,7 @@ function installed(folder: string): Installation {
 
 function measure({ cotal, bare, PATH }: Installation, folder: string, { quick }: Asked): Record<string, unknown> {
   const cwd = mkdtempSync(join(folder, 'workspace-'));
-  const env = { ...process.env, PATH };
+  const env = { ...process.env, PATH, COTAL_HOME: join(folder, 'home') };
   const run = (program: string, ...words: string[]): string =>
     execFileSync(program, words, { cwd, env, encoding: 'utf8', stdio: 'pipe' });
   const command = (line: string): string => run(cotal, ...line.split(' '));
