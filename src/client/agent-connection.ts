@@ -2,7 +2,6 @@
  * The agent's connection. It reconnects forever, until it is closed or the broker permanently refuses the credential.
  * All requests of the agent go through it; while it is down, they fail at once.
  */
-import { setTimeout as pause } from 'node:timers/promises';
 import type { NatsConnection } from '@nats-io/nats-core';
 import { allows, inboxPrefix } from '../domain/auth/permissions.ts';
 import { isCluster } from '../domain/servers.ts';
@@ -100,12 +99,22 @@ export class AgentConnection {
     }
   }
 
-  /** A credential that cannot be read now, or that belongs to another agent, leaves the last one in use. */
+  /** Waits for a read of the credential, at most for the request timeout. A read that ends later counts for the next call. */
   async newestCredential(): Promise<Credential | undefined> {
+    if (this.#reread !== undefined) {
+      await new Promise((resolve) => {
+        const late = setTimeout(resolve, this.broker.timeoutMs);
+        void this.#readCredential().then(() => resolve(clearTimeout(late)));
+      });
+    }
+    return this.#credentials?.newest;
+  }
+
+  /** A credential that cannot be read now, or that belongs to another agent, leaves the last one in use. */
+  async #readCredential(): Promise<void> {
     const read = await this.#reread?.().catch(() => undefined);
     const credentials = this.#credentials;
     if (read !== undefined && read.publicKey === credentials?.newest.publicKey) credentials.newest = read;
-    return credentials?.newest;
   }
 
   /** @param quiet Resolves when nothing is on its way that a reconnect would lose. */
@@ -119,7 +128,7 @@ export class AgentConnection {
             lost: () => tell({ type: 'socket.lost' }),
             reconnected: () => tell({ type: 'socket.reconnected' }),
             closed: (reason) => tell({ type: 'socket.closed', reason: this.causeOf(reason) }),
-            error: () => void this.newestCredential(),
+            error: () => void this.#readCredential(),
           });
           return {
             stop: async () => {
@@ -162,8 +171,7 @@ export class AgentConnection {
   }
 
   async #renewIfAllowed(action: 'pub' | 'sub', subject: string): Promise<void> {
-    const tooLate = pause(this.broker.timeoutMs, undefined, { ref: false });
-    const newest = await Promise.race([this.newestCredential(), tooLate]);
+    const newest = await this.newestCredential();
     if (this.allows(action, subject, newest) && !this.allows(action, subject)) this.#renew();
     await this.#renewal?.done;
   }

@@ -200,8 +200,11 @@ function postingParts(shared: Shared, tell: (fact: OutboxFact) => void): Posting
   const renewalLine = new RenewalLine();
   const publish = async (request: PostRequest, mark?: DirectMark, { signal }: Abortable = {}): Promise<Posted> => {
     mustBeOpen();
-    const renewing = link.renewFor('pub', chatSubject(space, principal, request.channel));
-    return renewalLine.pass(renewing, signal, () => post(setting, request, { mark, signal }));
+    signal?.throwIfAborted();
+    const subject = chatSubject(space, principal, request.channel);
+    const inTurn = (send: () => Promise<Posted>): Promise<Posted> =>
+      renewalLine.pass(link.renewFor('pub', subject), signal, send);
+    return post(setting, request, { mark, signal, inTurn });
   };
   const direct = new Direct({ ...shared, addresses: new Addresses(shared), publish });
   return { renewalLine, outbox, tiers, direct, replies: new Replies({ ...shared, direct }) };
@@ -294,7 +297,7 @@ function rootMachine(options: Connected, parts: Parts): typeof clientMachine {
       watchRoutes: listen(() => (open ? { stop: async () => {} } : routes.start())),
       disconnect: ask(async () => {
         reporter.end();
-        await parts.renewalLine.emptied();
+        await parts.renewalLine.emptied;
         await parts.outbox.close();
         await taken.close().finally(() => link.close());
         return { type: 'socket.closed' };

@@ -406,6 +406,9 @@ export class Agent implements AsyncDisposable {
    * other requests and joins fail with `client.closed`. A running `work()` is stopped first, and posts the results that it has.
    */
   async close(): Promise<void> {
+    // A client that closes renews its connection no more.
+    const { emptied } = this.#parts.renewalLine;
+    if (emptied !== undefined) await emptied;
     if (this.#parts.actor.getSnapshot().status !== 'active') return;
     const closed = toPromise(this.#parts.actor);
     this.#parts.actor.send({ type: 'close.requested' });

@@ -58,6 +58,12 @@ export interface PostingSetting extends Sender {
   isClosing(): boolean;
 }
 
+interface PostOptions extends Abortable {
+  readonly mark?: DirectMark | undefined;
+  /** Calls `send` when the composed post may enter the outbox. Default: at once. */
+  readonly inTurn?: (send: () => Promise<Posted>) => Promise<Posted>;
+}
+
 /**
  * @throws Plane3Error `name.channel…` or `post.malformed` before anything is sent; `post.denied` if the agent may not
  *   post to the channel; `post.refused` with the broker's reason; `post.unanswered` if it is unknown whether the post
@@ -66,13 +72,14 @@ export interface PostingSetting extends Sender {
 export async function post(
   setting: PostingSetting,
   request: PostRequest,
-  { mark, signal }: Abortable & { readonly mark?: DirectMark | undefined } = {},
+  { mark, signal, inTurn = (send) => send() }: PostOptions = {},
 ): Promise<Posted> {
   const message = { ...compose(setting, request), ...(mark && { direct: mark }) };
   if (setting.open) return broadcast(setting, message);
-  const posted = await store(setting, message, signal);
+  const hasRandomId = request.id === undefined;
+  const posted = await inTurn(() => store(setting, message, signal));
   // Only an earlier attempt of this call can have had a random id.
-  return request.id === undefined ? { ...posted, duplicate: false } : posted;
+  return hasRandomId ? { ...posted, duplicate: false } : posted;
 }
 
 function encode({ space, principal, secret }: PostingSetting, message: Message): Outgoing {

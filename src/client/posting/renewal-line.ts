@@ -14,7 +14,6 @@ export class RenewalLine {
     signal: AbortSignal | undefined,
     send: () => Promise<T>,
   ): Promise<T> {
-    signal?.throwIfAborted();
     if (renewal === undefined && this.#last === undefined) return send();
     let sending: Promise<T> | undefined;
     const left = Promise.allSettled([this.#last, renewal]).then((): void => {
@@ -27,8 +26,8 @@ export class RenewalLine {
     return sending ?? Promise.reject(signal?.reason);
   }
 
-  /** Resolves when the posts that are in the line now have left it. */
-  async emptied(): Promise<void> {
-    await this.#last;
+  /** While posts are in the line: resolves when these have left it. */
+  get emptied(): Promise<unknown> | undefined {
+    return this.#last;
   }
 }

@@ -2,7 +2,6 @@
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { Inbox } from '../../../src/client/reading/inbox.ts';
 import { RouteWatch } from '../../../src/client/reading/route-watch.ts';
-import { REPORT_MS } from '../../../src/domain/wire/reports.ts';
 import { HandOff } from '../../../src/services/reader/hand-off.ts';
 import { ReaderDemand } from '../../../src/services/reader/reader-demand.ts';
 import { fixtureOfEachTest, joinDurably } from '../../support/agents.ts';
@@ -31,13 +30,14 @@ async function waitingReader() {
 
 it('an idle reader sends one report a beat, which also announces its read and shows a changed class', async () => {
   const { bob, way, untilSent } = await waitingReader();
+  const began = performance.now();
   const announced = vi.spyOn(ReaderDemand.prototype, 'announce');
   onTestFinished(() => announced.mockRestore());
   await untilSent('reportReader', 2);
   await until(() => announced.mock.calls.length >= 2, 'the read is not announced');
   const { ping = 0, pull = 0, ...others } = way.sent();
   expect(others).toEqual({ reportReader: 2 });
-  const minutes = (2 * REPORT_MS.idle.every) / 60_000;
+  const minutes = (performance.now() - began) / 60_000;
   expect((ping + pull + 2) / minutes).toBeLessThanOrEqual(20);
 
   await fixture.setClass(channel, 'live');
@@ -60,7 +60,8 @@ it('a reader whose copy is late at the daemon asks once whether it will come, an
   await alice.post({ channel, text: 'late' });
   const { value: post } = await next;
   expect(await post?.confirm()).toEqual({ kind: 'confirmed' });
-  expect(way.sent()).toMatchObject({ channelRoute: 1, pull: 1, ack: 1 });
+  const { reportReader, ping, pendingCount, ...forPost } = way.sent();
+  expect(forPost).toEqual({ channelRoute: 1, pull: 1, ack: 1 });
 });
 
 it('a reader whose copy is late at the broker does not ask, and sends three messages for the post', async () => {

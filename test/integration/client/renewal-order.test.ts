@@ -57,3 +57,41 @@ it('close() sends the posts that wait behind a denied one', async () => {
   const [posted, code] = await Promise.all([behind, denied, eve.close()]);
   expect([posted.duplicate, code]).toEqual([false, 'post.denied']);
 });
+
+it.each([0, 100])('close() lets a renewal end that posts wait for (a read takes %i ms)', async (ms) => {
+  const added = await mesh.add(`fay${ms}`);
+  const fay = await mesh.connect(added, { creds: () => pause(ms, readFileSync(added.credsPath)) });
+  await grantAgent(mesh.station, { principal: fay.principal, post: ['team.>', 'new.>'] });
+
+  const posts = ['new.plan', 'team.logs'].map((channel) => fay.post({ channel, text: 'last' }));
+  const [first, second] = await Promise.all([...posts, fay.close()]);
+  expect(second.seq).toBe(first.seq + 1);
+});
+
+it('a post that waits is what its request was at the call', async () => {
+  const added = await mesh.add('gus');
+  const gus = await mesh.connect(added);
+  await grantAgent(mesh.station, { principal: gus.principal, post: ['team.>', 'new.>'] });
+
+  const request = { channel: 'new.plan', text: 'reused', id: '' };
+  const posts = ['a', 'b', 'c'].map((id) => gus.post(Object.assign(request, { id })));
+  expect((await Promise.all(posts)).map(({ id, duplicate }) => [id, duplicate])).toEqual([
+    ['a', false],
+    ['b', false],
+    ['c', false],
+  ]);
+});
+
+it('a read of the credential that ends after the request timeout counts for the next post', async () => {
+  const added = await mesh.add('hal');
+  const reads = [];
+  const creds = () =>
+    reads.push(undefined) === 1 ? readFileSync(added.credsPath) : new Promise((end) => reads.push(end));
+  const hal = await mesh.connect(added, { creds, timeoutMs: 2_000 });
+  await grantAgent(mesh.station, { principal: hal.principal, post: ['team.>', 'new.>'] });
+
+  const post = () => hal.post({ channel: 'new.plan', text: 'hello' });
+  await expect(post()).rejects.toMatchObject({ code: 'post.denied' });
+  reads.find(Boolean)(readFileSync(added.credsPath));
+  expect(await post()).toMatchObject({ duplicate: false });
+});

@@ -1,6 +1,7 @@
 /**
  * Makes the client close the socket of a dial that it has given up. By itself, it does so only with its next dial. So the socket
- * of the last one stays open while a frozen broker says nothing, and keeps the process alive.
+ * of the last one stays open while a frozen broker says nothing, and keeps the process alive. The socket of a TCP
+ * handshake that gets no answer cannot be reached; the system ends that.
  */
 import { NodeTransport } from '@nats-io/transport-node/lib/node_transport.js';
 
