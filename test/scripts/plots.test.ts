@@ -1,3 +1,4 @@
+import { readdirSync, readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
 import { svgOf } from '../../scripts/plots/chart.ts';
 import { chartsOf } from '../../scripts/plots/charts.ts';
@@ -51,4 +52,10 @@ it('plotting benchmark results draws charts only for what was measured, and thro
   expect(Object.keys(chartsOf('soak', { samples: [{ at: 10, p99Ms: null }] }))).toHaveLength(5);
   expect(Object.keys(chartsOf('soak', { samples: [{ at: 10, syncMs: 1 }] }))).toContain('soak-disk');
   expect(() => chartsOf('soak', { samples: 'none' })).toThrow();
+});
+
+const RESULTS = new URL('../../bench/results/', import.meta.url);
+
+it.each(readdirSync(RESULTS))('the saved result %s names the commit that it was measured on', (file) => {
+  expect(JSON.parse(readFileSync(new URL(file, RESULTS), 'utf8')).commit).toMatch(/^[0-9a-f]{8,}$/);
 });
