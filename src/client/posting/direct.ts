@@ -50,6 +50,18 @@ export function isDirectRequest(request: PostRequest | DirectRequest): request i
   throw new Plane3Error('post.malformed', { channel, reason: 'it has both a channel and "to"' });
 }
 
+/** A direct post is composed only after its address is known. By then, the caller may have used its request again. */
+function asAtCall<T extends PostRequest | DirectRequest>(request: T): T {
+  const isLookedUp = isDirectRequest(request) || DIRECT_CHANNEL.test(request.channel);
+  if (!isLookedUp) return request;
+  const { parts, mentions } = request;
+  return {
+    ...request,
+    ...(Array.isArray(parts) && { parts: [...parts] }),
+    ...(Array.isArray(mentions) && { mentions: [...mentions] }),
+  };
+}
+
 export class Direct {
   readonly #setting: DirectSetting;
   /** The channel on which this agent gets direct posts. */
@@ -61,8 +73,9 @@ export class Direct {
   }
 
   /** Publishes any post. A post on the channel of an agent that takes direct posts is a direct post too. */
-  async post(request: PostRequest | DirectRequest, { signal }: Abortable = {}): Promise<Posted> {
+  async post(given: PostRequest | DirectRequest, { signal }: Abortable = {}): Promise<Posted> {
     const { addresses, publish } = this.#setting;
+    const request = asAtCall(given);
     if (isDirectRequest(request)) {
       const address = await addresses.find(request.to, { signal });
       const mark = request.onlyFailures === true ? { onlyFailures: request.onlyFailures } : {};

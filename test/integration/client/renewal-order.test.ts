@@ -3,6 +3,7 @@ import { readFileSync } from 'node:fs';
 import { setTimeout as pause } from 'node:timers/promises';
 import { expect, it } from 'vitest';
 import { grantAgent } from '../../../src/manager/agents.ts';
+import { addAgent } from '../../../src/manager/embed.ts';
 import { RunningMesh } from '../../support/running-mesh.ts';
 
 const mesh = new RunningMesh();
@@ -94,4 +95,13 @@ it('a read of the credential that ends after the request timeout counts for the 
   await expect(post()).rejects.toMatchObject({ code: 'post.denied' });
   reads.find(Boolean)(readFileSync(added.credsPath));
   expect(await post()).toMatchObject({ duplicate: false });
+});
+
+it('a direct post is what its request was at the call', async () => {
+  const add = (name: string) => addAgent(mesh.station, { name, direct: true });
+  const [ida] = await Promise.all([add('ida').then((added) => mesh.connect(added)), add('jon')]);
+
+  const request = { to: 'jon', text: 'reused', id: '' };
+  const posts = ['a', 'b', 'c'].map((id) => ida.post(Object.assign(request, { id })));
+  expect((await Promise.all(posts)).map(({ id }) => id)).toEqual(['a', 'b', 'c']);
 });
