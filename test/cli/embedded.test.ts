@@ -115,7 +115,9 @@ it('the example manager loses no post through a second start, a restart of the b
 
   await ws.run(['down']);
   await second.said('delivery: starting again');
-  expect(await ws.run(BROKER_ONLY)).toMatchObject({ code: 0 });
+  // `up` signs anew what has expired meanwhile, and that must be short-lived too.
+  const up = ['--import', './test/support/short-lives.ts', 'src/cli/cotal.ts', ...BROKER_ONLY, '--root', ws.root];
+  expect(await node(up, { ...SCALED, COTAL_HOME: ws.home, LIFE_S }).ended).toEqual([0, null]);
   await allArrive();
 
   second.child.kill('SIGKILL');
