@@ -265,8 +265,9 @@ export class Outbox {
   }
 
   /**
-   * The broker has answered nothing for the whole time of a post, and each window behind it would take that time again.
-   * A post without an id or without time does not outwait an election, so it says nothing about the chances of posts that do.
+   * Fails the queued posts after one post has timed out without any answer from the broker, since each of them would
+   * wait as long in vain. There is one exception. If the unanswered post could not be retried, because it had no id or
+   * no time left, the cause may be a short leader election. Queued posts that can be retried then stay.
    */
   #failBehind(unanswered: QueuedPost): void {
     for (const post of this.#queue.all) {

@@ -47,7 +47,7 @@ export class Deliveries {
     };
   }
 
-  /** The broker has gone back behind a delivery. */
+  /** Records that the broker has forgotten a delivery that it had made, as after a crash or a restore. */
   rolledBack(): void {
     this.#rollbacks++;
   }

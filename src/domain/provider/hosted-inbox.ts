@@ -58,7 +58,9 @@ export interface HostedInbox {
   gone(of: { member: Member; entrySeqs: readonly number[]; depth: number }): Promise<GoneAnswer>;
   /** Only on the given connection: what was seen on an earlier one may be lost. */
   storeWitness(of: { witness: Witness; connection: number }): Promise<DoneAnswer>;
-  /** Those of the ids that no witness after this sequence has. */
+  /**
+   * Searches INBOX after the sequence `after` for the witnesses with these ids. Returns the ids that it did not find.
+   */
   lostWitnesses(of: { agentId: string; ids: ReadonlySet<string>; after: number }): Promise<LostAnswer>;
   removeWitnesses(of: { agentId: string; upTo: number }): Promise<DoneAnswer>;
 }

@@ -37,7 +37,7 @@ export interface HostInput {
 
 export interface HostContext extends HostInput, Ending {
   readonly serving: readonly PartName[];
-  /** Whether the manager does. */
+  /** Whether the manager stands by, because another process holds its lease. */
   readonly standsBy: boolean;
   /** The program's calls that have begun and not ended. */
   readonly calls: number;

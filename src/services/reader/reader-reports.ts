@@ -12,7 +12,10 @@ import {
 } from '../../domain/wire/reports.ts';
 import type { Clock } from '../ports.ts';
 
-/** Of one agent. No more of them can have a post at the same time. */
+/**
+ * How many readers of one agent are tracked. An agent has at most 256 unconfirmed copies, so no more readers can be at
+ * work.
+ */
 const READERS_MAX = 256;
 /** So many agents with a stalled worker are named. */
 const STALLED_MAX = 50;

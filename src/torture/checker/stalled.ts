@@ -47,7 +47,10 @@ function ofAsker(party: string, own: readonly HistoryRecord[], since: number): R
   return [{ lack: `${party} got no new answer`, at: answered?.at ?? NEVER }, ...calls.filter(({ at }) => at >= since)];
 }
 
-/** `slowestMs`: the longest time that anything took which did happen within its bound. */
+/**
+ * Finds the participants that did not resume their work in time after a fault. `slowestMs` is the longest time to
+ * resume among those that did.
+ */
 export function stalled(history: readonly HistoryRecord[]): { findings: Finding[]; slowestMs: number } {
   const findings: Finding[] = [];
   let slowestMs = 0;
