@@ -18,7 +18,7 @@ it('D1 cannot import its export of a long message, but the manual’s commands s
     ${d1} execute DB --local --persist-to other --file backup.sql >&2`);
   expect(made.stderr).toContain('SQLITE_TOOBIG');
 
-  await new Runbook('provider-plane.md').run('Backup of D1', ws);
+  await new Runbook('runbooks/provider-rollout.md').run('Backup of D1', ws);
   const plane = new HostedPlane(ws);
   plane.key = made.json().key;
   await plane.serve();
