@@ -1,34 +1,34 @@
 import { type AnyActorRef, type EventObject, fromCallback, fromPromise, type MachineContext, raise } from 'xstate';
 
 /**
- * How a machine requests effects. A machine file declares the names and types of its effects; `services/bind-*.ts`
- * provide the implementations. An effect that was not bound fails when it is invoked.
+ * How a machine requests effects. A machine file declares the names and types of its effects, and a `bind-*.ts` file
+ * implements them. An effect without an implementation fails when it is invoked.
  *
- * An effect answers with a *fact*: an event of the machine that invoked it. `effect()` raises that event, so the
- * chart only has to say what follows from each fact. Expected failures are facts too. A rejection is always unexpected;
- * it becomes the fact `effect.failed`, so every effect has a defined outcome.
+ * An effect's result is a *fact*: an event of the machine that invoked it. `effect()` raises that event, so the chart
+ * only has to say what follows from each fact. Expected failures are facts too. A rejected promise is always
+ * unexpected, and becomes the fact `effect.failed`. So every effect has a defined outcome.
  */
 
-/** An effect that runs once and answers with one fact. */
+/** Declares an effect that runs once and resolves with one fact. */
 export const promiseEffect = <Fact extends EventObject, Input>(name: string) =>
   fromPromise<Fact, Input>(() => Promise.reject(new Error(`effect "${name}" is not bound`)));
 
-/** An effect that runs as long as the state that invoked it, and sends facts to the machine meanwhile. */
+/** Declares an effect that runs as long as the state that invoked it, and sends facts to the machine meanwhile. */
 export const callbackEffect = <Fact extends EventObject, Input>(name: string) =>
   fromCallback<Fact, Input>(() => {
     throw new Error(`effect "${name}" is not bound`);
   });
 
-/** An effect failed unexpectedly. */
+/** The fact that an effect has failed unexpectedly. */
 export interface EffectFailed {
   readonly type: 'effect.failed';
   readonly effect: string;
   readonly message: string;
-  /** For the log. */
+  /** The error's stack trace, for the log. */
   readonly stack?: string;
 }
 
-/** Turns an error event into the fact `effect.failed`. */
+/** Turns XState's error event of a child actor into the fact `effect.failed`. */
 const toEffectFailed = ({ event }: { event: EventObject }): EffectFailed => {
   const { actorId, error } = event as unknown as { actorId: string; error: unknown };
   if (!(error instanceof Error)) return { type: 'effect.failed', effect: actorId, message: String(error) };
@@ -36,7 +36,7 @@ const toEffectFailed = ({ event }: { event: EventObject }): EffectFailed => {
   return { type: 'effect.failed', effect: actorId, message, ...(stack === undefined ? {} : { stack }) };
 };
 
-/** A transition that raises a fact. It fits every machine, so its type names no events. */
+/** A transition that raises a fact. Its type names no events, so that every machine can use it. */
 type Raising = { readonly actions: () => void };
 const raising = (toFact: (args: { event: EventObject }) => EventObject): Raising => ({
   actions: raise(toFact) as () => void,
@@ -46,7 +46,7 @@ const onError = raising(toEffectFailed);
 
 type InputOf<Context, Event, Input> = (args: { context: Context; event: Event }) => Input;
 
-/** Makes the `invoke` of one of the machine's actors, whose name is also its id. */
+/** A function that builds the `invoke` config for an actor of the machine. The actor's name is also its id. */
 interface Invoking<Ends> {
   <const Name extends string>(name: Name): { id: Name; src: Name } & Ends;
   <const Name extends string, Context extends MachineContext, Event, const Input>(
@@ -57,20 +57,27 @@ interface Invoking<Ends> {
 const invoking = <Ends>(ends: Ends) =>
   ((name: string, input?: unknown) => ({ id: name, src: name, input, ...ends })) as Invoking<Ends>;
 
-/** Invokes an effect or a child machine that answers once: `invoke: effect('name', input)`. Raises either outcome. */
+/**
+ * Invokes an effect or a child machine that has one result: `invoke: effect('name', input)`. The result is raised as a
+ * fact, and a failure as `effect.failed`.
+ */
 export const effect = invoking({ onDone, onError });
 
-/** Invokes one that runs as long as the state, and has no answer. Raises its failure. */
+/**
+ * Invokes an effect or a child machine that runs as long as the state, and has no result. A failure is raised as
+ * `effect.failed`.
+ */
 export const ongoing = invoking({ onError });
 
-/** The input of a `traced` effect. */
+/** An effect's input that `traced` has made, and by which `invokerOf` finds the invoking actor. */
 export type Traced = object;
 
 const invokers = new WeakMap<Traced, AnyActorRef>();
 
 /**
- * Lets an effect find the actor that invoked it: `effect('name', traced(input))`. A binding that serves many actors can then keep
- * for each what no context may hold. XState shows an effect no parent, and an actor inside an input would not be plain data.
+ * Lets an effect find the actor that invoked it: `effect('name', traced(input))`. A binding that serves many actors can
+ * then keep data for each actor that must stay out of its context, which is plain JSON. XState gives an effect no
+ * reference to its parent, and an input that held the actor would not be plain data.
  */
 export function traced(): () => Traced;
 export function traced<Args, Input extends Traced>(input: (args: Args) => Input): (args: Args) => Input;
@@ -91,12 +98,14 @@ export function invokerOf(input: Traced): AnyActorRef {
 /** Passes the event itself as the parameters of an action or guard: `params: fact`. */
 export const fact = <E>({ event }: { event: E }): E => event;
 
-/** Why a long-running effect failed, for the fact that the machine raises then. */
+/**
+ * The error message of a long-running effect that has failed. The machine puts it into the fact that it raises next.
+ */
 export const reasonOf = ({ event }: { event: EventObject }): string => toEffectFailed({ event }).message;
 
 /**
- * Ignores failures of effects whose state was already left; XState would otherwise stop the machine. Spread it into the
- * `on` of every root state. Children that are still running have their own `onError`, which the path tests check.
+ * Ignores the failure of an effect whose state was already left; XState would otherwise stop the machine. Spread it
+ * into the `on` of every root state. A child that is still running has its own `onError`, which the path tests check.
  */
 export const ignoreLateErrors: Readonly<Record<never, never>> = { 'xstate.error.actor.*': {} };
 
@@ -108,7 +117,7 @@ export const failuresOf = (kind: string): Readonly<Record<never, never>> => ({
   [`xstate.error.actor.${kind}.*`]: onError,
 });
 
-/** The same for their outputs, which are facts. */
+/** Raises the outputs of spawned children, whose ids are `<kind>.<name>`, as facts. Use it like `failuresOf`. */
 export const outputsOf = (kind: string): Readonly<Record<never, never>> => ({
   [`xstate.done.actor.${kind}.*`]: onDone,
 });

@@ -1,6 +1,7 @@
 /**
- * Clears a frozen family: revokes the credentials in its ledger, then evicts their holders. A cursor row records the
- * progress of the eviction.
+ * Implements the effects of the machines `family` and `eviction`, which revoke a set of credentials (a *family*) and
+ * disconnect their holders. The *ledger* has a row for each issued credential, and a cursor row records the eviction's
+ * progress.
  */
 import { createHash } from 'node:crypto';
 import { FOR_GOOD } from '../domain/auth/revocations.ts';
@@ -26,7 +27,7 @@ import { bindRailWait } from './bind-rail.ts';
 import { askAs } from './per-actor.ts';
 import type { ManagerPorts } from './ports.ts';
 
-/** How many rows are read at a time. */
+/** How many ledger rows are read concurrently. */
 const READ_CONCURRENCY = 64;
 
 export type Family = Pick<Freeze, 'endpoint' | 'instance'>;
@@ -144,7 +145,10 @@ export function bindEviction(ports: Pick<ManagerPorts, 'rows' | 'line' | 'number
   });
 }
 
-/** What the revocation of credentials needs to know of them. The maps are by credential id. */
+/**
+ * What a revocation needs to know about its credentials: when each expires (`ends`), when each was issued, and which
+ * keys signed them. The maps are keyed by credential id.
+ */
 interface Revocable {
   readonly ends: ReadonlyMap<string, number>;
   readonly issuers: readonly string[];
@@ -164,7 +168,8 @@ export function bindFamily(ports: ManagerPorts) {
         const ends = new Map([...found.rows].flatMap(([id, { exp }]) => (exp === null ? [] : [[id, exp] as const])));
         const active = [...found.rows].filter(([, { state }]) => state !== 'revoked');
         const issuers = active.flatMap(([, { sourceChain }]) => (sourceChain.length > 0 ? sourceChain : 'unknown'));
-        // The keys of a manager get credentials again; those of a retired agent never do.
+        // A manager's keys get new credentials later, so they are revoked only up to the time of issue. A retired
+        // agent's keys are revoked for good.
         const issued = new Map(
           active.map(([id, { iat = 0 }]) => [id, freeze.endpoint === AGENT_FAMILY ? FOR_GOOD : iat]),
         );
@@ -188,7 +193,8 @@ export function bindFamily(ports: ManagerPorts) {
 }
 
 /**
- * Revoked rows up to this revision belong to holders that a repair has already verified as gone. 0 if nothing is known.
+ * Returns the ledger revision up to which an earlier eviction has verified the holders of all revoked credentials as
+ * gone, or 0 if none is recorded.
  */
 async function clearedUpTo({ rows }: Pick<ManagerPorts, 'rows'>, { endpoint, instance }: Family, signal: AbortSignal) {
   if (endpoint === AGENT_FAMILY) return 0;
@@ -198,8 +204,8 @@ async function clearedUpTo({ rows }: Pick<ManagerPorts, 'rows'>, { endpoint, ins
 }
 
 /**
- * Records that a family was cleared, so that the next registration need not repeat it. Call this while the gate is
- * still frozen by the operation that cleared the family.
+ * Records that all of a family's credentials are revoked and their holders gone, so that the next manager need not
+ * evict them again. Call it before the freeze ends, while the family can get no new credential.
  */
 export async function keepCleared(ports: Pick<ManagerPorts, 'rows'>, family: Family, signal: AbortSignal) {
   const found = await familyRows(ports, family, signal);
@@ -216,7 +222,7 @@ export async function keepCleared(ports: Pick<ManagerPorts, 'rows'>, family: Fam
   return written.type === 'conflict' ? ({ type: 'store.unanswered' } as const) : written;
 }
 
-/** Removes the cursor of an operation that has ended. Another operation's cursor stays. */
+/** Removes the eviction cursor of a finished operation. A cursor that belongs to another operation is left alone. */
 export async function forgetCursor(
   { rows }: Pick<ManagerPorts, 'rows'>,
   of: Family & { opId: string },

@@ -1,4 +1,4 @@
-/** Implements the effects of waiting for the daemon's rail and of the store proof. */
+/** Implements the effects of the machines `rail-wait` and `store-proof`. */
 
 import { attestationText, judgeProof, proofText } from '../domain/manager/store-proof.ts';
 import { shaped } from '../domain/wire/message.ts';
@@ -19,7 +19,7 @@ export const bindRailWait = ({ line }: Line) =>
     actors: { askRail: ask((attempt, signal) => line.ask(attempt, signal)) },
   });
 
-/** Describes who holds the delivery lease. */
+/** An effect that reads the delivery lease, and describes its holder for an error message. */
 export const lookForHolder = ({ rows }: Pick<ManagerPorts, 'rows'>) =>
   ask<HolderFact, undefined>(async (_, signal) => {
     const read = await rows.read({ bucket: 'delivery', key: LEASE_KEY, schema: leaseRowSchema, signal });
@@ -39,7 +39,7 @@ export const lookForHolder = ({ rows }: Pick<ManagerPorts, 'rows'>) =>
     }
   });
 
-/** `store` is the secret store that the manager writes to. */
+/** Binds the check that the daemon reads its credential from `store`, the secret store to which the manager writes. */
 export function bindStoreProof(of: Pick<ManagerPorts, 'line' | 'rows' | 'space'> & { store: SecretStore }) {
   const { rows, space, store } = of;
   return storeProofMachine.provide({
@@ -47,27 +47,27 @@ export function bindStoreProof(of: Pick<ManagerPorts, 'line' | 'rows' | 'space'>
       railWait: bindRailWait(of),
       lookForHolder: lookForHolder(of),
       verifyProof: ask(async ({ challenge, answer }, signal) => {
-        const no = (reason: string): VerifyFact => ({ type: 'proof.undetermined', reason });
-        const said = shaped(adminOps.reloadStoreIdentity.data, answer);
-        if (said === undefined) return no('the answer to reloadStoreIdentity has another shape');
+        const undetermined = (reason: string): VerifyFact => ({ type: 'proof.undetermined', reason });
+        const proof = shaped(adminOps.reloadStoreIdentity.data, answer);
+        if (proof === undefined) return undetermined('the answer to reloadStoreIdentity has another shape');
         const read = await rows.read({ bucket: 'delivery', key: LEASE_KEY, schema: leaseRowSchema, signal });
-        if (read.type === 'absent') return no('somebody answered, and nobody holds the lease');
-        if (read.type === 'unreadable') return no('the lease row cannot be read');
-        if (read.type !== 'found') return no('the lease row was not answered');
+        if (read.type === 'absent') return undetermined('somebody answered, and nobody holds the lease');
+        if (read.type === 'unreadable') return undetermined('the lease row cannot be read');
+        if (read.type !== 'found') return undetermined('the lease row was not answered');
         const { row } = read;
         const { holder, proofKey } = row;
         const text = await store.read('delivery');
         const seed = text === undefined ? undefined : readCreds(text, 'delivery.creds').publicKey;
-        const { incarnation } = said;
+        const { incarnation } = proof;
         const verdict = judgeProof({
           challenge,
           ours: store.identity(),
-          answer: said,
+          answer: proof,
           row,
           isSigned: isSignedBy(
             proofKey,
-            proofText({ space, incarnation, challenge: said.challenge, identity: said.identity }),
-            said.signature,
+            proofText({ space, incarnation, challenge: proof.challenge, identity: proof.identity }),
+            proof.signature,
           ),
           isAttested:
             seed !== undefined &&
@@ -83,7 +83,7 @@ export function bindStoreProof(of: Pick<ManagerPorts, 'line' | 'rows' | 'space'>
           case 'mismatched':
             return { type: 'proof.mismatched', ours: verdict.ours, theirs: verdict.theirs };
           case 'undetermined':
-            return no(verdict.reason);
+            return undetermined(verdict.reason);
         }
       }),
     },

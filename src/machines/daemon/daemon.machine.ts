@@ -1,23 +1,37 @@
 /**
  * daemon: the life of a delivery daemon, from its start to the reason why it ended.
  *
+ * That life has five phases. Each is a tag of these states:
+ *
+ *   Starting     `Starting.*`, and `Leased.Claiming`, in which a standby waits
+ *   LeaseHeld    `Leased.Recording` and `Leased.Preparing.*`
+ *   Serving      `Leased.Serving.*`
+ *   BrokerGone   the final state `BrokerGone`
+ *   CredExpired  the final state `CredentialLapsed`
+ *
+ * The tag `Serving` names the phase, which begins when writer and reader start. The tag `serving`, in lower case, means
+ * ready: only `Leased.Serving.Railed.Ready` and `Started` have it, once requests are answered and the lease says so.
+ *
+ * The *rails* are the subjects on which the daemon answers requests. The lease is *in doubt* when the daemon cannot be
+ * sure that it still holds it.
+ *
  *   D1  the start has a fixed order: root, credential, broker record, reachability, observer, endpoint, signals, lease,
  *       record, stores, loops, rails, ready, lease watch, started
  *   D2  a start that is refused before the lease leaves no trace on the broker
  *   D3  after a fault, the daemon releases the lease and says why it ended
- *   D4  a stop has a fixed order: log line, effects, record, lease, everything else. Each step is bounded. The process
- *       can be found until it ends
+ *   D4  a stop has a fixed order: log line, effects, record, lease, everything else. Each step has a time limit.
+ *       `cotal down` can find the process until it ends
  *   D6  if the broker's host name does not resolve, the daemon retries with back-off and logs each attempt. The total
  *       time for this is bounded over the whole start; then the start is refused, naming the host
- *   D7  the last reason why it does not serve, or cannot open the posts, is kept for whoever asks until that is over.
- *       Each reason why the stores or the posts cannot be opened is also logged, once
+ *   D7  while the daemon does not serve, or its writer cannot open CHAT, the context has the latest reason for health
+ *       checks. Each reason why a store cannot be opened is also logged, once
  *   L3  any doubt about the lease stops all effects before the lease is checked: `Quiesced` has no child but the lease
- *   K1  rails are bound after the loops are running, and unbound first. If they are lost, that is a doubt
+ *   K1  rails are bound after the loops are running, and unbound first. Losing them puts the lease in doubt
  *   M4  pending joins are completed only once the writer is open; before that, nobody knows which posts it has passed
  *   R9  the loops are running when the writer is open and the reader receives confirmations; a reader that stops
- *       receiving them is a doubt
+ *       receiving them puts the lease in doubt
  *
- * The children of `Serving` live as long as that state. After a doubt they start again from the store.
+ * The children of `Serving` live as long as that state. Once a doubt is resolved, they start again from the store.
  */
 import { assign, sendParent, sendTo, setup } from 'xstate';
 import type { Ask } from '../../domain/registry/membership.ts';
@@ -40,16 +54,19 @@ export type DaemonEnd =
   | 'faulted';
 
 /**
- * The daemon's life, in order. Each phase is the id of the state where it begins, and a tag of all its states. While the
- * lease is in doubt, during a stop, and at any other end, the daemon is in none.
+ * The phases of the daemon's life, in order. Each name is a tag of all states of its phase, and the id of the first
+ * one. The daemon is in no phase while its lease is in doubt, while it stops, and after any other end.
  */
 export const phases = ['Starting', 'LeaseHeld', 'Serving', 'BrokerGone', 'CredExpired'] as const;
 export type Phase = (typeof phases)[number];
 
 export type StepFact = { type: 'step.done' } | { type: 'start.refused'; code: string; message: string };
-/** The broker's host name does not resolve. `at`: monotonic milliseconds. `message`: for a refusal. */
+/**
+ * The broker's host name does not resolve. `at` is the time of the attempt, in monotonic milliseconds. `message` is the
+ * error text in case the daemon gives up.
+ */
 export type NameFact = { type: 'name.unresolved'; host: string; reason: string; message: string; at: number };
-/** The stores, or the posts in them, could not be opened. It is tried again. */
+/** The daemon could not open its stores, or the writer could not open CHAT. Another attempt follows. */
 export type UnopenedFact = { type: 'stores.unopened'; why: string };
 
 export type DaemonEvent =
@@ -89,15 +106,23 @@ export interface DaemonInput {
 export interface DaemonContext extends DaemonInput {
   readonly end: DaemonEnd;
   readonly message: string;
-  /** Failed attempts to resolve the broker's host name, and the time of the first one. */
+  /** How many attempts to resolve the broker's host name have failed. `namelessSince` is the time of the first. */
   readonly nameless: number;
   readonly namelessSince: number | null;
-  /** The last reason why it does not serve or cannot open the posts; null if it can, or if there was none. */
+  /**
+   * The latest reason why the daemon does not serve, or why its writer cannot open CHAT. Null if there is no such
+   * problem.
+   */
   readonly why: string | null;
 }
 
 const daemon = setup({
-  types: { context: {} as DaemonContext, events: {} as DaemonEvent, input: {} as DaemonInput },
+  types: {
+    context: {} as DaemonContext,
+    events: {} as DaemonEvent,
+    input: {} as DaemonInput,
+    tags: {} as Phase | 'serving' | 'started',
+  },
   actors: {
     findRoot: promiseEffect<StepFact, undefined>('findRoot'),
     readCredential: promiseEffect<StepFact, undefined>('readCredential'),
@@ -118,7 +143,7 @@ const daemon = setup({
   },
   actions: {
     keepEnd: assign((_, { end, message }: { end: DaemonEnd; message: string }) => ({ end, message })),
-    keepNameless: assign(({ context }, { at }: NameFact) => ({
+    countUnresolvedName: assign(({ context }, { at }: NameFact) => ({
       nameless: context.nameless + 1,
       namelessSince: context.namelessSince ?? at,
     })),
@@ -135,10 +160,10 @@ const daemon = setup({
     declareReady: sendTo('lease', { type: 'service.ready' }),
     doubtLease: sendTo('lease', (_, { why }: { why: string }) => ({ type: 'doubt.raised', why }) as const),
     stopLease: sendTo('lease', { type: 'stop.requested' }),
-    toRegistry: sendTo('registry', (_, news: Extract<DaemonEvent, { type: 'membership.asked' }>) => news),
-    /** Bound by the services: from now on nothing of this serving period has an effect. */
+    toRegistry: sendTo('registry', (_, event: Extract<DaemonEvent, { type: 'membership.asked' }>) => event),
+    /** Ends the serving period: from now on, none of its unfinished work can reach the broker. */
     closeStores: () => {},
-    /** The process no longer serves the space, but can still be found. */
+    /** Marks the daemon's pid file as no longer serving the space. `cotal down` can still find the process. */
     leaveRecord: () => {},
     tellStopping: (_, _facts: { signal: string }) => {},
     tellFault: (_, _facts: { effect: string; message: string; stack?: string }) => {},
@@ -147,10 +172,10 @@ const daemon = setup({
     tellWaiting: (_, _facts: { holder: string; expiresInMs: number }) => {},
   },
   guards: {
-    isNameWorthWaiting: ({ context: { namelessSince, nameWaitMs } }, { at }: { at: number }) =>
+    mayWaitForHostName: ({ context: { namelessSince, nameWaitMs } }, { at }: { at: number }) =>
       at - (namelessSince ?? at) < nameWaitMs,
-    isNews: ({ context }, { why }: { why: string }) => why !== context.why,
-    isOfLease: (_, { effect }: { effect: string }) => effect === 'lease',
+    isNewReason: ({ context }, { why }: { why: string }) => why !== context.why,
+    hasLeaseMachineFailed: (_, { effect }: { effect: string }) => effect === 'lease',
     isStopped: ({ context }) => context.end === 'stopped',
     isBrokerGone: ({ context }) => context.end === 'broker-gone',
     isCredentialLapsed: ({ context }) => context.end === 'credential-lapsed',
@@ -161,7 +186,7 @@ const daemon = setup({
 
 const begins = (phase: Phase) => ({ id: phase, tags: phase });
 const ended = (end: DaemonEnd, message: string) => ({ type: 'keepEnd', params: { end, message } }) as const;
-/** One step of the start: an effect, and the state that follows it. */
+/** Builds the state for one step of the start: it invokes the effect `id`, and then goes to `target`. */
 const step = <const S extends string>(id: S, target: string) =>
   ({ invoke: effect(id), on: { 'step.done': target } }) as const;
 const refusedBy = {
@@ -173,9 +198,9 @@ const faultedBy = {
   params: ({ event }: { event: EffectFailed }) => ({ end: 'faulted' as const, message: event.message }),
 } as const;
 const keepsWhy = { type: 'keepWhy', params: fact } as const;
-const unopened = [keepsWhy, { type: 'tellUnopened', params: fact }] as const;
+const keepsAndLogsWhy = [keepsWhy, { type: 'tellUnopened', params: fact }] as const;
 const doubted = (why: string) => ({ actions: { type: 'doubtLease', params: { why } } }) as const;
-const losing = { actions: { type: 'doubtLease', params: fact } } as const;
+const doubtedByFact = { actions: { type: 'doubtLease', params: fact } } as const;
 const drained = (end: DaemonEnd, message: string) =>
   ({ target: '#daemon.Leased.Draining', actions: ended(end, message) }) as const;
 
@@ -195,22 +220,23 @@ export const daemonMachine = daemon.createMachine({
         FindingRoot: step('findRoot', 'ReadingCredential'),
         ReadingCredential: step('readCredential', 'FindingBroker'),
         FindingBroker: step('findBroker', 'Reaching'),
-        Reaching: step('reachBroker', 'Admitting'),
+        Reaching: { description: 'Checks that the broker answers.', ...step('reachBroker', 'Admitting') },
         Admitting: { description: 'Checks the observer’s credential.', ...step('admitObserver', 'Opening') },
         Opening: {
+          description: 'Opens the resident connection.',
           ...step('openEndpoint', 'Arming'),
           on: { 'step.done': { target: 'Arming', actions: { type: 'report', params: { type: 'daemon.connected' } } } },
         },
         Arming: { description: 'Starts to handle signals.', ...step('armSignals', '#daemon.Leased') },
-        AwaitingName: { after: { dialAgain: 'Reaching' } },
+        AwaitingName: { description: 'The broker’s host name does not resolve yet.', after: { dialAgain: 'Reaching' } },
       },
       on: {
         'name.unresolved': [
           {
-            guard: { type: 'isNameWorthWaiting', params: fact },
+            guard: { type: 'mayWaitForHostName', params: fact },
             target: '.AwaitingName',
             actions: [
-              { type: 'keepNameless', params: fact },
+              { type: 'countUnresolvedName', params: fact },
               { type: 'tellNameless', params: fact },
             ],
           },
@@ -228,12 +254,14 @@ export const daemonMachine = daemon.createMachine({
     },
 
     Leased: {
-      description: 'The lease machine runs: it claims, renews and releases the lease.',
+      description:
+        'The lease machine runs, and claims, renews and releases the lease. It is not held in every substate.',
       invoke: ongoing('lease', ({ context }) => context.lease),
       initial: 'Claiming',
       states: {
         Claiming: {
           tags: 'Starting',
+          description: 'The lease is not held yet. A standby waits here.',
           on: {
             'lease.held': 'Recording',
             'lease.waiting': { actions: { type: 'tellWaiting', params: fact } },
@@ -247,8 +275,8 @@ export const daemonMachine = daemon.createMachine({
         Preparing: {
           tags: 'LeaseHeld',
           description:
-            'Right after a reconnect, the broker’s store may not answer yet. That is no reason to end, and ' +
-            'neither is a missing permission: the credential can be renewed.',
+            'Opens the stores, and retries: they may not answer right after a reconnect, and a renewed credential ' +
+            'may bring a missing permission.',
           initial: 'Asking',
           states: {
             Asking: step('openStores', '#daemon.Leased.Serving'),
@@ -257,9 +285,9 @@ export const daemonMachine = daemon.createMachine({
           on: {
             'stores.unopened': [
               {
-                guard: { type: 'isNews', params: fact },
+                guard: { type: 'isNewReason', params: fact },
                 target: '.Resting',
-                actions: unopened,
+                actions: keepsAndLogsWhy,
               },
               { target: '.Resting' },
             ],
@@ -300,9 +328,9 @@ export const daemonMachine = daemon.createMachine({
               entry: 'forgetWhy',
               invoke: [ongoing('rails'), ongoing('registry')],
               on: {
-                'confirmations.lost': losing,
+                'confirmations.lost': doubtedByFact,
                 'fanout.opened': { actions: 'forgetWhy' },
-                'rails.lost': losing,
+                'rails.lost': doubtedByFact,
                 'membership.asked': { actions: { type: 'toRegistry', params: fact } },
               },
               initial: 'Binding',
@@ -332,7 +360,7 @@ export const daemonMachine = daemon.createMachine({
             },
           },
           on: {
-            'stores.unopened': { guard: { type: 'isNews', params: fact }, actions: unopened },
+            'stores.unopened': { guard: { type: 'isNewReason', params: fact }, actions: keepsAndLogsWhy },
           },
         },
         Quiesced: {
@@ -350,7 +378,7 @@ export const daemonMachine = daemon.createMachine({
             'lease.taken': '#daemon.Closing',
             'lease.refused': '#daemon.Closing',
             'lease.denied': '#daemon.Closing',
-            /** The lease has failed, so nothing else could release it. */
+            /** The lease machine has failed, and no other part can release the lease. */
             'effect.failed': '#daemon.Closing',
             'lease.doubted': {},
             'stores.lost': {},
@@ -367,8 +395,8 @@ export const daemonMachine = daemon.createMachine({
           target: '.Quiesced',
           actions: [keepsWhy, { type: 'report', params: ({ event }) => ({ type: 'daemon.quiesced', why: event.why }) }],
         },
-        /** The lease row must not say ready while the service starts again. */
-        'stores.lost': losing,
+        /** A doubt makes the lease row say "not ready" while writer and reader start again. */
+        'stores.lost': doubtedByFact,
         'broker.disconnected': doubted('the connection to the broker was lost'),
         'connection.replaced': doubted('the connection to the broker was replaced'),
         'lease.refused': {
@@ -399,10 +427,10 @@ export const daemonMachine = daemon.createMachine({
         'broker.gone': drained('broker-gone', 'the broker is gone'),
         'credential.lapsed': drained('credential-lapsed', 'the credential expired without renewal'),
         'start.refused': { target: '.Draining', actions: refusedBy },
-        /** If the lease machine itself failed, there is nothing left to release. */
+        /** If the lease machine itself has failed, it cannot release the lease, so `Draining` is skipped. */
         'effect.failed': [
           {
-            guard: { type: 'isOfLease', params: fact },
+            guard: { type: 'hasLeaseMachineFailed', params: fact },
             target: 'Closing',
             actions: [{ type: 'tellFault', params: fact }, faultedBy],
           },
@@ -428,7 +456,7 @@ export const daemonMachine = daemon.createMachine({
       ],
     },
     Stopped: { type: 'final' },
-    BrokerGone: { ...begins('BrokerGone'), description: 'The broker stayed away too long.', type: 'final' },
+    BrokerGone: { ...begins('BrokerGone'), description: 'The broker was offline for too long.', type: 'final' },
     CredentialLapsed: {
       ...begins('CredExpired'),
       description: 'The credential expired without renewal.',

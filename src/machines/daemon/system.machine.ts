@@ -1,11 +1,11 @@
 /**
  * system: the root machine of the daemon process. It starts the daemon, watches the broker once there is a connection,
- * and ends when the daemon ends, with the daemon's reason.
+ * and ends when the daemon ends, with the daemon's reason. Its long-lived connection is the *resident* one.
  *
- *   B1  only events of the connection itself say whether the broker is there
+ *   B1  only events of the resident connection say whether the broker is reachable
  *   B5  an expired credential suspends the broker watch; the credential machine handles the outage instead
  *   B6  events of a replaced connection are ignored
- *   T4  the timer writer runs while the daemon serves; if it fails, that is logged and nothing else stops
+ *   T4  the timer writer runs while the daemon serves; if the timer writer fails, that is logged and nothing else stops
  *   U1  this machine has the tag `serving` only while its daemon reports that it serves
  */
 import { assign, raise, sendTo, setup } from 'xstate';
@@ -29,7 +29,7 @@ export type SystemEvent =
   | LivenessFact
   | { type: 'stop.requested'; signal: string };
 
-/** Liveness requests are no longer answered. Nothing else stops because of that. */
+/** The daemon no longer answers liveness probes. That is logged, and the daemon keeps serving. */
 export type LivenessFact = { type: 'liveness.lost'; why: string };
 
 export interface SystemInput {
@@ -39,7 +39,7 @@ export interface SystemInput {
 }
 
 export interface SystemContext extends SystemInput {
-  /** Number of the current resident connection. */
+  /** The number of the resident connection. It rises whenever a renewed credential replaces the connection. */
   readonly connection: number;
   readonly end: DaemonEnd;
   readonly message: string;
@@ -48,7 +48,7 @@ export interface SystemContext extends SystemInput {
 type Expiry = Extract<ConnectionFact, { type: 'credential.expired' }>;
 type Replacement = Extract<CredentialReport, { type: 'connection.replaced' }>;
 type Lapse = Extract<CredentialReport, { type: 'credential.lapsed' }>;
-type DaemonNews = { type: 'broker.disconnected' | 'broker.gone' | 'connection.replaced' };
+type ConnectionChange = { type: 'broker.disconnected' | 'broker.gone' | 'connection.replaced' };
 
 const system = setup({
   types: {
@@ -56,6 +56,8 @@ const system = setup({
     events: {} as SystemEvent,
     input: {} as SystemInput,
     output: {} as { end: DaemonEnd; message: string },
+    // The machine has only this tag. Programs see its actor, and may pass any string to `hasTag`.
+    tags: {} as 'serving' | (string & {}),
   },
   actors: {
     daemon: daemonMachine,
@@ -66,13 +68,13 @@ const system = setup({
     answerLiveness: callbackEffect<LivenessFact, undefined>('answerLiveness'),
   },
   actions: {
-    lost: raise(({ event }): SystemEvent => ({ type: 'connection.lost-track', why: reasonOf({ event }) })),
-    unanswered: raise(({ event }): SystemEvent => ({ type: 'liveness.lost', why: reasonOf({ event }) })),
+    raiseLostTrack: raise(({ event }): SystemEvent => ({ type: 'connection.lost-track', why: reasonOf({ event }) })),
+    raiseLivenessLost: raise(({ event }): SystemEvent => ({ type: 'liveness.lost', why: reasonOf({ event }) })),
     keepEnd: assign((_, { end, message }: { end: DaemonEnd; message: string }) => ({ end, message })),
     keepConnection: assign((_, { connection }: { connection: number }) => ({ connection })),
-    toWatch: sendTo('brokerWatch', (_, news: ConnectionFact | Replacement) => news),
-    toCredential: sendTo('credential', (_, news: Expiry | { type: 'daemon.started' }) => news),
-    toDaemon: sendTo('daemon', (_, news: Lapse | DaemonNews) => news),
+    toWatch: sendTo('brokerWatch', (_, event: ConnectionFact | Replacement) => event),
+    toCredential: sendTo('credential', (_, event: Expiry | { type: 'daemon.started' }) => event),
+    toDaemon: sendTo('daemon', (_, event: Lapse | ConnectionChange) => event),
     stopDaemon: sendTo('daemon', (_, { signal }: { signal: string }) => ({ type: 'stop.requested', signal }) as const),
     tellGone: (_, _facts: BrokerWatchReport) => {},
     tellStarted: (_, _facts: { type: 'daemon.started' }) => {},
@@ -85,19 +87,19 @@ const system = setup({
   },
 });
 
-const surprise = ({ event }: { event: { error: unknown } }) => ({
+const faultOf = ({ event }: { event: { error: unknown } }) => ({
   end: 'faulted' as const,
   message: String(event.error),
 });
 const resident = { type: 'isResident', params: fact } as const;
-const outage = {
+const reportOutage = {
   guard: resident,
   actions: [
     { type: 'toWatch', params: fact },
     { type: 'toDaemon', params: { type: 'broker.disconnected' } },
   ],
 } as const;
-const gone = {
+const endWithoutBroker = {
   target: 'Ending',
   actions: [
     { type: 'tellGone', params: fact },
@@ -105,17 +107,17 @@ const gone = {
   ],
 } as const;
 
-const chart = (known: (systemId: string) => { systemId?: string }) =>
+const chart = (withSystemId: (systemId: string) => { systemId?: string }) =>
   system.createMachine({
     id: 'system',
     context: ({ input }) => ({ ...input, connection: input.credential.connection, end: 'stopped', message: '' }),
     invoke: {
       id: 'daemon',
-      ...known('daemon'),
+      ...withSystemId('daemon'),
       src: 'daemon',
       input: ({ context }) => context.daemon,
       onDone: '.Ended',
-      onError: { target: '.Ended', actions: { type: 'keepEnd', params: surprise } },
+      onError: { target: '.Ended', actions: { type: 'keepEnd', params: faultOf } },
     },
     initial: 'Starting',
     on: {
@@ -124,7 +126,7 @@ const chart = (known: (systemId: string) => { systemId?: string }) =>
       'daemon.ended': { actions: { type: 'keepEnd', params: fact } },
     },
     states: {
-      Starting: { on: { 'daemon.connected': 'Watching' } },
+      Starting: { description: 'The daemon has not connected yet.', on: { 'daemon.connected': 'Watching' } },
       Watching: {
         description: 'From here on the broker is watched, through the resident connection only.',
         invoke: [
@@ -132,30 +134,33 @@ const chart = (known: (systemId: string) => { systemId?: string }) =>
             id: 'brokerWatch',
             src: 'brokerWatch',
             input: ({ context }) => context.brokerWatch,
-            onError: { actions: 'lost' },
+            onError: { actions: 'raiseLostTrack' },
           },
           {
             id: 'credential',
-            ...known('credential'),
+            ...withSystemId('credential'),
             src: 'credential',
             input: ({ context }) => context.credential,
-            onError: { actions: 'lost' },
+            onError: { actions: 'raiseLostTrack' },
           },
-          { id: 'hearConnection', src: 'hearConnection', onError: { actions: 'lost' } },
+          { id: 'hearConnection', src: 'hearConnection', onError: { actions: 'raiseLostTrack' } },
           {
             id: 'answerLiveness',
             src: 'answerLiveness',
-            onError: { actions: 'unanswered' },
+            onError: { actions: 'raiseLivenessLost' },
           },
         ],
         initial: 'Binding',
         states: {
-          Binding: { description: 'Connected, but the daemon does not serve.', on: { 'daemon.serving': 'Serving' } },
+          Binding: {
+            description: 'Connected, but the daemon does not serve: it starts, stands by, or doubts its lease.',
+            on: { 'daemon.serving': 'Serving' },
+          },
           Serving: {
             tags: 'serving',
             invoke: {
               id: 'timerWriter',
-              ...known('timer-writer'),
+              ...withSystemId('timer-writer'),
               src: 'timerWriter',
               onError: { actions: { type: 'tellTimersLost', params: ({ event }) => ({ why: reasonOf({ event }) }) } },
             },
@@ -171,8 +176,8 @@ const chart = (known: (systemId: string) => { systemId?: string }) =>
           },
         },
         on: {
-          'broker.disconnected': outage,
-          'broker.closed': outage,
+          'broker.disconnected': reportOutage,
+          'broker.closed': reportOutage,
           'broker.reconnected': { guard: resident, actions: { type: 'toWatch', params: fact } },
           'credential.expired': {
             guard: resident,
@@ -181,7 +186,9 @@ const chart = (known: (systemId: string) => { systemId?: string }) =>
               { type: 'toCredential', params: fact },
             ],
           },
-          /** Everything in the daemon uses the old connection, so it starts a new serving period on the new one. */
+          /**
+           * All parts of the daemon use the old connection, so the daemon starts a new serving period on the new one.
+           */
           'connection.replaced': {
             actions: [
               { type: 'keepConnection', params: fact },
@@ -190,8 +197,8 @@ const chart = (known: (systemId: string) => { systemId?: string }) =>
             ],
           },
           'credential.lapsed': { target: 'Ending', actions: { type: 'toDaemon', params: fact } },
-          'broker.gone': gone,
-          'broker.past-backstop': gone,
+          'broker.gone': endWithoutBroker,
+          'broker.past-backstop': endWithoutBroker,
           'liveness.lost': { actions: { type: 'tellLivenessLost', params: fact } },
           'connection.lost-track': {
             target: 'Ending',
@@ -209,8 +216,11 @@ const chart = (known: (systemId: string) => { systemId?: string }) =>
     output: ({ context }) => ({ end: context.end, message: context.message }),
   });
 
-/** As a root, it has the actor system to itself, and `system.get` finds three of its children. */
+/** The system machine as a root actor. `system.get` finds its children `daemon`, `credential` and `timer-writer`. */
 export const systemMachine = chart((systemId) => ({ systemId }));
 
-/** Below another machine it takes no system ids, which would collide with those of a second space or of the program. */
+/**
+ * The system machine as a child of another machine. It registers no system ids, because they would collide with those
+ * of a second space, or of the embedding program.
+ */
 export const nestedSystemMachine = chart(() => ({}));

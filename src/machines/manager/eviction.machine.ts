@@ -1,14 +1,18 @@
 /**
- * eviction: verifies that every holder of a family is gone, with at most 256 holders in a request. Progress is kept in
- * a cursor that survives this process.
+ * eviction: has the daemon disconnect the holders of revoked credentials, at most 256 in a request, and verify that
+ * none is left.
+ *
+ * A *family* is a set of credentials that are revoked together, and a *holder* is an agent, manager or session that was
+ * issued one. During a *freeze*, the family gets no new credentials. The *cursor* is a stored row that records which
+ * holders are verified as gone, so that another process can resume the eviction.
  *
  *   E1  the holders that a request verified are recorded, by compare-and-set, before the next request is sent
- *   E2  it starts where the cursor of this freeze says. After a write without an answer it is read again
- *   E3  an operation that is not served, silence, an answer that does not match, or a holder that is still there ends
- *       the machine with that reason; progress stays recorded
- *   E4  the cursor of another freeze, or one that cannot be read, is not changed
+ *   E2  the eviction resumes from the cursor of this freeze. After an unanswered write, the cursor is read again
+ *   E3  the eviction ends as unverified, with the reason, if the daemon refuses the request, does not answer, answers
+ *       for other holders, or finds a holder still connected. Its progress stays recorded
+ *   E4  a cursor that belongs to another freeze, or cannot be read, is not changed
  *
- * If the store does not answer, it is asked again for as long as the caller waits.
+ * Unanswered reads and writes of the cursor are retried for as long as the caller waits.
  */
 import { assign, setup } from 'xstate';
 import { type EvictionJudgement, readEviction } from '../../domain/manager/eviction.ts';
@@ -16,7 +20,7 @@ import type { RailWaitBounds } from '../../domain/manager/manager-numbers.ts';
 import { type EffectFailed, effect, fact, ignoreLateErrors, promiseEffect, traced } from '../effects.ts';
 import { type RailWaitOutcome, railWaitMachine } from './rail-wait.machine.ts';
 
-/** Identifies a freeze of an endpoint. */
+/** Identifies one freeze: `endpoint` and `instance` name the family, and the rest the operation that froze it. */
 export interface Freeze {
   readonly endpoint: string;
   readonly instance: string;
@@ -25,7 +29,7 @@ export interface Freeze {
 }
 
 export type CursorFact =
-  /** `remaining`: holders that are not verified yet, sorted. */
+  /** `remaining` lists the holders that are not yet verified as disconnected, sorted. */
   | { type: 'cursor.opened'; revision: number; remaining: readonly string[]; verified: number }
   | { type: 'cursor.foreign'; opId: string }
   | { type: 'cursor.unreadable' }
@@ -37,7 +41,10 @@ export type RecordFact =
   | { type: 'store.unanswered' }
   | { type: 'store.refused'; reason: string };
 
-/** `raced`: somebody else wrote the cursor. `requests`: how many the daemon answered. */
+/**
+ * The eviction's output. The end `raced` means that another process wrote the cursor. `verified` counts the holders
+ * that are gone, and `requests` the requests that the daemon answered.
+ */
 export interface EvictionOutcome {
   readonly type: 'eviction.ended';
   readonly end: 'verified' | 'unverified' | 'raced';
@@ -108,9 +115,9 @@ const eviction = setup({
   },
   guards: {
     isAllGone: ({ context }) => context.remaining.length === 0,
-    isNobodyProved: ({ context }, { data }: { data: unknown }) =>
+    isNobodyVerified: ({ context }, { data }: { data: unknown }) =>
       readEviction(nextBatch(context), data).verified.length === 0,
-    isAnybodyLeft: ({ context }) => context.judged.why !== undefined,
+    isBatchUnverified: ({ context }) => context.judged.why !== undefined,
   },
   delays: { askAgain: 500 },
 });
@@ -126,8 +133,8 @@ const unverified = <E>(reason: (event: E) => string) =>
     target: '#eviction.Unverified',
     actions: { type: 'keepReason', params: ({ event }: { event: E }) => ({ reason: reason(event) }) },
   }) as const;
-const said = ({ message }: { message: string }): string => message;
-const because = ({ reason }: { reason: string }): string => reason;
+const withItsMessage = ({ message }: { message: string }): string => message;
+const withItsReason = ({ reason }: { reason: string }): string => reason;
 
 export const evictionMachine = eviction.createMachine({
   id: 'eviction',
@@ -157,6 +164,7 @@ export const evictionMachine = eviction.createMachine({
   },
   states: {
     Opening: {
+      description: 'Reads the cursor, or creates it.',
       invoke: effect(
         'openCursor',
         traced(({ context }) => ({ ...freezeOf(context), holders: context.holders })),
@@ -165,11 +173,11 @@ export const evictionMachine = eviction.createMachine({
         'cursor.opened': { target: 'Choosing', actions: { type: 'keepCursor', params: fact } },
         'cursor.foreign': unverified(({ opId }) => `the repair cursor belongs to another freeze (operation ${opId})`),
         'cursor.unreadable': unverified(() => 'the repair cursor cannot be read'),
-        'store.refused': unverified(because),
+        'store.refused': unverified(withItsReason),
         'store.unanswered': 'Resting',
       },
     },
-    Resting: { after: { askAgain: 'Opening' } },
+    Resting: { description: 'The store did not answer.', after: { askAgain: 'Opening' } },
     Choosing: {
       description: 'Checks who is left to evict.',
       always: [{ guard: 'isAllGone', target: 'Verified', actions: 'keepVerified' }, { target: 'Requesting' }],
@@ -184,17 +192,17 @@ export const evictionMachine = eviction.createMachine({
       on: {
         'wait.answered': [
           {
-            guard: { type: 'isNobodyProved', params: fact },
+            guard: { type: 'isNobodyVerified', params: fact },
             target: 'Unverified',
             actions: [{ type: 'keepJudgement', params: fact }, 'keepJudgedReason'],
           },
           { target: 'Recording', actions: { type: 'keepJudgement', params: fact } },
         ],
-        'wait.refused': unverified(said),
-        'wait.unreadable': unverified(said),
-        'wait.denied': unverified(said),
-        'wait.silent': unverified(said),
-        'wait.failed': unverified(said),
+        'wait.refused': unverified(withItsMessage),
+        'wait.unreadable': unverified(withItsMessage),
+        'wait.denied': unverified(withItsMessage),
+        'wait.silent': unverified(withItsMessage),
+        'wait.failed': unverified(withItsMessage),
       },
     },
     Recording: {
@@ -209,15 +217,15 @@ export const evictionMachine = eviction.createMachine({
       on: {
         'cursor.recorded': [
           {
-            guard: 'isAnybodyLeft',
+            guard: 'isBatchUnverified',
             target: 'Unverified',
             actions: [{ type: 'keepRecorded', params: fact }, 'keepJudgedReason'],
           },
           { target: 'Choosing', actions: { type: 'keepRecorded', params: fact } },
         ],
         'cursor.conflicted': { target: 'Raced', actions: 'keepRaced' },
-        'store.refused': unverified(because),
-        /** The write may have been stored; the cursor will say. */
+        'store.refused': unverified(withItsReason),
+        /** The unanswered write may have been stored, so the cursor is read again. */
         'store.unanswered': 'Resting',
       },
     },

@@ -1,5 +1,5 @@
 /**
- * rail-wait: repeats one request on a rail until a daemon answers it or the time is up.
+ * rail-wait: repeats one request on a *rail*, a control subject of the daemon, until it is answered or the time is up.
  *
  *   W1  a request is repeated only after a timeout, or if there was no responder or no connection
  *   W2  the pauses get shorter toward the deadline, and the last attempt still has time to be answered
@@ -19,7 +19,10 @@ export type RailFact =
   | { type: 'rail.refused'; code: string; message: string }
   | { type: 'rail.denied'; subject: string; operation: string }
   | { type: 'rail.unreadable' }
-  /** `since`: start of the first attempt, by the caller's clock. `leftMs`: time left. `why`: empty if none was left. */
+  /**
+   * No daemon answered the attempt. `since` is when the first attempt began, by the caller's clock, and `leftMs` the
+   * time until the deadline. `why` is the cause, or empty if the deadline had passed before the request was sent.
+   */
   | { type: 'rail.silent'; why: string; since: number; leftMs: number };
 
 /** How a wait ended. `message` is meant for people. Only `wait.answered` is a success. */
@@ -37,12 +40,12 @@ export interface RailQuestion {
 }
 
 export interface RailWaitInput extends RailQuestion, RailWaitBounds {
-  /** Used in messages, for example `ctl.delivery-admin`. */
+  /** The rail's name in error messages, for example `ctl.delivery-admin`. */
   readonly rail: string;
 }
 
 export interface RailWaitContext extends RailWaitInput {
-  /** Attempts without an answer. */
+  /** How many attempts have gone unanswered. */
   readonly attempts: number;
   readonly since: number | null;
   readonly leftMs: number;
@@ -50,7 +53,7 @@ export interface RailWaitContext extends RailWaitInput {
   readonly outcome: RailWaitOutcome;
 }
 
-/** Input of one attempt. */
+/** The input of the effect `askRail`, which sends the request once. */
 export interface Attempt extends RailQuestion {
   readonly since: number | null;
   readonly waitMs: number;
@@ -66,7 +69,7 @@ const railWait = setup({
   },
   actors: { askRail: promiseEffect<RailFact, Attempt>('askRail') },
   actions: {
-    keepSilence: assign(({ context }, { why, since, leftMs }: { why: string; since: number; leftMs: number }) => ({
+    countUnanswered: assign(({ context }, { why, since, leftMs }: { why: string; since: number; leftMs: number }) => ({
       attempts: context.attempts + 1,
       why: why === '' ? context.why : why,
       since,
@@ -76,7 +79,7 @@ const railWait = setup({
     keepTimeUp: assign(({ context }) => ({ outcome: silence(context) })),
   },
   guards: {
-    hasRoom: ({ context }, { leftMs }: { leftMs: number }) =>
+    hasTimeForRetry: ({ context }, { leftMs }: { leftMs: number }) =>
       gapBefore(context.attempts + 1, leftMs, context) !== undefined,
   },
   delays: {
@@ -148,11 +151,11 @@ export const railWaitMachine = railWait.createMachine({
             })),
             'rail.silent': [
               {
-                guard: { type: 'hasRoom', params: fact },
+                guard: { type: 'hasTimeForRetry', params: fact },
                 target: 'Resting',
-                actions: { type: 'keepSilence', params: fact },
+                actions: { type: 'countUnanswered', params: fact },
               },
-              { target: 'Spent', actions: { type: 'keepSilence', params: fact } },
+              { target: 'Spent', actions: { type: 'countUnanswered', params: fact } },
             ],
             'effect.failed': ending('#rail-wait.Failed', (_, { effect, message }) => ({
               type: 'wait.failed',
@@ -160,7 +163,7 @@ export const railWaitMachine = railWait.createMachine({
             })),
           },
         },
-        Resting: { after: { nextGap: 'Asking' } },
+        Resting: { description: 'Pauses before the next attempt.', after: { nextGap: 'Asking' } },
         Spent: { description: 'Another attempt could not be answered in time, so wait for the deadline.' },
       },
     },

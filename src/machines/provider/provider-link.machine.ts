@@ -1,17 +1,21 @@
 /**
  * provider-link: the connection of one provider to one hosted node, on the provider's side.
  *
+ * The *peer* is the node's server. A *deliver* is its frame with one message for an agent. An *inventory* is the link's
+ * request that lists its agents; the reply has each agent's *cursor*, the number of its last acknowledged delivery.
+ *
  *   H1   connected means `Ready`: a register was accepted, with cursors, on this connection
  *   H2   before `Ready` only node.register is sent
  *   H3   a deliver before `Ready` ends the attempt and is not acknowledged
  *   H4   every failure closes the socket; in `BackingOff` there is no socket and nothing is dialled
  *   H5   every failure is logged with its code and counted; only a token that cannot be obtained ends the link
- *   H6   the pause is what the peer asked for, otherwise it doubles with every failure until an inventory is answered
+ *   H6   the pause before a retry is the peer's `retry_after_ms`; without one, it doubles with each failure
+ *        until an inventory is answered
  *   H7   a peer that answers nothing for 120 s counts as gone, even if its socket is open
  *   H8   heartbeat and inventory are sent at once and then at intervals; a refused inventory is requested again
  *   H9   after a 401 the token is read again, up to five times with back-off; then the link gives up
  *   H10  a stop ends the link in every state, and nothing is dialled afterwards
- *   H11  after a gap an inventory is requested at once; if its cursors do not close the gap, the session ends
+ *   H11  after a gap in an agent's deliveries, an inventory is requested at once; if the gap stays, the session ends
  *
  * The socket lives exactly as long as the state `Attempt`. Frames are not events of this machine; the session only
  * reports what changes the state.
@@ -29,12 +33,12 @@ import {
 } from '../effects.ts';
 
 export interface Failure {
-  /** A stable code: one from the peer, or a `LinkErrorCode`. */
+  /** The failure's stable error code: either the peer's code, or a `LinkErrorCode`. */
   readonly code: string;
   readonly message: string;
 }
 
-/** Failures that the link itself detects. The peer has codes of its own. */
+/** The codes of failures that the link detects itself, as opposed to those that the peer reports. */
 export type LinkErrorCode =
   | 'connect_timeout'
   | 'register_timeout'
@@ -47,21 +51,23 @@ export type LinkErrorCode =
   | 'sequence_gap'
   | 'effect_failed';
 
-/** Sent by the socket while an attempt lasts. */
+/** The facts that the effect `holdSocket` sends during one connection attempt. */
 export type SocketFact =
   | { type: 'transport.opened' }
   | ({ type: 'dial.failed' } & Failure)
-  /** The upgrade was answered with 401: the token is not valid, or no longer. */
+  /** The peer answered the WebSocket upgrade with 401: the node's token is wrong, or no longer valid. */
   | { type: 'dial.unauthorized' }
-  /** There is no token and there will be none, so reading it again is useless. */
+  /** The node's token cannot be obtained, and a retry would not change that. */
   | ({ type: 'token.refused' } & Failure)
   | { type: 'register.accepted' }
   | ({ type: 'register.refused'; guidanceMs: number | null } & Failure)
-  /** A deliver for an identity whose cursor this connection does not have. It was not acknowledged. */
+  /**
+   * A deliver arrived for an agent whose cursor this connection has not received yet. The link did not acknowledge it.
+   */
   | { type: 'deliver.uncertified'; agentId: string; seq: number }
-  /** A deliver out of sequence. It was not acknowledged. */
+  /** A deliver arrived whose number is not the agent's next one. The link did not acknowledge it. */
   | { type: 'gap.met'; agentId: string; expected: number; seq: number }
-  /** The peer answered a request of this connection. Nothing else proves that it is there. */
+  /** The peer has replied to a request on this connection. Only a reply proves that the peer is alive. */
   | { type: 'reply.came' }
   | { type: 'transport.closed'; code: number; reason: string };
 
@@ -69,7 +75,7 @@ export type WriteFailed = { type: 'write.failed'; message: string };
 export type RegisterFact = { type: 'register.written' } | WriteFailed;
 export type HeartbeatFact = { type: 'heartbeat.written' } | WriteFailed;
 export type InventoryFact =
-  /** `gaps`: identities that still miss their next deliver, given the cursors of this reply. */
+  /** `gaps` counts the agents that still lack their next deliver after the cursors of this reply were applied. */
   | { type: 'inventory.replied'; agents: number; rejected: number; gaps: number }
   | ({ type: 'inventory.refused' } & Failure)
   | WriteFailed;
@@ -84,7 +90,10 @@ export type LinkEvent =
   | EffectFailed
   | { type: 'stop.requested' };
 
-/** How a link ends; every other failure leads to a retry. `failure`: the last one, or the one that ended the link. */
+/**
+ * The link's output. It ends only when it is stopped or has no valid token; every other failure leads to a retry.
+ * `failure` is the latest failure, if there was one.
+ */
 export interface LinkEnd {
   readonly end: 'stopped' | 'refused';
   readonly failure: Failure | null;
@@ -102,7 +111,7 @@ export interface LinkContext extends LinkInput {
   readonly unauthorized: number;
   readonly end: LinkEnd['end'];
   readonly failure: Failure | null;
-  /** Pause that the peer asked for with the last failure. */
+  /** The pause before the next attempt that the peer requested with its latest refusal. */
   readonly guidanceMs: number | null;
   readonly waitMs: number;
 }
@@ -116,7 +125,10 @@ const link = setup({
     tags: {} as 'serving' | 'transport',
   },
   actors: {
-    /** The socket of one attempt: reads the token, connects and reports what arrives. Closed when the state is left. */
+    /**
+     * Owns the socket of one attempt: reads the token, connects, and reports what arrives. Leaving the state closes the
+     * socket.
+     */
     holdSocket: callbackEffect<SocketFact, { renewToken: boolean }>('holdSocket'),
     writeRegister: promiseEffect<RegisterFact, undefined>('writeRegister'),
     sendHeartbeat: promiseEffect<HeartbeatFact, undefined>('sendHeartbeat'),
@@ -161,12 +173,12 @@ const link = setup({
 });
 
 type With<E> = { context: LinkContext; event: E };
-type Told = Failure & { guidanceMs?: number | null };
+type GuidedFailure = Failure & { guidanceMs?: number | null };
 
-const known = (code: LinkErrorCode, message: string): Failure => ({ code, message });
+const linkFailure = (code: LinkErrorCode, message: string): Failure => ({ code, message });
 
-/** Ends the attempt with this failure. */
-const fails = <E>(params: (of: With<E>) => Told) =>
+/** Builds the transition that ends the connection attempt, logs its failure, and backs off. */
+const fails = <E>(params: (of: With<E>) => GuidedFailure) =>
   ({
     target: '#provider-link.BackingOff',
     actions: [
@@ -174,7 +186,7 @@ const fails = <E>(params: (of: With<E>) => Told) =>
       { type: 'tellFailed', params },
     ],
   }) as const;
-const failsWith = (code: LinkErrorCode, message: string) => fails(() => known(code, message));
+const failsWith = (code: LinkErrorCode, message: string) => fails(() => linkFailure(code, message));
 const refused = <E>(params: (of: With<E>) => Failure) =>
   ({
     target: '#provider-link.Refused',
@@ -184,7 +196,7 @@ const refused = <E>(params: (of: With<E>) => Failure) =>
     ],
   }) as const;
 
-const unauthorized = () => known('unauthorized', 'the peer refuses the token of this node');
+const unauthorized = () => linkFailure('unauthorized', 'the peer refuses the token of this node');
 
 export const providerLinkMachine = link.createMachine({
   id: 'provider-link',
@@ -208,13 +220,14 @@ export const providerLinkMachine = link.createMachine({
       initial: 'Disconnected',
       on: {
         'transport.closed': fails(({ event: { code, reason } }) =>
-          known('transport_closed', `the socket closed with ${code}${reason === '' ? '' : ` ${reason}`}`),
+          linkFailure('transport_closed', `the socket closed with ${code}${reason === '' ? '' : ` ${reason}`}`),
         ),
-        'write.failed': fails(({ event }) => known('write_failed', event.message)),
-        'effect.failed': fails(({ event }) => known('effect_failed', `${event.effect}: ${event.message}`)),
+        'write.failed': fails(({ event }) => linkFailure('write_failed', event.message)),
+        'effect.failed': fails(({ event }) => linkFailure('effect_failed', `${event.effect}: ${event.message}`)),
       },
       states: {
         Disconnected: {
+          description: 'Reads the token and dials.',
           after: { connectWithin: failsWith('connect_timeout', 'no socket within the time for it') },
           on: {
             'transport.opened': { target: 'Unregistered', actions: 'forgetUnauthorized' },
@@ -253,7 +266,7 @@ export const providerLinkMachine = link.createMachine({
               ],
             },
             'deliver.uncertified': fails(({ event: { agentId, seq } }) =>
-              known('early_deliver', `a deliver of ${agentId}, ${seq}, came before the register was accepted`),
+              linkFailure('early_deliver', `a deliver of ${agentId}, ${seq}, came before the register was accepted`),
             ),
           },
         },
@@ -295,10 +308,14 @@ export const providerLinkMachine = link.createMachine({
                   after: { inventoryEvery: 'Asking' },
                   on: { 'gap.met': { target: 'Asking', actions: { type: 'tellGap', params: fact } } },
                 },
-                Refused: { after: { inventoryAgain: 'Asking' } },
+                Refused: {
+                  description: 'The inventory was refused, and is sent again.',
+                  after: { inventoryAgain: 'Asking' },
+                },
               },
             },
             proof: {
+              description: 'Watches that the peer is alive.',
               initial: 'Awaited',
               states: {
                 Awaited: {

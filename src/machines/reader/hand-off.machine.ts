@@ -1,14 +1,16 @@
 /**
- * hand-off: the way from an entry to its first copy, and from a settled copy to the removal of its entry. Each step serves
- * all members that are due, side by side, so that their reads and writes share requests.
+ * hand-off: turns members' entries into copies that they can read, and removes the entries of confirmed copies.
  *
- *   H1  members are authorized after they and their entries were chosen. Their copies are stored right after that, and
- *       then their marks (R3). One step runs at a time
- *   H2  removals run beside the steps
- *   H3  a step loads no entries and retries nothing: a member whose work fails leaves it for its lane (R5)
- *   H4  after an unexpected failure nothing more is done, and the daemon starts again from the store
+ * A member is *due* when it has entries in memory and capacity for more copies. One *step* serves the due members
+ * concurrently, so that their reads and writes share requests.
  *
- * Who is due, and with what, stays in the services (`src/services/reader/members.ts`).
+ *   H1  a step chooses members and entries, authorizes them, stores their copies, and then stores each member's mark,
+ *       which says how far it was handed off (R3). One step runs at a time
+ *   H2  removals run in parallel with the steps
+ *   H3  a step loads no entries and retries nothing: if its work for a member fails, that member's lane takes over (R5)
+ *   H4  after an unexpected failure the machine does nothing more, and the daemon starts again from the store
+ *
+ * The due members and their entries are not in the context, but in `src/services/reader/members.ts`.
  */
 import { assign, sendParent, setup } from 'xstate';
 import {
@@ -22,9 +24,11 @@ import {
 } from '../effects.ts';
 
 export type DueFact = { type: 'copies.due' } | { type: 'removals.due' };
-/** `count`: the members that are still in the step. */
+/** The result of one part of a step. `count` is the number of members that go on to the next part. */
 export type StepFact<Type extends string> = { type: Type; count: number };
-/** `collecting`: the members that still have settled entries. */
+/**
+ * A removal has ended. `collecting` is the number of members whose confirmed entries still wait for a later removal.
+ */
 export type RemovedFact = { type: 'entries.removed'; collecting: number };
 
 export type HandOffEvent =
@@ -36,14 +40,14 @@ export type HandOffEvent =
   | EffectFailed;
 export type HandOffReport = { type: 'stores.lost'; why: string };
 
-/** What has become due since the last step or removal began. */
+/** Whether new work has arrived since the last step, or the last removal, began. */
 export interface HandOffContext {
   readonly areCopiesDue: boolean;
   readonly areRemovalsDue: boolean;
 }
 
 const handOff = setup({
-  types: { context: {} as HandOffContext, events: {} as HandOffEvent },
+  types: { context: {} as HandOffContext, events: {} as HandOffEvent, tags: {} as 'serving' },
   actors: {
     hearDue: callbackEffect<DueFact, undefined>('hearDue'),
     authorizeBatches: promiseEffect<StepFact<'batches.authorized'>, undefined>('authorizeBatches'),
@@ -101,6 +105,7 @@ export const handOffMachine = handOff.createMachine({
               on: { 'copies.stored': whileAny('Marking') },
             },
             Marking: {
+              description: 'Records how far each member was handed off.',
               invoke: effect('storeMarks'),
               on: { 'marks.stored': 'Idle' },
             },

@@ -1,9 +1,10 @@
 /**
- * fanout: the writer. It turns posts into entries for everyone who is entitled to them, in rounds.
+ * fanout: the writer. It turns each post into one entry for each member that is entitled to it. A *round* does that for
+ * a batch of posts: it routes them, stores their entries, and acknowledges the posts.
  *
- *   F1  posts are acknowledged only after every entry of the round is stored; a repeated round finds them
- *   F5  one bad post or one full member never delays others: entries of a refused round are stored one by one
- *   F6  a post whose entry would exceed the payload limit is refused once, by name
+ *   F1  posts are acknowledged only after every entry of the round is stored; a repeated round finds those entries
+ *   F5  one bad post, or one member at its quota, never delays others: a refused round is stored entry by entry
+ *   F6  a post whose entry would exceed the payload limit is dropped, and logged once with its sender
  *
  * The broker may deliver posts to the socket of a paused daemon or of a dead connection. An idle writer therefore
  * checks whether the broker counts posts as delivered that never arrived here (F1).
@@ -24,22 +25,22 @@ import {
 
 export type OpenFact =
   | { type: 'posts.opened'; position: number }
-  /** The broker does not answer, or refuses. */
+  /** The writer could not open its consumer of CHAT: the broker did not answer, or refused. */
   | { type: 'posts.unopened'; message: string };
 export type PostFact =
   | { type: 'posts.waiting'; count: number }
-  /** The pull ended, or its consumer is gone. */
+  /** The writer no longer receives posts: its pull has ended, or its consumer was deleted. */
   | { type: 'posts.lost'; why: string };
 export type RouteFact =
   | { type: 'round.routed'; posts: number; entries: number }
-  /** Posts keep coming, and the next round would be small. */
+  /** The round is put off for a moment, because posts keep arriving and too few have gathered. */
   | { type: 'round.deferred' }
-  /** `handled`: how many of the waiting posts this round handled. */
+  /** No post is left to route. `handled` is subtracted from the machine's count of waiting posts. */
   | { type: 'round.empty'; handled: number }
   | { type: 'broker.silent' };
 export type StoreFact =
   | { type: 'entries.stored' }
-  /** An entry with the same id exists already, so the broker stored nothing of the batch. */
+  /** The broker stored nothing of the batch, because an entry with one of its ids already exists. */
   | { type: 'entries.duplicated' }
   | { type: 'store.refused'; code: string }
   | { type: 'broker.silent' };
@@ -50,14 +51,14 @@ export type FanoutEvent = OpenFact | AuditFact | PostFact | RouteFact | StoreFac
 export type FanoutReport = { type: 'fanout.opened'; position: number } | { type: 'stores.unopened'; why: string };
 
 export interface FanoutContext {
-  /** Posts that were announced and not yet routed. */
+  /** How many posts have arrived since the writer last found none to route. */
   readonly waiting: number;
   readonly failures: number;
   readonly posts: number;
 }
 
 const fanout = setup({
-  types: { context: {} as FanoutContext, events: {} as FanoutEvent },
+  types: { context: {} as FanoutContext, events: {} as FanoutEvent, tags: {} as 'serving' },
   actors: {
     openPosts: promiseEffect<OpenFact, undefined>('openPosts'),
     hearPosts: callbackEffect<PostFact, undefined>('hearPosts'),
@@ -68,7 +69,7 @@ const fanout = setup({
     settleRound: promiseEffect<SettleFact, undefined>('settleRound'),
   },
   actions: {
-    lost: raise(({ event }): FanoutEvent => ({ type: 'posts.lost', why: reasonOf({ event }) })),
+    raisePostsLost: raise(({ event }): FanoutEvent => ({ type: 'posts.lost', why: reasonOf({ event }) })),
     countWaiting: assign(({ context }, { count }: { count: number }) => ({ waiting: context.waiting + count })),
     countHandled: assign(({ context }, { handled }: { handled: number }) => ({
       waiting: Math.max(0, context.waiting - handled),
@@ -138,7 +139,7 @@ export const fanoutMachine = fanout.createMachine({
     },
 
     Pulling: {
-      invoke: { id: 'hearPosts', src: 'hearPosts', onError: { actions: 'lost' } },
+      invoke: { id: 'hearPosts', src: 'hearPosts', onError: { actions: 'raisePostsLost' } },
       initial: 'Idle',
       states: {
         Idle: {
@@ -167,7 +168,7 @@ export const fanoutMachine = fanout.createMachine({
           },
         },
         Gathering: {
-          description: 'Lets a busy space fill its next round: every write after it then serves many posts.',
+          description: 'Waits for more posts in a busy space, so that each write of the round serves many.',
           tags: 'serving',
           after: { gatherFor: 'Routing' },
         },
@@ -203,7 +204,7 @@ export const fanoutMachine = fanout.createMachine({
           },
         },
         Holding: {
-          description: 'The posts of the round remain unacknowledged; the round is routed again.',
+          description: 'Backs off after a failed round. Its posts stay unacknowledged, and are routed again.',
           after: { backOff: 'Routing' },
         },
       },

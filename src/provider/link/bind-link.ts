@@ -1,4 +1,4 @@
-/** Connects the machine of a provider link to its sessions. */
+/** Implements the effects of the machine `provider-link`. Each connection attempt gets a `Session` of its own. */
 
 import { retryWait } from '../../domain/provider/guidance.ts';
 import type { LinkNumbers } from '../../domain/provider/link-numbers.ts';
@@ -18,9 +18,9 @@ export interface LinkServices extends SessionSetting {
   readonly roster: Roster;
   readonly journal: Journal;
   readonly tally: Tally;
-  /** Called with the current session, or undefined when there is none. */
+  /** Called with the new session when a connection attempt begins, and with undefined when it ends. */
   current(session: Session | undefined): void;
-  /** Called when an inventory was refused, or could not be made. */
+  /** Called when the server has refused the link's list of agents, or the link could not build that list. */
   unconfirmed(failure: Failure): void;
 }
 
@@ -28,11 +28,11 @@ export function bindLink(services: LinkServices) {
   const { numbers, journal, tally, tokens, dialer, roster, node } = services;
   const who = { node: node.nodeId, provider: node.provider.name };
   let session: Session | undefined;
-  const held = (): Session => {
+  const currentSession = (): Session => {
     if (session === undefined) throw new Error('there is no session');
     return session;
   };
-  const failed = (name: string, code: string) => tally.add(name, code);
+  const countFailure = (name: string, code: string) => tally.add(name, code);
 
   return providerLinkMachine.provide({
     actors: {
@@ -58,7 +58,8 @@ export function bindLink(services: LinkServices) {
             },
             (error: unknown) => notDialled('token_unreadable', error),
           )
-          // `dial` throws for a token that is not valid in a header, before there is a socket that could report it.
+          // `dial` throws if the token is not a valid HTTP header value. No socket exists yet that could report the
+          // failure.
           .catch((error: unknown) => notDialled('dial_refused', error));
         return {
           stop: async () => {
@@ -69,12 +70,12 @@ export function bindLink(services: LinkServices) {
           },
         };
       }),
-      writeRegister: ask(() => held().register()),
+      writeRegister: ask(() => currentSession().register()),
       sendHeartbeat: ask(() => {
         tally.add('heartbeats');
-        return held().heartbeat(roster.members().length);
+        return currentSession().heartbeat(roster.members().length);
       }),
-      syncInventory: ask((_, signal) => syncInventory(services, held(), signal)),
+      syncInventory: ask((_, signal) => syncInventory(services, currentSession(), signal)),
       planRetry: ask(async (of) => {
         const waitMs = retryWait({ ...of, dice: Math.random() }, numbers);
         journal.tell('link.waiting', { ...who, ...of, waitMs });
@@ -87,21 +88,21 @@ export function bindLink(services: LinkServices) {
         journal.tell('link.ready', who);
       },
       tellRejected: (_, { code, message, guidanceMs }) => {
-        failed('registrations.rejected', code);
+        countFailure('registrations.rejected', code);
         journal.tell('link.rejected', { ...who, code, message, guidanceMs });
       },
       tellFailed: (_, { code, message }) => {
-        failed('failures', code);
+        countFailure('failures', code);
         journal.tell('link.failed', { ...who, code, message });
       },
       tellRefused: (_, { code, message }) => {
-        failed('failures', code);
+        countFailure('failures', code);
         journal.tell('link.refused', { ...who, code, message });
       },
       tellUncertified: (_, facts) => journal.tell('link.uncertified', { ...who, ...facts }),
       tellGap: (_, { agentId, expected, seq }) => journal.tell('link.gap', { ...who, agentId, expected, seq }),
       tellInventoryRefused: (_, { code, message }) => {
-        failed('inventories.refused', code);
+        countFailure('inventories.refused', code);
         journal.tell('link.inventory-refused', { ...who, code, message });
         services.unconfirmed({ code, message });
       },

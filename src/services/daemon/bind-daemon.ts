@@ -1,5 +1,6 @@
 /**
- * Binds the daemon and system machines to their services. The machine decides in which order the steps of a start run.
+ * Implements the effects and actions of the machines `daemon` and `system`. The machines decide in which order they
+ * run.
  */
 
 import type { InputFrom } from 'xstate';
@@ -27,7 +28,7 @@ import { bindLease, type LeaseServices } from './bind-lease.ts';
 import { bindRails } from './bind-rails.ts';
 import type { DeliveryServices } from './period.ts';
 
-/** One step of the start. It throws if the start has to be refused. */
+/** One step of the daemon's start. It throws to refuse the start. */
 type Step = (signal: AbortSignal) => Promise<void>;
 
 export interface DaemonServices extends DeliveryServices {
@@ -43,14 +44,14 @@ export interface DaemonServices extends DeliveryServices {
     readonly writeRecord: Step;
   };
   /**
-   * Opens a serving period. `silent`: the broker did not answer for its stores, or denied them, or the fence does not
-   * hold.
+   * Opens the stores for a new serving period. The result is `silent` if the broker did not answer or denied access, or
+   * if the lease is no longer certainly held.
    */
   openStores(): Promise<{ kind: 'open' } | Silent>;
   closeStores(): void;
   leaveRecord(): void;
   closeAll(): Promise<void>;
-  /** Gets the error of each step that fails. The machine keeps only its message. */
+  /** Called with the error of a failed start step, because the machine keeps only the error's message. */
   onRefusal?: ((error: unknown) => void) | undefined;
 }
 
@@ -58,7 +59,7 @@ export interface SystemServices extends DaemonServices {
   readonly credential: CredentialServices;
   readonly timers: Pick<TimerServices, 'clock' | 'write'>;
   hearConnection(tell: (news: ConnectionFact) => void): Stoppable;
-  /** Answers liveness requests until stopped. */
+  /** Answers liveness probes until it is stopped. Calls `lost` if it can no longer answer them. */
   answerLiveness(lost: (why: string) => void): Stoppable;
   /** How long the broker has been unreachable, and how much of that time this process itself was stalled. */
   measureOutage(of: { since: number }): Outage;
@@ -75,7 +76,9 @@ const step = (work: Step) =>
     }
   });
 
-/** A step that dials the broker by its host name. */
+/**
+ * Binds a start step that dials the broker. If the host name does not resolve, the step's fact lets the machine retry.
+ */
 const dialling = (work: Step, nowMs: () => number) =>
   ask<StepFact | NameFact, undefined>(async (_, signal) => {
     try {
@@ -99,7 +102,7 @@ function bindDaemon(services: DaemonServices & { space: string }) {
   const { steps, journal, numbers, space, lease } = services;
   const nowMs = () => lease.clock.now().monotonicMs;
   const pauseMs = (nameless: number) => backOff(nameless, numbers.nameRetryMs, numbers.nameRetryLimitMs);
-  const noted =
+  const reportingErrors =
     (work: Step): Step =>
     async (signal) => {
       try {
@@ -111,14 +114,14 @@ function bindDaemon(services: DaemonServices & { space: string }) {
     };
   return daemonMachine.provide({
     actors: {
-      findRoot: step(noted(steps.findRoot)),
-      readCredential: step(noted(steps.readCredential)),
-      findBroker: step(noted(steps.findBroker)),
-      reachBroker: dialling(noted(steps.reachBroker), nowMs),
-      admitObserver: step(noted(steps.admitObserver)),
-      openEndpoint: dialling(noted(steps.openEndpoint), nowMs),
-      armSignals: step(noted(steps.armSignals)),
-      writeRecord: step(noted(steps.writeRecord)),
+      findRoot: step(reportingErrors(steps.findRoot)),
+      readCredential: step(reportingErrors(steps.readCredential)),
+      findBroker: step(reportingErrors(steps.findBroker)),
+      reachBroker: dialling(reportingErrors(steps.reachBroker), nowMs),
+      admitObserver: step(reportingErrors(steps.admitObserver)),
+      openEndpoint: dialling(reportingErrors(steps.openEndpoint), nowMs),
+      armSignals: step(reportingErrors(steps.armSignals)),
+      writeRecord: step(reportingErrors(steps.writeRecord)),
       openStores: ask(async () => {
         const opened = await services.openStores();
         return opened.kind === 'open' ? { type: 'step.done' } : { type: 'stores.unopened', why: opened.why };
@@ -180,11 +183,10 @@ export function bindSystem(services: SystemServices, machine = systemMachine) {
   });
 }
 
-/** The input of the daemon's root state machine: its identity, limits and timeouts. */
-
-/** The principal of every delivery daemon. */
+/** The name under which every delivery daemon connects, and holds the lease. */
 export const HOLDER = 'local.delivery';
 
+/** The input of the daemon's root state machine: its identity, limits and timeouts. */
 export const systemInput = (of: {
   incarnation: string;
   standby: boolean;

@@ -1,4 +1,7 @@
-/** Decides by the current rows what a member may still get. The broker is asked every time. */
+/**
+ * Decides which posts a member may still get. It reads the member's grant and memberships from the broker each time,
+ * never from a cache.
+ */
 
 import { type Member, readMember } from '../../domain/names.ts';
 import { type Disposition, disposition, isMention, type MembershipState } from '../../domain/reader/disposition.ts';
@@ -16,13 +19,16 @@ export interface Authorizer {
   readonly kind: 'judge';
   readonly acl: AclState;
   disposition(of: PostRef): Disposition;
-  /** The entry with the generation of its membership row, if that could not be read when the entry was stored. */
+  /**
+   * Fills in an entry's membership generation, the number of the join that it belongs to, if that was unknown when the
+   * entry was stored.
+   */
   withGeneration(held: HeldEntry): HeldEntry;
-  /** For each channel whose membership row was asked for: its generation, or 0 if it is absent or unreadable. */
+  /** The generation of each membership row that was read, by channel; 0 if the row is absent or unreadable. */
   readonly generations: ReadonlyMap<string, number>;
 }
 
-/** Reads the current rows that are needed to judge `of`. */
+/** Reads the member's current grant, and its memberships in the channels of the given posts. */
 export async function loadAuthorizer(rows: Rows, member: Member, of: readonly PostRef[]): Promise<Authorizer | Silent> {
   const channels = [...new Set(of.filter((each) => !isMention(each)).map((each) => each.channel))];
   const [acl, ...memberships] = await Promise.all([
@@ -51,14 +57,14 @@ export async function loadAuthorizer(rows: Rows, member: Member, of: readonly Po
   };
 }
 
-/** The facts that a copy is judged by. */
+/** The fields of a copy that its authorization depends on. */
 export const postRefOf = (copy: HeldCopy): PostRef => ({
   channel: copy.channel,
   seq: copy.post,
   generation: copy.generation,
 });
 
-/** The reader is told of valid names only. */
+/** Parses a member's key. The reader gets only valid keys, so an invalid one is a bug, and throws. */
 export function memberOf(key: string): Member {
   const member = readMember(key);
   if (member === undefined) throw new Error(`"${key}" is not a member`);

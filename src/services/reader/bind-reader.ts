@@ -1,4 +1,7 @@
-/** Binds the reader's machines to the work of the serving period. No decisions are made here. */
+/**
+ * Implements the effects of the reader's machines with the services of the current serving period. It makes no
+ * decisions.
+ */
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { memberKey } from '../../domain/names.ts';
 import { handOffMachine } from '../../machines/reader/hand-off.machine.ts';
@@ -101,7 +104,8 @@ export function bindReader(services: DeliveryServices) {
     actions: {
       handBack: (_, { member }) => {
         const { members, survey } = period();
-        // After giving up, the survey starts a lane again only if the member's counts have changed.
+        // The survey starts a lane for a member whose counts of entries and copies have changed. It keeps the counts of
+        // a member whose lane has given up, so that the lane is not started again without cause.
         if (members.of(member).position.mark.givenUp === undefined) survey.forget(member);
         members.of(member).endLane();
       },

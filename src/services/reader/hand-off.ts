@@ -1,6 +1,7 @@
 /**
- * The step: choose, authorize, store the copies, mark. Each method is one effect of `hand-off.machine.ts`, and works for
- * all members of the step side by side. A step waits for its slowest member, so it takes only entries that are in memory.
+ * The work of a hand-off step: choose members and their entries, authorize them, store their copies, and store their
+ * marks. Each public method is one effect of `hand-off.machine.ts`, and works for all members of the step concurrently.
+ * A step lasts as long as its slowest member, so it takes only entries that are already in memory.
  */
 import { messageOf } from '../../domain/errors/catalogue.ts';
 import { BATCH_BYTES } from '../../domain/wire/batches.ts';
@@ -43,7 +44,7 @@ export class HandOff {
     this.#authorized = await this.#each(this.#choose(), async (state, entries) => {
       const posts = entries.flatMap(({ entry }) => entry ?? []);
       const authorizer = await loadAuthorizer(this.#ports.rows, state.member, posts);
-      // What a missing or retired row means is the lane's business.
+      // If the member's grant is missing or retired, the member leaves the step, and its lane decides what follows.
       if (authorizer.kind === 'silent' || authorizer.acl.kind !== 'grant') return 'failed';
       return state.position.hasPassedStale(authorizer) ? 'stale' : this.#judge(state, entries, authorizer);
     });
@@ -81,7 +82,10 @@ export class HandOff {
     return { type: 'marks.stored' };
   }
 
-  /** Members in the order in which they became due, until one batch is full. One that has more queues again. */
+  /**
+   * Chooses the members of a step in the order in which they became due, until one batch is full. A member with further
+   * entries queues again.
+   */
   #choose(): Turn<readonly LoadedEntry[]>[] {
     const { members, batchSize } = this.#ports;
     const step: Turn<readonly LoadedEntry[]>[] = [];
@@ -120,7 +124,10 @@ export class HandOff {
     return false;
   }
 
-  /** Does the work for every member. Those for whom it answers with an end, or throws, leave the step. */
+  /**
+   * Runs `work` for every member concurrently, and returns the results. A member leaves the step if its work throws, or
+   * returns an `End`.
+   */
   async #each<In, Out extends object>(
     turns: readonly Turn<In>[],
     work: (state: MemberState, share: In) => Promise<Out | End>,

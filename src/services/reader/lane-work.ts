@@ -85,7 +85,7 @@ export async function recover(ports: LanePorts, state: MemberState) {
 
 /** Reads the member's next entries into memory, with their bodies, as far as it has room for their copies. */
 export async function loadPage(ports: LanePorts, state: MemberState) {
-  if (state.needsPage) await ports.members.roomForPage();
+  if (state.needsPage) await ports.members.memoryForPage();
   const page = await state.beginLoad()?.read(ports, state);
   if (page === 'silent') return SILENT;
   if (page === 'given-anew') state.entriesUnlisted();

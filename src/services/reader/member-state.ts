@@ -1,8 +1,15 @@
 /**
- * What the reader knows about one member's entries and copies, and whose turn it is to work for the member. Others tell
- * it facts, and after each fact it works out its phase. Everything here can be read from the store again.
+ * What the reader knows about one member's entries and copies. Other parts call its methods to report what has
+ * happened, and after each call it computes the member's *phase*, which says who works for the member next. All of this
+ * state can be recovered from the store.
  *
- * `src/machines/reader/member.machine.ts` describes the phases, and says which cause may lead from which to which.
+ * - A *step* hands entries off: it turns them into copies, for many members at once (`hand-off.ts`).
+ * - A *lane* is a machine that does slow work for one member: it recovers this state, loads a page of the backlog, or
+ *   *reviews* the copies, which takes back those that the member may no longer read.
+ * - The *window* is the number of unconfirmed copies that a member may have.
+ * - An entry is *settled* once its copy was confirmed, or it was refused. It then waits for its removal from INBOX.
+ *
+ * `src/machines/reader/member.machine.ts` is the chart of the phases.
  */
 import type { Numbers } from '../../domain/daemon/numbers.ts';
 import type { MemberPhase } from '../../domain/inspector/overview.ts';
@@ -21,7 +28,7 @@ import type { ReaderDemand } from './reader-demand.ts';
 import { type RemovalNumbers, SettledEntries } from './settled-entries.ts';
 import { type LoadedEntry, Upcoming } from './upcoming.ts';
 
-/** Entries that are listed for a member, in windows. */
+/** The list of a member's upcoming entries holds at most this many windows. */
 const MAX_WINDOWS = 16;
 
 export interface MemberPorts {
@@ -31,17 +38,18 @@ export interface MemberPorts {
   readonly journal: Journal;
   readonly demand: Pick<ReaderDemand, 'allows'>;
   readonly broadcast: Pick<Broadcast, 'isUnderWay'>;
-  /** Called after every fact. */
+  /** Called after every change of a member's state, with its previous phase and the cause. */
   changed(state: MemberState, before: MemberPhase, cause: PhaseCause): void;
 }
 
-/** What a lane has found in the stores. */
+/** A member's state, as its lane has recovered it from the stores. */
 export interface Recovered {
   readonly position: Position;
   readonly copies: readonly HeldCopy[];
   readonly settled: readonly number[];
-  /** Whether entries wait above the position, and whether the list of upcoming ones is proven to begin there. */
+  /** Whether INBOX has entries of the member above the position. */
   readonly hasMore: boolean;
+  /** Whether the list of upcoming entries is known to begin right after the position. */
   readonly isListProven: boolean;
 }
 
@@ -50,22 +58,31 @@ export class MemberState {
   readonly member: Member;
   readonly #ports: MemberPorts;
   #phase: MemberPhase = 'unknown';
-  /** A recovery or a review that is asked for while one is `running` is `wanted` again. */
+  /**
+   * The progress of the recovery and of the review. One that is requested while it is `running` becomes `wanted` again.
+   */
   #recovery: 'unwanted' | 'wanted' | 'running' | 'done' = 'unwanted';
   #review: 'wanted' | 'running' | 'done' = 'done';
-  /** Before a recovery this is only what the writer has told lately. The lane uses it if the store has no more. */
+  /**
+   * The entries that wait for their hand-off. Before a recovery, it lists only those that the writer has just reported;
+   * the lane keeps that list if INBOX has no others.
+   */
   #upcoming = new Upcoming('none');
   #loading: PageLoad | undefined;
   #position = new Position();
   #copies = new CopyWindow();
   #settled: SettledEntries;
-  /** A confirmation may overtake the answer to a hand-off or a read: DLV sequence → how. */
+  /**
+   * Confirmations that arrived before their copy was known here, by the copy's DLV sequence. A member can confirm a
+   * copy before the broker's reply to its write or read has reached the daemon.
+   */
   readonly #early = new Map<number, HowSettled>();
-  /** The size of the next copy, if it was not handed off because the member has as many bytes as it may. */
+  /** The size of the member's next copy, if that is held back because its copies have reached their byte limit. */
   #heldBackBytes: number | undefined;
   #hasRowChanged = false;
-  /** Steps and removals in a row that failed for this member, and whether the broker refused the last copies. */
+  /** How many steps and removals in a row have failed for this member. */
   #failures = 0;
+  /** Whether the broker refused the copies of the member's last step. */
   #isRefused = false;
 
   constructor(key: string, ports: MemberPorts) {
@@ -75,12 +92,12 @@ export class MemberState {
     this.#settled = new SettledEntries(ports.numbers);
   }
 
-  // What others may see.
+  // Read-only views of the state.
 
   get phase(): MemberPhase {
     return this.#phase;
   }
-  /** Whether the rest can be relied on. */
+  /** Whether the state has been recovered from the store. Until then, the other getters are not reliable. */
   get isKnown(): boolean {
     return this.#recovery === 'done';
   }
@@ -105,15 +122,18 @@ export class MemberState {
   get settled(): Readonly<Pick<SettledEntries, 'seqs' | 'count' | 'isGivenUp' | 'isYielding'>> {
     return this.#settled;
   }
-  /** Whether the member keeps up with a busy channel. */
+  /** Whether the member confirms posts in quick succession, so that the removal of its entries is batched. */
   get isBusy(): boolean {
     return this.#settled.isBusy(this.#now());
   }
-  /** Settled entries that are being collected, and so are certainly still in the store. */
+  /** The sequences of settled entries whose removal is being batched. They are certainly still in INBOX. */
   get collected(): readonly number[] {
     return this.#copies.size > 0 || this.isBusy || this.#settled.isYielding ? this.#settled.seqs : [];
   }
-  /** The posts that a busy member has not confirmed, if all of them are handed off. The store also has settled ones. */
+  /**
+   * A busy member's number of pending posts, if all of them have copies; otherwise undefined. Counting INBOX would give
+   * too many, because it still has the member's settled entries.
+   */
   get pendingIfBusy(): number | undefined {
     const { withheld, givenUp } = this.#position.mark;
     return this.isBusy && this.#isDrained && !withheld && !givenUp ? this.#copies.size : undefined;
@@ -129,45 +149,49 @@ export class MemberState {
     return this.#settled.isDue(now, this.#ports.window, this.#copies.size > 0, mayYield) ? 'due' : 'later';
   }
 
-  // Facts from the writer, the rows, the member and the survey.
+  // Events from the writer, the membership rows, the member itself, and the periodic survey.
 
-  /** `room`: what all members together still have memory for. */
-  entryStored(entry: HeldEntry, room: 'post' | 'sequence' | 'nothing'): void {
+  /**
+   * The writer has stored an entry for the member.
+   * @param memoryFor How much of the entry fits into the reader's memory: its post, only its sequence, or nothing.
+   */
+  entryStored(entry: HeldEntry, memoryFor: 'post' | 'sequence' | 'nothing'): void {
     const { window, numbers } = this.#ports;
     const { size } = this.#upcoming;
     const isWanted =
       this.#copies.size + size < window ||
       (size < window && this.#now() - this.#settled.confirmedAt < numbers.laneRestMs);
-    if (room === 'nothing' || size >= MAX_WINDOWS * window) this.#upcoming.close();
-    else this.#upcoming.add(room === 'post' && isWanted && !this.isHeldBack ? entry : entry.seq);
+    if (memoryFor === 'nothing' || size >= MAX_WINDOWS * window) this.#upcoming.close();
+    else this.#upcoming.add(memoryFor === 'post' && isWanted && !this.isHeldBack ? entry : entry.seq);
     this.#wantRecovery('entries.stored');
   }
 
-  /** The member may have got entries, at unknown sequences. */
+  /** The member may have new entries whose sequences are unknown, so INBOX has to be searched. */
   entriesUnlisted(): void {
     this.#upcoming = new Upcoming('some');
     this.#wantRecovery('entries.stored');
   }
 
-  /** INBOX may have got entries of this member. They are searched for when the next one arrives. */
+  /** INBOX may have entries of this member that its list lacks. INBOX is searched when its next entry arrives. */
   listInvalid(): void {
     this.#forgetUpcoming();
     this.#advance('list.dropped');
   }
 
+  /** Frees the posts that a waiting member holds in memory, and keeps their sequences. */
   memoryShort(): void {
     if (this.#phase !== 'held') return;
     this.#upcoming.unload();
     this.#advance('list.dropped');
   }
 
-  /** Only for a member at rest: its next post or confirmation recovers the state. */
+  /** Drops the state of a member without work in progress. Its next post or confirmation recovers the state. */
   drop(): void {
     this.#recovery = 'unwanted';
     this.#advance('state.dropped');
   }
 
-  /** Returns whether the copy was known. */
+  /** The member has confirmed or terminated a copy. Returns whether this state knew that copy. */
   copySettled(seq: number, how: HowSettled): boolean {
     const isKnown = this.#settle(seq, how);
     if (isKnown) this.#advance('copy.settled');
@@ -176,13 +200,13 @@ export class MemberState {
     return isKnown;
   }
 
-  /** A readable membership row was written, or one was deleted. */
+  /** One of the member's membership rows was written or deleted, so entries that were withheld are judged again. */
   rowChanged(): void {
     this.#hasRowChanged = true;
     this.#advance('list.dropped');
   }
 
-  /** What is known may be out of date. */
+  /** Marks the state as possibly out of date, so that a lane recovers it from the store. */
   doubt(): void {
     this.#recovery = 'wanted';
     this.#upcoming = new Upcoming('none');
@@ -194,7 +218,10 @@ export class MemberState {
     this.#wantRecovery('state.doubted');
   }
 
-  /** The member reads now. `owed`: its entries, as the writer counts them. Returns whether a copy is to come. */
+  /**
+   * The member's client has announced that it reads. Returns whether it should expect another copy.
+   * @param owed How many entries the member has in INBOX, by the writer's count.
+   */
   readAnnounced(owed: number): boolean {
     const isDone = this.isKnown && (this.#isFull || this.#isDrained);
     const handled = this.isKnown ? this.#copies.size + this.#settled.seqs.length : 0;
@@ -205,11 +232,14 @@ export class MemberState {
     return isComing;
   }
 
-  // The step.
+  // Called by the step.
 
-  /** The member's share of a step: at most so many entries and bytes. None if the next one has to be held back. */
+  /**
+   * Takes the member's entries for a step: at most `most` entries, and about `bytes` bytes. Returns none if the
+   * member's copies have reached their byte limit.
+   */
   beginStep(most: number, bytes: number): readonly LoadedEntry[] {
-    const loaded = this.#upcoming.loaded(Math.min(most, this.#room));
+    const loaded = this.#upcoming.loaded(Math.min(most, this.#freeSlots));
     const { entries, heldBackBytes } = this.admit(loaded, bytes);
     this.#heldBackBytes = heldBackBytes ?? this.#heldBackBytes;
     this.#upcoming.replaceUpTo(entries.at(-1)?.seq ?? 0);
@@ -218,7 +248,10 @@ export class MemberState {
     return entries;
   }
 
-  /** Which of these entries the member may have; changes nothing. A member without a copy may always have one. */
+  /**
+   * Returns the first entries that fit the member's byte limit, and changes nothing. A member that has no copy always
+   * gets one, however large.
+   */
   admit<T extends HeldEntry>(entries: readonly T[], mostBytes: number): Admitted<T> {
     let bytes = 0;
     for (const [i, held] of entries.entries()) {
@@ -231,7 +264,10 @@ export class MemberState {
     return { entries };
   }
 
-  /** Returns the mark that has to be stored now. */
+  /**
+   * Records a batch whose copies are stored. Returns the member's new mark, the row that says how far it was handed
+   * off.
+   */
   handedOff(batch: Batch, copies: readonly HeldCopy[]): LaneMark {
     this.copiesStored(copies);
     this.#settled.add(batch.refused);
@@ -240,7 +276,10 @@ export class MemberState {
     return this.#position.mark;
   }
 
-  /** `stale`: a membership row has changed before the watch said so, and the entries that it withheld come first. */
+  /**
+   * Ends the member's part in a step. `stale` means that the step read a changed membership row before the row's watch
+   * reported the change. Entries that the old row withheld must then be handed off first.
+   */
   endStep(end: 'marked' | 'stale' | 'refused' | 'failed'): void {
     this.#hasRowChanged ||= end === 'stale';
     if (end === 'marked') this.#failures = 0;
@@ -249,9 +288,13 @@ export class MemberState {
     this.#endTurn('step.ended');
   }
 
-  // Removals.
+  // Called by the removal of settled entries.
 
-  /** The settled entries, and the sequence up to which all are. `kept`: those that are not, although they have no copy. */
+  /**
+   * Begins a removal. Returns the sequences of the settled entries, and `upTo`, the sequence up to which every entry of
+   * the member is settled.
+   * @param kept Entries that have no copy, but must stay in INBOX.
+   */
   beginRemoval(kept: Iterable<number> = []): { seqs: number[]; upTo: number } {
     const upTo = Math.min(this.#position.handledTo + 1, ...this.#copies.entrySeqs, ...kept) - 1;
     const seqs = this.#settled.beginRemoval(this.#now());
@@ -259,30 +302,40 @@ export class MemberState {
     return { seqs, upTo };
   }
 
-  /** The member's share of a removal for many members. Its other settled entries stay. */
+  /**
+   * Begins the member's part in one purge for many members. Returns the settled entries that the purge covers; the
+   * others stay.
+   */
   beginSharedRemoval(isTaken: (seq: number) => boolean): number[] {
     const seqs = this.#settled.beginRemoval(this.#now(), isTaken);
     this.#advance('removal.began');
     return seqs;
   }
 
-  /** `left`: those that may not be gone. A refusal is retried; without an answer, a lane has to find out what happened. */
+  /**
+   * Ends a removal. A refused removal is retried. After an unanswered one, a lane has to find out what was removed.
+   * @param left The entries that may still be in INBOX.
+   */
   endRemoval(left: readonly number[], isAnswered = true): void {
     if (!isAnswered) this.#fail();
     this.#settled.endRemoval(left);
     this.#advance('removal.ended');
   }
 
-  // The lane.
+  // Called by the member's lane.
 
-  /** False if a lane had begun already: it tries again, or has failed. */
+  /** Gives the member to its lane. Returns false if a lane had it already, which is the case in a retry. */
   beginLane(): boolean {
     const isFirst = this.#phase !== 'lane';
     this.#advance('lane.began', 'lane');
     return isFirst;
   }
 
-  /** Forgets all about the stores. The scan may know the upcoming entries, and confirmations since its read. */
+  /**
+   * Resets the state before a lane recovers it.
+   * @param scanned What the start-up scan of all members knows: the upcoming entries, and the confirmations since it
+   * read them.
+   */
   beginRecovery(scanned?: { upcoming: Upcoming; early: ReadonlyMap<number, HowSettled> }): void {
     this.#recovery = 'running';
     this.#upcoming = scanned?.upcoming ?? this.#upcoming;
@@ -303,13 +356,16 @@ export class MemberState {
     this.copiesStored(copies);
   }
 
-  /** Nothing can be handed off: the member has no ACL row, or is retired. Only news makes it worth another look. */
+  /** Stops working for a member that has no grant or is retired. A new entry or a changed grant starts another lane. */
   abandon(): void {
     if (this.#recovery !== 'wanted') this.#recovery = 'unwanted';
     this.#failures = 0;
   }
 
-  /** Adds copies in their order. All later ones have higher sequences, so older confirmations will never be matched. */
+  /**
+   * Adds stored copies, in ascending order, and applies the confirmations that arrived before them. Other early
+   * confirmations up to the last copy are dropped: later copies have higher sequences, so none can match.
+   */
   copiesStored(copies: readonly HeldCopy[]): void {
     for (const copy of copies) this.#copies.add(copy);
     for (const [seq, how] of this.#early) {
@@ -323,14 +379,17 @@ export class MemberState {
     this.#review = 'running';
   }
 
-  /** These copies are about to be removed, and perhaps upcoming entries too. Returns those that were not settled. */
+  /**
+   * A review is about to remove these copies, and perhaps upcoming entries too. Returns the copies that were still
+   * unconfirmed.
+   */
   copiesWithdrawn(copies: readonly HeldCopy[]): HeldCopy[] {
     this.#forgetUpcoming();
     this.#heldBackBytes = undefined;
     return copies.filter(({ seq }) => this.#copies.remove(seq) !== undefined);
   }
 
-  /** These, and no others, wait for their removal now. */
+  /** Replaces the list of settled entries that wait for their removal. */
   entriesSettled(seqs: readonly number[]): void {
     this.#settled.replace(seqs);
   }
@@ -339,11 +398,11 @@ export class MemberState {
     if (this.#review === 'running') this.#review = 'done';
   }
 
-  /** Undefined: the next step needs no page. */
+  /** Begins to load the next page of the member's backlog. Returns undefined if the next step needs no page. */
   beginLoad(): PageLoad | undefined {
     if (!this.needsPage) return undefined;
     this.#heldBackBytes = undefined;
-    this.#loading = new PageLoad(this.#upcoming, this.#position.after, this.#room);
+    this.#loading = new PageLoad(this.#upcoming, this.#position.after, this.#freeSlots);
     this.#upcoming = this.#loading.list;
     return this.#loading;
   }
@@ -361,7 +420,7 @@ export class MemberState {
     this.#endTurn('lane.ended');
   }
 
-  // The phase.
+  // Computing the phase.
 
   #endTurn(cause: PhaseCause): void {
     this.#early.clear();
@@ -393,8 +452,8 @@ export class MemberState {
     const isDone = !this.#upcoming.hasNext || this.#isFull;
     if (isDone && this.#settled.count === 0) this.#failures = 0;
     if (!this.#upcoming.hasNext) return 'idle';
-    // Settled entries keep their place in the window until they are removed, so a backlog moves on in batches.
-    if (isDone || (this.#room <= this.#settled.count && !this.#settled.isGivenUp)) return 'held';
+    // Settled entries take up window slots until they are removed, so a backlog is handed off in batches.
+    if (isDone || (this.#freeSlots <= this.#settled.count && !this.#settled.isGivenUp)) return 'held';
     return this.#upcoming.isNextLoaded ? 'due' : lane;
   }
 
@@ -404,16 +463,19 @@ export class MemberState {
   get #isWithLane(): boolean {
     return this.#phase === 'queued' || this.#phase === 'lane';
   }
-  /** Whether all that the writer has stored was looked at. */
+  /** Whether steps have processed every entry that the writer has stored for the member. */
   get #isDrained(): boolean {
     return this.#phase === 'idle' && this.#upcoming.isComplete;
   }
-  get #room(): number {
+  get #freeSlots(): number {
     return this.#ports.window - this.#copies.size;
   }
-  /** Only a confirmation, a review or an announced read can change this. */
+  /**
+   * Whether the member's copies fill its window or its byte limit. Only a confirmation, a review or an announced read
+   * frees capacity.
+   */
   get #isFull(): boolean {
-    if (this.#room <= 0) return true;
+    if (this.#freeSlots <= 0) return true;
     if (this.#heldBackBytes === undefined || this.#copies.size === 0 || this.#upcoming.isNextLoaded) return false;
     return !this.#ports.demand.allows(this.key, this.#copies.bytes + this.#heldBackBytes, 1);
   }
@@ -428,7 +490,7 @@ export class MemberState {
   }
 
   #forgetUpcoming(hasMore = false): void {
-    // A search that is under way was begun because there was more.
+    // A page that is being loaded also shows that INBOX has more entries of the member.
     const isSome = hasMore || this.#upcoming.hasNext || this.#loading !== undefined;
     this.#upcoming = new Upcoming(isSome ? 'some' : 'unknown');
   }

@@ -1,8 +1,10 @@
 /**
- * The states of all members, and the queues in which they wait for a step, a removal or a lane. This is where the reader
- * hears what the writer has stored and what members have confirmed.
+ * The reader's state of every member, and the queues in which members wait: for a *step*, which turns entries into
+ * copies; for the removal of confirmed entries; or for a *lane*, the machine that does slow work for one member. New
+ * entries and confirmations enter the reader here.
  *
- * A state is kept while nothing happens: without it, every post to an absent member would read all that is pending for it.
+ * An idle member's state stays in memory. Otherwise each post to an offline member would read that member's whole
+ * backlog.
  */
 import type { Numbers } from '../../domain/daemon/numbers.ts';
 import type { MemberPhase } from '../../domain/inspector/overview.ts';
@@ -14,26 +16,26 @@ import { Newcomers } from './newcomers.ts';
 import type { ReaderDemand } from './reader-demand.ts';
 import type { Scan } from './scan.ts';
 
-/** What all states together may hold. A post counts once for each member that keeps it. */
+/** The memory that member states use, or may use. A post counts once for each member whose state holds it. */
 export interface Usage {
-  /** About 110 bytes each. */
+  /** Unconfirmed copies. Each takes about 110 bytes. */
   copies: number;
-  /** Upcoming entries, about 8 bytes each without their posts. */
+  /** Entries that wait for their hand-off. Each takes about 8 bytes, without its post. */
   entries: number;
-  /** Of posts. */
+  /** The bytes of the posts that are held in memory. */
   bytes: number;
 }
-const MOST: Usage = { copies: 500_000, entries: 1_000_000, bytes: 32 * 1024 * 1024 };
+const MEMORY_LIMITS: Usage = { copies: 500_000, entries: 1_000_000, bytes: 32 * 1024 * 1024 };
 
-/** All that the writer tells the reader. */
+/** The writer's notification to the reader about a write to INBOX. */
 export interface Stored {
-  /** No entry of their members lies below these that the reader was not told of. */
+  /** New entries, with their sequences. The reader has been notified of all earlier entries of their members. */
   readonly entries?: readonly { readonly key: string; readonly held: HeldEntry }[];
-  /** These members got entries, at unknown sequences. */
+  /** The keys of members that got entries whose sequences are unknown. */
   readonly unlisted?: Iterable<string>;
-  /** A write for these members has failed, perhaps only in part. It will be repeated. */
+  /** The keys of members for whom a write has failed, perhaps only in part. The writer will repeat it. */
   readonly uncertain?: Iterable<string>;
-  /** Somebody else has written to INBOX below this sequence. */
+  /** Set if INBOX has messages below this sequence that the writer did not report. */
   readonly gapBelow?: number | undefined;
 }
 
@@ -44,7 +46,10 @@ export interface MembersPorts extends Omit<MemberPorts, 'changed' | 'broadcast'>
   readonly most?: Partial<Usage>;
 }
 
-/** Members that wait for something. Its listener is told once, after the present work, until it calls `take`. */
+/**
+ * A queue of members that wait for work. Its listener is called once, in a microtask, and not again until it has called
+ * `take`.
+ */
 class Queue {
   readonly members: Set<MemberState> = new Set();
   #listener: (() => void) | undefined;
@@ -77,16 +82,16 @@ export class Members {
   readonly forRemoval: Queue = new Queue();
   readonly forLane: Queue = new Queue();
   readonly newcomers: Newcomers = new Newcomers();
-  /** Hears every fact of every member. The tests compare them with the member's chart. */
+  /** Observes every change of a member's state. Tests use it to compare the changes with the member's chart. */
   watch: MemberPorts['changed'] | undefined;
   readonly #ports: MembersPorts & MemberPorts;
   readonly #most: Usage;
   readonly #broadcast = new Broadcast();
   readonly #states = new Map<string, Usage & { readonly state: MemberState }>();
   readonly #usage: Usage = { copies: 0, entries: 0, bytes: 0 };
-  /** The latest members that came to rest while there were too many copies to remember. */
+  /** The members that most recently became idle while the states held more copies than their limit. */
   readonly #surplus = new Set<string>();
-  readonly #waitingForRoom: (() => void)[] = [];
+  readonly #waitingForMemory: (() => void)[] = [];
 
   constructor(ports: MembersPorts) {
     const changed: MemberPorts['changed'] = (state, before, cause) => {
@@ -94,10 +99,10 @@ export class Members {
       this.#changed(state, before);
     };
     this.#ports = { ...ports, changed, broadcast: this.#broadcast };
-    this.#most = { ...MOST, ...ports.most };
+    this.#most = { ...MEMORY_LIMITS, ...ports.most };
   }
 
-  /** To tell it a fact. A new state is kept only if that gives it something to do. */
+  /** Returns the member's state, or a new one. A new state is kept only if the caller then gives it work. */
   of(key: string): MemberState {
     return this.find(key) ?? new MemberState(key, this.#ports);
   }
@@ -118,20 +123,20 @@ export class Members {
       this.#ports.scan.noteAssigned(gapBelow);
     }
     this.#broadcast.stored(new Set(entries.map(({ key }) => key)), this.#ports.clock.now().monotonicMs);
-    let isShort = false;
+    let isMemoryShort = false;
     for (const { key, held } of entries) {
-      const isRoomy = usage.bytes + held.post.length <= most.bytes;
-      isShort ||= !isRoomy;
+      const fitsInMemory = usage.bytes + held.post.length <= most.bytes;
+      isMemoryShort ||= !fitsInMemory;
       const state = this.of(key);
       if (state.phase === 'unknown') this.newcomers.add(state);
-      state.entryStored(held, usage.entries >= most.entries ? 'nothing' : isRoomy ? 'post' : 'sequence');
+      state.entryStored(held, usage.entries >= most.entries ? 'nothing' : fitsInMemory ? 'post' : 'sequence');
     }
-    if (isShort) for (const { state } of this.#states.values()) state.memoryShort();
+    if (isMemoryShort) for (const { state } of this.#states.values()) state.memoryShort();
     for (const key of uncertain) this.find(key)?.listInvalid();
     for (const key of unlisted) this.of(key).entriesUnlisted();
   }
 
-  /** Returns whether the copy was known. */
+  /** Records that a member has confirmed or terminated a copy. Returns whether its state knew that copy. */
   settled({ key, copySeq, how }: { key: string; copySeq: number; how: HowSettled }): boolean {
     if (how === 'confirmed') this.#ports.demand.confirmed(key);
     this.#broadcast.confirmed(key, this.#ports.clock.now().monotonicMs);
@@ -139,7 +144,9 @@ export class Members {
     return this.of(key).copySettled(copySeq, how);
   }
 
-  /** Whether the member's next copy is not handed off yet, or the broker is busy with the copies of a broadcast. */
+  /**
+   * Whether the member's next copy is still to be handed off, or the broker is busy delivering a post to many members.
+   */
   isDelivering(key: string): boolean {
     const state = this.known(key);
     const isHandedOff = state !== undefined && state.copies.size > 0 && state.phase !== 'step';
@@ -153,12 +160,14 @@ export class Members {
     return keys;
   }
 
-  /** Resolves once a further page may be loaded: pages must not pile up before slow steps. */
-  async roomForPage(): Promise<void> {
-    if (!this.#hasRoom) await new Promise<void>((wake) => this.#waitingForRoom.push(wake));
+  /**
+   * Resolves once there is memory for another page of a backlog. Loaded pages must not pile up while steps are slow.
+   */
+  async memoryForPage(): Promise<void> {
+    if (!this.#hasMemoryForPage) await new Promise<void>((wake) => this.#waitingForMemory.push(wake));
   }
 
-  get #hasRoom(): boolean {
+  get #hasMemoryForPage(): boolean {
     return this.#usage.bytes <= this.#most.bytes || this.forStep.members.size === 0;
   }
 
@@ -176,10 +185,15 @@ export class Members {
     if (removal === 'none') collecting.delete(state);
     else collecting.add(state);
     if (this.#usage.copies > this.#most.copies && isAtRest(state)) this.#addSurplus(state.key);
-    if (this.#waitingForRoom.length > 0 && this.#hasRoom) for (const wake of this.#waitingForRoom.splice(0)) wake();
+    if (this.#waitingForMemory.length > 0 && this.#hasMemoryForPage)
+      for (const wake of this.#waitingForMemory.splice(0)) wake();
   }
 
-  /** Forgetting the newest, and not the oldest, keeps most states although all members get each post in turn. */
+  /**
+   * Records a member that became idle while memory is short, and drops the state of the earliest such member beyond
+   * `restingLimit`. All other members keep their states. Evicting the least recently used would drop every state in
+   * turn, because each post reaches all members in the same order.
+   */
   #addSurplus(key: string): void {
     this.#surplus.delete(key);
     const [oldest = key] = this.#surplus.add(key);
@@ -201,6 +215,8 @@ export class Members {
   }
 }
 
-/** Nothing is lost if its state is forgotten: only a post or a confirmation gives it work, and either recovers it. */
+/**
+ * Whether the member has no work in progress. Its state can then be dropped: its next post or confirmation recovers it.
+ */
 const isAtRest = ({ phase, settled }: MemberState): boolean =>
   (phase === 'idle' || phase === 'held') && settled.count === 0;

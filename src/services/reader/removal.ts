@@ -1,11 +1,10 @@
 /**
- * Removes settled entries from INBOX. There are three ways:
+ * Removes *settled* entries from INBOX: those whose copies were confirmed, refused or withdrawn. There are three ways:
  *
- * - One by one. Each removal is a write for the broker, with strict durability also a disk sync.
- * - With a purge, which removes everything of the member up to a sequence with one write. It is only possible where all
- *   of that is settled. The broker also scans the messages of other members around it, so with a large backlog it is
- *   slower.
- * - With a purge that many members share (`shared-removal.ts`).
+ * - One by one. Each removal is a write for the broker, and with strict durability also a disk sync.
+ * - With a purge, which removes all of a member's entries up to a sequence in one write. All of those entries must be
+ *   settled. The broker also scans other members' entries in that range, so a purge is slower if the backlog is large.
+ * - With one purge for many members (`shared-removal.ts`).
  */
 import type { Entries, Journal } from '../ports.ts';
 import type { Tally } from '../tally.ts';
@@ -15,7 +14,10 @@ import type { MemberState } from './member-state.ts';
 import type { Members } from './members.ts';
 import { isWorthPurge, removeShared } from './shared-removal.ts';
 
-/** Members whose entries are removed at a time. The requests of a step would have to queue behind those of more. */
+/**
+ * How many members have their entries removed concurrently. With more, a hand-off's requests would queue behind the
+ * removals.
+ */
 const CONCURRENCY = 16;
 
 export interface RemovalPorts {
@@ -26,7 +28,9 @@ export interface RemovalPorts {
   readonly tally: Tally;
 }
 
-/** The effect of `hand-off.machine.ts`: removes the settled entries of all members for whom that is due. */
+/**
+ * The effect `removeSettled` of `hand-off.machine.ts`: removes the settled entries of each member whose removal is due.
+ */
 export async function removeDue(ports: RemovalPorts): Promise<{ type: 'entries.removed'; collecting: number }> {
   const collecting = ports.members.forRemoval.take();
   const due = [...collecting].filter(({ removal }) => removal === 'due');
@@ -43,8 +47,8 @@ export async function removeDue(ports: RemovalPorts): Promise<{ type: 'entries.r
 }
 
 /**
- * Returns whether all are gone; the others stay settled.
- * @param kept Entries that are not settled, although they have no copy.
+ * Removes one member's settled entries, and returns whether all are gone. Those that remain are removed again later.
+ * @param kept Entries that have no copy, but must stay in INBOX.
  */
 export async function removeSettled(
   ports: RemovalPorts,

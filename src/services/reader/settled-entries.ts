@@ -1,42 +1,46 @@
 /**
- * One member's entries whose copies were confirmed, refused or withdrawn, and when to remove them. One write can remove
- * many, so they are collected while more are likely to follow.
+ * One member's *settled* entries, whose copies were confirmed, refused or withdrawn, and when to remove them from
+ * INBOX. One write can remove many entries, so they are collected for as long as more are likely to follow.
  */
 import type { Numbers } from '../../domain/daemon/numbers.ts';
 
 export type RemovalNumbers = Pick<Numbers, 'removalBatch' | 'removalDelayMs' | 'giveUpRetries' | 'giveUpSpacingMs'>;
 
-/** A member that confirms nothing for this long has paused. */
+/** A member counts as paused once it has confirmed nothing for this long. */
 const PAUSE_MS = 500;
 /**
- * After so many removals without a pause a member is busy, and its entries are collected although no copy is out: the
- * broker would otherwise still be removing one post's entries when the next post arrives.
+ * A member counts as *busy* after this many removals without a pause. A busy member's entries are collected even when
+ * it has no unconfirmed copy. Otherwise the broker would still be removing one post's entries when the next post
+ * arrives.
  */
 const BUSY_STREAK = 8;
-/** For how long after its last confirmation a member counts as busy: until its entries were removed. */
+/**
+ * How long a member stays busy after its last confirmation. That is long enough for its collected entries to be
+ * removed.
+ */
 const BUSY_MS = 4 * PAUSE_MS;
-/** The longest time for which a removal yields to broadcasts. */
+/** The longest that a removal is put off for *broadcasts*: posts to many members, whose delivery it would slow down. */
 const YIELD_MS = 10_000;
 
-/** Times are monotonic milliseconds. */
+/** All times in this class are monotonic milliseconds. */
 export class SettledEntries {
   readonly #numbers: RemovalNumbers;
   #seqs: number[] = [];
-  /** Those of a removal that is not answered yet. */
+  /** How many entries the removal in flight has. */
   #removing = 0;
   #confirmedAt = Number.NEGATIVE_INFINITY;
   #removedAt = 0;
   #streak = 0;
-  /** Removals in a row that the broker refused. */
+  /** How many removals in a row the broker has refused. */
   #refusals = 0;
-  /** Set by the first confirmation during a broadcast. */
+  /** The time until which the removal may be put off. The member's first confirmation during a broadcast sets it. */
   #yieldsUntil: number | undefined;
 
   constructor(numbers: RemovalNumbers) {
     this.#numbers = numbers;
   }
 
-  /** Without those that are being removed. */
+  /** The sequences of the settled entries, except those of the removal in flight. */
   get seqs(): readonly number[] {
     return this.#seqs;
   }
@@ -46,11 +50,11 @@ export class SettledEntries {
   get isRemoving(): boolean {
     return this.#removing > 0;
   }
-  /** Until the next confirmation. */
+  /** Whether the broker has refused the removal too often. It is tried again after the member's next confirmation. */
   get isGivenUp(): boolean {
     return this.#refusals > this.#numbers.giveUpRetries;
   }
-  /** Whether some were confirmed during a broadcast. */
+  /** Whether the removal may be put off, because some of the entries were confirmed during a broadcast. */
   get isYielding(): boolean {
     return this.#yieldsUntil !== undefined;
   }
@@ -63,9 +67,9 @@ export class SettledEntries {
   }
 
   /**
-   * Whether to remove them now.
-   * @param hasCopies The member has other copies that it has not confirmed.
-   * @param mayYield A broadcast is under way, and no hand-off waits for this removal.
+   * Whether to remove the settled entries now.
+   * @param hasCopies The member has further copies that it has not confirmed.
+   * @param mayYield A broadcast is being delivered, and no hand-off waits for this removal.
    */
   isDue(now: number, window: number, hasCopies: boolean, mayYield: boolean): boolean {
     const { removalBatch, removalDelayMs, giveUpSpacingMs } = this.#numbers;
@@ -103,7 +107,10 @@ export class SettledEntries {
     return taken;
   }
 
-  /** `left`: those that may not be gone. */
+  /**
+   * Ends the removal in flight.
+   * @param left The entries that may still be in INBOX. They are removed again later.
+   */
   endRemoval(left: readonly number[]): void {
     this.#refusals = left.length === 0 ? 0 : this.#refusals + 1;
     this.#seqs = [...left, ...this.#seqs];

@@ -1,4 +1,7 @@
-/** Stores entries for rounds and catch-ups, and tells the reader what it stored, so that nothing has to be read back. */
+/**
+ * Stores the entries of rounds and catch-ups in INBOX, and passes them to the reader, which then need not read them
+ * back.
+ */
 import type { Clock, Entries, EntryToStore, HeldEntry, Journal } from '../ports.ts';
 import type { Stored } from '../reader/members.ts';
 import type { Tally } from '../tally.ts';
@@ -6,11 +9,11 @@ import type { OwedCounts } from './owed.ts';
 import { batchesOf, storeEntries, type ToStore } from './store-entries.ts';
 import type { StoredBefore } from './stored-before.ts';
 
-/** Tracks for which members entries are being stored, and whether several calls store entries of the same member. */
 interface Keyed {
   readonly key: string;
 }
 
+/** Tracks the writes to INBOX that are in flight, to find members for whom two writes overlap. */
 class ConcurrentStores {
   readonly #calls = new Map<string, { running: number; overlapped: boolean }>();
 
@@ -21,7 +24,7 @@ class ConcurrentStores {
     }
   }
 
-  /** Ends a call. Returns the members for whom no other call was running at any time during this one. */
+  /** Ends a write. Returns the members for whom no other write overlapped with it. */
   end(entries: readonly Keyed[]): ReadonlySet<string> {
     const alone = new Set<string>();
     for (const key of keysOf(entries)) {
@@ -37,14 +40,14 @@ class ConcurrentStores {
 const keysOf = (entries: readonly Keyed[]): Set<string> => new Set(entries.map(({ key }) => key));
 
 /**
- * Notices when somebody else has written to INBOX. Sequences have no gaps. If a batch does not directly follow the last
- * acknowledged one, something was stored in between: a late batch of an earlier daemon, a batch whose acknowledgement
- * was lost, or a foreign message.
+ * Detects writes to INBOX that this writer does not know of. Stream sequences have no gaps, so if a batch does not
+ * directly follow the last acknowledged one, something else was stored in between: a late batch of an earlier daemon, a
+ * batch whose acknowledgement was lost, or another process's message.
  */
 class ForeignWriteDetector {
   #last = 0;
 
-  /** Adds an acknowledged batch. Returns false if anything else was stored before it. */
+  /** Records an acknowledged batch. Returns false if anything was stored between the previous batch and this one. */
   isContiguous({ first, count }: { first: number; count: number }): boolean {
     const follows = first === this.#last + 1;
     this.#last = first + count - 1;
@@ -71,10 +74,13 @@ export class EntryWriter {
     this.#ports = ports;
   }
 
-  /** The entries that still have to be stored. Nobody may have told the reader about the others. */
+  /**
+   * Returns the entries that are not in INBOX yet. The reader is notified of the others, in case their earlier write
+   * never reached it.
+   */
   missing(entries: readonly EntryToStore[], before: StoredBefore): EntryToStore[] {
     const stored = new Set(entries.filter((entry) => before.has(entry)));
-    this.#tellUnlisted([...stored], true);
+    this.#notifyUnlisted([...stored], true);
     return entries.filter((entry) => !stored.has(entry));
   }
 
@@ -94,23 +100,24 @@ export class EntryWriter {
       const outcome = await this.#ports.entries.storeAll({ entries: batch });
       const alone = this.#storing.end(part);
       if (outcome.kind !== 'stored') {
-        this.#tellUnlisted(part, outcome.kind === 'duplicate');
+        this.#notifyUnlisted(part, outcome.kind === 'duplicate');
         return outcome;
       }
-      this.#tell(batch, outcome.lastSeq - batch.length + 1, alone);
+      this.#notifyStored(batch, outcome.lastSeq - batch.length + 1, alone);
       this.#count(part);
     }
     return { kind: 'stored' } as const;
   }
 
   /**
-   * Stores the entries one by one. Existing ones count as stored; those that the broker rejects are logged and dropped.
+   * Stores the entries one by one. An entry that already exists counts as stored. One that the broker rejects is logged
+   * and dropped.
    */
   async storeEach(entries: readonly EntryToStore[]) {
     this.#storing.begin(entries);
     const outcome = await storeEntries(this.#ports.entries, entries, this.#ports.batchSize);
     this.#storing.end(entries);
-    this.#tellUnlisted(entries, outcome.kind === 'stored');
+    this.#notifyUnlisted(entries, outcome.kind === 'stored');
     if (outcome.kind !== 'stored') return outcome;
     for (const { index, code } of outcome.refused) {
       const entry = entries[index];
@@ -122,17 +129,19 @@ export class EntryWriter {
     return { kind: 'stored' } as const;
   }
 
-  /** The sequences of these entries are unknown, so the reader has to search for them. */
-  #tellUnlisted(entries: readonly EntryToStore[], areStored: boolean): void {
+  /** Notifies the reader of entries whose INBOX sequences are unknown. The reader has to search INBOX for them. */
+  #notifyUnlisted(entries: readonly EntryToStore[], areStored: boolean): void {
     this.#ports.stored(areStored ? { unlisted: keysOf(entries) } : { uncertain: keysOf(entries) });
   }
 
   /**
-   * The reader continues after the highest entry that it was told of, and may purge what is settled below it. It must
-   * therefore be told of an entry only if no unknown entry of its member lies below. That is uncertain if a round and a
-   * catch-up store for the same member at the same time, or if somebody else has written to INBOX.
+   * Notifies the reader of a stored batch, with each entry's sequence.
+   *
+   * The reader continues after the highest entry that it knows, and may purge confirmed entries below that. So it may
+   * be given an entry only if it knows all earlier entries of that member. That is not certain if two writes for the
+   * member overlapped, or if another process has written to INBOX; the reader then has to search.
    */
-  #tell(batch: readonly ToStore[], firstSeq: number, alone: ReadonlySet<string>): void {
+  #notifyStored(batch: readonly ToStore[], firstSeq: number, alone: ReadonlySet<string>): void {
     const storedAt = this.#ports.clock.now().wallMs;
     const isContiguous = this.#gaps.isContiguous({ first: firstSeq, count: batch.length });
     const [entries, unlisted] = [[] as { key: string; held: HeldEntry }[], new Set<string>()];

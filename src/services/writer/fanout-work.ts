@@ -1,3 +1,6 @@
+/**
+ * The effects of `fanout.machine.ts`: buffers the posts of CHAT, and routes, stores and acknowledges them in rounds.
+ */
 import { BATCH_BYTES } from '../../domain/wire/batches.ts';
 import type {
   Clock,
@@ -30,12 +33,12 @@ export interface FanoutPorts extends RoutingPorts {
   readonly owed: OwedCounts;
   readonly quota: Quota;
   readonly settled: AdmissionPorts['settled'];
-  /** Resolves once every ACL row that existed at the call is in the index. */
+  /** Resolves once the routing index has every grant that was stored before the call. */
   readonly grantsIndexed: () => Promise<{ kind: 'told' } | Silent>;
 }
 
 const AUDIT_EVERY_MS = 5_000;
-/** Bytes of posts that are pulled ahead: the round that is being stored, and the next one. */
+/** How many bytes of posts the writer prefetches: enough for the round that is being stored, and the next one. */
 const BUFFER_BYTES = 2 * BATCH_BYTES;
 
 interface Round extends Routed {
@@ -43,14 +46,19 @@ interface Round extends Routed {
 }
 const EMPTY_ROUND: Round = { posts: [], entries: [], reports: [] };
 
-/** Posts that were delivered but not acknowledged, the highest sequence that was delivered, and the gaps below it. */
+/**
+ * What one serving period hands to the next: the posts that the writer has received but not acknowledged, the highest
+ * sequence that it has received, and the ranges below that which never arrived.
+ */
 export interface Unsettled {
   readonly posts: readonly DeliveredPost[];
   readonly position: number;
   readonly gaps: readonly Gap[];
 }
 
-/** `waiting`: further posts wait. `lost`: the pull has ended. */
+/**
+ * How the machine is notified: `waiting` when more posts have arrived, and `lost` when the pull from CHAT has ended.
+ */
 export interface FanoutListener {
   waiting(count: number): void;
   lost(why: string): void;
@@ -60,16 +68,21 @@ export class FanoutWork {
   readonly #ports: FanoutPorts;
   #buffer: DeliveredPost[] = [];
   #round: Round = EMPTY_ROUND;
-  /** Calls of `route` so far. */
+  /** Counts the calls of `route`, so that a call can notice that a later one has overtaken it. */
   #routeCalls = 0;
   #next: Round | undefined;
-  /** The last round had company, and what waits behind it does not fill a batch. */
+  /**
+   * Whether to gather more posts before the next round: posts arrive close together, but are too few to fill a batch.
+   */
   #shouldLinger = false;
   /** Highest sequence that was delivered to the writer's durable consumer, by this daemon or an earlier one. */
   #position = 0;
-  /** Posts above this sequence were never routed, by this daemon or an earlier one. It is known while posts are pulled. */
+  /** No daemon has routed a post above this sequence. The value is valid only while the writer pulls posts. */
   #routedTo = 0;
-  /** Mentions in posts up to here can be resolved: the index has every ACL row that existed before them. */
+  /**
+   * Mentions can be resolved in posts up to this sequence, because the routing index has every grant that is older than
+   * them.
+   */
   #grantsKnownTo = 0;
   readonly #storedBefore = new StoredBefore();
   /** Why the last `readStoredEntries` failed. */
@@ -78,9 +91,9 @@ export class FanoutWork {
   readonly #settleWaiters: { seq: number; wake: () => void }[] = [];
   #auditedAt = 0;
   readonly #losses: RetentionLosses;
-  /** Rounds that were started since the last one was settled. */
+  /** How many rounds were started since the last successful one. More than one means that the writer is retrying. */
   #attempts = 0;
-  /** The machine, while posts are pulled for it. */
+  /** The machine's listener. It is set only while the writer pulls posts. */
   #listener: FanoutListener | undefined;
 
   constructor(ports: FanoutPorts, before: Unsettled = { posts: [], position: 0, gaps: [] }) {
@@ -90,23 +103,32 @@ export class FanoutWork {
     this.#losses = new RetentionLosses(ports, before.gaps);
   }
 
-  /** What the next serving period takes over. It reads early posts again by itself, so they are left out. */
+  /**
+   * The state that the next serving period takes over. It leaves out posts that were read from CHAT before their
+   * delivery (`early-posts.ts`), which the next period reads again.
+   */
   unsettled(): Unsettled {
     const posts = this.#buffer.filter(({ seq }) => !this.#early.has(seq));
     return { posts, position: this.#position, gaps: [...this.#losses.gaps] };
   }
 
-  /** Highest sequence that was delivered. Later posts are routed with the current index, so a join catches up to it. */
+  /**
+   * The highest sequence that the writer has received. Later posts are routed with the current memberships, so a new
+   * member's catch-up has to cover the posts only up to here.
+   */
   get position(): number {
     return this.#position;
   }
 
-  /** Every post up to this sequence is settled. */
+  /** The sequence up to which the writer has fanned out and acknowledged every post. */
   get floor(): number {
     return this.#buffer.reduce((floor, { seq }) => Math.min(floor, seq - 1), this.#position);
   }
 
-  /** Finds out which entries of unacknowledged posts exist already. */
+  /**
+   * Reads which entries of unacknowledged posts are already in INBOX, so that a repeated round does not store them
+   * twice.
+   */
   async readStoredEntries(): Promise<void> {
     const read = await this.#storedBefore.readRounds(this.#ports);
     this.#readFailure = read.kind === 'silent' ? read : undefined;
@@ -140,8 +162,9 @@ export class FanoutWork {
   }
 
   /**
-   * Drops the posts that another daemon copied while this one was frozen: the consumer's floor has passed them, and CHAT
-   * still has them. A post that retention removed is passed as well, but was perhaps never copied.
+   * Drops buffered posts that another daemon fanned out while this one was frozen. They are those at or below the
+   * consumer's ack floor that CHAT still has. The floor also passes a post that retention has removed, but that post
+   * may never have been fanned out, so it stays in the buffer.
    */
   async #dropCopied(floor: number): Promise<{ kind: 'read' } | Silent> {
     const passed = this.#buffer.map(({ seq }) => seq).filter((seq) => seq <= floor);
@@ -152,7 +175,10 @@ export class FanoutWork {
     return read;
   }
 
-  /** Where to start the consumer if no floor was stored: no member is entitled to posts up to its join cursor. */
+  /**
+   * Where the writer's consumer starts if no ack floor was stored: at the earliest join, since no member gets older
+   * posts.
+   */
   #smallestJoin(): number {
     let smallest = Number.POSITIVE_INFINITY;
     for (const { row } of this.#ports.index.memberships()) smallest = Math.min(smallest, row.joinCursor);
@@ -169,13 +195,13 @@ export class FanoutWork {
     const pull = posts.pull({
       post: (post) => {
         if (this.#early.absorb(posts, post)) return;
-        // Its ack deadline has passed while it waits here. The receipt of the first delivery is still valid.
+        // This is a redelivery of a post that is still in the buffer. Acknowledging the first delivery is enough.
         if (post.seq <= this.#position && this.#buffer.some((each) => isSame(each, post))) return;
         this.#advanceTo(post.seq);
         this.#buffer.push(post);
         listener.waiting(1);
       },
-      room: () => this.#room(),
+      room: () => this.#freeCapacity(),
       lost: (why) => {
         stopped();
         listener.lost(why);
@@ -189,8 +215,8 @@ export class FanoutWork {
     };
   }
 
-  /** How many posts fit into the buffer, even if each is as large as the broker accepts. */
-  #room(): number {
+  /** How many more posts fit into the buffer, even if each has the largest size that the broker accepts. */
+  #freeCapacity(): number {
     const bytes = this.#buffer.reduce((sum, { data }) => sum + data.length, 0);
     return Math.ceil((BUFFER_BYTES - bytes) / this.#ports.maxPayload());
   }
@@ -201,15 +227,18 @@ export class FanoutWork {
   }
 
   /**
-   * Number of waiting posts if the last attempt to copy them failed; 0 while copying works. Undefined while no posts
-   * are pulled: nobody knows how many wait then.
+   * How many posts are stuck in the buffer because their last round failed; 0 while rounds succeed. Undefined while the
+   * writer pulls no posts, because the number is unknown then.
    */
   get uncopied(): number | undefined {
     if (this.#listener === undefined) return undefined;
     return this.#attempts > 1 ? this.#buffer.length : 0;
   }
 
-  /** Whether to wait a moment before the next round; at most once for each. A post that comes alone never waits. */
+  /**
+   * Whether the writer should gather more posts before the next round. Each round is deferred at most once, and a
+   * single post never waits.
+   */
   defers(): boolean {
     if (!this.#shouldLinger) return false;
     this.#shouldLinger = false;
@@ -218,16 +247,16 @@ export class FanoutWork {
   }
 
   /**
-   * Takes the next posts, as many as fit into one batch, and decides who gets an entry. A post may arrive before the
-   * grant of an agent that it mentions, even if the grant was written first. Such a post waits until the index has
-   * every grant that existed before it.
+   * Builds the next round: takes as many buffered posts as fit into one batch, and decides which members get an entry.
+   * A post can arrive before the writer has seen the grant of an agent that it mentions, although the grant was stored
+   * first. Such a post waits until the routing index has every older grant.
    */
   async route(): Promise<{ posts: number; entries: number } | undefined | Silent> {
     const call = ++this.#routeCalls;
     const sinceAudit = this.#ports.clock.now().monotonicMs - this.#auditedAt;
     if (this.#losses.gaps.size > 0 || this.#ports.invalid.isUnsaved || sinceAudit >= AUDIT_EVERY_MS) await this.audit();
     else await this.#ports.shortfalls.flush();
-    // Without an answer, the quota is the one that was read last.
+    // If this read gets no answer, the quota that was read last still applies.
     if (this.#buffer.length > 0) await this.#ports.quota.read();
     if (this.#buffer.length > 0) this.#attempts++;
     this.#wakeWaiters();
@@ -245,7 +274,7 @@ export class FanoutWork {
       if (read.kind === 'silent') return read;
     }
     if (ready === undefined) return undefined;
-    // The pull was lost while this call waited, and a later call has begun a round, which is perhaps being stored.
+    // The pull was lost while this call waited, and a later call has begun a round. That round must not be replaced.
     if (call !== this.#routeCalls) return { kind: 'silent', why: 'a later round was begun' };
     this.#round = ready;
     return { posts: ready.posts.length, entries: ready.entries.length };
@@ -259,8 +288,9 @@ export class FanoutWork {
   }
 
   /**
-   * The next round, starting here in the buffer. It ends before the first post whose mentions cannot be resolved yet.
-   * There is none while the senders of a member at its quota have to be counted.
+   * Builds a round from the buffered posts, starting at the index `from`. The round ends before the first post whose
+   * mentions cannot be resolved yet. Undefined if it would be empty, or if the senders of a member at its quota have to
+   * be counted first.
    */
   #buildRound(from: number, admission: Admission): Round | undefined {
     const posts: DeliveredPost[] = [];
@@ -286,7 +316,9 @@ export class FanoutWork {
     return routePost(this.#ports, post, this.#grantsKnownTo, check);
   }
 
-  /** Cancels those of these direct posts that were never routed, and returns their sequences once that is stored. */
+  /**
+   * Cancels the given direct posts that are not routed yet. Returns their sequences once the cancellation is stored.
+   */
   async cancel(prints: readonly PostPrint[]): Promise<ReadonlySet<number> | 'silent'> {
     const { cancelled, posts } = this.#ports;
     if (this.#listener === undefined) return new Set();
@@ -308,8 +340,8 @@ export class FanoutWork {
   }
 
   /**
-   * How many of these members, for whom the post is meant, get no entry because of their quota.
-   * @param wait Waits for a post that the writer has not passed yet, but not for long.
+   * Counts the recipients of the post `seq` that get no entry for it because they are at their quota.
+   * @param wait Waits, with a time limit, until the writer has fanned out the post.
    */
   async overQuota(
     seq: number,
@@ -324,8 +356,9 @@ export class FanoutWork {
   }
 
   /**
-   * The entries of these posts for one member that joined later. Bytes and ids are the same as if a round had made them.
-   * @param before Those that the member has already.
+   * Builds the entries of a catch-up: those of `posts` for the one member that has just joined. They have the same
+   * bytes and ids as the entries that a round would build.
+   * @param before The entries that the member already has.
    */
   async entriesFor(posts: readonly StoredPost[], only: string, before: StoredBefore): Promise<EntryToStore[] | Silent> {
     for (;;) {
@@ -346,15 +379,16 @@ export class FanoutWork {
     const storing = this.#ports.entryWriter.storeAll(
       this.#ports.entryWriter.missing(this.#round.entries, this.#storedBefore),
     );
-    // Route the next round while the broker stores this one. Its posts are already at or below `position`: if somebody
-    // joins meanwhile, the catch-up copies them; if somebody leaves, the reader removes their entries.
+    // Route the next round while the broker stores this one. A join or leave meanwhile is safe, because the next
+    // round's posts are at or below `position`: a join's catch-up covers them, and after a leave the reader removes
+    // their entries.
     this.#next = this.#buildRound(this.#round.posts.length, this.#admission(this.#storedBefore, this.#round.entries));
     return storing;
   }
 
   /**
-   * Stores the round entry by entry. Existing ones count as stored; those that the broker rejects are logged and
-   * dropped.
+   * Stores the round entry by entry. An entry that already exists counts as stored. One that the broker rejects is
+   * logged and dropped.
    */
   async storeEach() {
     return this.#ports.entryWriter.storeEach(this.#ports.entryWriter.missing(this.#round.entries, this.#storedBefore));
@@ -364,15 +398,17 @@ export class FanoutWork {
   async settle(): Promise<{ type: 'posts.settled'; posts: number }> {
     const { posts, entries, reports } = this.#round;
     for (const report of reports) report.emit();
-    // They need not be the first ones: `audit` may have found earlier posts while the round was stored.
+    // The round's posts need not be first in the buffer: `audit` may have added earlier posts while the round was
+    // stored.
     const settled = new Set(posts);
     this.#buffer = this.#buffer.filter((post) => !settled.has(post));
     this.#ports.posts.settle({ posts: this.#early.settle(posts) });
     const waiting = this.#buffer.length;
     const isSmall = Math.max(entries.length, (waiting * entries.length) / posts.length) < this.#ports.batchSize / 2;
-    // A reply and the next question overlap although their senders wait for each other, and gathering would save one entry.
+    // Two posts with one recipient each are not worth gathering. They are often a reply and the next question, and the
+    // wait would delay both senders to save one write.
     const isCrowded = posts.length + waiting > (entries.length > posts.length ? 1 : 2);
-    this.#shouldLinger = entries.length > 0 && isCrowded && isSmall && this.#room() > 0;
+    this.#shouldLinger = entries.length > 0 && isCrowded && isSmall && this.#freeCapacity() > 0;
     this.#round = EMPTY_ROUND;
     this.#attempts = 0;
     this.#ports.tally.add('posts.settled', '', posts.length);
@@ -381,8 +417,8 @@ export class FanoutWork {
   }
 
   /**
-   * Takes over posts that the broker delivered but that never arrived here, and reports those that it can never
-   * deliver. Also stores the consumer's floor separately, in case somebody deletes the consumer.
+   * Fetches posts that the broker counts as delivered but that never reached this daemon, and reports posts that were
+   * removed before their fan-out. Also saves the consumer's ack floor in a row, in case the consumer is deleted.
    */
   async audit(): Promise<{ kind: 'looked' } | Silent> {
     const { posts, clock } = this.#ports;
@@ -404,7 +440,7 @@ export class FanoutWork {
     return { kind: 'looked' };
   }
 
-  /** Resolves when the writer has settled every post up to this sequence, or fails to copy posts. */
+  /** Resolves when the writer has fanned out every post up to `seq`, or as soon as its rounds fail. */
   settledTo(seq: number): Promise<void> {
     return new Promise((wake) => {
       this.#settleWaiters.push({ seq, wake });
@@ -425,6 +461,9 @@ export class FanoutWork {
   }
 }
 
-/** The sequence alone is not enough: after the broker lost the end of CHAT, it assigns the same sequences again. */
+/**
+ * Whether two posts are the same. It compares their bytes too, because a broker that has lost the latest posts of CHAT
+ * reuses their sequences.
+ */
 const isSame = (one: StoredPost, other: StoredPost): boolean =>
   one.seq === other.seq && Buffer.compare(one.data, other.data) === 0;

@@ -1,4 +1,4 @@
-/** Turns one post into the entries of those who are entitled to it. */
+/** Routes one post: builds an entry for each member that is entitled to it. */
 import { createHash } from 'node:crypto';
 import { directChannel } from '../../domain/client/direct.ts';
 import { INLINE_BYTES } from '../../domain/wire/body.ts';
@@ -20,18 +20,18 @@ export interface RoutingPorts {
   readonly cancelled: CancelledPosts;
   readonly journal: Journal;
   readonly tally: Tally;
-  /** Of the store (`src/domain/wire/format.ts`). */
+  /** The version of the store's format (`src/domain/wire/format.ts`). */
   format(): number;
   /** Largest message that the broker accepts, in bytes. */
   maxPayload(): number;
 }
 
 /**
- * Something to count or log about a post. It is reported only when the round is settled, so that a repeated round or a
- * catch-up does not report it again.
+ * A metric or log line about a post. It is emitted only once the round has succeeded, so that a repeated round or a
+ * catch-up does not emit it twice.
  */
 export interface DeferredReport {
-  /** The member concerned, if it is about a single entry. */
+  /** The member's key, if the report is about one member's entry. */
   readonly key?: string;
   emit(): void;
 }
@@ -41,8 +41,9 @@ export interface Routed {
 }
 
 /**
- * Undefined if the post mentions somebody, and is above `grantsKnownTo`: the index may lack grants that existed before it.
- * @param check Why the member's quota has no room for the entry, if so.
+ * Returns the post's entries. Returns undefined if the post mentions an agent and its sequence is above
+ * `grantsKnownTo`, because the routing index may still lack that agent's grant.
+ * @param check Returns why the member's quota refuses the entry, or undefined if the entry fits.
  */
 export function routePost(
   ports: RoutingPorts,
@@ -80,7 +81,7 @@ export function routePost(
   const entries: SentEntry[] = [];
   const isCancelled = ports.cancelled.isSkipped(post);
   for (const target of route.targets) {
-    // Other members of the recipient's channel keep the post, as they do after a later cancel.
+    // A cancel removes a direct post only for its recipient. Other members of that channel still get it.
     if (isCancelled && channel === directChannel(target.member.actor)) continue;
     const entry = entryFor(target);
     const excess = check(entry);
@@ -101,7 +102,10 @@ type Body = Pick<EntryToStore, 'entry' | 'data' | 'post'>;
 
 export const sha256 = (data: string | Uint8Array): string => createHash('sha256').update(data).digest('base64url');
 
-/** Makes the entries of one post. They share what is the same for several members. */
+/**
+ * Returns a function that builds the post's entry for one member. Entries with equal content share their bytes in
+ * memory.
+ */
 export function entriesOf({
   seq,
   data,
@@ -111,7 +115,7 @@ export function entriesOf({
   seq: number;
   data: Uint8Array;
   message: Message;
-  /** Every entry carries the post, however large it is. */
+  /** If true, each entry contains the whole post. Otherwise the entries of a large post refer to one shared body. */
   isInline?: boolean;
 }): (target: Target) => SentEntry {
   const { channel, id, from } = message;
@@ -123,7 +127,7 @@ export function entriesOf({
     let body = bodies.get(form);
     if (body === undefined) {
       const entry = { channel, seq, reason, generation };
-      // The reader keeps the post. Without a copy, it would keep the whole buffer that it was received in.
+      // The bytes are copied because the reader holds on to them: a view would keep the whole network buffer in memory.
       body = { entry, data: encodeEntry(data, entry), post: new Uint8Array(data) };
       bodies.set(form, body);
     }
