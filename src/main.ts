@@ -2,6 +2,7 @@
 
 import { type Actor, type AnyActorRef, createActor } from 'xstate';
 import { KnownServers } from './domain/daemon/known-servers.ts';
+import { plainCopy } from './domain/plain-copy.ts';
 import { daemonExhibit } from './inspector/daemon-exhibit.ts';
 import type { Exhibit } from './inspector/metrics.ts';
 import { nestedSystemMachine, systemMachine } from './machines/daemon/system.machine.ts';
@@ -82,7 +83,7 @@ export function createDaemon(options: DaemonOptions): DeliveryDaemon {
   const { nesting, inspect } = options;
 
   // Credential, broker and connection, and the renewal of the credential.
-  const start = new Start({ ...options, space, numbers, clock, broker: nesting?.broker });
+  const start = new Start({ ...plainCopy(options), space, numbers, clock, broker: nesting?.broker });
   const renewal = new CredentialRenewal({ ...setting, start });
   // Writer, reader and registry work in serving periods, and only while the fence says that the lease holds.
   const fence = new Fence({ clock, fenceMs: numbers.leaseFenceMs });

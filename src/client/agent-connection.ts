@@ -9,7 +9,7 @@ import { isCluster } from '../domain/servers.ts';
 import { connectionMachine } from '../machines/client/connection.machine.ts';
 import { ask, listen } from '../services/bind-effects.ts';
 import type { Credential } from '../services/credential.ts';
-import { authenticatorOf, connectLasting } from '../services/nats/connection/connect.ts';
+import { authenticatorOf, connectLasting, REFUSALS } from '../services/nats/connection/connect.ts';
 import { watchOf } from '../services/nats/connection/connection-watch.ts';
 import { dialError } from '../services/nats/connection/dial-error.ts';
 import { ELECTIONS_MS } from '../services/nats/connection/elections.ts';
@@ -17,6 +17,7 @@ import { GatedBroker } from '../services/nats/connection/gated-broker.ts';
 import { NO_DRIVER_PINGS, type Traffic, watchTraffic } from '../services/nats/connection/traffic.ts';
 import type { Silent } from '../services/ports.ts';
 import { type CredentialSource, Credentials } from './credentials.ts';
+import { RenewalWait } from './renewal-wait.ts';
 
 export interface AgentConnectionOptions extends CredentialSource {
   readonly url: string;
@@ -27,9 +28,6 @@ export interface AgentConnectionOptions extends CredentialSource {
 }
 
 export const REFUSED = 'the broker refuses the credential: the agent was retired or rotated, or its grant was narrowed';
-
-/** A narrowed grant revokes the credential before it writes the next one. So many refusals take at least 15 s. */
-const REFUSALS_UNTIL_RENEWED = 60;
 
 export type Connection = ActorRefFrom<typeof connectionMachine>;
 
@@ -43,13 +41,17 @@ export class AgentConnection {
   /** Undefined in open mode. */
   readonly credentials: Credentials | undefined;
   readonly #traffic: Traffic;
+  /** Undefined if the credential cannot change. */
+  readonly #renewalWait: RenewalWait | undefined;
   #actor!: Connection;
 
   private constructor(
     connection: NatsConnection,
     { url, credential, timeoutMs }: AgentConnectionOptions,
     credentials?: Credentials,
+    renewalWait?: RenewalWait,
   ) {
+    this.#renewalWait = renewalWait;
     this.credentials = credentials;
     this.connection = connection;
     this.patienceMs = isCluster(url) ? ELECTIONS_MS : 0;
@@ -64,20 +66,19 @@ export class AgentConnection {
     // Starts to follow the connection, so that `isUp` misses nothing.
     watchOf(connection);
     this.#traffic = watchTraffic(connection);
+    renewalWait?.follow(connection);
   }
 
   /** @throws Plane3Error `broker.unreachable`, `credential.refused` or `tls.untrusted`, with the URL and the reason. */
   static async open(options: AgentConnectionOptions): Promise<AgentConnection> {
-    const { credential, reread } = options;
+    const { credential } = options;
     const credentials = credential && new Credentials(credential, options);
     const authenticator = credentials && authenticatorOf(() => credentials.show());
+    const renewalWait = credentials?.mayChange ? new RenewalWait(credentials) : undefined;
     try {
       const more = { ...NO_DRIVER_PINGS, ...(authenticator && { authenticator }) };
-      return new AgentConnection(
-        await connectLasting(options, more, reread && REFUSALS_UNTIL_RENEWED),
-        options,
-        credentials,
-      );
+      const connection = await connectLasting(options, more, REFUSALS, () => renewalWait?.isPatient === true);
+      return new AgentConnection(connection, options, credentials, renewalWait);
     } catch (error) {
       throw dialError(options.url, error);
     }
@@ -94,7 +95,6 @@ export class AgentConnection {
             lost: () => tell({ type: 'socket.lost' }),
             reconnected: () => tell({ type: 'socket.reconnected' }),
             closed: (reason) => tell({ type: 'socket.closed', reason: this.causeOf(reason) }),
-            error: () => void this.credentials?.read(),
           });
           return {
             stop: async () => {
@@ -160,7 +160,7 @@ export class AgentConnection {
 
   /** Why the connection is down or closed, if more is known than this. */
   causeOf(reason: string): string {
-    return watchOf(this.connection).isRefused() ? REFUSED : reason;
+    return watchOf(this.connection).isRefused() ? REFUSED : (this.#renewalWait?.refusal?.message ?? reason);
   }
 
   isUp(): boolean {
@@ -171,6 +171,15 @@ export class AgentConnection {
   async flush(): Promise<boolean> {
     const { timeoutMs } = this.broker;
     return (await this.#traffic.ping(timeoutMs, timeoutMs)) === 'answered';
+  }
+
+  /** As `flush`, but it waits for a broker that pauses. False once the connection is down, or was dropped as dead. */
+  async flushWhileUp(): Promise<boolean> {
+    if (!this.isUp()) return false;
+    return this.connection.flush().then(
+      () => true,
+      () => false,
+    );
   }
 
   async close(): Promise<void> {

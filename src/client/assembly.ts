@@ -217,7 +217,7 @@ function askingParts(shared: Shared, { direct }: PostingParts): AskingParts {
 
 function readingParts(options: Connected, shared: Shared, others: PostingParts & AskingParts): ReadingParts {
   const { daemon, lookups, rows, principal, journal, tally } = shared;
-  const { replies, listeners, taken } = others;
+  const { entrance, replies, listeners, taken } = others;
   const { preferDurableMs = 0, remembered = REMEMBERED, onStanding } = options;
   const copies = shared.open ? undefined : new OwnCopies(shared);
   const queue = new LiveQueue({
@@ -250,10 +250,11 @@ function readingParts(options: Connected, shared: Shared, others: PostingParts &
       return taken.has(message, isCopy);
     },
     park: async ({ copySeq, seq }, note, signal) => {
-      const { parked } = await daemon.ask('parkPost', { copySeq, seq, ...note }, { signal });
+      const { parked } = await daemon.askWhileClosing('parkPost', { copySeq, seq, ...note }, { signal });
       return parked;
     },
     beforePark: (post, { exitCode }, signal) => replies.tellParked(post, { exitCode, signal }),
+    beforeClose: (attempt) => entrance.enter({ channel: undefined }, attempt),
     patience: shared.patience,
   });
   const memberships: Memberships = new Memberships({

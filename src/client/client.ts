@@ -16,6 +16,7 @@
 import { toPromise } from 'xstate';
 import { type Grant, readGrant } from '../domain/client/agent-identity.ts';
 import { type Member, parseChannel } from '../domain/names.ts';
+import { plainCopy } from '../domain/plain-copy.ts';
 import type { Message } from '../domain/wire/message.ts';
 import type { Journal } from '../services/ports.ts';
 import type { Tally } from '../services/tally.ts';
@@ -107,7 +108,7 @@ export interface PageOptions extends Abortable {
  *   `credential.refused`, `tls.untrusted`, `client.no-durable`.
  */
 export async function connectAgent(options: AgentOptions): Promise<Agent> {
-  const agent = new Agent(await connect(options));
+  const agent = new Agent(await connect(plainCopy(options)));
   try {
     await orAborted(agent.bind(), options.signal);
   } catch (error) {
@@ -265,8 +266,8 @@ export class Agent implements AsyncDisposable {
    * `after` may be any sequence.
    * @throws as `history`.
    */
-  thread(channel: string, id: string, { signal, ...page }: Omit<PageOptions, 'limit'> = {}): Promise<ThreadPage> {
-    return this.#parts.daemon.ask('readThread', { channel: parseChannel(channel), id, ...page }, { signal });
+  thread(channel: string, id: string, { signal, after }: Omit<PageOptions, 'limit'> = {}): Promise<ThreadPage> {
+    return this.#parts.daemon.ask('readThread', { channel: parseChannel(channel), id, after }, { signal });
   }
 
   /** @internal All pages of `thread`, read together with those of other calls. */
@@ -340,14 +341,14 @@ export class Agent implements AsyncDisposable {
    * nor their attempts.
    * @throws Plane3Error `rail.silent` without a daemon, `rail.refused` by one of an earlier version, `client.closed`.
    */
-  async peek({ signal, ...page }: PageOptions = {}): Promise<PendingPage> {
+  async peek({ signal, after, limit }: PageOptions = {}): Promise<PendingPage> {
     await abortably(signal, () => this.#parts.taken.confirm());
-    return this.#parts.daemon.ask('peekPending', page, { signal });
+    return this.#parts.daemon.ask('peekPending', { after, limit }, { signal });
   }
 
   /** A page of the parked posts, in the order in which they were parked. Arguments and errors are those of `peek`. */
-  parked({ signal, ...page }: PageOptions = {}): Promise<ParkedPage> {
-    return this.#parts.daemon.ask('listParked', page, { signal });
+  parked({ signal, after, limit }: PageOptions = {}): Promise<ParkedPage> {
+    return this.#parts.daemon.ask('listParked', { after, limit }, { signal });
   }
 
   /** Makes a parked post pending again, behind the others. False if it is no longer parked. @throws as `peek`. */
@@ -404,7 +405,7 @@ export class Agent implements AsyncDisposable {
 
   /**
    * Disconnects. Unconfirmed copies go back to the broker; memberships remain. A running `work()` is stopped first, and posts
-   * the results that it has. Each post, question and reply that was called before gets its first attempt. Posts and
+   * the results that it has. Each post, question, reply and park that was called before gets its first attempt. Posts and
    * replies wait up to 30 s for a lost connection. Then open questions, other requests and joins fail with `client.closed`.
    */
   async close(): Promise<void> {

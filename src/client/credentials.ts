@@ -1,9 +1,10 @@
 /** The credential of an agent, which may change while it runs. */
+import { Plane3Error } from '../domain/errors/catalogue.ts';
 import type { Credential } from '../services/credential.ts';
 import { onAbort } from './abort.ts';
 
 export interface CredentialSource {
-  /** Reads the credential anew. Undefined if it cannot change. */
+  /** Reads the credential anew. Undefined if it cannot change. With `manager.no-keys` it says that none will follow. */
   readonly reread?: () => Promise<Credential | undefined>;
   /** Timeout of a request, in milliseconds. */
   readonly timeoutMs: number;
@@ -12,6 +13,8 @@ export interface CredentialSource {
 export class Credentials {
   /** What the broker was last shown. */
   shown: Credential;
+  /** The source has said that it has no further credential for this agent. */
+  isLast = false;
   /** With the number of the read that gave it. */
   #newest: { readonly credential: Credential; readonly read: number };
   #reads = 0;
@@ -51,7 +54,11 @@ export class Credentials {
   /** A read counts for nothing if it fails, gives the credential of another agent, or was overtaken by a later one. */
   async read(): Promise<void> {
     const read = ++this.#reads;
-    const credential = await this.#source.reread?.().catch(() => undefined);
+    this.isLast = false;
+    const credential = await this.#source.reread?.().catch((error: unknown) => {
+      this.isLast = error instanceof Plane3Error && error.is('manager.no-keys');
+      return undefined;
+    });
     if (credential?.publicKey === this.shown.publicKey && read > this.#newest.read) this.#newest = { credential, read };
   }
 

@@ -2,6 +2,7 @@
 import { readManagerNumbers, readNumbers } from '../domain/config.ts';
 import { Plane3Error } from '../domain/errors/catalogue.ts';
 import { parseSpace } from '../domain/names.ts';
+import { plainCopy } from '../domain/plain-copy.ts';
 import { parseServers } from '../domain/servers.ts';
 import type { Inspect } from '../services/bind-effects.ts';
 import { brokerOf } from '../services/local/broker-address.ts';
@@ -66,7 +67,7 @@ export function readHostSetting(options: HostOptions): HostSetting {
   const space = options.space === undefined ? defaultSpace(root) : parseSpace(options.space);
   if (readSettings(root)?.mode === 'open') throw new Plane3Error('mesh.open', { space });
   const journal = guardedJournal(options.journal ?? openJournal({ process: 'manager', level: 'silent' }));
-  const setting = { ...options, root, space, standby, env, journal };
+  const setting = { ...plainCopy(options), root, space, standby, env, journal };
   currentBroker(setting);
   return setting;
 }
@@ -75,5 +76,5 @@ export function readHostSetting(options: HostOptions): HostSetting {
 export function currentBroker({ root, space, url, tls }: HostSetting): Broker {
   const known = url === undefined ? brokerOf({ root, space }) : { url, tls: trustOf(root, readSettings(root)) };
   const needsTls = known.tls !== undefined || tls !== undefined;
-  return { url: known.url, ...(needsTls && { tls: { ...known.tls, ...tls } }) };
+  return { url: known.url, ...(needsTls && { tls: { ...known.tls, ...plainCopy(tls) } }) };
 }

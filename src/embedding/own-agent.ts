@@ -6,8 +6,10 @@ import { type Grant, readGrant } from '../domain/client/agent-identity.ts';
 import { isDirectCredential, withDirect } from '../domain/client/direct.ts';
 import { Plane3Error } from '../domain/errors/catalogue.ts';
 import type { ManagerArgs } from '../domain/manager/manager-rail.ts';
-import { checked, type Patterns } from '../manager/agents.ts';
+import { plainCopy } from '../domain/plain-copy.ts';
+import { checked, fieldsOf, type Patterns } from '../manager/agents.ts';
 import type { AgentWork } from '../manager/manager-work.ts';
+import { readCreds } from '../services/credential.ts';
 import { type AgentFile, agentFile } from '../services/local/agent-files.ts';
 import { readIfThere } from '../services/local/files.ts';
 import { agentCredsPath } from '../services/local/mint.ts';
@@ -29,7 +31,7 @@ export async function ownAgent(
   grant?: Patterns,
   options?: OwnAgentOptions,
 ): Promise<Agent> {
-  const wanted = checked('provision', { ...grant, name, read: grant?.read ?? [], post: grant?.post ?? [] });
+  const wanted = checked('provision', { ...fieldsOf(grant), name });
   const principal = `${wanted.owner ?? 'local'}.${name}`;
   const path = agentCredsPath(setting, principal);
   const look = () => callManager(host, (agents) => findOrAdd(agents, { wanted, principal, path }), options);
@@ -42,15 +44,23 @@ export async function ownAgent(
   if (grant !== undefined && found !== 'added') mustHaveGrant(found, wanted, setting.space);
   // A manager that connects no agent does not load the client.
   const { connectAgent } = await import('../client/client.ts');
-  return connectAgent({ ...options, ...currentBroker(setting), creds: keptCreds(setting, principal) });
+  return connectAgent({ ...plainCopy(options), ...currentBroker(setting), creds: keptCreds(setting, principal) });
 }
 
-/** The file follows the agent's grants, and goes with its retirement. @throws Plane3Error `manager.no-keys` */
+/**
+ * Reads an agent's file, which follows its grants. The function throws Plane3Error `manager.no-keys` once the file has gone
+ * with a retirement, or holds another key. A client whose credential is refused then ends at once.
+ */
 export function keptCreds(workspace: { root: string; space: string }, principal: string): () => string {
   const path = agentCredsPath(workspace, principal);
-  const first = readIfThere(path);
-  if (first === undefined) throw new Plane3Error('manager.no-keys', { principal, path });
-  return () => readIfThere(path) ?? first;
+  let firstKey: string | undefined;
+  return () => {
+    const text = readIfThere(path);
+    const key = text === undefined ? undefined : readCreds(text, path).publicKey;
+    firstKey ??= key;
+    if (text === undefined || key !== firstKey) throw new Plane3Error('manager.no-keys', { principal, path });
+    return text;
+  };
 }
 
 /** @returns An error for what may pass in a moment. */

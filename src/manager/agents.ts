@@ -53,9 +53,9 @@ export async function addAgent(
 ): Promise<IssuedAgent> {
   const { root, ports, connection } = station;
   const { owner = 'local', ...request } = checked('provision', {
-    ...asked,
-    read: asked.read ?? [],
-    post: asked.post ?? [],
+    ...fieldsOf(asked),
+    name: asked.name,
+    owner: asked.owner,
   });
   const workspace = { root, space: ports.space };
   by ??= { managerInstance: (await managerIdentity(workspace)).instance, processEpoch: 0 };
@@ -241,6 +241,14 @@ export async function listAgents({ connection, ports }: Station, listing?: Listi
   ports.lost?.throwIfAborted();
   return readRoster({ connection, space: ports.space }, listing);
 }
+
+/** A grant with its defaults. Those of its fields that are getters of a class are read too, and unknown ones stay to be refused. */
+export const fieldsOf = (grant?: Patterns): Patterns => ({
+  ...grant,
+  read: grant?.read ?? [],
+  post: grant?.post ?? [],
+  direct: grant?.direct,
+});
 
 export const checked = <O extends 'provision' | 'grant' | 'retire'>(op: O, args: object): ManagerArgs<O> =>
   readManagerRequest('', { op, args }).args;

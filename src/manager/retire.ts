@@ -8,6 +8,7 @@ import { readIdentity } from '../domain/client/agent-identity.ts';
 import { Plane3Error } from '../domain/errors/catalogue.ts';
 import { headKey, headSchema, type LedgerRow, type LifecycleHead } from '../domain/manager/auth-rows.ts';
 import { AGENT_FAMILY } from '../domain/manager/eviction.ts';
+import { plainCopy } from '../domain/plain-copy.ts';
 import type { RetirementInput, RetirementOutcome } from '../machines/manager/retirement.machine.ts';
 import { connectedAs, type Ledger, revokeAndDisconnect, unknownAmong } from '../services/keys/unknown-credentials.ts';
 import { agentFile } from '../services/local/agent-files.ts';
@@ -44,7 +45,7 @@ export function retireBy(
   asked: Omit<RetirementInput, 'opId' | 'by'>,
   cancel: Cancellable = {},
 ): Promise<Retired> {
-  const input = { ...asked, opId: randomBytes(12).toString('hex'), by: ports.principal };
+  const input = { ...plainCopy(asked), opId: randomBytes(12).toString('hex'), by: ports.principal };
   const { keyring } = ports;
   if (keyring === undefined) return run(input);
   return retireWithKeys({ ...ports, keyring }, { principal: asked.principal, ...cancel }, () => run(input));

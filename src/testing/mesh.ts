@@ -5,10 +5,11 @@ import { type Agent, connectAgent } from '../client/client.ts';
 import { Plane3Error } from '../domain/errors/catalogue.ts';
 import { FREE_PORT } from '../domain/launcher/mesh-settings.ts';
 import { parseSpace } from '../domain/names.ts';
+import { plainCopy } from '../domain/plain-copy.ts';
 import { type Manager, type ManagerOptions, openManager } from '../embedding/open-manager.ts';
 import { keptCreds } from '../embedding/own-agent.ts';
 import { createUp } from '../launcher/up.ts';
-import type { Patterns } from '../manager/agents.ts';
+import { fieldsOf, type Patterns } from '../manager/agents.ts';
 import type { Journal } from '../services/ports.ts';
 import { temporaryRoot } from './temporary-root.ts';
 
@@ -50,7 +51,16 @@ export async function startMesh(options: MeshOptions = {}): Promise<TestMesh> {
   try {
     url = await startBroker({ root, space, home, journal });
     const env = { ...QUICK_START, ...process.env };
-    manager = await openManager({ ...options, root, space, url, journal, env, daemon: true, signals: false });
+    manager = await openManager({
+      ...plainCopy(options),
+      root,
+      space,
+      url,
+      journal,
+      env,
+      daemon: true,
+      signals: false,
+    });
     await manager.ready();
   } catch (error) {
     await remove();
@@ -66,7 +76,7 @@ export async function startMesh(options: MeshOptions = {}): Promise<TestMesh> {
     const shared = { signal, ...(inspect && { inspect }) };
     // `manager.agent` would add one that is missing, and a test may have stopped the manager.
     if (!grant) return connectAgent({ ...shared, url, creds: keptCreds({ root, space }, `local.${name}`) });
-    await manager.addAgent({ ...grant, name }, { signal });
+    await manager.addAgent({ ...fieldsOf(grant), name }, { signal });
     return manager.agent(name, grant, shared);
   };
   const stopAll = async (): Promise<void> => {

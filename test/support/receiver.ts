@@ -54,6 +54,7 @@ export function receiverOf({ waitingLive = 100, ...more }: Partial<ReceiverSetti
       () => {},
       () => false,
     ),
+    beforeClose: (attempt) => attempt(),
     remembered: 100,
     live,
     announced: () => {},

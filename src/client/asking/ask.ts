@@ -4,6 +4,7 @@ import { directChannel } from '../../domain/client/direct.ts';
 import { agentNamed } from '../../domain/client/thread.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { parseChannel } from '../../domain/names.ts';
+import { plainCopy } from '../../domain/plain-copy.ts';
 import type { Message } from '../../domain/wire/message.ts';
 import { chatOfChannel } from '../../domain/wire/subjects.ts';
 import { mustNotBeAborted, orAborted } from '../abort.ts';
@@ -101,9 +102,8 @@ function check(
   const hasRandomId = request.id === undefined;
   const named = !hasRandomId && !options.isNewId;
   const onlyWaits = named && !request.text && !request.parts?.length;
-  const message = onlyWaits ? undefined : direct.compose({ ...request, id });
-  // The spread would miss a signal that is inherited, as that of an AbortController is.
-  return { message, options: { ...options, signal }, id, hasRandomId, named, channel, recipient, waitMs };
+  const message = onlyWaits ? undefined : direct.compose({ ...plainCopy(request), id });
+  return { message, options: plainCopy(options), id, hasRandomId, named, channel, recipient, waitMs };
 }
 
 function timedOut({ id, channel, waitMs }: Call, whyIncomplete: string | undefined): Error {

@@ -52,7 +52,7 @@ export class ReplyListeners {
     const listeners = byId.get(id) ?? new Set();
     listeners.add(listener);
     byId.set(id, listeners);
-    subscription.bound ??= this.#setting.link.flush();
+    subscription.bound ??= this.#setting.link.flushWhileUp();
     // A connection that is down fails only the questions that have not been asked yet.
     void subscription.bound.then((isBound) => {
       if (isBound) return listener.bound();

@@ -4,6 +4,7 @@ import { hopsOf } from '../../domain/client/reply.ts';
 import { agentNamed, isNamed, nameOf } from '../../domain/client/thread.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import type { Member } from '../../domain/names.ts';
+import { plainCopy } from '../../domain/plain-copy.ts';
 import type { Message } from '../../domain/wire/message.ts';
 import type { Abortable } from '../abort.ts';
 import type { Lookups } from '../lookups.ts';
@@ -86,7 +87,7 @@ export class Direct {
   /** @throws as `compose`; Plane3Error `name.token`, `name.principal`. */
   compose(request: PostRequest | DirectRequest): Message {
     if (!isDirectRequest(request)) return compose(this.#setting, request);
-    return compose(this.#setting, { ...request, channel: directChannel(agentNamed(request.to)) });
+    return compose(this.#setting, { ...plainCopy(request), channel: directChannel(agentNamed(request.to)) });
   }
 
   /** @throws as `compose`. */
@@ -96,7 +97,7 @@ export class Direct {
     const message = compose(this.#setting, {
       hops: hopsOf(question) + 1,
       ...(contextId !== undefined && { contextId }),
-      ...request,
+      ...plainCopy(request),
       ...(id !== '' && { replyTo: id }),
       channel: mark === undefined ? channel : directChannel(from.id),
     });

@@ -83,6 +83,8 @@ export interface ReceiverSetting {
   park(copy: PulledCopy, note: Note, signal?: AbortSignal): Promise<boolean>;
   /** Called before `park`. A park removes the copy, so work that came after it would not be repeated after a crash. */
   beforePark?(post: Pick<Surfaced, 'message' | 'seq' | 'isPending'>, note: Note, signal?: AbortSignal): Promise<void>;
+  /** Runs an attempt, for whose end a close waits. @throws Plane3Error `client.closed` once the client has begun to close. */
+  beforeClose(attempt: () => Promise<void>): Promise<void>;
   readonly patience: Patience;
 }
 
@@ -101,6 +103,8 @@ export class Receiver {
   readonly #ahead = new Map<Receipt, { message: Message; copy: PulledCopy }>();
   /** Posts that have surfaced and were neither confirmed nor returned, in order. */
   readonly #open = new Set<Receipt>();
+  /** The attempts to park a post that are in flight. `isReadOver`: the post goes back unless the attempt parks it. */
+  readonly #parks = new Set<{ readonly receipt: Receipt; isReadOver: boolean }>();
   /** The post that surfaced last. */
   #current: Receipt | undefined;
   #anonymousCount = 0;
@@ -241,9 +245,11 @@ export class Receiver {
         throw new Plane3Error('park.no-copy', { id: post.message.id, channel: post.channel });
       }
       if (copy === undefined || receipt.state === 'confirmed') return isParked;
-      if (!isParked) await this.#setting.beforePark?.({ ...post, isPending }, note, signal);
-      if (!isParked && (await this.#track(this.#setting.park(copy, note, signal)))) isParked = true;
-      await this.#forget(receipt, isParked ? copies : []);
+      await this.#whileParking(receipt, async () => {
+        if (!isParked) await this.#setting.beforePark?.({ ...post, isPending }, note, signal);
+        if (!isParked && (await this.#track(this.#setting.park(copy, note, signal)))) isParked = true;
+        await this.#forget(receipt, isParked ? copies : []);
+      });
       return isParked;
     };
     receipt.state = 'current';
@@ -277,6 +283,20 @@ export class Receiver {
     };
   }
 
+  /** The sender is told before the post is parked. So neither a close nor the end of the read may come between the two. */
+  #whileParking(receipt: Receipt, steps: () => Promise<void>): Promise<void> {
+    return this.#setting.beforeClose(async () => {
+      const park = { receipt, isReadOver: false };
+      this.#parks.add(park);
+      try {
+        await steps();
+      } finally {
+        this.#parks.delete(park);
+        if (park.isReadOver && this.#open.has(receipt)) await this.#return(receipt, 0);
+      }
+    });
+  }
+
   /** Tells the broker that the caller is still working on the posts that it holds. */
   extend(): void {
     for (const { state, copies } of this.#open) {
@@ -288,6 +308,10 @@ export class Receiver {
   async giveBack(which: 'ahead' | 'all'): Promise<void> {
     for (const receipt of this.#ahead.keys()) receipt.unseen++;
     const receipts = new Set([...(which === 'all' ? this.#open : []), ...this.#ahead.keys()]);
+    for (const park of which === 'all' ? this.#parks : []) {
+      park.isReadOver = true;
+      receipts.delete(park.receipt);
+    }
     await Promise.all([...receipts].map((receipt) => this.#return(receipt, 0)));
   }
 

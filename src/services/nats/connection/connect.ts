@@ -16,7 +16,7 @@ import { guardMessageLines } from '../internals/message-lines.ts';
 import { endFlushesOnClose } from '../internals/open-flushes.ts';
 import { watchOf } from './connection-watch.ts';
 import { dialError } from './dial-error.ts';
-import { parseDriverError } from './driver-errors.ts';
+import { isRefusedCredential } from './driver-errors.ts';
 
 export interface Dial {
   /** One URL, or several with commas. */
@@ -127,9 +127,7 @@ export async function connectLasting(
       refusals = [];
     },
     error: (error) => {
-      const { kind } = parseDriverError(error);
-      const isRefusal = kind === 'unauthorized' || kind === 'expired';
-      refusals = isRefusal && !isRenewing() ? [...refusals, error] : [];
+      refusals = isRefusedCredential(error) && !isRenewing() ? [...refusals, error] : [];
     },
   });
   return connection;

@@ -118,3 +118,8 @@ export function unresolvedName(error: unknown): { host: string; reason: string }
 
 /** Whether a reply of the JetStream API has the field of a refusal. */
 export const hasError = (reply: unknown): boolean => Object(reply).error !== undefined;
+
+export function isRefusedCredential(error: Error): boolean {
+  const { kind } = parseDriverError(error);
+  return kind === 'unauthorized' || kind === 'expired';
+}
