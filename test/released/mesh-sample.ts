@@ -1,10 +1,11 @@
 /** Opens the sample of a workspace. Agents use the library, which is faster than a command for each look. */
-import { existsSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
+import { cpSync, existsSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished } from 'vitest';
 import { type Agent, connectAgent, textOf } from '../../src/client/client.ts';
 import { credsText, readCreds, signJwt } from '../../src/services/credential.ts';
 import { meshKeys, planeOf } from '../../src/services/local/auth-store.ts';
+import { until } from '../support/until.ts';
 import { Workstation } from '../support/workstation.ts';
 import { unpack } from './samples.ts';
 
@@ -97,6 +98,38 @@ export class MeshSample {
     expect(members.json().durable).toEqual(expected['members of team.plan']);
     expect(agents.stdout).toMatch(/gone.*retired/);
     expect(timers.stdout).toContain(expected.timer);
+  }
+
+  /** Starts the sample's hosted server and its link. Ann gets these messages once, and then a new one. */
+  async expectLink(pending: string[], whileLinked?: () => Promise<void>): Promise<void> {
+    const { ws, file } = this;
+    // The link's files are only valid for this address.
+    const { port, key } = this.expected.hosted;
+    const url = `http://127.0.0.1:${port}`;
+    cpSync(file('hosted-tokens.json'), join(ws.home, 'hosted-tokens.json'));
+    const server = ws.start(['hosted', 'serve', '--db', file('hosted.db'), '--port', port, '--json']);
+    const running = [server];
+    try {
+      await until(() => server.stdout().includes(url), server.stderr, 60_000);
+      const env = { COTAL_WORKSPACE_KEY: key };
+      const link = ws.start(['provider', '--url', url, '--node-id', 'n1', '--map', 'Ann=local.ann'], { env });
+      running.unshift(link);
+      const body = JSON.stringify({ to: 'Ann', text: 'new' });
+      const sent = await fetch(`${url}/v1/dm`, { method: 'POST', headers: { authorization: `Bearer ${key}` }, body });
+      expect(sent.status).toBe(201);
+      await this.as('ann', (ann) =>
+        until(async () => (await ann.pendingCount()).pending > pending.length, link.stderr, 60_000),
+      );
+      expect(await this.inbox('ann')).toEqual([...pending, 'new']);
+      await whileLinked?.();
+      const tokensIn = (folder) => JSON.parse(readFileSync(join(folder, 'hosted-tokens.json'), 'utf8')).tokens;
+      expect(tokensIn(ws.home)).toEqual(tokensIn(ws.folder));
+    } finally {
+      for (const each of running) {
+        each.kill('SIGTERM');
+        await each.ended;
+      }
+    }
   }
 
   async expectDelivering(): Promise<void> {

@@ -5,7 +5,7 @@ import { samplePath } from './samples.ts';
 
 const recording = (name: string) => readFileSync(samplePath(`recording-${name}.jsonl`), 'utf8');
 
-const RECORDINGS = ['2cb570c', '07c95f0', '7a1dfcc', 'manager-07c95f0', 'manager-7a1dfcc', 'host-b9fb544'];
+const RECORDINGS = ['2cb570c', '07c95f0', '7a1dfcc', '6dd6145', 'manager-07c95f0', 'manager-7a1dfcc', 'host-b9fb544'];
 
 // The machines may have changed since, so there may be differences.
 it.each(RECORDINGS)('the recording %s opens with all its steps', (name) => {
