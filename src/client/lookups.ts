@@ -50,6 +50,22 @@ export class Lookups {
     return seqs.map((seq) => (seq <= joinCursor ? { state: 'gone', why: 'recipient' } : { state: 'absent' }));
   });
 
+  /** The progress of a direct post whose state says `hasNote`. A note is worth no error, so a failure gives none. */
+  readonly note = batched<number, string | undefined>(async (to, seqs) => {
+    const notes = new Map<number, string | undefined>();
+    let left = [...new Set(seqs)];
+    while (left.length > 0) {
+      const answer = await this.#ask('postStates', { to, seqs: left, notes: true }).catch(() => undefined);
+      for (const [at, { hasNote, note }] of answer?.states.entries() ?? []) {
+        if (note !== undefined || !hasNote) notes.set(left[at] as number, note);
+      }
+      // The notes that did not fit into this answer are asked for again, for as long as that brings any.
+      const waiting = left.filter((seq) => !notes.has(seq));
+      left = waiting.length < left.length ? waiting : [];
+    }
+    return seqs.map((seq) => notes.get(seq));
+  });
+
   /** Reads a thread from the history of a channel. */
   readonly history = batched<Wanted, ThreadRead>(async (channel, wanted, isAwaited) => {
     const { reads, searches } = searchesFor(wanted, isAwaited);

@@ -16,6 +16,9 @@ export const terminalText = (text: string): string =>
     .replace(/\r\n?|[\u2028\u2029]/g, '\n')
     .replace(CONTROLS, '�');
 
+/** As `terminalText`, on one line. */
+export const terminalLine = (text: string): string => terminalText(text).replaceAll('\n', ' ');
+
 /** The text as one word of a POSIX shell. */
 export const quoted = (text: string): string => `'${text.replaceAll("'", `'\\''`)}'`;
 

@@ -3,7 +3,7 @@ import { Option } from 'commander';
 import { REFUSED } from '../../client/agent-connection.ts';
 import { type Agent, Plane3Error, type Posted, textOf } from '../../client/client.ts';
 import { agentNamed } from '../../domain/client/thread.ts';
-import { terminalText } from '../../domain/terminal-text.ts';
+import { terminalLine, terminalText } from '../../domain/terminal-text.ts';
 import { postWarnings } from '../../notices/post-warnings.ts';
 import { asAgent, warningsBesidesDaemon } from '../shared/as-agent.ts';
 import { duration } from '../shared/flags.ts';
@@ -46,6 +46,7 @@ export const define: Define = (command, frame) => {
         const { out } = call;
         const { wait: waitMs, from } = options;
         const isOnlyWaiting = Boolean(options.to && options.id) && (first ?? options.file) === undefined;
+        const isInRun = process.env.COTAL_ID !== undefined;
         const request = await requestOf(call, 'cotal ask', [isOnlyWaiting ? '' : first, second], options);
         const ask = (agent: Agent) => {
           let waysOn: (() => Promise<void>) | undefined;
@@ -61,6 +62,9 @@ export const define: Define = (command, frame) => {
               else void printQuestionId(out, agent, 'to' in request ? '' : request.channel, posted);
             },
             onNoReader: () => out.remark(`! no reader of ${options.to} is connected; the question waits for one`),
+            // The stderr of a run goes into its worker's log and into a parked post, where no note may be.
+            ...('to' in request &&
+              !isInRun && { onProgress: (text) => out.remark(`• ${options.to}: ${terminalLine(text)}`) }),
             onQuestion: ({ from, id }) =>
               out.remark(
                 `! ${from.id} asks back, as ${terminalText(id)}; "cotal inbox" has that question; still waiting`,

@@ -22,6 +22,8 @@ export interface AskOptions {
   readonly onQuestion?: (question: Message) => void;
   /** Called once if a direct question is pending while no reader of its recipient is connected. */
   readonly onNoReader?: () => void;
+  /** Called with the latest note of the handler that works on a direct question, within 5 s of a change. */
+  readonly onProgress?: (text: string) => void;
   /** The `id` was never used before, so the history is not searched for it. */
   readonly isNewId?: boolean;
   /** Only a reply of this agent counts: a name or a principal. */

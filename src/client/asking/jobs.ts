@@ -164,7 +164,9 @@ export class Jobs {
     const record = await this.#readRecord(job, found, options);
     const now = Date.now();
     const posts = await this.#readReplies(job, seq, options);
-    return { ...job, seq, ...judgeJob({ record, ...posts }, now) };
+    const { lookups } = this.#setting;
+    const note = record.hasNote && seq !== null ? await lookups.note(nameOf(job.to), seq, options.signal) : undefined;
+    return { ...job, seq, ...judgeJob({ record: { ...record, note }, ...posts }, now) };
   }
 
   async #readRecord({ to }: JobRequest, found: Found, { signal }: Abortable): Promise<PostState> {

@@ -6,6 +6,7 @@ export class Progress {
   readonly #options: AskOptions;
   /** The ids of the recipient's questions in return. */
   readonly #askedBack: string[] = [];
+  #note: string | undefined;
   #hadNoReader = false;
   #isAway = false;
 
@@ -18,6 +19,13 @@ export class Progress {
     if (this.#askedBack.includes(question.id)) return;
     this.#askedBack.push(question.id);
     await this.#options.onQuestion?.(question);
+  }
+
+  /** Rejects if the callback throws or rejects. */
+  async noted(text: string): Promise<void> {
+    if (text === this.#note) return;
+    this.#note = text;
+    await this.#options.onProgress?.(text);
   }
 
   noReader(): void {

@@ -2,6 +2,7 @@
 import { type Actor, createActor, fromCallback, fromPromise, type SnapshotFrom } from 'xstate';
 import { markOf } from '../../domain/client/direct.ts';
 import { Findings } from '../../domain/client/question.ts';
+import { nameOf } from '../../domain/client/thread.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import type { Message } from '../../domain/wire/message.ts';
 import {
@@ -141,7 +142,15 @@ export class Question {
     if (outcome !== undefined) return { type: 'outcome.found', outcome };
     if (record?.readers === 0) this.#progress.noReader();
     for (const message of pending) this.#tellIfAskingBack(message);
+    if (record?.hasNote) await this.#tellProgress(signal);
     return { type: 'outcome.missing' };
+  }
+
+  async #tellProgress(signal: AbortSignal): Promise<void> {
+    const { address, options } = this.#call;
+    if (address === undefined || options.onProgress === undefined) return;
+    const text = await this.#asker.lookups.note(nameOf(address.name), this.findings.thread.seq ?? 0, signal);
+    if (text !== undefined) this.#progress.noted(text).catch((error: unknown) => this.#fail(error));
   }
 
   /** @param seq Undefined for a live post. */

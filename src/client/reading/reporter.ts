@@ -8,8 +8,10 @@
  */
 import { randomUUID } from 'node:crypto';
 import { hostname } from 'node:os';
+import { REPLY_FRAME, REQUEST_MAX } from '../../domain/wire/rail.ts';
 import { type Announcement, REPORT_MS, REPORTED_MAX, type Report, STALL_TEXT_MAX } from '../../domain/wire/reports.ts';
 import type { RailAnswer } from '../daemon.ts';
+import { type NoteContent, type NotedPost, RunNotes } from './run-notes.ts';
 
 const GATHER_MS = 200;
 /** An idle reporter's own timer is this much slower than the read's heartbeat, so that the heartbeat sends the report. */
@@ -45,6 +47,9 @@ export class Reporter {
   #takesReading = false;
   /** The same for a stall. */
   #takesStalled = false;
+  /** The same for notes. */
+  #takesNotes = false;
+  readonly #notes = new RunNotes();
   /** The oldest first. */
   readonly #stalls = new Set<Stall>();
 
@@ -66,8 +71,15 @@ export class Reporter {
     if (returned !== undefined) this.#returned.add(returned);
     this.#gathering ??= setTimeout(() => {
       this.#gathering = undefined;
-      if (this.#returned.size > 0 || String(this.#setting.runs()) !== this.#reported) void this.#report();
+      const hasOtherRuns = this.#returned.size > 0 || String(this.#setting.runs()) !== this.#reported;
+      if (hasOtherRuns || (this.#takesNotes && this.#notes.isDue)) void this.#report();
     }, GATHER_MS).unref();
+  }
+
+  /** Replaces what the sender of a post may see of its run. */
+  note(post: NotedPost, content: NoteContent): void {
+    this.#notes.set(post, content);
+    this.changed();
   }
 
   /** Every report names the oldest stall, until that is `resumed`. */
@@ -114,13 +126,20 @@ export class Reporter {
       ...(reading !== undefined && { reading }),
       ...(stall !== undefined && this.#takesStalled && { stalled: reportOf(stall, now) }),
     };
-    const answer = await this.#setting.send(report).catch(() => undefined);
-    const { allDurable, takesStalled } = answer?.kind === 'answered' ? answer.data : {};
+    const notes = this.#takesNotes && this.#isReading ? this.#notes.take(this.#bytesLeftBy(report)) : [];
+    const answer = await this.#setting.send(notes.length > 0 ? { ...report, notes } : report).catch(() => undefined);
+    const { allDurable, takesStalled, takesNotes } = answer?.kind === 'answered' ? answer.data : {};
     if (answer?.kind !== 'silent') {
       this.#takesReading = allDurable !== undefined;
       this.#takesStalled = takesStalled === true;
+      this.#takesNotes = takesNotes === true;
     }
     this.#setting.assured(this.#isReading && allDurable === true);
+    if (takesNotes && this.#notes.isDue) this.changed();
+  }
+
+  #bytesLeftBy(report: Report): number {
+    return REQUEST_MAX - REPLY_FRAME - Buffer.byteLength(JSON.stringify(report));
   }
 }
 

@@ -4,9 +4,11 @@ import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { STDERR_CHARS } from '../../domain/wire/parked.ts';
 import type { EndCause } from '../../machines/work/worker.machine.ts';
 import type { Journal } from '../../services/ports.ts';
+import type { Ignored } from '../ignored.ts';
 import type { Surfaced } from '../reading/receiver.ts';
 import { isError, reasonOf } from '../reading/thrown.ts';
-import { contentOf, NotNowError, ParkNowError, type WorkHandler } from './handler.ts';
+import { contentOf, NotNowError, optionsOf, ParkNowError, type WorkHandler } from './handler.ts';
+import type { JobNote } from './job-note.ts';
 import type { ReplyContent, Unfit } from './reply.ts';
 import type { Run, RunEnd } from './runner.ts';
 
@@ -14,6 +16,7 @@ export interface HandlerSetting {
   readonly handler: WorkHandler;
   readonly timeoutMs: number;
   readonly journal: Journal;
+  readonly ignored: Ignored;
 }
 
 export class HandlerRun implements Run {
@@ -22,6 +25,7 @@ export class HandlerRun implements Run {
   abandon: () => void = () => {};
   readonly #setting: HandlerSetting;
   readonly #place: { readonly channel: string; readonly seq: number };
+  readonly #note: JobNote;
   readonly #abort = new AbortController();
   /** Resolves when the handler has ended or is abandoned. */
   readonly #gone: Promise<unknown>;
@@ -29,8 +33,9 @@ export class HandlerRun implements Run {
   #endedAt: number | undefined;
   #result: ReplyContent | Unfit | undefined;
 
-  constructor(setting: HandlerSetting, post: Surfaced, attempt: number) {
+  constructor(setting: HandlerSetting, post: Surfaced, attempt: number, note: JobNote) {
     this.#setting = setting;
+    this.#note = note;
     this.#place = { channel: post.channel, seq: post.seq ?? 0 };
     // The handler may stop the worker in its first line, so it is called only when the worker knows of this run.
     this.ended = Promise.resolve().then(() => this.#call(post, attempt));
@@ -41,18 +46,33 @@ export class HandlerRun implements Run {
   }
 
   async #call({ message, channel, seq }: Surfaced, attempt: number): Promise<RunEnd> {
-    const { handler } = this.#setting;
+    const { handler, ignored } = this.#setting;
+    const progress = (text: string): void => this.#progress(text);
     // The reply and the next attempt need the message as it came, whatever the handler does to its own.
-    const item = { message: structuredClone(message), channel, seq, attempt, signal: this.#abort.signal };
+    const item = { message: structuredClone(message), channel, seq, attempt, signal: this.#abort.signal, progress };
     try {
-      this.#result = contentOf(await handler(item));
+      const returned = await handler(item);
+      this.#result = contentOf(returned);
+      if (typeof returned === 'object' && !(this.#result && 'unfit' in this.#result)) {
+        ignored.fields("a handler's result", returned, ['text', 'parts']);
+      }
       return { type: 'run.succeeded' };
     } catch (error) {
       if (isError(error)) this.diagnostics = String(error.stack ?? '').slice(0, STDERR_CHARS);
-      return { type: endOf(error), reason: reasonOf(error), error };
+      const delay = error instanceof NotNowError && delayOf(error, ignored);
+      return { type: endOf(error), reason: reasonOf(error), error, ...delay };
     } finally {
       this.#endedAt = performance.now();
     }
+  }
+
+  #progress(text: unknown): void {
+    const { ignored } = this.#setting;
+    // The post may have its next run by now.
+    if (this.#endedAt !== undefined || this.#abort.signal.aborted) return;
+    if (typeof text !== 'string') ignored.tell('progress()', 'a note that is no string');
+    else if (!this.#note.isVisible) ignored.tell('progress()', 'the notes of a job that is no direct post');
+    else this.#note.progress(text);
   }
 
   get durationMs(): number {
@@ -90,6 +110,16 @@ export class HandlerRun implements Run {
     if (refusal === undefined) return;
     this.#setting.journal.tell('client.work-unanswered', { ...this.#place, reason: refusal });
   }
+}
+
+/** A bad delay, as from a missing header, must not make a failed attempt of a rate limit. */
+function delayOf(error: NotNowError, ignored: Ignored): Pick<RunEnd, 'delayMs'> {
+  const options = optionsOf(error);
+  ignored.options('NotNowError', options, ['cause', 'delayMs']);
+  const { delayMs } = Object(options);
+  if (typeof delayMs === 'number' && !Number.isNaN(delayMs)) return { delayMs };
+  if (delayMs != null) ignored.tell('NotNowError', 'a delayMs that is no number; the back-off applies');
+  return {};
 }
 
 function endOf(error: unknown): RunEnd['type'] {

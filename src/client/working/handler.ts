@@ -6,6 +6,9 @@ import { messageOf } from '../../domain/errors/catalogue.ts';
 import type { Message } from '../../domain/wire/message.ts';
 import type { ReplyContent, Unfit } from './reply.ts';
 
+/** A registered symbol, so that every copy of this package finds them. */
+const GIVEN_OPTIONS = Symbol.for('plane3.NotNowError.options');
+
 export interface WorkItem {
   readonly message: Message;
   readonly channel: string;
@@ -18,6 +21,11 @@ export interface WorkItem {
    * `work.timeout`, or `work.stopped` at the end of a drain and at `close()`.
    */
   readonly signal: AbortSignal;
+  /**
+   * Tells the sender of a direct post how far the run is. Only the latest note counts. It is cut to 256 characters and is
+   * never stored. The call returns at once, and never throws.
+   */
+  readonly progress: (text: string) => void;
 }
 
 /** The reply to a post. With nothing or an empty text, the sender of a direct post gets the notice `no-reply`. */
@@ -31,11 +39,24 @@ export class ParkNowError extends Error {
 }
 brand(ParkNowError, 'ParkNowError');
 
-/** A handler throws this to be run again after the back-off, as at a rate limit. No attempt is counted. */
+export interface NotNowOptions extends ErrorOptions {
+  /** How long to wait, as a Retry-After header asks: at least `backoffMs`, and at most a day. Default: the back-off. */
+  readonly delayMs?: number | undefined;
+}
+
+/** A handler throws this to be run again later, as at a rate limit. No attempt is counted. */
 export class NotNowError extends Error {
   override readonly name = 'NotNowError';
+
+  constructor(message?: string, options?: NotNowOptions) {
+    super(message, options);
+    Object.defineProperty(this, GIVEN_OPTIONS, { value: options });
+  }
 }
 brand(NotNowError, 'NotNowError');
+
+/** The options of the error as they were given, so they may hold anything. */
+export const optionsOf = (error: NotNowError): unknown => Reflect.get(error, GIVEN_OPTIONS);
 
 /** The reply in what a handler has returned. It is a copy, so later changes do not reach a reply that has to wait. */
 export function contentOf(returned: unknown): ReplyContent | Unfit | undefined {

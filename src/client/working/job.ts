@@ -20,6 +20,7 @@ import { isDaemonAway, type WaitOptions } from '../patience.ts';
 import type { PostRequest } from '../posting/posting.ts';
 import type { Surfaced } from '../reading/receiver.ts';
 import type { Chain } from './chains.ts';
+import { JobNote } from './job-note.ts';
 import type { Outages } from './outages.ts';
 import type { WorkListener, WorkOutcome } from './outcome.ts';
 import { replyId, replyOf, type Unfit } from './reply.ts';
@@ -57,6 +58,7 @@ export class Job {
   readonly #post: Surfaced;
   readonly #chain: Chain;
   readonly #standstill: Standstill;
+  readonly #note: JobNote;
   #lastAttempt: Attempt | undefined;
   /** What the next outcome says about the last run, or about why there was none. */
   #details: Pick<WorkOutcome, 'reason' | 'exitCode' | 'error' | 'replySeq'> = {};
@@ -74,6 +76,7 @@ export class Job {
     this.#post = post;
     this.#chain = chain;
     this.#standstill = new Standstill(setting.client, post);
+    this.#note = new JobNote(setting.client, post);
     this.#searchedTo = post.seq ?? 0;
   }
 
@@ -167,18 +170,19 @@ export class Job {
     return false;
   }
 
-  /** The fact holds only the kind of the end: `inspect` sees it, and a handler's error may quote the post. */
+  /** The fact holds only the kind of the end, and its wait: `inspect` sees it, and a handler's error may quote the post. */
   async run(number: number, signal: AbortSignal): Promise<RunFact> {
-    const run = this.#setting.runner.start(this.#post, number);
+    this.#note.clear();
+    const run = this.#setting.runner.start(this.#post, number, this.#note);
     const attempt: Attempt = { number, run, isTold: false };
     this.#lastAttempt = attempt;
     this.#details = {};
     const end = await run.ended;
     signal.throwIfAborted();
     attempt.end = end;
-    const { type, ...failure } = end;
+    const { type, delayMs, ...failure } = end;
     if (type !== 'run.succeeded') this.#details = failure;
-    return { type };
+    return type === 'run.deferred' && delayMs !== undefined ? { type, delayMs } : { type };
   }
 
   async time(signal: AbortSignal): Promise<{ type: 'run.overdue' }> {
@@ -280,6 +284,7 @@ export class Job {
   /** Tells what became of the post. Unless it is confirmed or parked, it goes back. */
   async release(): Promise<{ type: 'post.released' }> {
     this.#standstill.end();
+    this.#note.clear();
     if (this.#fate === 'withdrawn') this.#details = {};
     this.#tell(this.#fate);
     const isSettled = this.#fate === 'confirmed' || this.#fate === 'parked';
@@ -290,6 +295,7 @@ export class Job {
   }
 
   tellRest(waitMs: number): void {
+    this.#note.waiting(waitMs);
     const isDeferred = this.#attempt.end?.type === 'run.deferred';
     this.#tell(isDeferred ? 'deferred' : 'failed', { waitMs });
   }

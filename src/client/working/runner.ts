@@ -1,6 +1,8 @@
 /** What a worker runs for each post: a function for `agent.work()`, a process for `cotal work`. */
+import type { Trace } from '../../domain/client/trace.ts';
 import type { EndCause, RunFact } from '../../machines/work/worker.machine.ts';
 import type { Surfaced } from '../reading/receiver.ts';
+import type { JobNote } from './job-note.ts';
 import type { ReplyContent, Unfit } from './reply.ts';
 
 export interface Runner {
@@ -9,7 +11,7 @@ export interface Runner {
   /** No post is taken before this resolves. */
   ready?(): Promise<unknown>;
   /** @param attempt 1, plus the runs of this post that have failed. */
-  start(post: Surfaced, attempt: number): Run;
+  start(post: Surfaced, attempt: number, note: JobNote): Run;
 }
 
 export interface RunEnd {
@@ -19,6 +21,8 @@ export interface RunEnd {
   readonly exitCode?: number;
   /** What a handler has thrown. */
   readonly error?: unknown;
+  /** How long a run that said "not now" wants to wait. */
+  readonly delayMs?: number;
 }
 
 /** One attempt at a post. */
@@ -29,6 +33,8 @@ export interface Run {
   readonly durationMs: number;
   /** What a parked post keeps of the run: the end of its output, or a stack trace. */
   readonly diagnostics: string;
+  /** The context of the run's span, if it has one. */
+  readonly trace?: Trace | undefined;
   /** Resolves when the run has outlasted its time-out, with the words for that failure. */
   overdue(signal: AbortSignal): Promise<string>;
   /** Asks the run to end. Resolves when nothing of it is left, or at the signal. */

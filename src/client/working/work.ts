@@ -1,6 +1,7 @@
 /** `agent.work()`: checks its options, and runs a handler in the pool. */
 import { terminalText } from '../../domain/terminal-text.ts';
 import { REASON_CHARS } from '../../domain/wire/parked.ts';
+import { rateBound } from '../../services/log/rate-bound.ts';
 import type { Journal } from '../../services/ports.ts';
 import type { Assembly } from '../assembly.ts';
 import {
@@ -14,6 +15,7 @@ import {
   type Expected,
   refuseUnknown,
 } from '../check-options.ts';
+import { ignoredFor } from '../ignored.ts';
 import type { WorkHandler } from './handler.ts';
 import { HandlerRun } from './handler-run.ts';
 import type { WorkListener, WorkOutcome } from './outcome.ts';
@@ -50,13 +52,16 @@ export async function work(client: Assembly, handler: WorkHandler, options: Work
   refuseUnknown(options, WORK_OPTIONS);
   const { journal } = client;
   const rules = withDefaults(options);
+  const setting = { handler, timeoutMs: rules.timeoutMs, journal, ignored: ignoredFor(journal) };
+  const bounded = rateBound(journal, (facts) => journal.tell('client.lines-omitted', facts));
   const runner: Runner = {
     replies: true,
-    start: (post, attempt) => new HandlerRun({ handler, timeoutMs: rules.timeoutMs, journal }, post, attempt),
+    start: (post, attempt, note) => new HandlerRun(setting, post, attempt, note),
   };
   const listener: WorkListener = {
     outcome: (outcome) => {
-      logFailure(journal, outcome);
+      // Attempts bound the failures of a post, but nothing bounds its deferrals.
+      logOutcome(outcome.outcome === 'deferred' ? bounded : journal, outcome);
       return options.onOutcome?.(outcome);
     },
     stalled: ({ channel, seq }, reason) => journal.tell('client.work-waits', { channel, seq: seq ?? 0, reason }),
@@ -65,11 +70,12 @@ export async function work(client: Assembly, handler: WorkHandler, options: Work
   await runPool(client, { runner, rules, listener, drain: options.signal });
 }
 
-function logFailure(journal: Journal, { outcome, channel, seq, attempt, reason = '', waitMs = 0 }: WorkOutcome): void {
-  if (outcome !== 'failed' && outcome !== 'parked') return;
+function logOutcome(journal: Journal, { outcome, channel, seq, attempt, reason = '', waitMs = 0 }: WorkOutcome): void {
+  if (outcome !== 'failed' && outcome !== 'deferred' && outcome !== 'parked') return;
   // The message of a handler's error may quote what a sender wrote.
   const oneLine = terminalText(reason.slice(0, REASON_CHARS)).replaceAll('\n', ' ');
   const facts = { channel, seq: seq ?? 0, reason: oneLine };
   if (outcome === 'failed') journal.tell('client.work-failed', { ...facts, attempt, waitMs });
+  else if (outcome === 'deferred') journal.tell('client.work-deferred', { ...facts, waitMs });
   else journal.tell('client.work-parked', facts);
 }

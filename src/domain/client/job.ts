@@ -1,4 +1,5 @@
 /** The state of a direct post as its sender sees it, from the daemon's record and the posts that reply to it. */
+import { terminalLine } from '../terminal-text.ts';
 import type { Message } from '../wire/message.ts';
 import type { PostState } from '../wire/rail.ts';
 import { markOf } from './direct.ts';
@@ -24,6 +25,10 @@ export interface JobState {
   readonly why?: keyof typeof REASONS;
   /** Since when a reader has it, in milliseconds since the epoch. */
   readonly since?: number;
+  /** Of a running job: the latest note of its handler. */
+  readonly progress?: string;
+  /** Of a running job that waits to be run again: when that will be, in milliseconds since the epoch. */
+  readonly nextRunAt?: number;
   /** Of a pending job: how many readers of the recipient are connected, if that is known. */
   readonly readers?: number;
   /** Of the run that has parked or finished it. */
@@ -73,17 +78,32 @@ export function judgeJob({ record, replies, isCancelled, isCut }: JobEvidence, n
   return mayBeAnswered ? { state: 'unknown', why: 'no-notice' } : { state: 'gone', why };
 }
 
-function judgePending({ delivered, returned, runningMs, readers }: PostState, now: number | undefined): JobState {
+function judgePending(record: PostState, now: number | undefined): JobState {
+  const { delivered, returned, runningMs, nextRunMs, note, readers } = record;
   const known = readers === undefined ? {} : { readers };
-  if (runningMs !== undefined)
-    return { state: 'running', ...(now !== undefined && { since: now - runningMs }), ...known };
+  if (runningMs !== undefined) {
+    return {
+      state: 'running',
+      ...(now !== undefined && { since: now - runningMs }),
+      ...(note !== undefined && { progress: note }),
+      ...(now !== undefined && nextRunMs !== undefined && { nextRunAt: now + nextRunMs }),
+      ...known,
+    };
+  }
   return delivered && !returned ? { state: 'unknown', why: 'unreported', ...known } : { state: 'queued', ...known };
 }
 
 /** For people, such as `running since 2026-01-01T12:00:00.000Z (40 s)`. */
-export function jobText({ state, why, since, readers, exitCode }: JobState, now: number): string {
+export function jobText(job: JobState, now: number): string {
+  const { state, why, since, readers, exitCode } = job;
   const time =
     since === undefined ? '' : ` since ${new Date(since).toISOString()} (${Math.round((now - since) / 1_000)} s)`;
   const more = `${exitCode ? ` (exit code ${exitCode})` : ''}${why === undefined ? '' : `: ${REASONS[why]}`}`;
-  return `${state}${time}${more}${readers === 0 ? '; no reader is connected' : ''}`;
+  return `${state}${time}${more}${runText(job, now)}${readers === 0 ? '; no reader is connected' : ''}`;
+}
+
+/** What a running job's worker has reported, to follow its state. The note is quoted, because it is the handler's text. */
+export function runText({ progress, nextRunAt }: Pick<JobState, 'progress' | 'nextRunAt'>, now: number): string {
+  const wait = nextRunAt === undefined ? '' : `; next run in ${Math.max(0, Math.ceil((nextRunAt - now) / 1_000))} s`;
+  return `${wait}${progress === undefined ? '' : `; ${terminalLine(JSON.stringify(progress))}`}`;
 }

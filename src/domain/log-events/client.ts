@@ -53,6 +53,11 @@ export const clientEvents = defineEvents({
     line: '! client: attempt {attempt} at {channel} #{seq} failed ({reason}); next run in {waitMs} ms',
     meaning: 'A handler of `work()` has thrown or timed out. The reason is the message of its error.',
   },
+  'client.work-deferred': {
+    level: 'warn',
+    line: '! client: {channel} #{seq} is put off ({reason}); next run in {waitMs} ms',
+    meaning: 'A handler of `work()` has thrown a `NotNowError`. At most ten of these are logged in a minute.',
+  },
   'client.work-parked': {
     level: 'error',
     line: '✗ client: {channel} #{seq} is parked: {reason}; see "cotal parked"',
@@ -82,6 +87,16 @@ export const clientEvents = defineEvents({
     level: 'warn',
     line: '! client: {channel} #{seq} is done, but not answered: {reason}',
     meaning: 'No reply can reach the sender. The result of the handler is dropped, and the post is confirmed.',
+  },
+  'client.ignored': {
+    level: 'warn',
+    line: '! client: {call} ignores {what}',
+    meaning: 'The program has passed something that has no effect. The same warning is not repeated.',
+  },
+  'client.lines-omitted': {
+    level: 'warn',
+    line: '! client: {count} more events {kind} in the last minute were not logged',
+    meaning: 'Only ten events of this kind are logged in a minute.',
   },
   'client.closed': { level: 'error', meaning: 'The connection was closed for good, and why.' },
 });

@@ -85,6 +85,11 @@ const postStateSchema = z.object({
   /** A reader has reported that it has worked on the pending post for so long, or that it has `returned` it. */
   runningMs: z.int().optional(),
   returned: z.literal(true).optional(),
+  /** The reader waits, and runs the post again in so many milliseconds. */
+  nextRunMs: z.int().optional(),
+  /** The run has reported its progress. The `note` is there only if it was asked for, and fits into the answer. */
+  hasNote: z.literal(true).optional(),
+  note: z.string().optional(),
   /** Of a pending post: the recipient's connected readers, if that is known. */
   readers: attendanceSchema.shape.readers,
   /** Of the run that has parked it. */
@@ -159,7 +164,7 @@ export const deliveryOps = {
   },
   /** The state of each of the caller's direct posts `to` this name. That of any other sequence is as if it had no post. */
   postStates: {
-    args: z.strictObject({ to: tokenSchema, seqs: several(sequenceSchema) }),
+    args: z.strictObject({ to: tokenSchema, seqs: several(sequenceSchema), notes: z.boolean().optional() }),
     data: statesSchema,
   },
   /** For each id, the sequence of the caller's latest pending or parked direct post, or null. None: ask again. */

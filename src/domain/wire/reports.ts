@@ -1,6 +1,6 @@
 /** What readers report of themselves, and what the daemon tells of that. It is in no store. */
 import { z } from 'zod';
-import { sequenceSchema, uidSchema } from '../names.ts';
+import { channelSchema, sequenceSchema, uidSchema } from '../names.ts';
 
 /** How often a reader reports and how long the daemon believes it, in milliseconds: without runs, and with some. */
 export const REPORT_MS = {
@@ -30,6 +30,22 @@ const stallSchema = z.object({
 export const stalledWorkerSchema = stallSchema.extend({ agent: z.string() });
 export type StalledWorker = z.infer<typeof stalledWorkerSchema>;
 
+export const NOTE_CHARS = 256;
+
+/** What the sender may see of a run. It replaces the post's earlier note. */
+const runNoteSchema = z.object({
+  channel: channelSchema,
+  seq: sequenceSchema,
+  /** The run's progress. A character has one or two code units. */
+  text: z
+    .string()
+    .max(2 * NOTE_CHARS)
+    .optional(),
+  /** The time until the post is run again. */
+  nextRunMs: z.int().min(0).optional(),
+});
+export type RunNote = z.infer<typeof runNoteSchema>;
+
 export const reportSchema = z.strictObject({
   /** Tells the connections of one agent apart. */
   reader: z.string().min(1).max(64),
@@ -43,6 +59,8 @@ export const reportSchema = z.strictObject({
   reading: readingSchema.optional(),
   /** The post that it has been unable to settle for longest. Only a daemon that answers with `takesStalled` takes it. */
   stalled: stallSchema.optional(),
+  /** About some of the `runs`. Only a daemon that answers with `takesNotes` takes them. */
+  notes: z.array(runNoteSchema).max(REPORTED_MAX).optional(),
 });
 export type Report = z.infer<typeof reportSchema>;
 
@@ -51,6 +69,7 @@ export const reportAnswerSchema = z.object({
   /** Whether every channel that the agent is a member of is durable. Daemons before 0.6.0 do not say. */
   allDurable: z.boolean().optional(),
   takesStalled: z.literal(true).optional(),
+  takesNotes: z.literal(true).optional(),
 });
 
 /** How many readers of an agent are connected, and on how many posts they work. Both are absent if that is unknown. */

@@ -4,7 +4,7 @@
  *
  *   J1  a post is confirmed only after a run has succeeded and its reply is stored, or if its reply was found
  *   J2  a post is kept until it is confirmed, parked or withdrawn, so no later post overtakes it
- *   J3  only failed runs count. After `attempts` of them the post is parked
+ *   J3  only failed runs count. After `attempts` of them the post is parked. A run that says "not now" may name its wait
  *   J4  after three posts in a row have failed, every run waits for a pause that grows, until one succeeds
  *   J5  a run that has failed or is cut short is told to end, then killed, and keeps its slot until it is gone
  *   J6  a stop or a fault starts no run and gives the post back. What a finished run has earned is still tried once
@@ -15,7 +15,7 @@
  */
 import { assign, not, or, setup } from 'xstate';
 import { backOff } from '../../domain/pacing.ts';
-import { type EffectFailed, effect, ignoreLateErrors, promiseEffect, type Traced, traced } from '../effects.ts';
+import { type EffectFailed, effect, fact, ignoreLateErrors, promiseEffect, type Traced, traced } from '../effects.ts';
 
 /** The mesh cannot answer or store now. */
 export type Stalled = { type: 'mesh.stalled' };
@@ -31,11 +31,12 @@ export type CheckFact =
   | { type: 'post.exhausted' }
   | Withdrawn
   | Stalled;
+/** The run said "not now", and perhaps for how long. */
+type Deferred = { type: 'run.deferred'; delayMs?: number };
 export type RunFact =
   | { type: 'run.succeeded' }
   | { type: 'run.failed' }
-  /** The run said "not now". */
-  | { type: 'run.deferred' }
+  | Deferred
   /** The run said that no run of this post can succeed. */
   | { type: 'run.rejected' }
   /** The command has printed more than a reply holds, and may still be running. */
@@ -83,6 +84,8 @@ export interface WorkerContext extends WorkerInput {
   readonly streak: number;
   /** Why the run is ended. */
   readonly cause: EndCause | null;
+  /** The wait that the last run has asked for. */
+  readonly delayMs: number | null;
   /** No further post is taken. Each of these three implies those above it. */
   readonly isClosing: boolean;
   /** No further run is started. */
@@ -92,11 +95,13 @@ export interface WorkerContext extends WorkerInput {
 
 const PAUSE_FROM = 3;
 const LONGEST_BACK_OFF_MS = 300_000;
+const LONGEST_DELAY_MS = 86_400_000;
 /** The longest pause, as a multiple of the first. */
 const LONGEST_PAUSE = 15;
 
 /** How long the next run waits. */
-function restMs({ streak, attempts, failures, retries, backOffMs, pauseMs }: WorkerContext): number {
+function restMs({ streak, attempts, failures, retries, backOffMs, pauseMs, delayMs }: WorkerContext): number {
+  if (delayMs !== null) return Math.min(Math.max(Math.ceil(delayMs), backOffMs), LONGEST_DELAY_MS);
   if (streak < PAUSE_FROM) return backOff(retries, backOffMs, Math.max(backOffMs, LONGEST_BACK_OFF_MS));
   return backOff((streak - PAUSE_FROM) * attempts + failures + 1, pauseMs, LONGEST_PAUSE * pauseMs);
 }
@@ -126,11 +131,13 @@ const worker = setup({
     keepDraining: assign({ isClosing: true, isDraining: true }),
     keepStopping: assign({ isClosing: true, isDraining: true, isStopping: true }),
     keepCause: assign((_, { cause }: Pick<WorkerContext, 'cause'>) => ({ cause })),
+    keepDelay: assign((_, { delayMs }: Deferred) => ({ delayMs: delayMs ?? null })),
+    forgetDelay: assign({ delayMs: null }),
     countFailure: assign(({ context }) => ({ failures: context.failures + 1 })),
     countRetry: assign(({ context }) => ({ retries: context.retries + 1 })),
     countFailedPost: assign(({ context }) => ({ streak: context.streak + 1 })),
     forgetStreak: assign({ streak: 0 }),
-    forgetRuns: assign({ failures: 0, retries: 0, cause: null }),
+    forgetRuns: assign({ failures: 0, retries: 0, cause: null, delayMs: null }),
     reportTaken: () => {},
     tellRest: (_, _rest: { waitMs: number }) => {},
     tellPause: (_, _pause: { waitMs: number; streak: number }) => {},
@@ -178,6 +185,7 @@ export const workerMachine = worker.createMachine({
     retries: 0,
     streak: 0,
     cause: null,
+    delayMs: null,
     isClosing: false,
     isDraining: false,
     isStopping: false,
@@ -241,7 +249,10 @@ export const workerMachine = worker.createMachine({
         'run.succeeded': 'Replying',
         'run.failed': endRun('failure'),
         'run.overdue': endRun('timeout'),
-        'run.deferred': endRun('deferral'),
+        'run.deferred': {
+          target: 'Ending',
+          actions: [endRun('deferral').actions, { type: 'keepDelay', params: fact }],
+        },
         'run.rejected': endRun('rejection'),
         'run.overflowed': endRun('overflow'),
         'post.withdrawn': endRun('withdrawal'),
@@ -282,7 +293,7 @@ export const workerMachine = worker.createMachine({
       description: 'The post is kept, so that no later one overtakes it.',
       entry: ['countRetry', { type: 'tellRest', params: ({ context }) => ({ waitMs: restMs(context) }) }],
       invoke: effect('watchPost', traced()),
-      after: { rest: 'Checking' },
+      after: { rest: { target: 'Checking', actions: 'forgetDelay' } },
       on: { 'post.withdrawn': 'Releasing', 'drain.requested': drain, 'stop.requested': giveUp },
     },
 

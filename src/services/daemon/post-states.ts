@@ -15,12 +15,13 @@ import type { Shortfalls } from '../writer/shortfalls.ts';
 import { type ConfirmPorts, settlePending } from './confirm-posts.ts';
 import { type DirectPorts, directAddress, viewOf } from './direct.ts';
 import type { Aside } from './read-turns.ts';
+import { reportedRun } from './reported-runs.ts';
 import { briefly, onceListed } from './short-waits.ts';
 
 export interface StatePorts extends DirectPorts, ConfirmPorts {
   readonly parked: Parked;
   readonly cancelled: Pick<CancelledPosts, 'isFinal' | 'noteFinal'>;
-  readonly reports: Pick<ReaderReports, 'attendance' | 'readerCount' | 'runOf' | 'stalled'>;
+  readonly reports: Pick<ReaderReports, 'attendance' | 'readerCount' | 'runOf' | 'noteOf' | 'stalled'>;
   readonly shortfalls: Pick<Shortfalls, 'hasMissed'>;
   /** Has the writer pass these posts, and stores that. Returns the sequences of those for which it was not too late. */
   cancelUnrouted(posts: readonly PostPrint[]): Promise<ReadonlySet<number> | 'silent'>;
@@ -53,7 +54,7 @@ function ownPosts({ index }: StatePorts, sender: Sender): (seq: number, uid: str
 async function lookAtSent(
   ports: StatePorts,
   sender: Sender,
-  { to, seqs, isForRemoval = false }: Sent & { isForRemoval?: boolean },
+  { to, seqs, notes, isForRemoval = false }: Sent & { isForRemoval?: boolean },
 ): Promise<Look | 'silent'> {
   const from = principalOf(sender.member);
   const address = await directAddress(ports, from, to);
@@ -74,8 +75,10 @@ async function lookAtSent(
   const readers = ports.reports.readerCount(principal);
   for (const { seq, state, delivered, exitCode } of found) {
     // A post that is being parked or retried is in both places, and counts as pending.
-    if (state === 'pending') states.set(seq, { state, delivered, readers, ...reportedRun(ports, principal, seq) });
-    else if (!states.has(seq)) states.set(seq, { state, exitCode });
+    if (state === 'pending') {
+      const run = reportedRun(ports, { principal, channel: query.channel, seq }, notes);
+      states.set(seq, { state, delivered, readers, ...run });
+    } else if (!states.has(seq)) states.set(seq, { state, exitCode });
   }
 
   const rest = new Set(seqs.filter((seq) => !states.has(seq) && !(routed.has(seq) && recorded === 'unknown')));
@@ -94,11 +97,6 @@ async function lookAtSent(
     }
   }
   return { states, recipient, found, unrouted };
-}
-
-function reportedRun({ reports }: StatePorts, principal: string, seq: number): Partial<PostState> {
-  const run = reports.runOf(principal, seq);
-  return run === 'returned' ? { returned: true } : { runningMs: run };
 }
 
 /** The state of a routed post that only the history has. */

@@ -31,6 +31,7 @@ import { directAddress, viewOf } from './direct.ts';
 import { readHistory } from './history.ts';
 import { askTwice, findSent, type StatePorts, sentStates, takeBack } from './post-states.ts';
 import type { Aside } from './read-turns.ts';
+import { withFittingNotes } from './reported-runs.ts';
 import { readPendingThreads, readThreads } from './thread.ts';
 
 /**
@@ -207,7 +208,8 @@ export function deliveryHandlers(ports: RailPorts): Handlers {
     postStates: async ({ principal, args, aside }) => {
       const lifecycle = await lifecycleOf(principal);
       if (lifecycle === 'silent') return 'silent';
-      return askTwice(ports, aside, args.seqs, (seqs) => sentStates(ports, lifecycle, { ...args, seqs }));
+      const answer = await askTwice(ports, aside, args.seqs, (seqs) => sentStates(ports, lifecycle, { ...args, seqs }));
+      return answer === 'silent' || !args.notes ? answer : withFittingNotes(answer, ports.maxPayload());
     },
 
     findSent: async ({ principal, args, aside }) => {

@@ -23,7 +23,7 @@ export interface OwedPorts {
   /** The copies that a member may have at a time. */
   readonly window: number;
   readonly members: Pick<Members, 'find' | 'known'>;
-  readonly reports: Pick<ReaderReports, 'attendance' | 'readerCount' | 'runOf' | 'stalled'>;
+  readonly reports: Pick<ReaderReports, 'attendance' | 'readerCount' | 'runOf' | 'noteOf' | 'stalled'>;
 }
 
 type Owed = DataOf<'pendingCount'>;

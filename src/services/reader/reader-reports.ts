@@ -11,6 +11,7 @@ import {
   type StalledWorker,
 } from '../../domain/wire/reports.ts';
 import type { Clock } from '../ports.ts';
+import { ReportedNotes } from './reported-notes.ts';
 
 /**
  * How many readers of one agent are tracked. An agent has at most 256 unconfirmed copies, so no more readers can be at
@@ -36,6 +37,7 @@ interface Agent {
   readonly readers: Map<string, Reader>;
   /** Posts that a reader gave back, and that none has reported since. */
   readonly returned: Set<number>;
+  readonly notes: ReportedNotes;
   reportedAt: number;
   /** Until when it may have a reader that has not reported. */
   unknownUntil: number;
@@ -70,17 +72,19 @@ export class ReaderReports {
     this.#agents.delete(principal);
   }
 
-  report(principal: string, { reader, runs, returned = [], ended, stalled }: Report): void {
+  report(principal: string, { reader, runs, returned = [], ended, stalled, notes = [] }: Report): void {
     const [agent, now] = [this.#of(principal), this.#now()];
     Object.assign(agent, { reportedAt: now, unknownUntil: NEVER });
     for (const seq of returned) agent.returned.add(seq);
     for (const [seq] of runs) agent.returned.delete(seq);
     for (const seq of agent.returned) if (agent.returned.size > REPORTED_MAX) agent.returned.delete(seq);
     agent.readers.delete(reader);
-    if (ended || agent.readers.size >= READERS_MAX) return;
-    const since = runs.map(([seq, ms]): [number, number] => [seq, now - ms]);
-    const until = now + REPORT_MS[runs.length > 0 ? 'busy' : 'idle'].lasts;
-    agent.readers.set(reader, { until, runs: new Map(since), stalled });
+    if (!ended && agent.readers.size < READERS_MAX) {
+      const since = runs.map(([seq, ms]): [number, number] => [seq, now - ms]);
+      const until = now + REPORT_MS[runs.length > 0 ? 'busy' : 'idle'].lasts;
+      agent.readers.set(reader, { until, runs: new Map(since), stalled });
+    }
+    agent.notes.update(reader, notes, now);
   }
 
   /** Some client of the agent has announced a read, or confirmed a copy. */
@@ -114,6 +118,15 @@ export class ReaderReports {
     return agent?.returned.has(seq) ? 'returned' : undefined;
   }
 
+  /** What the reader that works on the post has noted last. */
+  noteOf(principal: string, channel: string, seq: number): { text?: string; nextRunMs?: number } {
+    const { text, nextRunAt } = this.#find(principal)?.notes.get(channel, seq) ?? {};
+    return {
+      ...(text && { text }),
+      ...(nextRunAt !== undefined && { nextRunMs: Math.max(0, Math.round(nextRunAt - this.#now())) }),
+    };
+  }
+
   /** Of each agent the worker that has stood still for longest, so that no agent crowds out the others. The longest first. */
   stalled(): StalledWorker[] {
     const longestFirst = (a: { ms: number }, b: { ms: number }): number => b.ms - a.ms;
@@ -135,7 +148,9 @@ export class ReaderReports {
   #of(principal: string): Agent {
     let agent = this.#find(principal);
     if (agent === undefined) {
-      agent = { readers: new Map(), returned: new Set(), reportedAt: NEVER, unknownUntil: NEVER, isNew: false };
+      const readers = new Map<string, Reader>();
+      const notes = new ReportedNotes(({ reader, seq }) => readers.get(reader)?.runs.has(seq) === true);
+      agent = { readers, notes, returned: new Set(), reportedAt: NEVER, unknownUntil: NEVER, isNew: false };
       this.#agents.set(principal, agent);
     }
     return agent;

@@ -7,6 +7,7 @@ type WorkerStep = Step<ContextFrom<typeof workerMachine>>;
 
 const facts = (...types: string[]) => types.map((type) => ({ type }));
 const times = { graceMs: 5_000, backOffMs: 1_000, pauseMs: 60_000 };
+const DELAY_MS = 35_000;
 const ASKED = { Checking: 'checkPost', Replying: 'postReply', Confirming: 'confirmPost', Parking: 'parkPost' };
 
 const starts = (step: WorkerStep, id: string): boolean => step.started(id) !== undefined;
@@ -18,6 +19,7 @@ const hasEnded = (step: WorkerStep, ...causes: string[]): boolean =>
   step.heard('run.gone') && causes.includes(step.before.context.cause);
 const hasFailed = (step: WorkerStep): boolean =>
   hasEnded(step, 'failure', 'timeout') && !step.before.context.isDraining;
+const isDeferred = (step: WorkerStep): boolean => hasEnded(step, 'deferral') && !step.before.context.isDraining;
 const isUnfit = (step: WorkerStep): boolean => hasEnded(step, 'rejection', 'overflow');
 const CAUSES = {
   'run.failed': 'failure',
@@ -45,7 +47,10 @@ export const samples = samplesOf(workerMachine, {
   answers: {
     takePost: facts('post.taken', 'limit.reached'),
     checkPost: facts('post.due', 'post.answered', 'post.contested', 'post.exhausted', 'post.withdrawn', 'mesh.stalled'),
-    runPost: facts('run.succeeded', 'run.failed', 'run.deferred', 'run.rejected', 'run.overflowed'),
+    runPost: [
+      ...facts('run.succeeded', 'run.failed', 'run.deferred', 'run.rejected', 'run.overflowed'),
+      { type: 'run.deferred', delayMs: DELAY_MS },
+    ],
     timeRun: facts('run.overdue'),
     watchPost: facts('post.withdrawn'),
     terminateRun: facts('run.gone'),
@@ -55,10 +60,11 @@ export const samples = samplesOf(workerMachine, {
     parkPost: facts('post.settled', 'mesh.stalled'),
     releasePost: facts('post.released'),
   },
-  clamp: ({ failures, streak, cause, isClosing, isDraining, isStopping }) => ({
+  clamp: ({ failures, streak, cause, delayMs, isClosing, isDraining, isStopping }) => ({
     failures,
     streak: Math.min(streak, 3),
     cause,
+    delayMs,
     isClosing,
     isDraining,
     isStopping,
@@ -162,14 +168,26 @@ export const samples = samplesOf(workerMachine, {
     {
       clause: 'J3',
       says: 'a failed run with attempts left is retried after a wait that doubles each time and is logged',
-      when: (step) =>
-        (hasEnded(step, 'deferral') && !step.before.context.isDraining) || (hasFailed(step) && !isSpent(step)),
+      when: (step) => (isDeferred(step) && step.before.context.delayMs === null) || (hasFailed(step) && !isSpent(step)),
       holds: (step) => {
         const { streak, retries } = step.before.context;
         const waitMs = restOf(step);
         const isRight = streak < 3 ? waitMs === Math.min(1_000 * 2 ** retries, 300_000) : waitMs >= times.pauseMs;
         return (isRight && told(step, 'tellRest')?.waitMs === waitMs) || `it waits ${waitMs} ms`;
       },
+    },
+    {
+      clause: 'J3',
+      says: 'after a run that has named its wait, the worker waits that long',
+      when: (step) => isDeferred(step) && step.before.context.delayMs !== null,
+      holds: (step) =>
+        (restOf(step) === DELAY_MS && told(step, 'tellRest')?.waitMs === DELAY_MS) || `it waits ${restOf(step)} ms`,
+    },
+    {
+      clause: 'J3',
+      says: 'the wait that a run has named holds for no later run',
+      when: (step) => step.before.is('Running') && step.after.is('Ending'),
+      holds: (step) => step.after.context.delayMs === (step.fact.delayMs ?? null) || 'it has the wrong wait',
     },
     {
       clause: 'J4',

@@ -1,0 +1,83 @@
+/** Warns of what a caller has passed to no effect. Released calls cannot refuse it, because programs rely on them. */
+import { terminalLine } from '../domain/terminal-text.ts';
+import { guardedJournal } from '../services/log/guarded-journal.ts';
+import { rateBound } from '../services/log/rate-bound.ts';
+import type { Journal } from '../services/ports.ts';
+
+/** So many different warnings are remembered, so that none of them is repeated. */
+const REMEMBERED = 1_000;
+const NAMES_SHOWN = 8;
+const NAME_CHARS = 40;
+
+const ofJournals = new WeakMap<Journal, Ignored>();
+
+/** Clients with the same journal share their bounds, so a program with a client for each request is warned once. */
+export function ignoredFor(journal: Journal): Ignored {
+  const ignored = ofJournals.get(journal) ?? new Ignored(guardedJournal(journal));
+  ofJournals.set(journal, ignored);
+  return ignored;
+}
+
+export class Ignored {
+  readonly #journal: Journal;
+  readonly #told = new Set<string>();
+
+  constructor(journal: Journal) {
+    this.#journal = rateBound(journal, (facts) => journal.tell('client.lines-omitted', facts));
+  }
+
+  /** @param what Completes "CALL ignores …". It must hold no value that the caller has passed, except for names and ids. */
+  tell(call: string, what: string): void {
+    const key = `${call} ${what}`;
+    if (this.#told.has(key)) return;
+    if (this.#told.size >= REMEMBERED) this.#told.clear();
+    this.#told.add(key);
+    this.#journal.tell('client.ignored', { call, what });
+  }
+
+  /** Warns of the fields of a request that are not `used`. */
+  fields(call: string, given: unknown, used: readonly string[]): void {
+    const names = unusedIn(given, used);
+    if (names.length === 0) return;
+    const hints = Object.entries(HINTS).flatMap(([name, hint]) => (names.includes(name) ? [`; ${hint}`] : []));
+    this.tell(call, `${listOf('field', names)}${hints.join('')}`);
+  }
+
+  /** Warns of the options that are not `used`. The fields of an instance of a class are its own affair. */
+  options(call: string, given: unknown, used: readonly string[]): void {
+    if (given == null) return;
+    if (typeof given !== 'object') this.tell(call, `a ${typeof given} in place of its options`);
+    else if (given instanceof AbortSignal) this.tell(call, 'a signal in place of its options; pass { signal }');
+    else if (isPlain(given)) {
+      const names = unusedIn(given, used);
+      if (names.length > 0) this.tell(call, `${listOf('option', names)}; here it takes ${used.join(', ')}`);
+    }
+  }
+}
+
+const HINTS = {
+  data: "send it as parts: [{ kind: 'data', data }]",
+  signal: 'a signal goes into the options, which are the last argument',
+};
+
+/** Also an object of another realm, as under Jest. */
+function isPlain(given: object): boolean {
+  const prototype: object | null = Object.getPrototypeOf(given);
+  return prototype === null || Object.getPrototypeOf(prototype) === null;
+}
+
+function unusedIn(given: unknown, used: readonly string[]): string[] {
+  if (typeof given !== 'object' || given === null) return [];
+  // A getter is not called: it may throw, and this is only a warning.
+  const hasValue = (name: string): boolean => {
+    const field = Object.getOwnPropertyDescriptor(given, name);
+    return field?.get !== undefined || field?.value != null;
+  };
+  return Object.keys(given).filter((name) => !used.includes(name) && hasValue(name));
+}
+
+function listOf(kind: string, names: readonly string[]): string {
+  const shown = names.slice(0, NAMES_SHOWN).map((name) => terminalLine(JSON.stringify(name.slice(0, NAME_CHARS))));
+  const more = names.length > shown.length ? ` and ${names.length - shown.length} more` : '';
+  return `the ${kind}${names.length > 1 ? 's' : ''} ${shown.join(', ')}${more}`;
+}

@@ -1,0 +1,33 @@
+/** What the sender of a direct post sees of a job: the progress of its run, and when its next run begins. */
+import { directChannel } from '../../domain/client/direct.ts';
+import type { Member } from '../../domain/names.ts';
+import type { Surfaced } from '../reading/receiver.ts';
+import type { Reporter } from '../reading/reporter.ts';
+import type { NoteContent } from '../reading/run-notes.ts';
+
+export class JobNote {
+  /** Only the sender of a direct post can ask for a job's state. */
+  readonly isVisible: boolean;
+  readonly #show: (content: NoteContent) => void;
+  #text: string | undefined;
+
+  constructor({ member, reporter }: { member: Member; reporter: Reporter }, { channel, seq }: Surfaced) {
+    this.isVisible = channel === directChannel(member.actor);
+    this.#show = this.isVisible ? (content) => reporter.note({ channel, seq: seq ?? 0 }, content) : () => {};
+  }
+
+  progress(text: string): void {
+    this.#text = text;
+    this.#show({ text });
+  }
+
+  /** The last run's progress stays in view during the wait. */
+  waiting(waitMs: number): void {
+    this.#show({ text: this.#text, nextRunAt: performance.now() + waitMs });
+  }
+
+  clear(): void {
+    this.#text = undefined;
+    this.#show({});
+  }
+}
