@@ -12,7 +12,7 @@ import { Workstation } from '../test/support/workstation.ts';
 const PLOT_MS = 62_000;
 /** `busyMs`: how long the member works on a post. Without it, the member is away. */
 const MEMBERS: Readonly<Record<string, { channels: string[]; busyMs?: number }>> = {
-  archiver: { channels: ['team.plan', 'team.review'] },
+  researcher: { channels: ['team.plan', 'team.review'] },
   pager: { channels: ['ops.alerts'] },
   reviewer: { channels: ['team.review'], busyMs: 2_500 },
   builder: { channels: ['team.build'], busyMs: 0 },
@@ -51,7 +51,7 @@ try {
     else void work(agent, busyMs).catch(() => {});
   }
   const sender = await connect('sender');
-  const page = await browser.newPage({ viewport: { width: 1440, height: 730 } });
+  const page = await browser.newPage({ viewport: { width: 1280, height: 800 } });
   await page.goto((await workspace.run(['inspect', '--no-open', '--json'])).json<{ url: string }>().url);
   for (let n = 0, end = Date.now() + PLOT_MS; Date.now() < end; n++) {
     await sender.post({ channel: CHANNELS[n % CHANNELS.length], text: `post ${n}` });

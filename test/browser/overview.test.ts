@@ -71,7 +71,7 @@ it('the inspector’s overview shows the backlog of an absent member rise and dr
   const bob = await agent('bob', 'plan');
   await shows('#members', /^alice.*bob\s+plan\s+0/s);
   for (let n = 0; n < 3; n++) await alice.post({ channel: 'plan', text: BODY });
-  await shows('#members', /^bob\s+plan\s+3\s+0\s+away\s+\d+ s\s+needs a reader\s+alice.*up to date/s);
+  await shows('#members', /^bob\s+plan\s+3\s+0\s+offline\s+\d+ s\s+needs a reader\s+alice.*up to date/s);
   await shows('#backlog strong', /^3$/);
   expect((await cotal.run('pending', '--json')).json()).toMatchObject([{ member: 'local.bob', pending: 3 }]);
   expect(await (await fetch(`${url}members`)).text()).not.toContain(BODY);
@@ -138,6 +138,28 @@ it('the inspector’s overview shows member and channel names as text, never as 
   await page.route('**/members?*', (route) => route.fulfill({ json: { kind: 'read', members: [row] } }));
   await shows('#members', /^<b>eve<\/b>\s+<i>all<\/i>/);
   await page.unrouteAll();
+});
+
+it('at 1280 × 800, the inspector’s overview breaks no heading, usual name or short note over two lines', async () => {
+  const figures = { pending: 123_456, running: 12, readers: 12, oldestAgeMs: 61_000, parked: 1 };
+  const members = ['researcher', 'customer_support'].map((member) => ({
+    member,
+    channels: [],
+    ...figures,
+  }));
+  await page.route('**/members?*', (route) => route.fulfill({ json: { kind: 'read', members } }));
+  await page.setViewportSize({ width: 1280, height: 800 });
+  await shows('#members', /^researcher.*1 parked/s);
+  const broken = await page.locator('.card :is(th, td)').evaluateAll((cells) =>
+    cells.flatMap((cell) => {
+      const range = document.createRange();
+      range.selectNodeContents(cell.firstElementChild ?? cell);
+      return range.getClientRects().length > 1 ? cell.textContent : [];
+    }),
+  );
+  await page.setViewportSize({ width: 1440, height: 900 });
+  await page.unrouteAll();
+  expect(broken).toEqual([]);
 });
 
 it('the inspector’s overview shows the room of the store, and is not green while posts are refused', async () => {

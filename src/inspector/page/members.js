@@ -32,7 +32,11 @@ function rowOf(row, most) {
     make('td', pending === 0 ? 'figure faint' : 'figure', number(pending)),
     make('td', '', Object.assign(make('progress'), { max: most, value: pending, ariaHidden: 'true' })),
     make('td', running ? 'figure' : 'figure faint', running === undefined ? '' : number(running)),
-    make('td', readers ? '' : 'faint', readers ? `${number(readers)} connected` : readers === 0 ? 'away' : 'unknown'),
+    make(
+      'td',
+      readers ? '' : 'faint',
+      readers ? `${number(readers)} connected` : readers === 0 ? 'offline' : 'unknown',
+    ),
     make('td', 'figure', oldestAgeMs === null ? '' : duration(oldestAgeMs)),
     make('td', '', ...notes.map((note) => make('span', 'badge warn', note))),
     Object.assign(make('td', 'faint', statusOf(row)), { title: `phase in the reader: ${phase}` }),
