@@ -4,6 +4,7 @@ import { addCommands, commandIn, createProgram } from './program.ts';
 import { checkValues, checkVersionFlag, optionWords } from './shared/ambiguous-arguments.ts';
 import { printFailure } from './shared/failure.ts';
 import { Frame } from './shared/frame.ts';
+import { logFormat, SERVICES } from './shared/log-settings.ts';
 import { Output } from './shared/output.ts';
 import type { SharedOptions } from './shared/workspace.ts';
 
@@ -14,6 +15,8 @@ async function main(argv: readonly string[]): Promise<number> {
   addCommands(program, frame);
   checkValues(program, frame.warn);
   try {
+    const service = SERVICES.get(commandIn(argv, commands).join(' '));
+    if (service !== undefined && logFormat() === 'json') out.logAs(service);
     checkVersionFlag(program, argv, ['post', 'ask'].includes(commandIn(argv, commands)[0] ?? ''));
     await program.parseAsync(argv[0] === 'help' ? [...argv.slice(1), '--help'] : [...argv], { from: 'user' });
     return frame.code;

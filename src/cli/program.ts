@@ -13,7 +13,7 @@ export const withSharedOptions = (program: Command): Command =>
     .addOption(new Option('--json', 'print one JSON object per line on stdout, and nothing else'))
     .option(
       '--root <dir>',
-      'workspace (default: the nearest directory with a .cotal, from here upwards)',
+      'workspace (default: COTAL_ROOT, or the nearest directory with a .cotal, from here upwards)',
       nonEmpty('--root'),
     )
     .option('--space <name>', 'space (default: the only one in the workspace, otherwise main)');

@@ -25,12 +25,17 @@ export const variableOf = (name: string): string => nameIn(PREFIX, name);
 
 type Environment = Readonly<Record<string, string | undefined>>;
 
+/** Kubernetes gives each pod such variables for every Service of its namespace, also for one named `cotal-manager`. */
+const isServiceLink = (variable: string, text: string): boolean =>
+  /_(SERVICE_(HOST|PORT(_\w+)?)|PORT_\d+_(TCP|UDP|SCTP)(_PROTO|_PORT|_ADDR)?)$/.test(variable) ||
+  (variable.endsWith('_PORT') && /^(tcp|udp|sctp):\/\//.test(text));
+
 /** Reads all numbers with this prefix from the environment. */
 function settings<Name extends string>(env: Environment, prefix: string, names: readonly Name[]) {
   const known = new Map(names.map((name) => [nameIn(prefix, name), name]));
   const set: Partial<Record<Name, number>> = {};
   for (const [variable, text] of Object.entries(env)) {
-    if (!variable.startsWith(prefix) || text === undefined) continue;
+    if (!variable.startsWith(prefix) || text === undefined || isServiceLink(variable, text)) continue;
     const name = known.get(variable);
     if (name === undefined) throw new Plane3Error('config.unknown', { variable });
     set[name] = readWhole(variable, text);

@@ -20,6 +20,20 @@ export function parseAddress(input: string): HostPort {
   return { host: host.toLowerCase(), port };
 }
 
+/** A name or address under which other machines reach the broker. Without a port, it is the broker's own. */
+export interface AdvertisedAddress {
+  readonly host: string;
+  readonly port?: number;
+}
+
+/** Parses `HOST` or `HOST:PORT`. @throws Plane3Error `server.address`, also for an address that means "any". */
+export function parseAdvertised(input: string): AdvertisedAddress {
+  const isBareV6 = /^[\da-f.]*(:[\da-f.]*){2,}$/i.test(input);
+  const { host, port } = parseAddress(isBareV6 ? `[${input}]` : input);
+  if (host === '0.0.0.0' || host === '::') throw new Plane3Error('server.address', { input });
+  return !isBareV6 && /:\d+\/?$/.test(input) ? { host, port } : { host };
+}
+
 export const addressText = ({ host, port }: HostPort): string => `${host.includes(':') ? `[${host}]` : host}:${port}`;
 export const urlOf = (address: HostPort): string => `nats://${addressText(address)}`;
 

@@ -186,7 +186,8 @@ export function childServices(options: ChildrenOptions): ChildServices {
       const said = own === undefined ? undefined : shaped(endSchema, readJson(new TextEncoder().encode(own.said)));
       return {
         asked:
-          isStopped(record) || words.some((line) => /^(\S+ )?• (delivery|manager): received \S+, exiting/.test(line)),
+          isStopped(record) ||
+          words.some((line) => /(^(\S+ )?|"msg":")• (delivery|manager): received \S+, exiting/.test(line)),
         cause,
         reason:
           said?.end === 'lease-refused' && name === 'delivery'

@@ -7,7 +7,7 @@ import type { ChildProcess } from 'node:child_process';
 import type { NatsConnection } from '@nats-io/nats-core';
 import { COMMAND_LIFE_S } from '../domain/auth/profiles.ts';
 import type { Numbers } from '../domain/daemon/numbers.ts';
-import { Plane3Error } from '../domain/errors/catalogue.ts';
+import { messageOf, Plane3Error } from '../domain/errors/catalogue.ts';
 import {
   type AskedSettings,
   FREE_PORT,
@@ -22,6 +22,7 @@ import { describeForOperator, limitOf } from '../domain/wire/layout.ts';
 import type { StartFact } from '../machines/launcher/launcher.machine.ts';
 import type { Credential } from '../services/credential.ts';
 import { keepCertificateValid } from '../services/keys/bind-certificate.ts';
+import { advertisedAddresses, saveAdvertised } from '../services/local/advertised.ts';
 import {
   accountsOf,
   type MeshKeys,
@@ -33,6 +34,7 @@ import {
 import { brokerLog, portsOf, startBroker } from '../services/local/broker.ts';
 import type { BrokerTls } from '../services/local/broker-config.ts';
 import { keepCertificates } from '../services/local/certificates.ts';
+import { isDenied } from '../services/local/files.ts';
 import { findMesh, recordMeshLocked } from '../services/local/mesh-registry.ts';
 import { mint } from '../services/local/mint.ts';
 import { cotalHome, findNatsServer } from '../services/local/nats-binary.ts';
@@ -157,7 +159,9 @@ export class Mesh {
     const asked = this.settings;
     this.#url = this.#reachable(url);
     this.#settings = { ...asked, port: Number(new URL(url).port) };
-    // Without a manager, its certificate may have expired.
+    const hasNewNames = this.#options.asked.advertise !== undefined && asked.tls && asked.certificate === undefined;
+    if (hasNewNames) await this.#keepCertificates();
+    // Without a manager, its certificate may have expired. The broker also loads a new one here.
     (await keepCertificateValid({ root, url: this.#url, journal }))?.stop();
     try {
       await this.#introduce();
@@ -185,7 +189,7 @@ export class Mesh {
     progress('looking for nats-server');
     const binary = await findNatsServer({ progress });
     const { host, durability, tls, certificate } = this.settings;
-    const files: BrokerTls | undefined = tls ? (certificate ?? (await keepCertificates({ root, host }))) : undefined;
+    const files: BrokerTls | undefined = tls ? (certificate ?? (await this.#keepCertificates())) : undefined;
     const log = brokerLog(root, this.#space);
     const auth = this.#keys === undefined ? {} : { auth: await this.#accounts(this.#keys) };
     if (signal.aborted) throw new Error('asked to stop');
@@ -230,6 +234,12 @@ export class Mesh {
       case 'silent':
         throw new Plane3Error('up.broker-silent', { why: outcome.why, log });
     }
+  }
+
+  #keepCertificates(): Promise<BrokerTls> {
+    const { root, asked } = this.#options;
+    const advertised = (asked.advertise ?? advertisedAddresses(root)).map(({ host }) => host);
+    return keepCertificates({ root, host: this.settings.host, advertised });
   }
 
   /** Of all free ports, the best is the one that surviving daemons and managers still dial. */
@@ -286,6 +296,8 @@ export class Mesh {
       });
     }
     saveSettings(root, this.settings);
+    const { advertise } = this.#options.asked;
+    if (advertise !== undefined) saveAdvertised(root, advertise);
     const hasManager = this.#isEmbedded('manager') || this.settings.managers?.[space];
     if (keys !== undefined) await limitStore({ ...this.#access(keys), hasManager }, journal);
   }
@@ -330,6 +342,9 @@ export class Mesh {
         ...(this.#tls === undefined ? {} : { tls: this.#tls }),
         ...(this.#keys === undefined ? {} : { accountKey: this.#keys.space.account.publicKey }),
       },
+    }).catch((error: unknown) => {
+      if (!isDenied(error)) throw error;
+      journal.tell('up.unrecorded', { home, reason: messageOf(error) });
     });
   }
 

@@ -9,9 +9,10 @@ import { appendFileSync, fstatSync, statSync, writeSync } from 'node:fs';
 import { Writable } from 'node:stream';
 import { messageOf } from '../domain/errors/catalogue.ts';
 import { type LogName, logCatalogue, operatorLine } from '../domain/log-events/catalogue.ts';
-import type { LogEntry } from '../domain/log-events/define.ts';
+import type { Level, LogEntry } from '../domain/log-events/define.ts';
 import { terminalText } from '../domain/terminal-text.ts';
 import { loadPino } from './log/load-pino.cjs';
+import { recordLine } from './log/record-line.ts';
 import { summingRepeats } from './log/repeats.ts';
 import { keepBounded } from './log/rotation.ts';
 import type { Journal } from './ports.ts';
@@ -23,18 +24,22 @@ export interface JournalOptions {
   readonly level: 'debug' | 'info' | 'warn' | 'error' | 'silent';
   /** File that gets every operator line. At 8 MiB it moves to the same name with `.1`. */
   readonly file?: string;
+  /** With `json`, each operator line is the `msg` of its event's record, and the file gets records too. Default: `text`. */
+  readonly format?: 'text' | 'json';
 }
 
-export function openJournal({ process: name, level, file }: JournalOptions): Journal {
+export function openJournal(options: JournalOptions): Journal {
+  const { file } = options;
+  if (file !== undefined) keepBounded(() => [file]);
+  return options.format === 'json' ? jsonJournal(options) : textJournal(options);
+}
+
+function textJournal({ process: name, level, file }: JournalOptions): Journal {
   const { pino, pretty } = loadPino();
   const stderr = { write: (text: string) => void writeWhole(text) };
   const destination = process.stderr.isTTY === true ? pretty({ destination: stderrStream(), sync: true }) : stderr;
-  const records = pino(
-    { level, base: { process: name, pid: process.pid }, timestamp: pino.stdTimeFunctions.isoTime },
-    destination,
-  );
-  const write = file === undefined ? undefined : lineFile(file);
-  if (file !== undefined) keepBounded(() => [file]);
+  const records = pino({ level, base: null, timestamp: pino.stdTimeFunctions.isoTime }, destination);
+  const write = file === undefined ? undefined : lineFile(file, (line) => `${line}\n`);
   const show = summingRepeats((line) => {
     const timed = `${new Date().toISOString()} ${line}`;
     writeWhole(`${file !== undefined && isOpenOn(file, 2) ? timed : line}\n`);
@@ -43,12 +48,45 @@ export function openJournal({ process: name, level, file }: JournalOptions): Jou
   return {
     tell(event: LogName, facts: object = {}) {
       const entry: LogEntry = logCatalogue[event];
-      records[entry.level]({ event, ...facts });
+      records[entry.level](fieldsOf(name, event, facts));
       const line = operatorLine(event, facts as never);
       if (line !== undefined) show(terminalText(line));
     },
   };
 }
+
+/** Writes one record for each event of the level, and for each other one that has an operator line. */
+function jsonJournal({ process: name, level, file }: JournalOptions): Journal {
+  const { pino } = loadPino();
+  const asRecord = (msg: string): string => recordLine('warn', { process: name, event: 'command.remark', msg });
+  const write = file === undefined ? undefined : lineFile(file, asRecord);
+  const destination = {
+    write: (text: string): void => {
+      writeWhole(text);
+      write?.(text.trimEnd());
+    },
+  };
+  const asked = pino({ level, base: null, timestamp: pino.stdTimeFunctions.isoTime }, destination);
+  const all = asked.child({}, { level: 'debug' });
+  const show = summingRepeats<{ level: Level; fields: object }>((msg, of) => all[of.level]({ ...of.fields, msg }));
+  return {
+    tell(event: LogName, facts: object = {}) {
+      const entry: LogEntry = logCatalogue[event];
+      const fields = fieldsOf(name, event, facts);
+      const msg = operatorLine(event, facts as never);
+      if (asked.isLevelEnabled(entry.level)) asked[entry.level]({ ...fields, msg });
+      else if (msg !== undefined) show(msg, { level: entry.level, fields });
+    },
+  };
+}
+
+/** An event about another process has that one's `process` or `pid`. pino's `base` would write such a field twice. */
+const fieldsOf = (name: string, event: LogName, facts: object): object => ({
+  process: name,
+  pid: process.pid,
+  event,
+  ...facts,
+});
 
 const stderrStream = () =>
   new Writable({
@@ -79,15 +117,15 @@ function writeWhole(text: string): void {
   }
 }
 
-/** Appends lines to a file, unless stdout or stderr is already redirected to it. */
-function lineFile(path: string): (line: string) => void {
+/** Appends lines to a file, unless stdout or stderr is already redirected to it. `warning` formats a complaint. */
+function lineFile(path: string, warning: (line: string) => string): (line: string) => void {
   let complained: string | undefined;
   return (line) => {
     try {
       if (!isOpenOn(path, 1) && !isOpenOn(path, 2)) appendFileSync(path, `${line}\n`);
     } catch (error) {
       const reason = messageOf(error);
-      if (complained !== reason) writeWhole(`! plane3: cannot write ${path}: ${reason}\n`);
+      if (complained !== reason) writeWhole(warning(`! plane3: cannot write ${path}: ${reason}`));
       complained = reason;
     }
   };

@@ -116,7 +116,10 @@ export class CommandRun implements Run {
 
   /** Waits for the earlier output too: a post whose output is lost is not confirmed. */
   async #print(text: string): Promise<void> {
-    const isWritten = await this.#setting.output.write(text);
+    const { output } = this.#setting;
+    const encoder = output.encoder();
+    void output.write(encoder.encode(Buffer.from(text)));
+    const isWritten = await output.write(encoder.end());
     if (!isWritten) throw this.#setting.stop.reason;
   }
 

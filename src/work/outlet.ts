@@ -6,6 +6,7 @@ import { constants, fstatSync, openSync, readlinkSync, writeSync } from 'node:fs
 import { setTimeout as pause } from 'node:timers/promises';
 import { isatty } from 'node:tty';
 import { PROC } from '../services/local/processes.ts';
+import { type Encoder, LineRecords, UNCHANGED } from './line-records.ts';
 
 export interface OutletSetting {
   readonly fd: number;
@@ -13,6 +14,8 @@ export interface OutletSetting {
   readonly stop: AbortSignal;
   /** With it, a stalled outlet is waited for. Without, it is a log: what it does not take is dropped. */
   readonly owner?: { stalled(why: string): void; closed(error: NodeJS.ErrnoException): void };
+  /** With it, each line that a command prints is written as this record. */
+  readonly record?: (line: string) => string;
 }
 
 const NO_ROOM: Readonly<Record<string, string>> = {
@@ -64,11 +67,21 @@ export class Outlet {
     return this.#setting.owner === undefined;
   }
 
+  get writesRecords(): boolean {
+    return this.#setting.record !== undefined;
+  }
+
+  /** A new encoder, for one stream of a command. */
+  encoder(): Encoder {
+    const { record } = this.#setting;
+    return record === undefined ? UNCHANGED : new LineRecords(record);
+  }
+
   /** Resolves when this and all before it is written or dropped. False if the outlet is closed. */
   write(data: string | Buffer = ''): Promise<boolean> {
     this.#last = this.#last.then(async () => {
       if (data.length === 0 || this.#isClosed) return !this.#isClosed;
-      const note = this.#droppedBytes > 0 ? `\n! ${this.#droppedBytes} bytes of this log were dropped\n` : '';
+      const note = this.#droppedBytes > 0 ? this.#droppedNote() : '';
       const isNoted = (await this.#writeSome(Buffer.from(note))) === 0;
       if (isNoted) this.#droppedBytes = 0;
       const bytes = typeof data === 'string' ? Buffer.from(data) : data;
@@ -76,6 +89,11 @@ export class Outlet {
       return !this.#isClosed;
     });
     return this.#last;
+  }
+
+  #droppedNote(): string {
+    const line = `! ${this.#droppedBytes} bytes of this log were dropped`;
+    return `\n${this.#setting.record?.(line) ?? `${line}\n`}`;
   }
 
   close(error: NodeJS.ErrnoException): void {

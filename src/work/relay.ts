@@ -41,12 +41,14 @@ export class Relay {
 
   pass(stream: Readable, outlet: Outlet): void {
     this.#streams.push(stream);
+    const encoder = outlet.encoder();
+    stream.once('close', () => void outlet.write(encoder.end()));
     stream.on('data', (chunk: Buffer) => {
       this.#tick();
       this.#bytes += chunk.length;
       this.#waitingBytes += chunk.length;
       if (this.#waitingBytes > this.#mostWaitingBytes) stream.pause();
-      void outlet.write(chunk).then(() => {
+      void outlet.write(encoder.encode(chunk)).then(() => {
         this.#tick();
         this.#waitingBytes -= chunk.length;
         stream.resume();

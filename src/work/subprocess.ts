@@ -60,7 +60,7 @@ export class Subprocess {
 
   constructor({ command: [name = '', ...args], stdin, variables, stdout, stderr, pipes }: SubprocessSetting) {
     // A command prints differently to a terminal, so it gets that itself.
-    const terminal = 'fd' in stdout && !stdout.isLog && isatty(stdout.fd) ? stdout : undefined;
+    const terminal = 'fd' in stdout && !stdout.isLog && !stdout.writesRecords && isatty(stdout.fd) ? stdout : undefined;
     const [input, output, errors] = pipes?.theirs ?? (['pipe', 'pipe', 'pipe'] as const);
     const child = spawn(name, args, {
       detached: true,

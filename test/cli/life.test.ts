@@ -43,8 +43,9 @@ describe('one mesh, of which one part after the other fails', () => {
     expect(doctor.stdout).toMatch(/^✗ mesh\.record +cannot read \S+space\.6d61696e\.json: it is not JSON/m);
     expect(doctor.stderr).toContain('if a file under meshes/ is damaged, move it away');
     rmSync(path);
-    expect((await ws.run(['doctor'])).code).toBe(1);
+    await healthy();
     expect((await ws.run(['up', '--detach'])).code).toBe(0);
+    expect(JSON.parse(readFileSync(path, 'utf8')).root).toBe(ws.root);
     await healthy();
     expect(ws.recorded('delivery')).toBe(daemon);
   });

@@ -2,7 +2,7 @@
 import { resolve } from 'node:path';
 import { agentFileText, brokerIn } from '../../domain/client/agent-file.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
-import { brokerFromOutside, checkCredential } from '../../launcher/cluster/handout.ts';
+import { brokerFromOutside, certificateWarning, checkCredential } from '../../launcher/cluster/handout.ts';
 import { readIfThere, SECRET_FILE, SECRET_FOLDER, writeAtomic } from '../../services/local/files.ts';
 import { gitWarning } from '../../services/local/git.ts';
 import { namedServers } from '../../services/local/saved-settings.ts';
@@ -29,8 +29,9 @@ export const define: Define = (command, frame) => {
         const unchecked = await checkCredential({ ...workspace, principal, creds, url: address.url });
         writeAtomic(file, agentFileText(creds, broker), SECRET_FILE, SECRET_FOLDER);
         if (unchecked !== undefined) call.out.remark(`! It is unknown whether the servers accept it: ${unchecked}`);
-        const warning = gitWarning(file);
-        if (warning !== undefined) call.out.remark(warning);
+        for (const warning of [certificateWarning(workspace, broker.url), gitWarning(file)]) {
+          if (warning !== undefined) call.out.remark(warning);
+        }
         if (/\/\/(127\.|localhost:|\[::1\])/.test(broker.url)) {
           call.out.remark('! Only this machine reaches that address. For others: "cotal up --tls --host ADDRESS".');
         }

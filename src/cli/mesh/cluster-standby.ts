@@ -1,6 +1,6 @@
 /** `cotal cluster standby`: writes or renews the workspace of a standby daemon on another machine. */
 import { resolve } from 'node:path';
-import { writeStandby } from '../../launcher/cluster/handout.ts';
+import { certificateWarning, writeStandby } from '../../launcher/cluster/handout.ts';
 import { integerIn, nonEmpty, urls } from '../shared/flags.ts';
 import { type Define, examples } from '../shared/frame.ts';
 
@@ -16,6 +16,8 @@ export const define: Define = (command, frame) => {
         const [workspace, out, lifeS] = [call.workspace(), resolve(flags.out), flags.valid ?? 7 * DAY_S];
         const expiresAt = new Date(Date.now() + lifeS * 1000).toISOString();
         const { url } = await writeStandby({ ...flags, ...workspace, out, lifeS });
+        const warning = certificateWarning(workspace, url);
+        if (warning !== undefined) call.out.remark(warning);
         call.out.answer(
           { folder: out, servers: url, expiresAt },
           [

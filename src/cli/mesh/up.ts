@@ -2,16 +2,17 @@
  * `cotal up`: starts broker, delivery daemon and manager, in the foreground until it is stopped, or in the background.
  */
 
+import { isIP } from 'node:net';
 import { resolve } from 'node:path';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import type { AskedSettings, MeshSettings } from '../../domain/launcher/mesh-settings.ts';
-import { parseServers } from '../../domain/servers.ts';
+import { type AdvertisedAddress, parseAdvertised, parseServers } from '../../domain/servers.ts';
 import { createUp, type UpReport } from '../../launcher/up.ts';
 import { type AskedHttp, httpAddresses } from '../../services/local/http-addresses.ts';
 import { logPath } from '../../services/local/process-record.ts';
 import type { Journal } from '../../services/ports.ts';
 import type { ExitCode } from '../shared/failure.ts';
-import { integerIn, nonEmpty, oneOf, portOf, urls } from '../shared/flags.ts';
+import { integerIn, list, nonEmpty, oneOf, portOf, urls } from '../shared/flags.ts';
 import { type Define, examples } from '../shared/frame.ts';
 import { journalOf } from '../shared/journal.ts';
 import { Progress } from '../shared/progress.ts';
@@ -25,6 +26,7 @@ interface UpFlags extends StoreFlags {
   readonly open?: boolean;
   readonly host?: string;
   readonly port?: number;
+  readonly advertise?: readonly AdvertisedAddress[];
   readonly server?: string;
   readonly tls?: boolean;
   readonly tlsCert?: string;
@@ -41,6 +43,15 @@ interface UpFlags extends StoreFlags {
   readonly managerHttp?: AskedHttp;
 }
 
+function advertised(text: string, before: readonly AdvertisedAddress[] = []): AdvertisedAddress[] {
+  const names = nonEmpty('--advertise')(text.trim());
+  if (names.toLowerCase() === 'off') return [];
+  const addresses = list(names).map(parseAdvertised);
+  const mistyped = addresses.find(({ host }) => /^[\d.]+$|:/.test(host) && isIP(host) === 0);
+  if (mistyped !== undefined) throw new Plane3Error('server.address', { input: mistyped.host });
+  return [...before, ...addresses];
+}
+
 export const define: Define = (command, frame) => {
   command
     .option('-d, --detach', 'run in the background; return once everything is ready')
@@ -48,6 +59,11 @@ export const define: Define = (command, frame) => {
     .option('--open', 'a mesh without accounts, for trying things out: live messages only, nothing is stored')
     .option('--host <address>', 'address to listen on (first start: 127.0.0.1)', nonEmpty('--host'))
     .option('--port <n>', 'port of the broker, 0 for any free one (first start: 4222)', portOf('--port'))
+    .option(
+      '--advertise <names>',
+      'how other machines reach the broker: HOST[:PORT],… or off; the certificate gets all, exported files the first (first start: off)',
+      advertised,
+    )
     .option('--server <urls>', 'start no broker, and use these servers: URL,URL,URL (see "cotal cluster init")', urls)
     .option('--tls', 'require TLS, with a certificate authority created for this mesh')
     .option(
@@ -136,7 +152,7 @@ export const define: Define = (command, frame) => {
         },
         onUp: (report) => {
           progress.stop();
-          call.out.answer(report, textOf(report, space, flags.detach !== true));
+          call.out.answer(report, textOf(report, space, flags.detach !== true), 'up.ready');
         },
       });
       const stopped = call.stopped();
@@ -162,7 +178,7 @@ export const define: Define = (command, frame) => {
     'cotal up --detach                 # in the background; "cotal down" stops it',
     'cotal up --standby                # after a crash, or while a daemon elsewhere serves',
     'cotal up --detach --no-delivery --no-manager   # only the broker, for a program that embeds the rest',
-    'cotal up --tls --host 0.0.0.0',
+    'cotal up --tls --host 0.0.0.0 --advertise mesh.example.com',
     'cotal up --server 10.0.0.1:4222,10.0.0.2:4222,10.0.0.3:4222 --replicas 3',
     'cotal up --detach --http 9464 --manager-http 9465',
   );
@@ -183,6 +199,7 @@ const settingsFromFlags = (space: string, flags: UpFlags): AskedSettings => {
     manager: flags.manager,
     ...(host === undefined ? {} : { host }),
     ...(port === undefined ? {} : { port }),
+    ...(flags.advertise && { advertise: flags.advertise }),
     ...(durability === undefined ? {} : { durability }),
     layout: {
       ...(replicas === undefined ? {} : { replicas }),

@@ -1,7 +1,9 @@
 /** What signals and the end of its stdout mean to `cotal work`. */
 import { STOP_SIGNALS } from '../../services/local/signals.ts';
-import { Outlet } from '../../work/outlet.ts';
+import { recordLine } from '../../services/log/record-line.ts';
+import { Outlet, type OutletSetting } from '../../work/outlet.ts';
 import type { Call } from '../shared/frame.ts';
+import type { LineFacts } from '../shared/output.ts';
 
 export interface Stops {
   /** No further run begins. */
@@ -10,7 +12,7 @@ export interface Stops {
   readonly stop: AbortSignal;
   readonly stdout: Outlet;
   readonly stderr: Outlet;
-  say(line: string): void;
+  say(line: string, facts?: LineFacts): void;
   /** Waits for the last output. @throws why stdout could not be written, unless its reader has left. */
   end(): Promise<void>;
 }
@@ -23,8 +25,10 @@ const UNREAD = ['EPIPE', 'ECONNRESET', 'EIO'];
 export function stopsOf({ out, stopped }: Call, drainMs: number | undefined): Stops {
   const drain = stopped();
   const stop = new AbortController();
-  const stderr = new Outlet({ fd: process.stderr.fd, stop: stop.signal });
-  const say = (line: string): void => void stderr.write(out.remarkText(line));
+  const asRecords = (stream: string): Pick<OutletSetting, 'record'> =>
+    out.isLog ? { record: (msg) => recordLine('info', { process: 'worker', event: 'work.output', stream, msg }) } : {};
+  const stderr = new Outlet({ fd: process.stderr.fd, stop: stop.signal, ...asRecords('stderr') });
+  const say: Stops['say'] = (line, facts) => void stderr.write(out.remarkText(line, facts));
   const stopNow = (why: string): void => {
     if (!stop.signal.aborted) say(`• stopping (${why})`);
     stop.abort();
@@ -47,7 +51,7 @@ export function stopsOf({ out, stopped }: Call, drainMs: number | undefined): St
       stopNow(fault ? 'stdout cannot be written' : 'nobody reads the output');
     },
   };
-  const stdout = new Outlet({ fd: process.stdout.fd, stop: stop.signal, owner });
+  const stdout = new Outlet({ fd: process.stdout.fd, stop: stop.signal, owner, ...asRecords('stdout') });
   const end = async (): Promise<void> => {
     await stdout.write();
     await stderr.write();

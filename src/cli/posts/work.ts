@@ -139,8 +139,10 @@ function workAs({ out }: Call, agent: Agent, command: string[], options: Options
     rules: rulesOf(options),
     listener: {
       outcome: (outcome) => {
-        if (out.json) void stdout.write(`${JSON.stringify(outcome)}\n`);
-        else say(`${lineOf(outcome)} (${detailsOf(outcome)})`);
+        const line = `${lineOf(outcome)} (${detailsOf(outcome)})`;
+        const facts = { event: 'work.outcome', ...outcome };
+        if (out.json) void stdout.write(out.isLog ? out.remarkText(line, facts) : `${JSON.stringify(outcome)}\n`);
+        else say(line, facts);
       },
       stalled: ({ channel, seq }, why) => say(`! ${channel} #${seq} waits: ${why}`),
       paused: ({ streak, waitMs }) => say(`! ${streak} posts in a row have failed; pausing for ${waitMs / 1_000} s`),

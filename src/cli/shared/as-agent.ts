@@ -72,7 +72,7 @@ export function warningsOf(out: Pick<Output, 'remark'>, all = false): Journal {
     tell: (event, ...[facts]) => {
       const line = operatorLine(event, (facts ?? {}) as never);
       const wanted = all || (logCatalogue[event].level !== 'info' && !ANSWERED.includes(event));
-      if (line !== undefined && wanted) out.remark(line);
+      if (line !== undefined && wanted) out.remark(line, { event, ...facts });
     },
   };
 }

@@ -28,9 +28,14 @@ export function printFailure(error: unknown, out: Output, command: string): numb
   const message = messageOf(error);
   const code = known ? error.code : 'unexpected';
   const help = known ? helpOf(error) : 'This is an internal error. Please report it with the stack trace above.';
-  if (!known && error instanceof Error && error.stack !== undefined) process.stderr.write(`${error.stack}\n`);
-  out.remark(`✗ ${message}`);
-  out.remark(`  ${help}`);
+  const stack = !known && error instanceof Error ? error.stack : undefined;
+  if (out.isLog) {
+    out.remark(`✗ ${message}`, { event: 'command.failed', code, help, stack });
+  } else {
+    if (stack !== undefined) process.stderr.write(`${stack}\n`);
+    out.remark(`✗ ${message}`);
+    out.remark(`  ${help}`);
+  }
   try {
     if (out.json) out.answer({ error: { code, message, help } }, '');
   } catch {

@@ -1,21 +1,19 @@
 /**
  * The log of a long-running command. Structured records are off unless COTAL_LOG_LEVEL is set to debug, info, warn or
- * error.
+ * error, or COTAL_LOG_FORMAT to json.
  */
 import { dirname, join } from 'node:path';
 import { namesIn } from '../../services/local/files.ts';
 import { keepBounded } from '../../services/log/rotation.ts';
-import { type JournalOptions, openJournal } from '../../services/log.ts';
+import { openJournal } from '../../services/log.ts';
 import type { Journal } from '../../services/ports.ts';
-import { oneOf } from './flags.ts';
-
-const level = oneOf('COTAL_LOG_LEVEL', ['debug', 'info', 'warn', 'error', 'silent']);
+import { logFormat, logLevel } from './log-settings.ts';
 
 /** `file` is a log file that also gets every line for the operator. The broker's log beside it is bounded too. */
 export function journalOf(name: string, file?: string): Journal {
-  const asked: JournalOptions['level'] = level(process.env.COTAL_LOG_LEVEL ?? 'silent');
+  const settings = { level: logLevel(), format: logFormat() };
   if (file !== undefined) keepBounded(() => brokerLogsIn(dirname(file)));
-  return openJournal({ process: name, level: asked, ...(file === undefined ? {} : { file }) });
+  return openJournal({ process: name, ...settings, ...(file === undefined ? {} : { file }) });
 }
 
 const brokerLogsIn = (folder: string): string[] =>

@@ -1,19 +1,26 @@
 /**
  * The output of a command. With `--json`, stdout has one JSON object per line and nothing else; otherwise short text,
- * coloured on a terminal. Remarks, warnings and spinners always go to stderr.
+ * coloured on a terminal. Remarks, warnings and spinners always go to stderr. In a service with COTAL_LOG_FORMAT=json, each
+ * answer and remark is a log record.
  */
 import { writeFileSync } from 'node:fs';
 import { Socket } from 'node:net';
 import { styleText } from 'node:util';
+import { levelOfLine, recordLine } from '../../services/log/record-line.ts';
 import { Progress } from './progress.ts';
 
 export type Paint = 'green' | 'yellow' | 'red' | 'cyan' | 'dim' | 'bold';
 
+/** The fields that a line has as a log record, besides its text. */
+export type LineFacts = Readonly<Record<string, unknown>> & { readonly event: string };
+
 const STDOUT = 1;
+const REMARK: LineFacts = { event: 'command.remark' };
 
 export class Output {
   readonly json: boolean;
   #closed: (() => void)[] = [];
+  #service: string | undefined;
 
   constructor({ json }: { json: boolean }) {
     this.json = json;
@@ -26,9 +33,19 @@ export class Output {
     process.stderr.on('error', () => {});
   }
 
-  /** Prints an answer: `record` with `--json`, otherwise `text`. */
-  answer(record: object, text: string): void {
-    this.#write(`${this.json ? JSON.stringify(record) : text}\n`);
+  /** From now on, prints log records with this `process`. */
+  logAs(service: string): void {
+    this.#service = service;
+  }
+
+  get isLog(): boolean {
+    return this.#service !== undefined;
+  }
+
+  /** Prints an answer: `record` with `--json`, otherwise `text`. `event` names it as a log record. */
+  answer(record: object, text: string, event = 'command.answer'): void {
+    if (this.isLog) this.#write(this.remarkText(text, { event, ...record }));
+    else this.#write(`${this.json ? JSON.stringify(record) : text}\n`);
   }
 
   /** Like `answer`. Resolves when the system has accepted all of it; false if nobody reads stdout any more. */
@@ -62,12 +79,14 @@ export class Output {
   }
 
   /** Prints a remark on stderr. Prefixes: ! warning, • note, ✓ success, ✗ failure. */
-  remark(line: string): void {
-    process.stderr.write(this.remarkText(line));
+  remark(line: string, facts?: LineFacts): void {
+    process.stderr.write(this.remarkText(line, facts));
   }
 
   /** What `remark` prints. */
-  remarkText(line: string): string {
+  remarkText(line: string, facts: LineFacts = REMARK): string {
+    if (this.#service !== undefined)
+      return recordLine(levelOfLine(line), { process: this.#service, ...facts, msg: line });
     const colour: Paint | undefined = line.startsWith('✗') ? 'red' : line.startsWith('!') ? 'yellow' : undefined;
     return `${colour === undefined ? line : styleText(colour, line, { stream: process.stderr })}\n`;
   }

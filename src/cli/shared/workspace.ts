@@ -21,7 +21,7 @@ export interface Workspace {
  * @throws Plane3Error `place.root` or `start.root` if there is no workspace, `name.space` if the space name is invalid.
  */
 export function workspaceOf(options: SharedOptions): Workspace {
-  const root = workspaceRoot(options.root);
+  const root = workspaceRoot(namedRoot(options));
   hideFromGit(root);
   return { root, space: spaceOf(options, root) };
 }
@@ -31,9 +31,12 @@ export function workspaceOf(options: SharedOptions): Workspace {
  * directory.
  */
 export function workspaceToCreate(options: SharedOptions): Workspace {
-  const root = options.root === undefined ? (nearestRoot(process.cwd()) ?? process.cwd()) : resolve(options.root);
+  const named = namedRoot(options);
+  const root = named === undefined ? (nearestRoot(process.cwd()) ?? process.cwd()) : resolve(named);
   return { root, space: spaceOf(options, root) };
 }
+
+const namedRoot = ({ root }: SharedOptions): string | undefined => root ?? (process.env.COTAL_ROOT || undefined);
 
 const spaceOf = ({ space }: SharedOptions, root: string): string =>
   space === undefined ? defaultSpace(root) : parseSpace(space);

@@ -49,7 +49,7 @@ export const cliErrors = defineErrors({
   'place.no-broker': {
     kind: 'refuse',
     template: 'the address of the broker of space {space} is not recorded on this machine (workspace {root})',
-    help: 'Nothing was sent. Run "cotal up --root {root} --space {space}" to record it, or set COTAL_HOME as it was for "cotal up".',
+    help: 'Nothing was sent. No running broker of this workspace was found: start it with "cotal up --root {root} --space {space}".',
   },
   'mesh.open': {
     kind: 'refuse',

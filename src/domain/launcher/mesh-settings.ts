@@ -5,6 +5,7 @@
  */
 import { z } from 'zod';
 import { Plane3Error } from '../errors/catalogue.ts';
+import type { AdvertisedAddress } from '../servers.ts';
 
 const DEFAULT_PORT = 4222;
 const DEFAULT_HOST = '127.0.0.1';
@@ -47,6 +48,8 @@ export interface AskedSettings extends Pick<MeshSettings, 'servers' | 'certifica
   readonly open: boolean;
   readonly host?: string;
   readonly port?: number;
+  /** Empty forgets them. */
+  readonly advertise?: readonly AdvertisedAddress[];
   readonly durability?: MeshSettings['durability'];
   /** Can only be switched on. */
   readonly tls: boolean;
@@ -108,7 +111,16 @@ export function refuseUnfitOptions(asked: AskedSettings, { servers, certificate,
   }
   const { host, port, durability } = asked;
   const { reserve } = asked.layout;
-  const local = { host, port, durability, reserve, 'tls-cert': asked.certificate, open: mode === 'open' || undefined };
+  const advertise = asked.advertise?.[0];
+  const local = {
+    host,
+    port,
+    advertise,
+    durability,
+    reserve,
+    'tls-cert': asked.certificate,
+    open: mode === 'open' || undefined,
+  };
   const [option] = Object.entries(local).find(([, value]) => value !== undefined) ?? [];
   if (option !== undefined) throw new Plane3Error('cluster.option', { option: `--${option}`, url: servers.join() });
 }

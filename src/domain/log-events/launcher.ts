@@ -99,6 +99,10 @@ export const launcherEvents = defineEvents({
     line: '! up: {what} was already running, without {options}; to use that, run "cotal down {what}" first',
     meaning: 'Options for a process take effect when it starts.',
   },
+  'up.unrecorded': {
+    level: 'info',
+    meaning: 'The mesh registry in COTAL_HOME cannot be written. Commands find the running broker by its workspace.',
+  },
   'up.minted': {
     level: 'info',
     meaning: 'Credentials were issued again, and why.',

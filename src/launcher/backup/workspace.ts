@@ -35,6 +35,7 @@ const namesOf = (space: string, agentFiles: readonly string[]): string[] => [
   OPERATOR,
   'broker/tls/ca.key',
   'broker/tls/ca.pem',
+  'broker/advertise.json',
   `auth/manager.${spaceKey(space)}.json`,
   ...['delivery', 'observer', 'evictor'].map((name) => `${folderOf(space)}/${name}.creds`),
   `${folderOf(space)}/${RESIGNING}`,

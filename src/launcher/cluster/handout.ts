@@ -5,11 +5,12 @@ import { standingProfiles } from '../../domain/auth/credential-plan.ts';
 import { type AgentBroker, certificatesIn } from '../../domain/client/agent-file.ts';
 import { messageOf, Plane3Error } from '../../domain/errors/catalogue.ts';
 import type { MeshSettings } from '../../domain/launcher/mesh-settings.ts';
-import { parseServers, splitServers } from '../../domain/servers.ts';
+import { type AdvertisedAddress, addressText, parseAddress, parseServers, splitServers } from '../../domain/servers.ts';
 import { readCreds } from '../../services/credential.ts';
 import { DIAL_MS } from '../../services/keys/system.ts';
+import { advertisedAddresses } from '../../services/local/advertised.ts';
 import { accountsOf, admits, meshKeys } from '../../services/local/auth-store.ts';
-import { authorityPath } from '../../services/local/certificates.ts';
+import { authorityPath, unnamedHosts } from '../../services/local/certificates.ts';
 import { SECRET_FILE, SECRET_FOLDER, writeAtomic } from '../../services/local/files.ts';
 import { credsPath, keepCreds, mint, openCreds } from '../../services/local/mint.ts';
 import { brokerUrl, readSettings, saveSettings, trustOf } from '../../services/local/saved-settings.ts';
@@ -36,11 +37,27 @@ function settingsOf({ root, space }: HandoutOptions): MeshSettings {
 export function brokerFromOutside(of: HandoutOptions): AgentBroker {
   const settings = settingsOf(of);
   const host = ['0.0.0.0', '::'].includes(settings.host) ? hostname() : settings.host;
-  const url = parseServers(of.server ?? brokerUrl({ ...settings, host })).join();
+  const url = parseServers(of.server ?? brokerUrl({ ...settings, host, ...advertisedAddresses(of.root)[0] })).join();
   const trust = trustOf(of.root, settings);
   if (trust === undefined) return { url };
   return { url, tls: trust.caFile === undefined ? {} : { ca: certificatesIn(readFileSync(trust.caFile, 'utf8')) } };
 }
+
+/** A warning if the broker's certificate lacks a host of `url`. The certificates of a cluster's nodes are not known here. */
+export function certificateWarning(of: HandoutOptions, url: string): string | undefined {
+  const { tls, servers, certificate } = settingsOf(of);
+  if (!tls || servers !== undefined) return undefined;
+  const hosts = splitServers(url).map((server) => parseAddress(server).host);
+  const unnamed = unnamedHosts(of.root, hosts, certificate?.certFile);
+  if (unnamed.length === 0) return undefined;
+  const names = [...advertisedAddresses(of.root).map(advertisedText), ...unnamed].join();
+  const remedy =
+    certificate === undefined ? `"cotal up --advertise ${names}" adds it` : `it is ${certificate.certFile}`;
+  return `! The broker's certificate does not name ${unnamed.join(', ')}, so clients may refuse it; ${remedy}.`;
+}
+
+const advertisedText = ({ host, port }: AdvertisedAddress): string =>
+  port === undefined ? host : addressText({ host, port });
 
 /**
  * Logs in with the credential of an agent, before it is handed out.

@@ -1,9 +1,9 @@
 /**
- * Checks that this machine's mesh registry has the mesh. Agent commands and manually started daemons use it to find the
- * broker.
+ * Checks that agent commands and manually started daemons find the broker, by the workspace or by this machine's mesh
+ * registry.
  */
 import { describeError } from '../../domain/errors/catalogue.ts';
-import { recordFor } from '../../services/local/mesh-registry.ts';
+import { recordFor } from '../../services/local/own-record.ts';
 import { realFolder } from '../../services/local/processes.ts';
 import { namedServers } from '../../services/local/saved-settings.ts';
 import { type Fact, fact } from './fact.ts';

@@ -140,6 +140,10 @@ export const meshKeys = async (asked: { root: string; space: string; create: boo
   space: await spaceKeys(asked),
 });
 
+/** The public key of the account of a space's agents; undefined if the workspace has no keys for the space. */
+export const accountKeyOf = ({ root, space }: { root: string; space: string }): string | undefined =>
+  openSpace(spacePath(root, space))?.account.publicKey;
+
 function openSpace(path: string): SpaceKeys | undefined {
   const file = readJsonFile(path, spaceSchema);
   if (file === undefined) return undefined;

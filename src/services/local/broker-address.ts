@@ -2,7 +2,8 @@
 import { existsSync } from 'node:fs';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { spacesOf } from './auth-store.ts';
-import { type MeshRecord, recordFor } from './mesh-registry.ts';
+import type { MeshRecord } from './mesh-registry.ts';
+import { recordFor } from './own-record.ts';
 import { realFolder } from './processes.ts';
 import { namedServers } from './saved-settings.ts';
 import { authFolder, spaceFile } from './workspace.ts';

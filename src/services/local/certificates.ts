@@ -42,10 +42,15 @@ const filesOf = (root: string): Required<BrokerTls> => ({
 /**
  * Returns the TLS files of a mesh. Creates missing ones and replaces a server certificate that cannot be used any more.
  */
-export async function keepCertificates({ root, host }: { root: string; host: string }): Promise<Required<BrokerTls>> {
+export async function keepCertificates(of: {
+  root: string;
+  host: string;
+  advertised?: readonly string[];
+}): Promise<Required<BrokerTls>> {
+  const { root, host, advertised = [] } = of;
   const files = filesOf(root);
   const work = async (): Promise<void> =>
-    keepServer(files, await keepAuthority(files.caFile, join(folderOf(root), 'ca.key')), namesOf(host));
+    keepServer(files, await keepAuthority(files.caFile, join(folderOf(root), 'ca.key')), namesOf(host, advertised));
   await withFileLock({ path: files.certFile, work });
   return files;
 }
@@ -185,8 +190,8 @@ interface Names {
   readonly ip: readonly string[];
 }
 
-/** The names in the server's certificate: this machine, `host`, and all addresses if it listens on every interface. */
-function namesOf(host: string): Names {
+/** The names in the server's certificate: this machine, `host`, the advertised ones, and all addresses if it listens on every interface. */
+function namesOf(host: string, advertised: readonly string[]): Names {
   const isEvery = reachableHost(host) !== host && !host.includes(':') ? true : host === '::';
   const addresses = isEvery
     ? Object.values(networkInterfaces()).flatMap((all) => (all ?? []).map(({ address }) => address.replace(/%.*$/, '')))
@@ -194,7 +199,25 @@ function namesOf(host: string): Names {
   const isAddress = /^[\d.]+$|:/.test(host);
   const dns = ['localhost', hostname(), ...(isAddress ? [] : [host])];
   const ip = ['127.0.0.1', '::1', ...(isAddress && !isEvery ? [host] : []), ...addresses];
+  for (const name of advertised) (isIP(name) === 0 ? dns : ip).push(name);
   return { dns: [...new Set(dns)], ip: [...new Set(ip)] };
+}
+
+/**
+ * Those of `hosts` that the broker's certificate does not name; none if there is no certificate to read.
+ * @param certFile Default: the one that `cotal up --tls` has made.
+ */
+export function unnamedHosts(
+  root: string,
+  hosts: readonly string[],
+  certFile: string = filesOf(root).certFile,
+): string[] {
+  try {
+    const served = new NodeCertificate(required(certFile));
+    return hosts.filter((host) => (isIP(host) === 0 ? served.checkHost(host) : served.checkIP(host)) === undefined);
+  } catch {
+    return [];
+  }
 }
 
 async function namesIn(certificate: NodeCertificate): Promise<Names> {

@@ -3,14 +3,16 @@ import { spacesOf } from './auth-store.ts';
 import { namesIn } from './files.ts';
 import { listMeshes } from './mesh-registry.ts';
 import { realFolder } from './processes.ts';
-import { isStandby } from './saved-settings.ts';
+import { isStandby, settingsIfReadable } from './saved-settings.ts';
 import { cotalFolder } from './workspace.ts';
 
 export function defaultSpace(root: string): string {
   const recorded = listMeshes().flatMap((entry) =>
     entry.kind === 'mesh' && realFolder(entry.record.root) === realFolder(root) ? [entry.record.space] : [],
   );
-  const known = isStandby(root) ? [] : [...spacesOf(root), ...recorded];
+  const settings = settingsIfReadable(root);
+  const open = settings?.mode === 'open' ? Object.keys(settings.spaces) : [];
+  const known = isStandby(root) ? [] : [...spacesOf(root), ...open, ...recorded];
   const [only, ...others] = new Set(known.length > 0 ? known : spacesWithCredentials(root));
   return only !== undefined && others.length === 0 ? only : 'main';
 }

@@ -136,6 +136,12 @@ export function readJsonFile<T>(path: string, schema: z.ZodType<T>): T | undefin
   throw new Plane3Error('file.unreadable', { path, reason: `${where} is not what it should be (${issue?.message})` });
 }
 
+/** Whether an error, or its cause, says that this user may not use a path, or that its file system is read-only. */
+export function isDenied(error: unknown): boolean {
+  if (!(error instanceof Error)) return false;
+  return ['EACCES', 'EPERM', 'EROFS'].includes((error as NodeJS.ErrnoException).code ?? '') || isDenied(error.cause);
+}
+
 /** Whether a process with this pid exists, whoever owns it. A zombie counts, because it still has its pid. */
 export function isAlive(pid: number): boolean {
   try {

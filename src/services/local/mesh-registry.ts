@@ -4,7 +4,7 @@
  * that space that was started last. Those of other workspaces are beside it, as `space.<key>.<hash of root>.json`.
  */
 import { createHash } from 'node:crypto';
-import { rmSync } from 'node:fs';
+import { accessSync, constants, rmSync } from 'node:fs';
 import { isAbsolute, join } from 'node:path';
 import { z } from 'zod';
 import { messageOf, Plane3Error } from '../../domain/errors/catalogue.ts';
@@ -14,7 +14,7 @@ import { withFileLock } from './file-lock.ts';
 import { namesIn, readJsonFile, SECRET_FILE, SECRET_FOLDER, writeAtomic } from './files.ts';
 import { cotalHome } from './nats-binary.ts';
 import { realFolder } from './processes.ts';
-import { namedServers, readSettings } from './saved-settings.ts';
+import { type NamedServers, readSettings } from './saved-settings.ts';
 
 const recordSchema = z.object({
   version: z.literal(1),
@@ -43,6 +43,16 @@ const folderOf = (home: string): string => join(home, 'meshes');
 const hashOf = (root: string): string => createHash('sha256').update(realFolder(root)).digest('hex').slice(0, 16);
 const pathOf = (home: string, space: string, root?: string): string =>
   join(folderOf(home), `space.${spaceKey(space)}${root === undefined ? '' : `.${hashOf(root)}`}.json`);
+
+/** False also in the home of another user, which `sudo` and `su` may leave in HOME. */
+function isReadable(home: string): boolean {
+  try {
+    accessSync(folderOf(home), constants.R_OK | constants.X_OK);
+    return true;
+  } catch {
+    return false;
+  }
+}
 
 function write(path: string, record: Omit<MeshRecord, 'version'>): void {
   writeAtomic(path, `${JSON.stringify({ version: 1, ...record }, undefined, 2)}\n`, SECRET_FILE, SECRET_FOLDER);
@@ -102,18 +112,20 @@ export const recordMeshLocked = (asked: { record: Omit<MeshRecord, 'version'>; h
  */
 export function findMesh(of: { space: string; root?: string | undefined; home?: string }): MeshRecord | undefined {
   const { space, root, home = cotalHome() } = of;
+  if (!isReadable(home)) return undefined;
   const last = read(pathOf(home, space), space);
   if (root === undefined || (last !== undefined && hashOf(last.root) === hashOf(root))) return last;
   return read(pathOf(home, space, root), space) ?? last;
 }
 
 /**
- * The record that says where a folder finds its broker. A folder that names its own servers has none but its own, and that
- * only while it says the same: an earlier mesh in the same place may have left it.
+ * A folder that names its own servers has no record but its own, and that only while it says the same: an earlier mesh in
+ * the same place may have left it.
  */
-export function recordFor({ root, space }: { root: string; space: string }): MeshRecord | undefined {
-  const named = namedServers({ root, space });
-  if (named === undefined) return findMesh({ root, space });
+export function recordOfNamedServers(
+  { root, space }: { root: string; space: string },
+  named: NamedServers,
+): MeshRecord | undefined {
   return listMeshes()
     .flatMap((entry) => (entry.kind === 'mesh' ? entry.record : []))
     .find(
@@ -126,6 +138,7 @@ export function recordFor({ root, space }: { root: string; space: string }): Mes
 
 /** All records, including corrupt ones, in the order of their file names. */
 export function listMeshes({ home = cotalHome() }: { home?: string } = {}): MeshEntry[] {
+  if (!isReadable(home)) return [];
   const names = namesIn(folderOf(home)).filter((name) => /^space(\.[0-9a-f]+){1,2}\.json$/.test(name));
   return names.sort().map((name): MeshEntry => {
     const path = join(folderOf(home), name);

@@ -50,7 +50,16 @@ const run = promisify(execFile);
 
 /** Folder of this user's data on this machine: COTAL_HOME, or `~/.cotal`. */
 export const cotalHome = (env: SearchOptions['env'] = process.env): string =>
-  env?.COTAL_HOME === undefined || env.COTAL_HOME === '' ? join(homedir(), '.cotal') : env.COTAL_HOME;
+  env?.COTAL_HOME === undefined || env.COTAL_HOME === '' ? join(userHome(), '.cotal') : env.COTAL_HOME;
+
+/** A user without HOME and without an entry in /etc/passwd has `/`, as container engines set it. */
+function userHome(): string {
+  try {
+    return homedir() || '/';
+  } catch {
+    return '/';
+  }
+}
 
 type Source = { candidates: string[] } | { fetch: (into: string) => Promise<void>; into: string };
 

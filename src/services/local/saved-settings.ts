@@ -13,6 +13,15 @@ export const readSettings = (root: string): MeshSettings | undefined =>
 export const saveSettings = (root: string, settings: MeshSettings): void =>
   writeAtomic(settingsPath(root), `${JSON.stringify(settings, undefined, 2)}\n`);
 
+/** For a caller that goes on without them. */
+export function settingsIfReadable(root: string): MeshSettings | undefined {
+  try {
+    return readSettings(root);
+  } catch {
+    return undefined;
+  }
+}
+
 /** Whether `cotal cluster standby` has written this workspace: it has servers, but neither keys nor a manager. */
 export function isStandby(root: string): boolean {
   try {

@@ -6,10 +6,13 @@ const WRITTEN_PER_WINDOW = 5;
 const WINDOW_MS = 60_000;
 const SUM_AFTER_MS = 10_000;
 
-export function summingRepeats(write: (line: string) => void): (line: string) => void {
+/** `write` gets with each line the `source` of its latest occurrence. */
+export function summingRepeats<Source = void>(
+  write: (line: string, source: Source) => void,
+): (line: string, source: Source) => void {
   const written = new Map<string, number>();
   /** In the order of their last occurrence, so that the last line of the log tells the latest state. */
-  const held = new Map<string, number>();
+  const held = new Map<string, { count: number; source: Source }>();
   let windowEnd = 0;
   let timer: NodeJS.Timeout | undefined;
   const flush = (): void => {
@@ -17,10 +20,10 @@ export function summingRepeats(write: (line: string) => void): (line: string) =>
     clearTimeout(timer);
     timer = undefined;
     process.off('exit', flush);
-    for (const [line, count] of held) write(count === 1 ? line : `${line} (${count} times)`);
+    for (const [line, { count, source }] of held) write(count === 1 ? line : `${line} (${count} times)`, source);
     held.clear();
   };
-  return (line) => {
+  return (line, source) => {
     if (performance.now() > windowEnd) {
       written.clear();
       windowEnd = performance.now() + WINDOW_MS;
@@ -29,11 +32,11 @@ export function summingRepeats(write: (line: string) => void): (line: string) =>
     if (before < WRITTEN_PER_WINDOW) {
       written.set(line, before + 1);
       flush();
-      return write(line);
+      return write(line, source);
     }
-    const count = (held.get(line) ?? 0) + 1;
+    const count = (held.get(line)?.count ?? 0) + 1;
     held.delete(line);
-    held.set(line, count);
+    held.set(line, { count, source });
     if (timer !== undefined) return;
     timer = setTimeout(flush, SUM_AFTER_MS).unref();
     process.once('exit', flush);
