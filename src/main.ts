@@ -1,4 +1,24 @@
-/** The delivery daemon: its parts, and the root state machine that runs them. */
+/**
+ * The delivery daemon, as a tree of actors:
+ *
+ *   system                starts the daemon, and ends with it
+ *   ├─ broker-watch       decides when the broker is gone
+ *   ├─ credential         renews the daemon's credential
+ *   ├─ daemon             orders the start, the service and the stop
+ *   │  ├─ lease           lets only one daemon serve a space
+ *   │  ├─ registry        runs joins and leaves
+ *   │  │  └─ membership   one for each join or leave in progress
+ *   │  ├─ fanout          the writer: turns each post into an entry for each member
+ *   │  ├─ reader          finds what is pending, and runs lanes
+ *   │  │  ├─ scan         reads the stores once for many lanes
+ *   │  │  └─ lane         one for each member whose state or backlog has to be read from the store
+ *   │  ├─ hand-off        turns entries into copies that members can read, and removes confirmed entries
+ *   │  └─ rails           answers requests to the daemon
+ *   └─ timer-writer       arms the timers of workflows
+ *
+ * The machines are in `src/machines`, and do no I/O. `createDaemon` builds the services that implement their effects,
+ * and creates the root actor. `docs/architecture.md` follows one post through them.
+ */
 
 import { type Actor, type AnyActorRef, createActor } from 'xstate';
 import { KnownServers } from './domain/daemon/known-servers.ts';
@@ -60,7 +80,10 @@ export interface DaemonOptions {
   readonly signals?: boolean;
   /** Receives every XState inspection event of the daemon's actors. */
   readonly inspect?: Inspect;
-  /** @internal Set by `openManager`, which has found the broker, and runs the daemon below an actor of its own. */
+  /**
+   * @internal Set by `openManager`, which supplies the broker's address and runs the daemon as a child of its own
+   * actor.
+   */
   readonly nesting?: Pick<StartRequest, 'broker'> & { readonly parent: AnyActorRef; onRefusal(error: unknown): void };
 }
 
@@ -82,14 +105,15 @@ export function createDaemon(options: DaemonOptions): DeliveryDaemon {
   const { space, incarnation, numbers, clock, tally } = setting;
   const { nesting, inspect } = options;
 
-  // Credential, broker and connection, and the renewal of the credential.
+  // The services that connect to the broker, and that renew the daemon's credential.
   const start = new Start({ ...plainCopy(options), space, numbers, clock, broker: nesting?.broker });
   const renewal = new CredentialRenewal({ ...setting, start });
-  // Writer, reader and registry work in serving periods, and only while the fence says that the lease holds.
+  // Writer, reader and registry are created anew for each *serving period*, a stretch of time with the lease and one
+  // connection. The *fence* blocks their requests as soon as the lease is not certainly held.
   const fence = new Fence({ clock, fenceMs: numbers.leaseFenceMs });
   const record = daemonRecord({ space, start, fence });
-  const periods = new ServingPeriods({ ...setting, start, fence, record, tell });
-  // What managers and operators may ask on the rails.
+  const periods = new ServingPeriods({ ...setting, start, fence, record, tell: toDaemon });
+  // The handlers of administrative requests from managers and operators.
   const proof = new ProcessProof({ space, holder: HOLDER, incarnation });
   const servers = new KnownServers(() => clock.now().monotonicMs);
   const sweeper = () => new Sweeper({ source: start.sweepSource, tally, gate: periods.gate, servers });
@@ -98,7 +122,7 @@ export function createDaemon(options: DaemonOptions): DeliveryDaemon {
     ...roomHandlers(() => periods.broker(), space),
     ...renewal.handlers(() => childOf(actor, 'credential')),
   };
-  // The process: its health, and its signals.
+  // The process's health checks and signal handlers.
   const readiness = readinessOf({ fence, periods, actor: () => actor });
   const stalls = new StallRecorder(clock);
   const signals = options.signals === false ? undefined : stopSignals(stop);
@@ -123,8 +147,8 @@ export function createDaemon(options: DaemonOptions): DeliveryDaemon {
     stop,
   };
 
-  function tell(news: PeriodEvent): void {
-    childOf(actor, 'daemon')?.send(news);
+  function toDaemon(event: PeriodEvent): void {
+    childOf(actor, 'daemon')?.send(event);
   }
 
   function stop(reason = 'stop'): void {

@@ -15,21 +15,22 @@
  * The *rails* are the subjects on which the daemon answers requests. The lease is *in doubt* when the daemon cannot be
  * sure that it still holds it.
  *
- *   D1  the start has a fixed order: root, credential, broker record, reachability, observer, endpoint, signals, lease,
- *       record, stores, loops, rails, ready, lease watch, started
+ *   D1  the start has a fixed order: find the workspace, read the credential, find and reach the broker, check the
+ *       credential that lists connections, connect, handle signals, claim the lease, write the pid file, open the
+ *       stores, start writer and reader, bind the rails, mark the lease as ready, and watch it
  *   D2  a start that is refused before the lease leaves no trace on the broker
  *   D3  after a fault, the daemon releases the lease and says why it ended
- *   D4  a stop has a fixed order: log line, effects, record, lease, everything else. Each step has a time limit.
- *       `cotal down` can find the process until it ends
+ *   D4  a stop has a fixed order: log it, end all work, mark the pid file, release the lease, close the rest. Each step
+ *       has a time limit. `cotal down` can find the process until it ends
  *   D6  if the broker's host name does not resolve, the daemon retries with back-off and logs each attempt. The total
  *       time for this is bounded over the whole start; then the start is refused, naming the host
  *   D7  while the daemon does not serve, or its writer cannot open CHAT, the context has the latest reason for health
  *       checks. Each reason why a store cannot be opened is also logged, once
  *   L3  any doubt about the lease stops all effects before the lease is checked: `Quiesced` has no child but the lease
- *   K1  rails are bound after the loops are running, and unbound first. Losing them puts the lease in doubt
- *   M4  pending joins are completed only once the writer is open; before that, nobody knows which posts it has passed
- *   R9  the loops are running when the writer is open and the reader receives confirmations; a reader that stops
- *       receiving them puts the lease in doubt
+ *   K1  rails are bound after writer and reader are running, and unbound first. Losing them puts the lease in doubt
+ *   M4  pending joins are completed only once the writer has opened CHAT, and so knows which posts it has fanned out
+ *   R9  writer and reader are running once the writer has opened CHAT and the reader receives confirmations; a reader
+ *       that stops receiving them puts the lease in doubt
  *
  * The children of `Serving` live as long as that state. Once a doubt is resolved, they start again from the store.
  */
@@ -84,7 +85,7 @@ export type DaemonEvent =
   | { type: 'connection.replaced' }
   | { type: 'credential.lapsed' }
   | { type: 'membership.asked'; key: string; ask: Ask }
-  /** The watches that keep the routing index current were lost, or the hand-off failed. */
+  /** The writer no longer learns of changed grants and memberships, or the machine `hand-off` has failed. */
   | { type: 'stores.lost'; why: string }
   | { type: 'all.closed' };
 

@@ -62,10 +62,11 @@ export type SocketFact =
   | { type: 'register.accepted' }
   | ({ type: 'register.refused'; guidanceMs: number | null } & Failure)
   /**
-   * A deliver arrived for an agent whose cursor this connection has not received yet. The link did not acknowledge it.
+   * A `deliver` frame arrived for an agent whose cursor (its last acknowledged delivery) this connection has not
+   * learned yet. The link did not acknowledge the frame.
    */
   | { type: 'deliver.uncertified'; agentId: string; seq: number }
-  /** A deliver arrived whose number is not the agent's next one. The link did not acknowledge it. */
+  /** A `deliver` frame arrived whose number is not the agent's next one. The link did not acknowledge the frame. */
   | { type: 'gap.met'; agentId: string; expected: number; seq: number }
   /** The peer has replied to a request on this connection. Only a reply proves that the peer is alive. */
   | { type: 'reply.came' }
@@ -75,7 +76,9 @@ export type WriteFailed = { type: 'write.failed'; message: string };
 export type RegisterFact = { type: 'register.written' } | WriteFailed;
 export type HeartbeatFact = { type: 'heartbeat.written' } | WriteFailed;
 export type InventoryFact =
-  /** `gaps` counts the agents that still lack their next deliver after the cursors of this reply were applied. */
+  /**
+   * The server has answered the link's list of agents. `gaps` counts the agents whose next delivery is still missing.
+   */
   | { type: 'inventory.replied'; agents: number; rejected: number; gaps: number }
   | ({ type: 'inventory.refused' } & Failure)
   | WriteFailed;
@@ -105,7 +108,10 @@ export interface LinkInput {
 }
 
 export interface LinkContext extends LinkInput {
-  /** Consecutive failures; an inventory reply resets them. */
+  /**
+   * How many connection attempts in a row have failed. The count is reset when the server answers the link's list of
+   * agents.
+   */
   readonly failures: number;
   /** Consecutive 401 responses; an open socket resets them. */
   readonly unauthorized: number;

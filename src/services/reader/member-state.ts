@@ -28,7 +28,7 @@ import type { ReaderDemand } from './reader-demand.ts';
 import { type RemovalNumbers, SettledEntries } from './settled-entries.ts';
 import { type LoadedEntry, Upcoming } from './upcoming.ts';
 
-/** The list of a member's upcoming entries holds at most this many windows. */
+/** Limits the in-memory list of a member's waiting entries, as a multiple of the window size. */
 const MAX_WINDOWS = 16;
 
 export interface MemberPorts {
@@ -47,9 +47,9 @@ export interface Recovered {
   readonly position: Position;
   readonly copies: readonly HeldCopy[];
   readonly settled: readonly number[];
-  /** Whether INBOX has entries of the member above the position. */
+  /** Whether INBOX has entries of the member that were not handed off yet. */
   readonly hasMore: boolean;
-  /** Whether the list of upcoming entries is known to begin right after the position. */
+  /** Whether the in-memory list of waiting entries is known to begin with the member's next entry. */
   readonly isListProven: boolean;
 }
 
@@ -59,7 +59,8 @@ export class MemberState {
   readonly #ports: MemberPorts;
   #phase: MemberPhase = 'unknown';
   /**
-   * The progress of the recovery and of the review. One that is requested while it is `running` becomes `wanted` again.
+   * The progress of the lane's two tasks: recovering this state, and reviewing whether the member may keep its copies.
+   * A task that is requested while it is `running` becomes `wanted` again.
    */
   #recovery: 'unwanted' | 'wanted' | 'running' | 'done' = 'unwanted';
   #review: 'wanted' | 'running' | 'done' = 'done';
@@ -149,7 +150,7 @@ export class MemberState {
     return this.#settled.isDue(now, this.#ports.window, this.#copies.size > 0, mayYield) ? 'due' : 'later';
   }
 
-  // Events from the writer, the membership rows, the member itself, and the periodic survey.
+  // Events from the writer, the membership rows, the member itself, and the periodic check of the stores.
 
   /**
    * The writer has stored an entry for the member.
@@ -200,7 +201,10 @@ export class MemberState {
     return isKnown;
   }
 
-  /** One of the member's membership rows was written or deleted, so entries that were withheld are judged again. */
+  /**
+   * One of the member's membership rows was written or deleted. Entries that were skipped because that row could not be
+   * read are authorized again.
+   */
   rowChanged(): void {
     this.#hasRowChanged = true;
     this.#advance('list.dropped');
@@ -219,7 +223,8 @@ export class MemberState {
   }
 
   /**
-   * The member's client has announced that it reads. Returns whether it should expect another copy.
+   * The member's client has told the daemon that it is about to read, which raises its byte limit. Returns whether the
+   * client should expect another copy.
    * @param owed How many entries the member has in INBOX, by the writer's count.
    */
   readAnnounced(owed: number): boolean {
@@ -277,8 +282,8 @@ export class MemberState {
   }
 
   /**
-   * Ends the member's part in a step. `stale` means that the step read a changed membership row before the row's watch
-   * reported the change. Entries that the old row withheld must then be handed off first.
+   * Ends the member's part in a step. `stale` means that the step has found a membership row changed. Entries that were
+   * skipped while that row could not be read must then be handed off first.
    */
   endStep(end: 'marked' | 'stale' | 'refused' | 'failed'): void {
     this.#hasRowChanged ||= end === 'stale';
@@ -380,8 +385,8 @@ export class MemberState {
   }
 
   /**
-   * A review is about to remove these copies, and perhaps upcoming entries too. Returns the copies that were still
-   * unconfirmed.
+   * The lane is about to take these copies back, as after a leave, and perhaps waiting entries too. Returns the copies
+   * that were still unconfirmed.
    */
   copiesWithdrawn(copies: readonly HeldCopy[]): HeldCopy[] {
     this.#forgetUpcoming();
@@ -471,8 +476,8 @@ export class MemberState {
     return this.#ports.window - this.#copies.size;
   }
   /**
-   * Whether the member's copies fill its window or its byte limit. Only a confirmation, a review or an announced read
-   * frees capacity.
+   * Whether the member's unconfirmed copies fill its window or its byte limit. That changes only when a copy is
+   * confirmed or taken back, or when the member begins to read, which raises the byte limit.
    */
   get #isFull(): boolean {
     if (this.#freeSlots <= 0) return true;
@@ -490,7 +495,7 @@ export class MemberState {
   }
 
   #forgetUpcoming(hasMore = false): void {
-    // A page that is being loaded also shows that INBOX has more entries of the member.
+    // While the lane loads a page of the backlog, INBOX is known to have further entries of the member.
     const isSome = hasMore || this.#upcoming.hasNext || this.#loading !== undefined;
     this.#upcoming = new Upcoming(isSome ? 'some' : 'unknown');
   }

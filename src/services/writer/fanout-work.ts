@@ -104,8 +104,8 @@ export class FanoutWork {
   }
 
   /**
-   * The state that the next serving period takes over. It leaves out posts that were read from CHAT before their
-   * delivery (`early-posts.ts`), which the next period reads again.
+   * The state that the next serving period takes over. It leaves out posts that the writer has read directly from CHAT
+   * because their delivery was lost (`early-posts.ts`); the next period reads those again.
    */
   unsettled(): Unsettled {
     const posts = this.#buffer.filter(({ seq }) => !this.#early.has(seq));
