@@ -8,16 +8,20 @@
  *
  * In a project that has installed the package, the second line is `node node_modules/plane3/dist/examples/service.js`.
  */
-import { randomBytes } from 'node:crypto';
+import { randomBytes, randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { addAbortSignal } from 'node:stream';
+import { setTimeout as pause } from 'node:timers/promises';
 import { type Agent, Plane3Error, textOf, type WorkItem } from 'plane3/client';
 import { openManager } from 'plane3/manager';
 
 /** Long enough for a task to outlast the crash of the process that ran its job. */
 const TASK_MS = Number(process.env.TASK_MS ?? 120_000);
+/** A pause of this length stands in for a job's work. */
+const JOB_MS = Number(process.env.JOB_MS ?? 0);
+const CANCEL_MS = 10_000;
 const UPLOAD_MS = 5_000;
 const QUESTION_CHARS = 100_000;
 const [root, port = '8080'] = process.argv.slice(2);
@@ -26,9 +30,21 @@ const log = (line: unknown): void => void process.stdout.write(`${line}\n`);
 // With the default, a signal would stop the daemon while requests and jobs still need it.
 const manager = await openManager({ root, daemon: true, signals: false });
 
-function runJob({ message }: WorkItem): string {
+async function runJob({ message, signal }: WorkItem): Promise<string> {
   log(`job of ${message.from.id}`);
+  await pause(JOB_MS, undefined, { signal });
   return textOf(message).toUpperCase();
+}
+
+/** A question outlives its wait, so a job whose answer nobody will read is cancelled. */
+async function askWorker(agent: Agent, text: string, signal: AbortSignal): Promise<string> {
+  const job = { to: 'worker', id: randomUUID() };
+  try {
+    return textOf(await agent.ask({ ...job, text }, { waitMs: TASK_MS, signal, isNewId: true }));
+  } catch (error) {
+    await agent.cancel(job, { signal: AbortSignal.timeout(CANCEL_MS) }).catch(log);
+    throw error;
+  }
 }
 
 async function runTask(question: string): Promise<string> {
@@ -36,8 +52,7 @@ async function runTask(question: string): Promise<string> {
   const signal = AbortSignal.timeout(TASK_MS);
   try {
     const agent = await manager.agent(name, { direct: true }, { signal });
-    const asking = agent.ask({ to: 'worker', text: question }, { waitMs: TASK_MS, signal });
-    return textOf(await asking.finally(() => agent.close()));
+    return await askWorker(agent, question, signal).finally(() => agent.close());
   } finally {
     // Without a broker this would wait for ever. The agent of a task that is out of time becomes a leftover.
     await manager.retireAgent({ principal: `local.${name}` }, { signal }).catch(log);
@@ -48,7 +63,7 @@ async function runTask(question: string): Promise<string> {
 async function retireLeftovers(): Promise<void> {
   for (const { principal } of await manager.listAgents({ living: true })) {
     const began = Number(/^local\.task_(\d+)_/.exec(principal)?.[1]);
-    if (Date.now() - began > TASK_MS) await manager.retireAgent({ principal });
+    if (Date.now() - began > TASK_MS + CANCEL_MS) await manager.retireAgent({ principal });
   }
 }
 

@@ -18,6 +18,7 @@ import { Jobs } from './asking/jobs.ts';
 import { ReplyListeners } from './asking/reply-listeners.ts';
 import { TakenReplies } from './asking/taken-replies.ts';
 import { Daemon } from './daemon.ts';
+import { type Ignored, ignoredFor } from './ignored.ts';
 import { Lookups } from './lookups.ts';
 import { Memberships } from './membership/memberships.ts';
 import { PlaneWatch } from './membership/plane-watch.ts';
@@ -38,6 +39,7 @@ import type { Reading } from './reading/read-loop.ts';
 import { Receiver } from './reading/receiver.ts';
 import { Reporter } from './reading/reporter.ts';
 import { RouteWatch } from './reading/route-watch.ts';
+import type { Tracing } from './tracing/tracing.ts';
 
 const TIMEOUT_MS = 5_000;
 const REMEMBERED = 10_000;
@@ -57,6 +59,7 @@ export type Connected = AgentOptions & {
   readonly member: Member;
   readonly name: string;
   readonly link: AgentConnection;
+  readonly tracing: Tracing;
 };
 
 /** What all parts of a client use. */
@@ -73,6 +76,8 @@ interface Shared {
   readonly name: string;
   readonly open: boolean;
   readonly journal: Journal;
+  readonly ignored: Ignored;
+  readonly tracing: Tracing;
   readonly tally: Tally;
   /** Why the client closes; null while it is open. */
   closed(): ClientContext['closed'];
@@ -127,6 +132,7 @@ export async function connect(options: AgentOptions): Promise<Connected> {
     });
   const tls = options.tls?.caFile === undefined ? (broker?.tls ?? options.tls) : options.tls;
   const name = options.name ?? identity.member.actor;
+  const tracing = options.tracing ?? (await spansOf(principalOf(identity.member)));
   const opening = AgentConnection.open({
     url,
     name,
@@ -137,13 +143,21 @@ export async function connect(options: AgentOptions): Promise<Connected> {
   });
   try {
     const link = await orAborted(opening, options.signal);
-    return { ...options, ...identity, name, link };
+    return { ...options, ...identity, name, link, tracing };
   } catch (error) {
     // A dial cannot be stopped, so a connection that opens after an abort is closed again.
     opening.then((link) => link.close()).catch(() => undefined);
     throw error;
   }
 }
+
+/** OpenTelemetry's API is loaded only here, so that a command, which makes no span, does not start more slowly. */
+async function spansOf(principal: string): Promise<Tracing> {
+  const { Spans } = await import('./tracing/spans.ts');
+  return new Spans(principal);
+}
+
+export const ignoredOf = ({ journal }: AgentOptions): Ignored => ignoredFor(journal ?? stderrJournal);
 
 export function assemble(options: Connected): Assembly {
   const shared = sharedParts(options, () => actor.getSnapshot());
@@ -187,6 +201,8 @@ function sharedParts(options: Connected, root: () => SnapshotFrom<typeof clientM
     name,
     open: options.open !== undefined,
     journal: guardedJournal(options.journal ?? stderrJournal),
+    ignored: ignoredOf(options),
+    tracing: options.tracing,
     tally: new Tally(),
     closed,
     mustBeOpen,
@@ -231,6 +247,7 @@ function readingParts(options: Connected, shared: Shared, others: PostingParts &
   const reporter: Reporter = new Reporter({
     runs: () => receiver.runs,
     send: (args) => daemon.request('reportReader', args),
+    maxPayload: () => shared.broker.maxPayload,
     assured: (isAssured) => watch.assured(isAssured),
   });
   const receiver: Receiver = new Receiver({
@@ -256,6 +273,7 @@ function readingParts(options: Connected, shared: Shared, others: PostingParts &
     beforePark: (post, { exitCode }, signal) => replies.tellParked(post, { exitCode, signal }),
     beforeClose: (attempt) => entrance.enter({ channel: undefined }, attempt),
     patience: shared.patience,
+    ignored: shared.ignored,
   });
   const memberships: Memberships = new Memberships({
     ...shared,

@@ -10,6 +10,7 @@ import type { Journal } from '../services/ports.ts';
 import { aNumber, aWait, checkArgument, checkOptions, orDigits } from './check-options.ts';
 import type { Standing } from './membership/memberships.ts';
 import type { WatchIntervals } from './membership/plane-watch.ts';
+import type { Tracing } from './tracing/tracing.ts';
 
 type CredsText = string | Uint8Array;
 
@@ -55,6 +56,8 @@ export interface AgentOptions {
   readonly inspect?: ((event: InspectionEvent) => void) | Observer<InspectionEvent>;
   /** Ends the wait of `connectAgent`. It has no effect on an agent that is connected. */
   readonly signal?: AbortSignal | undefined;
+  /** @internal In place of OpenTelemetry's spans. */
+  readonly tracing?: Tracing;
 }
 
 /** Node.js fires a longer timer at once. */

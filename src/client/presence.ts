@@ -37,6 +37,10 @@ export class Presence {
     this.#beat();
   }
 
+  get isAnnounced(): boolean {
+    return this.#timer !== undefined;
+  }
+
   /** Sets the agent's status: a free-form word such as `available` or `busy`. */
   say(status: string): void {
     this.#status = status;

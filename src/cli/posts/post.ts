@@ -1,14 +1,14 @@
 /** `cotal post`: posts to a channel or to one agent, and says how the post will be delivered. */
 
 import type { Command } from 'commander';
-import type { DeliveryTier, DirectRequest, PostRequest } from '../../client/client.ts';
+import type { Agent, DeliveryTier, DirectRequest, PostRequest } from '../../client/client.ts';
 import { mentionsIn } from '../../domain/client/mentions.ts';
 import { hopsInRun, idInRun } from '../../domain/client/reply.ts';
 import { agentNamed } from '../../domain/client/thread.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { typedChannel } from '../../domain/names.ts';
 import { postWarnings } from '../../notices/post-warnings.ts';
-import { asAgent } from '../shared/as-agent.ts';
+import { asAgent, inheritedTrace } from '../shared/as-agent.ts';
 import { names, nonEmpty } from '../shared/flags.ts';
 import { type Call, type Define, examples } from '../shared/frame.ts';
 import { textToPost } from './post-text.ts';
@@ -80,10 +80,11 @@ export const define: Define = (command, frame) => {
         const { out } = call;
         const request = await requestOf(call, 'cotal post', [first, second], options);
         const asked = 'to' in request ? '' : request.channel;
-        const { warnings, ...posted } = await asAgent(call, options.as, async (agent) => {
+        const post = async (agent: Agent) => {
           const posted = await agent.post(request);
           return { ...posted, warnings: await postWarnings(agent, asked, posted) };
-        });
+        };
+        const { warnings, ...posted } = await asAgent(call, options.as, post, inheritedTrace());
         const isDoubtful = warnings.length > 0;
         const { channel = asked, to } = posted.direct ?? {};
         const what = `${posted.seq === null ? 'post' : `post ${posted.seq}`} ${to ? `to ${to}` : `on ${channel}`}`;

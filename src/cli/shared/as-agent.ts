@@ -3,7 +3,9 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { type Agent, type AgentOptions, connectAgent } from '../../client/client.ts';
+import { passingOn } from '../../client/tracing/tracing.ts';
 import { brokerIn } from '../../domain/client/agent-file.ts';
+import { traceInVariables } from '../../domain/client/trace.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { type LogName, logCatalogue, operatorLine } from '../../domain/log-events/catalogue.ts';
 import { readIfThere } from '../../services/local/files.ts';
@@ -16,6 +18,9 @@ import { brokerOf, type Workspace } from './workspace.ts';
 
 /** Generous, so that a short-lived process on a busy machine does not mistake its own slowness for a missing answer. */
 const TIMEOUT_MS = 10_000;
+
+/** The option with which a command's posts carry the trace context of its variables. */
+export const inheritedTrace = (): Partial<AgentOptions> => ({ tracing: passingOn(traceInVariables(process.env)) });
 
 /** Connects as the agent, runs `work`, and disconnects. */
 export async function asAgent<T>(
@@ -38,7 +43,7 @@ async function connectAs(
   name: string,
   more: Partial<AgentOptions> = {},
 ): Promise<{ agent: Agent; workspace: Workspace }> {
-  const usual = { journal: warningsOf(call.out), timeoutMs: TIMEOUT_MS, ...more };
+  const usual = { journal: warningsOf(call.out), timeoutMs: TIMEOUT_MS, tracing: passingOn(undefined), ...more };
   if (name.includes('/') || (name.includes('.') && existsSync(name))) {
     const agent = await connectAgent({ creds: () => exported(name), ...usual });
     return { agent, workspace: { root: join(cotalHome(), 'exported'), space: agent.space } };
@@ -64,7 +69,7 @@ function exported(path: string): string {
 }
 
 /** Events that the command's own output already covers. */
-const ANSWERED: readonly LogName[] = ['client.unestablished', 'client.durable', 'client.left'];
+const ANSWERED: readonly LogName[] = ['client.unestablished', 'client.durable', 'client.left', 'client.ignored'];
 
 /** Prints log events as remarks. `all` includes those that the output of a short command already covers. */
 export function warningsOf(out: Pick<Output, 'remark'>, all = false): Journal {

@@ -2,11 +2,13 @@
 import type { AnyActorRef } from 'xstate';
 import type { Message } from '../../domain/wire/message.ts';
 import type { AgentConnection } from '../agent-connection.ts';
+import type { Ignored } from '../ignored.ts';
 import type { Lookups } from '../lookups.ts';
 import type { Address, Addresses } from '../posting/addresses.ts';
 import type { Direct } from '../posting/direct.ts';
 import type { Entrance, Ticket } from '../posting/entrance.ts';
 import type { Posted } from '../posting/posting.ts';
+import type { Tracing } from '../tracing/tracing.ts';
 import type { Jobs } from './jobs.ts';
 import type { ReplyListeners } from './reply-listeners.ts';
 import type { TakenReplies } from './taken-replies.ts';
@@ -49,6 +51,8 @@ export interface Asker {
   readonly lookups: Lookups;
   readonly listeners: ReplyListeners;
   readonly taken: TakenReplies;
+  readonly ignored: Ignored;
+  readonly tracing: Tracing;
 }
 
 /** A checked call of `ask`. */

@@ -15,6 +15,7 @@ import {
 } from '../../machines/client/question.machine.ts';
 import { invokerOf, type Traced } from '../../machines/effects.ts';
 import { onAbort } from '../abort.ts';
+import { warnOfUsedId } from '../unused.ts';
 import type { Asker, Call } from './call.ts';
 import { Progress } from './progress.ts';
 import { ReplySearch } from './reply-search.ts';
@@ -113,6 +114,7 @@ export class Question {
     const hasDirectAnswer = address !== undefined && this.findings.answer !== undefined;
     if (seq === undefined && !hasDirectAnswer) return { type: 'question.missing' };
     ticket.end();
+    this.#warnOfUsedId(question);
     options.onAsked?.({ id, seq: seq ?? null, duplicate: true, delivery: 'unknown' }, question);
     return { type: 'question.known' };
   }
@@ -128,12 +130,19 @@ export class Question {
     this.findings.thread.seq = posted.seq;
     // Only an earlier attempt of this call can have used a random id.
     const duplicate = !hasRandomId && posted.duplicate;
+    if (duplicate) this.#warnOfUsedId(undefined);
     options.onAsked?.({ ...posted, duplicate });
 
     const mayHaveOutcome = duplicate || this.findings.outcome() !== undefined;
     // The first look tells the caller that no daemon answers, so that look must not wait.
     const isDaemonAway = posted.delivery === 'queued' || posted.direct?.to === null;
     return { type: mayHaveOutcome || isDaemonAway ? 'question.known' : 'question.stored' };
+  }
+
+  #warnOfUsedId(earlier: Message | undefined): void {
+    const { message } = this.#call;
+    // The id of a child derives from its content.
+    if (message !== undefined && message.parent === undefined) warnOfUsedId(this.#asker.ignored, message, earlier);
   }
 
   async look(signal: AbortSignal): Promise<LookFact> {

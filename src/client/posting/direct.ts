@@ -2,6 +2,7 @@
 import { type DirectMark, directChannel, markOf, recipientOf } from '../../domain/client/direct.ts';
 import { hopsOf } from '../../domain/client/reply.ts';
 import { agentNamed, isNamed, nameOf } from '../../domain/client/thread.ts';
+import { traceOf, withTrace } from '../../domain/client/trace.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import type { Member } from '../../domain/names.ts';
 import { plainCopy } from '../../domain/plain-copy.ts';
@@ -9,6 +10,7 @@ import type { Message } from '../../domain/wire/message.ts';
 import type { Abortable } from '../abort.ts';
 import type { Lookups } from '../lookups.ts';
 import { isDaemonAway, type Patience } from '../patience.ts';
+import type { Tracing } from '../tracing/tracing.ts';
 import type { Address, Addresses } from './addresses.ts';
 import { compose } from './compose.ts';
 import type { Entrance } from './entrance.ts';
@@ -48,6 +50,7 @@ export interface DirectSetting extends PostingSetting {
   readonly addresses: Addresses;
   readonly lookups: Lookups;
   readonly patience: Patience;
+  readonly tracing: Tracing;
 }
 
 const ASKER_GONE = 'the agent that asked no longer takes direct posts';
@@ -110,9 +113,15 @@ export class Direct {
   }
 
   /** `agent.post()`. */
-  async post(request: PostRequest | DirectRequest, { signal }: Abortable): Promise<Posted> {
-    const { entrance } = this.#setting;
+  async post(request: PostRequest | DirectRequest, options: Abortable): Promise<Posted> {
     const message = this.compose(request);
+    return this.#setting.tracing.sending({ operation: 'send', post: message }, (trace) =>
+      this.#post(request, withTrace(message, trace), options),
+    );
+  }
+
+  async #post(request: PostRequest | DirectRequest, message: Message, { signal }: Abortable): Promise<Posted> {
+    const { entrance } = this.#setting;
     const { id, to, onlyFailures }: Partial<DirectRequest> = request;
     const posted = await entrance.enter({ channel: this.lineOf(message) }, async (ticket) => {
       if (to === undefined) return this.sendOnChannel(message, { ticket, signal });
@@ -232,7 +241,7 @@ export class Direct {
     }
     const reply = this.composeReply(question, message as ReplyRequest);
     options.ticket.lineUp(reply.message.channel);
-    return this.sendReply(reply, options);
+    return this.sendReply({ ...reply, message: withTrace(reply.message, traceOf(message)) }, options);
   }
 }
 

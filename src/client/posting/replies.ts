@@ -1,12 +1,14 @@
 /** Ends a post for its sender: with a reply, or with a notice that no reply will come. */
 import { createHash } from 'node:crypto';
 import { type DirectMark, type DirectOutcome, isReply, markOf } from '../../domain/client/direct.ts';
+import { type Trace, traceOf, withTrace } from '../../domain/client/trace.ts';
 import { lastingAs } from '../../domain/errors/passing.ts';
 import type { Message } from '../../domain/wire/message.ts';
 import type { Abortable } from '../abort.ts';
 import type { Lookups } from '../lookups.ts';
 import { checkedWait, isDaemonAway, type Patience, type WaitOptions } from '../patience.ts';
 import type { Surfaced } from '../reading/receiver.ts';
+import type { Tracing } from '../tracing/tracing.ts';
 import type { Addresses } from './addresses.ts';
 import type { Direct, Reply, ReplyRequest } from './direct.ts';
 import type { Entrance } from './entrance.ts';
@@ -28,6 +30,7 @@ export interface RepliesSetting {
   readonly direct: Direct;
   readonly lookups: Lookups;
   readonly patience: Patience;
+  readonly tracing: Tracing;
 }
 
 type Post = Pick<Surfaced, 'message' | 'seq'>;
@@ -43,14 +46,21 @@ export class Replies {
     this.#setting = setting;
   }
 
-  /** All attempts have one id, so the reply is stored once. */
-  async reply(message: Message, request: ReplyRequest, options: WaitOptions): Promise<Posted> {
-    const { direct } = this.#setting;
+  /**
+   * All attempts have one id, so the reply is stored once.
+   * @param parent The span of the run whose result this is.
+   */
+  async reply(message: Message, request: ReplyRequest, options: WaitOptions, parent?: Trace): Promise<Posted> {
+    const { direct, tracing } = this.#setting;
     const { id } = request;
-    const reply = direct.composeReply(message, request);
-    const posted = await this.#enter(reply, options, (attempt) => direct.sendReply(reply, attempt));
-    // Only an earlier attempt of this call can have used a random id.
-    return id === undefined ? { ...posted, duplicate: false } : posted;
+    const composed = direct.composeReply(message, request);
+    const sending = { operation: 'reply', post: composed.message, parent, fallback: traceOf(message) } as const;
+    return tracing.sending(sending, async (trace) => {
+      const reply = { ...composed, message: withTrace(composed.message, trace) };
+      const posted = await this.#enter(reply, options, (attempt) => direct.sendReply(reply, attempt));
+      // Only an earlier attempt of this call can have used a random id.
+      return id === undefined ? { ...posted, duplicate: false } : posted;
+    });
   }
 
   /** Tells the sender of a direct post that no reply will come, unless this agent has replied. */

@@ -10,6 +10,7 @@ import { ask, listen } from '../../services/bind-effects.ts';
 import type { AgentConnection } from '../agent-connection.ts';
 import { aSignal, aWait, aWholeNumber, checkOptions, orDigits } from '../check-options.ts';
 import type { Daemon } from '../daemon.ts';
+import type { Ignored } from '../ignored.ts';
 import type { Confirmed, OwnCopies } from './copies.ts';
 import { type Beat, Demand } from './demand.ts';
 import { LiveQueue } from './live-queue.ts';
@@ -74,6 +75,7 @@ export interface InboxSetting {
   readonly copies: OwnCopies | undefined;
   readonly receiver: Receiver;
   readonly reporter?: Reporter;
+  readonly ignored?: Ignored;
   readonly space: string;
   readonly member: string;
   readonly live: LiveQueue;
@@ -212,6 +214,7 @@ export class Inbox {
     const wake = (): void => loop.wake();
     const take = async (options: TakeOptions = {}): Promise<Surfaced[]> => {
       checkOptions(options, TAKE_OPTIONS);
+      this.#setting.ignored?.options('take()', options, Object.keys(TAKE_OPTIONS));
       const { limit = 20, waitMs = 0, signal } = options;
       current = signal;
       loop.resume();

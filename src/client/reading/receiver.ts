@@ -11,6 +11,7 @@ import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import type { Message } from '../../domain/wire/message.ts';
 import type { Note } from '../../domain/wire/parked.ts';
 import { type Abortable, mustNotBeAborted } from '../abort.ts';
+import type { Ignored } from '../ignored.ts';
 import type { Patience, WaitOptions } from '../patience.ts';
 import type { Confirmed, PulledCopy } from './copies.ts';
 import type { LiveQueue, Uncopied } from './live-queue.ts';
@@ -86,6 +87,7 @@ export interface ReceiverSetting {
   /** Runs an attempt, for whose end a close waits. @throws Plane3Error `client.closed` once the client has begun to close. */
   beforeClose(attempt: () => Promise<void>): Promise<void>;
   readonly patience: Patience;
+  readonly ignored?: Ignored;
 }
 
 const LONGEST_DELAY_MS = 30 * 24 * 3_600_000;
@@ -232,6 +234,7 @@ export class Receiver {
     uncopied?: Uncopied,
   ): Surfaced {
     const { key, attempt } = receipt;
+    const { ignored } = this.#setting;
     let isParked = false;
     const isPending = async ({ signal }: Abortable = {}): Promise<boolean> => {
       mustNotBeAborted(signal);
@@ -262,7 +265,9 @@ export class Receiver {
       durable: uncopied === undefined,
       attempt,
       confirm: () => this.#confirm(receipt),
-      retryLater: async ({ delayMs = backOffMs(attempt) } = {}) => {
+      retryLater: async (options = {}) => {
+        ignored?.options('retryLater()', options, ['delayMs']);
+        const { delayMs = backOffMs(attempt) } = options;
         if (!(Number.isFinite(delayMs) && delayMs >= 0 && delayMs <= LONGEST_DELAY_MS)) {
           throw new Plane3Error('client.delay', { input: String(delayMs), most: LONGEST_DELAY_MS });
         }
@@ -272,11 +277,15 @@ export class Receiver {
         await this.#return(receipt, delayMs);
       },
       park: async (reason, options) => {
+        ignored?.options('park()', options, ['exitCode', 'stderr', 'waitMs', 'signal']);
         const note = noteOf(reason, options);
         const wait = options ?? {};
         return this.#setting.patience.repeat(() => parkOnce(note, wait), wait);
       },
-      isPending,
+      isPending: (options) => {
+        ignored?.options('isPending()', options, ['signal']);
+        return isPending(options);
+      },
       hold: () => {
         if (this.#open.has(receipt)) receipt.state = 'held';
       },

@@ -21,6 +21,8 @@ export interface ReporterSetting {
   /** The posts that the caller works on, each with its sequence and the monotonic time at which it surfaced. */
   runs(): (readonly [seq: number, since: number])[];
   send(report: Report): Promise<RailAnswer<'reportReader'>>;
+  /** The broker's limit for a message, in bytes. */
+  maxPayload(): number;
   /** Called after each report. `isAssured`: a daemon has answered that all channels of the agent are durable. */
   assured(isAssured: boolean): void;
 }
@@ -139,7 +141,7 @@ export class Reporter {
   }
 
   #bytesLeftBy(report: Report): number {
-    return REQUEST_MAX - REPLY_FRAME - Buffer.byteLength(JSON.stringify(report));
+    return Math.min(REQUEST_MAX, this.#setting.maxPayload()) - REPLY_FRAME - Buffer.byteLength(JSON.stringify(report));
   }
 }
 

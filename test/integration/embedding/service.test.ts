@@ -205,6 +205,19 @@ it('the example service starts after a crash while it added its worker', async (
   expect(await service.ended, service.said).toEqual([0, null]);
 });
 
+it('the example service cancels a job whose request has run out of time', async () => {
+  await using manager = await openManager(options);
+  const service = await startService(mesh, ['env', 'TASK_MS=3000', 'JOB_MS=600000', ...EXAMPLE]);
+  // On a busy machine, a task may run out of time before its job has begun.
+  const hasRunJob = async () =>
+    (await fetch(service.url, { method: 'POST', body: 'slow' })).status === 500 && service.said.includes('job of');
+  await until(hasRunJob, () => service.said, PATIENT);
+  await using worker = await manager.agent('worker');
+  await until(async () => (await worker.pendingCount()).pending === 0, 'the job is cancelled', PATIENT);
+  service.child.kill('SIGTERM');
+  expect(await service.ended, service.said).toEqual([0, null]);
+});
+
 it('the example service gives up a task, and stops, while its broker is gone', async () => {
   await using own = await startMesh();
   await own.manager.stop();

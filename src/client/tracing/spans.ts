@@ -1,0 +1,121 @@
+/**
+ * The client's spans, by OpenTelemetry's conventions for messaging. They have ids, names and outcomes, and never a post's
+ * content or an error's message. Contexts are written and read here, not by the host's propagator, which would add baggage.
+ */
+import {
+  type Attributes,
+  type Context,
+  context,
+  createTraceState,
+  ROOT_CONTEXT,
+  type Span,
+  type SpanContext,
+  SpanKind,
+  SpanStatusCode,
+  trace,
+} from '@opentelemetry/api';
+import { readTrace, type Trace, traceOf } from '../../domain/client/trace.ts';
+import { Plane3Error } from '../../domain/errors/catalogue.ts';
+import type { Message } from '../../domain/wire/message.ts';
+import { isError } from '../reading/thrown.ts';
+import { NO_SPAN, type RunSpan, type Sending, type TracedPost, type Tracing } from './tracing.ts';
+
+/** Senders choose their ids, which may be as long as a post. */
+const ID_CHARS = 256;
+
+export class Spans implements Tracing {
+  readonly #principal: string;
+
+  constructor(principal: string) {
+    this.#principal = principal;
+  }
+
+  sending<T>(
+    { operation, post, parent, fallback }: Sending,
+    send: (trace: Trace | undefined) => Promise<T>,
+  ): Promise<T> {
+    const active = context.active();
+    const remote = parent ?? (trace.getSpan(active) === undefined ? fallback : undefined);
+    const span = this.#start(operation, post, remote === undefined ? active : contextOf(remote));
+    if (span === undefined) return send(undefined);
+    const sent = send(traceOfSpan(span));
+    sent.then(
+      (result) => end(span, operation === 'ask' ? 'answered' : outcomeOfPost(result)),
+      (error: unknown) => end(span, outcomeOfFailure(error), { error }),
+    );
+    return sent;
+  }
+
+  running(message: Message, attempt: number): RunSpan {
+    const remote = traceOf(message);
+    // The active span is that in which the worker was started, and has nothing to do with this post.
+    const parent = remote === undefined ? ROOT_CONTEXT : contextOf(remote);
+    const span = this.#start('process', message, parent, { 'plane3.from': message.from.id, 'plane3.attempt': attempt });
+    if (span === undefined) return NO_SPAN;
+    return {
+      trace: traceOfSpan(span),
+      enter: (call) => context.with(trace.setSpan(parent, span), call),
+      end: (outcome, failure) => end(span, outcome, failure),
+    };
+  }
+
+  /** Undefined unless an SDK is registered. */
+  #start(operation: string, post: TracedPost, parent: Context, more: Attributes = {}): Span | undefined {
+    const isRun = operation === 'process';
+    const attributes: Attributes = {
+      'messaging.system': 'plane3',
+      'messaging.operation.name': operation,
+      'messaging.operation.type': isRun ? 'process' : 'send',
+      'messaging.destination.name': post.channel,
+      'messaging.client.id': this.#principal,
+      'messaging.message.id': post.id.slice(0, ID_CHARS),
+      ...(post.contextId && { 'messaging.message.conversation_id': post.contextId.slice(0, ID_CHARS) }),
+      ...more,
+    };
+    const above = trace.getSpanContext(parent);
+    const options = isRun
+      ? { kind: SpanKind.CONSUMER, attributes, links: above === undefined ? [] : [{ context: above }] }
+      : { kind: SpanKind.PRODUCER, attributes };
+    const span = trace.getTracer('plane3').startSpan(`${operation} ${post.channel}`, options, parent);
+    // Without an SDK, the API answers with the parent's context, or with an invalid one.
+    const own = span.spanContext();
+    return trace.isSpanContextValid(own) && own.spanId !== above?.spanId ? span : undefined;
+  }
+}
+
+function end(span: Span, outcome: string, failure?: { readonly error: unknown }): void {
+  span.setAttribute('plane3.outcome', outcome);
+  if (failure !== undefined) {
+    span.setAttribute('error.type', typeOf(failure.error));
+    span.setStatus({ code: SpanStatusCode.ERROR });
+  }
+  span.end();
+}
+
+const outcomeOfPost = (posted: unknown): string => (Object(posted).duplicate ? 'duplicate' : 'sent');
+
+const outcomeOfFailure = (error: unknown): string =>
+  error instanceof Plane3Error && error.is('ask.unanswered') ? String(Object(error.facts).outcome) : 'failed';
+
+function typeOf(error: unknown): string {
+  if (error instanceof Plane3Error) return error.code;
+  return isError(error) ? error.name : '_OTHER';
+}
+
+function contextOf({ traceparent, tracestate }: Trace): Context {
+  const [, traceId = '', spanId = '', flags = ''] = traceparent.split('-');
+  const remote: SpanContext = {
+    traceId,
+    spanId,
+    traceFlags: Number.parseInt(flags, 16),
+    isRemote: true,
+    ...(tracestate && { traceState: createTraceState(tracestate) }),
+  };
+  return trace.setSpanContext(ROOT_CONTEXT, remote);
+}
+
+function traceOfSpan(span: Span): Trace | undefined {
+  const { traceId, spanId, traceFlags, traceState } = span.spanContext();
+  const flags = traceFlags.toString(16).padStart(2, '0');
+  return readTrace(`00-${traceId}-${spanId}-${flags}`, traceState?.serialize());
+}

@@ -1,0 +1,38 @@
+/** What the client needs of tracing. A program gets spans from `spans.ts`; a command only passes a context on. */
+import type { Trace } from '../../domain/client/trace.ts';
+import type { Message } from '../../domain/wire/message.ts';
+
+/** What a span may say about a post. It has nothing of the content. */
+export type TracedPost = Pick<Message, 'channel' | 'id' | 'contextId'>;
+
+export interface Sending {
+  readonly operation: 'send' | 'ask' | 'reply';
+  readonly post: TracedPost;
+  /** Default: the caller's active span. */
+  readonly parent?: Trace | undefined;
+  /** The parent if there is no other. */
+  readonly fallback?: Trace | undefined;
+}
+
+export interface RunSpan {
+  /** The parent of the run's reply. */
+  readonly trace: Trace | undefined;
+  /** Calls the function with this span as the active one. */
+  enter<T>(call: () => T): T;
+  /** @param failure Given if the outcome is an error. */
+  end(outcome: string, failure?: { readonly error: unknown }): void;
+}
+
+export interface Tracing {
+  /** Calls `send` at once, with the context that its post is to carry. */
+  sending<T>(sending: Sending, send: (trace: Trace | undefined) => Promise<T>): Promise<T>;
+  running(message: Message, attempt: number): RunSpan;
+}
+
+export const NO_SPAN: RunSpan = { trace: undefined, enter: (call) => call(), end: () => {} };
+
+/** Makes no span, and gives every post this context. */
+export const passingOn = (trace: Trace | undefined): Tracing => ({
+  sending: (_, send) => send(trace),
+  running: () => NO_SPAN,
+});

@@ -1,0 +1,101 @@
+/** Which fields and options each call uses. The client warns of all others. */
+import { isDeepStrictEqual } from 'node:util';
+import { idText } from '../domain/terminal-text.ts';
+import type { Message } from '../domain/wire/message.ts';
+import type { AskOptions } from './asking/call.ts';
+import type { Ignored } from './ignored.ts';
+import type { AgentOptions } from './options.ts';
+import type { DirectRequest, ReplyRequest } from './posting/direct.ts';
+import type { PostRequest } from './posting/posting.ts';
+
+/** The compiler demands every name of the type, so that no new option is warned of. */
+const namesOf = <T>(names: Record<keyof T, true>): string[] => Object.keys(names);
+
+const REPLY_FIELDS = namesOf<ReplyRequest>({
+  text: true,
+  parts: true,
+  mentions: true,
+  id: true,
+  contextId: true,
+  hops: true,
+});
+const POST_FIELDS = [...REPLY_FIELDS, 'channel', 'to', 'replyTo'];
+
+const ASK_OPTIONS = namesOf<AskOptions>({
+  waitMs: true,
+  signal: true,
+  onAsked: true,
+  onQuestion: true,
+  onNoReader: true,
+  onProgress: true,
+  onAway: true,
+  isNewId: true,
+  from: true,
+  keepPending: true,
+});
+
+const AGENT_OPTIONS = namesOf<AgentOptions>({
+  url: true,
+  creds: true,
+  open: true,
+  tls: true,
+  name: true,
+  presence: true,
+  journal: true,
+  onStanding: true,
+  timeoutMs: true,
+  preferDurableMs: true,
+  watch: true,
+  remembered: true,
+  inspect: true,
+  signal: true,
+  tracing: true,
+});
+const NESTED_OPTIONS = { open: ['space', 'name'], tls: ['caFile'], presence: ['kind'], watch: ['urgentMs', 'calmMs'] };
+
+export function warnOfConnect(ignored: Ignored, options: AgentOptions): void {
+  ignored.options('connectAgent()', options, AGENT_OPTIONS);
+  for (const [name, used] of Object.entries(NESTED_OPTIONS)) {
+    const given: unknown = Reflect.get(options, name);
+    if (typeof given === 'object') ignored.options(`the option ${name} of connectAgent()`, given, used);
+  }
+  for (const name of ['creds', 'presence'] as const) {
+    if (options.open && options[name]) ignored.tell('connectAgent()', `the option "${name}" beside "open"`);
+  }
+}
+
+export function warnOfPost(ignored: Ignored, request: PostRequest | DirectRequest, options: unknown): void {
+  const { to }: Partial<DirectRequest> = request;
+  ignored.fields('post()', request, to === undefined ? POST_FIELDS : [...POST_FIELDS, 'onlyFailures']);
+  ignored.options('post()', options, ['signal']);
+}
+
+export function warnOfReply(ignored: Ignored, request: ReplyRequest, options: unknown): void {
+  ignored.fields('reply()', request, REPLY_FIELDS);
+  ignored.options('reply()', options, ['waitMs', 'signal']);
+}
+
+export function warnOfAsk(ignored: Ignored, request: PostRequest | DirectRequest, options: AskOptions): void {
+  const { to }: Partial<DirectRequest> = request;
+  ignored.fields('ask()', request, POST_FIELDS);
+  ignored.options('ask()', options, ASK_OPTIONS);
+  if (to !== undefined && options.from && options.from !== to) ignored.tell('ask()', 'the option "from" beside "to"');
+  if (to === undefined && options.onProgress) ignored.tell('ask()', 'the option "onProgress" without "to"');
+}
+
+/** A job is often named by the request that has sent it, so only a signal is out of place there. */
+export function warnOfJob(ignored: Ignored, call: string, request: unknown, options: unknown): void {
+  ignored.fields(call, { signal: Object(request).signal }, []);
+  ignored.options(call, options, ['signal']);
+}
+
+/** @param earlier The question that has used the id; undefined if it cannot be read. */
+export function warnOfUsedId(ignored: Ignored, message: Message, earlier: Message | undefined): void {
+  const contentOf = ({ parts, contextId }: Message): unknown => JSON.parse(JSON.stringify({ parts, contextId }));
+  if (earlier !== undefined && isDeepStrictEqual(contentOf(message), contentOf(earlier))) return;
+  const used = earlier === undefined ? 'was used before' : 'was used for other content';
+  ignored.tell(
+    'ask()',
+    `this content, because ${idText(message.id)} ${used}; the answer is that of the earlier question`,
+  );
+}
