@@ -20,7 +20,8 @@ const INTERNALS = 'src/services/nats/internals/';
 /** An import from below a package's entry point, or a private field that a cast reaches without one. */
 const internalsPattern = /(?<=['"])@nats-io\/[\w-]+\/[^'"]+|\b(?:_rdata|_msg|muxSubscriptions|protocol\.transport)\b/;
 const PIECES = ['writer', 'reader', 'registry'].map((piece) => `src/services/${piece}/`);
-const ON_PORTS = ['src/domain/', 'src/services/ports.ts', 'src/services/tally.ts', ...PIECES];
+const HELPERS = ['src/services/tally.ts', 'src/services/short-id.ts'];
+const ON_PORTS = ['src/domain/', 'src/services/ports.ts', ...HELPERS, ...PIECES];
 
 export const RULES: readonly Rule[] = [
   { from: 'src/domain/', to: [], packages: ['zod'] },
@@ -51,6 +52,7 @@ export const RULES: readonly Rule[] = [
   { from: 'src/services/storage/', to: ['src/domain/', 'src/services/'], packages: 'any' },
   { from: 'src/services/keys/', to: ['src/domain/', 'src/machines/', 'src/services/'], packages: 'any' },
   { from: 'src/services/tally.ts', to: [], packages: [] },
+  { from: 'src/services/short-id.ts', to: [], packages: ['node:crypto'] },
   { from: 'src/services/fence.ts', to: ['src/domain/', 'src/services/ports.ts'], packages: [] },
   {
     from: 'src/services/credential.ts',

@@ -46,7 +46,9 @@ import type {
   Recipients,
   ThreadPage,
 } from './results.ts';
+import { Children } from './working/children.ts';
 import type { WorkHandler } from './working/handler.ts';
+import type { Parent } from './working/parent.ts';
 import { type PoolSetting, runPool } from './working/pool.ts';
 import { type WorkOptions, work } from './working/work.ts';
 
@@ -78,6 +80,7 @@ export type {
   Recipients,
   ThreadPage,
 } from './results.ts';
+export type { ChildOptions, ChildRequest } from './working/children.ts';
 export { NotNowError, ParkNowError, type WorkHandler, type WorkItem, type WorkResult } from './working/handler.ts';
 export type { WorkOutcome } from './working/outcome.ts';
 export type { WorkOptions } from './working/work.ts';
@@ -351,7 +354,7 @@ export class Agent implements AsyncDisposable {
     return this.#parts.daemon.ask('listParked', { after, limit }, { signal });
   }
 
-  /** Makes a parked post pending again, behind the others. False if it is no longer parked. @throws as `peek`. */
+  /** Makes a parked post pending again, behind the others, or drops an orphan. False if it is no longer parked. @throws as `peek`. */
   async retryParked(key: number, options?: Abortable): Promise<boolean> {
     const { found } = await this.#parts.daemon.ask('unparkPost', { key, retry: true }, options);
     return found;
@@ -396,6 +399,11 @@ export class Agent implements AsyncDisposable {
   /** @internal `work` with any runner, such as that of `cotal work`. */
   workWith(setting: PoolSetting): Promise<void> {
     return runPool(this.#parts, setting);
+  }
+
+  /** @internal The children of a job that another process of this agent works on. */
+  childrenOf(parent: Parent): Children {
+    return new Children(this.#parts, parent);
   }
 
   /** Sets the status in the agent's presence, such as `available` or `busy`. */

@@ -1,5 +1,6 @@
+import type { JobKey } from '../domain/wire/link.ts';
 import type { Message } from '../domain/wire/message.ts';
-import type { ArgsOf, DataOf, PostState } from '../domain/wire/rail.ts';
+import type { ArgsOf, DataOf, JobStanding, PostState } from '../domain/wire/rail.ts';
 import { batched, fits } from './batches.ts';
 import { type AskDaemon, ifKnown } from './daemon.ts';
 
@@ -102,6 +103,16 @@ export class Lookups {
       results.push(pending);
     }
     return results;
+  });
+
+  /** Whether one of the agent's jobs, and every job above it, is pending or parked. The daemon removes an orphan. */
+  standing(job: JobKey, signal?: AbortSignal): Promise<JobStanding> {
+    return this.#standing('', job, signal);
+  }
+
+  readonly #standing = batched<JobKey, JobStanding>(async (_, jobs) => {
+    const { standings } = await this.#ask('checkJobs', { jobs });
+    return standings;
   });
 
   /** @returns False if the daemon cannot read several threads at once. */

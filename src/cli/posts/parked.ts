@@ -1,7 +1,8 @@
 /** `cotal parked`: lists the posts that agents have parked, and retries or drops them. */
 import type { Agent, ParkedPost } from '../../client/client.ts';
+import { linkOf } from '../../domain/client/child.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
-import { terminalText } from '../../domain/terminal-text.ts';
+import { idText, terminalText } from '../../domain/terminal-text.ts';
 import { textOf } from '../../domain/wire/message.ts';
 import { asAgent } from '../shared/as-agent.ts';
 import { integerIn, names } from '../shared/flags.ts';
@@ -86,26 +87,39 @@ function startOf(msg: ParkedPost['msg']): string {
   return ` of ${msg.from.id}: ${oneLine(text.slice(0, TEXT_CHARS))}${text.length > TEXT_CHARS ? '…' : ''}`;
 }
 
-function linesOf(out: Output, member: string, { channel, seq, parkedAt, reason, stderr, msg }: ParkedPost): string {
+/** The ids that `cotal job` takes. */
+function idLines({ msg, orphan }: ParkedPost): string[] {
+  if (msg === undefined) return [];
+  const request = linkOf(msg)?.request;
+  const origin = request === undefined ? '' : `, for the request with ${idText(request)}`;
+  return [`  ${idText(msg.id)}${origin}${orphan ? '; an orphan, which a retry drops' : ''}`];
+}
+
+function linesOf(out: Output, member: string, parked: ParkedPost): string {
+  const { channel, seq, parkedAt, reason, stderr, msg } = parked;
   const post = `${out.paint('dim', `${channel} #${seq}`)}${startOf(msg)}`;
   const end = stderr ? terminalText(stderr).split('\n').slice(-STDERR_LINES) : [];
   return [
     `${out.paint('bold', member)} ${post}`,
     `  parked at ${new Date(parkedAt).toISOString()}: ${oneLine(reason)}`,
     ...end.map((line) => `  │ ${line}`),
+    ...idLines(parked),
   ].join('\n');
 }
 
-type Chosen = Pick<ParkedPost, 'key' | 'channel' | 'seq'> & { readonly id: string | undefined; readonly title: string };
+type Chosen = Pick<ParkedPost, 'key' | 'channel' | 'seq' | 'orphan'> & {
+  readonly id: string | undefined;
+  readonly title: string;
+};
 
 /** @param choices Undefined for all. */
 async function choose(agent: Agent, choices?: readonly Choice[]): Promise<Chosen[]> {
   const member = agent.principal;
   const posts: Chosen[] = [];
   for await (const post of parkedOf(agent)) {
-    const { key, channel, seq, msg } = post;
+    const { key, channel, seq, orphan, msg } = post;
     if (choices?.some(({ by, number }) => post[by] === number) ?? true)
-      posts.push({ key, channel, seq, id: msg?.id, title: `${channel} #${seq}${startOf(msg)}` });
+      posts.push({ key, channel, seq, orphan, id: msg?.id, title: `${channel} #${seq}${startOf(msg)}` });
   }
   for (const { by, number } of choices ?? []) {
     const found = posts.filter((post) => post[by] === number);
@@ -123,10 +137,11 @@ async function choose(agent: Agent, choices?: readonly Choice[]): Promise<Chosen
 async function unpark(out: Output, agent: Agent, action: 'retry' | 'drop', choices?: readonly Choice[]): Promise<0> {
   const member = agent.principal;
   const posts = await choose(agent, choices);
-  for (const { key, channel, seq } of posts) {
+  for (const { key, channel, seq, orphan } of posts) {
     const isFound = await (action === 'retry' ? agent.retryParked(key) : agent.dropParked(key));
-    const outcome = !isFound ? 'gone' : action === 'retry' ? 'retried' : 'dropped';
-    const words = { gone: 'is no longer parked', retried: 'is pending again', dropped: 'was dropped' }[outcome];
+    const outcome = !isFound ? 'gone' : action === 'retry' && !orphan ? 'retried' : 'dropped';
+    const dropped = action === 'retry' ? 'was an orphan, and is dropped' : 'was dropped';
+    const words = { gone: 'is no longer parked', retried: 'is pending again', dropped }[outcome];
     out.answer(
       { member, channel, seq, outcome },
       `${isFound ? out.paint('green', '✓') : '•'} ${channel} #${seq} ${words}`,

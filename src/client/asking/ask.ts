@@ -5,6 +5,7 @@ import { agentNamed } from '../../domain/client/thread.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { parseChannel } from '../../domain/names.ts';
 import { plainCopy } from '../../domain/plain-copy.ts';
+import type { Link } from '../../domain/wire/link.ts';
 import type { Message } from '../../domain/wire/message.ts';
 import { chatOfChannel } from '../../domain/wire/subjects.ts';
 import { mustNotBeAborted, orAborted } from '../abort.ts';
@@ -22,7 +23,13 @@ const WHY_GONE: Readonly<Record<string, string>> = {
   removed: 'it is neither pending nor in the history, as after a purge',
 };
 
-export async function ask(asker: Asker, request: PostRequest | DirectRequest, options: AskOptions): Promise<Message> {
+/** @param parent Makes the question a child of that job. */
+export async function ask(
+  asker: Asker,
+  request: PostRequest | DirectRequest,
+  options: AskOptions,
+  parent?: Link,
+): Promise<Message> {
   const { link, entrance, direct, addresses, space } = asker;
   const { signal } = options;
   const call = check(asker, request, options);
@@ -36,7 +43,7 @@ export async function ask(asker: Asker, request: PostRequest | DirectRequest, op
     const address = isDirect ? await orAborted(find(request.to), signal) : undefined;
     const renewing = link.renewFor('sub', chatOfChannel(space, channel));
     if (renewing !== undefined) await orAborted(renewing, signal);
-    return answerTo(asker, { ...call, ticket, address });
+    return answerTo(asker, { ...call, ...(message && parent && { message: { ...message, parent } }), ticket, address });
   });
 }
 

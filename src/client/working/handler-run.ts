@@ -4,15 +4,18 @@ import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { STDERR_CHARS } from '../../domain/wire/parked.ts';
 import type { EndCause } from '../../machines/work/worker.machine.ts';
 import type { Journal } from '../../services/ports.ts';
+import type { Assembly } from '../assembly.ts';
 import type { Ignored } from '../ignored.ts';
 import type { Surfaced } from '../reading/receiver.ts';
 import { isError, reasonOf } from '../reading/thrown.ts';
 import { contentOf, NotNowError, optionsOf, ParkNowError, type WorkHandler } from './handler.ts';
+import { HandlerChildren } from './handler-children.ts';
 import type { JobNote } from './job-note.ts';
 import type { ReplyContent, Unfit } from './reply.ts';
 import type { Run, RunEnd } from './runner.ts';
 
 export interface HandlerSetting {
+  readonly client: Assembly;
   readonly handler: WorkHandler;
   readonly timeoutMs: number;
   readonly journal: Journal;
@@ -45,11 +48,14 @@ export class HandlerRun implements Run {
     this.#gone = Promise.race([this.ended, abandoned]);
   }
 
-  async #call({ message, channel, seq }: Surfaced, attempt: number): Promise<RunEnd> {
-    const { handler, ignored } = this.#setting;
+  async #call(post: Surfaced, attempt: number): Promise<RunEnd> {
+    const { message, channel, seq } = post;
+    const { signal } = this.#abort;
+    const { client, handler, ignored } = this.#setting;
     const progress = (text: string): void => this.#progress(text);
+    const children = new HandlerChildren(client, post, signal);
     // The reply and the next attempt need the message as it came, whatever the handler does to its own.
-    const item = { message: structuredClone(message), channel, seq, attempt, signal: this.#abort.signal, progress };
+    const item = { message: structuredClone(message), channel, seq, attempt, signal, progress, ask: children.ask };
     try {
       const returned = await handler(item);
       this.#result = contentOf(returned);
@@ -60,9 +66,15 @@ export class HandlerRun implements Run {
     } catch (error) {
       if (isError(error)) this.diagnostics = String(error.stack ?? '').slice(0, STDERR_CHARS);
       const delay = error instanceof NotNowError && delayOf(error, ignored);
-      return { type: endOf(error), reason: reasonOf(error), error, ...delay };
+      return {
+        type: children.isHopeless(error) ? 'run.rejected' : endOf(error),
+        reason: reasonOf(error),
+        error,
+        ...delay,
+      };
     } finally {
       this.#endedAt = performance.now();
+      children.end();
     }
   }
 

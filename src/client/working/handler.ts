@@ -4,6 +4,7 @@ import { plainJson } from '../../domain/client/plain-json.ts';
 import { brand } from '../../domain/errors/brand.ts';
 import { messageOf } from '../../domain/errors/catalogue.ts';
 import type { Message } from '../../domain/wire/message.ts';
+import type { ChildOptions, ChildRequest } from './children.ts';
 import type { ReplyContent, Unfit } from './reply.ts';
 
 /** A registered symbol, so that every copy of this package finds them. */
@@ -21,6 +22,13 @@ export interface WorkItem {
    * `work.timeout`, or `work.stopped` at the end of a drain and at `close()`.
    */
   readonly signal: AbortSignal;
+  /**
+   * Asks another agent for a child job, and waits for its reply for as long as this run lasts. A repeated run that asks the same
+   * gets the same child. The child is removed once this job is neither pending nor parked.
+   * @throws as `agent.ask()`; Plane3Error `child.circle`, `child.depth`, `child.old-daemon`, `child.run-over`; the reason of
+   *   `signal`. If the handler does not catch the error of a parked child, a circle or the depth, this job is parked at once.
+   */
+  readonly ask: (request: ChildRequest, options?: ChildOptions) => Promise<Message>;
   /**
    * Tells the sender of a direct post how far the run is. Only the latest note counts. It is cut to 256 characters and is
    * never stored. The call returns at once, and never throws.

@@ -1,5 +1,6 @@
 /** The work on one post. Each public method is an effect or an action of the machine `worker`. */
 import { setTimeout as pause } from 'node:timers/promises';
+import { linkOf } from '../../domain/client/child.ts';
 import { markOf, whyNoRun } from '../../domain/client/direct.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { lastingAs, mayPass } from '../../domain/errors/passing.ts';
@@ -23,6 +24,7 @@ import type { Chain } from './chains.ts';
 import { JobNote } from './job-note.ts';
 import type { Outages } from './outages.ts';
 import type { WorkListener, WorkOutcome } from './outcome.ts';
+import { jobKeyOf } from './parent.ts';
 import { replyId, replyOf, type Unfit } from './reply.ts';
 import type { WorkRules } from './rules.ts';
 import type { Run, RunEnd, Runner } from './runner.ts';
@@ -58,6 +60,7 @@ export class Job {
   readonly #post: Surfaced;
   readonly #chain: Chain;
   readonly #standstill: Standstill;
+  readonly #isChild: boolean;
   readonly #note: JobNote;
   #lastAttempt: Attempt | undefined;
   /** What the next outcome says about the last run, or about why there was none. */
@@ -77,6 +80,7 @@ export class Job {
     this.#chain = chain;
     this.#standstill = new Standstill(setting.client, post);
     this.#note = new JobNote(setting.client, post);
+    this.#isChild = linkOf(post.message) !== undefined;
     this.#searchedTo = post.seq ?? 0;
   }
 
@@ -90,7 +94,10 @@ export class Job {
     return this.#lastAttempt;
   }
 
-  /** A post that was kept through a wait may have been withdrawn since. One that came before may have its reply. */
+  /**
+   * A post that was kept through a wait may have been withdrawn since, and a child may be an orphan. A post that came before
+   * may have its reply.
+   */
   check(retries: number): Promise<CheckFact> {
     const { client, runner, rules } = this.#setting;
     const { message, redelivered, attempt: deliveries } = this.#post;
@@ -103,7 +110,7 @@ export class Job {
         return { type: 'post.answered' };
       }
       const isContested = mayBeContested && (await this.#followsOutage());
-      if ((wasKept || isContested) && (await this.#isWithdrawn('wait'))) return this.#withdrawn();
+      if ((wasKept || isContested || this.#isChild) && (await this.#isWithdrawn('wait'))) return this.#withdrawn();
       if (isContested) {
         this.#hasYielded = true;
         return { type: 'post.contested' };
@@ -146,13 +153,20 @@ export class Job {
   /** @param whileAway What to do while the mesh is away. With a daemon that is too old to know, the work goes on. */
   async #isWithdrawn(whileAway: 'wait' | 'go on'): Promise<boolean> {
     try {
-      return !(await this.#post.isPending());
+      return !(await this.#post.isPending()) || (this.#isChild && (await this.#isOrphan()));
     } catch (error) {
       if (!(error instanceof Plane3Error) || error.is('client.closed')) throw error;
       if (isRefusal(error, 'rail.no-lifecycle')) return true;
       if (whileAway === 'go on' || isRefusal(error, 'rail.unknown-op') || !mayPass(error)) return false;
       throw error;
     }
+  }
+
+  /** @throws Plane3Error `child.unknown`. */
+  async #isOrphan(): Promise<boolean> {
+    const standing = await this.#setting.client.lookups.standing(jobKeyOf(this.#post));
+    if (standing === 'unknown') throw new Plane3Error('child.unknown', {});
+    return standing === 'unwanted';
   }
 
   #withdrawn(): Withdrawn {

@@ -52,7 +52,7 @@ export async function work(client: Assembly, handler: WorkHandler, options: Work
   refuseUnknown(options, WORK_OPTIONS);
   const { journal } = client;
   const rules = withDefaults(options);
-  const setting = { handler, timeoutMs: rules.timeoutMs, journal, ignored: ignoredFor(journal) };
+  const setting = { client, handler, timeoutMs: rules.timeoutMs, journal, ignored: ignoredFor(journal) };
   const bounded = rateBound(journal, (facts) => journal.tell('client.lines-omitted', facts));
   const runner: Runner = {
     replies: true,

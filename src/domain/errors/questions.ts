@@ -19,6 +19,44 @@ export const questionErrors = defineErrors({
     template: 'a job is named by its recipient ("to") and an id that is not empty',
     help: 'Nothing was changed. Give the id that the post or the question has.',
   },
+  'child.circle': {
+    kind: 'refuse',
+    exit: 65,
+    template: 'cannot ask {name} for a child job: the request has come through {path}',
+    help: 'Nothing was sent. An agent that works on a job above the child would wait for itself; reply to it instead.',
+  },
+  'child.depth': {
+    kind: 'refuse',
+    exit: 65,
+    template: 'cannot ask {name} for a child job: a request has at most {most} levels of them',
+    help: 'Nothing was sent.',
+  },
+  'child.parked': {
+    kind: 'refuse',
+    exit: 65,
+    template: '{reason}',
+    help: 'A run that ends with this exit code parks its own job too. "cotal job ID --retry" with the id of the request retries them all.',
+  },
+  'child.no-run': {
+    kind: 'refuse',
+    template: 'cannot ask for a child job: {reason}',
+    help: 'Nothing was sent. Only the run of a job can ask for its children, as the agent that works on it.',
+  },
+  'child.run-over': {
+    kind: 'refuse',
+    template: 'the handler of {channel} #{seq} has ended, so it no longer waits for its child jobs',
+    help: 'Await job.ask() in the handler. For work that is to outlast the job, use agent.post().',
+  },
+  'child.old-daemon': {
+    kind: 'refuse',
+    template: 'child jobs need a delivery daemon of 0.8.0 or later',
+    help: 'Nothing was sent. Upgrade the daemon first.',
+  },
+  'child.unknown': {
+    kind: 'retry',
+    template: 'the daemon does not know yet whether the job above this one is still pending',
+    help: 'It is reading a long backlog; the worker asks again.',
+  },
   'direct.off': {
     kind: 'refuse',
     template: '{principal} may not use direct posts',

@@ -7,6 +7,7 @@ import { z } from 'zod';
 import { describeError, Plane3Error } from '../errors/catalogue.ts';
 import { storeIdentitySchema } from '../manager/store-proof.ts';
 import { channelSchema, principalSchema, readMember, sequenceSchema, tokenSchema, uidSchema } from '../names.ts';
+import { jobKeySchema } from './link.ts';
 import { firstIssue, messageSchema } from './message.ts';
 import { noteSchema } from './parked.ts';
 import { attendanceSchema, readingSchema, reportAnswerSchema, reportSchema, stalledWorkerSchema } from './reports.ts';
@@ -98,6 +99,10 @@ const postStateSchema = z.object({
 });
 export type PostState = z.infer<typeof postStateSchema>;
 const statesSchema = z.object({ states: z.array(postStateSchema) });
+
+/** `wanted`: the job and all jobs above it are pending or parked. `unknown`: ask again. */
+const standingSchema = z.enum(['wanted', 'unwanted', 'unknown']);
+export type JobStanding = z.infer<typeof standingSchema>;
 
 const threadSchema = z.object({
   items: z.array(z.object({ seq: sequenceSchema, msg: messageSchema })),
@@ -278,6 +283,11 @@ export const deliveryOps = {
     args: z.strictObject({ copies: several(z.strictObject({ copySeq: z.int().min(1), seq: sequenceSchema })) }),
     data: z.object({ pending: z.array(z.boolean()) }),
   },
+  /** Whether the caller's jobs are still wanted. It removes the pending orphans among them, and above them. */
+  checkJobs: {
+    args: z.strictObject({ jobs: several(jobKeySchema.strict()) }),
+    data: z.object({ standings: z.array(standingSchema) }),
+  },
   /** Settles the caller's entry of this post, as an acknowledgement would. `again`: it may get one in a moment. */
   confirmPost: {
     args: z.strictObject({ seq: sequenceSchema }),
@@ -291,7 +301,7 @@ export const deliveryOps = {
   listParked: {
     args: z.strictObject({ after: sequenceSchema.optional(), limit: z.int().min(1).max(HISTORY_MAX).optional() }),
     data: z.object({
-      /** `key`: for `unparkPost`. `msg` is absent if it fits into no reply. */
+      /** `key`: for `unparkPost`. `msg` is absent if it fits into no reply. `orphan`: a job above it has ended. */
       items: z.array(
         noteSchema.extend({
           key: sequenceSchema,
@@ -299,13 +309,14 @@ export const deliveryOps = {
           seq: sequenceSchema,
           parkedAt: z.number(),
           msg: messageSchema.optional(),
+          orphan: z.literal(true).optional(),
         }),
       ),
       after: sequenceSchema,
       more: z.boolean(),
     }),
   },
-  /** Makes a parked post pending again, or drops it. */
+  /** Makes a parked post pending again, or drops it. An orphan is always dropped. */
   unparkPost: {
     args: z.strictObject({ key: z.int().min(1), retry: z.boolean() }),
     data: z.object({ found: z.boolean() }),
@@ -428,6 +439,7 @@ const STORE_READS: readonly DeliveryOp[] = [
   'peekPending',
   'checkCopy',
   'checkCopies',
+  'checkJobs',
   'confirmPost',
   'parkPost',
   'listParked',

@@ -4,8 +4,8 @@ import type { Member } from '../../domain/names.ts';
 import type { ArgsOf, DataOf } from '../../domain/wire/rail.ts';
 import { readChatSubject } from '../../domain/wire/subjects.ts';
 import type { Posts } from '../ports.ts';
-import { shortId } from '../reader/listed-posts.ts';
 import type { Found, PostRecord } from '../reader/record.ts';
+import { shortId } from '../short-id.ts';
 import type { Aside } from './read-turns.ts';
 import { briefly, onceListed } from './short-waits.ts';
 

@@ -38,6 +38,7 @@ import { OwedCounts } from '../writer/owed.ts';
 import { Quota } from '../writer/quota.ts';
 import { RevisionWaiters } from '../writer/revision-waiters.ts';
 import { Shortfalls } from '../writer/shortfalls.ts';
+import { HistoryIndex } from './history-index.ts';
 import { PendingRequests } from './pending-requests.ts';
 import { answerRequest, deliveryHandlers, type Handlers } from './rail-work.ts';
 import { readerHandlers, trackClient } from './readers.ts';
@@ -217,6 +218,7 @@ export class ServingPeriod {
         isRouted: (seq) => this.fanout.isSettled(seq),
         routed: (seq) => this.fanout.settledTo(seq),
         record: this.#record,
+        history: new HistoryIndex({ ...this.ports, space }),
         cancelled: this.#cancelled,
         cancelUnrouted: (posts) => this.fanout.cancel(posts),
         shortfalls: this.#shortfalls,

@@ -23,12 +23,15 @@ import { memberRowKey } from '../../domain/wire/subjects.ts';
 import type { Posts, RailRequest } from '../ports.ts';
 import { checkCopies, checkCopy } from '../reader/check-copy.ts';
 import { attendanceOf, type OwedPorts, owedTo, owedToAll } from '../reader/owed-answers.ts';
-import { listParked, type ParkingPorts, parkPost, unparkPost } from '../reader/parking.ts';
+import { type ParkingPorts, parkPost, unparkPost } from '../reader/parking.ts';
 import { peekPending } from '../reader/peek.ts';
 import { channelMembers } from './channel-members.ts';
 import { confirmPost, confirmReplies } from './confirm-posts.ts';
 import { directAddress, viewOf } from './direct.ts';
 import { readHistory } from './history.ts';
+import type { HistoryIndex } from './history-index.ts';
+import { checkJobs } from './orphans.ts';
+import { isParkedOrphan, listWithOrphans } from './parked-orphans.ts';
 import { askTwice, findSent, type StatePorts, sentStates, takeBack } from './post-states.ts';
 import type { Aside } from './read-turns.ts';
 import { withFittingNotes } from './reported-runs.ts';
@@ -75,6 +78,7 @@ export type Handlers = { [O in DeliveryOp | AdminOp]?: Handler<O> };
 export interface RailPorts extends OwedPorts, ParkingPorts, StatePorts {
   readonly space: string;
   readonly posts: Posts;
+  readonly history: HistoryIndex;
   maxPayload(): number;
   /** Number of posts that the writer currently fails to copy; undefined if it cannot even see them. */
   uncopied(): number | undefined;
@@ -116,6 +120,7 @@ export function deliveryHandlers(ports: RailPorts): Handlers {
   /** By name: a post must not be parked or retried while its sender takes it back. */
   const moves = new InOrder();
   const moving = <T>(agent: string, move: () => Promise<T>): Promise<T> => moves.run(nameOf(agent), '', move);
+  const treePorts = { ...ports, moving };
 
   /** The only live lifecycle of a principal. Callers can never choose one themselves. */
   const lifecycleOf = async (principal: string): Promise<{ member: Member; acl: AclState } | Silence> => {
@@ -129,10 +134,10 @@ export function deliveryHandlers(ports: RailPorts): Handlers {
 
   /** A handler that works for the caller's lifecycle. */
   const forMember =
-    <Args, Data>(work: (ports: RailPorts, member: Member, args: Args, aside: Aside) => Promise<Data>) =>
+    <Args, Data>(work: (ports: typeof treePorts, member: Member, args: Args, aside: Aside) => Promise<Data>) =>
     async ({ principal, args, aside }: { principal: string; args: Args; aside: Aside }): Promise<Data | Silence> => {
       const lifecycle = await lifecycleOf(principal);
-      return lifecycle === 'silent' ? 'silent' : work(ports, lifecycle.member, args, aside);
+      return lifecycle === 'silent' ? 'silent' : work(treePorts, lifecycle.member, args, aside);
     };
 
   const threads: Handler<'readThreads'> = async ({ principal, args, aside }) => {
@@ -276,10 +281,16 @@ export function deliveryHandlers(ports: RailPorts): Handlers {
 
     checkCopy: forMember(checkCopy),
     checkCopies: forMember(checkCopies),
+    checkJobs: forMember(checkJobs),
     confirmPost: forMember(confirmPost),
     parkPost: (asked) => moving(asked.principal, () => forMember(parkPost)(asked)),
-    listParked: forMember(listParked),
-    unparkPost: (asked) => moving(asked.principal, () => forMember(unparkPost)(asked)),
+    listParked: forMember(listWithOrphans),
+    unparkPost: forMember(async (_, member, { key, retry }: ArgsOf<'unparkPost'>) => {
+      // The check takes the turns of the agents above the post, so it must not hold this agent's.
+      const isOrphan = retry && (await isParkedOrphan(treePorts, member, key));
+      if (isOrphan === 'silent') return isOrphan;
+      return moving(member.actor, () => unparkPost(ports, member, { key, retry: retry && !isOrphan }));
+    }),
 
     channelSeen: async ({ args: { channel, revision } }) => {
       await ports.channelSeen(channel, revision);

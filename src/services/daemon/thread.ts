@@ -1,20 +1,18 @@
 /** Searches the history of a channel, or a member's record, for posts and their replies. A request reads one page. */
 import type { Member } from '../../domain/names.ts';
-import { type Message, messageSchema, readJson, readPost, shaped } from '../../domain/wire/message.ts';
+import { type Message, messageSchema, readJson, shaped } from '../../domain/wire/message.ts';
 import { type ArgsOf, type DataOf, REPLY_FRAME } from '../../domain/wire/rail.ts';
-import type { Posts, Rows } from '../ports.ts';
+import type { Rows } from '../ports.ts';
 import { loadAuthorizer } from '../reader/authorize.ts';
-import { shortId } from '../reader/listed-posts.ts';
-import type { Hint } from '../reader/post-list.ts';
+import { firstPage } from '../reader/post-list.ts';
 import type { PostRecord } from '../reader/record.ts';
+import { shortId } from '../short-id.ts';
 import type { View } from './direct.ts';
+import type { HistoryIndex } from './history-index.ts';
 import type { Aside } from './read-turns.ts';
 import { onceListed } from './short-waits.ts';
 
 type Page = DataOf<'readThreads'>;
-
-/** Pending posts in one page. Each takes a request. */
-const PENDING_PAGE = 256;
 
 /** Fills a page. The function takes each post, or only passes its sequence; it returns false once the page is full. */
 function filling(page: Page, maxPayload: number): (seq: number, msg: Message | undefined) => boolean {
@@ -34,31 +32,18 @@ const isAnyOf = (ids: ReadonlySet<string>, { id, replyTo }: { id: string; replyT
   ids.has(id) || (replyTo !== undefined && ids.has(replyTo));
 
 export async function readThreads(
-  { space, posts, maxPayload }: { space: string; posts: Posts; maxPayload(): number },
+  { history, maxPayload }: { history: HistoryIndex; maxPayload(): number },
   { channel, ids, after = 0 }: ArgsOf<'readThreads'>,
-  { floor, ...sender }: View = { floor: 0 },
+  view: View,
 ): Promise<Page | 'silent'> {
-  const stored = await posts.page({ channel, after: Math.max(after, floor), ...sender });
-  if (stored.kind === 'silent') return 'silent';
-  const page: Page = { items: [], after, more: stored.more };
+  const found = await history.search({ channel, ...view }, ids.map(shortId), after);
+  if (found === 'silent') return found;
+  const page: Page = { items: [], after, more: found.more };
   const [take, wanted] = [filling(page, maxPayload()), new Set(ids)];
-  for (const { seq, subject, data } of stored.posts) {
-    const read = readPost(space, subject, data);
-    if (!take(seq, read.kind === 'post' && isAnyOf(wanted, read.message) ? read.message : undefined)) break;
+  for (const { stored, message } of found.posts) {
+    if (!take(stored.seq, isAnyOf(wanted, message) ? message : undefined)) return page;
   }
-  return page;
-}
-
-/** The sequences of the first posts, up to the one that fills a page. */
-function firstPage(hints: readonly Hint[], maxPayload: number): number[] {
-  const seqs: number[] = [];
-  let room = maxPayload;
-  for (const { seq, bytes } of hints.toSorted((a, b) => a.seq - b.seq)) {
-    if (room <= 0 || seqs.length === PENDING_PAGE) break;
-    seqs.push(seq);
-    room -= bytes;
-  }
-  return seqs;
+  return { ...page, after: found.upTo };
 }
 
 /** It has only what a hand-off would give the member now. */

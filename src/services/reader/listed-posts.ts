@@ -1,11 +1,14 @@
 /** Reads pages of a member's pending or parked posts, and keeps of each post only what the record finds it by. */
+import { linkOf } from '../../domain/client/child.ts';
 import { markOf } from '../../domain/client/direct.ts';
 import type { Member } from '../../domain/names.ts';
 import { BATCH_BYTES } from '../../domain/wire/batches.ts';
 import type { Entry } from '../../domain/wire/entry.ts';
+import type { JobKey } from '../../domain/wire/link.ts';
 import { type Message, readJson } from '../../domain/wire/message.ts';
+import type { Note } from '../../domain/wire/parked.ts';
 import type { Entries, HeldEntry, Parked } from '../ports.ts';
-import { sha256 } from '../writer/route-post.ts';
+import { shortId } from '../short-id.ts';
 import { type BodyPorts, postBytes, withPosts } from './bodies.ts';
 import type { Hint } from './post-list.ts';
 
@@ -29,14 +32,15 @@ export interface Listed extends Entry, Hint {
   readonly uid: string | undefined;
   readonly id: string;
   readonly replyTo: string | undefined;
+  /** Of a child job. */
+  readonly parent: JobKey | undefined;
   /** Of the run that has parked the post. */
   readonly exitCode?: number | undefined;
+  readonly whyParked?: string | undefined;
 }
 
 /** The page covers everything up to the sequence `upTo` of INBOX. */
 export type ListedPage = { readonly posts: Listed[]; readonly upTo: number; readonly more: boolean };
-
-export const shortId = (id: string): string => (id.length > 42 ? sha256(id) : id);
 
 export async function readListed(
   ports: ListingPorts,
@@ -47,7 +51,7 @@ export async function readListed(
     const page = await ports.parked.page({ member, ...range });
     if (page.kind === 'silent') return 'silent';
     const posts = page.posts.flatMap(({ key, parkedAt, entry, post, note }) =>
-      listed({ seq: key, storedAt: parkedAt, entry, post }, note.exitCode),
+      listed({ seq: key, storedAt: parkedAt, entry, post }, note),
     );
     return { posts, upTo: page.upTo, more: page.more && page.upTo > range.after };
   }
@@ -70,11 +74,14 @@ function fitting(entries: readonly HeldEntry[]): HeldEntry[] {
 }
 
 /** Nothing if the message is foreign. */
-function listed({ seq: at, storedAt, entry, post }: HeldEntry, exitCode?: number): Listed[] {
+function listed({ seq: at, storedAt, entry, post }: HeldEntry, note?: Note): Listed[] {
   const message: Message = Object(readJson(post));
   const { from, id, replyTo } = message;
   if (entry === undefined || from === undefined) return [];
   const uid = markOf(message)?.uid;
   const ids = { uid: uid && shortId(uid), id: shortId(id), replyTo: replyTo ? shortId(replyTo) : undefined };
-  return [{ ...entry, ...ids, at, storedAt, bytes: post.length, from: from.id, exitCode }];
+  const link = linkOf(message);
+  const parent = link && { channel: link.channel, seq: link.seq, id: link.id };
+  const park = { exitCode: note?.exitCode, whyParked: note?.reason };
+  return [{ ...entry, ...ids, ...park, at, storedAt, bytes: post.length, from: from.id, parent }];
 }

@@ -113,7 +113,8 @@ export async function listParked(
     if (authorizer.disposition(entry).kind !== 'release') continue;
     const item = { key, seq: entry.seq, channel: entry.channel, parkedAt, ...note };
     const whole = { ...item, msg: shaped(messageSchema, readJson(post)) };
-    room -= Buffer.byteLength(JSON.stringify(whole)) + 1;
+    // The item may yet be marked as an orphan.
+    room -= Buffer.byteLength(JSON.stringify({ ...whole, orphan: true })) + 1;
     if (room < 0 && items.length > 0) return { items, after: key - 1, more: true };
     items.push(room < 0 ? item : whole);
   }

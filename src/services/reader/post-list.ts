@@ -1,17 +1,24 @@
 /**
- * Where in INBOX a member's posts were seen, by their sequences and ids. The list has only numbers, about 100 bytes for a
+ * Where in a stream some posts were seen, by their sequences and ids. The list has only numbers, about 100 bytes for a
  * post, so it gives hints: a post may have gone since, and two ids may have the same hash.
  */
 import { hash, randomUUID } from 'node:crypto';
 
-/** `at`: the sequence in INBOX. `seq`: the sequence in CHAT. */
+/** `at`: the sequence in the listed stream. `seq`: the sequence in CHAT. */
 export interface Hint {
   readonly at: number;
   readonly seq: number;
   readonly bytes: number;
 }
 
-/** Posts by their sequences in CHAT, or those that have one of the ids or reply to it. */
+/** A post with what it is found by. */
+export interface Indexed extends Hint {
+  readonly id: string;
+  readonly replyTo: string | undefined;
+  readonly parent?: { readonly id: string } | undefined;
+}
+
+/** Posts by their sequences in CHAT, or those that have one of the ids, reply to it, or are its children. */
 export type PostKeys = { readonly seqs: readonly number[] } | { readonly ids: readonly string[] };
 
 /** Senders choose their ids. Without a secret, they could give many posts one hash, and a search would read them all. */
@@ -20,15 +27,35 @@ const SECRET = randomUUID();
 /** Negative, so that it is no sequence, and so small that V8 allocates nothing for it. */
 const hashOf = (id: string): number => -1 - (hash('sha256', SECRET + id, 'buffer').readUInt32BE() >>> 2);
 
+/** The posts that one page of an answer may have. Each takes a request. */
+const PAGE = 256;
+
+/** The sequences of the first posts, up to the one that fills a page. */
+export function firstPage(hints: readonly Hint[], maxPayload: number): number[] {
+  const seqs: number[] = [];
+  let room = maxPayload;
+  for (const { seq, bytes } of hints.toSorted((a, b) => a.seq - b.seq)) {
+    if (room <= 0 || seqs.length === PAGE) break;
+    seqs.push(seq);
+    room -= bytes;
+  }
+  return seqs;
+}
+
 export class PostList {
   /** `at`, `seq` and `bytes` of one post after the other. */
   readonly #numbers: number[] = [];
   /** Offsets in `numbers`, by sequence and by hash. */
   readonly #offsets = new Map<number, number | number[]>();
   readonly #gone = new Set<number>();
-  #readTo = 0;
+  #readTo: number;
 
-  /** Everything up to this sequence of INBOX was read. */
+  /** @param after The list begins above this sequence. */
+  constructor(after = 0) {
+    this.#readTo = after;
+  }
+
+  /** Everything up to this sequence was read. */
   get readTo(): number {
     return this.#readTo;
   }
@@ -39,14 +66,15 @@ export class PostList {
   }
 
   /** Adds a page that was read above an earlier `readTo`, and covers everything up to `upTo`. */
-  addPage(posts: readonly (Hint & { id: string; replyTo: string | undefined })[], upTo: number): void {
-    for (const { at, seq, bytes, id, replyTo } of posts) {
+  addPage(posts: readonly Indexed[], upTo: number): void {
+    for (const { at, seq, bytes, id, replyTo, parent } of posts) {
       if (at <= this.#readTo) continue;
       const offset = this.#numbers.length;
       this.#numbers.push(at, seq, bytes);
       this.#index(seq, offset);
       if (id) this.#index(hashOf(id), offset);
       if (replyTo) this.#index(hashOf(replyTo), offset);
+      if (parent?.id) this.#index(hashOf(parent.id), offset);
     }
     this.#readTo = Math.max(this.#readTo, upTo);
   }

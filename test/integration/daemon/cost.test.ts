@@ -89,6 +89,10 @@ const table: Record<string, Row> = {
     args: ({ copies }) => ({ copies: copies.slice(20) }),
     sized: [NAMED_MAX, (_, count) => ({ copies: times(count, (n) => ({ copySeq: n + 1, seq: 1 })) })],
   },
+  checkJobs: {
+    args: ({ copies }) => ({ jobs: [{ channel: 'team.work', seq: copies[20].seq, id: 'other' }] }),
+    sized: [NAMED_MAX, (_, count) => ({ jobs: times(count, (n) => ({ channel: 'to.ann', seq: n, id: `reply${n}` })) })],
+  },
   listParked: { args: () => ({ limit: 5 }), sized: [HISTORY_MAX, (_, limit) => ({ limit })] },
 
   'history()': { call: ({ client }) => client.history('team.talk', { limit: 10 }) },

@@ -1,0 +1,41 @@
+/** What the children of a job take from it. It is the same in every run, and small enough for a command's environment. */
+import { hash } from 'node:crypto';
+import { z } from 'zod';
+import { linkOf } from '../../domain/client/child.ts';
+import { type Member, memberKey, principalOf } from '../../domain/names.ts';
+import { type JobKey, linkSchema, REQUEST_CHARS } from '../../domain/wire/link.ts';
+import { shortId } from '../../services/short-id.ts';
+import type { Surfaced } from '../reading/receiver.ts';
+import { replyId } from './reply.ts';
+
+export const parentSchema = z.object({
+  /** The key of the agent that works on the job. */
+  member: z.string(),
+  /** The children's ids derive from it. */
+  seed: z.string(),
+  link: linkSchema,
+  /** That of the children. A job outside of any conversation gives them none. */
+  contextId: z.string().optional(),
+});
+export type Parent = z.infer<typeof parentSchema>;
+
+export const digestOf = (...values: unknown[]): string => hash('sha256', JSON.stringify(values), 'hex').slice(0, 24);
+
+export const jobKeyOf = ({ message, channel, seq }: Surfaced): JobKey => ({
+  channel,
+  seq: seq ?? 0,
+  id: shortId(message.id),
+});
+
+export function parentOf(post: Surfaced, member: Member): Parent {
+  const { message } = post;
+  const { id, from, contextId } = message;
+  const { above = [], request = id.slice(0, REQUEST_CHARS) } = linkOf(message) ?? {};
+  return {
+    member: memberKey(member),
+    seed: replyId(post),
+    link: { ...jobKeyOf(post), above: [...above, principalOf(member)], request },
+    // Senders choose their context ids, and two of them must not meet in one session of the child's agent.
+    ...(contextId && { contextId: `context-${digestOf(from.id, contextId)}` }),
+  };
+}

@@ -1,0 +1,122 @@
+/**
+ * Finds posts in the history by their ids, by the ids that they reply to, and by those of their parents. CHAT can only be read
+ * in order, so a search from the start of a history lists the pages that it reads, and the next search reads only what the
+ * list points to and what is new. The store says what is there: a listed post may have been removed since.
+ */
+import { linkOf } from '../../domain/client/child.ts';
+import { type Message, readPost } from '../../domain/wire/message.ts';
+import type { Posts, StoredPost } from '../ports.ts';
+import { firstPage, type Indexed, PostList } from '../reader/post-list.ts';
+import { pageOf, readAt } from '../reader/read-at.ts';
+import { shortId } from '../short-id.ts';
+import type { View } from './direct.ts';
+
+/** In all lists together. */
+const MOST_INDEXED = 500_000;
+/** An empty list takes the memory of so many posts. */
+const LIST_WEIGHT = 10;
+
+/** The posts of a channel, or of all that a pattern covers, as far as a caller may see them. */
+export type History = View & { readonly channel: string };
+
+/** It covers everything up to `upTo`, and has at least the posts that name one of the ids. */
+export interface Candidates {
+  readonly posts: readonly { readonly stored: StoredPost; readonly message: Message }[];
+  readonly upTo: number;
+  readonly more: boolean;
+}
+
+export interface IndexPorts {
+  readonly space: string;
+  readonly posts: Pick<Posts, 'page'>;
+  maxPayload(): number;
+  readonly mostIndexed?: number;
+}
+
+export class HistoryIndex {
+  readonly #ports: IndexPorts;
+  /** The list that was used last is at the end. */
+  readonly #lists = new Map<string, { list: PostList; weight: number }>();
+  #weight = 0;
+
+  constructor(ports: IndexPorts) {
+    this.#ports = ports;
+  }
+
+  /**
+   * Reads a page of the listed posts, and once those are exhausted, a page of the history.
+   * @param ids As `shortId` makes them.
+   */
+  async search(history: History, ids: readonly string[], from: number): Promise<Candidates | 'silent'> {
+    const { floor, ...filter } = history;
+    const key = `${filter.channel} ${filter.sender} ${floor}`;
+    const after = Math.max(from, floor);
+    const list = this.#lists.get(key)?.list ?? new PostList(floor);
+    const { readTo } = list;
+
+    const hints = list.hints({ ids }).filter(({ seq }) => seq > after);
+    const seqs = firstPage(hints, this.#ports.maxPayload());
+    const listed = await this.#readAt(filter, seqs);
+    if (listed === 'silent') return listed;
+    for (const seq of seqs) if (!listed.has(seq)) list.noteGone(seq);
+    const known = this.#valid([...listed.values()]);
+    if (seqs.length < hints.length) return { posts: known, upTo: Math.max(...seqs), more: true };
+
+    const start = Math.max(after, readTo);
+    const page = await this.#ports.posts.page({ ...filter, after: start });
+    if (page.kind === 'silent') return 'silent';
+    const fresh = this.#valid(page.posts);
+    const upTo = page.posts.at(-1)?.seq ?? start;
+    if (start === readTo) this.#keep(key, list, { posts: fresh, upTo, more: page.more });
+    return { posts: [...known, ...fresh], upTo, more: page.more };
+  }
+
+  async #readAt(filter: Omit<History, 'floor'>, seqs: number[]): Promise<Map<number, StoredPost> | 'silent'> {
+    const posts = new Map<number, StoredPost>();
+    const read = await readAt(
+      seqs,
+      async (range) => {
+        const page = await this.#ports.posts.page({ ...filter, ...range });
+        return page.kind === 'silent' ? 'silent' : pageOf(page.posts);
+      },
+      (post) => posts.set(post.seq, post),
+    );
+    return read === 'silent' ? read : posts;
+  }
+
+  #valid(posts: readonly StoredPost[]): Candidates['posts'] {
+    return posts.flatMap((stored) => {
+      const read = readPost(this.#ports.space, stored.subject, stored.data);
+      return read.kind === 'post' ? { stored, message: read.message } : [];
+    });
+  }
+
+  /**
+   * Makes room by dropping the lists that were not used for longest. Nobody reports removals, so a list that has outgrown
+   * half of the index is dropped too, and the next search begins it anew.
+   */
+  #keep(key: string, list: PostList, { posts, upTo }: Candidates): void {
+    const most = this.#ports.mostIndexed ?? MOST_INDEXED;
+    list.addPage(posts.map(listed), upTo);
+    this.#drop(key);
+    if (list.size > most / 2) return;
+    const weight = list.size + LIST_WEIGHT;
+    this.#lists.set(key, { list, weight });
+    this.#weight += weight;
+    for (const oldest of this.#lists.keys()) {
+      if (this.#weight <= most) break;
+      this.#drop(oldest);
+    }
+  }
+
+  #drop(key: string): void {
+    this.#weight -= this.#lists.get(key)?.weight ?? 0;
+    this.#lists.delete(key);
+  }
+}
+
+function listed({ stored: { seq, data }, message }: Candidates['posts'][number]): Indexed {
+  const { id, replyTo } = message;
+  const ids = { id: shortId(id), replyTo: replyTo && shortId(replyTo), parent: linkOf(message) };
+  return { at: seq, seq, bytes: data.length, ...ids };
+}

@@ -1,0 +1,148 @@
+/**
+ * A child job is wanted only while every job above it is pending or parked. Nothing lists a job's children: a check follows
+ * the links upwards through the record, and removes the orphans that it meets.
+ *
+ *   O1  a parent is searched for only among the jobs of the child's sender, so a link tells nothing about jobs of others
+ *   O2  a job is gone only if a complete listing has neither its entry, its copy nor a parked post
+ *   O3  a check reads each job once, however many of its descendants are checked
+ */
+import { directChannel } from '../../domain/client/direct.ts';
+import { type Member, memberKey, readMember } from '../../domain/names.ts';
+import { DEPTH_MAX, type JobKey } from '../../domain/wire/link.ts';
+import type { ArgsOf, DataOf, JobStanding } from '../../domain/wire/rail.ts';
+import { type CopiesPorts, heldCopies } from '../reader/known-copies.ts';
+import type { Found } from '../reader/record.ts';
+import { type ConfirmPorts, settlePending } from './confirm-posts.ts';
+import type { Aside } from './read-turns.ts';
+import { briefly } from './short-waits.ts';
+
+export interface OrphanPorts extends ConfirmPorts, CopiesPorts {
+  /** Runs `work` while no post of the agent is parked or retried. */
+  moving<T>(agent: string, work: () => Promise<T>): Promise<T>;
+}
+
+export type JobRef = JobKey & { readonly member: Member };
+
+/** The jobs of one member on one channel. */
+interface Group {
+  readonly member: Member;
+  readonly channel: string;
+  readonly jobs: JobKey[];
+}
+
+/** A job that the record has, or else what is known about it. */
+type Place = Found | JobStanding;
+
+/** The way from a job upwards. */
+interface Walk {
+  /** The jobs that the record has, from the bottom. */
+  readonly passed: (JobRef & Pick<Found, 'state'>)[];
+  next: JobRef | undefined;
+  standing: JobStanding;
+}
+
+const keyOf = ({ member, channel, seq, id }: JobRef): string => JSON.stringify([memberKey(member), channel, seq, id]);
+const isSame = (one: JobKey, other: JobKey): boolean => one.seq === other.seq && one.id === other.id;
+
+function groupsOf(jobs: readonly JobRef[]): Group[] {
+  const groups = new Map<string, Group>();
+  for (const { member, ...job } of jobs) {
+    const key = `${memberKey(member)} ${job.channel}`;
+    const group = groups.get(key) ?? { member, channel: job.channel, jobs: [] };
+    group.jobs.push(job);
+    groups.set(key, group);
+  }
+  return [...groups.values()];
+}
+
+function parentOf(member: Member, { parent, channel, from, uid }: Found): JobRef | undefined {
+  if (parent === undefined || channel !== directChannel(member.actor)) return undefined;
+  const sender = readMember(`${from}.${uid}`);
+  return sender && { ...parent, member: sender };
+}
+
+/** Where each job of the group is. Most are pending, which one read shows. */
+async function locate(ports: OrphanPorts, group: Group): Promise<Place[] | 'silent'> {
+  const { member, channel, jobs } = group;
+  const query = { member, channel, seqs: jobs.map(({ seq }) => seq) };
+  const pending = await ports.record.find(query, () => true, ['pending']);
+  if (pending === 'silent') return pending;
+  if (pending === 'unknown') return jobs.map(() => 'unknown');
+  const places = jobs.map((job) => pending.find((post) => isSame(post, job)));
+  if (places.every((place) => place !== undefined)) return places;
+  return ports.moving(member.actor, () => locateAnywhere(ports, group));
+}
+
+async function locateAnywhere(ports: OrphanPorts, { member, channel, jobs }: Group): Promise<Place[] | 'silent'> {
+  const seqs = jobs.map(({ seq }) => seq);
+  // After a rebuild of INBOX, the writer may still have to store a job's entry again.
+  const unrouted = new Set(seqs.filter((seq) => !ports.isRouted(seq)));
+  const [frontier, held] = await Promise.all([ports.posts.frontier(), heldCopies(ports, member)]);
+  if (frontier.kind === 'silent' || held.kind === 'silent') return 'silent';
+  const found = await ports.record.find({ member, channel, seqs }, () => true);
+  if (found === 'silent') return found;
+  if (found === 'unknown') return jobs.map(() => 'unknown');
+  return jobs.map((job) => {
+    const post = found.find((each) => isSame(each, job));
+    if (post !== undefined) return post;
+    // A copy has no id, but it is known to be another post's if the record has that post.
+    const copies = held.copies.filter((copy) => copy.post === job.seq && copy.channel === channel);
+    if (held.damaged || copies.some((copy) => !found.some(({ at }) => at === copy.entrySeq))) return 'wanted';
+    return unrouted.has(job.seq) && job.seq <= frontier.seq ? 'unknown' : 'unwanted';
+  });
+}
+
+/** Walks up from all jobs together, one level at a time. Forged links may form a circle, so a walk is bounded. */
+async function walkUp(ports: OrphanPorts, jobs: readonly JobRef[]): Promise<Walk[] | 'silent'> {
+  const walks = jobs.map((next): Walk => ({ passed: [], next, standing: 'wanted' }));
+  const places = new Map<string, Place | undefined>();
+  for (let level = 0; level <= DEPTH_MAX; level++) {
+    const unread = walks.flatMap(({ next }) => (next === undefined || places.has(keyOf(next)) ? [] : next));
+    for (const group of groupsOf(unread)) {
+      const located = await locate(ports, group);
+      if (located === 'silent') return located;
+      for (const [at, job] of group.jobs.entries()) places.set(keyOf({ ...job, member: group.member }), located[at]);
+    }
+    for (const walk of walks) {
+      const job = walk.next;
+      if (job === undefined) continue;
+      const place = places.get(keyOf(job)) ?? 'unknown';
+      if (typeof place === 'string') walk.standing = place;
+      else walk.passed.push({ ...job, state: place.state });
+      walk.next = typeof place === 'string' ? undefined : parentOf(job.member, place);
+    }
+  }
+  return walks;
+}
+
+/** For each job, whether it is known to be an orphan. It removes nothing. */
+export async function areOrphans(ports: OrphanPorts, jobs: readonly JobRef[]): Promise<boolean[] | 'silent'> {
+  const walks = await walkUp(ports, jobs);
+  return walks === 'silent' ? walks : walks.map(({ standing, passed }) => standing === 'unwanted' && passed.length > 0);
+}
+
+/** A parked orphan stays, because its reason may still be of use. */
+export async function checkJobs(
+  ports: OrphanPorts & { readonly cancelled: { noteFinal(posts: [seq: number][]): void } },
+  member: Member,
+  args: ArgsOf<'checkJobs'>,
+  aside: Aside,
+): Promise<DataOf<'checkJobs'> | 'silent'> {
+  const jobs = args.jobs.map((job) => ({ ...job, member }));
+  let walks = await walkUp(ports, jobs);
+  if (walks !== 'silent' && walks.some(({ standing }) => standing === 'unknown')) {
+    await aside(briefly(ports.record.listed()));
+    walks = await walkUp(ports, jobs);
+  }
+  if (walks === 'silent') return walks;
+  const orphans = walks.flatMap(({ standing, passed }) => (standing === 'unwanted' ? passed : []));
+  for (const group of groupsOf(orphans.filter(({ state }) => state === 'pending'))) {
+    const query = { ...group, seqs: group.jobs.map(({ seq }) => seq), isForRemoval: true };
+    const found = await ports.record.find(query, (post) => group.jobs.some((job) => isSame(post, job)), ['pending']);
+    if (found === 'silent') return found;
+    if (found === 'unknown') continue;
+    await settlePending(ports, group.member, found);
+    ports.cancelled.noteFinal(found.map(({ seq }) => [seq]));
+  }
+  return { standings: walks.map(({ standing }) => standing) };
+}

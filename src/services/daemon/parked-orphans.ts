@@ -1,0 +1,36 @@
+/** A parked child job whose parent has ended is marked in the list, and is never made pending again. */
+import { linkOf } from '../../domain/client/child.ts';
+import type { Member } from '../../domain/names.ts';
+import type { ArgsOf, DataOf } from '../../domain/wire/rail.ts';
+import { readListed } from '../reader/listed-posts.ts';
+import { listParked, type ParkingPorts } from '../reader/parking.ts';
+import { shortId } from '../short-id.ts';
+import { areOrphans, type OrphanPorts } from './orphans.ts';
+
+type Ports = OrphanPorts & ParkingPorts;
+
+export async function listWithOrphans(
+  ports: Ports,
+  member: Member,
+  args: ArgsOf<'listParked'>,
+): Promise<DataOf<'listParked'> | 'silent'> {
+  const page = await listParked(ports, member, args);
+  if (page === 'silent') return page;
+  const children = page.items.filter(({ msg }) => msg !== undefined && linkOf(msg) !== undefined);
+  const jobs = children.map(({ channel, seq, msg }) => ({ member, channel, seq, id: shortId(msg?.id ?? '') }));
+  const orphans = await areOrphans(ports, jobs);
+  if (orphans === 'silent') return orphans;
+  const marked = new Set(children.filter((_, position) => orphans[position]));
+  return { ...page, items: page.items.map((item) => (marked.has(item) ? { ...item, orphan: true } : item)) };
+}
+
+export async function isParkedOrphan(ports: Ports, member: Member, key: number): Promise<boolean | 'silent'> {
+  const page = await readListed(ports, { member, state: 'parked' }, { after: key - 1, limit: 1 });
+  if (page === 'silent') return page;
+  const children = page.posts.filter(({ at, parent }) => at === key && parent !== undefined);
+  const orphans = await areOrphans(
+    ports,
+    children.map(({ channel, seq, id }) => ({ member, channel, seq, id })),
+  );
+  return orphans === 'silent' ? orphans : orphans.includes(true);
+}

@@ -1,0 +1,113 @@
+/** When the daemon takes a child job for an orphan. A wrong removal is for good, and links are their senders' own. */
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import { streams } from '../../../src/domain/wire/subjects.ts';
+import { costOf, least } from '../../support/cost/meter.ts';
+import { all, startStage } from '../../support/cost/stage.ts';
+import { until } from '../../support/until.ts';
+
+let stage: Awaited<ReturnType<typeof startStage>>;
+beforeAll(async () => {
+  stage = await startStage();
+});
+afterAll(() => stage.dispose());
+
+let count = 0;
+const agents = (...roles: string[]) => Promise.all(roles.map((role) => stage.agent(`${role}${count++}`)));
+
+/** Sends a direct job, and returns its key. */
+async function send(from, to, parent?: object) {
+  const [channel, id] = [`to.${to.member.actor}`, `job${count++}`];
+  const link = parent && { parent: { ...parent, above: [from.principal], request: 'top' } };
+  const seq = await stage.post(from.principal, channel, { id, direct: { uid: from.member.uid }, ...link });
+  return { channel, seq, id };
+}
+
+async function standings(agent, ...jobs: object[]): Promise<string[]> {
+  await stage.fannedOut();
+  const known = async () => {
+    const answer = await agent.asked('checkJobs', { jobs });
+    return !answer.standings.includes('unknown') && answer.standings;
+  };
+  return until(known, 'the daemon does not know');
+}
+const pending = async (agent) => (await agent.asked('pendingCount', {})).pending;
+const cancel = (from, to, { seq }) => from.asked('settlePosts', { to: to.member.actor, seqs: [seq] });
+
+it('the orphans of a job that was cancelled before a restart are all removed by the check of the lowest', async () => {
+  const [user, top, middle, bottom] = await agents('user', 'top', 'middle', 'bottom');
+  const root = await send(user, top);
+  const grandchild = await send(middle, bottom, await send(top, middle, root));
+  expect(await standings(bottom, grandchild)).toEqual(['wanted']);
+  await cancel(user, top, root);
+  await stage.restart();
+  expect(await standings(bottom, grandchild)).toEqual(['unwanted']);
+  expect([await pending(middle), await pending(bottom)]).toEqual([0, 0]);
+});
+
+it('a parent at the end of a backlog that a new daemon has not listed yet is not gone', async () => {
+  const [user, top, below] = await agents('user', 'top', 'below');
+  await all(1_500, () => send(user, top));
+  const child = await send(top, below, await send(user, top));
+  await stage.fannedOut();
+  await stage.restart();
+  expect(await standings(below, child)).toEqual(['wanted']);
+  expect(await pending(below)).toBe(1);
+});
+
+it('a parent whose entry is lost is not gone while it has its copy', async () => {
+  const [user, top, below] = await agents('user', 'top', 'below');
+  const child = await send(top, below, await send(user, top));
+  const [taken] = await top.take(1, 30_000);
+  const manager = await stage.store.jetstreamManager();
+  const { inbox } = streams(stage.mesh.space);
+  const { state } = await manager.streams.info(inbox, { subjects_filter: '>' });
+  const filter = Object.keys(state.subjects).find((subject) => subject.includes(top.member.uid));
+  expect(await manager.streams.purge(inbox, { filter })).toMatchObject({ purged: 1 });
+  expect(await standings(below, child)).toEqual(['wanted']);
+  await taken.message.ackAck();
+  expect(await standings(below, child)).toEqual(['unwanted']);
+});
+
+it('a pending post with the sequence of a parent, but another id, keeps no child', async () => {
+  const [user, top, below] = await agents('user', 'top', 'below');
+  const root = await send(user, top);
+  const children = [await send(top, below, root), await send(top, below, { ...root, id: 'another' })];
+  expect(await standings(below, ...children)).toEqual(['wanted', 'unwanted']);
+  expect([await pending(top), await pending(below)]).toEqual([1, 1]);
+});
+
+it('a link to a job of another agent tells nothing about that job, and neither does a check of it', async () => {
+  const [user, top, stranger, below] = await agents('user', 'top', 'stranger', 'below');
+  const root = await send(user, top);
+  const child = await send(stranger, below, root);
+  const seen = async () => [await standings(below, child), await standings(stranger, root)].flat();
+  expect(await seen()).toEqual(['wanted', 'unwanted']);
+  expect(await pending(top)).toBe(1);
+  await cancel(user, top, root);
+  expect(await seen()).toEqual(['wanted', 'unwanted']);
+});
+
+it('links that form a circle, or are no links, leave ordinary jobs', async () => {
+  const [one, two] = await agents('one', 'two');
+  const { seq } = await send(one, two);
+  const first = await send(one, two, { channel: `to.${one.member.actor}`, seq: seq + 2, id: `job${count + 1}` });
+  const second = await send(two, one, first);
+  expect(second).toMatchObject({ seq: seq + 2, id: `job${count - 1}` });
+  const malformed = await send(one, two, { channel: 'to.*', seq: 'one' });
+  expect(await standings(two, first, malformed)).toEqual(['wanted', 'wanted']);
+});
+
+it('a check of fifty siblings costs about as many requests as a check of one', async () => {
+  const [user, top, middle, bottom] = await agents('user', 'top', 'middle', 'bottom');
+  const parent = await send(top, middle, await send(user, top));
+  const children = await all(50, () => send(middle, bottom, parent));
+  await standings(bottom, ...children);
+  const requests = async (jobs: object[]) => {
+    const costs = [];
+    while (costs.length < 4) costs.push(await costOf(() => bottom.asked('checkJobs', { jobs })));
+    return least(costs).requests;
+  };
+  const ofOne = await requests(children.slice(0, 1));
+  expect(ofOne).toBeGreaterThan(0);
+  expect(await requests(children)).toBeLessThanOrEqual(ofOne + 10);
+});
