@@ -5,13 +5,14 @@ import { deliveryEvents } from '../src/domain/log-events/delivery.ts';
 import { inspectorEvents } from '../src/domain/log-events/inspector.ts';
 import { launcherEvents } from '../src/domain/log-events/launcher.ts';
 import { linkEvents } from '../src/domain/log-events/link.ts';
+import { lockEvents } from '../src/domain/log-events/locks.ts';
 import { managerEvents } from '../src/domain/log-events/manager.ts';
 import { providerEvents } from '../src/domain/log-events/provider.ts';
 import { asText, type Generated, generate } from './pages.ts';
 
 const sections: Record<string, Record<string, LogEntry>> = {
   'Delivery daemon': deliveryEvents,
-  'Starting and stopping': launcherEvents,
+  'Starting and stopping': { ...launcherEvents, ...lockEvents },
   Manager: managerEvents,
   Client: clientEvents,
   'Provider plane': providerEvents,

@@ -1,5 +1,14 @@
 /** Which tests `npm test` runs, and which only `npm run test:full`. A file belongs to the first group that names it. */
-import { chromium, disks, type Need, namespaces, programs, registry, relayBrokers } from './support/needs.ts';
+import {
+  chromium,
+  containers,
+  disks,
+  type Need,
+  namespaces,
+  programs,
+  registry,
+  relayBrokers,
+} from './support/needs.ts';
 
 export interface Group {
   readonly name: string;
@@ -46,6 +55,13 @@ export const groups: readonly Group[] = [
     long: true,
     needs: [programs('prometheus', 'promtool', 'systemd-analyze', 'rsync')],
     files: ['deploy/**/*'],
+  },
+  { name: 'containers', long: true, needs: [containers], files: ['containers/locks'] },
+  {
+    name: 'image',
+    long: true,
+    needs: [containers, disks, programs('buildah', 'debootstrap', 'docker-compose'), registry],
+    files: ['containers/image'],
   },
   { name: 'torture', long: true, needs: [disks], files: ['torture/{plants,scripts}'] },
   { name: 'clocks', long: true, needs: [programs('cc')], files: ['clocks/**/*'] },

@@ -156,6 +156,8 @@ export interface LauncherServices {
   readonly stop: StopServices;
   readonly numbers: Pick<Numbers, 'restartWaitMs'>;
   lock(): LockFact;
+  /** Calls `tell` once, when no other container has the workspace. */
+  awaitRoot(tell: () => void): Stoppable;
   unlock(): void;
   readonly plan: Step;
   findBroker(): Promise<{ pid: number } | undefined>;
@@ -192,6 +194,7 @@ export function bindLauncher(services: LauncherServices) {
   return launcherMachine.provide({
     actors: {
       lockRoot: ask(async () => services.lock()),
+      awaitRoot: listen((tell) => services.awaitRoot(() => tell({ type: 'lock.freed' }))),
       plan: step(services.plan),
       findBroker: ask(async () => {
         try {
@@ -222,6 +225,7 @@ export function bindLauncher(services: LauncherServices) {
     },
     actions: {
       tellUp: (_, { standing }) => services.tellUp(standing),
+      tellStandingBy: (_, { host }) => journal.tell('up.standing-by', { host }),
       tellUnbound: (_, { name, pid }) => journal.tell(`up.${name}-unbound`, { pid, log: services.logOf(name) }),
       tellLeft: (_, { name, pid, reason }) => journal.tell('up.child-left', { name, pid, reason }),
       tellChildStopped: (_, { name, cause }) => journal.tell('up.child-stopped', { name, cause }),

@@ -10,6 +10,7 @@ import { Plane3Error } from '../domain/errors/catalogue.ts';
 import { isSame, type RecordedIdentity } from '../domain/launcher/process-record.ts';
 import { causeOf } from '../domain/launcher/restart.ts';
 import type { BrokerExit } from '../machines/launcher/launcher.machine.ts';
+import { otherHost } from '../services/local/mesh-locks.ts';
 import { readProcess, recordedSpaces } from '../services/local/process-record.ts';
 import { searchBrokers } from '../services/local/process-search.ts';
 import { inspectProcess, realFolder, startOf } from '../services/local/processes.ts';
@@ -26,8 +27,12 @@ export function brokerOfRoot(root: string): RecordedIdentity | undefined {
   return found === undefined ? undefined : { pid: found.pid, start: found.start };
 }
 
+/** The host name of another container in which the mesh of this workspace runs; undefined if there is none. */
+export const meshElsewhere = (root: string): string | undefined =>
+  otherHost(root, () => brokerOfRoot(root) !== undefined);
+
 /**
- * nats-server does not lock its store, and writes to it by path. A broker whose files were moved or deleted can
+ * nats-server writes to its store by path. A broker whose files were moved or deleted can
  * therefore neither be used nor get a second one beside it.
  * @throws Plane3Error `up.store-in-use`
  */

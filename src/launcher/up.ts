@@ -10,15 +10,15 @@ import type { ChildName } from '../machines/launcher/child.machine.ts';
 import type { ChildStatus, LauncherEnd } from '../machines/launcher/launcher.machine.ts';
 import { type HttpAddresses, whyTaken } from '../services/local/http-addresses.ts';
 import { hostOf, isStopped, knownProcesses, logPath, readProcess } from '../services/local/process-record.ts';
-import { type Reservation, reserve } from '../services/local/reservation.ts';
 import { brokerUrl, readSettings } from '../services/local/saved-settings.ts';
-import { cotalFolder, hideFromGit } from '../services/local/workspace.ts';
+import { hideFromGit } from '../services/local/workspace.ts';
 import type { Journal } from '../services/ports.ts';
 import { bindLauncher } from './bind-launcher.ts';
 import { refuseStrayBroker, watchBroker } from './broker-of-root.ts';
 import { childServices } from './children.ts';
 import { Mesh } from './mesh.ts';
 import { planeProbe } from './plane-probe.ts';
+import { RootLock } from './root-lock.ts';
 import { stopper } from './stopper.ts';
 
 export interface UpOptions {
@@ -31,7 +31,7 @@ export interface UpOptions {
   /** Whether to start a manager. Default: true. */
   readonly manager?: boolean;
   readonly isForeground: boolean;
-  /** Whether the daemon waits for a lease that another one holds, or held until it crashed. */
+  /** Whether to wait for another container that has the workspace, and for a lease that another daemon holds or has left. */
   readonly standby?: boolean;
   readonly journal: Journal;
   readonly progress: (line: string) => void;
@@ -98,8 +98,7 @@ export function createUp(options: UpOptions) {
   if (isOpen && asked.tls) throw new Plane3Error('up.open-tls', {});
   const mesh = new Mesh({ root, home: options.home, asked, numbers, journal, progress });
   const plane = planeProbe({ mesh, space, timeoutMs: numbers.effectTimeoutMs });
-  const lockFile = `${cotalFolder(root)}/up.lock`;
-  let lock: Reservation | undefined;
+  const lock = new RootLock(root);
   let brokerPid = 0;
   const embedded = embeddedParts(root, space);
   const isWanted = (what: ChildName): boolean => options[what] !== false && embedded[what] === undefined;
@@ -157,13 +156,9 @@ export function createUp(options: UpOptions) {
       }),
       stop: stopper({ root, space, numbers, journal }),
       numbers,
-      lock: () => {
-        lock = reserve(lockFile);
-        return lock.kind === 'held' ? { type: 'lock.held', pid: lock.pid } : { type: 'lock.taken' };
-      },
-      unlock: () => {
-        if (lock?.kind === 'taken') lock.release();
-      },
+      lock: () => lock.take(),
+      awaitRoot: (tell) => lock.whenFree(tell),
+      unlock: () => lock.release(),
       plan: async () => {
         hideFromGit(root);
         refuseStrayBroker(root);
@@ -177,6 +172,7 @@ export function createUp(options: UpOptions) {
       startBroker: async (signal) => {
         const started = await mesh.startBroker(signal);
         if (started.type !== 'up.refused') brokerPid = started.pid;
+        if (started.type === 'broker.started') lock.warnIfUnlocked(journal);
         // A stop that came before the broker was recorded has found nothing to stop.
         if (isStopped({ root, what: 'broker', space })) actor.send({ type: 'stop.requested', signal: '"cotal down"' });
         return started;
@@ -198,6 +194,7 @@ export function createUp(options: UpOptions) {
     {
       input: {
         isForeground,
+        standby: options.standby === true,
         children: isOpen ? [] : CHILDREN.filter((what) => isWanted(what) || standsBy(what)),
         retryMs: numbers.restartWaitMs,
       },

@@ -58,3 +58,14 @@ export const namespaces: Need = {
     );
   },
 };
+
+export const containers: Need = {
+  what: 'pid and network namespaces of its own, with unshare, nsenter, ip and flock',
+  lack: () => {
+    const works = spawnSync('unshare', ['-rnupf', '--mount-proc', 'true']).status === 0;
+    return (
+      programs('unshare', 'nsenter', 'ip', 'flock').lack() ??
+      (works ? undefined : '"unshare -rnupf --mount-proc true" failed')
+    );
+  },
+};

@@ -3,6 +3,7 @@ import { Argument } from 'commander';
 import { readNumbers } from '../../domain/config.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import type { RecordedProcess } from '../../domain/launcher/process-record.ts';
+import { meshElsewhere } from '../../launcher/broker-of-root.ts';
 import { stopOf } from '../../launcher/stopper.ts';
 import type { StopOutcome } from '../../machines/launcher/stop.machine.ts';
 import { hostOf, logPath } from '../../services/local/process-record.ts';
@@ -22,6 +23,8 @@ export const define: Define = (command, frame) => {
   command.action(
     frame.action(async (call, part: RecordedProcess | undefined): Promise<ExitCode> => {
       const { root, space } = call.workspace();
+      const elsewhere = meshElsewhere(root);
+      if (elsewhere !== undefined) throw new Plane3Error('down.elsewhere', { host: elsewhere });
       const journal = journalOf('down', logPath({ root, what: 'delivery', space }));
       const numbers = readNumbers(process.env);
       const progress = new Progress();

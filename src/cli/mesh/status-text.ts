@@ -1,7 +1,7 @@
 /** The checks of a mesh as text: all of them for `cotal doctor`, and summed up for `cotal status`. */
 import { sizeText } from '../../domain/sizes.ts';
 import { attendanceText } from '../../domain/wire/reports.ts';
-import type { Fact } from '../../launcher/doctor/fact.ts';
+import { type Fact, hostIn } from '../../launcher/doctor/fact.ts';
 import type { Output } from '../shared/output.ts';
 import { plural } from '../shared/table.ts';
 
@@ -32,7 +32,7 @@ export function statusText(out: Painter, facts: readonly Fact[]): string {
   };
   if (of('mode')?.value === 'standby') sumUp('delivery.process', 'standby');
   sumUp('delivery.owed', 'behind', () => behindText(facts.find(({ members }) => members)?.members));
-  const delivery = deliveryLine(of);
+  const delivery = deliveryLine(of, hostIn(facts));
   const { posts: waiting = 0 } = (of('delivery.waiting')?.value ?? {}) as { posts?: number };
   if (waiting > (delivery.ok ? UNDER_WAY : 0)) sumUp('delivery.waiting', 'fan-out');
   sumUp('delivery.parked', 'parked');
@@ -49,7 +49,7 @@ export function statusText(out: Painter, facts: readonly Fact[]): string {
   return `${text}\n${more}"cotal doctor" says what to do.`;
 }
 
-function deliveryLine(of: (name: string) => Fact | undefined): Line {
+function deliveryLine(of: (name: string) => Fact | undefined, host: string | undefined): Line {
   const line = (ok: boolean | null, words: string): Line => ({ name: 'delivery', ok, words });
   if (of('broker.answers')?.ok === false) return line(false, 'not delivering: the broker does not answer');
   const mode = of('mode');
@@ -59,6 +59,7 @@ function deliveryLine(of: (name: string) => Fact | undefined): Line {
   if (serving.some(({ ok }) => ok === false)) return line(false, 'not delivering: no daemon is ready');
   if (of('store.writes')?.ok === false) return line(false, 'disrupted: the broker cannot write');
   if (serving.length === 0 || serving.some(({ ok }) => ok === null)) return line(null, 'unknown');
+  if (host !== undefined) return line(true, `delivering, in another container (host ${host})`);
   const own = of('delivery.process');
   const isOwn = own?.ok === true && !(own.value as { standby?: true }).standby;
   return line(true, isOwn ? 'delivering' : 'delivering, through another daemon');

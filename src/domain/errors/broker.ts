@@ -44,7 +44,7 @@ export const brokerErrors = defineErrors({
   },
   'file.locked': {
     kind: 'retry',
-    template: '{path} is locked by process {pid}',
+    template: '{path} is locked by process {pid}{where}',
     help: 'Nothing was changed. Try again when that process has finished.',
   },
   'batch.size': {

@@ -43,6 +43,11 @@ export const launcherErrors = defineErrors({
       'nats-server (process {pid}) has the store of this workspace open, but was started with {config}, which was moved, deleted or belongs to another workspace',
     help: 'Nothing was started. Stop that broker with "cotal down", then run "cotal up" again.',
   },
+  'up.elsewhere': {
+    kind: 'refuse',
+    template: 'the mesh of this workspace runs in another container or on another machine (host {host})',
+    help: 'Nothing was changed. Stop it there first; "cotal up --standby" waits for that, and then takes over.',
+  },
   'up.store-unread': {
     kind: 'fatal',
     template: 'cannot check or rebuild the store: {reason}',
@@ -83,6 +88,11 @@ export const launcherErrors = defineErrors({
     kind: 'refuse',
     template: 'process {pid} is already stopping {target}',
     help: 'Wait until it has finished.',
+  },
+  'down.elsewhere': {
+    kind: 'refuse',
+    template: 'the mesh of this workspace runs in another container or on another machine (host {host})',
+    help: 'Nothing was changed. Stop that container, or run "cotal down" in it.',
   },
   'down.needed': {
     kind: 'refuse',

@@ -76,6 +76,7 @@ export const shownFields: Readonly<Record<string, Shown>> = {
   brokerWatch: 'name',
   lease: 'name',
   holder: 'name',
+  host: 'name',
   incarnation: 'name',
   standby: 'name',
   waitsFor: 'name',

@@ -45,7 +45,7 @@ export const contextReviews: Readonly<Record<string, ContextReview>> = {
   // Launcher and stop.
   launcher: {
     shown: [
-      ...['isForeground', 'children', 'retryMs', 'brokerPid', 'standing', 'ours', 'targets'],
+      ...['isForeground', 'standby', 'children', 'retryMs', 'brokerPid', 'standing', 'ours', 'targets'],
       ...['end', 'message', 'help'],
     ],
   },

@@ -5,6 +5,7 @@ import { deliveryEvents } from './delivery.ts';
 import { inspectorEvents } from './inspector.ts';
 import { launcherEvents } from './launcher.ts';
 import { linkEvents } from './link.ts';
+import { lockEvents } from './locks.ts';
 import { managerEvents } from './manager.ts';
 import { providerEvents } from './provider.ts';
 
@@ -12,6 +13,7 @@ import { providerEvents } from './provider.ts';
 export const logCatalogue = {
   ...deliveryEvents,
   ...launcherEvents,
+  ...lockEvents,
   ...clientEvents,
   ...managerEvents,
   ...providerEvents,

@@ -14,7 +14,7 @@ import { readSettings, saveSettings } from '../../services/local/saved-settings.
 import { cotalFolder, hideFromGit } from '../../services/local/workspace.ts';
 import type { Manifest } from '../backup/archive.ts';
 import { abandonRestore, hasOtherKeys, hasSpace, readRestoring, writeFiles } from '../backup/workspace.ts';
-import { brokerOfRoot } from '../broker-of-root.ts';
+import { brokerOfRoot, meshElsewhere } from '../broker-of-root.ts';
 import { Steps } from '../steps.ts';
 import { dialOf, livingSettings } from './servers.ts';
 
@@ -94,6 +94,7 @@ function stateOf({ root, manifest, servers }: AdoptOptions, kept: MeshSettings |
   const restoring = readRestoring(workspace);
   const inUse = Object.keys(kept?.spaces ?? {}).filter((space) => readRestoring({ root, space }) === undefined);
   if (restoring?.loaded.length) throw occupied('a restore that has loaded streams');
+  if (meshElsewhere(root) !== undefined) throw occupied('a mesh that runs in another container');
   if (brokerOfRoot(root) || (inUse.length > 0 && kept?.servers === undefined)) throw occupied('a broker of its own');
   if (inUse.some((space) => space !== workspace.space) && !kept?.servers?.some((url) => servers.includes(url)))
     throw occupied('spaces on other servers');

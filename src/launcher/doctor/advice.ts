@@ -3,7 +3,7 @@ import { brokerLog } from '../../services/local/broker.ts';
 import { logPath } from '../../services/local/process-record.ts';
 import { isStandby } from '../../services/local/saved-settings.ts';
 import { lossesPath } from '../rebuild/losses.ts';
-import type { Fact, FactOptions } from './fact.ts';
+import { type Fact, type FactOptions, hostIn } from './fact.ts';
 import { roomAdvice } from './room-fact.ts';
 
 interface Advice {
@@ -195,6 +195,10 @@ export function adviceFor(facts: readonly Fact[], workspace: FactOptions): strin
   const wrong = facts.filter(({ ok }) => (isFalse ? ok === false : ok === null));
   if (wrong.some(({ name }) => name === 'broker.clock')) return [CLOCK];
   if (facts.some(({ name, ok }) => name === 'cluster.disks' && ok === false)) return [NODES_OVER];
+  const host = hostIn(facts);
+  if (host !== undefined && wrong.some(({ name }) => name === 'broker.answers')) {
+    return [`run this in the container of the mesh (host ${host}), or in one that shares its network`];
+  }
   const nodes = facts.find(({ name }) => name === 'cluster.nodes')?.value;
   const { size = 0, online = [], off = [] } = (nodes ?? {}) as { size?: number; online?: string[]; off?: string[] };
   const first = off.length === 0 ? [] : [NODES_OFF, ...(online.length + off.length < size ? [NODES.say] : [])];

@@ -30,5 +30,9 @@ export const fact = (name: string, ok: boolean | null, value: unknown, words: st
   words,
 });
 
+/** The host name of another container in which the mesh runs, according to these checks. */
+export const hostIn = (facts: readonly Fact[]): string | undefined =>
+  (facts.find(({ name }) => name === 'broker.process')?.value as { host?: string } | null | undefined)?.host;
+
 /** An open connection. `publicKey` is that of its credential; undefined in open mode. */
 export type Opened = { connection: NatsConnection; publicKey: string | undefined };

@@ -18,6 +18,7 @@ import { compareClocks } from '../../services/keys/wrong-clock.ts';
 import { claimsOnce } from '../../services/local/agent-files.ts';
 import { accountsOf, type MeshKeys, meshKeys } from '../../services/local/auth-store.ts';
 import { portsOf } from '../../services/local/broker.ts';
+import { upLockPath } from '../../services/local/mesh-locks.ts';
 import { credsPath, mint } from '../../services/local/mint.ts';
 import {
   hasProcess,
@@ -35,7 +36,7 @@ import { requestOnRail } from '../../services/nats/rails/rail-client.ts';
 import { probeLease, probePlane } from '../../services/nats/rails/serving-probe.ts';
 import { owedQuery, owedSchema } from '../../services/nats/streams/entries.ts';
 import { isLeaderless } from '../../services/nats/streams/leaderless.ts';
-import { brokerOfRoot } from '../broker-of-root.ts';
+import { brokerOfRoot, meshElsewhere } from '../broker-of-root.ts';
 import { findCredential } from '../credentials.ts';
 import { lossFacts } from '../rebuild/losses.ts';
 import { accountsFact } from '../two-accounts.ts';
@@ -63,21 +64,21 @@ export async function factsOf(options: FactOptions): Promise<Fact[]> {
   const { root, space } = options;
   const settings = readSettings(root);
   if (settings && isStandby(root)) return standbyFacts(options, settings, (each) => owedFact(each, space));
-  const running = brokerOfRoot(root);
+  const host = meshElsewhere(root);
+  const running = host === undefined ? brokerOfRoot(root) : undefined;
   const recorded = recordFact({ root, space, isUp: running !== undefined });
-  const own =
-    running === undefined
-      ? fact('broker.process', false, null, 'nats-server is not running')
-      : fact('broker.process', true, { pid: running.pid }, `nats-server is running (pid ${running.pid})`);
+  // The processes of another container cannot be seen. Its broker and the leases say whether they serve.
+  const ofProcess = (what: RecordedProcess): Fact[] => (host === undefined ? processFacts(options, what) : []);
   const facts: Fact[] = [
-    ...(settings?.servers ? await clusterFacts({ root, space, settings }) : [own]),
+    ...(settings?.servers ? await clusterFacts({ root, space, settings }) : [brokerFact(running?.pid, host)]),
     settings === undefined
       ? fact('broker.durability', null, null, 'unknown: this mesh was never started')
       : fact('broker.durability', true, settings.durability, settings.durability),
     recorded.fact,
   ];
   const url = running === undefined ? undefined : portsOf(root, running.pid);
-  const address = settings?.servers || (url && settings?.certificate) ? brokerUrl(settings) : (url ?? recorded.address);
+  const isNamed = settings?.servers || host !== undefined || (url && settings?.certificate);
+  const address = settings && isNamed ? brokerUrl(settings) : (url ?? recorded.address);
   const tls = trustOf(root, settings);
   const keys =
     settings?.mode === 'auth' ? await meshKeys({ root, space, create: false }).catch(() => undefined) : undefined;
@@ -97,7 +98,7 @@ export async function factsOf(options: FactOptions): Promise<Fact[]> {
       facts.push(fact('mode', true, 'open', 'open mesh: live messages only, no delivery daemon'));
       return facts;
     }
-    facts.push(...(await ofClocks), ...processFacts(options, 'delivery'));
+    facts.push(...(await ofClocks), ...ofProcess('delivery'));
     const canAsk = typeof opened !== 'string' && opened.publicKey !== undefined;
     const dial = (credential: Credential) => connectOnce({ ...reach, name: 'doctor', credential });
     const fileClaims = claimsOnce(options);
@@ -116,7 +117,7 @@ export async function factsOf(options: FactOptions): Promise<Fact[]> {
     const hasManager = isManaged(options, settings);
     if (hasManager) {
       const operator = () => open({ address: address ?? '', tls, keys, space, profile: 'operator' });
-      facts.push(...processFacts(options, 'manager').slice(0, 1));
+      facts.push(...ofProcess('manager').slice(0, 1));
       facts.push(...(canAsk ? await managerFacts(options, opened, operator) : unknownFacts(MANAGER_FACTS)));
     }
     facts.push(...(canAsk ? await planeFacts(options, opened) : unknownFacts(PLANE_FACTS)));
@@ -147,6 +148,14 @@ export async function factsOf(options: FactOptions): Promise<Fact[]> {
   } finally {
     if (typeof opened !== 'string') await opened.connection.close();
   }
+}
+
+function brokerFact(pid: number | undefined, host: string | undefined): Fact {
+  const name = 'broker.process';
+  if (host !== undefined) return fact(name, true, { pid: null, host }, `runs in another container (host ${host})`);
+  return pid === undefined
+    ? fact(name, false, null, 'nats-server is not running')
+    : fact(name, true, { pid }, `nats-server is running (pid ${pid})`);
 }
 
 async function open(of: {
@@ -198,7 +207,7 @@ function processFacts({ root, space }: FactOptions, what: RecordedProcess): Fact
   const name = { root, what, space };
   const { record, starting: known } = knownProcesses(name);
   const starting = known.map(({ pid }) => pid);
-  const up = holderNow(`${root}/.cotal/up.lock`);
+  const up = holderNow(upLockPath(root));
   const [unrecorded] = record.kind === 'running' ? [] : unrecordedProcesses(name);
   if (unrecorded !== undefined) {
     return [

@@ -14,6 +14,7 @@ import { clearStale, knownProcesses, restoreRecord } from '../../services/local/
 import { brokerUrl, isStandby, readSettings, trustOf } from '../../services/local/saved-settings.ts';
 import { connectOnce } from '../../services/nats/connection/connect.ts';
 import type { Journal } from '../../services/ports.ts';
+import { meshElsewhere } from '../broker-of-root.ts';
 import { keepCredentials } from '../credentials.ts';
 import { limitStore } from '../limit-store.ts';
 import { missingRevocations } from './key-facts.ts';
@@ -21,7 +22,9 @@ import { missingRevocations } from './key-facts.ts';
 /** @returns One line for each repair. */
 export async function repair({ root, space }: { root: string; space: string }): Promise<string[]> {
   const done: string[] = [];
-  for (const what of ['delivery', 'manager', 'broker'] as const) {
+  // The records of another container only look stale.
+  const parts = meshElsewhere(root) === undefined ? (['delivery', 'manager', 'broker'] as const) : [];
+  for (const what of parts) {
     const name = { root, what, space };
     if (restoreRecord(name)) done.push(`wrote the process record of ${what} again`);
     const { record } = knownProcesses(name);

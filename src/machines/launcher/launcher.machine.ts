@@ -5,6 +5,7 @@
  *   U4  while it stops, it waits for the stop in progress: its own, or for a limited time that of another process
  *   U5  a signal, or the exit of the broker, runs the shared stop: delivery, manager, broker, one after the other
  *   U6  a broker and children that already run are adopted; what is missing is started
+ *   U7  while another container has the workspace, it changes nothing: it refuses, or as a standby waits
  *
  * `children` lists what `up` keeps running, in the order of their start. In open mode it is empty. A detached `up` ends
  * when every child has reported its state, and leaves the children running; one in the foreground stays with them. If
@@ -12,6 +13,7 @@
  */
 
 import { assign, enqueueActions, setup } from 'xstate';
+import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import type { RecordedProcess } from '../../domain/launcher/process-record.ts';
 import {
   callbackEffect,
@@ -28,7 +30,9 @@ import { type StopInput, type StopOutcome, stopMachine, type TurnFact } from './
 
 /** `help`: what was left unchanged, and what to do next. */
 type Refusal = { type: 'up.refused'; code: string; message: string; help: string };
-export type LockFact = { type: 'lock.taken' } | { type: 'lock.held'; pid: number };
+/** `held`: by another `up` that this process sees. `elsewhere`: by an `up` or a broker in another container. */
+export type LockFact = { type: 'lock.taken' } | { type: 'lock.held'; pid: number } | Elsewhere;
+export type Elsewhere = { type: 'lock.elsewhere'; host: string };
 export type StepFact = { type: 'step.done' } | Refusal;
 export type BrokerFact = { type: 'broker.running'; pid: number } | { type: 'broker.absent' } | Refusal;
 /** `running`: another process started the broker first. */
@@ -45,6 +49,7 @@ export type LauncherEvent =
   | ChildReport
   | StopOutcome
   | TurnFact
+  | { type: 'lock.freed' }
   | { type: 'lock.released' }
   | EffectFailed
   | { type: 'stop.requested'; signal: string };
@@ -65,6 +70,8 @@ export type LauncherEnd =
 
 export interface LauncherInput {
   readonly isForeground: boolean;
+  /** Whether it waits while another container has the workspace. */
+  readonly standby?: boolean;
   readonly children: readonly ChildName[];
   readonly retryMs: number;
 }
@@ -99,6 +106,7 @@ export const launcher = setup({
   },
   actors: {
     lockRoot: promiseEffect<LockFact, undefined>('lockRoot'),
+    awaitRoot: callbackEffect<{ type: 'lock.freed' }, undefined>('awaitRoot'),
     plan: promiseEffect<StepFact, undefined>('plan'),
     findBroker: promiseEffect<BrokerFact, undefined>('findBroker'),
     startBroker: promiseEffect<StartFact, undefined>('startBroker'),
@@ -146,6 +154,7 @@ export const launcher = setup({
     }),
     /** Bound by the services: prints the result once every child has reported its state. */
     tellUp: (_, _facts: { standing: LauncherContext['standing'] }) => {},
+    tellStandingBy: (_, _facts: { host: string }) => {},
     tellUnbound: (_, _facts: { name: ChildName; pid: number }) => {},
     tellLeft: (_, _facts: { name: ChildName; pid: number; reason: string }) => {},
     tellChildStopped: (_, _facts: { name: string; cause: string }) => {},
@@ -155,6 +164,7 @@ export const launcher = setup({
   },
   guards: {
     isForeground: ({ context }) => context.isForeground,
+    isStandby: ({ context }) => context.standby === true,
     hasAllTold: ({ context }) => context.children.every((each) => isKnown(context.standing[each])),
     hasEachTold: ({ context }) => context.children.every((each) => context.standing[each] !== undefined),
     isAllServing: ({ context }) => context.children.every((each) => context.standing[each] === 'serving'),
@@ -167,6 +177,11 @@ export const launcher = setup({
 });
 
 const isKnown = (standing: ChildStatus | undefined): boolean => standing !== undefined && standing !== 'lost';
+
+function refusalOf({ host }: Elsewhere): { end: LauncherEnd; message: string; help: string } {
+  const { message, help } = new Plane3Error('up.elsewhere', { host });
+  return { end: 'refused', message, help };
+}
 
 const step = <const S extends string>(id: S, target: string) =>
   ({ invoke: effect(id), on: { 'step.done': target } }) as const;
@@ -229,7 +244,16 @@ export const launcherMachine = launcher.createMachine({
                 }),
               },
             },
+            'lock.elsewhere': [
+              { guard: 'isStandby', target: 'StandingBy', actions: { type: 'tellStandingBy', params: fact } },
+              { target: '#launcher.Ended', actions: { type: 'keepEnd', params: ({ event }) => refusalOf(event) } },
+            ],
           },
+        },
+        StandingBy: {
+          description: 'Another container has the workspace. Only its end, or a signal, ends the wait.',
+          invoke: ongoing('awaitRoot'),
+          on: { 'lock.freed': 'Locking' },
         },
         Planning: step('plan', 'FindingBroker'),
         FindingBroker: {

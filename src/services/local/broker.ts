@@ -1,6 +1,6 @@
 /**
  * Starts and stops the mesh's nats-server. It runs in a session of its own, so that Ctrl-C in a terminal does not reach
- * it. It counts as started once a client has connected with a real credential; an open port proves nothing.
+ * it, and holds the lock of its store. It counts as started once a client has connected with a real credential; an open port proves nothing.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -13,6 +13,8 @@ import { isAtLeast, NATS_SERVER_NEED } from '../../domain/launcher/versions.ts';
 import { spaceKey } from '../../domain/names.ts';
 import { type BrokerSettings, renderConfig } from './broker-config.ts';
 import { isAlive, namesIn, readIfThere, SECRET_FILE, SECRET_FOLDER, writeAtomic } from './files.ts';
+import { takeLock } from './kernel-lock.ts';
+import { storeLockPath } from './mesh-locks.ts';
 import type { NatsServer } from './nats-binary.ts';
 import { brokerFolder, configPath, cotalFolder } from './workspace.ts';
 
@@ -53,25 +55,15 @@ export const brokerLog = (root: string, space: string): string =>
 
 /**
  * Starts a nats-server and waits until it answers. For any other outcome than `started`, no process is left running.
+ * @throws Plane3Error `up.elsewhere` if another broker holds the lock of the store; nothing was changed then.
  */
 export async function startBroker(start: BrokerStart): Promise<BrokerOutcome> {
-  const { binary, root, log, config } = start;
+  const { binary, log } = start;
   if (!isAtLeast(binary.version, NATS_SERVER_NEED)) {
     return { kind: 'too-old', version: binary.version, need: NATS_SERVER_NEED };
   }
-  if (config === undefined) writeAtomic(configPath(root), renderConfig(start), SECRET_FILE, SECRET_FOLDER);
-  mkdirSync(brokerFolder(root), { recursive: true, mode: SECRET_FOLDER });
-  clearPorts(root);
   const from = sizeOf(log);
-  const output = openSync(log, 'a', SECRET_FILE);
-  const child = spawn(binary.path, ['-c', config ?? configPath(root)], {
-    cwd: config && brokerFolder(root),
-    detached: true,
-    // By default, Go lets the heap grow to twice of what is in use, which is mostly remembered ids.
-    env: { GOGC: '50', ...process.env },
-    stdio: ['ignore', output, output],
-  });
-  closeSync(output);
+  const child = spawnWithLock(start);
   const ended = endOf(child);
   const tail = () => lastLines(log, from);
   try {
@@ -95,6 +87,31 @@ export async function startBroker(start: BrokerStart): Promise<BrokerOutcome> {
   return lines.some((line) => line.includes('address already in use'))
     ? { kind: 'port-in-use', port: start.port }
     : { kind: 'exited', code, signal, lastLines: lines };
+}
+
+/** The server inherits the lock, and this process keeps no descriptor of it. So it lasts exactly as long as the server. */
+function spawnWithLock(start: BrokerStart): ChildProcess {
+  const { binary, root, log, config } = start;
+  mkdirSync(brokerFolder(root), { recursive: true, mode: SECRET_FOLDER });
+  const lock = takeLock(storeLockPath(root));
+  if (lock.kind === 'held') throw new Plane3Error('up.elsewhere', { host: lock.host });
+  const inherited = lock.kind === 'taken' ? [lock.descriptor] : [];
+  let output: number | undefined;
+  try {
+    if (config === undefined) writeAtomic(configPath(root), renderConfig(start), SECRET_FILE, SECRET_FOLDER);
+    clearPorts(root);
+    output = openSync(log, 'a', SECRET_FILE);
+    return spawn(binary.path, ['-c', config ?? configPath(root)], {
+      cwd: config && brokerFolder(root),
+      detached: true,
+      // By default, Go lets the heap grow to twice of what is in use, which is mostly remembered ids.
+      env: { GOGC: '50', ...process.env },
+      stdio: ['ignore', output, output, ...inherited],
+    });
+  } finally {
+    if (output !== undefined) closeSync(output);
+    for (const descriptor of inherited) closeSync(descriptor);
+  }
 }
 
 type Answer = { kind: 'answered'; url: string } | { kind: 'silent'; why: string } | { kind: 'exited' };

@@ -1,4 +1,4 @@
-/** A lock between processes of one machine: a reservation that callers wait for. */
+/** A lock between processes: a reservation that callers wait for. */
 import { mkdirSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
@@ -19,7 +19,10 @@ export async function withFileLock<T>(asked: { path: string; work: () => Promise
   const deadline = performance.now() + waitMs;
   let reservation = reserve(lock);
   while (reservation.kind === 'held') {
-    if (performance.now() > deadline) throw new Plane3Error('file.locked', { path, pid: reservation.pid });
+    if (performance.now() > deadline) {
+      const { pid, host } = reservation;
+      throw new Plane3Error('file.locked', { path, pid, where: host === undefined ? '' : ` on host ${host}` });
+    }
     await pause(RETRY_MS);
     reservation = reserve(lock);
   }

@@ -24,6 +24,7 @@ import { spaceKey } from '../../domain/names.ts';
 import type { ProcessRecord } from '../ports.ts';
 import { defaultSpace } from './default-space.ts';
 import { readIfThere, writeAtomic } from './files.ts';
+import { otherHost } from './mesh-locks.ts';
 import { searchRuns } from './process-search.ts';
 import { inspectProcess, isCommandOf, startOf } from './processes.ts';
 import { cotalFolder } from './workspace.ts';
@@ -138,7 +139,7 @@ export interface KnownProcesses {
 /**
  * Reads the record, and the starting files both before and after it, so that no process is missed. One that starts to
  * serve writes its record before it removes its starting file. One that stops serving turns its record into a starting
- * file by a rename. Removes the files of dead processes.
+ * file by a rename. Removes the files of dead processes, unless the mesh runs in another container.
  */
 export function knownProcesses(name: ProcessName): KnownProcesses {
   const before = startingProcesses(name);
@@ -192,7 +193,7 @@ function startingProcesses(name: ProcessName, kind: 'running' | 'embedded' = 'ru
     const path = join(cotalFolder(name.root), file);
     const seen = readVerified(name, path);
     if (seen.kind === kind) return [{ pid: seen.pid, start: seen.start }];
-    if (seen.kind === 'stale') rmSync(path, { force: true });
+    if (seen.kind === 'stale' && otherHost(name.root) === undefined) rmSync(path, { force: true });
     return [];
   });
 }

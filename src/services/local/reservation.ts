@@ -1,48 +1,103 @@
 /**
- * A name that only one process of this machine can hold. It is a symbolic link that leads nowhere; its text is the
- * holder's pid and start time, so a reused pid holds nothing. Such a link is created in one step, never overwrites, and
- * needs no free space: a mesh on a full disk can still be stopped. To remove the link of a dead holder, a process first
- * reserves `<path>.heir`. So only one at a time checks the holder again and removes its link.
+ * A name that only one process can hold. It is a symbolic link that leads nowhere; its text is the holder's pid and start
+ * time, so a reused pid holds nothing. Such a link is created in one step, never overwrites, and needs no free space: a
+ * mesh on a full disk can still be stopped. To remove the link of a dead holder, a process first reserves `<path>.heir`.
+ * So only one at a time checks the holder again and removes its link.
+ *
+ * In another container, that pid means nothing. So for as long as its link exists, a holder keeps a kernel lock on a file
+ * of its own, its *guard*: `<path>.<pid>-<start ticks>`. Without such locks, and up to 0.7.0, only the pid counts.
  */
-import { mkdirSync, readlinkSync, symlinkSync, unlinkSync } from 'node:fs';
+import { closeSync, lstatSync, mkdirSync, readlinkSync, rmSync, symlinkSync, unlinkSync } from 'node:fs';
 import { dirname } from 'node:path';
-import { isSame } from '../../domain/launcher/process-record.ts';
+import { isSame, type RecordedIdentity } from '../../domain/launcher/process-record.ts';
+import { lockState, takeLock } from './kernel-lock.ts';
 import { inspectProcess, startOf } from './processes.ts';
 
-export type Reservation = { kind: 'taken'; release: () => void } | { kind: 'held'; pid: number };
+export interface Holder {
+  readonly pid: number;
+  /** Set if the holder runs in another container, or on another machine. */
+  readonly host?: string;
+}
+
+export type Reservation = { kind: 'taken'; release: () => void } | ({ kind: 'held' } & Holder);
 
 /** Reserves the name for this process, or returns the current holder. */
 export function reserve(path: string): Reservation {
   mkdirSync(dirname(path), { recursive: true });
-  // Short enough for ext4 to keep it without a block: less than 60 bytes.
-  const mine = `${process.pid} ${startOf(process.pid)}`;
-  while (!link(mine, path)) {
-    const text = textOf(path);
-    if (text === undefined) continue;
-    const pid = livingPid(text);
-    if (pid !== undefined) return { kind: 'held', pid };
-    removeDead(path, text);
+  for (;;) {
+    const holder = holderOf(path);
+    if (holder !== undefined) return { kind: 'held', ...holder };
+    if (textOf(path) !== undefined) removeDead(path);
+    const reservation = textOf(path) === undefined ? create(path) : undefined;
+    if (reservation !== undefined) return reservation;
   }
-  return { kind: 'taken', release: () => removeIf(path, mine) };
+}
+
+/** The current holder, or undefined if there is no living one. */
+export function holderOf(path: string): Holder | undefined {
+  const named = namedBy(path);
+  if (named === undefined) return undefined;
+  const { pid } = named;
+  if (isSame(named, inspectProcess(pid))) return { pid };
+  const guard = lockState(guardOf(path, named));
+  return guard.kind === 'held' ? { pid, host: guard.host } : undefined;
 }
 
 /** The pid of the current holder, or undefined if there is no living one. */
-export const holderNow = (path: string): number | undefined => livingPid(textOf(path) ?? '');
+export const holderNow = (path: string): number | undefined => holderOf(path)?.pid;
+
+/** Undefined if another process has created the link first. */
+function create(path: string): Reservation | undefined {
+  const { pid } = process;
+  const start = startOf(pid);
+  // Short enough for ext4 to keep it without a block: less than 60 bytes.
+  const text = `${pid} ${start}`;
+  const guardPath = guardOf(path, { pid, start });
+  const guard = takeLock(guardPath);
+  // Two containers that start together can give their processes the same pid and start time.
+  if (guard.kind === 'held') return { kind: 'held', pid, host: guard.host };
+  let isReleased = false;
+  const release = (): void => {
+    if (isReleased) return;
+    isReleased = true;
+    try {
+      if (textOf(path) === text) unlinkSync(path);
+      rmSync(guardPath, { force: true });
+    } finally {
+      if (guard.kind === 'taken') closeSync(guard.descriptor);
+    }
+  };
+  let isLinked = false;
+  try {
+    isLinked = link(text, path);
+  } finally {
+    if (!isLinked) release();
+  }
+  return isLinked ? { kind: 'taken', release } : undefined;
+}
 
 /** Does nothing if another process is doing the same. */
-function removeDead(path: string, text: string): void {
+function removeDead(path: string): void {
   const heir = reserve(`${path}.heir`);
   if (heir.kind === 'held') return;
   try {
-    removeIf(path, text);
+    // A holder that releases the name and reserves it again has no guard in between, but its link is a new one then.
+    const [stamp, dead] = [stampOf(path), namedBy(path)];
+    if (stamp === undefined || holderOf(path) !== undefined || stampOf(path) !== stamp) return;
+    if (dead !== undefined) rmSync(guardOf(path, dead), { force: true });
+    unlinkSync(path);
   } finally {
     heir.release();
   }
 }
 
-function removeIf(path: string, text: string): void {
-  if (textOf(path) === text) unlinkSync(path);
+function stampOf(path: string): string | undefined {
+  const stats = lstatSync(path, { bigint: true, throwIfNoEntry: false });
+  return stats && `${stats.ino} ${stats.ctimeNs}`;
 }
+
+const guardOf = (path: string, { pid, start }: RecordedIdentity): string =>
+  `${path}.${pid}-${/\d+$/.exec(start)?.[0] ?? 0}`;
 
 function link(text: string, path: string): boolean {
   try {
@@ -66,9 +121,7 @@ function textOf(path: string): string | undefined {
   }
 }
 
-function livingPid(text: string): number | undefined {
-  const [, pid, start = ''] = /^([1-9]\d{0,9}) (.+)$/.exec(text) ?? [];
-  return pid !== undefined && isSame({ pid: Number(pid), start }, inspectProcess(Number(pid)))
-    ? Number(pid)
-    : undefined;
+function namedBy(path: string): RecordedIdentity | undefined {
+  const [, pid, start = ''] = /^([1-9]\d{0,9}) (.+)$/.exec(textOf(path) ?? '') ?? [];
+  return pid === undefined ? undefined : { pid: Number(pid), start };
 }

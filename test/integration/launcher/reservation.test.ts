@@ -40,7 +40,7 @@ describe('lock files', () => {
     expect(holderNow(path)).toBeUndefined();
     expect(reserve(path).kind).toBe('taken');
     expect(holderNow(path)).toBe(process.pid);
-    expect(readdirSync(folder)).toEqual(['lock']);
+    expect(readdirSync(folder)).toEqual(['lock', expect.stringMatching(`^lock.${process.pid}-`)]);
   });
 
   it('exactly one of several competing processes takes over the lock file of a dead process', async () => {

@@ -49,6 +49,23 @@ export const promises: readonly PathPromise<ContextFrom<typeof launcherMachine>>
       'it goes on',
   },
   {
+    clause: 'U7',
+    says: 'while another container has the workspace, "up" is refused with its host name, and a standby waits',
+    when: (step) => step.heard('lock.elsewhere'),
+    holds: (step) => {
+      const { standby, end, message } = step.after.context;
+      if (standby)
+        return (step.started('awaitRoot') !== undefined && acted(step, 'tellStandingBy')) || 'it does not wait';
+      return (step.after.is('Ended') && end === 'refused' && message.includes(String(step.fact.host))) || 'it goes on';
+    },
+  },
+  {
+    clause: 'U7',
+    says: 'after its wait, a standby takes the lock before it does anything else',
+    when: (step) => step.before.is('Preparing.StandingBy') && step.heard('lock.freed'),
+    holds: (step) => step.started('lockRoot') !== undefined || 'it goes on without the lock',
+  },
+  {
     clause: 'up',
     says: 'each step of "up" begins only when the previous one is done',
     when: (step) => step.heard('step.done', 'lock.taken'),

@@ -15,7 +15,7 @@ export const samples = samplesOf(launcherMachine, {
   inputs: {
     foreground: { isForeground: true, children: ['delivery', 'manager'], retryMs: 30_000 },
     detached: { isForeground: false, children: ['delivery'], retryMs: 30_000 },
-    open: { isForeground: true, children: [], retryMs: 30_000 },
+    open: { isForeground: true, standby: true, children: [], retryMs: 30_000 },
   },
   events: [
     { type: 'stop.requested', signal: 'SIGINT' },
@@ -30,11 +30,12 @@ export const samples = samplesOf(launcherMachine, {
     { type: 'child.lost', name: 'manager', pid: 42 },
     { type: 'child.left', name: 'delivery', pid: 41, reason: 'it is still there after SIGKILL' },
     { type: 'turn.free' },
+    { type: 'lock.freed' },
     { type: 'child.stopped', name: 'delivery', cause: 'exit code 0' },
     { type: 'child.failed', name: 'delivery', reason: 'the lease is held' },
   ],
   answers: {
-    lockRoot: [{ type: 'lock.taken' }, { type: 'lock.held', pid: 77 }],
+    lockRoot: [{ type: 'lock.taken' }, { type: 'lock.held', pid: 77 }, { type: 'lock.elsewhere', host: 'old' }],
     plan: step,
     findBroker: [{ type: 'broker.running', pid: 40 }, { type: 'broker.absent' }, refusal],
     startBroker: [{ type: 'broker.started', pid: 43 }, { type: 'broker.running', pid: 44 }, refusal],
@@ -53,8 +54,9 @@ export const samples = samplesOf(launcherMachine, {
   },
   spawned: ['child.delivery', 'child.manager'],
   /** Once it is known how it ends, what was launched is no question any more: what is to be stopped is. */
-  clamp: ({ isForeground, children, standing, ours, targets, end }) => ({
+  clamp: ({ isForeground, standby, children, standing, ours, targets, end }) => ({
     isForeground,
+    standby,
     ...(end === 'launched' ? { children: children.length, standing, ours: [...ours].sort() } : { targets, end }),
   }),
   goals: ['Running.Up'],

@@ -1,0 +1,59 @@
+/** The lock of one run of `cotal up` on its workspace, and the wait for another container that has the workspace. */
+import type { LockFact } from '../machines/launcher/launcher.machine.ts';
+import { lockState } from '../services/local/kernel-lock.ts';
+import { storeLockPath, upLockPath } from '../services/local/mesh-locks.ts';
+import { reserve } from '../services/local/reservation.ts';
+import type { Journal, Stoppable } from '../services/ports.ts';
+import { meshElsewhere } from './broker-of-root.ts';
+import { when } from './when.ts';
+
+const POLL_MS = 250;
+
+export class RootLock {
+  readonly #root: string;
+  #release: (() => void) | undefined;
+
+  constructor(root: string) {
+    this.#root = root;
+  }
+
+  take(): LockFact {
+    const before = meshElsewhere(this.#root);
+    if (before !== undefined) return { type: 'lock.elsewhere', host: before };
+    const reservation = reserve(upLockPath(this.#root));
+    if (reservation.kind === 'held') {
+      const { pid, host } = reservation;
+      return host === undefined ? { type: 'lock.held', pid } : { type: 'lock.elsewhere', host };
+    }
+    this.#release = reservation.release;
+    // A detached `up` may have left a broker since the first check. From now on, nobody else starts one.
+    const host = meshElsewhere(this.#root);
+    if (host === undefined) return { type: 'lock.taken' };
+    this.release();
+    return { type: 'lock.elsewhere', host };
+  }
+
+  release(): void {
+    this.#release?.();
+    this.#release = undefined;
+  }
+
+  /** Calls `tell` once no other container has the workspace, or that cannot be checked: `take` then fails with the reason. */
+  whenFree(tell: () => void): Stoppable {
+    const isFree = (): boolean => {
+      try {
+        return meshElsewhere(this.#root) === undefined;
+      } catch {
+        return true;
+      }
+    };
+    return when(POLL_MS, isFree, tell);
+  }
+
+  /** Checks a broker that this run has just started. */
+  warnIfUnlocked(journal: Journal): void {
+    const state = lockState(storeLockPath(this.#root));
+    if (state.kind === 'held') return;
+    journal.tell('up.unlocked', { reason: state.kind === 'free' ? 'the broker has not kept the lock' : state.reason });
+  }
+}

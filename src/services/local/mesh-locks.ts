@@ -1,0 +1,31 @@
+/**
+ * The two locks of a workspace's mesh, and what they say about processes that this one cannot see.
+ *
+ *   .cotal/up.lock            a reservation: one `cotal up` at a time. Only its holder starts a broker.
+ *   .cotal/broker/store.lock  a kernel lock that the broker has inherited. The file is never removed or replaced.
+ */
+import { join } from 'node:path';
+import { lockState } from './kernel-lock.ts';
+import { searchBrokers } from './process-search.ts';
+import { holderOf } from './reservation.ts';
+import { brokerFolder, cotalFolder } from './workspace.ts';
+
+export const upLockPath = (root: string): string => join(cotalFolder(root), 'up.lock');
+export const storeLockPath = (root: string): string => join(brokerFolder(root), 'store.lock');
+
+/**
+ * The host name of another container or machine in which the mesh runs, starts or stops; undefined if there is none.
+ * The pids in the workspace's records mean nothing here then.
+ * @param isRecorded Whether a record leads to a broker that this process sees.
+ */
+export function otherHost(root: string, isRecorded: () => boolean = () => false): string | undefined {
+  const up = holderOf(upLockPath(root));
+  if (up?.host !== undefined) return up.host;
+  // A visible `up` has made this check, and holds the store's lock itself for a moment.
+  if (up !== undefined && up.pid !== process.pid) return undefined;
+  if (lockState(storeLockPath(root)).kind !== 'held' || isRecorded() || searchBrokers(root).length > 0)
+    return undefined;
+  // The broker may have been ours, and have ended during the search.
+  const state = lockState(storeLockPath(root));
+  return state.kind === 'held' ? state.host : undefined;
+}
