@@ -1,12 +1,15 @@
 #!/bin/sh
 # Entrypoint of a container that is one mesh: the foreground "cotal up" replaces this shell, so that it gets the container's
 # SIGTERM and stops daemon and broker itself. Give the container at least 60 s to stop (docker stop --time 60), an init
-# that reaps orphans (docker run --init), and a volume on $COTAL_ROOT.
+# that reaps orphans (docker run --init), and a volume on $COTAL_ROOT. While another container has that volume, it waits.
+#
+# Arguments are options of "cotal up". If the first is no option, they are a command to run instead: cotal work …
 #
 #   COTAL_ROOT   workspace, default /data
 #   COTAL_SPACE  space, default main
 #   COTAL_HOST   address to listen on, default 0.0.0.0, which is why TLS is on unless COTAL_TLS=off
 set -eu
+case ${1:--} in -*) ;; *) exec "$@" ;; esac
 root=${COTAL_ROOT:-/data}
 space=${COTAL_SPACE:-main}
 mkdir -p "$root"

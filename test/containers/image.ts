@@ -1,0 +1,67 @@
+/**
+ * Builds deploy/Dockerfile without an engine or a registry of images: with buildah, on a base from debootstrap that has this
+ * machine's mirror, Node.js and npm. The base and the layers are kept in ~/.cache/plane3/image; delete it to build anew.
+ */
+import { cpSync, globSync, mkdirSync, readFileSync, realpathSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { homedir } from 'node:os';
+import { join, resolve } from 'node:path';
+import { mirrorIn } from '../../src/services/local/nats-debian.ts';
+import { Run } from './container.ts';
+
+const CACHE = join(process.env.XDG_CACHE_HOME || join(homedir(), '.cache'), 'plane3', 'image');
+const SUITE = 'bookworm';
+const BASE = `localhost/plane3-base:${SUITE}-${process.version}`;
+const IMAGE = 'localhost/plane3';
+const AUTHORITIES = '/etc/ssl/certs/ca-certificates.crt';
+
+const run = async (...words: string[]) => (await new Run(words).succeeded()).trim();
+const buildah = (...words: string[]) =>
+  run('buildah', '--root', join(CACHE, 'storage'), '--runroot', join(CACHE, 'run'), ...words);
+
+async function buildBase() {
+  const sources = globSync(['/etc/apt/sources.list', '/etc/apt/sources.list.d/*']);
+  const mirror = mirrorIn(sources.map((path) => readFileSync(path, 'utf8')));
+  if (mirror === undefined) throw new Error("apt's sources name no Debian mirror");
+  const container = await buildah('from', 'scratch');
+  const root = await buildah('mount', container);
+  // The folder is thrown away if this fails, so dpkg need not sync each file.
+  mkdirSync(join(root, 'etc/dpkg/dpkg.cfg.d'), { recursive: true });
+  writeFileSync(join(root, 'etc/dpkg/dpkg.cfg.d/unsafe-io'), 'force-unsafe-io\n');
+  await run('unshare', '--mount', 'debootstrap', '--variant=minbase', SUITE, root, mirror);
+  for (const each of globSync(join(root, 'var/cache/apt/archives/*.deb'))) rmSync(each);
+  // Such as a proxy that the mirror needs.
+  const settings = (await run('apt-config', 'dump', 'Acquire'))
+    .split('\n')
+    .filter((line) => !line.includes('IndexTargets'));
+  writeFileSync(join(root, 'etc/apt/apt.conf.d/99machine'), `${settings.join('\n')}\n`);
+
+  const npm = resolve(realpathSync(await run('sh', '-c', 'command -v npm')), '../..');
+  cpSync(npm, join(root, 'usr/local/lib/node_modules/npm'), { recursive: true });
+  symlinkSync('../lib/node_modules/npm/bin/npm-cli.js', join(root, 'usr/local/bin/npm'));
+  cpSync(process.execPath, join(root, 'usr/local/bin/node'));
+  cpSync(AUTHORITIES, join(root, 'usr/local/share/authorities.pem'));
+  const env = [
+    'PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin',
+    'NODE_EXTRA_CA_CERTS=/usr/local/share/authorities.pem',
+    `npm_config_registry=${await run('npm', 'config', 'get', 'registry')}`,
+  ];
+  await buildah('config', ...env.flatMap((each) => ['--env', each]), container);
+  await buildah('commit', '--rm', '--format', 'docker', container, BASE);
+}
+
+/** The files of the image, and its settings in Docker's format. */
+export async function buildImage() {
+  mkdirSync(CACHE, { recursive: true });
+  await buildah('rm', '--all');
+  if (!(await buildah('images', '--format', '{{.Name}}:{{.Tag}}')).includes(BASE)) await buildBase();
+  await buildah(
+    ...['bud', '--isolation', 'chroot', '--format', 'docker', '--layers', '--pull-never'],
+    ...['--build-arg', `BASE=${BASE}`, '--file', 'deploy/Dockerfile', '--tag', IMAGE, '.'],
+  );
+  const container = await buildah('from', '--pull-never', IMAGE);
+  return {
+    root: await buildah('mount', container),
+    config: JSON.parse(await buildah('inspect', '--type', 'image', IMAGE)).Docker.config,
+    remove: () => buildah('rm', '--all'),
+  };
+}
