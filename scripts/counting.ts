@@ -1,5 +1,5 @@
-import { existsSync, readFileSync } from 'node:fs';
-import { relative } from 'node:path';
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { join, relative } from 'node:path';
 
 /** The result of a test run. */
 export interface Count {
@@ -76,11 +76,24 @@ export function countRun(name: string, reportFile: string, ended: string | undef
   return { passed, failed, notes };
 }
 
-/** The ten files of a report that took longest from their first test to their last, under a heading. */
-export function slowestFiles(reportFile: string): string[] {
-  const files = (readReport(reportFile)?.testResults ?? [])
+/** How long each file of a report took from its first test to its last, the slowest first. */
+const timesOf = (reportFile: string): { name: string; seconds: number }[] =>
+  (readReport(reportFile)?.testResults ?? [])
     .map(({ name, startTime, endTime }) => ({ name: relative('.', name), seconds: (endTime - startTime) / 1_000 }))
     .sort((a, b) => b.seconds - a.seconds);
+
+/** Writes the time of each file of a report into a new file of `folder`, and returns that file's path. */
+export function keepTimes(reportFile: string, folder: string): string {
+  const path = join(folder, `${new Date().toISOString().replaceAll(':', '-')}.tsv`);
+  const rows = timesOf(reportFile).map(({ name, seconds }) => `${seconds.toFixed(1)}\t${name}\n`);
+  mkdirSync(folder, { recursive: true });
+  writeFileSync(path, `seconds\tfile\n${rows.join('')}`);
+  return path;
+}
+
+/** The ten slowest files of a report, under a heading. */
+export function slowestFiles(reportFile: string): string[] {
+  const files = timesOf(reportFile);
   if (files.length === 0) return [];
   const total = files.reduce((all, { seconds }) => all + seconds, 0);
   return [

@@ -8,8 +8,8 @@
  *
  * The test files of all groups share one run of vitest, so that no core idles while a group waits for its last file.
  * Their commands run beside it, with the processor time that it leaves. A group whose needs are not met
- * counts as failed. The summary lists the ten slowest files, and its last line is `N passed, N failed`. The exit code is 1
- * if something failed or nothing ran.
+ * counts as failed. The summary lists the ten slowest files, and its last line is `N passed, N failed`. The times of all
+ * files are kept in test-artifacts/times. The exit code is 1 if something failed or nothing ran.
  */
 import { spawn } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -18,7 +18,9 @@ import { join, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { parseArgs } from 'node:util';
 import type { Group } from '../test/groups.ts';
-import { type Count, countProgram, countRun, slowestFiles, sum } from './counting.ts';
+import { type Count, countProgram, countRun, keepTimes, slowestFiles, sum } from './counting.ts';
+
+const TIMES = 'test-artifacts/times';
 
 const say = (line: string): void => void process.stdout.write(`${line}\n`);
 
@@ -39,7 +41,8 @@ async function runFiles(groups: readonly Group[]): Promise<{ counts: Count[]; sl
     const report = join(folder, 'report.json');
     const reporters = ['--reporter=default', '--reporter=json', `--outputFile.json=${report}`];
     const end = await ended(['vitest', 'run', ...projects, '--allowOnly=false', ...reporters]);
-    return { counts: [countRun('vitest', report, end)], slowest: slowestFiles(report) };
+    const slowest = [...slowestFiles(report), `the times of all files are in ${keepTimes(report, TIMES)}`];
+    return { counts: [countRun('vitest', report, end)], slowest };
   } finally {
     rmSync(folder, { recursive: true, force: true });
   }
@@ -104,5 +107,6 @@ for (const note of notes) say(`✗ ${note}`);
 const isEmpty = passed + failed === 0 && !(ready.length > 0 && ready.every(({ advisory }) => advisory));
 if (isEmpty) say('✗ no test was run');
 process.exitCode = failed > 0 || isEmpty ? 1 : 0;
-say(`took ${Math.round(process.uptime())} s`);
+const isQuickTier = groups.every((group) => ready.includes(group) === (group.long !== true));
+say(`${isQuickTier ? 'the quick tier' : 'the run'} took ${Math.round(process.uptime())} s`);
 say(`${passed} passed, ${failed} failed`);

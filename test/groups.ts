@@ -1,4 +1,7 @@
-/** Which tests `npm test` runs, and which only `npm run test:full`. A file belongs to the first group that names it. */
+/**
+ * Which tests `npm test` runs, and which only `npm run test:full`. A file belongs to the first group that names it. A file
+ * that needs a broker is long unless the group `scenarios` names it.
+ */
 import {
   chromium,
   containers,
@@ -75,34 +78,7 @@ export const groups: readonly Group[] = [
     files: ['cli/package', 'scripts/prepare'],
   },
   { name: 'applications', long: true, needs: [registry, namespaces], files: ['applications/**/*'] },
-  {
-    name: 'slow',
-    long: true,
-    needs: [programs('git', 'openssl', 'prlimit', 'script')],
-    files: [
-      'cli/{deliver,down,elsewhere,heal,instants,life,lost-files,lost-store,manager,provider,readers,repair,unknown,up}',
-      'cli/{kept-posts,keys,mcp-confirm,parking-room,purge,secrets,small-posts,store-limit,store-progress,test-run,timer,usual-bounds,verbs,work}',
-      'cli/{crew,direct-outages,jobs,library-pool,recipes}',
-      'integration/auth/{current-agents,unfinished}',
-      'integration/client/messages',
-      'integration/client/{poor-line,slow}',
-      'integration/daemon/{broker,broker-store,cost,credential,instants,many-spaces,silent-server,sweep}',
-      'integration/manager/{eviction,killed,process,renewal}',
-      'integration/nats/{broker-protocol,contract,damaged-store}',
-      'integration/timers/timers',
-      'integration/writer/{ids,watch-lost}',
-      'cli/{burst,outrun,remembered,stalled}',
-      'cli/work-{alone,extremes,output}',
-      'cli/forgery',
-      'model/found',
-      'cli/embedded',
-      'cli/hosted-{export,faults,posts}',
-      'released/{direct,embedded,mesh,unfinished,upgrade,workspace}',
-      'provider/acceptance-in-process',
-      'torture/**/*',
-      'provider/{backlog,bad-input,faults,hosted-send,interrupted,killed,model,usual-bounds}',
-    ],
-  },
+  { name: 'generated', long: true, pure: true, files: ['scripts/{diagrams,drawings,libraries}'] },
   { name: 'mutants', long: true, commands: [script('mutants.ts --quick'), script('member-mutants.ts')] },
   { name: 'audit', long: true, advisory: true, commands: [script('audit.ts')] },
 
@@ -113,10 +89,30 @@ export const groups: readonly Group[] = [
   },
   { name: 'unit', pure: true, files: ['{unit,contract,scripts}/**/*'] },
   { name: 'paths', pure: true, files: ['paths/**/*'] },
-  { name: 'integration', needs: [programs('openssl', 'prlimit')], files: ['integration/**/*'] },
-  { name: 'cli', files: ['{cli,released}/**/*'] },
-  { name: 'model', files: ['model/**/*'] },
-  { name: 'provider', files: ['provider/**/*'] },
+  {
+    name: 'scenarios',
+    files: [
+      // The specification: "The three pieces, and why a trusted reader".
+      'integration/{daemon/story,reader/authorization,registry/interval,writer/mentions,auth/permissions}',
+      // "Where it runs".
+      'integration/{daemon/daemon,daemon/expired-lease,manager/rail-wait,manager/both-accounts}',
+      // The RFC: its acceptance list on workerd, the link, and the repair.
+      'provider/{acceptance-workerd,link-alone}',
+      'integration/provider/repair',
+      // The three uses: as a daemon, embedded by a manager, and reviewed in the inspector.
+      'cli/story',
+      'integration/{daemon/embedded,manager/example,inspector/inspector}',
+      // The README's examples.
+      'cli/readme',
+      // What the last release stored.
+      'released/{link,recordings}',
+    ],
+  },
+
+  { name: 'integration', long: true, needs: [programs('git', 'openssl', 'prlimit')], files: ['integration/**/*'] },
+  { name: 'cli', long: true, needs: [programs('git', 'openssl', 'prlimit', 'script')], files: ['{cli,released}/**/*'] },
+  { name: 'model', long: true, files: ['{model,torture}/**/*'] },
+  { name: 'provider', long: true, files: ['provider/**/*'] },
 ];
 
 export const patternsOf = ({ files = [] }: Group): string[] => files.map((pattern) => `test/${pattern}.test.ts`);

@@ -1,5 +1,5 @@
 import { spawnSync } from 'node:child_process';
-import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { delimiter, dirname, join, resolve } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
@@ -58,6 +58,22 @@ describe('the test run', () => {
     expect(run('--full', '--rest')).toMatchObject({ status: 0, last: '2 passed, 0 failed' });
     expect(run('--full')).toMatchObject({ status: 0, last: '6 passed, 0 failed' });
     expect(run('--group', 'long', '--group', 'lint')).toMatchObject({ status: 0, last: '3 passed, 0 failed' });
+  });
+
+  it('the test runner keeps the times of each run by file, and prints the total of the quick tier', () => {
+    tests('test/one/a.test.ts', "it('a', () => {});");
+    tests('test/two/c.test.ts', "it('c', () => {});");
+    expect(run().stdout).toMatch(/^the quick tier took \d+ s$/m);
+    expect(run('--group', 'two').stdout).toMatch(/^the run took \d+ s$/m);
+    const folder = join(root, 'test-artifacts/times');
+    const filesOf = (name) =>
+      readFileSync(join(folder, name), 'utf8')
+        .match(/(?<=^\d+\.\d\t).*/gm)
+        .sort();
+    expect(readdirSync(folder).sort().map(filesOf)).toEqual([
+      ['test/one/a.test.ts', 'test/two/c.test.ts'],
+      ['test/two/c.test.ts'],
+    ]);
   });
 
   it('the test runner fails a group with a missing prerequisite without running it, and runs the others', () => {

@@ -1,6 +1,7 @@
 import { globSync, readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
 import { groups, patternsOf } from '../groups.ts';
+import { RELEASES } from '../released/samples.ts';
 import { chromium, disks } from '../support/needs.ts';
 import { filesMatching, filesWith } from '../support/scan.ts';
 
@@ -27,6 +28,17 @@ it.each([
   const users = filesWith(use, 'test/**/*.test.ts');
   expect(users).not.toEqual([]);
   expect(users.filter((file) => !(groupOf.get(file)?.long && groupOf.get(file)?.needs?.includes(need)))).toEqual([]);
+});
+
+it('npm test runs no file that needs a broker unless test/groups.ts names it', () => {
+  const named = groups.filter(({ long, pure }) => !long && !pure).flatMap(patternsOf);
+  expect(named).not.toEqual([]);
+  expect(named.filter((pattern) => pattern.includes('*'))).toEqual([]);
+});
+
+it('npm test opens the workspace of the last release', () => {
+  const files = filesWith(new RegExp(`new MeshSample\\('${RELEASES.at(-1)}'`), 'test/released/*.test.ts');
+  expect(files.filter((file) => groupOf.get(file)?.long !== true)).not.toEqual([]);
 });
 
 it('docs/reference/tests.md lists every test group', () => {

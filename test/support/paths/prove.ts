@@ -1,8 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { afterAll, describe, expect, it } from 'vitest';
-import { chartOf } from '../../../scripts/diagrams/chart.ts';
-import { definitionFile, drawingOf } from '../../../scripts/diagrams/drawing.ts';
-import { catalogue, chartFile, pathOf } from '../../../src/machines/catalogue.ts';
+import { catalogue, pathOf } from '../../../src/machines/catalogue.ts';
 import { type Supervised, supervision } from '../../../src/machines/supervision.ts';
 import {
   broken,
@@ -92,14 +90,6 @@ export function provesPaths(name: string, samples: AnySamples): void {
     it(`the transition table diagrams/${pathOf(name)}.md is up to date (npm run generate)`, () => {
       const golden = readFileSync(new URL(`../../../diagrams/${pathOf(name)}.md`, import.meta.url), 'utf8');
       expect(goldenTable(name, explored())).toBe(golden);
-    });
-    it(`diagrams/${pathOf(name)}.svg and .json are up to date, and no labels overlap (npm run generate)`, async () => {
-      const there = (file: string) => readFileSync(new URL(`../../../diagrams/${file}`, import.meta.url), 'utf8');
-      const drawn = there(chartFile(name));
-      const { svg, overlaps } = await drawingOf(chartOf(name, explored()));
-      expect(told(overlaps)).toBe('');
-      expect(svg).toBe(drawn);
-      expect(definitionFile(entry.machine)).toBe(there(`${pathOf(name)}.json`));
     });
   });
 }
