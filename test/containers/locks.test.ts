@@ -91,6 +91,11 @@ describe.each([
     expect(files()).toEqual(before);
   });
 
+  it('a sidecar with a home of its own finds the broker', async () => {
+    const sidecar = container('sidecar', `COTAL_HOME=${ws.folder}/other-home cotal channel list`);
+    expect(await sidecar.ended, sidecar.output).toBe(0);
+  });
+
   it('doctor without the network of the mesh fails, and does not advise a second start', async () => {
     const doctor = container('sidecar', 'cotal doctor', '--net');
     expect(await doctor.ended).toBe(1);

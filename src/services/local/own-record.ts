@@ -2,6 +2,8 @@
 import { existsSync } from 'node:fs';
 import type { MeshSettings } from '../../domain/launcher/mesh-settings.ts';
 import { accountKeyOf } from './auth-store.ts';
+import { lockState } from './kernel-lock.ts';
+import { storeLockPath } from './mesh-locks.ts';
 import { findMesh, type MeshRecord, recordOfNamedServers } from './mesh-registry.ts';
 import { searchBrokers } from './process-search.ts';
 import { realFolder } from './processes.ts';
@@ -33,7 +35,11 @@ export function recordFor(workspace: Workspace): MeshRecord | undefined {
 
 /** Until `cotal up` has completed a restore, the broker has only a part of the space. */
 const isServed = (workspace: Workspace): boolean =>
-  !existsSync(spaceFile(workspace, 'restore.json')) && searchBrokers(workspace.root).some(({ isOurs }) => isOurs);
+  !existsSync(spaceFile(workspace, 'restore.json')) && hasBroker(workspace.root);
+
+/** The lock also shows a broker in another container. One of 0.7.0 or earlier holds none. */
+const hasBroker = (root: string): boolean =>
+  lockState(storeLockPath(root)).kind === 'held' || searchBrokers(root).some(({ isOurs }) => isOurs);
 
 /** Undefined if the keys of the space are missing. */
 function recordOfSettings({ root, space }: Workspace, settings: MeshSettings): MeshRecord | undefined {
