@@ -280,11 +280,14 @@ function backup(space: string): Permissions {
 
 /** Measures and limits the store, and removes posts. Entries and copies that the reader knows are left to the daemon. */
 function storage(space: string): Permissions {
+  const { channels, members } = buckets(space);
   const { chat, inbox, dlv } = streams(space);
   return {
     publish: [
-      ...[chat, inbox, dlv, bucketStream(buckets(space).channels)].flatMap((name) => [streamInfo(name), ...read(name)]),
-      streamInfo(bucketStream(buckets(space).members)),
+      ...[chat, inbox, dlv, ...[channels, members].map(bucketStream)].flatMap((name) => [
+        streamInfo(name),
+        ...read(name),
+      ]),
       consumer('INFO', chat, FANOUT_CONSUMER),
       ...['UPDATE', 'PURGE', 'MSG.DELETE'].map((verb) => `${API}.STREAM.${verb}.${chat}`),
       `${API}.STREAM.MSG.DELETE.${inbox}`,

@@ -16,12 +16,13 @@ import {
   type StoreLimits,
   type StoreUse,
 } from '../../domain/storage/room.ts';
-import { bucketStream, buckets, keySubject, streams } from '../../domain/wire/subjects.ts';
+import { streams } from '../../domain/wire/subjects.ts';
 import { readSettings } from '../local/saved-settings.ts';
 import { brokerFolder } from '../local/workspace.ts';
 import type { GatedBroker } from '../nats/connection/gated-broker.ts';
 import { StreamStore } from '../nats/streams/stream-store.ts';
 import { OwedPosts } from './live-posts.ts';
+import { MemberCounts } from './member-counts.ts';
 import { must } from './must.ts';
 import { NodeDisks } from './node-disks.ts';
 import { removedBytes } from './removed-bytes.ts';
@@ -60,13 +61,14 @@ export class StoreLimit {
   readonly #owed = new OwedPosts();
   readonly #trimmer: Trimmer;
   readonly #slack: number;
-  #members = { revision: -1, most: 0, all: 0, nameBytes: 0 };
+  readonly #members: MemberCounts;
 
   constructor({ root, space }: Workspace, slack = readManagerNumbers(process.env).historySlack) {
     this.#root = root;
     this.#space = space;
     this.#slack = slack;
     this.#trimmer = new Trimmer(space);
+    this.#members = new MemberCounts(space);
   }
 
   /**
@@ -85,7 +87,7 @@ export class StoreLimit {
     const [inbox, dlv] = await Promise.all([readStreamRoom(broker, name.inbox), readStreamRoom(broker, name.dlv)]);
     const counts = isKept ?? settings?.managers?.[this.#space] !== false;
     const bytes = { history: chat.state.bytes, pending: inbox.state.bytes, copies: dlv.state.bytes };
-    const { most, all, nameBytes } = await this.#countMembers(broker);
+    const { most, all, nameBytes } = await this.#members.read(broker);
     const used = bytes.history + bytes.pending + bytes.copies;
     const servers = settings?.servers && { root: this.#root, space: this.#space, settings };
     const lastSeq = chat.state.last_seq;
@@ -164,27 +166,6 @@ export class StoreLimit {
     if (upTo === undefined) return undefined;
     const { purged } = must(await broker.api(`STREAM.PURGE.${stream}`, { seq: upTo + 1 }, purgedSchema), 'reply').value;
     return { count: purged, upTo, before: new Date(before).toISOString() };
-  }
-
-  /** The members of the largest channel, and of all channels, including those that have left. */
-  async #countMembers(broker: GatedBroker): Promise<{ most: number; all: number; nameBytes: number }> {
-    const { members } = buckets(this.#space);
-    const revision = (await readStreamRoom(broker, bucketStream(members))).state.last_seq;
-    if (revision === this.#members.revision) return this.#members;
-    const listed = await new StreamStore(broker, bucketStream(members)).subjects(keySubject(members, '>'));
-    const rows = new Map<string, number>();
-    const all = new Set<string>();
-    const prefix = keySubject(members, '').length;
-    let [most, nameBytes] = [0, 0];
-    for (const subject of must(listed, 'read').subjects.keys()) {
-      const channel = subject.slice(0, subject.indexOf('/'));
-      all.add(subject.slice(channel.length));
-      rows.set(channel, (rows.get(channel) ?? 0) + 1);
-      most = Math.max(most, rows.get(channel) ?? 0);
-      nameBytes = Math.max(nameBytes, subject.length - prefix);
-    }
-    this.#members = { revision, most, all: all.size, nameBytes };
-    return this.#members;
   }
 }
 

@@ -15,31 +15,45 @@ import {
   type Workstation,
 } from '../../../src/embedding/manager.ts';
 import { newUid } from '../../../src/manager/lifecycle.ts';
+import { connectOnce } from '../../../src/services/nats/connection/connect.ts';
+import type { GatedBroker } from '../../../src/services/nats/connection/gated-broker.ts';
+import { openStorage } from '../../../src/services/storage/storage-connection.ts';
+import { StoreLimit } from '../../../src/services/storage/store-limit.ts';
 import { startMesh, type TestMesh } from '../../../src/testing/mesh.ts';
+import { joinDurably } from '../../support/agents.ts';
 
 const LIVES = 500;
 const PATIENT = 120_000;
 const table = {
   addAgent: (name) => addAgent(station, { name, direct: true }),
   grantAgent: (name) => grantAgent(station, { principal: `local.${name}`, read: ['team.>'] }),
+  'the measurement of the store': () => limit.measure(storage, true),
   'listAgents of the living': () => listAgents(station, { living: true }),
   retireAgent: (name) => retire(station.ports, { principal: `local.${name}` }),
 };
 
 let mesh: TestMesh;
 let station: Workstation;
+/** The manager measures the store on a connection of its own. */
+let storage: GatedBroker;
+let limit: StoreLimit;
 let young = {};
 let old = {};
+
+function traffic() {
+  const [own, other] = [station.connection.stats(), storage.connection.stats()];
+  return { requests: own.outMsgs + other.outMsgs, bytes: own.inBytes + other.inBytes };
+}
 
 /** Of the second of two lives, because the first one reads what others have written meanwhile. */
 async function costs(prefix) {
   const found = {};
   for (const name of [`${prefix}1`, `${prefix}2`]) {
     for (const [row, call] of Object.entries(table)) {
-      const before = station.connection.stats();
+      const before = traffic();
       await call(name);
-      const after = station.connection.stats();
-      found[row] = { requests: after.outMsgs - before.outMsgs, bytes: after.inBytes - before.inBytes };
+      const after = traffic();
+      found[row] = { requests: after.requests - before.requests, bytes: after.bytes - before.bytes };
     }
   }
   return found;
@@ -73,6 +87,9 @@ async function leaveRowsOf(actor) {
 beforeAll(async () => {
   mesh = await startMesh();
   station = await openWorkstation(mesh);
+  const dial = (credential) => connectOnce({ ...station.dial, name: 'storage', credential });
+  storage = await openStorage({ keys: station.keys, timeoutMs: PATIENT, dial });
+  limit = new StoreLimit(mesh);
   // Only the ledger tells that the older signing key is still in use.
   rmSync((await addAgent(station, { name: 'elsewhere' })).credsPath);
   await station.ports.keyring.change((keys) => ({ ...keys, ...addKey(keys, 1) }));
@@ -82,6 +99,7 @@ beforeAll(async () => {
   old = await costs('b');
 }, PATIENT);
 afterAll(async () => {
+  await storage.connection.close();
   await station.close();
   await mesh.stop();
 });
@@ -125,4 +143,17 @@ it('a retirement removes the memberships of channels of every depth, and only it
   }
   for (const principal of ['local.deep', 'local.deeper'])
     expect(await mesh.manager.retireAgent({ principal })).toMatchObject({ memberships: channels.length });
+});
+
+it('the measurement of the store follows joins and retirements', async () => {
+  const names = ['m1', 'm2', 'm3'];
+  const members = async () => (await limit.measure(storage, true)).use.members;
+  const before = await members();
+  for (const name of names) {
+    await using agent = await mesh.agent(name, { read: ['>'] });
+    await joinDurably(agent, 'counted');
+  }
+  const joined = await members();
+  await mesh.manager.retireAgent({ principal: 'local.m1' });
+  expect([before, joined, await members()]).toEqual([1, 3, 2]);
 });

@@ -13,6 +13,7 @@ export const storage: Part = {
     ],
     ['reading posts, entries and copies', () => POSTS.flatMap((stream) => [...direct(stream), byLeader(stream)])],
     ['reading the classes of channels', () => [...direct(kvStream('channels')), byLeader(kvStream('channels'))]],
+    ['reading memberships', () => [...direct(kvStream('members')), byLeader(kvStream('members'))]],
     ['changing the limits of the stream CHAT', () => [api('STREAM.UPDATE.CHAT_main')]],
     [
       'removing messages from CHAT and INBOX',
