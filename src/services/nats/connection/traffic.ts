@@ -54,13 +54,16 @@ export class Traffic {
     watchOf(connection).hear({ reconnected: () => this.#listen(), closed: () => clearInterval(this.#quiet) });
   }
 
+  /** The driver reports a reconnect once more for each dial that was refused before it. */
   #listen(): void {
-    socketOf(this.#connection)?.on('data', (chunk: Buffer) => {
-      this.#heardAt = performance.now();
-      if (chunk.length >= PACKET_BYTES) this.#movedAt = this.#heardAt;
-      this.#quiet.refresh();
-    });
+    socketOf(this.#connection)?.off('data', this.#hear).on('data', this.#hear);
   }
+
+  readonly #hear = (chunk: Buffer): void => {
+    this.#heardAt = performance.now();
+    if (chunk.length >= PACKET_BYTES) this.#movedAt = this.#heardAt;
+    this.#quiet.refresh();
+  };
 
   began(upload: Upload): void {
     if (upload.bytes >= PACKET_BYTES) this.#uploads.add(upload);
