@@ -1,11 +1,12 @@
 /** From a served database over the link into a space: large messages, replies, parked posts, and the database's backup. */
-import { readFileSync, statSync, writeFileSync } from 'node:fs';
+import { globSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { beforeAll, expect, it, onTestFinished } from 'vitest';
 import { textOf } from '../../src/client/client.ts';
 import { bridgedPost } from '../../src/domain/provider/bridge.ts';
 import { MIB } from '../../src/domain/sizes.ts';
+import { INLINE_BYTES } from '../../src/domain/wire/body.ts';
 import { carriedSize } from '../../src/domain/wire/entry.ts';
 import { randomId } from '../../src/provider/engine/engine.ts';
 import { addHostedWorkspace } from '../../src/provider/server/serve.ts';
@@ -45,8 +46,8 @@ function rows(sql: string, file = db) {
 }
 
 /** Links the hosted agent of this name to the local one, on a node of that name too. */
-function link(name: string): Running {
-  const words = ['provider', '--url', url, '--node-id', name, '--map', `${name}=local.${name}`, '--poll', 50];
+function link(name: string, map = `${name}=local.${name}`): Running {
+  const words = ['provider', '--url', url, '--node-id', name, '--map', map, '--poll', 50];
   const running = ws.start(words, { env: { COTAL_WORKSPACE_KEY: key } });
   onTestFinished(() => running.kill('SIGKILL'));
   return running;
@@ -175,4 +176,83 @@ it('the manual’s commands back up a database that is served, and restore it wi
   await serve();
   expect(messages()).toEqual(before);
   expect((await send('again')).data.recipients).toMatchObject([{ seq: 21 }]);
+});
+
+const statesOf = (name: string) =>
+  rows(`SELECT d.status FROM deliveries d JOIN agents a ON a.id = agent_id WHERE name = '${name}' ORDER BY seq`).map(
+    ({ status }) => status,
+  );
+const hasStates = (name: string, ...states: string[]) =>
+  soon(
+    () => statesOf(name).join() === states.join(),
+    () => statesOf(name),
+  );
+const pendingOf = async (agent) => (await agent.peek()).items.map(({ msg }) => textOf(msg));
+const skipFirst = (name: string) => api(`agents/${name}/skip`, { seq: 1, actor: 'ops', reason: 'test' });
+
+it('hosted agents of one member make one job of a message, although their deliveries have different numbers', async () => {
+  const bot = await mesh.connect(await mesh.add('bot', ['hosted.>']));
+  for (const name of ['Sales', 'Support']) await api('agents', { name });
+  const linked = link('bot', 'Sales=local.bot,Support=local.bot');
+  const jobs = [];
+  void bot.work(({ message }) => void jobs.push(textOf(message)));
+  await api('dm', { to: 'Sales', text: 'direct' });
+  await hasStates('Sales', 'acked');
+  const texts = ['1', '2', '3', '4', '5'];
+  for (const text of texts) await api('channels/general/messages', { text });
+  await hasStates('Sales', 'acked', ...texts.map(() => 'acked'));
+  await hasStates('Support', ...texts.map(() => 'acked'));
+  expect(jobs, linked.stderr()).toEqual(['direct', ...texts]);
+});
+
+it('a shared job that is skipped for one hosted agent is still done for the other, also across a kill', async () => {
+  const duo = await mesh.connect(await mesh.add('duo', ['hosted.>']));
+  for (const name of ['Left', 'Right']) await api('agents', { name });
+  await api('channels/general/messages', { text: 'shared' });
+  await api('dm', { to: 'Left', text: 'left' });
+  await api('dm', { to: 'Right', text: 'right' });
+  const start = () => link('duo', 'Left=local.duo,Right=local.duo');
+  const first = start();
+  await soon(async () => (await pendingOf(duo)).length === 3, first.stderr);
+  first.kill('SIGKILL');
+  await first.ended;
+  expect((await skipFirst('Left')).status).toBe(200);
+
+  const second = start();
+  await soon(async () => (await pendingOf(duo)).indexOf('shared') === 2, second.stderr);
+  expect(statesOf('Right')).not.toContain('acked');
+  const jobs = [];
+  void duo.work(({ message }) => void jobs.push(textOf(message)));
+  await hasStates('Right', 'acked', 'acked');
+  await hasStates('Left', 'dead_lettered', 'acked');
+  expect(jobs.sort()).toEqual(['left', 'right', 'shared']);
+});
+
+it('after a rebuild of INBOX, links find their large entries: they store none again, and withdraw a skipped one', async () => {
+  const names = ['big', 'huge'];
+  const members = [];
+  for (const name of names) {
+    members.push(await mesh.connect(await mesh.add(name, ['hosted.>'])));
+    await api('agents', { name });
+  }
+  const texts = ['a', 'b'].map((letter) => letter.repeat(20 * INLINE_BYTES));
+  for (const text of texts) await api('channels/general/messages', { text });
+  const start = () => link('big', 'big=local.big,huge=local.huge');
+  const first = start();
+  for (const member of members) await soon(async () => (await member.pendingCount()).handedOff === 2, first.stderr);
+  first.kill('SIGKILL');
+  await first.ended;
+
+  expect((await ws.run(['down'])).code).toBe(0);
+  const [folder] = globSync(join(ws.root, '.cotal/broker/store/jetstream/*/streams/INBOX_main'));
+  rmSync(folder, { recursive: true });
+  expect((await ws.run(['up', '--detach', '--port', new URL(mesh.url).port])).stderr).toContain('INBOX_main');
+  await skipFirst('big');
+  for (const name of names) await api('dm', { to: name, text: 'last' });
+  const second = start();
+  for (const member of members) await soon(async () => (await pendingOf(member)).includes('last'), second.stderr);
+  expect(await Promise.all(members.map(pendingOf))).toEqual([
+    [texts[1], 'last'],
+    [...texts, 'last'],
+  ]);
 });

@@ -11,6 +11,7 @@ import { meshKeys } from '../../services/local/auth-store.ts';
 import { systemClock } from '../../services/local/clock.ts';
 import { mint } from '../../services/local/mint.ts';
 import { bridgeMarks } from '../../services/local/provider-files.ts';
+import { withdrawalFile } from '../../services/local/withdrawal-file.ts';
 import { connectOnce } from '../../services/nats/connection/connect.ts';
 import { unresolvedName } from '../../services/nats/connection/driver-errors.ts';
 import type { RedialSetting } from '../../services/nats/connection/redialled.ts';
@@ -54,7 +55,8 @@ export async function openBridge(
   const inbox = new HostedEntries({ ...asDaemon, space, writer: 'provider-link', source: `${base.origin} ${nodeId}` });
   const daemon = hostedDaemon({ ...asManager, space, principal: PRINCIPAL });
   const marks = bridgeMarks({ ...workspace, origin: base.origin, nodeId });
-  const bridge = new Bridge({ inbox, daemon, members, space, node: nodeId, marks, journal, tally, pollMs });
+  const stores = { marks, withdrawals: withdrawalFile(workspace) };
+  const bridge = new Bridge({ ...stores, inbox, daemon, members, space, node: nodeId, journal, tally, pollMs });
   return {
     bridge,
     async close() {

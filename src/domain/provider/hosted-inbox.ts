@@ -24,6 +24,8 @@ export interface Destination {
 export interface HostedPost extends BridgedPost {
   readonly msgId: string;
   readonly seq: number;
+  /** How many of the member's entries for this message were withdrawn. The next one is no repeat of those. */
+  readonly withdrawn?: number;
 }
 
 export interface FoundEntry extends Pick<HostedPost, 'channel' | 'seq'> {

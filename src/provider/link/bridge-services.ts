@@ -1,6 +1,7 @@
 /** What the parts of a bridge work with. */
 import type { HostedDaemon, HostedInbox, Unanswered } from '../../domain/provider/hosted-inbox.ts';
 import type { MarkStore } from '../../domain/provider/marks.ts';
+import type { WithdrawalStore } from '../../domain/provider/withdrawals.ts';
 import type { Journal } from '../../services/ports.ts';
 import type { Tally } from '../../services/tally.ts';
 
@@ -10,6 +11,7 @@ export interface BridgeServices {
   readonly space: string;
   readonly node: string;
   readonly marks: MarkStore;
+  readonly withdrawals: WithdrawalStore;
   readonly journal: Journal;
   readonly tally: Tally;
   /** The longest time between two checks of waiting entries, and the pause after a failure, in milliseconds. */

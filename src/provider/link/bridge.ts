@@ -18,6 +18,8 @@
  *       it back, it is stored again.
  *   G7  If the server's cursor has passed a delivery that the member has not confirmed, its entry is withdrawn. That
  *       does not settle the message: the server may send it again under a new number.
+ *   G8  Agents of one member share the entry of a message, by its id in INBOX. If it is withdrawn for one of them, it is not
+ *       settled for the others, and they store it again (`withdrawals.ts`).
  *
  * Each agent has rounds of its own (`bridged-agent.ts`), so none waits for another. The machine `bridge-rounds` says when
  * they run.

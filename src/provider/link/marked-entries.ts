@@ -1,8 +1,9 @@
-/** Keeps one hosted agent's marks true to its entries in INBOX. G1 to G7 are those of `bridge.ts`. */
+/** Keeps one hosted agent's marks true to its entries in INBOX. G1 to G8 are those of `bridge.ts`. */
 import { memberKey } from '../../domain/names.ts';
 import { bridgedChannel } from '../../domain/provider/bridge.ts';
 import type { Destination, FoundEntry, HostedPost, StoreAnswer } from '../../domain/provider/hosted-inbox.ts';
 import type { Held } from '../../domain/provider/marks.ts';
+import type { Withdrawal } from '../../domain/provider/withdrawals.ts';
 import { mayRead } from '../../domain/wire/rows.ts';
 import { answered, type BridgeServices } from './bridge-services.ts';
 import type { KeptMarks } from './kept-marks.ts';
@@ -27,17 +28,22 @@ export class MarkedEntries {
     this.#witnesses = new Witnesses(of.agentId, services.inbox);
   }
 
-  /** G1: an entry that is gone is settled if it was not lost, and its member may still read it. */
+  /** G1: an entry that is gone is settled if it was neither lost nor withdrawn, and its member may still read it. */
   async judge(gone: readonly Delivery[], to: Destination): Promise<void> {
     if (!this.#isCompared(to)) return this.#compare(to);
     const lost = await this.#witnesses.lostOf(gone.flatMap(({ msgId }) => this.#marks.held.get(msgId) ?? []));
     if (lost.size > 0) return this.#compare(to);
     for (const delivery of gone) {
-      if (this.#mayRead(delivery, to)) {
+      if (this.#mayRead(delivery, to) && !this.#isWithdrawn(delivery.msgId)) {
         this.#services.tally.add('bridge.settled');
         this.#marks.set(delivery.msgId, 'settled');
       } else this.#release(delivery.msgId);
     }
+  }
+
+  #isWithdrawn(msgId: string): boolean {
+    const held = this.#marks.held.get(msgId);
+    return held !== undefined && this.#services.withdrawals.read().has({ ...held, msgId });
   }
 
   #isCompared(to: Destination): boolean {
@@ -102,16 +108,20 @@ export class MarkedEntries {
 
   /** Stores entries for the first posts, and marks them. */
   async store(posts: readonly HostedPost[], to: Destination): Promise<StoreAnswer> {
-    const { inbox, tally } = this.#services;
+    const { inbox, tally, withdrawals } = this.#services;
+    const [member, before] = [memberKey(to.member), withdrawals.read()];
     const witness = this.#witnesses.make();
-    const answer = await inbox.store({ ...to, posts, witness });
+    const counted = posts.map((post) => ({ ...post, withdrawn: before.entrySeqsOf(member, post.msgId).length }));
+    const answer = await inbox.store({ ...to, posts: counted, witness });
     // They may have been stored all the same.
     if (answer.kind === 'silent') this.#comparedTo = undefined;
     if (answer.kind !== 'stored') return answer;
-    const shared = { member: memberKey(to.member), witness: witness.id, revision: to.grant.revision };
+    const shared = { member, witness: witness.id, revision: to.grant.revision };
     for (const [nth, { msgId, seq }] of posts.entries()) {
       const entrySeq = answer.entrySeqs[nth];
       if (entrySeq === undefined) break;
+      // A rebuilt INBOX may assign the sequence of a withdrawn entry again. The next entry then needs yet another id.
+      if (before.has({ member, msgId, entrySeq })) await withdrawals.add([{ member, msgId, entrySeq }]);
       tally.add('bridge.stored');
       this.#hold(msgId, { ...shared, entrySeq, seq });
     }
@@ -124,10 +134,22 @@ export class MarkedEntries {
     const passed = [...this.#marks.held].filter(([, { seq }]) => seq !== undefined && seq <= cursor);
     if (passed.length === 0) return;
     const found = answered(await inbox.list({ member })).entries;
-    const entries = passed.flatMap(([msgId]) => found.get(msgId) ?? []);
+    const entries = passed.flatMap(([msgId]) => {
+      const entry = found.get(msgId);
+      return entry === undefined ? [] : [{ ...entry, msgId }];
+    });
+    await this.#noteWithdrawals(entries.map(({ msgId, entrySeq }) => ({ member: memberKey(member), msgId, entrySeq })));
     answered(await daemon.withdraw(member, entries));
     if (entries.length > 0) journal.tell('link.bridge-withdrawn', { agent: this.#name, count: entries.length });
     for (const [msgId] of passed) this.#marks.set(msgId, 'released');
+  }
+
+  /** G8: this has to be on disk before the entries go. */
+  async #noteWithdrawals(all: readonly Withdrawal[]): Promise<void> {
+    const { withdrawals } = this.#services;
+    const known = withdrawals.read();
+    const added = all.filter((each) => !known.has(each));
+    if (added.length > 0) await withdrawals.add(added);
   }
 
   /** What follows once the marks are on disk: the daemon hears of new entries, and old witnesses go. */

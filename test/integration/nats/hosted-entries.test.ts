@@ -55,8 +55,10 @@ it('a link stores no post of a repeated batch twice, finds its entries by id, an
     [1, 2],
     [1, 2, 5],
   ]);
-  const renumbered = { ...postOf('a'), seq: 2 };
+  const renumbered = { ...postOf('a'), seq: 2, withdrawn: 1 };
   expect((await entries.store({ member, grant, posts: [renumbered], witness })).entrySeqs).toEqual([7]);
+  const ofAnotherAgent = { ...postOf('c'), seq: 9 };
+  expect((await entries.store({ member, grant, posts: [ofAnotherAgent], witness })).entrySeqs).toEqual([4]);
 });
 
 it('a link finds and removes the witnesses of one agent, which count neither as pending nor as foreign', async () => {

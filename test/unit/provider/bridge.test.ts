@@ -4,6 +4,7 @@ import type { Member } from '../../../src/domain/names.ts';
 import { bridgedChannel, bridgedPost, coverBridged, parseMap, segment } from '../../../src/domain/provider/bridge.ts';
 import type { HostedInbox } from '../../../src/domain/provider/hosted-inbox.ts';
 import { type BridgeMarks, Marks } from '../../../src/domain/provider/marks.ts';
+import { Withdrawals } from '../../../src/domain/provider/withdrawals.ts';
 import { Bridge } from '../../../src/provider/link/bridge.ts';
 import type { Delivery } from '../../../src/provider/link/ports.ts';
 import { Tally } from '../../../src/services/tally.ts';
@@ -110,6 +111,11 @@ class Space implements HostedInbox {
 /** What is on disk outlives a bridge. `fails`: what the next calls meet, in order. */
 class Disk {
   readonly kept = new Map<string, BridgeMarks>();
+  readonly #withdrawn = [];
+  readonly withdrawals = {
+    read: () => new Withdrawals(this.#withdrawn),
+    add: async (added) => void this.#withdrawn.push(...added),
+  };
   readonly fails: { read: string[]; write: string[] } = { read: [], write: [] };
   read = (agentId: string) => {
     this.#meet(this.fails.read);
@@ -152,6 +158,7 @@ describe('the bridge that stores provider plane messages as entries for local me
       space: 'main',
       node: 'n1',
       marks,
+      withdrawals: marks.withdrawals,
       journal: { tell: (event, ...[facts]) => void told.push({ event, facts: { ...facts } }) },
       tally: new Tally(),
       daemon: {

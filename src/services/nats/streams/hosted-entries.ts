@@ -81,12 +81,16 @@ export class HostedEntries implements HostedInbox {
     });
   }
 
-  #entryOf({ channel, msgId, seq, post }: HostedPost, { member, grant }: { member: Member; grant: Grant }): Outgoing {
+  #entryOf(
+    { channel, msgId, seq, post, withdrawn }: HostedPost,
+    { member, grant }: { member: Member; grant: Grant },
+  ): Outgoing {
     const { space, writer } = this.#setting;
     const key = memberKey(member);
-    // With the grant's revision, so that an entry that the reader refused can be stored again after a new grant. With the
-    // delivery's number, so that a withdrawn one can be stored again under a new number.
-    const id = `hosted\n${channel}\n${key}\n${grant.revision}\n${seq}\n${msgId}`;
+    // With the grant's revision, so that an entry that the reader refused can be stored again after a new grant. Without the
+    // delivery's number, which differs between the hosted agents that share the entry.
+    const kind = withdrawn ? `hosted after ${withdrawn}` : 'hosted';
+    const id = `${kind}\n${channel}\n${key}\n${grant.revision}\n${msgId}`;
     return {
       subject: entrySubject(space, member, channel),
       data: encodeEntry(post, { channel, seq, reason: 'live-mention', generation: 0 }),
