@@ -24,7 +24,7 @@ import { type Abortable, abortably, mustNotBeAborted, orAborted } from './abort.
 import { ask } from './asking/ask.ts';
 import type { AskOptions } from './asking/call.ts';
 import type { Cancelled, Job, JobRequest } from './asking/jobs.ts';
-import { type Assembly, assemble, type Connected, connect, warnUnlessReady } from './assembly.ts';
+import { type Assembly, assemble, type Connected, connect, ignoredOf, warnUnlessReady } from './assembly.ts';
 import type { ThreadRead } from './lookups.ts';
 import { type JoinOptions, join } from './membership/join.ts';
 import { listMemberships } from './membership/list-memberships.ts';
@@ -46,6 +46,7 @@ import type {
   Recipients,
   ThreadPage,
 } from './results.ts';
+import { warnOfAsk, warnOfConnect, warnOfJob, warnOfPost, warnOfReply } from './unused.ts';
 import { Children } from './working/children.ts';
 import type { WorkHandler } from './working/handler.ts';
 import type { Parent } from './working/parent.ts';
@@ -81,7 +82,14 @@ export type {
   ThreadPage,
 } from './results.ts';
 export type { ChildOptions, ChildRequest } from './working/children.ts';
-export { NotNowError, ParkNowError, type WorkHandler, type WorkItem, type WorkResult } from './working/handler.ts';
+export {
+  NotNowError,
+  type NotNowOptions,
+  ParkNowError,
+  type WorkHandler,
+  type WorkItem,
+  type WorkResult,
+} from './working/handler.ts';
 export type { WorkOutcome } from './working/outcome.ts';
 export type { WorkOptions } from './working/work.ts';
 export type {
@@ -111,6 +119,8 @@ export interface PageOptions extends Abortable {
  *   `credential.refused`, `tls.untrusted`, `client.no-durable`.
  */
 export async function connectAgent(options: AgentOptions): Promise<Agent> {
+  // An ignored option may be the reason why the connection fails, so the warning comes first.
+  if (options) warnOfConnect(ignoredOf(options), options);
   const agent = new Agent(await connect(plainCopy(options)));
   try {
     await orAborted(agent.bind(), options.signal);
@@ -158,6 +168,7 @@ export class Agent implements AsyncDisposable {
    * @throws Plane3Error `name.channel…`, `join.refused` if the broker denies the subscription, `client.closed`.
    */
   join(channel: string, options: JoinOptions = {}): Promise<Standing> {
+    this.#warnOfOptions('join', options, 'backfill');
     return abortably(options.signal, () => join(this.#parts, channel, options));
   }
 
@@ -167,7 +178,9 @@ export class Agent implements AsyncDisposable {
    * answer, the client keeps asking.
    * @throws Plane3Error `name.channel…`, `client.closed`.
    */
-  async leave(channel: string, { signal }: Abortable = {}): Promise<Left> {
+  async leave(channel: string, options: Abortable = {}): Promise<Left> {
+    this.#warnOfOptions('leave', options);
+    const { signal } = options;
     this.#parts.mustBeOpen();
     return abortably(signal, () => this.#parts.memberships.leave(parseChannel(channel)));
   }
@@ -182,6 +195,7 @@ export class Agent implements AsyncDisposable {
    * @throws Plane3Error `rail.silent`, `rail.refused`, `rail.unreadable`, `client.closed`.
    */
   async memberships(options?: Abortable): Promise<Membership[]> {
+    this.#warnOfOptions('memberships', options);
     const { daemon } = this.#parts;
     const listed = await daemon.dataFrom('listMemberships', () => listMemberships(daemon, this.member.uid, options));
     return listed.memberships;
@@ -194,9 +208,11 @@ export class Agent implements AsyncDisposable {
    *   the post was stored, `client.closed` if it was not sent; `direct.off`, `direct.unknown`, `direct.whom`; `rail.silent`
    *   if the search for the post that `replyTo` names has had no answer for 45 s.
    */
-  async post(request: PostRequest | DirectRequest, { signal }: Abortable = {}): Promise<Posted> {
+  async post(request: PostRequest | DirectRequest, options: Abortable = {}): Promise<Posted> {
+    const { signal } = options;
     this.#parts.mustBeOpen();
     mustBeAddressed(request);
+    warnOfPost(this.#parts.ignored, request, options);
     mustNotBeAborted(signal);
     return this.#parts.direct.post(request, { signal });
   }
@@ -207,6 +223,7 @@ export class Agent implements AsyncDisposable {
    * @throws as `post`; for a direct post `direct.unknown` if its sender is gone, and `rail.silent` after `waitMs`.
    */
   reply(message: Message, request: ReplyRequest, options: WaitOptions = {}): Promise<Posted> {
+    warnOfReply(this.#parts.ignored, request, options);
     return this.#parts.replies.reply(message, request, options);
   }
 
@@ -221,6 +238,7 @@ export class Agent implements AsyncDisposable {
    * @throws as `reply`.
    */
   noReply(post: Pick<Surfaced, 'message' | 'seq'>, options: NoReplyOptions = {}): Promise<void> {
+    this.#warnOfOptions('noReply', options, 'exitCode', 'id', 'waitMs');
     return this.#parts.replies.noReply(post, options);
   }
 
@@ -237,6 +255,7 @@ export class Agent implements AsyncDisposable {
   async ask(request: PostRequest | DirectRequest, options: AskOptions = {}): Promise<Message> {
     this.#parts.mustBeOpen();
     mustBeAddressed(request);
+    warnOfAsk(this.#parts.ignored, request, options);
     return ask(this.#parts, request, options);
   }
 
@@ -245,7 +264,9 @@ export class Agent implements AsyncDisposable {
    * daemon it is `unknown`.
    * @throws Plane3Error `job.malformed`, `name.token`, `direct.off`, `rail.refused`, `client.closed`.
    */
-  job(request: JobRequest, { signal }: Abortable = {}): Promise<Job> {
+  job(request: JobRequest, options: Abortable = {}): Promise<Job> {
+    warnOfJob(this.#parts.ignored, 'job()', request, options);
+    const { signal } = options;
     return abortably(signal, () => this.#parts.jobs.look(request, { signal }));
   }
 
@@ -254,7 +275,9 @@ export class Agent implements AsyncDisposable {
    * may still follow, and then counts.
    * @throws as `job`; `rail.silent` without a daemon, after which the post may or may not have been taken back.
    */
-  cancel(request: JobRequest, { signal }: Abortable = {}): Promise<Cancelled> {
+  cancel(request: JobRequest, options: Abortable = {}): Promise<Cancelled> {
+    warnOfJob(this.#parts.ignored, 'cancel()', request, options);
+    const { signal } = options;
     return abortably(signal, () => this.#parts.jobs.cancel(request, { signal }));
   }
 
@@ -269,7 +292,9 @@ export class Agent implements AsyncDisposable {
    * `after` may be any sequence.
    * @throws as `history`.
    */
-  thread(channel: string, id: string, { signal, after }: Omit<PageOptions, 'limit'> = {}): Promise<ThreadPage> {
+  thread(channel: string, id: string, options: Omit<PageOptions, 'limit'> = {}): Promise<ThreadPage> {
+    this.#warnOfOptions('thread', options, 'after');
+    const { signal, after } = options;
     return this.#parts.daemon.ask('readThread', { channel: parseChannel(channel), id, after }, { signal });
   }
 
@@ -280,6 +305,7 @@ export class Agent implements AsyncDisposable {
 
   /** The other members of the channels that this agent has joined. @throws as `memberships`. */
   async members(options?: Abortable): Promise<ChannelMembers[]> {
+    this.#warnOfOptions('members', options);
     const { channels } = await this.#parts.daemon.ask('channelMembers', {}, options);
     return channels;
   }
@@ -289,6 +315,7 @@ export class Agent implements AsyncDisposable {
    * @throws Plane3Error `rail.silent` without a daemon, `rail.refused` if it is not such a post, `client.closed`.
    */
   recipients(channel: string, seq: number, options?: Abortable): Promise<Recipients> {
+    this.#warnOfOptions('recipients', options);
     return this.#parts.daemon.ask('postRecipients', { channel: parseChannel(channel), seq }, options);
   }
 
@@ -303,7 +330,9 @@ export class Agent implements AsyncDisposable {
    * @throws Plane3Error `rail.refused` if the agent may not read the channel, `rail.silent` without a daemon,
    *   `client.closed`.
    */
-  history(channel: string, { limit, signal }: Omit<PageOptions, 'after'> = {}): Promise<HistoryPage> {
+  history(channel: string, options: Omit<PageOptions, 'after'> = {}): Promise<HistoryPage> {
+    this.#warnOfOptions('history', options, 'limit');
+    const { limit, signal } = options;
     return this.#parts.daemon.ask('readHistory', { channel: parseChannel(channel), limit }, { signal });
   }
 
@@ -322,7 +351,9 @@ export class Agent implements AsyncDisposable {
    * @throws Plane3Error `rail.silent` without a daemon; `rail.refused` while the daemon cannot copy new posts,
    *   because the number is unknown then, not zero; `client.closed`.
    */
-  async pendingCount({ signal }: Abortable = {}): Promise<PendingCount> {
+  async pendingCount(options: Abortable = {}): Promise<PendingCount> {
+    this.#warnOfOptions('pendingCount', options);
+    const { signal } = options;
     await abortably(signal, () => this.#parts.taken.confirm());
     return this.#parts.daemon.ask('pendingCount', {}, { signal });
   }
@@ -332,7 +363,9 @@ export class Agent implements AsyncDisposable {
    * held by another reader. Undefined if the broker does not say.
    * @throws Plane3Error `client.closed`.
    */
-  async deliveredCount({ signal }: Abortable = {}): Promise<number | undefined> {
+  async deliveredCount(options: Abortable = {}): Promise<number | undefined> {
+    this.#warnOfOptions('deliveredCount', options);
+    const { signal } = options;
     const { copies, taken, mustBeOpen } = this.#parts;
     mustBeOpen();
     await abortably(signal, () => taken.confirm());
@@ -344,24 +377,30 @@ export class Agent implements AsyncDisposable {
    * nor their attempts.
    * @throws Plane3Error `rail.silent` without a daemon, `rail.refused` by one of an earlier version, `client.closed`.
    */
-  async peek({ signal, after, limit }: PageOptions = {}): Promise<PendingPage> {
+  async peek(options: PageOptions = {}): Promise<PendingPage> {
+    this.#warnOfOptions('peek', options, 'after', 'limit');
+    const { signal, after, limit } = options;
     await abortably(signal, () => this.#parts.taken.confirm());
     return this.#parts.daemon.ask('peekPending', { after, limit }, { signal });
   }
 
   /** A page of the parked posts, in the order in which they were parked. Arguments and errors are those of `peek`. */
-  parked({ signal, after, limit }: PageOptions = {}): Promise<ParkedPage> {
+  parked(options: PageOptions = {}): Promise<ParkedPage> {
+    this.#warnOfOptions('parked', options, 'after', 'limit');
+    const { signal, after, limit } = options;
     return this.#parts.daemon.ask('listParked', { after, limit }, { signal });
   }
 
   /** Makes a parked post pending again, behind the others, or drops an orphan. False if it is no longer parked. @throws as `peek`. */
   async retryParked(key: number, options?: Abortable): Promise<boolean> {
+    this.#warnOfOptions('retryParked', options);
     const { found } = await this.#parts.daemon.ask('unparkPost', { key, retry: true }, options);
     return found;
   }
 
   /** Removes a parked post for good. False if it is no longer parked. @throws as `peek`. */
   async dropParked(key: number, options?: Abortable): Promise<boolean> {
+    this.#warnOfOptions('dropParked', options);
     const { found } = await this.#parts.daemon.ask('unparkPost', { key, retry: false }, options);
     return found;
   }
@@ -373,11 +412,13 @@ export class Agent implements AsyncDisposable {
    * @throws Plane3Error `client.reading` if this client already has a reader, `client.closed`, `client.pull-lost`.
    */
   read(options: ReadOptions = {}): AsyncGenerator<Surfaced, void, void> {
+    this.#warnOfOptions('read', options, 'limit', 'idleMs', 'follow', 'liveOnly');
     return this.#parts.inbox.read(options);
   }
 
   /** The posts that are there now, or the first that come within `waitMs`. @throws as `read`. */
   take(options: TakeOptions = {}): Promise<Batch> {
+    this.#warnOfOptions('take', options, 'limit', 'waitMs');
     return this.#parts.inbox.take(options);
   }
 
@@ -408,7 +449,15 @@ export class Agent implements AsyncDisposable {
 
   /** Sets the status in the agent's presence, such as `available` or `busy`. */
   setStatus(status: string): void {
-    this.#parts.presence.say(status);
+    const { presence, ignored, closed } = this.#parts;
+    if (!presence.isAnnounced && closed() === null)
+      ignored.tell('setStatus()', 'the status of an agent without presence');
+    presence.say(status);
+  }
+
+  /** @param used The options of the call besides `signal`. */
+  #warnOfOptions(call: string, options: unknown, ...used: string[]): void {
+    this.#parts.ignored.options(`${call}()`, options, [...used, 'signal']);
   }
 
   /**

@@ -9,12 +9,14 @@ const REMEMBERED = 1_000;
 const NAMES_SHOWN = 8;
 const NAME_CHARS = 40;
 
-const ofJournals = new WeakMap<Journal, Ignored>();
+const ofJournals = new WeakMap<object, Ignored>();
 
 /** Clients with the same journal share their bounds, so a program with a client for each request is warned once. */
 export function ignoredFor(journal: Journal): Ignored {
-  const ignored = ofJournals.get(journal) ?? new Ignored(guardedJournal(journal));
-  ofJournals.set(journal, ignored);
+  // A program may pass anything as its journal, and only an object can be a key.
+  const key: object = Object(journal);
+  const ignored = ofJournals.get(key) ?? new Ignored(guardedJournal(journal));
+  ofJournals.set(key, ignored);
   return ignored;
 }
 

@@ -2,6 +2,7 @@
 import { randomUUID } from 'node:crypto';
 import { directChannel } from '../../domain/client/direct.ts';
 import { agentNamed } from '../../domain/client/thread.ts';
+import { withTrace } from '../../domain/client/trace.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { parseChannel } from '../../domain/names.ts';
 import { plainCopy } from '../../domain/plain-copy.ts';
@@ -14,6 +15,8 @@ import { type DirectRequest, isDirectRequest } from '../posting/direct.ts';
 import type { PostRequest } from '../posting/posting.ts';
 import type { Asker, AskOptions, Call } from './call.ts';
 import { Question } from './question.ts';
+
+type CheckedCall = Omit<Call, 'ticket' | 'address'>;
 
 const WAIT_MS = 300_000;
 
@@ -30,9 +33,17 @@ export async function ask(
   options: AskOptions,
   parent?: Link,
 ): Promise<Message> {
-  const { link, entrance, direct, addresses, space } = asker;
-  const { signal } = options;
   const call = check(asker, request, options);
+  const { id, channel, recipient = '', message } = call;
+  const post = message ?? { id, channel: isDirectRequest(request) ? directChannel(recipient) : channel };
+  return asker.tracing.sending({ operation: 'ask', post }, (trace) =>
+    enter(asker, request, { ...call, message: message && withTrace({ ...message, ...(parent && { parent }) }, trace) }),
+  );
+}
+
+function enter(asker: Asker, request: PostRequest | DirectRequest, call: CheckedCall): Promise<Message> {
+  const { link, entrance, direct, addresses, space } = asker;
+  const { signal } = call.options;
   const { message, named, channel, waitMs } = call;
   const isDirect = isDirectRequest(request);
   // The daemon is asked about a chosen id first, and no post to an ordinary channel may have to wait for the daemon.
@@ -43,7 +54,7 @@ export async function ask(
     const address = isDirect ? await orAborted(find(request.to), signal) : undefined;
     const renewing = link.renewFor('sub', chatOfChannel(space, channel));
     if (renewing !== undefined) await orAborted(renewing, signal);
-    return answerTo(asker, { ...call, ...(message && parent && { message: { ...message, parent } }), ticket, address });
+    return answerTo(asker, { ...call, ticket, address });
   });
 }
 
@@ -88,11 +99,7 @@ async function answerTo(asker: Asker, call: Call): Promise<Message> {
 }
 
 /** Checks and copies what the caller has given. */
-function check(
-  asker: Asker,
-  request: PostRequest | DirectRequest,
-  options: AskOptions,
-): Omit<Call, 'ticket' | 'address'> {
+function check(asker: Asker, request: PostRequest | DirectRequest, options: AskOptions): CheckedCall {
   const { direct, principal } = asker;
   const { waitMs = WAIT_MS, signal } = options;
   const isDirect = isDirectRequest(request);

@@ -4,6 +4,7 @@
  */
 import { setTimeout as pause } from 'node:timers/promises';
 import { mustBeBelow } from '../../domain/client/child.ts';
+import { directChannel } from '../../domain/client/direct.ts';
 import { agentNamed, nameOf } from '../../domain/client/thread.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { plainCopy } from '../../domain/plain-copy.ts';
@@ -135,7 +136,10 @@ export class Children {
 
   async #askUnlessLost(question: Question, options: AskOptions): Promise<Message | undefined> {
     const earlier = await this.#client.jobs.look(question, options);
-    if (earlier.reply !== undefined) return earlier.reply;
+    if (earlier.reply !== undefined) {
+      const post = { ...question, channel: directChannel(question.to) };
+      return this.#client.tracing.sending({ operation: 'ask', post }, async () => earlier.reply);
+    }
     if (isLost(earlier)) return undefined;
 
     // After a purge, only the broker's memory of ids shows that the child was asked before.

@@ -1,5 +1,6 @@
 /** One call of a handler. A function cannot be killed, so one that ignores its signal is waited for until the worker stops. */
 import { setTimeout as pause } from 'node:timers/promises';
+import type { Trace } from '../../domain/client/trace.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { STDERR_CHARS } from '../../domain/wire/parked.ts';
 import type { EndCause } from '../../machines/work/worker.machine.ts';
@@ -8,6 +9,7 @@ import type { Assembly } from '../assembly.ts';
 import type { Ignored } from '../ignored.ts';
 import type { Surfaced } from '../reading/receiver.ts';
 import { isError, reasonOf } from '../reading/thrown.ts';
+import type { RunSpan } from '../tracing/tracing.ts';
 import { contentOf, NotNowError, optionsOf, ParkNowError, type WorkHandler } from './handler.ts';
 import { HandlerChildren } from './handler-children.ts';
 import type { JobNote } from './job-note.ts';
@@ -29,9 +31,10 @@ export class HandlerRun implements Run {
   readonly #setting: HandlerSetting;
   readonly #place: { readonly channel: string; readonly seq: number };
   readonly #note: JobNote;
+  readonly #span: RunSpan;
   readonly #abort = new AbortController();
   /** Resolves when the handler has ended or is abandoned. */
-  readonly #gone: Promise<unknown>;
+  readonly #gone: Promise<void>;
   readonly #startedAt = performance.now();
   #endedAt: number | undefined;
   #result: ReplyContent | Unfit | undefined;
@@ -39,13 +42,29 @@ export class HandlerRun implements Run {
   constructor(setting: HandlerSetting, post: Surfaced, attempt: number, note: JobNote) {
     this.#setting = setting;
     this.#note = note;
+    this.#span = setting.client.tracing.running(post.message, attempt);
     this.#place = { channel: post.channel, seq: post.seq ?? 0 };
     // The handler may stop the worker in its first line, so it is called only when the worker knows of this run.
     this.ended = Promise.resolve().then(() => this.#call(post, attempt));
     const abandoned = new Promise<void>((resolve) => {
       this.abandon = resolve;
     });
-    this.#gone = Promise.race([this.ended, abandoned]);
+    this.#gone = Promise.race([this.ended, abandoned.then(() => undefined)]).then((end) => this.#endSpan(end));
+  }
+
+  get trace(): Trace | undefined {
+    return this.#span.trace;
+  }
+
+  /** @param end Undefined if the run is abandoned. Once the run has been told to end, its own result does not count. */
+  #endSpan(end: RunEnd | undefined): void {
+    const reason: Plane3Error | undefined = this.#abort.signal.reason;
+    if (reason?.is('work.timeout')) this.#span.end('timeout', { error: reason });
+    else if (reason?.code === 'work.withdrawn') this.#span.end('withdrawn');
+    else if (reason !== undefined || end === undefined) this.#span.end('stopped');
+    else if (end.type === 'run.succeeded') this.#span.end('succeeded');
+    else if (end.type === 'run.deferred') this.#span.end('deferred');
+    else this.#span.end(end.type === 'run.rejected' ? 'rejected' : 'failed', { error: end.error });
   }
 
   async #call(post: Surfaced, attempt: number): Promise<RunEnd> {
@@ -57,7 +76,7 @@ export class HandlerRun implements Run {
     // The reply and the next attempt need the message as it came, whatever the handler does to its own.
     const item = { message: structuredClone(message), channel, seq, attempt, signal, progress, ask: children.ask };
     try {
-      const returned = await handler(item);
+      const returned = await this.#span.enter(() => handler(item));
       this.#result = contentOf(returned);
       if (typeof returned === 'object' && !(this.#result && 'unfit' in this.#result)) {
         ignored.fields("a handler's result", returned, ['text', 'parts']);

@@ -15,7 +15,6 @@ import {
   type Expected,
   refuseUnknown,
 } from '../check-options.ts';
-import { ignoredFor } from '../ignored.ts';
 import type { WorkHandler } from './handler.ts';
 import { HandlerRun } from './handler-run.ts';
 import type { WorkListener, WorkOutcome } from './outcome.ts';
@@ -52,7 +51,7 @@ export async function work(client: Assembly, handler: WorkHandler, options: Work
   refuseUnknown(options, WORK_OPTIONS);
   const { journal } = client;
   const rules = withDefaults(options);
-  const setting = { client, handler, timeoutMs: rules.timeoutMs, journal, ignored: ignoredFor(journal) };
+  const setting = { client, handler, timeoutMs: rules.timeoutMs, journal, ignored: client.ignored };
   const bounded = rateBound(journal, (facts) => journal.tell('client.lines-omitted', facts));
   const runner: Runner = {
     replies: true,

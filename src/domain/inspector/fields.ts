@@ -165,6 +165,7 @@ export const shownFields: Readonly<Record<string, Shown>> = {
   concurrency: 'name',
   workers: 'name',
   pauseMs: 'name',
+  delayMs: 'name',
   streak: 'name',
   isClosing: 'name',
   isDraining: 'name',

@@ -1,11 +1,15 @@
 import { runInNewContext } from 'node:vm';
 import { expect, it } from 'vitest';
+import { Ignored } from '../../../src/client/ignored.ts';
 import { noteOf } from '../../../src/client/reading/park-note.ts';
+import { passingOn } from '../../../src/client/tracing/tracing.ts';
 import { NotNowError } from '../../../src/client/working/handler.ts';
 import { HandlerRun } from '../../../src/client/working/handler-run.ts';
 import { Plane3Error } from '../../../src/domain/errors/catalogue.ts';
 
-const endAfter = (thrown) => new HandlerRun({ handler: () => Promise.reject(thrown) }, { message: {} }, 1).ended;
+const setting = { client: { tracing: passingOn(undefined) }, ignored: new Ignored({ tell: () => {} }) };
+const endAfter = (thrown) =>
+  new HandlerRun({ ...setting, handler: () => Promise.reject(thrown) }, { message: {} }, 1).ended;
 const errorWith = (message, fields) => Object.assign(new Error(message), fields);
 const refused = (host) => errorWith(`connect ECONNREFUSED ${host}`, { code: 'ECONNREFUSED' });
 const circular = new Error('again');
