@@ -3,10 +3,11 @@ import type { Surfaced } from '../client/client.ts';
 import { REPLY_BYTES, type ReplyContent, tooLargeReason, type Unfit } from '../client/working/reply.ts';
 import type { WorkRules } from '../client/working/rules.ts';
 import type { Run, RunEnd } from '../client/working/runner.ts';
+import type { Member } from '../domain/names.ts';
 import { terminalText } from '../domain/terminal-text.ts';
 import { STDERR_CHARS } from '../domain/wire/parked.ts';
 import type { EndCause } from '../machines/work/worker.machine.ts';
-import { type INPUTS, stdinOf, variablesOf } from './command-input.ts';
+import { type INPUTS, jobVariable, stdinOf, variablesOf } from './command-input.ts';
 import type { Orphans } from './orphans.ts';
 import type { Outlet } from './outlet.ts';
 import type { Pipes } from './pipes.ts';
@@ -21,6 +22,7 @@ const STDOUT_END_BYTES = 1_000;
 const FAILURES: readonly EndCause[] = ['failure', 'deferral', 'rejection', 'timeout'];
 
 export interface CommandSetting {
+  readonly agent: { readonly member: Member };
   readonly command: readonly string[];
   readonly input: (typeof INPUTS)[number];
   readonly rules: WorkRules;
@@ -56,7 +58,7 @@ export class CommandRun implements Run {
     this.#process = new Subprocess({
       command,
       stdin: stdinOf(post, input),
-      variables: variablesOf(post, attempt, rules.maxHops),
+      variables: { ...variablesOf(post, attempt, rules.maxHops), ...jobVariable(post, setting.agent.member) },
       stdout: replies ? { most: REPLY_BYTES } : output,
       stderr,
       pipes: openPipes(),

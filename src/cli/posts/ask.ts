@@ -1,7 +1,7 @@
 /** `cotal ask`: posts a question, and prints the first reply. */
 import { Option } from 'commander';
 import { REFUSED } from '../../client/agent-connection.ts';
-import { type Agent, Plane3Error, type Posted, textOf } from '../../client/client.ts';
+import { type Agent, type ChildOptions, Plane3Error, type Posted, textOf } from '../../client/client.ts';
 import { agentNamed } from '../../domain/client/thread.ts';
 import { terminalLine, terminalText } from '../../domain/terminal-text.ts';
 import { postWarnings } from '../../notices/post-warnings.ts';
@@ -9,12 +9,14 @@ import { asAgent, warningsBesidesDaemon } from '../shared/as-agent.ts';
 import { duration } from '../shared/flags.ts';
 import { type Define, examples } from '../shared/frame.ts';
 import type { Output } from '../shared/output.ts';
+import { askChild, parentInRun } from './ask-child.ts';
 import { type PostArguments, type PostOptions, requestOf, withPostOptions } from './post.ts';
 import { beforeInterrupt, printWaysOn } from './ways-on.ts';
 
 interface Options extends PostOptions {
   readonly wait: number;
   readonly from?: string;
+  readonly child?: true;
 }
 
 const REPLIES = `
@@ -23,7 +25,11 @@ text goes to stdout. The exit code is 124 if none comes in time; the same --id
 then waits again without asking twice. With --to it is 69 if none will come: the
 question was parked or is gone, or its run had no output. Such a reply or outcome
 is confirmed; no other pending post is used up. With --to and --id the text may
-be left out, and "cotal job" shows or cancels the question.`;
+be left out, and "cotal job" shows or cancels the question.
+
+With --child, a repeated run that asks the same gets the same child; --id tells
+equal questions apart. It waits for as long as the run lasts, and exits 65 if the
+child is parked. The child is removed once the job has ended.`;
 
 const AWAY = {
   broker: '! the mesh does not answer; still waiting',
@@ -35,6 +41,9 @@ export const define: Define = (command, frame) => {
   withPostOptions(command)
     .option('--id <id>', 'id of the question (default: random)')
     .addOption(new Option('--from <name>', 'take only the reply of this agent').argParser(agentNamed).conflicts('to'))
+    .addOption(
+      new Option('--child', 'in a run of "cotal work", with --to: ask for a child of its job').conflicts('replyTo'),
+    )
     .option(
       '--wait <duration>',
       'how long to wait for a reply: 30s, 5m, or milliseconds',
@@ -45,16 +54,20 @@ export const define: Define = (command, frame) => {
       frame.action<[...PostArguments, options: Options]>(async (call, first, second, options) => {
         const { out } = call;
         const { wait: waitMs, from } = options;
-        const isOnlyWaiting = Boolean(options.to && options.id) && (first ?? options.file) === undefined;
+        if (options.child && options.to === undefined) {
+          throw new Plane3Error('cli.usage', { reason: '--child needs --to', command: 'cotal ask' });
+        }
+        const parent = options.child && parentInRun(process.env);
+        const hasWait = !parent || command.getOptionValueSource('wait') !== 'default';
+        const isOnlyWaiting = Boolean(options.to && options.id && !parent) && (first ?? options.file) === undefined;
         const isInRun = process.env.COTAL_ID !== undefined;
         const request = await requestOf(call, 'cotal ask', [isOnlyWaiting ? '' : first, second], options);
         const ask = (agent: Agent) => {
           let waysOn: (() => Promise<void>) | undefined;
-          const asking = agent.ask(request, {
-            waitMs,
-            ...(from && { from }),
+          const how: ChildOptions = {
+            ...(hasWait && { waitMs }),
             onAsked: (posted) => {
-              if ('to' in request) {
+              if ('to' in request && !parent) {
                 waysOn = () => printWaysOn(call, agent, { to: request.to, id: posted.id, as: options.as });
                 beforeInterrupt(waysOn);
               }
@@ -71,7 +84,11 @@ export const define: Define = (command, frame) => {
               ),
             onAway: (what) =>
               out.remark(what ? AWAY[agent.whyCutOff === REFUSED ? 'refused' : what] : '• the mesh is back'),
-          });
+          };
+          const asking =
+            parent && 'to' in request
+              ? askChild(agent, parent, request, how)
+              : agent.ask(request, { ...how, ...(from && { from }) });
           return asking.catch(async (error: unknown) => {
             if (error instanceof Plane3Error && error.is('ask.timeout')) await waysOn?.();
             if (!(isOnlyWaiting && error instanceof Plane3Error && error.is('post.malformed'))) throw error;
