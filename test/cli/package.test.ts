@@ -27,6 +27,9 @@ const oldest = engines.node.replace('>=', '');
 /** The project's own XState, which is newer than the one in our lock file. */
 const NEWER_XSTATE = '5.33.4';
 
+/** The project's own OpenTelemetry. A later API that plane3 brought along would not see its SDK. */
+const TRACING = ['@opentelemetry/api@1.9.0', '@opentelemetry/sdk-trace-node@2.12.2'];
+
 const folder = mkdtempSync(join(tmpdir(), 'plane3-package-'));
 const installed = join(folder, 'node_modules', 'plane3');
 let node: string;
@@ -60,7 +63,7 @@ beforeAll(() => {
   const path = (process.env.PATH ?? '').split(delimiter).filter((each) => !each.startsWith(home));
   execFileSync(
     'npm',
-    ['install', '--prefer-offline', '--no-audit', `git+file://${repository}`, `xstate@${NEWER_XSTATE}`],
+    ['install', '--prefer-offline', '--no-audit', `git+file://${repository}`, `xstate@${NEWER_XSTATE}`, ...TRACING],
     {
       cwd: folder,
       env: { ...process.env, PATH: [dirname(node), ...path].join(delimiter) },
@@ -113,6 +116,23 @@ it.each([oldest, '24'])('the installed package runs the README’s first command
   const ran = spawnSync('sh', ['-ec', script], { cwd: ws.root, env, encoding: 'utf8' });
   expect(ran.status, ran.stderr).toBe(0);
   expect(ran.stdout).toMatch(new RegExp(`^${version}\\n[^]*alice.*hello`));
+});
+
+it('a project with version 1.9 of the OpenTelemetry API gets spans', () => {
+  const program = `
+    import { InMemorySpanExporter, NodeTracerProvider, SimpleSpanProcessor } from '@opentelemetry/sdk-trace-node';
+    import { startMesh } from 'plane3/testing';
+    const exporter = new InMemorySpanExporter();
+    new NodeTracerProvider({ spanProcessors: [new SimpleSpanProcessor(exporter)] }).register();
+    const mesh = await startMesh();
+    try {
+      await (await mesh.agent('ann', { post: ['team.log'] })).post({ channel: 'team.log', text: 'hello' });
+    } finally {
+      await mesh.stop();
+    }
+    console.log(exporter.getFinishedSpans().map(({ name }) => name).join());`;
+  writeFileSync(join(folder, 'traced.mjs'), program);
+  expect(execFileSync(node, ['traced.mjs'], { cwd: folder, encoding: 'utf8' })).toBe('send team.log\n');
 });
 
 it('the installed package runs a mesh with the example manager and the example agent', async () => {

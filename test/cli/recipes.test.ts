@@ -13,6 +13,8 @@ const mesh = new RunningMesh();
 const { root } = mesh.ws;
 const [intro, ...recipes] = readFileSync('docs/recipes.md', 'utf8')
   .split(/^## /m)
+  // The recipe that is a program has a test of its own.
+  .filter((section) => !section.includes('```js'))
   .map((section) => {
     const block = (kind: string) => new RegExp(`^\`\`\`${kind}\n(.*?)^\`\`\``, 'ms').exec(section)?.[1];
     return { title: section.split('\n')[0], script: block('sh'), prints: block('text') };
