@@ -14,6 +14,7 @@ import {
 import { join, resolve } from 'node:path';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { withFileLock } from '../../src/services/local/file-lock.ts';
+import { linkNotes } from '../../src/services/local/link-notes.ts';
 import { freeNodePorts } from '../../src/torture/brokers.ts';
 import { scriptOf } from '../deploy/units.ts';
 import { until } from '../support/until.ts';
@@ -23,6 +24,7 @@ import { Container, childrenOf, quoted } from './container.ts';
 const ENTRYPOINT = `exec ${resolve('deploy/entrypoint.sh')} --port 0`;
 const UP = 'the mesh of space main is up';
 const FILE_LOCK = new URL('../../src/services/local/file-lock.ts', import.meta.url).href;
+const LINK_NOTES = new URL('../../src/services/local/link-notes.ts', import.meta.url).href;
 
 let ws: Workstation;
 const create = () => {
@@ -208,6 +210,20 @@ describe('a workspace of its own', () => {
     await Container.killAll();
     await until(() => withFileLock({ path, work: async () => true, waitMs: 0 }), 'the lock has outlived its holder');
     expect(readdirSync(ws.file('auth'))).toEqual([]);
+  });
+
+  it('the note of a provider link in another container counts as running until that link is killed', async () => {
+    const workspace = { root: ws.root, space: 'main' };
+    const state = { node: 'n1', provider: 'p', connected: true, refused: [], waiting: [] };
+    const program = `const { ownLinkNote } = await import('${LINK_NOTES}');
+      ownLinkNote(${JSON.stringify(workspace)}).write(${JSON.stringify(state)});
+      console.log('noted');
+      setTimeout(() => {}, 600_000);`;
+    const link = container('link', `exec ${quoted([process.execPath, '--input-type=module', '-e', program])}`);
+    await link.said('noted\n');
+    expect(linkNotes(workspace)).toMatchObject([{ isRunning: true }]);
+    await link.signal('SIGKILL');
+    expect(linkNotes(workspace)).toMatchObject([{ isRunning: false }]);
   });
 
   it('containers that take turns with a lock lose no update', async () => {

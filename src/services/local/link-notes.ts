@@ -1,8 +1,12 @@
-/** What each provider link of a workspace notes of its state for `cotal doctor`: a file in `links/` of the space's folder. */
-import { rmSync } from 'node:fs';
+/**
+ * What each provider link of a workspace notes of its state for `cotal doctor`: a file in `links/` of the space's folder.
+ * A running link also holds a kernel lock beside its note, because its pid means nothing in another container.
+ */
+import { closeSync, rmSync } from 'node:fs';
 import { z } from 'zod';
 import { isSame } from '../../domain/launcher/process-record.ts';
 import { namesIn, readJsonFile, SECRET_FILE, SECRET_FOLDER, writeAtomic } from './files.ts';
+import { type KernelLock, lockState, takeLock } from './kernel-lock.ts';
 import { inspectProcess, startOf } from './processes.ts';
 import { spaceFile } from './workspace.ts';
 
@@ -22,6 +26,12 @@ const noteSchema = stateSchema.extend({ version: z.literal(1), pid: z.int(), sta
 export type NotedState = z.infer<typeof stateSchema>;
 export type LinkNote = NotedState & { readonly path: string; readonly isRunning: boolean };
 
+const lockOf = (path: string): string => `${path}.lock`;
+
+function removeNote(path: string): void {
+  for (const file of [path, lockOf(path)]) rmSync(file, { force: true });
+}
+
 /** @throws Plane3Error `file.unreadable` */
 export const linkNotes = (workspace: Workspace): LinkNote[] =>
   namesIn(spaceFile(workspace, 'links'))
@@ -29,7 +39,9 @@ export const linkNotes = (workspace: Workspace): LinkNote[] =>
     .flatMap((name) => {
       const path = spaceFile(workspace, `links/${name}`);
       const note = readJsonFile(path, noteSchema);
-      return note === undefined ? [] : { ...note, path, isRunning: isSame(note, inspectProcess(note.pid)) };
+      if (note === undefined) return [];
+      const isRunning = isSame(note, inspectProcess(note.pid)) || lockState(lockOf(path)).kind === 'held';
+      return { ...note, path, isRunning };
     });
 
 /** The note of this process. It takes the place of those that dead links of the same node and provider have left. */
@@ -37,17 +49,23 @@ export function ownLinkNote(workspace: Workspace): { write(state: NotedState): v
   const { pid } = process;
   const path = spaceFile(workspace, `links/${pid}-${Date.now()}.json`);
   let written: string | undefined;
+  let lock: KernelLock | undefined;
   return {
     write(state) {
       const text = JSON.stringify({ version: 1, pid, start: startOf(pid), ...state });
       if (text === written) return;
       writeAtomic(path, text, SECRET_FILE, SECRET_FOLDER);
+      lock ??= takeLock(lockOf(path));
       const earlier = written === undefined ? linkNotes(workspace) : [];
       written = text;
       for (const { node, provider, isRunning, path: theirs } of earlier) {
-        if (!isRunning && node === state.node && provider === state.provider) rmSync(theirs, { force: true });
+        if (!isRunning && node === state.node && provider === state.provider) removeNote(theirs);
       }
     },
-    remove: () => rmSync(path, { force: true }),
+    remove() {
+      removeNote(path);
+      if (lock?.kind === 'taken') closeSync(lock.descriptor);
+      lock = undefined;
+    },
   };
 }

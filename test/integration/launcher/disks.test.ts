@@ -19,8 +19,10 @@ it('a lock file can be taken on a full disk', () => {
   execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=4k', 'tmpfs', folder]);
   try {
     writeFileSync(join(folder, 'filler'), Buffer.alloc(4096));
-    expect(reserve(join(folder, 'lock')).kind).toBe('taken');
+    const reservation = reserve(join(folder, 'lock'));
+    expect(reservation.kind).toBe('taken');
     expect(holderNow(join(folder, 'lock'))).toBe(process.pid);
+    reservation.release();
   } finally {
     execFileSync('umount', [folder]);
   }
