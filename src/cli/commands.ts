@@ -123,7 +123,11 @@ const agents: readonly CommandEntry[] = [
 const posts: readonly CommandEntry[] = [
   { name: 'post', summary: 'post to a channel', load: () => import('./posts/post.ts') },
   { name: 'ask', summary: 'post a question and print the first reply', load: () => import('./posts/ask.ts') },
-  { name: 'job', summary: 'show the state of a direct post, or cancel it', load: () => import('./posts/job.ts') },
+  {
+    name: 'job',
+    summary: 'show a job with its child jobs, and cancel or retry it',
+    load: () => import('./posts/job.ts'),
+  },
   {
     name: 'inbox',
     summary: 'print the pending posts of an agent and confirm them',

@@ -1,18 +1,23 @@
-/** `cotal job`: says what has become of a direct post, or takes it back. */
+/** `cotal job`: says what has become of a direct post and its child jobs, takes it back, or retries it. */
+import { Option } from 'commander';
 import type { Agent, Cancelled, Job } from '../../client/client.ts';
 import { jobText } from '../../domain/client/job.ts';
+import { bottomUp } from '../../domain/client/job-tree.ts';
 import { idInRun } from '../../domain/client/reply.ts';
-import { agentNamed } from '../../domain/client/thread.ts';
+import { agentNamed, isNamed, nameOf } from '../../domain/client/thread.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { idText } from '../../domain/terminal-text.ts';
-import { asAgent, warningsBesidesDaemon } from '../shared/as-agent.ts';
+import { asAgent, isAgentFile, warningsBesidesDaemon } from '../shared/as-agent.ts';
+import type { ExitCode } from '../shared/failure.ts';
 import { nonEmpty } from '../shared/flags.ts';
 import { type Call, type Define, examples } from '../shared/frame.ts';
+import { findTrees, printTree, retryTrees } from './job-tree.ts';
 
 interface Options {
-  readonly to: string;
+  readonly to?: string;
   readonly as?: string;
   readonly cancel?: true;
+  readonly retry?: true;
 }
 
 type Shown = Job & Partial<Cancelled>;
@@ -20,7 +25,9 @@ type Shown = Job & Partial<Cancelled>;
 const STATES = `
 A job is queued, running, parked, answered, done (without a reply), or gone. The
 exit code is 1 if that is unknown, or if --cancel finds nothing to take back.
-After a cancel, a run ends within seconds and a waiting "cotal ask" exits 69.`;
+After a cancel, a run ends within seconds, as do those of its child jobs, and a
+waiting "cotal ask" exits 69. Without --to, all jobs with this id are shown with
+their child jobs; the exit code is 1 too if there is none, or none to retry.`;
 
 const UNUSABLE = ['agent.no-credential', 'credential.refused', 'direct.off', 'rail.not-readable'];
 
@@ -33,59 +40,99 @@ function jobId(typed: string, sender: string | undefined): string {
 export const define: Define = (command, frame) => {
   command
     .argument('<id>', 'the id of the direct post', nonEmpty('the id'))
-    .requiredOption('--to <name>', 'the agent that it was sent to', agentNamed)
+    .option('--to <name>', 'the agent that it was sent to; shows this job alone', agentNamed)
     .option('--as <name>', 'the agent that sent it (default: any of this workspace)')
     .option('--cancel', 'take it back, if it is queued, running or parked')
+    .addOption(new Option('--retry', 'retry its parked jobs, from the bottom up').conflicts('cancel'))
     .action(
-      frame.action<[id: string, options: Options]>(async (call, typed, { to, as, cancel }) => {
+      frame.action<[id: string, options: Options]>((call, typed, options) => {
+        const { to, as, retry } = options;
         const id = jobId(typed, as);
-        const journal = warningsBesidesDaemon(call.out);
-        const unknown = (why: Job['why'] = 'sender'): Job => ({ id, to, seq: null, state: 'unknown', why });
-        /** The user has not chosen the agents that the search acts as, so one that cannot be used is no error. */
-        const orUnknown = (error: unknown): Job => {
-          if (as !== undefined || !(error instanceof Plane3Error)) throw error;
-          if (error.is('rail.silent') && !cancel) return unknown('daemon');
-          const code = error.is('rail.refused') ? error.facts.code : error.code;
-          if (UNUSABLE.includes(code)) return unknown();
-          throw error;
-        };
-        const search = async (agent: Agent) => (await agent.sendersOf(id)) ?? unknown();
-        const senders: { principal: string; uid?: string }[] | Job =
-          as === undefined ? await asAgent(call, to, search, { journal }).catch(orUnknown) : [{ principal: as }];
-        if (!Array.isArray(senders) || senders.length === 0) {
-          const job: Job = Array.isArray(senders) ? { id, to, seq: null, state: 'gone', why: 'removed' } : senders;
-          print(call, null, job, cancel);
-          return cancel || job.state === 'unknown' ? 1 : 0;
-        }
-        if (cancel && senders.length > 1) {
-          const reason = `${senders.map(({ principal }) => principal).join(' and ')} have each sent a job with this id; --as says whose is meant`;
-          throw new Plane3Error('cli.usage', { reason, command: 'cotal job' });
-        }
-        let isWell = true;
-        for (const { principal, uid } of senders) {
-          const work = async (agent: Agent): Promise<[string, Shown]> => [
-            agent.principal,
-            (uid ?? agent.member.uid) !== agent.member.uid
-              ? unknown()
-              : await (cancel ? agent.cancel({ to, id }) : agent.job({ to, id })),
-          ];
-          const [from, job] = await asAgent(call, principal, work, { journal }).catch(
-            (error: unknown): [string, Shown] => [principal, orUnknown(error)],
-          );
-          print(call, from, job, cancel);
-          isWell &&= cancel ? job.cancelled === true || job.why === 'cancelled' : job.state !== 'unknown';
-        }
-        return isWell ? 0 : 1;
+        return to === undefined || retry ? asOperator(call, id, options) : asSender(call, id, { ...options, to });
       }),
     );
   command.addHelpText('after', STATES);
   examples(
     command,
+    'cotal job review-17',
+    'cotal job review-17 --retry',
     'cotal job review-17 --to bob --as alice',
     'cotal job review-17 --to bob --as alice --cancel',
     'cotal job review-17 --to bob --json',
   );
 };
+
+/** Searches all jobs of the workspace. */
+async function asOperator(call: Call, id: string, { to, as, cancel, retry }: Options): Promise<ExitCode> {
+  const { out } = call;
+  const refuse = (reason: string): Error => new Plane3Error('cli.usage', { reason, command: 'cotal job' });
+  if (as !== undefined && isAgentFile(as)) {
+    throw refuse("an agent's file shows only its own job: give --to, and no --retry");
+  }
+  const sender = as === undefined ? undefined : agentNamed(as);
+  const trees = (await findTrees(call, id)).filter(
+    (job) => isNamed(job.from, sender ?? job.from) && nameOf(job.to) === nameOf(to ?? job.to),
+  );
+  const [first] = trees;
+  if (first === undefined) {
+    out.remark(`! no job with ${idText(id)} is pending, parked or in the history of direct posts`);
+    return 1;
+  }
+  if (!cancel && !retry) {
+    for (const tree of trees) printTree(out, tree);
+    return trees.some(({ state }) => state === 'unknown') ? 1 : 0;
+  }
+  const meant = trees.filter((tree) => cancel || bottomUp([tree]).some(({ state }) => state === 'parked'));
+  const names = new Set(meant.map((job) => (cancel ? `of ${job.from} to ${nameOf(job.to)}` : `of ${job.from}`)));
+  if (names.size > 1)
+    throw refuse(`there are jobs with this id ${[...names].join(' and ')}; --as and --to say which is meant`);
+  if (cancel) return asSender(call, id, { to: nameOf(first.to), as: first.from, cancel });
+  if (await retryTrees(call, meant)) return 0;
+  out.remark('! none of its jobs is parked');
+  return 1;
+}
+
+/** Looks at one job with the credential of its sender. */
+async function asSender(call: Call, id: string, { to, as, cancel }: Options & { to: string }): Promise<ExitCode> {
+  const journal = warningsBesidesDaemon(call.out);
+  const unknown = (why: Job['why'] = 'sender'): Job => ({ id, to, seq: null, state: 'unknown', why });
+  /** The user has not chosen the agents that the search acts as, so one that cannot be used is no error. */
+  const orUnknown = (error: unknown): Job => {
+    if (as !== undefined || !(error instanceof Plane3Error)) throw error;
+    if (error.is('rail.silent') && !cancel) return unknown('daemon');
+    const code = error.is('rail.refused') ? error.facts.code : error.code;
+    if (UNUSABLE.includes(code)) return unknown();
+    throw error;
+  };
+  const search = async (agent: Agent) => (await agent.sendersOf(id)) ?? unknown();
+  const senders: { principal: string; uid?: string }[] | Job =
+    as === undefined ? await asAgent(call, to, search, { journal }).catch(orUnknown) : [{ principal: as }];
+  if (!Array.isArray(senders) || senders.length === 0) {
+    const job: Job = Array.isArray(senders) ? { id, to, seq: null, state: 'gone', why: 'removed' } : senders;
+    print(call, null, job, cancel);
+    return cancel || job.state === 'unknown' ? 1 : 0;
+  }
+  if (cancel && senders.length > 1) {
+    const reason = `${senders.map(({ principal }) => principal).join(' and ')} have each sent a job with this id; --as says whose is meant`;
+    throw new Plane3Error('cli.usage', { reason, command: 'cotal job' });
+  }
+  let isWell = true;
+  for (const { principal, uid } of senders) {
+    const work = async (agent: Agent): Promise<[string, Shown]> => [
+      agent.principal,
+      (uid ?? agent.member.uid) !== agent.member.uid
+        ? unknown()
+        : await (cancel ? agent.cancel({ to, id }) : agent.job({ to, id })),
+    ];
+    const [from, job] = await asAgent(call, principal, work, { journal }).catch((error: unknown): [string, Shown] => [
+      principal,
+      orUnknown(error),
+    ]);
+    print(call, from, job, cancel);
+    isWell &&= cancel ? job.cancelled === true || job.why === 'cancelled' : job.state !== 'unknown';
+  }
+  return isWell ? 0 : 1;
+}
 
 function print({ out }: Call, from: string | null, job: Shown, cancel?: true): void {
   const what = `${idText(job.id)}${from === null ? '' : ` of ${from}`} to ${job.to}`;

@@ -22,6 +22,9 @@ const TIMEOUT_MS = 10_000;
 /** The option with which a command's posts carry the trace context of its variables. */
 export const inheritedTrace = (): Partial<AgentOptions> => ({ tracing: passingOn(traceInVariables(process.env)) });
 
+/** Whether the value of `--as` is the path of an exported file, and not the name of an agent. */
+export const isAgentFile = (name: string): boolean => name.includes('/') || (name.includes('.') && existsSync(name));
+
 /** Connects as the agent, runs `work`, and disconnects. */
 export async function asAgent<T>(
   call: Call,
@@ -44,7 +47,7 @@ async function connectAs(
   more: Partial<AgentOptions> = {},
 ): Promise<{ agent: Agent; workspace: Workspace }> {
   const usual = { journal: warningsOf(call.out), timeoutMs: TIMEOUT_MS, tracing: passingOn(undefined), ...more };
-  if (name.includes('/') || (name.includes('.') && existsSync(name))) {
+  if (isAgentFile(name)) {
     const agent = await connectAgent({ creds: () => exported(name), ...usual });
     return { agent, workspace: { root: join(cotalHome(), 'exported'), space: agent.space } };
   }

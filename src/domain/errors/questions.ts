@@ -19,6 +19,11 @@ export const questionErrors = defineErrors({
     template: 'a job is named by its recipient ("to") and an id that is not empty',
     help: 'Nothing was changed. Give the id that the post or the question has.',
   },
+  'job.no-tree': {
+    kind: 'retry',
+    template: 'cannot search for the job: {reason}',
+    help: 'Nothing was changed. "cotal doctor" checks the mesh; with --to, a job is looked up as its sender.',
+  },
   'child.circle': {
     kind: 'refuse',
     exit: 65,

@@ -406,6 +406,37 @@ export const adminOps = {
       stalled: z.array(stalledWorkerSchema).optional(),
     }),
   },
+  /**
+   * A page of the direct posts that have one of these ids, reply to it or are its children. `pending`: from what agents that
+   * take direct posts have pending or parked, in place of the history. All ids are as `shortId` makes them. Added by plane3.
+   */
+  findJobs: {
+    args: z.strictObject({
+      ids: several(z.string()),
+      after: sequenceSchema.optional(),
+      pending: z.boolean().optional(),
+    }),
+    data: z.object({
+      items: z.array(
+        z.object({
+          /** The principal that has the post pending or parked; in the history, the name of its recipient. */
+          to: z.string(),
+          seq: sequenceSchema,
+          /** Without its parts. */
+          msg: messageSchema,
+          record: postStateSchema,
+          /** Of a pending post: how many its agent has. */
+          backlog: z.int().optional(),
+          /** Of a parked post, as in `listParked`. */
+          key: sequenceSchema.optional(),
+          reason: z.string().optional(),
+          orphan: z.literal(true).optional(),
+        }),
+      ),
+      after: sequenceSchema,
+      more: z.boolean(),
+    }),
+  },
   /** What the readers of these agents have reported, in the same order. Added by plane3. */
   readersOf: {
     args: z.strictObject({ principals: z.array(principalSchema).max(OWED_MAX) }),

@@ -100,7 +100,7 @@ async function lookAtSent(
 }
 
 /** The state of a routed post that only the history has. */
-function withoutEntry({ index, shortfalls }: StatePorts, member: Member, seq: number): PostState {
+export function withoutEntry({ index, shortfalls }: StatePorts, member: Member, seq: number): PostState {
   const channel = directChannel(member.actor);
   const row = index.membership(channel, member);
   const isMissed = row && shortfalls.hasMissed({ channel, member, generation: row.generation }, seq, row.shortfall);

@@ -30,6 +30,7 @@ import { confirmPost, confirmReplies } from './confirm-posts.ts';
 import { directAddress, viewOf } from './direct.ts';
 import { readHistory } from './history.ts';
 import type { HistoryIndex } from './history-index.ts';
+import { findJobs } from './job-search.ts';
 import { checkJobs } from './orphans.ts';
 import { isParkedOrphan, listWithOrphans } from './parked-orphans.ts';
 import { askTwice, findSent, type StatePorts, sentStates, takeBack } from './post-states.ts';
@@ -313,6 +314,8 @@ export function deliveryHandlers(ports: RailPorts): Handlers {
       const row = { member: memberKey(member), ...owed, ...attendanceOf(ports, member, owed) };
       return { members: [{ ...row, ...(parked > 0 && { parked }) }], more: false };
     },
+
+    findJobs: ({ args }) => findJobs(treePorts, args),
 
     handOff: async ({ args: { principal } }) => {
       const lifecycle = await lifecycleOf(principal);

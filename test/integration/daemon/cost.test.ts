@@ -103,7 +103,10 @@ const table: Record<string, Row> = {
   'parked()': { call: ({ client }) => client.parked({ limit: 5 }) },
   'sendersOf()': { call: ({ client }) => client.sendersOf('reply9') },
   'job()': { call: ({ client }) => client.job({ to: 'dan', id: 'job299' }) },
-  'job() that is not pending': { call: ({ client }) => client.job({ to: 'dan', id: 'none' }), scans: HISTORY },
+  'job() that is not pending': {
+    call: ({ client }) => client.job({ to: 'dan', id: 'none' }),
+    scans: { ...HISTORY, once: true },
+  },
   'ask() again': { call: ({ client }) => client.ask({ to: 'bob', id: 'question9', text: '' }, { keepPending: true }) },
 
   // These change the store.

@@ -1,0 +1,105 @@
+/** Puts the posts that the daemon has found together into trees of jobs. All ids are as the daemon shortens them. */
+import type { DataOf } from '../wire/rail.ts';
+import { linkOf } from './child.ts';
+import { directChannel, isReply, markOf, recipientOf } from './direct.ts';
+import { type JobState, judgeJob } from './job.ts';
+import { nameOf } from './thread.ts';
+
+export type FoundPost = DataOf<'findJobs'>['items'][number];
+
+export interface TreeJob extends Omit<JobState, 'reply'>, Pick<FoundPost, 'to' | 'seq' | 'key' | 'reason' | 'orphan'> {
+  readonly id: string;
+  readonly from: string;
+  /** By its sender's clock. */
+  readonly ageMs: number;
+  /** Of a queued job: how many posts its agent has pending. */
+  readonly backlog?: number;
+  /** Of a child: the id of the job at the top of its tree. */
+  readonly request?: string;
+  readonly children: TreeJob[];
+}
+
+/** Names the job of one agent. A post on an ordinary channel is a job for each member. */
+const jobKey = (agent: string, { channel, seq, id }: { channel: string; seq: number; id: string }): string =>
+  JSON.stringify([nameOf(agent), channel, seq, id]);
+
+const keyOf = ({ to, seq, msg }: FoundPost): string => jobKey(to, { ...msg, seq });
+
+function parentKeyOf({ msg }: FoundPost): string | undefined {
+  const link = linkOf(msg);
+  return link && jobKey(msg.from.id, link);
+}
+
+/** An agent that merely reads another's channel has no job there. */
+export function isJob({ to, msg }: FoundPost): boolean {
+  if (isReply(msg)) return false;
+  return recipientOf(msg.channel) === undefined || (msg.channel === directChannel(to) && markOf(msg) !== undefined);
+}
+
+function groupedBy(posts: Iterable<FoundPost>, key: (post: FoundPost) => string | undefined) {
+  const groups = new Map<string | undefined, FoundPost[]>();
+  for (const post of posts) {
+    const group = groups.get(key(post)) ?? [];
+    group.push(post);
+    groups.set(key(post), group);
+  }
+  return groups;
+}
+
+export class JobTrees {
+  readonly #posts = new Map<string, FoundPost>();
+
+  /**
+   * Adds the results of one search. A reader replies before it confirms, so the record has to be read before the history.
+   * What the record says counts more, and a post that is being parked or retried counts as pending.
+   */
+  add({ record, history }: { record: readonly FoundPost[]; history: readonly FoundPost[] }): void {
+    const isParked = (post: FoundPost): boolean => post.record.state === 'parked';
+    const inOrder = [...history, ...record.filter(isParked), ...record.filter((post) => !isParked(post))];
+    for (const post of inOrder) this.#posts.set(keyOf(post), post);
+  }
+
+  /**
+   * The trees of the jobs with this id. If such a job itself was not found, as after a purge, its children stand for it.
+   * @param now When the record was read.
+   */
+  of(id: string, now: number): TreeJob[] {
+    const posts = [...this.#posts.values()].sort((a, b) => a.seq - b.seq);
+    const jobs = posts.filter(isJob);
+    const children = groupedBy(jobs, parentKeyOf);
+    const replies = groupedBy(posts, ({ msg }) => msg.replyTo);
+    // Forged links may form a circle.
+    const shown = new Set<FoundPost>();
+    const treesOf = (tops: readonly FoundPost[]): TreeJob[] =>
+      tops.flatMap((job) => {
+        if (shown.has(job)) return [];
+        shown.add(job);
+        const below = treesOf(children.get(keyOf(job)) ?? []);
+        return { ...describe(job, replies.get(job.msg.id) ?? [], now), children: below };
+      });
+    const named = treesOf(jobs.filter(({ msg }) => msg.id === id));
+    return [...named, ...treesOf(jobs.filter(({ msg }) => linkOf(msg)?.id === id))];
+  }
+}
+
+function describe(job: FoundPost, thread: readonly FoundPost[], now: number): Omit<TreeJob, 'children'> {
+  const { to, seq, msg, record, key, reason, orphan, backlog } = job;
+  const from = msg.from.id;
+  const later = thread.filter((post) => post.seq > seq && post.msg.channel === directChannel(from));
+  const posts = later.map((post) => post.msg);
+  const replies = posts.filter((post) => nameOf(post.from.id) === nameOf(to));
+  const isCancelled = posts.some((post) => post.from.id === from && markOf(post)?.cancelled === seq);
+  const { reply: _, ...state } = judgeJob({ record, replies, isCancelled, isCut: false }, now);
+  const request = linkOf(msg)?.request;
+  return {
+    ...{ id: msg.id, from, to, seq, ...state, ageMs: Math.max(0, now - msg.ts) },
+    ...(state.state === 'queued' && backlog !== undefined && { backlog }),
+    ...(state.state === 'parked' && { key, reason }),
+    ...(orphan && { orphan }),
+    ...(request !== undefined && { request }),
+  };
+}
+
+/** Each job comes after all jobs below it. */
+export const bottomUp = (trees: readonly TreeJob[]): TreeJob[] =>
+  trees.flatMap((job) => [...bottomUp(job.children), job]);

@@ -1,0 +1,131 @@
+/**
+ * Answers `findJobs`: the posts that have one of some ids, reply to it or are its children, among all direct posts of the
+ * history, or among what agents that take direct posts have pending or parked. An answer has no content of any post.
+ */
+import { linkOf } from '../../domain/client/child.ts';
+import { DIRECT_CHANNELS, directChannel, markOf, recipientOf } from '../../domain/client/direct.ts';
+import { type Member, principalOf, readMember } from '../../domain/names.ts';
+import { type Message, messageSchema, readJson, shaped } from '../../domain/wire/message.ts';
+import { type ArgsOf, type DataOf, type PostState, REPLY_FRAME } from '../../domain/wire/rail.ts';
+import type { StoredPost } from '../ports.ts';
+import { type OwedPorts, owedTo } from '../reader/owed-answers.ts';
+import type { Found } from '../reader/record.ts';
+import { shortId } from '../short-id.ts';
+import { printOf } from '../writer/cancelled-posts.ts';
+import type { HistoryIndex } from './history-index.ts';
+import { areOrphans, type OrphanPorts } from './orphans.ts';
+import { type StatePorts, withoutEntry } from './post-states.ts';
+import { reportedRun } from './reported-runs.ts';
+import { briefly } from './short-waits.ts';
+
+type Ports = StatePorts & OrphanPorts & OwedPorts & { readonly history: HistoryIndex; maxPayload(): number };
+type Page = DataOf<'findJobs'>;
+type Item = Page['items'][number];
+
+/** Each takes a request. */
+const PENDING_PAGE = 256;
+
+const namesAny = (ids: ReadonlySet<string>, ...named: (string | undefined)[]): boolean =>
+  named.some((id) => id !== undefined && ids.has(id));
+
+/** The post without its content, and with short ids. */
+function outlineOf(message: Message): Message {
+  const { id, ts, space, from, channel, replyTo } = message;
+  const mark = markOf(message);
+  return {
+    ...{ id: shortId(id), ts, space, from: { id: from.id, name: '' }, channel, parts: [] },
+    ...(replyTo && { replyTo: shortId(replyTo) }),
+    direct: mark && { ...mark, uid: shortId(mark.uid) },
+    parent: linkOf(message),
+  };
+}
+
+/** As many of the items as fit into an answer. Each is given with its place in the stream that was read. */
+function pageOf(ports: Ports, items: readonly [at: number, Item][], end: Omit<Page, 'items'>): Page {
+  const page: Page = { items: [], after: 0, more: true };
+  let free = ports.maxPayload() - REPLY_FRAME;
+  for (const [at, item] of items) {
+    free -= Buffer.byteLength(JSON.stringify(item)) + 1;
+    if (free < 0 && page.items.length > 0) return page;
+    page.items.push(item);
+    page.after = at;
+  }
+  return { ...page, ...end };
+}
+
+export function findJobs(ports: Ports, { ids, after = 0, pending }: ArgsOf<'findJobs'>): Promise<Page | 'silent'> {
+  return (pending ? findInRecord : findInHistory)(ports, new Set(ids), after);
+}
+
+async function findInHistory(ports: Ports, ids: ReadonlySet<string>, after: number): Promise<Page | 'silent'> {
+  const found = await ports.history.search({ channel: DIRECT_CHANNELS, floor: 0 }, [...ids], after);
+  if (found === 'silent') return found;
+  const items = found.posts.flatMap(({ stored, message }): [number, Item][] => {
+    const [to, msg] = [recipientOf(message.channel), outlineOf(message)];
+    if (to === undefined || !namesAny(ids, msg.id, msg.replyTo, linkOf(msg)?.id)) return [];
+    return [[stored.seq, { to, seq: stored.seq, msg, record: stateInHistory(ports, stored, message) }]];
+  });
+  return pageOf(ports, items, { after: found.upTo, more: found.more });
+}
+
+/** The state of a direct post, unless the record has it. */
+function stateInHistory(ports: Ports, stored: StoredPost, message: Message): PostState {
+  if (ports.cancelled.isFinal(printOf(stored))) return { state: 'gone', why: 'cancelled' };
+  const { targets } = ports.index.route(message, message.from.id, stored.seq);
+  const recipient = targets.find(({ member }) => directChannel(member.actor) === message.channel)?.member;
+  if (recipient === undefined) return { state: 'gone', why: 'recipient' };
+  return ports.isRouted(stored.seq) ? withoutEntry(ports, recipient, stored.seq) : { state: 'pending' };
+}
+
+async function findInRecord(ports: Ports, ids: ReadonlySet<string>, after: number): Promise<Page | 'silent'> {
+  const owed = await ports.entries.counts({});
+  if (owed.kind === 'silent') return 'silent';
+  const members = [...new Set([...owed.counts.keys(), ...(owed.parked?.keys() ?? [])])]
+    .flatMap((key) => readMember(key) ?? [])
+    .filter((member) => Object(ports.index.acl(member)).direct);
+  const found: { member: Member; post: Found }[] = [];
+  for (const member of members) {
+    const isWanted = ({ id, replyTo, parent, at }: Omit<Found, 'state'>): boolean =>
+      at > after && namesAny(ids, id, replyTo, parent?.id);
+    const posts = await ports.record.find({ member, channel: undefined, ids: [...ids] }, isWanted);
+    if (posts === 'silent') return posts;
+    if (posts === 'unknown') return briefly(ports.record.listed()).then(() => ({ items: [], after, more: true }));
+    found.push(...posts.map((post) => ({ member, post })));
+  }
+  const first = found.sort((a, b) => a.post.at - b.post.at).slice(0, PENDING_PAGE);
+  const items = await describe(ports, first);
+  if (items === 'silent') return items;
+  return pageOf(ports, items, { after: first.at(-1)?.post.at ?? after, more: first.length < found.length });
+}
+
+async function describe(
+  ports: Ports,
+  found: readonly { member: Member; post: Found }[],
+): Promise<[number, Item][] | 'silent'> {
+  const orphans = await areOrphans(
+    ports,
+    found.map(({ member, post: { channel, seq, id } }) => ({ member, channel, seq, id })),
+  );
+  if (orphans === 'silent') return orphans;
+  const backlogs = new Map<Member, Awaited<ReturnType<typeof owedTo>>>();
+  const items: [number, Item][] = [];
+  for (const [position, { member, post }] of found.entries()) {
+    const backlog = backlogs.get(member) ?? (await owedTo(ports, member));
+    const data = await ports.record.read(member, post);
+    if (backlog === 'silent' || data === 'silent') return 'silent';
+    backlogs.set(member, backlog);
+    const message = data && shaped(messageSchema, readJson(data));
+    if (message === undefined) continue;
+    const { at, seq, channel, state, delivered, exitCode, whyParked } = post;
+    const to = principalOf(member);
+    const item = { to, seq, msg: outlineOf(message), ...(orphans[position] && { orphan: true as const }) };
+    if (state === 'parked') {
+      items.push([at, { ...item, record: { state, exitCode }, key: at, reason: whyParked }]);
+    } else {
+      const run = reportedRun(ports, { principal: to, channel, seq }, true);
+      const record = { state, delivered, readers: ports.reports.readerCount(to), ...run };
+      items.push([at, { ...item, record, backlog: backlog.pending }]);
+    }
+  }
+  return items;
+}
