@@ -3,6 +3,7 @@ import { createHash } from 'node:crypto';
 import type { Surfaced } from '../client/client.ts';
 import { parentOf } from '../client/working/parent.ts';
 import { hopsOf } from '../domain/client/reply.ts';
+import { traceOf } from '../domain/client/trace.ts';
 import type { Member } from '../domain/names.ts';
 
 export const INPUTS = ['text', 'json'] as const;
@@ -51,6 +52,8 @@ export const variablesOf = (
   COTAL_HOPS: String(hopsOf(message)),
   COTAL_MAX_HOPS: String(maxHops),
   COTAL_ATTEMPT: String(attempt),
+  TRACEPARENT: traceOf(message)?.traceparent ?? '',
+  TRACESTATE: traceOf(message)?.tracestate ?? '',
 });
 
 /** What `cotal ask --child` needs of the job. */

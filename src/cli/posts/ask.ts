@@ -5,7 +5,7 @@ import { type Agent, type ChildOptions, Plane3Error, type Posted, textOf } from 
 import { agentNamed } from '../../domain/client/thread.ts';
 import { terminalLine, terminalText } from '../../domain/terminal-text.ts';
 import { postWarnings } from '../../notices/post-warnings.ts';
-import { asAgent, warningsBesidesDaemon } from '../shared/as-agent.ts';
+import { asAgent, inheritedTrace, warningsBesidesDaemon } from '../shared/as-agent.ts';
 import { duration } from '../shared/flags.ts';
 import { type Define, examples } from '../shared/frame.ts';
 import type { Output } from '../shared/output.ts';
@@ -96,7 +96,10 @@ export const define: Define = (command, frame) => {
             throw new Plane3Error('cli.usage', { reason, command: 'cotal ask' });
           });
         };
-        const reply = await asAgent(call, options.as, ask, { journal: warningsBesidesDaemon(out) });
+        const reply = await asAgent(call, options.as, ask, {
+          journal: warningsBesidesDaemon(out),
+          ...inheritedTrace(),
+        });
         out.remark(`• ${reply.from.id} answered`);
         const isText = reply.parts.every(({ kind }) => kind === 'text');
         if (!out.json && !isText) out.remark('! the reply has parts that are not text; --json shows them');
