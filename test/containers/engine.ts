@@ -36,7 +36,9 @@ export class Engine {
     const bind = (from, to, isReadOnly = false) =>
       `mount -o bind${isReadOnly ? ',ro' : ''} ${quoted([from, root + to])}`;
     const [uid, gid] = config.User.split(':');
-    const enter = ['unshare', `--root=${root}`, `--wd=${config.WorkingDir}`, `--setuid=${uid}`, `--setgid=${gid}`];
+    // A change of the user would otherwise clear the signal with which the container ends.
+    const user = ['setpriv', `--reuid=${uid}`, `--regid=${gid}`, '--clear-groups', '--pdeathsig=keep'];
+    const enter = ['unshare', `--root=${root}`, `--wd=${config.WorkingDir}`, ...user];
     if (!existsSync(`${root}/etc/hosts`)) writeFileSync(`${root}/etc/hosts`, '');
     const script = [
       'until ip link set eth0 up 2>/dev/null; do sleep 0.05; done',
