@@ -1,5 +1,5 @@
 /** The `cotal agent` commands for `plane3/manager`. Credentials are kept in the workspace. */
-import { accessSync, constants, mkdirSync } from 'node:fs';
+import { accessSync, constants } from 'node:fs';
 import { dirname } from 'node:path';
 import type { UserClaims } from '../domain/auth/claims.ts';
 import { newestKey } from '../domain/auth/revocations.ts';
@@ -13,6 +13,7 @@ import type { MeshKeys } from '../services/local/auth-store.ts';
 import { SECRET_FOLDER } from '../services/local/files.ts';
 import { managerIdentity } from '../services/local/manager-identity.ts';
 import { agentCredsPath, keepCreds, openCreds } from '../services/local/mint.ts';
+import { makeFolder } from '../services/local/ownership.ts';
 import { numberOfKey } from '../services/local/space-keys.ts';
 import { type Rotation, RotationNote } from '../services/local/unfinished.ts';
 import { grantAgent as changeGrant, type Granted, type GrantRequest } from './grant.ts';
@@ -73,7 +74,7 @@ export async function addAgent(
 
 /** @throws the system's error if a credential could not be written there. Call it before anything is changed. */
 function writable(credsPath: string): string {
-  mkdirSync(dirname(credsPath), { recursive: true, mode: SECRET_FOLDER });
+  makeFolder(dirname(credsPath), SECRET_FOLDER);
   accessSync(dirname(credsPath), constants.W_OK);
   return credsPath;
 }

@@ -1,8 +1,6 @@
 /** The process of a command, in a session of its own. It is over when the command exits, whoever holds its pipes. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { accessSync, constants, statSync } from 'node:fs';
-import { delimiter, resolve } from 'node:path';
 import type { Readable } from 'node:stream';
 import { setImmediate as nextTurn, setTimeout as pause } from 'node:timers/promises';
 import { isatty } from 'node:tty';
@@ -29,23 +27,6 @@ const STDERR_BYTES = 2_000;
 /** What the command wrote before its exit is read within one turn. Pipes that stay open are those of its children. */
 const PIPES_MS = 100;
 const HUNG_UP = Object.assign(new Error('the terminal is closed'), { code: 'EIO' });
-
-function isProgram(path: string): boolean {
-  try {
-    accessSync(path, constants.X_OK);
-    return statSync(path).isFile();
-  } catch {
-    return false;
-  }
-}
-
-/** @throws Plane3Error `work.command` unless the system would find a program of this name. */
-export function mustExist(name: string): void {
-  const isPath = name.includes('/');
-  const folders = isPath ? [''] : (process.env.PATH ?? '/usr/bin:/bin').split(delimiter);
-  if (folders.some((folder) => isProgram(resolve(folder, name)))) return;
-  throw new Plane3Error('work.command', { name, reason: isPath ? 'it is no executable file' : 'it is not on PATH' });
-}
 
 export class Subprocess {
   /** Rejects with `work.command` if the command could not be started. */

@@ -1,7 +1,7 @@
 /** A mesh and a worker as a container or a service manager runs them, as far as that needs no root. */
 import { X509Certificate } from 'node:crypto';
-import { cpSync, readFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { cpSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import { join, resolve } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { shownCertificate } from '../../src/services/nats/connection/shown-certificate.ts';
 import { until } from '../support/until.ts';
@@ -181,5 +181,31 @@ it('with COTAL_LOG_FORMAT=json, a worker’s outcomes and its command’s lines 
     expect(printed.filter((line) => !line.startsWith('x'))).toEqual(['first "line"', 'last']);
     expect(printed.filter((line) => line.startsWith('x')).join('')).toBe('x'.repeat(20_000));
     expect(records).toContainEqual(expect.objectContaining({ event: 'work.outcome', outcome: 'confirmed', level: 30 }));
+  }
+});
+
+it('a worker names an interpreter that cannot run its script, and takes no post', LONG, async () => {
+  await ok(['post', 'jobs', 'waiting', '--as', 'alice']);
+  writeFileSync(at('crlf'), '#!/bin/sh\r\ncat\r\n', { mode: 0o755 });
+  const work = ['work', '--root', ws.root, '--as', 'bob', '--max-deliveries', '1', '--limit', '1', '--'];
+  const refused = await ws.run([...work, at('crlf')]);
+  expect([refused.code, refused.stderr]).toEqual([1, expect.stringMatching(/interpreter "\/bin\/sh\\r".*CRLF/)]);
+  expect((await ok([...work, 'cat'])).stdout).toContain('waiting');
+});
+
+it('status and doctor say that the daemon is of another version than the command, and pass', LONG, async () => {
+  const upgraded = at('upgraded');
+  for (const name of ['src', 'package.json']) cpSync(name, join(upgraded, name), { recursive: true });
+  symlinkSync(resolve('node_modules'), join(upgraded, 'node_modules'));
+  const own = JSON.parse(readFileSync('package.json', 'utf8'));
+  writeFileSync(join(upgraded, 'package.json'), JSON.stringify({ ...own, version: '99.0.0' }));
+  for (const command of ['status', 'doctor']) {
+    const ran = await ws.shell(
+      `${process.execPath} --conditions=plane3-source ${upgraded}/src/cli/cotal.ts ${command}`,
+    );
+    expect(ran.code, ran.stdout + ran.stderr).toBe(0);
+    const warning = `.*\\n! it runs plane3 ${own.version}, but this command is 99.0.0`;
+    for (const part of ['delivery', 'manager']) expect(ran.stdout).toMatch(new RegExp(`${part}\\.lease${warning}`));
+    expect((await ok([command])).stdout).not.toContain('it runs plane3');
   }
 });

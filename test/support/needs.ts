@@ -69,3 +69,9 @@ export const containers: Need = {
     );
   },
 };
+
+export const otherUsers: Need = {
+  what: 'the right to change the user (root), with setpriv',
+  lack: () =>
+    spawnSync('setpriv', ['--reuid', '65534', 'true']).status === 0 ? undefined : '"setpriv --reuid 65534 true" failed',
+};

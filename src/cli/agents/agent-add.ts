@@ -1,10 +1,10 @@
 /** `cotal agent add`: adds an agent with its permissions, and writes its credential. */
-import { mkdirSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { withDirect } from '../../domain/client/direct.ts';
 import { parseToken } from '../../domain/names.ts';
 import { SECRET_FOLDER } from '../../services/local/files.ts';
 import { agentCredsPath } from '../../services/local/mint.ts';
+import { makeFolder } from '../../services/local/ownership.ts';
 import { askManager } from '../shared/ask-manager.ts';
 import { patterns } from '../shared/flags.ts';
 import { type Define, examples } from '../shared/frame.ts';
@@ -30,7 +30,7 @@ export const define: Define = (command, frame) => {
         const principal = principalNamed(name);
         const path = agentCredsPath(workspace, principal);
         // Create the directory first: if that fails, nothing was changed on the mesh.
-        mkdirSync(dirname(path), { recursive: true, mode: SECRET_FOLDER });
+        makeFolder(dirname(path), SECRET_FOLDER);
         const { lifecycleUid } = await askManager(workspace, 'provision', { name, read, post, direct });
         call.out.answer(
           { name, principal, lifecycleUid, read, post, direct, creds: path },

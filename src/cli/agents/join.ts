@@ -1,6 +1,7 @@
 /** `cotal join`: makes an agent a member of a channel, and reports whether the membership is durable or only live. */
 import type { Standing } from '../../client/client.ts';
 import { LIVE_CHANNEL } from '../../client/membership/plane-watch.ts';
+import { messageOf, Plane3Error } from '../../domain/errors/catalogue.ts';
 import { typedChannel } from '../../domain/names.ts';
 import { JoinedChannels } from '../../services/local/joined-channels.ts';
 import { asAgent } from '../shared/as-agent.ts';
@@ -16,7 +17,16 @@ export const define: Define = (command, frame) => {
       frame.action<[channel: string, options: { as: string }]>(async (call, channel, { as }) => {
         const { standing, member, open } = await asAgent(call, as, async (agent, workspace) => {
           const standing = await call.out.waiting(`joining ${channel}`, agent.join(channel));
-          await new JoinedChannels(workspace, agent.member).add(channel, { generation: standing.generation });
+          const joined = new JoinedChannels(workspace, agent.member);
+          await joined.add(channel, { generation: standing.generation }).catch((error: unknown) => {
+            if (!joined.isHomeless(error)) throw error;
+            if (standing.state === 'durable') return;
+            throw new Plane3Error('join.unremembered', {
+              channel,
+              why: standing.reason ?? standing.state,
+              reason: messageOf(error),
+            });
+          });
           return { standing, member: agent.principal, open: agent.open };
         });
         const { channel: _channel, ...rest } = standing;

@@ -6,6 +6,7 @@ import { createDaemon, type DaemonOptions, type Ended } from '../../main.ts';
 import { type AskedHttp, httpAddresses } from '../../services/local/http-addresses.ts';
 import { clearStopped, isStopped, logPath } from '../../services/local/process-record.ts';
 import { isStandby } from '../../services/local/saved-settings.ts';
+import { isReadOnly } from '../../services/local/workspace.ts';
 import type { ExitCode } from '../shared/failure.ts';
 import { portOf, urls } from '../shared/flags.ts';
 import { type Define, examples } from '../shared/frame.ts';
@@ -60,12 +61,13 @@ export const define: Define = (command, frame) => {
       const name = { root, what: 'delivery', space } as const;
       const { launched, server, creds, tls, standby } = options;
       const inspect = inspectPort(options.inspect);
-      const journal = journalOf('delivery', logPath(name));
-      if (launched === undefined) clearStopped(name);
-      else if (isStopped(name)) return 0;
+      const mayWrite = !isReadOnly(root);
+      const journal = journalOf('delivery', mayWrite ? logPath(name) : undefined);
+      if (launched !== undefined && isStopped(name)) return 0;
+      if (launched === undefined && mayWrite) clearStopped(name);
       // Elsewhere `cotal up` remembers it.
       const kept = isStandby(root) ? httpAddresses(name, { delivery: options.http }) : undefined;
-      kept?.remember();
+      if (mayWrite) kept?.remember();
       const http = options.http === 'off' ? undefined : (options.http ?? kept?.delivery);
       const watch = await watched({ ...name, journal, inspect, http, record: options.record });
       const end = async (asked: DaemonOptions): Promise<Ended> => {

@@ -8,6 +8,7 @@ import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import type { AskedSettings, MeshSettings } from '../../domain/launcher/mesh-settings.ts';
 import { type AdvertisedAddress, parseAdvertised, parseServers } from '../../domain/servers.ts';
 import { createUp, type UpReport } from '../../launcher/up.ts';
+import { refuseOtherOwner } from '../../services/local/broker-owner.ts';
 import { type AskedHttp, httpAddresses } from '../../services/local/http-addresses.ts';
 import { logPath } from '../../services/local/process-record.ts';
 import type { Journal } from '../../services/ports.ts';
@@ -51,6 +52,9 @@ function advertised(text: string, before: readonly AdvertisedAddress[] = []): Ad
   if (mistyped !== undefined) throw new Plane3Error('server.address', { input: mistyped.host });
   return [...before, ...addresses];
 }
+
+/** `bin/cotal` sets the variable when it stays as the init of a container. */
+const isOnlyProcess = (): boolean => process.ppid === 1 && process.env.COTAL_INIT === '1';
 
 export const define: Define = (command, frame) => {
   command
@@ -117,6 +121,11 @@ export const define: Define = (command, frame) => {
     frame.action(async (call, flags: UpFlags): Promise<ExitCode> => {
       const { root, space } = call.workspaceToCreate();
       const asked = settingsFromFlags(space, flags);
+      if (flags.detach && isOnlyProcess()) {
+        const reason = 'a container ends with its first process, so the mesh has to run without --detach';
+        throw new Plane3Error('cli.usage', { reason, command: 'cotal up' });
+      }
+      refuseOtherOwner(root);
       const port = inspectPort(flags.inspect);
       const askedHttp = { delivery: flags.http, manager: flags.managerHttp };
       const http = httpAddresses({ root, space }, askedHttp);

@@ -1,10 +1,10 @@
 /** `cotal mcp`: serves an agent's tools to an application that speaks MCP. */
 import type { WithAgent } from '../../mcp/connection.ts';
 import { JoinedChannels } from '../../services/local/joined-channels.ts';
+import { version } from '../../services/local/version.ts';
 import { asAgent } from '../shared/as-agent.ts';
 import { oneOf } from '../shared/flags.ts';
 import { type Define, examples } from '../shared/frame.ts';
-import { version } from '../shared/version.ts';
 import { establish } from './rejoin.ts';
 
 /** Applications end a call after a minute, of which `inbox` may wait 50 s. */

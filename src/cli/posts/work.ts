@@ -7,7 +7,7 @@ import { idText } from '../../domain/terminal-text.ts';
 import { JoinedChannels } from '../../services/local/joined-channels.ts';
 import { INPUTS } from '../../work/command-input.ts';
 import { EXIT_LATER, EXIT_PARK } from '../../work/command-run.ts';
-import { mustExist } from '../../work/subprocess.ts';
+import { mustBeRunnable } from '../../work/runnable.ts';
 import { work } from '../../work/worker.ts';
 import { asAgent, warningsBesidesDaemon } from '../shared/as-agent.ts';
 import { duration, integerIn, oneOf } from '../shared/flags.ts';
@@ -80,7 +80,7 @@ export const define: Define = (command, frame) => {
         if (process.argv.at(-words.length - 1) !== '--') {
           throw new Plane3Error('cli.usage', { reason: 'the command goes last, after "--"', command: 'cotal work' });
         }
-        mustExist(words[0] ?? '');
+        mustBeRunnable(words[0] ?? '');
         const stops = stopsOf(call, options.drain);
         const journal = warningsBesidesDaemon({ remark: stops.say });
         // This completes joins that were made without a daemon. A connection that has joined also gets posts live,

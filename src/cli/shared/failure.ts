@@ -2,6 +2,7 @@
 import { CommanderError } from 'commander';
 import { messageOf, Plane3Error } from '../../domain/errors/catalogue.ts';
 import { validSpelling } from '../../domain/names.ts';
+import { withOwnerAdvice } from '../../services/local/ownership.ts';
 import { DASH_HINT } from './ambiguous-arguments.ts';
 import type { Output } from './output.ts';
 
@@ -22,7 +23,9 @@ export function printFailure(error: unknown, out: Output, command: string): numb
   }
   // Such as a full disk, or a directory that is not ours.
   if (error instanceof Error && 'syscall' in error) {
-    return printFailure(new Plane3Error('system.refused', { reason: error.message }, { cause: error }), out, command);
+    const { path = '', dest = path } = error as { path?: string; dest?: string };
+    const reason = withOwnerAdvice(error.message, error, dest);
+    return printFailure(new Plane3Error('system.refused', { reason }, { cause: error }), out, command);
   }
   const known = error instanceof Plane3Error;
   const message = messageOf(error);

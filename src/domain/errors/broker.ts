@@ -30,7 +30,7 @@ export const brokerErrors = defineErrors({
   'file.unreadable': {
     kind: 'refuse',
     template: 'cannot read {path}: {reason}',
-    help: 'The file was not changed. Restore it from a backup, or move it away and run "cotal up".',
+    help: 'The file was not changed. Correct the cause, or restore the file from a backup. Keep all of .cotal/auth: without its keys, "cotal up" starts an empty mesh.',
   },
   'file.unwritable': {
     kind: 'fatal',

@@ -46,6 +46,11 @@ export const cliErrors = defineErrors({
     template: 'the mesh of space {space} on this machine belongs to {recorded}, not to {root}',
     help: 'Nothing was changed. Use --root {recorded}, or start the mesh of this workspace with "cotal up".',
   },
+  'place.other-user': {
+    kind: 'refuse',
+    template: 'the workspace {root} belongs to {owner}, who could not use what a broker of this user writes',
+    help: 'Nothing was started. Run the command as {owner}, or have root give the workspace to this user: {chown}',
+  },
   'place.no-broker': {
     kind: 'refuse',
     template: 'the address of the broker of space {space} is not recorded on this machine (workspace {root})',
@@ -60,6 +65,11 @@ export const cliErrors = defineErrors({
     kind: 'refuse',
     template: 'the credential {path} belongs to another mesh (account {account}; space {space} has {recorded})',
     help: 'Nothing was changed. Add the agent to this mesh with "cotal agent add", or name its own workspace with --root.',
+  },
+  'join.unremembered': {
+    kind: 'refuse',
+    template: 'the join of {channel} is not durable ({why}), and this machine cannot remember it: {reason}',
+    help: 'Set COTAL_HOME to a folder that this user can write. For a durable channel, join again once a delivery daemon runs.',
   },
   'agent.no-credential': {
     kind: 'refuse',

@@ -182,6 +182,8 @@ export const leaseRowSchema = z.looseObject({
   proofAttestation: z.string(),
   /** The newest format that the holder knows (`format.ts`); absent: 1. */
   format: z.int().optional(),
+  /** The version of the holder's package; absent up to 0.7.0. */
+  version: z.string().optional(),
 });
 export type LeaseRow = z.infer<typeof leaseRowSchema>;
 

@@ -1,6 +1,6 @@
 /** What a backup takes from a workspace, and how `cotal restore` makes a workspace of it. */
 import { randomUUID } from 'node:crypto';
-import { chmodSync, constants, copyFileSync, existsSync, mkdirSync, rmSync } from 'node:fs';
+import { chmodSync, constants, copyFileSync, existsSync, rmSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { z } from 'zod';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
@@ -16,6 +16,7 @@ import {
   syncFolders,
   writeAtomic,
 } from '../../services/local/files.ts';
+import { handOverPath, makeFolder } from '../../services/local/ownership.ts';
 import { readSettings, saveSettings } from '../../services/local/saved-settings.ts';
 import { RESIGNING } from '../../services/local/unfinished.ts';
 import { cotalFolder, hideFromGit } from '../../services/local/workspace.ts';
@@ -91,9 +92,10 @@ export async function unpack(root: string, path: string, manifest: Manifest): Pr
   if (hasOtherMesh(root, manifest)) throw occupied(workspace, hasSpace(workspace) ? 'this space' : 'another mesh');
   if (!hasSpace(workspace)) {
     const copy = restorePath(workspace, 'backup');
-    mkdirSync(dirname(copy), { recursive: true, mode: SECRET_FOLDER });
+    makeFolder(dirname(copy), SECRET_FOLDER);
     hideFromGit(root);
     copyFileSync(path, copy, constants.COPYFILE_FICLONE);
+    handOverPath(copy);
     chmodSync(copy, SECRET_FILE);
     syncFolders(copy, root);
     keepRestoring(workspace, { version: 1, id: randomUUID(), loaded: [], startedAt: manifest.startedAt });

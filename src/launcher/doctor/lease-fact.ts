@@ -1,4 +1,6 @@
 /** Describes a lease row: who holds the lease, and whether it is valid. */
+import { terminalText } from '../../domain/terminal-text.ts';
+import { version } from '../../services/local/version.ts';
 import type { Plane } from '../../services/nats/rails/serving-probe.ts';
 import { type Fact, fact } from './fact.ts';
 
@@ -18,5 +20,18 @@ export function leaseFact(name: string, lease: Plane['lease'], ttlMs: number): F
     const life = `it lasts ${Math.round(ttlMs / 1000)} s`;
     return fact(name, null, lease, `unknown: the lease of ${lease.holder} was ${age}, but ${life}`);
   }
-  return fact(name, lease.ready, lease, `held by ${lease.holder}, ${lease.ready ? 'ready' : 'not ready'}, ${age}`);
+  return fact(
+    name,
+    lease.ready,
+    lease,
+    `held by ${lease.holder}, ${lease.ready ? 'ready' : 'not ready'}, ${age}${versionWarning(lease.version)}`,
+  );
+}
+
+/** After an upgrade of the package, a process runs the old code until it is restarted. */
+function versionWarning(theirs: string | undefined): string {
+  const ours = version();
+  if (theirs === ours) return '';
+  const runs = terminalText(theirs ?? '0.7.0 or earlier');
+  return `\n! it runs plane3 ${runs}, but this command is ${ours}; after an upgrade, restart it`;
 }

@@ -6,8 +6,9 @@ import { messageOf } from '../../domain/errors/catalogue.ts';
 import type { MeshSettings } from '../../domain/launcher/mesh-settings.ts';
 import { addressText, parseAddress } from '../../domain/servers.ts';
 import { credsPath, openCreds } from '../../services/local/mint.ts';
-import { knownProcesses } from '../../services/local/process-record.ts';
+import { knownProcesses, unrecordedProcesses } from '../../services/local/process-record.ts';
 import { brokerUrl, trustOf } from '../../services/local/saved-settings.ts';
+import { isReadOnly } from '../../services/local/workspace.ts';
 import { connectOnce } from '../../services/nats/connection/connect.ts';
 import { whyOf } from '../../services/nats/connection/driver-errors.ts';
 import { greetingOf, lacksJetStream } from '../../services/nats/connection/greeting.ts';
@@ -104,6 +105,11 @@ function processFact({ root, space }: FactOptions): Fact {
   if (record.kind === 'running') return fact(name, true, { pid: record.pid }, `serving (pid ${record.pid})`);
   const embedded = embeddedFact({ root, what: 'delivery', space }, record);
   if (embedded !== undefined) return embedded;
+  const [unrecorded] = isReadOnly(root) ? unrecordedProcesses({ root, what: 'delivery', space }) : [];
+  if (unrecorded !== undefined) {
+    const words = `running (pid ${unrecorded.pid}); the folder is read-only, so it has no record`;
+    return fact(name, true, { pid: unrecorded.pid }, words);
+  }
   if (waiting === undefined) return fact(name, false, { record: record.kind, starting: [] }, 'not running');
   return fact(name, true, { pid: waiting.pid, standby: true }, `standing by (pid ${waiting.pid})`);
 }

@@ -12,6 +12,7 @@ import {
 } from '../../machines/daemon/lease.machine.ts';
 import { ask, listen } from '../bind-effects.ts';
 import type { Fence } from '../fence.ts';
+import { version } from '../local/version.ts';
 import type { Clock, LeaseRows } from '../ports.ts';
 
 export interface LeaseServices {
@@ -42,6 +43,7 @@ export function bindLease({ rows, fence, clock, numbers, proof }: LeaseServices)
       acquiredAt,
       ready,
       format: FORMAT,
+      version: version(),
       ...proof(),
     };
   };

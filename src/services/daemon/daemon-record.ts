@@ -1,6 +1,7 @@
-/** The daemon's process record, by which `cotal down` finds it. A daemon without a workspace has none. */
+/** The daemon's process record, by which `cotal down` finds it. A daemon without a workspace that it can write has none. */
 import type { Fence } from '../fence.ts';
 import { processRecord } from '../local/process-record.ts';
+import { isReadOnly } from '../local/workspace.ts';
 import type { ProcessRecord } from '../ports.ts';
 import type { Start } from './start.ts';
 
@@ -15,7 +16,9 @@ export interface DaemonRecord extends Omit<ProcessRecord, 'write'> {
 export function daemonRecord({ space, start, fence }: { space: string; start: Start; fence: Fence }): DaemonRecord {
   let own: ProcessRecord | undefined;
   const record = (): ProcessRecord | undefined => {
-    if (start.root !== undefined) own ??= processRecord({ root: start.root, what: 'delivery', space });
+    const { root } = start;
+    if (own === undefined && root !== undefined && !isReadOnly(root))
+      own = processRecord({ root, what: 'delivery', space });
     return own;
   };
   return {

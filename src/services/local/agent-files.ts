@@ -8,7 +8,7 @@ import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { type Member, principalOf } from '../../domain/names.ts';
 import { type Credential, claimsInCreds } from '../credential.ts';
 import { withFileLock } from './file-lock.ts';
-import { namesIn, readIfThere } from './files.ts';
+import { isDenied, namesIn, readIfThere } from './files.ts';
 import { agentCredsPath, keepCreds, openCreds, signedAgain } from './mint.ts';
 import { admits, type SpaceKeys, signingPair } from './space-keys.ts';
 
@@ -19,24 +19,27 @@ export interface AgentFile {
   readonly credential: Credential;
 }
 
-/** Undefined if the file is missing, cannot be read, or is no agent's. */
+/**
+ * Undefined if the file is missing, damaged, or no agent's.
+ * @throws Plane3Error `file.unreadable` if this user may not read it: the agent would otherwise count as gone.
+ */
 export function agentFile(path: string): AgentFile | undefined {
   try {
     const credential = openCreds(path);
     const member = credential && readIdentity(credential.claims)?.member;
     return credential && member && { path, principal: principalOf(member), member, credential };
   } catch (error) {
-    if (error instanceof Plane3Error) return undefined;
+    if (error instanceof Plane3Error && !isDenied(error)) return undefined;
     throw error;
   }
 }
 
-/** Undefined if the file is missing or cannot be read. */
+/** Undefined if the file is missing or damaged. */
 function claimsAt(path: string): UserClaims | undefined {
   try {
     return claimsInCreds(readIfThere(path) ?? '');
   } catch (error) {
-    if (error instanceof Plane3Error) return undefined;
+    if (error instanceof Plane3Error && !isDenied(error)) return undefined;
     throw error;
   }
 }
@@ -105,7 +108,7 @@ export function resignFile({ path, credential }: AgentFile, keys: SpaceKeys): vo
 export const keepAgentFile = (path: string, credential: Credential): Promise<void> =>
   withFileLock({ path: dirname(path), work: async () => keepCreds(path, credential) });
 
-/** Removes the file of a retired agent. One of another lifecycle stays, as does one that cannot be read. */
+/** Removes the file of a retired agent. One of another lifecycle stays, as does a damaged one. */
 export async function forgetAgentFile(path: string, uid: string): Promise<void> {
   const work = async (): Promise<void> => {
     if (agentFile(path)?.member.uid === uid) rmSync(path, { force: true });

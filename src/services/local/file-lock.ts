@@ -1,9 +1,9 @@
 /** A lock between processes: a reservation that callers wait for. */
-import { mkdirSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { SECRET_FOLDER } from './files.ts';
+import { makeFolder } from './ownership.ts';
 import { reserve } from './reservation.ts';
 
 const RETRY_MS = 20;
@@ -15,7 +15,7 @@ const RETRY_MS = 20;
 export async function withFileLock<T>(asked: { path: string; work: () => Promise<T>; waitMs?: number }): Promise<T> {
   const { path, work, waitMs = 10_000 } = asked;
   const lock = `${path}.lock`;
-  mkdirSync(dirname(lock), { recursive: true, mode: SECRET_FOLDER });
+  makeFolder(dirname(lock), SECRET_FOLDER);
   const deadline = performance.now() + waitMs;
   let reservation = reserve(lock);
   while (reservation.kind === 'held') {

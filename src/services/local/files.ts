@@ -4,7 +4,6 @@ import {
   closeSync,
   fsyncSync,
   lstatSync,
-  mkdirSync,
   openSync,
   readdirSync,
   readlinkSync,
@@ -18,6 +17,7 @@ import { dirname, resolve } from 'node:path';
 import type { z } from 'zod';
 import { messageOf, Plane3Error } from '../../domain/errors/catalogue.ts';
 import { encodingOf, readUpTo } from './bounded-reads.ts';
+import { handOver, makeFolder, withOwnerAdvice } from './ownership.ts';
 
 export const SECRET_FILE = 0o600;
 export const SECRET_FOLDER = 0o700;
@@ -37,9 +37,10 @@ export function writeAtomic(
   const fresh = `${path}.${process.pid}.${randomBytes(4).toString('hex')}.new`;
   try {
     const folder = dirname(resolve(path));
-    const made = mkdirSync(folder, { recursive: true, mode: folderMode });
+    const made = makeFolder(folder, folderMode);
     const file = openSync(fresh, 'wx', mode);
     try {
+      handOver(fresh, file);
       writeFileSync(file, data);
       fsyncSync(file);
     } finally {
@@ -50,7 +51,7 @@ export function writeAtomic(
     syncFolders(folder, made === undefined ? folder : dirname(made));
   } catch (error) {
     discard(fresh);
-    const reason = (error as NodeJS.ErrnoException).code ?? String(error);
+    const reason = withOwnerAdvice((error as NodeJS.ErrnoException).code ?? String(error), error, path);
     throw new Plane3Error('file.unwritable', { path, reason }, { cause: error });
   }
 }
@@ -101,8 +102,13 @@ export function readIfThere(path: string, limitMiB = 64): string | undefined {
   } catch (error) {
     const code = (error as NodeJS.ErrnoException).code;
     if (code === 'ENOENT' || code === 'ENOTDIR') return undefined;
-    throw new Plane3Error('file.unreadable', { path, reason: code ?? messageOf(error) }, { cause: error });
+    throw unreadable(path, error);
   }
+}
+
+function unreadable(path: string, error: unknown): Plane3Error {
+  const reason = withOwnerAdvice((error as NodeJS.ErrnoException).code ?? messageOf(error), error, path);
+  return new Plane3Error('file.unreadable', { path, reason }, { cause: error });
 }
 
 /** The names in a folder; none if there is no such folder. */
@@ -111,7 +117,7 @@ export function namesIn(folder: string): string[] {
     return readdirSync(folder);
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === 'ENOENT') return [];
-    throw error;
+    throw isDenied(error) ? unreadable(folder, error) : error;
   }
 }
 

@@ -6,6 +6,7 @@ import { readdirSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { spaceKey } from '../../domain/names.ts';
+import { makeFile, mayUse } from './ownership.ts';
 
 export const cotalFolder = (root: string): string => join(root, '.cotal');
 export const authFolder = (root: string): string => join(cotalFolder(root), 'auth');
@@ -14,11 +15,16 @@ export const spaceFile = ({ root, space }: { root: string; space: string }, name
   join(cotalFolder(root), `space.${spaceKey(space)}`, name);
 export const configPath = (root: string): string => join(brokerFolder(root), 'nats-server.conf');
 
+/** Whether this process may only read the workspace, as when a standby's folder is mounted as a secret. */
+export const isReadOnly = (root: string): boolean => !mayUse(cotalFolder(root));
+
 /** Gives `.cotal` a `.gitignore` unless it has one, so that `git add -A` stages no keys. */
 export function hideFromGit(root: string): void {
   const path = join(cotalFolder(root), '.gitignore');
   try {
-    if (!statSync(path, { throwIfNoEntry: false })?.size) writeFileSync(path, '*\n');
+    if (statSync(path, { throwIfNoEntry: false })?.size) return;
+    makeFile(path, 0o644);
+    writeFileSync(path, '*\n');
   } catch {
     // A workspace that is read-only or on a full disk can still be used and stopped.
   }

@@ -18,6 +18,8 @@ export interface Plane {
         readonly incarnation: string;
         readonly ready: boolean;
         readonly ageMs: number;
+        /** Of the holder's package; absent up to 0.7.0. */
+        readonly version?: string;
         /** It is dated in the broker's future, so it does not expire in time. */
         readonly isPostdated?: true;
       }
@@ -68,8 +70,8 @@ export async function probeLease(asked: LeaseAsked & { whose: 'delivery' | 'mana
     case 'denied':
       return { kind: 'unknown', why: `${read.operation} on ${read.subject} was denied` };
     case 'row': {
-      const { holder, incarnation, ready } = read.row;
-      return { kind: 'held', holder, incarnation, ready, ...(await ageOf(read)) };
+      const { holder, incarnation, ready, version } = read.row;
+      return { kind: 'held', holder, incarnation, ready, ...(version && { version }), ...(await ageOf(read)) };
     }
   }
 }

@@ -1,0 +1,63 @@
+/** A broker writes its store by itself, and takes files that it cannot open for damaged. So only their owner starts one. */
+import { closeSync, constants, type Dirent, fstatSync, openSync, readdirSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { Plane3Error } from '../../domain/errors/catalogue.ts';
+import { SECRET_FILE } from './files.ts';
+import { chownCommand, mayUse, ownerAdvice, ownerOf, userName } from './ownership.ts';
+import { brokerFolder, cotalFolder } from './workspace.ts';
+
+const { R_OK, W_OK, X_OK } = constants;
+
+/**
+ * @throws Plane3Error `place.other-user` if the workspace is another user's, `file.unwritable` for a file of the broker
+ *   that another user has left.
+ */
+export function refuseOtherOwner(root: string): void {
+  const folder = cotalFolder(root);
+  const owner = ownerOf(folder);
+  if (owner === undefined) return;
+  if (owner.uid !== process.geteuid?.() && ownerOfNewFiles(folder) !== owner.uid) {
+    throw new Plane3Error('place.other-user', { root, owner: userName(owner.uid), chown: chownCommand(folder) });
+  }
+  for (const path of unusableIn(brokerFolder(root), R_OK)) {
+    const advice = ownerAdvice(path);
+    if (advice !== undefined) throw new Plane3Error('file.unwritable', { path, reason: `EACCES; ${advice}` });
+  }
+}
+
+/** Some file systems, such as a network share, give all files to one user. Undefined if no file can be created. */
+function ownerOfNewFiles(folder: string): number | undefined {
+  const path = join(folder, `owner.${process.pid}.new`);
+  let descriptor: number;
+  try {
+    descriptor = openSync(path, 'wx', SECRET_FILE);
+  } catch {
+    return undefined;
+  }
+  try {
+    return fstatSync(descriptor).uid;
+  } finally {
+    closeSync(descriptor);
+    rmSync(path, { force: true });
+  }
+}
+
+/** Our own files are replaced by a rename. The broker writes those in its folders in place. */
+function* unusableIn(folder: string, fileMode: number): Generator<string> {
+  if (!mayUse(folder, R_OK | W_OK | X_OK)) return yield folder;
+  for (const entry of entriesOf(folder)) {
+    const path = join(folder, entry.name);
+    if (entry.isDirectory() || entry.name === 'store')
+      yield* unusableIn(path, entry.name === 'tls' ? R_OK : R_OK | W_OK);
+    else if (!mayUse(path, entry.name === 'store.lock' ? R_OK | W_OK : fileMode)) yield path;
+  }
+}
+
+/** None if a running broker has just removed the folder. */
+function entriesOf(folder: string): Dirent[] {
+  try {
+    return readdirSync(folder, { withFileTypes: true });
+  } catch {
+    return [];
+  }
+}

@@ -1,0 +1,190 @@
+/** A mesh of a service user, with commands of root and of others, read-only mounts, and commands as a container's pid 1. */
+import { execFileSync, spawnSync } from 'node:child_process';
+import {
+  chmodSync,
+  chownSync,
+  copyFileSync,
+  lstatSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
+import { join, resolve } from 'node:path';
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import { until } from '../support/until.ts';
+import { type Running, Workstation } from '../support/workstation.ts';
+
+const LONG = { timeout: 300_000 };
+const SERVICE = 65_534;
+/** It has no entry in /etc/passwd. */
+const STRANGER = 54_321;
+const asUser = (uid: number) => `setpriv --reuid ${uid} --regid ${uid} --clear-groups`;
+
+/** Runs `cotal` behind the words in WRAPPER. The checkout is mounted elsewhere if other users cannot reach it. */
+function writeWrapper(folder: string): string {
+  const checkout = resolve('.');
+  const isOpen = spawnSync('sh', ['-c', `${asUser(STRANGER)} test -x '${checkout}/bin/cotal'`]).status === 0;
+  mkdirSync(join(folder, 'plane3'));
+  const mounted = `unshare -m sh -c 'mount --bind "${checkout}" ${folder}/plane3 && exec "$@"' sh`;
+  const line = isOpen ? `$WRAPPER '${checkout}/bin/cotal'` : `${mounted} $WRAPPER ${folder}/plane3/bin/cotal`;
+  writeFileSync(join(folder, 'cotal'), `#!/bin/sh\nexec ${line} "$@"\n`, { mode: 0o755 });
+  copyFileSync(process.env.COTAL_NATS_SERVER, join(folder, 'nats-server'));
+  chmodSync(folder, 0o755);
+  return join(folder, 'cotal');
+}
+
+const tools = new Workstation();
+const ws = new Workstation(
+  { COTAL_NATS_SERVER: join(tools.folder, 'nats-server'), COTAL_HOME: '' },
+  { manager: true, scaled: false, cotal: writeWrapper(tools.folder) },
+);
+const at = (name: string) => join(ws.folder, name);
+/** The service has no home that it could write. */
+const service = { env: { WRAPPER: asUser(SERVICE), HOME: at('private') } };
+const root = { env: { HOME: at('private') } };
+const serviceName = execFileSync('id', ['-nu', String(SERVICE)], { encoding: 'utf8' }).trim();
+const CHOWN = `chown -R ${serviceName} ${ws.root}/.cotal`;
+
+async function ran(code: number, who: object, ...words: string[]) {
+  const result = await ws.run(words, who);
+  expect(result.code, `${words.join(' ')}\n${result.stdout}\n${result.stderr}`).toBe(code);
+  return result;
+}
+
+const pathsIn = (folder: string) =>
+  readdirSync(folder, { recursive: true, encoding: 'utf8' }).map((name) => join(folder, name));
+const foreign = () =>
+  pathsIn(ws.file('')).filter((path) => (lstatSync(path, { throwIfNoEntry: false })?.uid ?? SERVICE) !== SERVICE);
+
+beforeAll(async () => {
+  chmodSync(ws.folder, 0o755);
+  chownSync(ws.root, SERVICE, SERVICE);
+  mkdirSync(at('private'), { mode: 0o700 });
+  mkdirSync(at('read-only'), { mode: 0o755 });
+  await ran(0, service, 'up', '--detach', '--port', '0', '--tls', '--durability', 'relaxed');
+}, 180_000);
+afterAll(async () => {
+  await ws.dispose();
+  await tools.dispose();
+});
+
+it('what root writes in the workspace of a service belongs to the service, which starts again', LONG, async () => {
+  for (const name of ['.gitignore', 'delivery.KEY.log']) rmSync(ws.file(name));
+  await ran(0, root, 'agent', 'add', 'bob', '--read', 'jobs', '--post', 'jobs');
+  await ran(0, root, 'agent', 'add', 'alice', '--read', 'jobs', '--post', 'jobs');
+  await ran(0, root, 'join', 'jobs', '--as', 'bob');
+  await ran(0, root, 'post', 'jobs', 'kept', '--as', 'alice');
+  await ran(0, root, 'agent', 'rotate', 'bob');
+  await ran(0, root, 'agent', 'resign');
+  await ran(0, root, 'doctor', '--fix');
+  await ran(0, root, 'backup', at('private/main.backup'));
+  await ran(0, root, 'down');
+  expect(foreign()).toEqual([]);
+
+  const refused = await ran(1, root, 'up', '--detach');
+  expect(refused.stderr).toContain(`belongs to ${serviceName}`);
+  expect(refused.stderr).toContain(`chown -R root ${ws.root}/.cotal`);
+  expect([foreign(), ws.processes()]).toEqual([[], []]);
+  await ran(0, service, 'up', '--detach');
+});
+
+it('up names a file or folder that root has left, with the chown, and loses nothing', LONG, async () => {
+  await ran(0, service, 'down');
+  const block = pathsIn(ws.file('broker/store')).find((path) => /INBOX.*\.blk$/.test(path));
+  const names = ['auth', 'auth/space.KEY.json', 'broker/store', 'broker/tls/ca.key'];
+  for (const path of [...names.map((name) => ws.file(name)), block]) {
+    chownSync(path, 0, 0);
+    const { stderr } = await ran(1, service, 'up', '--detach');
+    chownSync(path, SERVICE, SERVICE);
+    expect(stderr).toContain(`belongs to root: have root run "${CHOWN}"`);
+    expect(stderr).not.toMatch(/move .*away/);
+  }
+  await ran(0, service, 'up', '--detach');
+  expect((await ran(0, service, 'inbox', '--as', 'bob')).stdout).toContain('kept');
+});
+
+it('an agent whose file cannot be read is not taken for gone, and a stranger learns the owner', LONG, async () => {
+  const path = ws.file('space.KEY/agents/local.bob.creds');
+  chownSync(path, 0, 0);
+  expect((await ran(1, service, 'agent', 'resign')).stderr).toContain(CHOWN);
+  const doctor = await ran(1, service, 'doctor');
+  expect(doctor.stdout + doctor.stderr).toContain(CHOWN);
+  expect(doctor.stderr).not.toMatch(/^\s+at /m);
+  chownSync(path, SERVICE, SERVICE);
+  await ran(0, service, 'inbox', '--as', 'bob');
+  for (const words of [['agent', 'list'], ['down']]) {
+    const { stderr } = await ran(1, { env: { WRAPPER: asUser(STRANGER) } }, ...words);
+    expect(stderr).toContain(`the workspace belongs to ${serviceName}`);
+  }
+});
+
+it('an exported file is all that join, work and leave need, whatever the home is', LONG, async () => {
+  const file = at('bob.creds');
+  await ran(0, root, 'agent', 'export', 'bob', '--out', file);
+  chownSync(file, STRANGER, STRANGER);
+  for (const home of ['-u HOME', `HOME=${at('read-only')}`, `HOME=${at('private')}`]) {
+    const stranger = { cwd: '/', env: { WRAPPER: `${asUser(STRANGER)} env ${home}` } };
+    expect((await ran(0, stranger, 'leave', 'jobs', '--as', file)).stdout).toContain('left jobs');
+    expect((await ran(0, stranger, 'join', 'jobs', '--as', file)).stdout).toContain('(durable)');
+    await ran(0, root, 'post', 'jobs', `for ${home.slice(0, 4)}`, '--as', 'alice');
+    const worked = await ran(0, stranger, 'work', '--as', file, '--limit', '1', '--', 'cat');
+    expect(worked.stdout).toContain(`for ${home.slice(0, 4)}`);
+  }
+});
+
+/** The pid outside of the process that is pid 1 inside. */
+function initOf({ pid }: Running): number {
+  return Number(readFileSync(`/proc/${pid}/task/${pid}/children`, 'utf8'));
+}
+const alone = { env: { ...root.env, WRAPPER: 'unshare -pf --mount-proc --kill-child' } };
+
+it('as a container’s only process, a command reads stdin, keeps its exit code and ends at TERM', LONG, async () => {
+  const piped = `echo piped | WRAPPER='${alone.env.WRAPPER}' cotal post jobs - --as alice`;
+  expect(await ws.shell(piped)).toMatchObject({ code: 0 });
+  expect((await ran(0, alone, 'inbox', '--as', 'bob')).stdout).toContain('piped');
+  expect((await ran(64, alone, 'up', '--detach', '--root', at('other'))).stderr).toContain('without --detach');
+
+  // It waits for its stdin, and has no handler of its own.
+  const fifo = at('fifo');
+  execFileSync('mkfifo', [fifo]);
+  writeFileSync(at('from-fifo'), `#!/bin/sh\nexec ${alone.env.WRAPPER} "$@" <> ${fifo}\n`, { mode: 0o755 });
+  const waiting = ws.start(['post', 'jobs', '-', '--as', 'alice'], { env: { ...root.env, WRAPPER: at('from-fifo') } });
+  await until(() => ws.processes().some(({ line }) => line.includes('short.cjs post')), 'the command has started');
+  process.kill(initOf(waiting), 'SIGTERM');
+  let end: unknown;
+  void waiting.ended.then((ended) => (end = ended));
+  await until(() => end, 'the command has ended');
+  expect(end).toMatchObject({ code: 143 });
+});
+
+it('as a container’s only process, a worker leaves no zombies and stops at TERM', LONG, async () => {
+  const script =
+    'cat >/dev/null; orphan=$(sh -c "sleep 0.1 >/dev/null & echo \\$!"); while [ -e /proc/$orphan ]; do sleep 0.1; done';
+  const worker = ws.start(['work', '--root', ws.root, '--as', 'bob', '--', 'sh', '-c', script], alone);
+  await ran(0, root, 'post', 'jobs', 'one', '--as', 'alice');
+  await ws.said(worker, ': done');
+  process.kill(initOf(worker), 'SIGTERM');
+  expect(await worker.ended).toMatchObject({ code: 0 });
+  expect(worker.stderr()).toContain('stopping (SIGTERM)');
+});
+
+it('a standby whose folder is mounted read-only takes over and serves', LONG, async () => {
+  const standby = at('standby');
+  await ran(0, root, 'cluster', 'standby', '--out', standby);
+  const mounting = `#!/bin/sh\nexec unshare -m sh -c 'mount -o bind,ro ${standby} ${standby} && exec "$@"' sh "$@"\n`;
+  writeFileSync(at('mounting'), mounting, { mode: 0o755 });
+  const mounted = { env: { ...root.env, WRAPPER: at('mounting') } };
+  const daemon = ws.start(['deliver', '--standby', '--http', '0', '--root', standby], mounted);
+  await Promise.race([ws.said(daemon, 'standing by'), daemon.ended.then(() => expect.fail(daemon.stderr()))]);
+  await ran(0, service, 'down', 'delivery');
+  await until(async () => (await ws.run(['doctor', '--root', standby], mounted)).code === 0, daemon.stderr, 120_000);
+  await ran(0, root, 'post', 'jobs', 'by the standby', '--as', 'alice');
+  expect((await ran(0, root, 'work', '--root', ws.root, '--as', 'bob', '--limit', '1', '--', 'cat')).stdout).toContain(
+    'by the standby',
+  );
+  daemon.kill('SIGTERM');
+  expect(await daemon.ended).toMatchObject({ code: 0 });
+  expect(daemon.stderr()).not.toContain('EROFS');
+});

@@ -1,0 +1,45 @@
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, expect, it } from 'vitest';
+import { mustBeRunnable } from '../../../src/work/runnable.ts';
+
+const folder = mkdtempSync(join(tmpdir(), 'plane3-runnable-'));
+afterAll(() => rmSync(folder, { recursive: true }));
+
+function programWith(text: string): string {
+  const path = join(folder, 'program');
+  writeFileSync(path, text, { mode: 0o755 });
+  return path;
+}
+
+it.each([
+  ['#!/bin/sh\r\ncat\r\n', /"\/bin\/sh\\r" is no executable file: .*CRLF/],
+  ['#!/bin/sh -e\r\ncat\r\n', /"\/bin\/sh" cannot read it: .*CRLF/],
+  ['#!/usr/bin/env sh\r\ncat\r\n', /"sh\\r" is not on PATH: .*CRLF/],
+  ['#! /no/such/python3\n', /"\/no\/such\/python3" is no executable file$/],
+  ['#!/usr/bin/env no-such-program\n', /"no-such-program" is not on PATH$/],
+  ['#!/usr/bin/env -S no-such-program --flag\n', /"no-such-program" is not on PATH$/],
+  ['\uFEFF#!/usr/bin/env node\n', /byte order mark hides its interpreter "node"/],
+  [`#!${folder}/program\n`, /scripts without end/],
+  ['\x7fELF\0\0/no/such/ld-musl-x86_64.so.1\0', /loader \/no\/such\/ld-musl-x86_64\.so\.1/],
+])('a program that begins with %j is refused with the reason', (text, reason) => {
+  expect(() => mustBeRunnable(programWith(text))).toThrow(reason);
+});
+
+it.each([
+  '#!/bin/sh\n',
+  '#!/bin/sh',
+  '#! /bin/sh -eu \n',
+  '#!/usr/bin/env sh\n',
+  '#!/usr/bin/env -S A=1 sh -e\n',
+  'cat\n',
+  '#!\n',
+  '',
+])('a script that begins with %j is accepted', (text) => {
+  expect(() => mustBeRunnable(programWith(text))).not.toThrow();
+});
+
+it('a binary of this system is accepted', () => {
+  expect(() => mustBeRunnable(process.execPath)).not.toThrow();
+});
