@@ -1,7 +1,6 @@
 /** Runs a command as an agent, with its credential from this workspace or from the file of `cotal agent export`. */
 
 import { existsSync } from 'node:fs';
-import { join } from 'node:path';
 import { type Agent, type AgentOptions, connectAgent } from '../../client/client.ts';
 import { passingOn } from '../../client/tracing/tracing.ts';
 import { brokerIn } from '../../domain/client/agent-file.ts';
@@ -9,7 +8,7 @@ import { traceInVariables } from '../../domain/client/trace.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { type LogName, logCatalogue, operatorLine } from '../../domain/log-events/catalogue.ts';
 import { readIfThere } from '../../services/local/files.ts';
-import { cotalHome } from '../../services/local/nats-binary.ts';
+import { exportedRoot } from '../../services/local/joined-channels.ts';
 import type { Journal } from '../../services/ports.ts';
 import type { Call } from './frame.ts';
 import { actorNamed, agentCreds, isOpen } from './open-mesh.ts';
@@ -49,7 +48,7 @@ async function connectAs(
   const usual = { journal: warningsOf(call.out), timeoutMs: TIMEOUT_MS, tracing: passingOn(undefined), ...more };
   if (isAgentFile(name)) {
     const agent = await connectAgent({ creds: () => exported(name), ...usual });
-    return { agent, workspace: { root: join(cotalHome(), 'exported'), space: agent.space } };
+    return { agent, workspace: { root: exportedRoot(), space: agent.space } };
   }
   const workspace = call.workspace();
   const address = brokerOf(workspace);
