@@ -42,7 +42,7 @@ const runNoteSchema = z.object({
     .max(2 * NOTE_CHARS)
     .optional(),
   /** The time until the post is run again. */
-  nextRunMs: z.int().min(0).optional(),
+  nextRunMs: z.int32().min(0).optional(),
 });
 export type RunNote = z.infer<typeof runNoteSchema>;
 
