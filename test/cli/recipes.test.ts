@@ -53,10 +53,10 @@ it.each(recipes)('the recipe $title prints what the page shows', async ({ script
 
 it('the pipeline keeps its open step when its worker stops, and cancels it when its job is cancelled', async () => {
   const boss = await mesh.connect(await addAgent(mesh.station, { name: 'boss', direct: true }));
-  const { seq } = await boss.post({ to: 'planner', id: 'PR 1', text: 'the logout page' });
-  const step = async () => (await mesh.shell(`cotal job local.boss.${seq}.PR%201 --to coder --as planner`)).output;
+  await boss.post({ to: 'planner', id: 'PR 1', text: 'the logout page' });
+  const step = async () => (await mesh.shell(`cotal job 'PR 1'`)).output.split('\n')[1];
   const startPlanner = async () => {
-    const planner = mesh.ws.start('work --as planner --reply --grace 1m --limit 1 -- sh plan.sh'.split(' '), {
+    const planner = mesh.ws.start('work --as planner --reply --limit 1 -- sh plan.sh'.split(' '), {
       cwd: root,
       env: { PATH: `${resolve('bin')}:${process.env.PATH}` },
     });
@@ -67,11 +67,13 @@ it('the pipeline keeps its open step when its worker stops, and cancels it when 
   const stopped = await startPlanner();
   stopped.kill('SIGTERM');
   await stopped.ended;
-  expect(await step()).toContain('queued');
+  expect(await step()).toMatch(/coder.*queued(?!.*orphan)/);
   const cancelled = await startPlanner();
   await boss.cancel({ to: 'planner', id: 'PR 1' });
   await cancelled.ended;
-  expect(await step()).toContain('cancelled');
+  const coder = await mesh.shell('cotal work --as coder --reply --limit 1 -- cat');
+  expect(coder.output).not.toContain('starts');
+  expect(await step()).toMatch(/coder.*cancelled/);
 });
 
 it("the recipes' workers take any id, and posts from channels, mentions and a hosted plane", async () => {
