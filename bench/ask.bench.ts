@@ -1,7 +1,7 @@
 /**
  * A question of 200 bytes and its answer: `agent.ask()` to a read loop, to `agent.work()` and to
  * `cotal work --reply -- cat`, beside the same exchange by hand and beside BullMQ.
- * Figures and ratios are medians of runs that take turns.
+ * Figures and ratios are medians of runs that take turns. The part `history` compares a full history with an empty one.
  */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -10,8 +10,9 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import type { Agent } from 'plane3/client';
+import { inFullHistory } from './ask/history.ts';
 import { LANES, onBullmq, onPlane3, type Place, type System } from './ask/systems.ts';
-import type { Bench } from './bench.ts';
+import type { Asked, Bench } from './bench.ts';
 import { median, rounded } from './figures.ts';
 import { heldBy } from './processes.ts';
 
@@ -19,7 +20,7 @@ const TURNS = 5;
 const AT_ONCE = 1_000;
 type Figures = Record<string, number>;
 
-let asked = 0;
+let questions = 0;
 
 /** Asks so many questions, with `lanes` of them under way. */
 async function load({ ask, settled, pids }: System, count: number, lanes: number): Promise<Figures> {
@@ -30,7 +31,7 @@ async function load({ ask, settled, pids }: System, count: number, lanes: number
   let left = count;
   const lane = async (): Promise<void> => {
     while (left-- > 0) {
-      const [text, at] = [`question ${asked++} `.padEnd(200, 'x'), performance.now()];
+      const [text, at] = [`question ${questions++} `.padEnd(200, 'x'), performance.now()];
       if ((await ask(text)) !== text) throw new Error(`a wrong answer to ${text}`);
       took.push(performance.now() - at);
     }
@@ -56,58 +57,68 @@ async function heapOfOpen(asker: Agent, count: number): Promise<number> {
   return rounded(bytes / count / 1_024, 1);
 }
 
+async function speed(place: Place, plane3: Awaited<ReturnType<typeof onPlane3>>, { quick, say, at }: Asked) {
+  const bullmq = await onBullmq(place);
+  const { ask, floor, work, worker, asker } = plane3;
+  const rows: Record<string, [System, count: number, lanes: number]> = {
+    askInTurn: [ask, 60, 1],
+    workInTurn: [work, 60, 1],
+    floorInTurn: [floor, 60, 1],
+    bullmqInTurn: [bullmq, 60, 1],
+    workerInTurn: [worker, 30, 1],
+    floor: [floor, 400, LANES],
+    ask: [ask, 400, LANES],
+    work: [work, 400, LANES],
+    askAtOnce: [ask, AT_ONCE, AT_ONCE],
+    bullmq: [bullmq, 400, LANES],
+    bullmqAtOnce: [bullmq, AT_ONCE, AT_ONCE],
+    worker: [worker, 100, LANES],
+  };
+  for (const system of [ask, work, floor, bullmq, worker]) await load(system, system === worker ? LANES : 200, LANES);
+  const turns: Record<string, Figures>[] = [];
+  while (turns.length < (quick ? 1 : TURNS)) {
+    say(`turn ${turns.length + 1}`);
+    const turn: Record<string, Figures> = {};
+    for (const [name, row] of Object.entries(rows)) turn[name] = await load(...row);
+    at(turns.push(turn) / TURNS);
+  }
+  const ratio = (figure: string, of: string, to: string): number =>
+    rounded(median(turns.map((turn) => Number(turn[of]?.[figure]) / Number(turn[to]?.[figure]))));
+  const mediansOf = (row: string): Figures =>
+    Object.fromEntries(
+      Object.keys(turns[0]?.[row] ?? {}).map((figure) => [
+        figure,
+        rounded(median(turns.map((turn) => Number(turn[row]?.[figure]))), 1),
+      ]),
+    );
+  return {
+    throughputRatio: ratio('perSecond', 'ask', 'floor'),
+    latencyRatio: ratio('latencyMs', 'askInTurn', 'floorInTurn'),
+    atOnceRatio: ratio('perSecond', 'askAtOnce', 'ask'),
+    workToLoop: {
+      throughputRatio: ratio('perSecond', 'work', 'ask'),
+      latencyRatio: ratio('latencyMs', 'workInTurn', 'askInTurn'),
+    },
+    toBullmq: {
+      throughputRatio: ratio('perSecond', 'ask', 'bullmq'),
+      latencyRatio: ratio('latencyMs', 'askInTurn', 'bullmqInTurn'),
+    },
+    kibOfOpenQuestion: { of200: await heapOfOpen(asker, 200), of1000: await heapOfOpen(asker, AT_ONCE) },
+    ...Object.fromEntries(Object.keys(rows).map((row) => [row, mediansOf(row)])),
+  };
+}
+
 export const bench: Bench = {
-  async run({ quick, say, at }) {
+  parts: ['speed', 'history'],
+  async run(asked) {
     const place: Place = { folder: mkdtempSync(join(tmpdir(), 'plane3-ask-')), ends: [] };
     try {
-      const bullmq = await onBullmq(place);
-      const { ask, floor, work, worker, asker } = await onPlane3(place);
-      const rows: Record<string, [System, count: number, lanes: number]> = {
-        askInTurn: [ask, 60, 1],
-        workInTurn: [work, 60, 1],
-        floorInTurn: [floor, 60, 1],
-        bullmqInTurn: [bullmq, 60, 1],
-        workerInTurn: [worker, 30, 1],
-        floor: [floor, 400, LANES],
-        ask: [ask, 400, LANES],
-        work: [work, 400, LANES],
-        askAtOnce: [ask, AT_ONCE, AT_ONCE],
-        bullmq: [bullmq, 400, LANES],
-        bullmqAtOnce: [bullmq, AT_ONCE, AT_ONCE],
-        worker: [worker, 100, LANES],
-      };
-      for (const system of [ask, work, floor, bullmq, worker])
-        await load(system, system === worker ? LANES : 200, LANES);
-      const turns: Record<string, Figures>[] = [];
-      while (turns.length < (quick ? 1 : TURNS)) {
-        say(`turn ${turns.length + 1}`);
-        const turn: Record<string, Figures> = {};
-        for (const [name, row] of Object.entries(rows)) turn[name] = await load(...row);
-        at(turns.push(turn) / TURNS);
-      }
-      const ratio = (figure: string, of: string, to: string): number =>
-        rounded(median(turns.map((turn) => Number(turn[of]?.[figure]) / Number(turn[to]?.[figure]))));
-      const mediansOf = (row: string): Figures =>
-        Object.fromEntries(
-          Object.keys(turns[0]?.[row] ?? {}).map((figure) => [
-            figure,
-            rounded(median(turns.map((turn) => Number(turn[row]?.[figure]))), 1),
-          ]),
-        );
+      const { parts } = asked;
+      const isAsked = (part: string): boolean => parts.length === 0 || parts.includes(part);
+      const plane3 = await onPlane3(place);
       return {
-        throughputRatio: ratio('perSecond', 'ask', 'floor'),
-        latencyRatio: ratio('latencyMs', 'askInTurn', 'floorInTurn'),
-        atOnceRatio: ratio('perSecond', 'askAtOnce', 'ask'),
-        workToLoop: {
-          throughputRatio: ratio('perSecond', 'work', 'ask'),
-          latencyRatio: ratio('latencyMs', 'workInTurn', 'askInTurn'),
-        },
-        toBullmq: {
-          throughputRatio: ratio('perSecond', 'ask', 'bullmq'),
-          latencyRatio: ratio('latencyMs', 'askInTurn', 'bullmqInTurn'),
-        },
-        kibOfOpenQuestion: { of200: await heapOfOpen(asker, 200), of1000: await heapOfOpen(asker, AT_ONCE) },
-        ...Object.fromEntries(Object.keys(rows).map((row) => [row, mediansOf(row)])),
+        ...(isAsked('speed') && (await speed(place, plane3, asked))),
+        ...(isAsked('history') && { history: await inFullHistory(plane3.add, asked) }),
       };
     } finally {
       for (const end of place.ends.reverse()) await end();

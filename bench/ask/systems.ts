@@ -96,6 +96,7 @@ export async function onPlane3(place: Place) {
     worker,
     floor: { pids, ask: byHand },
     asker: alice,
+    add,
   };
 }
 
