@@ -1,8 +1,9 @@
 /**
- * Reads what a server says first, and sends nothing. It uses a plain socket, which can be closed at any time: when a
+ * Reads what a server says first, and does not log in. It uses a plain socket, which can be closed at any time: when a
  * server accepts a connection and stays silent, the NATS client keeps the socket of its dial open.
  */
 import { createConnection } from 'node:net';
+import { connect } from 'node:tls';
 import { z } from 'zod';
 import { Plane3Error } from '../../../domain/errors/catalogue.ts';
 import { isAtLeast, NATS_SERVER_NEED } from '../../../domain/launcher/versions.ts';
@@ -16,11 +17,12 @@ const LONGEST_LINE = 65_536;
 export function greetingOf(url: string, timeoutMs: number, signal?: AbortSignal): Promise<Greeting> {
   return new Promise((resolve) => {
     const socket = createConnection(parseAddress(url));
+    let heard: Greeting | undefined;
     const end = (outcome: Greeting) => {
       clearTimeout(timer);
       signal?.removeEventListener('abort', cancel);
       socket.destroy();
-      resolve(outcome);
+      resolve(heard ?? outcome);
     };
     const cancel = () => end({ why: 'it was given up' });
     const timer = setTimeout(
@@ -32,10 +34,17 @@ export function greetingOf(url: string, timeoutMs: number, signal?: AbortSignal)
     );
     signal?.addEventListener('abort', cancel, { once: true });
     let line = '';
-    socket.on('data', (bytes) => {
+    const hear = (bytes: Buffer): void => {
       line += bytes;
-      if (line.includes('\n') || line.length > LONGEST_LINE) end({ line: line.split('\n')[0] ?? '' });
-    });
+      if (!line.includes('\n') && line.length <= LONGEST_LINE) return;
+      const greeting = { line: line.split('\n')[0] ?? '' };
+      heard = greeting;
+      if (!infoOf(greeting.line)?.tls_required) return end(greeting);
+      // Such a server logs an error for a connection that ends before the handshake.
+      const secured = connect({ socket: socket.off('data', hear), rejectUnauthorized: false });
+      secured.on('error', () => end(greeting)).once('secureConnect', () => secured.end(() => end(greeting)));
+    };
+    socket.on('data', hear);
     socket.once('error', (error: NodeJS.ErrnoException) =>
       end({ why: `the broker cannot be reached (${error.code ?? error.message})` }),
     );

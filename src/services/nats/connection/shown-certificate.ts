@@ -15,8 +15,7 @@ export async function shownCertificate(url: string, timeoutMs: number, stopped: 
     const secured = connect({ socket, rejectUnauthorized: false }).on('error', () => {});
     await once(secured, 'secureConnect', { signal });
     const { fingerprint256 } = secured.getPeerCertificate();
-    // The server's side of the handshake ends later. It logs an error if the socket is gone by then.
-    await once(secured.end().resume(), 'close', { signal });
+    await once(secured.end(), 'finish', { signal });
     return fingerprint256;
   } finally {
     clearTimeout(timer);
