@@ -13,6 +13,7 @@ import { readCreds } from '../services/credential.ts';
 import { type AgentFile, agentFile } from '../services/local/agent-files.ts';
 import { readIfThere } from '../services/local/files.ts';
 import { agentCredsPath } from '../services/local/mint.ts';
+import { onAccountUpdate } from './account-updates.ts';
 import { callManager, type HostRef } from './agents.ts';
 import { currentBroker, type HostSetting } from './options.ts';
 
@@ -44,7 +45,12 @@ export async function ownAgent(
   if (grant !== undefined && found !== 'added') mustHaveGrant(found, wanted, setting.space);
   // A manager that connects no agent does not load the client.
   const { connectAgent } = await import('../client/client.ts');
-  return connectAgent({ ...plainCopy(options), ...currentBroker(setting), creds: keptCreds(setting, principal) });
+  return connectAgent({
+    ...plainCopy(options),
+    ...currentBroker(setting),
+    creds: keptCreds(setting, principal),
+    onAccountUpdate: (listener) => onAccountUpdate(host, listener),
+  });
 }
 
 /**

@@ -160,6 +160,11 @@ export class Inbox {
     this.#loop?.endWait(EVERY_MS);
   }
 
+  /** As `overdue`, for an update that is known to have happened. */
+  pullAgain(): void {
+    this.#loop?.endWait();
+  }
+
   /** While a copy is on its way from the broker: resolves when its pull has ended. */
   get comingCopy(): Promise<void> | undefined {
     return this.#puller?.comingCopy;

@@ -119,6 +119,22 @@ it('manager.agent begins a new life if the credential file is that of a retired 
   await (await mesh.agent('gone')).close();
 });
 
+it('a worker of a standby gets its next job after the takeover without waiting for its pull to time out', async () => {
+  const old = await openManager(options);
+  await old.ready();
+  await using next = await openManager(options);
+  const events = new Set();
+  const inspect = ({ event }) => events.add(event?.type);
+  await using worker = await next.agent('heir', { direct: true }, { inspect });
+  await using asker = await next.agent('caller', { direct: true });
+  void worker.work(() => 'done');
+  await asker.ask({ to: 'heir', text: 'before' });
+  await old.stop();
+  await next.ready();
+  expect(textOf(await asker.ask({ to: 'heir', text: 'after' }))).toBe('done');
+  expect([events.has('read.requested'), events.has('pull.lost')]).toEqual([true, false]);
+});
+
 it('a post that is made under fake timers is delivered once the real ones are back', async () => {
   await using manager = await openManager(options);
   await using alice = await manager.agent('alice', { direct: true });
