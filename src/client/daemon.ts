@@ -18,6 +18,8 @@ export interface DaemonSetting {
   isPatient(): boolean;
 }
 
+const TOO_OLD = 'the daemon is of an earlier release than this client, so upgrade it';
+
 export class Daemon {
   readonly #setting: DaemonSetting;
 
@@ -68,8 +70,10 @@ function dataOf<O extends DeliveryOp>(op: O, answer: RailAnswer<O>): DataOf<O> {
   switch (answer.kind) {
     case 'answered':
       return answer.data;
-    case 'refused':
-      throw new Plane3Error('rail.refused', { op, reason: answer.message, code: answer.code });
+    case 'refused': {
+      const reason = answer.code === 'rail.unknown-op' ? `${answer.message}; ${TOO_OLD}` : answer.message;
+      throw new Plane3Error('rail.refused', { op, reason, code: answer.code });
+    }
     case 'denied':
       throw new Plane3Error('rail.refused', { op, reason: `the broker denied ${answer.subject}`, code: 'denied' });
     case 'silent':
