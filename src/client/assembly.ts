@@ -310,16 +310,7 @@ function rootMachine(options: Connected, parts: Parts): typeof clientMachine {
         if (options.presence !== undefined && !open) presence.start();
         return { stop: async () => presence.stop() };
       }),
-      watchRoutes: listen(() => {
-        const watch = open ? undefined : routes.start();
-        const stopHearing = options.onAccountUpdate?.(() => inbox.pullAgain());
-        return {
-          stop: async () => {
-            stopHearing?.();
-            await watch?.stop();
-          },
-        };
-      }),
+      watchRoutes: listen(() => (open ? { stop: async () => {} } : routes.start())),
       hearHandlers: ask(() => nextTurn({ type: 'handlers.heard' } as const)),
       flushPosts: ask(async () => {
         reporter.end();

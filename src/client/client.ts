@@ -447,6 +447,14 @@ export class Agent implements AsyncDisposable {
     return new Children(this.#parts, parent);
   }
 
+  /** @internal Sends a waiting pull anew whenever the listener is called. The listener is removed at the close. */
+  pullAgainOn(listen: (listener: () => void) => () => void): void {
+    const { actor, inbox } = this.#parts;
+    if (actor.getSnapshot().status !== 'active') return;
+    const stopListening = listen(() => inbox.pullAgain());
+    actor.subscribe({ complete: stopListening, error: stopListening });
+  }
+
   /** Sets the status in the agent's presence, such as `available` or `busy`. */
   setStatus(status: string): void {
     const { presence, ignored, closed } = this.#parts;

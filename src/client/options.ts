@@ -54,8 +54,6 @@ export interface AgentOptions {
   readonly remembered?: number;
   /** Receives every XState inspection event of the client's actors. They hold no post and no credential. */
   readonly inspect?: ((event: InspectionEvent) => void) | Observer<InspectionEvent>;
-  /** @internal Calls the listener after the broker's accounts were updated, until the returned function is called. */
-  readonly onAccountUpdate?: (listener: () => void) => () => void;
   /** Ends the wait of `connectAgent`. It has no effect on an agent that is connected. */
   readonly signal?: AbortSignal | undefined;
   /** @internal In place of OpenTelemetry's spans. */

@@ -45,12 +45,13 @@ export async function ownAgent(
   if (grant !== undefined && found !== 'added') mustHaveGrant(found, wanted, setting.space);
   // A manager that connects no agent does not load the client.
   const { connectAgent } = await import('../client/client.ts');
-  return connectAgent({
+  const agent = await connectAgent({
     ...plainCopy(options),
     ...currentBroker(setting),
     creds: keptCreds(setting, principal),
-    onAccountUpdate: (listener) => onAccountUpdate(host, listener),
   });
+  agent.pullAgainOn((listener) => onAccountUpdate(host, listener));
+  return agent;
 }
 
 /**
