@@ -38,6 +38,14 @@ export class Mesh {
     this.#patienceMs = patienceMs;
   }
 
+  get url(): string {
+    return this.#url;
+  }
+
+  credsOf(name: string): string | undefined {
+    return this.#creds.get(name);
+  }
+
   note(line: string): void {
     this.log.push(`${new Date().toISOString()} ${line}`);
   }

@@ -1,0 +1,38 @@
+/** Random operations on trees of child jobs. `MODEL_SEED` chooses another scenario. */
+import fc from 'fast-check';
+import { expect, it } from 'vitest';
+import { Mesh } from './mesh.ts';
+import { steps, Trees } from './trees.ts';
+
+/** Chosen for the variety of its steps. */
+const DEFAULT_SEED = 7;
+const STEPS = 30;
+/** Above the ack wait, after which the posts of a killed worker come again at the latest. */
+const PATIENCE_MS = 100_000;
+
+const seed = Number(process.env.MODEL_SEED || DEFAULT_SEED);
+
+it(`trees three deep repeat no finished child, end no live one, and leave no orphan running (seed ${seed})`, async () => {
+  const mesh = new Mesh(PATIENCE_MS);
+  const trees = new Trees(mesh);
+  try {
+    await mesh.up();
+    await trees.begin();
+    const drawn = fc.sample(steps, { seed, numRuns: STEPS, unbiased: true });
+    for (const [name, ...args] of [['request', 'patient'], ['request', 'patient'], ...drawn, ['finish']]) {
+      mesh.note(JSON.stringify([name, ...args]));
+      await trees[name](...args);
+      mesh.throwFault();
+    }
+    if (seed === DEFAULT_SEED) {
+      expect(Object.keys(trees.counts)).toEqual(
+        expect.arrayContaining(['confirmed', 'parked', 'withdrawn', 'returned']),
+      );
+    }
+  } catch (error) {
+    throw new Error(`${error}\n${mesh.log.join('\n')}`, { cause: error });
+  } finally {
+    await trees.close();
+    await mesh.dispose();
+  }
+}, 600_000);
