@@ -54,10 +54,14 @@ export async function buildImage() {
   mkdirSync(CACHE, { recursive: true });
   await buildah('rm', '--all');
   if (!(await buildah('images', '--format', '{{.Name}}:{{.Tag}}')).includes(BASE)) await buildBase();
-  await buildah(
+  const build = [
     ...['bud', '--isolation', 'chroot', '--format', 'docker', '--layers', '--pull-never'],
-    ...['--build-arg', `BASE=${BASE}`, '--file', 'deploy/Dockerfile', '--tag', IMAGE, '.'],
-  );
+    ...['--build-arg', `BASE=${BASE}`, '--file', 'deploy/Dockerfile'],
+  ];
+  // With a name, the layers of this stage outlast the removal of those from earlier runs.
+  await buildah(...build, '--target', 'build', '--tag', `${IMAGE}-build`, '.');
+  await buildah(...build, '--tag', IMAGE, '.');
+  await buildah('rmi', '--prune');
   const container = await buildah('from', '--pull-never', IMAGE);
   return {
     root: await buildah('mount', container),
