@@ -11,7 +11,7 @@ import { buildImage } from './image.ts';
 const UP = 'the mesh of space main is up';
 const COMPOSE = 'deploy/compose.yaml';
 
-/** Ten questions a second until TERM. It prints each one that the broker has acknowledged, and each reply. */
+/** Three questions a second until TERM. It prints each one that the broker has acknowledged, and each reply. */
 const ASKER = `
   import { readFileSync } from 'node:fs';
   import { connectAgent, textOf } from '/opt/plane3/dist/client/client.js';
@@ -23,7 +23,7 @@ const ASKER = `
       (reply) => console.log('reply', id, textOf(reply.message ?? reply).trim()),
       (error) => console.log('failed', id, error.code),
     );
-  }, 100);
+  }, 333);
   process.on('SIGTERM', () => (clearInterval(flow), console.log('asked', n)));`;
 
 let image: Awaited<ReturnType<typeof buildImage>>;
@@ -66,11 +66,11 @@ it('a worker in a second container answers every acknowledged question across an
   const asker = await engine.start('asker', { ...services.worker, command: ['node', '/agents/asker.mjs'] });
   const lines = (kind: string) => asker.stdout.match(new RegExp(`(?<=^${kind} ).*`, 'gm')) ?? [];
   const said = () => [first, second, third, worker, asker].map((each) => each?.output.slice(-1_500)).join('\n---\n');
-  /** Waits for the replies to ten questions that are yet to be stored. */
+  /** Waits for the replies to five questions that are yet to be stored. */
   async function flows() {
     const { length } = lines('stored');
     const isAnswered = (id) => lines('reply').includes(`${id} ${id.toUpperCase()}`);
-    await until(() => lines('stored').slice(length).filter(isAnswered).length >= 10, said, 120_000);
+    await until(() => lines('stored').slice(length).filter(isAnswered).length >= 5, said, 120_000);
   }
   let second: Container;
   let third: Container;

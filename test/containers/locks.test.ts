@@ -19,7 +19,7 @@ import { freeNodePorts } from '../../src/torture/brokers.ts';
 import { scriptOf } from '../deploy/units.ts';
 import { until } from '../support/until.ts';
 import { SCALED, Workstation } from '../support/workstation.ts';
-import { Container, childrenOf, quoted } from './container.ts';
+import { Container, quoted } from './container.ts';
 
 const ENTRYPOINT = `exec ${resolve('deploy/entrypoint.sh')} --port 0`;
 const UP = 'the mesh of space main is up';
@@ -117,10 +117,8 @@ describe('a workspace of its own', () => {
     const { ino } = statSync(lockFile());
     const waiting = ['a', 'b', 'c'].map((host) => container(host, ENTRYPOINT, '--net'));
     for (const each of waiting) await each.said('(host first); standing by');
-    const killBroker = async () => {
-      const isBroker = (pid) => readFileSync(`/proc/${pid}/cmdline`, 'utf8').includes('nats-server.conf');
-      process.kill(childrenOf(await serving.pid()).find(isBroker), 'SIGKILL');
-    };
+    const brokers = () => ws.processes().filter(({ line }) => line.endsWith('nats-server.conf'));
+    const killBroker = () => process.kill(brokers()[0].pid, 'SIGKILL');
     for (const end of [() => serving.signal('SIGTERM'), () => serving.signal('SIGKILL'), killBroker]) {
       await end();
       await serving.ended;
@@ -130,7 +128,7 @@ describe('a workspace of its own', () => {
         120_000,
       );
       waiting.splice(waiting.indexOf(serving), 1);
-      expect(ws.processes().filter(({ line }) => line.endsWith('nats-server.conf'))).toHaveLength(1);
+      expect(brokers()).toHaveLength(1);
       expect(waiting.filter(({ isRunning }) => !isRunning).map(({ output }) => output)).toEqual([]);
       expect([ws.hasCredential(), ws.recorded('broker') !== undefined]).toEqual([true, true]);
     }
