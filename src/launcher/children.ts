@@ -7,13 +7,14 @@
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
-import { closeSync, openSync, readFileSync, statSync } from 'node:fs';
+import { closeSync, readFileSync, statSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import type { Numbers } from '../domain/daemon/numbers.ts';
 import { isSame, optionOf } from '../domain/launcher/process-record.ts';
 import { causeOf, restartWait } from '../domain/launcher/restart.ts';
 import { readJson, shaped } from '../domain/wire/message.ts';
 import type { ChildName, ExitFact } from '../machines/launcher/child.machine.ts';
+import { openLog } from '../services/local/files.ts';
 import { isStopped, logPath, type ProcessName, readProcess, recordStarting } from '../services/local/process-record.ts';
 import { inspectProcess, startOf } from '../services/local/processes.ts';
 import { type Plane, servesAs } from '../services/nats/rails/serving-probe.ts';
@@ -225,7 +226,7 @@ function start(options: ChildrenOptions, what: ChildName, awaitsLease: boolean):
     '--launched',
     randomBytes(12).toString('hex'),
   ];
-  const log = output === 'log' ? openSync(logPath({ root, what, space }), 'a', 0o600) : undefined;
+  const log = output === 'log' ? openLog(logPath({ root, what, space })) : undefined;
   try {
     const child = spawn(process.execPath, [...programOf(), ...words], {
       cwd: root,

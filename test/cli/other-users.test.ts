@@ -93,7 +93,7 @@ it('what root writes in the workspace of a service belongs to the service, which
 it('up names a file or folder that root has left, with the chown, and loses nothing', LONG, async () => {
   await ran(0, service, 'down');
   const block = pathsIn(ws.file('broker/store')).find((path) => /INBOX.*\.blk$/.test(path));
-  const names = ['auth', 'auth/space.KEY.json', 'broker/store', 'broker/tls/ca.key'];
+  const names = ['auth', 'auth/space.KEY.json', 'broker/store', 'broker/tls/ca.key', 'broker.KEY.log'];
   for (const path of [...names.map((name) => ws.file(name)), block]) {
     chownSync(path, 0, 0);
     const { stderr } = await ran(1, service, 'up', '--detach');

@@ -12,7 +12,7 @@ import { messageOf, Plane3Error } from '../../domain/errors/catalogue.ts';
 import { isAtLeast, NATS_SERVER_NEED } from '../../domain/launcher/versions.ts';
 import { spaceKey } from '../../domain/names.ts';
 import { type BrokerSettings, renderConfig } from './broker-config.ts';
-import { isAlive, namesIn, readIfThere, SECRET_FILE, SECRET_FOLDER, writeAtomic } from './files.ts';
+import { isAlive, namesIn, openLog, readIfThere, SECRET_FILE, SECRET_FOLDER, writeAtomic } from './files.ts';
 import { takeLock } from './kernel-lock.ts';
 import { storeLockPath } from './mesh-locks.ts';
 import type { NatsServer } from './nats-binary.ts';
@@ -100,7 +100,7 @@ function spawnWithLock(start: BrokerStart): ChildProcess {
   try {
     if (config === undefined) writeAtomic(configPath(root), renderConfig(start), SECRET_FILE, SECRET_FOLDER);
     clearPorts(root);
-    output = openSync(log, 'a', SECRET_FILE);
+    output = openLog(log);
     return spawn(binary.path, ['-c', config ?? configPath(root)], {
       cwd: config && brokerFolder(root),
       detached: true,

@@ -51,8 +51,21 @@ export function writeAtomic(
     syncFolders(folder, made === undefined ? folder : dirname(made));
   } catch (error) {
     discard(fresh);
-    const reason = withOwnerAdvice((error as NodeJS.ErrnoException).code ?? String(error), error, path);
-    throw new Plane3Error('file.unwritable', { path, reason }, { cause: error });
+    throw unwritable(path, error);
+  }
+}
+
+function unwritable(path: string, error: unknown): Plane3Error {
+  const reason = withOwnerAdvice((error as NodeJS.ErrnoException).code ?? String(error), error, path);
+  return new Plane3Error('file.unwritable', { path, reason }, { cause: error });
+}
+
+/** Opens the log of a child process. @throws Plane3Error `file.unwritable` naming the path. */
+export function openLog(path: string): number {
+  try {
+    return openSync(path, 'a', SECRET_FILE);
+  } catch (error) {
+    throw unwritable(path, error);
   }
 }
 
