@@ -130,7 +130,8 @@ it('--advertise puts its names into certificate, exports and backups, and is rem
   await startMesh([]);
   expect(certificate().checkHost('mesh.invalid')).toBe('mesh.invalid');
   for (const address of ['192.0.2.7', '2001:db8::7']) expect(certificate().checkIP(address)).toBe(address);
-  const exported = await ok(['agent', 'export', 'bob', '--out', at('bob.creds'), '--json']);
+  const env = { COTAL_HOME: at('other-home') };
+  const exported = await ok(['agent', 'export', 'bob', '--out', at('bob.creds'), '--json'], { env });
   expect([exported.json().servers, exported.stderr]).toEqual([`nats://mesh.invalid:${port()}`, '']);
   expect(readFileSync(at('bob.creds'), 'utf8')).toContain(`nats://mesh.invalid:${port()}`);
 

@@ -5,6 +5,7 @@ import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { brokerFromOutside, certificateWarning, checkCredential } from '../../launcher/cluster/handout.ts';
 import { readIfThere, SECRET_FILE, SECRET_FOLDER, writeAtomic } from '../../services/local/files.ts';
 import { gitWarning } from '../../services/local/git.ts';
+import { recordFor } from '../../services/local/own-record.ts';
 import { namedServers } from '../../services/local/saved-settings.ts';
 import { nonEmpty, urls } from '../shared/flags.ts';
 import { type Define, examples } from '../shared/frame.ts';
@@ -21,7 +22,7 @@ export const define: Define = (command, frame) => {
         const workspace = call.workspace();
         const broker = brokerFromOutside({ ...flags, ...workspace });
         const principal = principalNamed(name, workspace);
-        const address = brokerOf(workspace, namedServers(workspace)?.url ?? broker.url);
+        const address = brokerOf(workspace, (namedServers(workspace) ?? recordFor(workspace))?.url ?? broker.url);
         const creds = agentCreds(workspace, name, address);
         const file = resolve(flags.out ?? `${actorNamed(name)}.creds`);
         const before = readIfThere(file);

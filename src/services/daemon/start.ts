@@ -113,7 +113,7 @@ export class Start {
       return;
     }
     const root = this.#root;
-    const record = root === undefined ? undefined : recordFor({ space, root });
+    const record = root === undefined ? undefined : recordFor({ space, root }, server);
     if (record !== undefined && server !== undefined && !areAmong(server, record.url)) {
       throw new Plane3Error('start.server', { input: server, space, recorded: record.url });
     }

@@ -22,7 +22,7 @@ export interface BrokerAddress {
  *   `place.no-broker` if no address is known, `auth.missing` if the workspace has only other spaces.
  */
 export function brokerOf({ root, space }: { root: string; space: string }, server?: string): BrokerAddress {
-  const record = recordFor({ space, root });
+  const record = recordFor({ space, root }, server);
   if (record === undefined) {
     // Until `cotal up` has completed a restore, the servers have only a part of the space.
     const named = existsSync(spaceFile({ root, space }, 'restore.json')) ? undefined : namedServers({ root, space });

@@ -15,15 +15,17 @@ type Workspace = { root: string; space: string };
 /**
  * The record that says where a folder finds its broker. While the workspace's own broker runs, its saved settings decide.
  * Otherwise the mesh registry does: the saved port may be that of a restored backup by now, which takes the same keys.
+ * @param server An address that the user has given. The settings do not overrule it: another container may need another one.
  * @throws Plane3Error `file.unreadable` naming a corrupt record of the registry.
  */
-export function recordFor(workspace: Workspace): MeshRecord | undefined {
+export function recordFor(workspace: Workspace, server?: string): MeshRecord | undefined {
   const named = namedServers(workspace);
   if (named !== undefined) return recordOfNamedServers(workspace, named);
   const { root, space } = workspace;
   const registered = findMesh(workspace);
   const settings = settingsIfReadable(root);
   if (settings === undefined || !Object.hasOwn(settings.spaces, space)) return registered;
+  if (server !== undefined && server !== brokerUrl(settings)) return registered;
   const isCurrent =
     registered !== undefined &&
     realFolder(registered.root) === realFolder(root) &&
