@@ -10,7 +10,7 @@ import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { registerHooks } from 'node:module';
 
-const SOURCE = 'src/services/reader/member-state.ts';
+const SOURCE = 'src/services/reader/members/member-state.ts';
 const TEST = 'test/unit/reader/interleavings.test.ts';
 
 const MUTANTS: readonly (readonly [fault: string, original: string, mutated: string])[] = [

@@ -1,7 +1,7 @@
 /** Ties `MemberState` to the member's chart: each fact that a state hears is an event for the chart, and both must agree. */
 import { getInitialSnapshot, transition } from 'xstate';
 import { memberMachine } from '../../src/machines/reader/member.machine.ts';
-import type { Members } from '../../src/services/reader/members.ts';
+import type { Members } from '../../src/services/reader/members/members.ts';
 import { STATES, samples } from '../paths/reader/member.samples.ts';
 import { anatomyOf, transitionName } from './paths/anatomy.ts';
 

@@ -7,7 +7,7 @@ import { FORMAT } from '../../src/domain/wire/format.ts';
 import { buckets, keySubject } from '../../src/domain/wire/subjects.ts';
 import { type PeriodEvent, ServingPeriod } from '../../src/services/daemon/period.ts';
 import type { EntryToStore } from '../../src/services/ports.ts';
-import type { Usage } from '../../src/services/reader/members.ts';
+import type { Usage } from '../../src/services/reader/members/members.ts';
 import { Tally } from '../../src/services/tally.ts';
 import type { Unsettled } from '../../src/services/writer/fanout-work.ts';
 import { MemoryBroker } from './memory/broker.ts';

@@ -4,9 +4,9 @@ import { numbers } from '../../src/domain/daemon/numbers.ts';
 import { type Member, memberKey } from '../../src/domain/names.ts';
 import { buckets, keySubject, memberRowKey } from '../../src/domain/wire/subjects.ts';
 import type { ServingPeriod } from '../../src/services/daemon/period.ts';
-import { giveUp, loadPage, recover, removeEverything } from '../../src/services/reader/lane-work.ts';
-import { removeDue } from '../../src/services/reader/removal.ts';
-import { review } from '../../src/services/reader/review.ts';
+import { giveUp, loadPage, recover, removeEverything } from '../../src/services/reader/recovery/lane-work.ts';
+import { removeDue } from '../../src/services/reader/removal/removal.ts';
+import { review } from '../../src/services/reader/review/review.ts';
 import { encodeRow } from './memory/rows.ts';
 import { type Bench, bench, memberNamed, SPACE } from './period.ts';
 

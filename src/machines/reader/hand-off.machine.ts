@@ -10,7 +10,7 @@
  *   H3  a step loads no entries and retries nothing: if its work for a member fails, that member's lane takes over (R5)
  *   H4  after an unexpected failure the machine does nothing more, and the daemon starts again from the store
  *
- * The due members and their entries are not in the context, but in `src/services/reader/members.ts`.
+ * The due members and their entries are not in the context, but in `src/services/reader/members/members.ts`.
  */
 import { assign, sendParent, setup } from 'xstate';
 import {

@@ -4,7 +4,7 @@ import type { Member } from '../../domain/names.ts';
 import type { ArgsOf, DataOf } from '../../domain/wire/rail.ts';
 import { readChatSubject } from '../../domain/wire/subjects.ts';
 import type { Posts } from '../ports.ts';
-import type { Found, PostRecord } from '../reader/record.ts';
+import type { Found, PostRecord } from '../reader/queries/record.ts';
 import { shortId } from '../short-id.ts';
 import type { Aside } from './read-turns.ts';
 import { briefly, onceListed } from './short-waits.ts';

@@ -6,8 +6,8 @@
 import { linkOf } from '../../domain/client/child.ts';
 import { type Message, readPost } from '../../domain/wire/message.ts';
 import type { Posts, StoredPost } from '../ports.ts';
-import { firstPage, type Indexed, PostList } from '../reader/post-list.ts';
-import { pageOf, readAt } from '../reader/read-at.ts';
+import { firstPage, type Indexed, PostList } from '../reader/queries/post-list.ts';
+import { pageOf, readAt } from '../reader/queries/read-at.ts';
 import { shortId } from '../short-id.ts';
 import type { View } from './direct.ts';
 

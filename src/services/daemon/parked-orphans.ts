@@ -2,8 +2,8 @@
 import { linkOf } from '../../domain/client/child.ts';
 import type { Member } from '../../domain/names.ts';
 import type { ArgsOf, DataOf } from '../../domain/wire/rail.ts';
-import { readListed } from '../reader/listed-posts.ts';
-import { listParked, type ParkingPorts } from '../reader/parking.ts';
+import { listParked, type ParkingPorts } from '../reader/parking/parking.ts';
+import { readListed } from '../reader/queries/listed-posts.ts';
 import { shortId } from '../short-id.ts';
 import { areOrphans, type OrphanPorts } from './orphans.ts';
 

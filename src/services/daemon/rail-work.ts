@@ -21,10 +21,10 @@ import {
 import { type AclState, type InvalidPost, mayRead } from '../../domain/wire/rows.ts';
 import { memberRowKey } from '../../domain/wire/subjects.ts';
 import type { Posts, RailRequest } from '../ports.ts';
-import { checkCopies, checkCopy } from '../reader/check-copy.ts';
-import { attendanceOf, type OwedPorts, owedTo, owedToAll } from '../reader/owed-answers.ts';
-import { type ParkingPorts, parkPost, unparkPost } from '../reader/parking.ts';
-import { peekPending } from '../reader/peek.ts';
+import { type ParkingPorts, parkPost, unparkPost } from '../reader/parking/parking.ts';
+import { checkCopies, checkCopy } from '../reader/queries/check-copy.ts';
+import { attendanceOf, type OwedPorts, owedTo, owedToAll } from '../reader/queries/owed-answers.ts';
+import { peekPending } from '../reader/queries/peek.ts';
 import { channelMembers } from './channel-members.ts';
 import { confirmPost, confirmReplies } from './confirm-posts.ts';
 import { directAddress, viewOf } from './direct.ts';

@@ -5,8 +5,8 @@ import { clientOf } from '../../domain/wire/rail.ts';
 import type { Announcement } from '../../domain/wire/reports.ts';
 import type { RoutingIndex } from '../../domain/writer/routing.ts';
 import type { RailRequest } from '../ports.ts';
-import type { ReaderDemand } from '../reader/reader-demand.ts';
-import type { ReaderReports } from '../reader/reader-reports.ts';
+import type { ReaderDemand } from '../reader/members/reader-demand.ts';
+import type { ReaderReports } from '../reader/queries/reader-reports.ts';
 import type { Handlers } from './rail-work.ts';
 
 /** An answer waits for the hand-offs that its request has allowed, but far less than the sender waits. */

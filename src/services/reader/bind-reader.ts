@@ -11,10 +11,10 @@ import { scanMachine } from '../../machines/reader/scan.machine.ts';
 import { askLogged, listen } from '../bind-effects.ts';
 import type { DeliveryServices } from '../daemon/period.ts';
 import type { Stoppable } from '../ports.ts';
-import { giveUp, type LanePorts, loadPage, recover, removeEverything } from './lane-work.ts';
-import type { MemberState } from './member-state.ts';
-import { removeDue } from './removal.ts';
-import { review } from './review.ts';
+import type { MemberState } from './members/member-state.ts';
+import { giveUp, type LanePorts, loadPage, recover, removeEverything } from './recovery/lane-work.ts';
+import { removeDue } from './removal/removal.ts';
+import { review } from './review/review.ts';
 
 const both = (...all: Stoppable[]): Stoppable => ({
   stop: async () => void (await Promise.all(all.map((each) => each.stop()))),

@@ -10,8 +10,8 @@ import { type AclState, type MemberRow, mayRead } from '../../domain/wire/rows.t
 import { readMemberRowKey } from '../../domain/wire/subjects.ts';
 import type { RoutingIndex } from '../../domain/writer/routing.ts';
 import type { Clock, Entries, Posts, Rows } from '../ports.ts';
-import type { ReaderDemand } from '../reader/reader-demand.ts';
-import type { ReviewAnswer } from '../reader/review-requests.ts';
+import type { ReaderDemand } from '../reader/members/reader-demand.ts';
+import type { ReviewAnswer } from '../reader/review/review-requests.ts';
 import type { EntryWriter } from '../writer/entry-writer.ts';
 import type { FanoutWork } from '../writer/fanout-work.ts';
 import { StoredBefore } from '../writer/stored-before.ts';

@@ -3,7 +3,7 @@
  * back.
  */
 import type { Clock, Entries, EntryToStore, HeldEntry, Journal } from '../ports.ts';
-import type { Stored } from '../reader/members.ts';
+import type { Stored } from '../reader/members/members.ts';
 import type { Tally } from '../tally.ts';
 import type { OwedCounts } from './owed.ts';
 import { batchesOf, storeEntries, type ToStore } from './store-entries.ts';

@@ -2,8 +2,8 @@
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { Inbox } from '../../../src/client/reading/inbox.ts';
 import { RouteWatch } from '../../../src/client/reading/route-watch.ts';
-import { HandOff } from '../../../src/services/reader/hand-off.ts';
-import { ReaderDemand } from '../../../src/services/reader/reader-demand.ts';
+import { HandOff } from '../../../src/services/reader/hand-off/hand-off.ts';
+import { ReaderDemand } from '../../../src/services/reader/members/reader-demand.ts';
 import { fixtureOfEachTest, joinDurably } from '../../support/agents.ts';
 import { countedWayTo } from '../../support/sent-messages.ts';
 import { until } from '../../support/until.ts';

@@ -5,7 +5,7 @@ import { Reporter } from '../../../src/client/reading/reporter.ts';
 import { encodeReply } from '../../../src/domain/wire/rail.ts';
 import { reportSchema } from '../../../src/domain/wire/reports.ts';
 import { reportedRun, withFittingNotes } from '../../../src/services/daemon/reported-runs.ts';
-import { ReaderReports } from '../../../src/services/reader/reader-reports.ts';
+import { ReaderReports } from '../../../src/services/reader/queries/reader-reports.ts';
 import { ManualClock } from '../../support/memory/clock.ts';
 
 const channel = 'to.bob';

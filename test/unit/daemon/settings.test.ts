@@ -7,7 +7,7 @@ import { credsText, newPair } from '../../../src/services/credential.ts';
 import { Start } from '../../../src/services/daemon/start.ts';
 import { systemClock } from '../../../src/services/local/clock.ts';
 import { mint } from '../../../src/services/local/mint.ts';
-import { Scan } from '../../../src/services/reader/scan.ts';
+import { Scan } from '../../../src/services/reader/recovery/scan.ts';
 import { bench, memberNamed } from '../../support/period.ts';
 import { arrived } from '../../support/world/alone.ts';
 import { MemoryDaemon } from '../../support/world/daemon.ts';

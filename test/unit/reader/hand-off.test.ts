@@ -1,7 +1,7 @@
 /** The step: who gets a turn in it, how much, and what a failure for one member does to the others. */
 import { expect, it, vi } from 'vitest';
 import { memberKey } from '../../../src/domain/names.ts';
-import { recover } from '../../../src/services/reader/lane-work.ts';
+import { recover } from '../../../src/services/reader/recovery/lane-work.ts';
 import { ann, bob, cyd, handedOff, range, startReader, turn } from '../../support/reader.ts';
 
 const all = [ann, bob, cyd];

@@ -1,8 +1,8 @@
 /** The lists in which the daemon finds the posts of members with long backlogs. */
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { PostLists } from '../../../src/services/reader/post-lists.ts';
-import { pageOf, readAt } from '../../../src/services/reader/read-at.ts';
+import { PostLists } from '../../../src/services/reader/queries/post-lists.ts';
+import { pageOf, readAt } from '../../../src/services/reader/queries/read-at.ts';
 
 /** Every member has so many direct jobs. */
 function backlogs(count: number, more = {}) {

@@ -2,7 +2,7 @@
 import { expect, it, vi } from 'vitest';
 import { memberKey } from '../../../src/domain/names.ts';
 import { encodeEntry } from '../../../src/domain/wire/entry.ts';
-import { ReaderReports } from '../../../src/services/reader/reader-reports.ts';
+import { ReaderReports } from '../../../src/services/reader/queries/reader-reports.ts';
 import { ManualClock } from '../../support/memory/clock.ts';
 import { encodeRow } from '../../support/memory/rows.ts';
 import { bench, memberNamed } from '../../support/period.ts';

@@ -1,7 +1,7 @@
 /** What the reader keeps for long must not hold on to the larger buffer or text that it was cut from. */
 import { expect, it } from 'vitest';
 import { memberKey } from '../../../src/domain/names.ts';
-import { ScanSlice } from '../../../src/services/reader/scan-slice.ts';
+import { ScanSlice } from '../../../src/services/reader/recovery/scan-slice.ts';
 import { entriesOf } from '../../../src/services/writer/route-post.ts';
 import { collectGarbage } from '../../support/garbage.ts';
 import { memberNamed } from '../../support/period.ts';

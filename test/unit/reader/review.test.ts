@@ -2,7 +2,7 @@
 import { expect, it, vi } from 'vitest';
 import { memberKey } from '../../../src/domain/names.ts';
 import { railSubject } from '../../../src/domain/wire/subjects.ts';
-import { removeEverything } from '../../../src/services/reader/lane-work.ts';
+import { removeEverything } from '../../../src/services/reader/recovery/lane-work.ts';
 import { encodeRow } from '../../support/memory/rows.ts';
 import { SPACE } from '../../support/period.ts';
 import { ann, handedOff, turn } from '../../support/reader.ts';

@@ -4,7 +4,7 @@ import { expect, it, vi } from 'vitest';
 import { memberKey } from '../../../src/domain/names.ts';
 import { BATCH_BYTES } from '../../../src/domain/wire/batches.ts';
 import { buckets, chatSubject, keySubject, memberRowKey, partSubject } from '../../../src/domain/wire/subjects.ts';
-import { memberOf } from '../../../src/services/reader/authorize.ts';
+import { memberOf } from '../../../src/services/reader/hand-off/authorize.ts';
 import { encodeRow } from '../../support/memory/rows.ts';
 import type { MemoryStream } from '../../support/memory/stream.ts';
 import { bench, memberNamed, SPACE } from '../../support/period.ts';

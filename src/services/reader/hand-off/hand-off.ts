@@ -1,0 +1,151 @@
+/**
+ * The work of a hand-off step: choose members and their entries, authorize them, store their copies, and store their
+ * marks. Each public method is one effect of `hand-off.machine.ts`, and works for all members of the step concurrently.
+ * A step lasts as long as its slowest member, so it takes only entries that are already in memory.
+ */
+import { messageOf } from '../../../domain/errors/catalogue.ts';
+import { BATCH_BYTES } from '../../../domain/wire/batches.ts';
+import { carriedSize } from '../../../domain/wire/entry.ts';
+import type { LaneMark } from '../../../domain/wire/rows.ts';
+import type { Copies, HeldEntry, Journal, Rows } from '../../ports.ts';
+import type { Tally } from '../../tally.ts';
+import type { MemberState } from '../members/member-state.ts';
+import type { Members } from '../members/members.ts';
+import type { Batch } from '../members/position.ts';
+import type { ReaderDemand } from '../members/reader-demand.ts';
+import type { LoadedEntry } from '../members/upcoming.ts';
+import { countForeign, toCopy } from '../recovery/backlog.ts';
+import { type Authorizer, loadAuthorizer } from './authorize.ts';
+
+export interface HandOffPorts {
+  readonly members: Members;
+  readonly copies: Copies;
+  readonly rows: Rows;
+  readonly demand: Pick<ReaderDemand, 'handedOff'>;
+  readonly journal: Journal;
+  readonly tally: Tally;
+  readonly batchSize: number;
+  maxPayload(): number;
+}
+
+type Turn<T> = readonly [state: MemberState, share: T];
+type End = Parameters<MemberState['endStep']>[0];
+
+export class HandOff {
+  readonly #ports: HandOffPorts;
+  #authorized: Turn<Batch>[] = [];
+  #stored: Turn<LaneMark>[] = [];
+
+  constructor(ports: HandOffPorts) {
+    this.#ports = ports;
+  }
+
+  async authorize(): Promise<{ type: 'batches.authorized'; count: number }> {
+    this.#authorized = await this.#each(this.#choose(), async (state, entries) => {
+      const posts = entries.flatMap(({ entry }) => entry ?? []);
+      const authorizer = await loadAuthorizer(this.#ports.rows, state.member, posts);
+      // If the member's grant is missing or retired, the member leaves the step, and its lane decides what follows.
+      if (authorizer.kind === 'silent' || authorizer.acl.kind !== 'grant') return 'failed';
+      return state.position.hasPassedStale(authorizer) ? 'stale' : this.#judge(state, entries, authorizer);
+    });
+    return { type: 'batches.authorized', count: this.#authorized.length };
+  }
+
+  async storeCopies(): Promise<{ type: 'copies.stored'; count: number }> {
+    const { copies, demand, journal, tally } = this.#ports;
+    this.#stored = await this.#each(this.#authorized.splice(0), async (state, batch) => {
+      const { key, member } = state;
+      const made = batch.release.flatMap(toCopy);
+      if (made.length === 0) return state.handedOff(batch, []);
+      const outcome = await copies.storeAll({ member, copies: made.map(({ copy }) => copy) });
+      if (outcome.kind === 'silent') return 'failed';
+      if (outcome.kind !== 'stored') {
+        const code = outcome.kind === 'refused' ? outcome.code : outcome.kind;
+        journal.tell('lane.refused-store', { member: key, code, failures: state.failures + 1 });
+        return 'refused';
+      }
+      demand.handedOff(key, made.length);
+      tally.add('copies.handed-off', '', made.length);
+      const first = outcome.lastSeq - made.length + 1;
+      return state.handedOff(
+        batch,
+        made.map(({ held }, i) => ({ ...held, seq: first + i })),
+      );
+    });
+    return { type: 'copies.stored', count: this.#stored.length };
+  }
+
+  async storeMarks(): Promise<{ type: 'marks.stored' }> {
+    await this.#each(this.#stored.splice(0), async ({ member }, mark) =>
+      (await this.#ports.rows.writeMark({ member, mark })).kind === 'stored' ? 'marked' : 'failed',
+    );
+    return { type: 'marks.stored' };
+  }
+
+  /**
+   * Chooses the members of a step in the order in which they became due, until one batch is full. A member with further
+   * entries queues again.
+   */
+  #choose(): Turn<readonly LoadedEntry[]>[] {
+    const { members, batchSize } = this.#ports;
+    const step: Turn<readonly LoadedEntry[]>[] = [];
+    let [count, bytes] = [batchSize, BATCH_BYTES];
+    for (const state of members.forStep.take()) {
+      if (count <= 0 || bytes <= 0) {
+        members.forStep.announce();
+        break;
+      }
+      const entries = state.beginStep(count, bytes);
+      if (entries.length > 0) step.push([state, entries]);
+      count -= entries.length;
+      for (const { post } of entries) bytes -= post.length;
+    }
+    return step;
+  }
+
+  #judge({ key }: MemberState, entries: readonly LoadedEntry[], authorizer: Authorizer): Batch {
+    const [release, withheld, refused] = [[] as HeldEntry[], [] as HeldEntry[], [] as number[]];
+    for (const held of entries.filter(({ isHandled }) => isHandled !== true).map(authorizer.withGeneration)) {
+      const verdict = held.entry === undefined ? 'foreign' : authorizer.disposition(held.entry).kind;
+      if (verdict === 'withhold') withheld.push(held);
+      else if (verdict === 'release' && this.#fits(key, held)) release.push(held);
+      else refused.push(held.seq);
+      if (verdict === 'refuse') this.#ports.tally.add('entries.refused');
+      if (verdict === 'foreign') countForeign(this.#ports, held);
+    }
+    return { entries, release, refused, withheld, ...(withheld.length > 0 && { generations: authorizer.generations }) };
+  }
+
+  #fits(key: string, { entry, post }: HeldEntry): boolean {
+    const [bytes, limit] = [carriedSize(post, entry?.channel ?? ''), this.#ports.maxPayload()];
+    if (bytes <= limit) return true;
+    this.#ports.tally.add('entries.oversize');
+    this.#ports.journal.tell('entry.oversize', { member: key, bytes, limit });
+    return false;
+  }
+
+  /**
+   * Runs `work` for every member concurrently, and returns the results. A member leaves the step if its work throws, or
+   * returns an `End`.
+   */
+  async #each<In, Out extends object>(
+    turns: readonly Turn<In>[],
+    work: (state: MemberState, share: In) => Promise<Out | End>,
+  ): Promise<Turn<Out>[]> {
+    const failed = (error: unknown): End => {
+      this.#ports.journal.tell('daemon.fault', {
+        effect: 'hand-off',
+        stack: (error as Error)?.stack ?? messageOf(error),
+      });
+      return 'failed';
+    };
+    const outcomes = await Promise.all(turns.map(([state, share]) => work(state, share).catch(failed)));
+    const next: Turn<Out>[] = [];
+    for (const [i, [state]] of turns.entries()) {
+      const outcome = outcomes[i] ?? 'failed';
+      if (typeof outcome === 'string') state.endStep(outcome);
+      else next.push([state, outcome]);
+    }
+    return next;
+  }
+}

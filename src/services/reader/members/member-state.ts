@@ -1,0 +1,506 @@
+/**
+ * What the reader knows about one member's entries and copies. Other parts call its methods to report what has
+ * happened, and after each call it computes the member's *phase*, which says who works for the member next. All of this
+ * state can be recovered from the store.
+ *
+ * - A *step* hands entries off: it turns them into copies, for many members at once (`hand-off.ts`).
+ * - A *lane* is a machine that does slow work for one member: it recovers this state, loads a page of the backlog, or
+ *   *reviews* the copies, which takes back those that the member may no longer read.
+ * - The *window* is the number of unconfirmed copies that a member may have.
+ * - An entry is *settled* once its copy was confirmed, or it was refused. It then waits for its removal from INBOX.
+ *
+ * `src/machines/reader/member.machine.ts` is the chart of the phases.
+ */
+import type { Numbers } from '../../../domain/daemon/numbers.ts';
+import type { MemberPhase } from '../../../domain/inspector/overview.ts';
+import type { Member } from '../../../domain/names.ts';
+import type { PhaseCause } from '../../../domain/reader/phase-cause.ts';
+import { copySize } from '../../../domain/wire/copy.ts';
+import type { LaneMark } from '../../../domain/wire/rows.ts';
+import type { Clock, HeldCopy, HeldEntry, Journal } from '../../ports.ts';
+import { memberOf } from '../hand-off/authorize.ts';
+import { postBytes } from '../hand-off/bodies.ts';
+import { type Admitted, type Page, PageLoad } from '../recovery/page-load.ts';
+import type { Broadcast } from '../removal/broadcast.ts';
+import { type RemovalNumbers, SettledEntries } from '../removal/settled-entries.ts';
+import { CopyWindow, type HowSettled } from './copy-window.ts';
+import { type Batch, Position } from './position.ts';
+import type { ReaderDemand } from './reader-demand.ts';
+import { type LoadedEntry, Upcoming } from './upcoming.ts';
+
+/** Limits the in-memory list of a member's waiting entries, as a multiple of the window size. */
+const MAX_WINDOWS = 16;
+
+export interface MemberPorts {
+  readonly window: number;
+  readonly numbers: RemovalNumbers & Pick<Numbers, 'laneRestMs'>;
+  readonly clock: Clock;
+  readonly journal: Journal;
+  readonly demand: Pick<ReaderDemand, 'allows'>;
+  readonly broadcast: Pick<Broadcast, 'isUnderWay'>;
+  /** Called after every change of a member's state, with its previous phase and the cause. */
+  changed(state: MemberState, before: MemberPhase, cause: PhaseCause): void;
+}
+
+/** A member's state, as its lane has recovered it from the stores. */
+export interface Recovered {
+  readonly position: Position;
+  readonly copies: readonly HeldCopy[];
+  readonly settled: readonly number[];
+  /** Whether INBOX has entries of the member that were not handed off yet. */
+  readonly hasMore: boolean;
+  /** Whether the in-memory list of waiting entries is known to begin with the member's next entry. */
+  readonly isListProven: boolean;
+}
+
+export class MemberState {
+  readonly key: string;
+  readonly member: Member;
+  readonly #ports: MemberPorts;
+  #phase: MemberPhase = 'unknown';
+  /**
+   * The progress of the lane's two tasks: recovering this state, and reviewing whether the member may keep its copies.
+   * A task that is requested while it is `running` becomes `wanted` again.
+   */
+  #recovery: 'unwanted' | 'wanted' | 'running' | 'done' = 'unwanted';
+  #review: 'wanted' | 'running' | 'done' = 'done';
+  /**
+   * The entries that wait for their hand-off. Before a recovery, it lists only those that the writer has just reported;
+   * the lane keeps that list if INBOX has no others.
+   */
+  #upcoming = new Upcoming('none');
+  #loading: PageLoad | undefined;
+  #position = new Position();
+  #copies = new CopyWindow();
+  #settled: SettledEntries;
+  /**
+   * Confirmations that arrived before their copy was known here, by the copy's DLV sequence. A member can confirm a
+   * copy before the broker's reply to its write or read has reached the daemon.
+   */
+  readonly #early = new Map<number, HowSettled>();
+  /** The size of the member's next copy, if that is held back because its copies have reached their byte limit. */
+  #heldBackBytes: number | undefined;
+  #hasRowChanged = false;
+  /** How many steps and removals in a row have failed for this member. */
+  #failures = 0;
+  /** Whether the broker refused the copies of the member's last step. */
+  #isRefused = false;
+
+  constructor(key: string, ports: MemberPorts) {
+    this.key = key;
+    this.member = memberOf(key);
+    this.#ports = ports;
+    this.#settled = new SettledEntries(ports.numbers);
+  }
+
+  // Read-only views of the state.
+
+  get phase(): MemberPhase {
+    return this.#phase;
+  }
+  /** Whether the state has been recovered from the store. Until then, the other getters are not reliable. */
+  get isKnown(): boolean {
+    return this.#recovery === 'done';
+  }
+  get isReviewDue(): boolean {
+    return this.#review !== 'done';
+  }
+  get isHeldBack(): boolean {
+    return this.#heldBackBytes !== undefined;
+  }
+  get failures(): number {
+    return this.#failures;
+  }
+  get upcoming(): Readonly<Pick<Upcoming, 'size' | 'bytes' | 'seqs' | 'isComplete'>> {
+    return this.#upcoming;
+  }
+  get position(): Readonly<Pick<Position, 'mark' | 'handledTo' | 'hasPassedStale'>> {
+    return this.#position;
+  }
+  get copies(): Readonly<Pick<CopyWindow, 'size' | 'all' | 'seqs' | 'entrySeqs'>> {
+    return this.#copies;
+  }
+  get settled(): Readonly<Pick<SettledEntries, 'seqs' | 'count' | 'isGivenUp' | 'isYielding'>> {
+    return this.#settled;
+  }
+  /** Whether the member confirms posts in quick succession, so that the removal of its entries is batched. */
+  get isBusy(): boolean {
+    return this.#settled.isBusy(this.#now());
+  }
+  /** The sequences of settled entries whose removal is being batched. They are certainly still in INBOX. */
+  get collected(): readonly number[] {
+    return this.#copies.size > 0 || this.isBusy || this.#settled.isYielding ? this.#settled.seqs : [];
+  }
+  /**
+   * A busy member's number of pending posts, if all of them have copies; otherwise undefined. Counting INBOX would give
+   * too many, because it still has the member's settled entries.
+   */
+  get pendingIfBusy(): number | undefined {
+    const { withheld, givenUp } = this.#position.mark;
+    return this.isBusy && this.#isDrained && !withheld && !givenUp ? this.#copies.size : undefined;
+  }
+  get needsPage(): boolean {
+    return this.isKnown && this.#upcoming.hasNext && !this.#upcoming.isNextLoaded && !this.#isFull;
+  }
+  get removal(): 'none' | 'later' | 'due' {
+    const { seqs, isRemoving, isGivenUp } = this.#settled;
+    if (seqs.length === 0 || isRemoving || isGivenUp || this.#needsLane || this.#isWithLane) return 'none';
+    const now = this.#now();
+    const mayYield = this.#phase !== 'held' && this.#ports.broadcast.isUnderWay(now);
+    return this.#settled.isDue(now, this.#ports.window, this.#copies.size > 0, mayYield) ? 'due' : 'later';
+  }
+
+  // Events from the writer, the membership rows, the member itself, and the periodic check of the stores.
+
+  /**
+   * The writer has stored an entry for the member.
+   * @param memoryFor How much of the entry fits into the reader's memory: its post, only its sequence, or nothing.
+   */
+  entryStored(entry: HeldEntry, memoryFor: 'post' | 'sequence' | 'nothing'): void {
+    const { window, numbers } = this.#ports;
+    const { size } = this.#upcoming;
+    const isWanted =
+      this.#copies.size + size < window ||
+      (size < window && this.#now() - this.#settled.confirmedAt < numbers.laneRestMs);
+    if (memoryFor === 'nothing' || size >= MAX_WINDOWS * window) this.#upcoming.close();
+    else this.#upcoming.add(memoryFor === 'post' && isWanted && !this.isHeldBack ? entry : entry.seq);
+    this.#wantRecovery('entries.stored');
+  }
+
+  /** The member may have new entries whose sequences are unknown, so INBOX has to be searched. */
+  entriesUnlisted(): void {
+    this.#upcoming = new Upcoming('some');
+    this.#wantRecovery('entries.stored');
+  }
+
+  /** INBOX may have entries of this member that its list lacks. INBOX is searched when its next entry arrives. */
+  listInvalid(): void {
+    this.#forgetUpcoming();
+    this.#advance('list.dropped');
+  }
+
+  /** Frees the posts that a waiting member holds in memory, and keeps their sequences. */
+  memoryShort(): void {
+    if (this.#phase !== 'held') return;
+    this.#upcoming.unload();
+    this.#advance('list.dropped');
+  }
+
+  /** Drops the state of a member without work in progress. Its next post or confirmation recovers the state. */
+  drop(): void {
+    this.#recovery = 'unwanted';
+    this.#advance('state.dropped');
+  }
+
+  /** The member has confirmed or terminated a copy. Returns whether this state knew that copy. */
+  copySettled(seq: number, how: HowSettled): boolean {
+    const isKnown = this.#settle(seq, how);
+    if (isKnown) this.#advance('copy.settled');
+    else if (this.#phase === 'step' || this.#phase === 'lane') this.#early.set(seq, how);
+    else if (this.#recovery !== 'wanted') this.doubt();
+    return isKnown;
+  }
+
+  /**
+   * One of the member's membership rows was written or deleted. Entries that were skipped because that row could not be
+   * read are authorized again.
+   */
+  rowChanged(): void {
+    this.#hasRowChanged = true;
+    this.#advance('list.dropped');
+  }
+
+  /** Marks the state as possibly out of date, so that a lane recovers it from the store. */
+  doubt(): void {
+    this.#recovery = 'wanted';
+    this.#upcoming = new Upcoming('none');
+    this.#advance('state.doubted');
+  }
+
+  reviewAsked(): void {
+    this.#review = 'wanted';
+    this.#wantRecovery('state.doubted');
+  }
+
+  /**
+   * The member's client has told the daemon that it is about to read, which raises its byte limit. Returns whether the
+   * client should expect another copy.
+   * @param owed How many entries the member has in INBOX, by the writer's count.
+   */
+  readAnnounced(owed: number): boolean {
+    const isDone = this.isKnown && (this.#isFull || this.#isDrained);
+    const handled = this.isKnown ? this.#copies.size + this.#settled.seqs.length : 0;
+    const isComing = !isDone && !(this.#isRefused && this.#failures > 0) && (this.isHeldBack || owed > handled);
+    if (isComing && !this.#upcoming.isComplete) this.#upcoming.close();
+    if (isComing) this.#wantRecovery('read.announced');
+    else this.#advance('read.announced');
+    return isComing;
+  }
+
+  // Called by the step.
+
+  /**
+   * Takes the member's entries for a step: at most `most` entries, and about `bytes` bytes. Returns none if the
+   * member's copies have reached their byte limit.
+   */
+  beginStep(most: number, bytes: number): readonly LoadedEntry[] {
+    const loaded = this.#upcoming.loaded(Math.min(most, this.#freeSlots));
+    const { entries, heldBackBytes } = this.admit(loaded, bytes);
+    this.#heldBackBytes = heldBackBytes ?? this.#heldBackBytes;
+    this.#upcoming.replaceUpTo(entries.at(-1)?.seq ?? 0);
+    if (entries.length < loaded.length && this.isHeldBack) this.#upcoming.unload();
+    this.#advance('step.began', entries.length > 0 ? 'step' : this.#next());
+    return entries;
+  }
+
+  /**
+   * Returns the first entries that fit the member's byte limit, and changes nothing. A member that has no copy always
+   * gets one, however large.
+   */
+  admit<T extends HeldEntry>(entries: readonly T[], mostBytes: number): Admitted<T> {
+    let bytes = 0;
+    for (const [i, held] of entries.entries()) {
+      if (bytes >= mostBytes) return { entries: entries.slice(0, i) };
+      const size = copySize(postBytes(held), held.entry?.channel ?? '');
+      bytes += size;
+      if (this.#copies.size + i > 0 && !this.#ports.demand.allows(this.key, this.#copies.bytes + bytes, i + 1))
+        return { entries: entries.slice(0, i), heldBackBytes: size };
+    }
+    return { entries };
+  }
+
+  /**
+   * Records a batch whose copies are stored. Returns the member's new mark, the row that says how far it was handed
+   * off.
+   */
+  handedOff(batch: Batch, copies: readonly HeldCopy[]): LaneMark {
+    this.copiesStored(copies);
+    this.#settled.add(batch.refused);
+    for (const channel of this.#position.pass(batch))
+      this.#ports.journal.tell('lane.withheld', { member: this.key, channel });
+    return this.#position.mark;
+  }
+
+  /**
+   * Ends the member's part in a step. `stale` means that the step has found a membership row changed. Entries that were
+   * skipped while that row could not be read must then be handed off first.
+   */
+  endStep(end: 'marked' | 'stale' | 'refused' | 'failed'): void {
+    this.#hasRowChanged ||= end === 'stale';
+    if (end === 'marked') this.#failures = 0;
+    if (end === 'refused' || end === 'failed') this.#fail();
+    this.#isRefused = end === 'refused';
+    this.#endTurn('step.ended');
+  }
+
+  // Called by the removal of settled entries.
+
+  /**
+   * Begins a removal. Returns the sequences of the settled entries, and `upTo`, the sequence up to which every entry of
+   * the member is settled.
+   * @param kept Entries that have no copy, but must stay in INBOX.
+   */
+  beginRemoval(kept: Iterable<number> = []): { seqs: number[]; upTo: number } {
+    const upTo = Math.min(this.#position.handledTo + 1, ...this.#copies.entrySeqs, ...kept) - 1;
+    const seqs = this.#settled.beginRemoval(this.#now());
+    this.#advance('removal.began');
+    return { seqs, upTo };
+  }
+
+  /**
+   * Begins the member's part in one purge for many members. Returns the settled entries that the purge covers; the
+   * others stay.
+   */
+  beginSharedRemoval(isTaken: (seq: number) => boolean): number[] {
+    const seqs = this.#settled.beginRemoval(this.#now(), isTaken);
+    this.#advance('removal.began');
+    return seqs;
+  }
+
+  /**
+   * Ends a removal. A refused removal is retried. After an unanswered one, a lane has to find out what was removed.
+   * @param left The entries that may still be in INBOX.
+   */
+  endRemoval(left: readonly number[], isAnswered = true): void {
+    if (!isAnswered) this.#fail();
+    this.#settled.endRemoval(left);
+    this.#advance('removal.ended');
+  }
+
+  // Called by the member's lane.
+
+  /** Gives the member to its lane. Returns false if a lane had it already, which is the case in a retry. */
+  beginLane(): boolean {
+    const isFirst = this.#phase !== 'lane';
+    this.#advance('lane.began', 'lane');
+    return isFirst;
+  }
+
+  /**
+   * Resets the state before a lane recovers it.
+   * @param scanned What the start-up scan of all members knows: the upcoming entries, and the confirmations since it
+   * read them.
+   */
+  beginRecovery(scanned?: { upcoming: Upcoming; early: ReadonlyMap<number, HowSettled> }): void {
+    this.#recovery = 'running';
+    this.#upcoming = scanned?.upcoming ?? this.#upcoming;
+    this.#position = new Position();
+    this.#copies = new CopyWindow();
+    this.#settled = new SettledEntries(this.#ports.numbers);
+    this.#heldBackBytes = undefined;
+    this.#loading = undefined;
+    this.#early.clear();
+    for (const [seq, how] of scanned?.early ?? []) this.#early.set(seq, how);
+  }
+
+  recovered({ position, copies, settled, hasMore, isListProven }: Recovered): void {
+    if (this.#recovery === 'running') this.#recovery = 'done';
+    if (!isListProven && this.isKnown) this.#forgetUpcoming(hasMore);
+    this.#position = position;
+    this.#settled.add(settled);
+    this.copiesStored(copies);
+  }
+
+  /** Stops working for a member that has no grant or is retired. A new entry or a changed grant starts another lane. */
+  abandon(): void {
+    if (this.#recovery !== 'wanted') this.#recovery = 'unwanted';
+    this.#failures = 0;
+  }
+
+  /**
+   * Adds stored copies, in ascending order, and applies the confirmations that arrived before them. Other early
+   * confirmations up to the last copy are dropped: later copies have higher sequences, so none can match.
+   */
+  copiesStored(copies: readonly HeldCopy[]): void {
+    for (const copy of copies) this.#copies.add(copy);
+    for (const [seq, how] of this.#early) {
+      if (seq > (copies.at(-1)?.seq ?? 0)) continue;
+      this.#settle(seq, how);
+      this.#early.delete(seq);
+    }
+  }
+
+  beginReview(): void {
+    this.#review = 'running';
+  }
+
+  /**
+   * The lane is about to take these copies back, as after a leave, and perhaps waiting entries too. Returns the copies
+   * that were still unconfirmed.
+   */
+  copiesWithdrawn(copies: readonly HeldCopy[]): HeldCopy[] {
+    this.#forgetUpcoming();
+    this.#heldBackBytes = undefined;
+    return copies.filter(({ seq }) => this.#copies.remove(seq) !== undefined);
+  }
+
+  /** Replaces the list of settled entries that wait for their removal. */
+  entriesSettled(seqs: readonly number[]): void {
+    this.#settled.replace(seqs);
+  }
+
+  endReview(): void {
+    if (this.#review === 'running') this.#review = 'done';
+  }
+
+  /** Begins to load the next page of the member's backlog. Returns undefined if the next step needs no page. */
+  beginLoad(): PageLoad | undefined {
+    if (!this.needsPage) return undefined;
+    this.#heldBackBytes = undefined;
+    this.#loading = new PageLoad(this.#upcoming, this.#position.after, this.#freeSlots);
+    this.#upcoming = this.#loading.list;
+    return this.#loading;
+  }
+
+  loaded(page: Page): void {
+    const handled = new Set([...this.#copies.entrySeqs, ...this.#settled.seqs]);
+    if (this.isKnown) this.#upcoming = this.#loading?.merge(this.#upcoming, page, handled) ?? this.#upcoming;
+    this.#heldBackBytes = page.heldBackBytes;
+    this.#loading = undefined;
+  }
+
+  endLane(): void {
+    this.#loading = undefined;
+    this.endReview();
+    this.#endTurn('lane.ended');
+  }
+
+  // Computing the phase.
+
+  #endTurn(cause: PhaseCause): void {
+    this.#early.clear();
+    this.#advance(cause, this.#next());
+  }
+
+  #fail(): void {
+    this.#failures++;
+    this.doubt();
+  }
+
+  #wantRecovery(cause: PhaseCause): void {
+    if (this.#recovery === 'unwanted') this.#recovery = 'wanted';
+    this.#advance(cause);
+  }
+
+  #advance(cause: PhaseCause, phase = this.#phase === 'step' || this.#isWithLane ? this.#phase : this.#next()): void {
+    const before = this.#phase;
+    this.#phase = phase;
+    this.#ports.changed(this, before, cause);
+  }
+
+  #next(): MemberPhase {
+    if (this.#hasRowChanged && this.#position.rewind()) this.#forgetUpcoming(true);
+    this.#hasRowChanged = false;
+    const lane = this.#settled.isRemoving ? 'held' : 'queued';
+    if (this.#recovery === 'unwanted' && !this.isReviewDue) return 'unknown';
+    if (this.#needsLane) return lane;
+    const isDone = !this.#upcoming.hasNext || this.#isFull;
+    if (isDone && this.#settled.count === 0) this.#failures = 0;
+    if (!this.#upcoming.hasNext) return 'idle';
+    // Settled entries take up window slots until they are removed, so a backlog is handed off in batches.
+    if (isDone || (this.#freeSlots <= this.#settled.count && !this.#settled.isGivenUp)) return 'held';
+    return this.#upcoming.isNextLoaded ? 'due' : lane;
+  }
+
+  get #needsLane(): boolean {
+    return !this.isKnown || this.isReviewDue;
+  }
+  get #isWithLane(): boolean {
+    return this.#phase === 'queued' || this.#phase === 'lane';
+  }
+  /** Whether steps have processed every entry that the writer has stored for the member. */
+  get #isDrained(): boolean {
+    return this.#phase === 'idle' && this.#upcoming.isComplete;
+  }
+  get #freeSlots(): number {
+    return this.#ports.window - this.#copies.size;
+  }
+  /**
+   * Whether the member's unconfirmed copies fill its window or its byte limit. That changes only when a copy is
+   * confirmed or taken back, or when the member begins to read, which raises the byte limit.
+   */
+  get #isFull(): boolean {
+    if (this.#freeSlots <= 0) return true;
+    if (this.#heldBackBytes === undefined || this.#copies.size === 0 || this.#upcoming.isNextLoaded) return false;
+    return !this.#ports.demand.allows(this.key, this.#copies.bytes + this.#heldBackBytes, 1);
+  }
+
+  #settle(seq: number, how: HowSettled): boolean {
+    const entrySeq = this.#copies.remove(seq);
+    if (entrySeq === undefined) return false;
+    const now = this.#now();
+    this.#settled.confirm(entrySeq, now, this.#ports.broadcast.isUnderWay(now));
+    if (how === 'terminated') this.#ports.journal.tell('copies.terminated', { member: this.key, seq });
+    return true;
+  }
+
+  #forgetUpcoming(hasMore = false): void {
+    // While the lane loads a page of the backlog, INBOX is known to have further entries of the member.
+    const isSome = hasMore || this.#upcoming.hasNext || this.#loading !== undefined;
+    this.#upcoming = new Upcoming(isSome ? 'some' : 'unknown');
+  }
+
+  #now(): number {
+    return this.#ports.clock.now().monotonicMs;
+  }
+}

@@ -1,0 +1,222 @@
+/**
+ * The reader's state of every member, and the queues in which members wait: for a *step*, which turns entries into
+ * copies; for the removal of confirmed entries; or for a *lane*, the machine that does slow work for one member. New
+ * entries and confirmations enter the reader here.
+ *
+ * An idle member's state stays in memory. Otherwise each post to an offline member would read that member's whole
+ * backlog.
+ */
+import type { Numbers } from '../../../domain/daemon/numbers.ts';
+import type { MemberPhase } from '../../../domain/inspector/overview.ts';
+import type { HeldEntry, Stoppable } from '../../ports.ts';
+import { Newcomers } from '../recovery/newcomers.ts';
+import type { Scan } from '../recovery/scan.ts';
+import { Broadcast } from '../removal/broadcast.ts';
+import type { HowSettled } from './copy-window.ts';
+import { type MemberPorts, MemberState } from './member-state.ts';
+import type { ReaderDemand } from './reader-demand.ts';
+
+/** The memory that member states use, or may use. A post counts once for each member whose state holds it. */
+export interface Usage {
+  /** Unconfirmed copies. Each takes about 110 bytes. */
+  copies: number;
+  /** Entries that wait for their hand-off. Each takes about 8 bytes, without its post. */
+  entries: number;
+  /** The bytes of the posts that are held in memory. */
+  bytes: number;
+}
+const MEMORY_LIMITS: Usage = { copies: 500_000, entries: 1_000_000, bytes: 32 * 1024 * 1024 };
+
+/** The writer's notification to the reader about a write to INBOX. */
+export interface Stored {
+  /** New entries, with their sequences. The reader has been notified of all earlier entries of their members. */
+  readonly entries?: readonly { readonly key: string; readonly held: HeldEntry }[];
+  /** The keys of members that got entries whose sequences are unknown. */
+  readonly unlisted?: Iterable<string>;
+  /** The keys of members for whom a write has failed, perhaps only in part. The writer will repeat it. */
+  readonly uncertain?: Iterable<string>;
+  /** Set if INBOX has messages below this sequence that the writer did not report. */
+  readonly gapBelow?: number | undefined;
+}
+
+export interface MembersPorts extends Omit<MemberPorts, 'changed' | 'broadcast'> {
+  readonly numbers: MemberPorts['numbers'] & Pick<Numbers, 'restingLimit'>;
+  readonly demand: Pick<ReaderDemand, 'allows' | 'confirmed'>;
+  readonly scan: Pick<Scan, 'noteSettled' | 'noteAssigned'>;
+  readonly most?: Partial<Usage>;
+}
+
+/**
+ * A queue of members that wait for work. Its listener is called once, in a microtask, and not again until it has called
+ * `take`.
+ */
+class Queue {
+  readonly members: Set<MemberState> = new Set();
+  #listener: (() => void) | undefined;
+  #isAnnounced = false;
+
+  listen(listener: () => void): Stoppable {
+    this.#listener = listener;
+    this.#isAnnounced = false;
+    if (this.members.size > 0) this.announce();
+    return {
+      stop: async () => {
+        this.#listener = undefined;
+      },
+    };
+  }
+
+  announce(): void {
+    if (!this.#isAnnounced) queueMicrotask(() => this.#listener?.());
+    this.#isAnnounced = true;
+  }
+
+  take(): Set<MemberState> {
+    this.#isAnnounced = false;
+    return this.members;
+  }
+}
+
+export class Members {
+  readonly forStep: Queue = new Queue();
+  readonly forRemoval: Queue = new Queue();
+  readonly forLane: Queue = new Queue();
+  readonly newcomers: Newcomers = new Newcomers();
+  /** Observes every change of a member's state. Tests use it to compare the changes with the member's chart. */
+  watch: MemberPorts['changed'] | undefined;
+  readonly #ports: MembersPorts & MemberPorts;
+  readonly #most: Usage;
+  readonly #broadcast = new Broadcast();
+  readonly #states = new Map<string, Usage & { readonly state: MemberState }>();
+  readonly #usage: Usage = { copies: 0, entries: 0, bytes: 0 };
+  /** The members that most recently became idle while the states held more copies than their limit. */
+  readonly #surplus = new Set<string>();
+  readonly #waitingForMemory: (() => void)[] = [];
+
+  constructor(ports: MembersPorts) {
+    const changed: MemberPorts['changed'] = (state, before, cause) => {
+      this.watch?.(state, before, cause);
+      this.#changed(state, before);
+    };
+    this.#ports = { ...ports, changed, broadcast: this.#broadcast };
+    this.#most = { ...MEMORY_LIMITS, ...ports.most };
+  }
+
+  /** Returns the member's state, or a new one. A new state is kept only if the caller then gives it work. */
+  of(key: string): MemberState {
+    return this.find(key) ?? new MemberState(key, this.#ports);
+  }
+
+  find(key: string): MemberState | undefined {
+    return this.#states.get(key)?.state;
+  }
+
+  known(key: string): MemberState | undefined {
+    const state = this.find(key);
+    return state?.isKnown ? state : undefined;
+  }
+
+  stored({ entries = [], unlisted = [], uncertain = [], gapBelow }: Stored): void {
+    const [usage, most] = [this.#usage, this.#most];
+    if (gapBelow !== undefined) {
+      for (const { state } of this.#states.values()) state.listInvalid();
+      this.#ports.scan.noteAssigned(gapBelow);
+    }
+    this.#broadcast.stored(new Set(entries.map(({ key }) => key)), this.#ports.clock.now().monotonicMs);
+    let isMemoryShort = false;
+    for (const { key, held } of entries) {
+      const fitsInMemory = usage.bytes + held.post.length <= most.bytes;
+      isMemoryShort ||= !fitsInMemory;
+      const state = this.of(key);
+      if (state.phase === 'unknown') this.newcomers.add(state);
+      state.entryStored(held, usage.entries >= most.entries ? 'nothing' : fitsInMemory ? 'post' : 'sequence');
+    }
+    if (isMemoryShort) for (const { state } of this.#states.values()) state.memoryShort();
+    for (const key of uncertain) this.find(key)?.listInvalid();
+    for (const key of unlisted) this.of(key).entriesUnlisted();
+  }
+
+  /** Records that a member has confirmed or terminated a copy. Returns whether its state knew that copy. */
+  settled({ key, copySeq, how }: { key: string; copySeq: number; how: HowSettled }): boolean {
+    if (how === 'confirmed') this.#ports.demand.confirmed(key);
+    this.#broadcast.confirmed(key, this.#ports.clock.now().monotonicMs);
+    this.#ports.scan.noteSettled(key, copySeq, how);
+    return this.of(key).copySettled(copySeq, how);
+  }
+
+  /**
+   * Whether the member's next copy is still to be handed off, or the broker is busy delivering a post to many members.
+   */
+  isDelivering(key: string): boolean {
+    const state = this.known(key);
+    const isHandedOff = state !== undefined && state.copies.size > 0 && state.phase !== 'step';
+    return !isHandedOff || this.#broadcast.isArriving(this.#ports.clock.now().monotonicMs);
+  }
+
+  takeForLanes(): string[] {
+    const queued = this.forLane.take();
+    const keys = [...queued].map(({ key }) => key);
+    queued.clear();
+    return keys;
+  }
+
+  /**
+   * Resolves once there is memory for another page of a backlog. Loaded pages must not pile up while steps are slow.
+   */
+  async memoryForPage(): Promise<void> {
+    if (!this.#hasMemoryForPage) await new Promise<void>((wake) => this.#waitingForMemory.push(wake));
+  }
+
+  get #hasMemoryForPage(): boolean {
+    return this.#usage.bytes <= this.#most.bytes || this.forStep.members.size === 0;
+  }
+
+  #changed(state: MemberState, before: MemberPhase): void {
+    const { phase, removal } = state;
+    this.#count(state, phase !== 'unknown');
+    if (phase !== before) {
+      this.forStep.members.delete(state);
+      const queue = phase === 'due' ? this.forStep : phase === 'queued' ? this.forLane : undefined;
+      queue?.members.add(state);
+      queue?.announce();
+    }
+    const { members: collecting } = this.forRemoval;
+    if (removal === 'due' || (removal === 'later' && collecting.size === 0)) this.forRemoval.announce();
+    if (removal === 'none') collecting.delete(state);
+    else collecting.add(state);
+    if (this.#usage.copies > this.#most.copies && isAtRest(state)) this.#addSurplus(state.key);
+    if (this.#waitingForMemory.length > 0 && this.#hasMemoryForPage)
+      for (const wake of this.#waitingForMemory.splice(0)) wake();
+  }
+
+  /**
+   * Records a member that became idle while memory is short, and drops the state of the earliest such member beyond
+   * `restingLimit`. All other members keep their states. Evicting the least recently used would drop every state in
+   * turn, because each post reaches all members in the same order.
+   */
+  #addSurplus(key: string): void {
+    this.#surplus.delete(key);
+    const [oldest = key] = this.#surplus.add(key);
+    if (this.#surplus.size <= this.#ports.numbers.restingLimit) return;
+    this.#surplus.delete(oldest);
+    const state = this.find(oldest);
+    if (state !== undefined && isAtRest(state)) state.drop();
+  }
+
+  #count(state: MemberState, isKept: boolean): void {
+    const { key, copies, upcoming } = state;
+    const before = this.#states.get(key);
+    const now = { state, copies: Math.max(1, copies.size), entries: upcoming.size, bytes: upcoming.bytes };
+    this.#usage.copies += (isKept ? now.copies : 0) - (before?.copies ?? 0);
+    this.#usage.entries += (isKept ? now.entries : 0) - (before?.entries ?? 0);
+    this.#usage.bytes += (isKept ? now.bytes : 0) - (before?.bytes ?? 0);
+    if (isKept) this.#states.set(key, now);
+    else this.#states.delete(key);
+  }
+}
+
+/**
+ * Whether the member has no work in progress. Its state can then be dropped: its next post or confirmation recovers it.
+ */
+const isAtRest = ({ phase, settled }: MemberState): boolean =>
+  (phase === 'idle' || phase === 'held') && settled.count === 0;

@@ -1,0 +1,146 @@
+/**
+ * Parks, lists, retries and drops the posts of a member. Each step stores the post in its new place before it leaves the
+ * old one, so a crash can repeat a post but not lose it. To the reader, a parked post is confirmed and a retried one is new.
+ */
+import { createHash } from 'node:crypto';
+import { Plane3Error } from '../../../domain/errors/catalogue.ts';
+import { type Member, memberKey, principalOf } from '../../../domain/names.ts';
+import { isMention } from '../../../domain/reader/disposition.ts';
+import { postOfCopy, readEnvelope } from '../../../domain/wire/copy.ts';
+import { carriedSize, type Entry, encodeEntry } from '../../../domain/wire/entry.ts';
+import { messageSchema, readJson, shaped } from '../../../domain/wire/message.ts';
+import { type Fit, type Note, PARKED_MAX, RETRIED, totalOf } from '../../../domain/wire/parked.ts';
+import { type ArgsOf, type DataOf, HISTORY_DEFAULT, REPLY_FRAME } from '../../../domain/wire/rail.ts';
+import type { Denied, Entries, EntryToStore, Parked, Refused, Rows, Silent } from '../../ports.ts';
+import { loadAuthorizer } from '../hand-off/authorize.ts';
+import type { ParkedCopies } from './parked-copies.ts';
+import { withdrawParked } from './withdraw-parked.ts';
+
+export interface ParkingPorts {
+  readonly space: string;
+  format(): number;
+  readonly parked: Parked;
+  readonly parkedCopies: ParkedCopies;
+  readonly parkingRoom: {
+    forPark<T>(bytes: number, park: (fit: Fit) => Promise<T>): Promise<T>;
+    forRetry(bytes: number): Promise<Fit>;
+  };
+  readonly entries: Entries;
+  readonly rows: Rows;
+  maxPayload(): number;
+  /** Stores an entry, as the writer does. */
+  enter(entry: EntryToStore): Promise<{ kind: 'stored' } | { kind: 'duplicate' } | Refused | Denied | Silent>;
+}
+
+/** The first format of the store that has parked posts. */
+const FORMAT_OF_PARKED = 2;
+/** The longest note as a header, and a reason that fits beside any post and into a full store. */
+const NOTE_BYTES = 20_480;
+const SHORT_REASON = 80;
+const SILENT: Silent = { kind: 'silent', why: 'the size of the store is unknown' };
+
+const idOf = (...names: unknown[]): string => createHash('sha256').update(names.join('\n')).digest('base64url');
+
+/** @throws Plane3Error `park.refused` unless the broker was silent. */
+function unstored(outcome: Refused | Denied | Silent): 'silent' {
+  if (outcome.kind === 'silent') return 'silent';
+  const reason = outcome.kind === 'refused' ? outcome.message : `the broker denied ${outcome.subject}`;
+  throw new Plane3Error('park.refused', { reason });
+}
+
+/** Keeps the post of a copy, and removes the copy. Its entry is then settled. */
+export async function parkPost(
+  ports: ParkingPorts,
+  member: Member,
+  { copySeq, seq, ...given }: ArgsOf<'parkPost'>,
+): Promise<DataOf<'parkPost'> | 'silent'> {
+  const { parked, parkedCopies, space } = ports;
+  if (ports.format() < FORMAT_OF_PARKED) {
+    throw new Plane3Error('park.refused', { reason: 'the store is of an earlier version; "cotal up" updates it' });
+  }
+  const address = { member, seq: copySeq };
+  const [found, counts] = await Promise.all([parked.copy(address), parked.counts({ member })]);
+  if (found.kind === 'silent' || counts.kind === 'silent') return 'silent';
+  const { copy } = found;
+  const read = copy && readEnvelope(space, copy.subject, copy.header, copy.data);
+  if (copy === undefined || read?.kind !== 'copy' || read.envelope.seq !== seq) {
+    return { parked: parkedCopies.has(address, seq) };
+  }
+  if (totalOf(counts.groups) >= PARKED_MAX) {
+    throw new Plane3Error('park.full', { member: principalOf(member), limit: PARKED_MAX });
+  }
+  const entry: Entry = { ...read.envelope, reason: isMention(read.envelope) ? 'live-mention' : 'durable-channel' };
+  const post = postOfCopy(copy.data, entry);
+  const bytes = carriedSize(post, entry.channel);
+  const stored = await ports.parkingRoom.forPark(bytes + JSON.stringify(given).length, async (fit) => {
+    if (fit.kind === 'silent') return SILENT;
+    if (fit.refusal !== undefined) {
+      // Only a post whose entry carries it gives back the room that it takes.
+      const held = await ports.entries.at({ member, seqs: [read.entrySeq] });
+      if (held.kind === 'silent') return held;
+      const [own] = held.kind === 'read' ? held.entries : [];
+      if (own === undefined || own.body !== undefined) throw new Plane3Error('park.refused', { reason: fit.refusal });
+    }
+    const isRoomy = fit.refusal === undefined && bytes + NOTE_BYTES <= ports.maxPayload();
+    const note: Note = isRoomy ? given : { reason: given.reason.slice(0, SHORT_REASON), exitCode: given.exitCode };
+    return parked.store({ member, entry, post, note, id: idOf('park', copySeq, copy.storedAt) });
+  });
+  if (stored.kind !== 'stored' && stored.kind !== 'duplicate') return unstored(stored);
+  const removed = await parkedCopies.remove(address, seq);
+  if (removed.kind !== 'removed') return unstored(removed);
+  // A leave or a narrower grant may have come between the read and the write.
+  const withdrawn = await withdrawParked(ports, member);
+  return withdrawn === undefined ? 'silent' : { parked: true };
+}
+
+/** A page of the parked posts, in the order in which they were parked. It has only what the member may read now. */
+export async function listParked(
+  ports: ParkingPorts,
+  member: Member,
+  { after = 0, limit = HISTORY_DEFAULT }: ArgsOf<'listParked'>,
+): Promise<DataOf<'listParked'> | 'silent'> {
+  const read = await ports.parked.page({ member, after, limit });
+  if (read.kind === 'silent') return 'silent';
+  const authorizer = await loadAuthorizer(
+    ports.rows,
+    member,
+    read.posts.map(({ entry }) => entry),
+  );
+  if (authorizer.kind === 'silent') return 'silent';
+  const items: DataOf<'listParked'>['items'] = [];
+  let room = ports.maxPayload() - REPLY_FRAME;
+  for (const { key, parkedAt, entry, post, note } of read.posts) {
+    if (authorizer.disposition(entry).kind !== 'release') continue;
+    const item = { key, seq: entry.seq, channel: entry.channel, parkedAt, ...note };
+    const whole = { ...item, msg: shaped(messageSchema, readJson(post)) };
+    // The item may yet be marked as an orphan.
+    room -= Buffer.byteLength(JSON.stringify({ ...whole, orphan: true })) + 1;
+    if (room < 0 && items.length > 0) return { items, after: key - 1, more: true };
+    items.push(room < 0 ? item : whole);
+  }
+  return { items, after: read.upTo, more: read.more };
+}
+
+/** A step authorizes a retried post again, like every entry. */
+export async function unparkPost(
+  ports: ParkingPorts,
+  member: Member,
+  { key, retry }: ArgsOf<'unparkPost'>,
+): Promise<DataOf<'unparkPost'> | 'silent'> {
+  if ((await withdrawParked(ports, member)) === undefined) return 'silent';
+  const read = await ports.parked.page({ member, after: key - 1, limit: 1 });
+  if (read.kind === 'silent') return 'silent';
+  const found = read.posts.find((each) => each.key === key);
+  if (found === undefined) return { found: false };
+  if (retry) {
+    const { entry, post, parkedAt } = found;
+    const fit = await ports.parkingRoom.forRetry(post.length);
+    if (fit.kind === 'silent') return 'silent';
+    if (fit.refusal !== undefined) throw new Plane3Error('park.refused', { reason: fit.refusal });
+    const [data, id] = [encodeEntry(post, entry), RETRIED + idOf(key, parkedAt)];
+    const stored = await ports.enter({ member, key: memberKey(member), channel: entry.channel, data, id, entry, post });
+    if (stored.kind !== 'stored' && stored.kind !== 'duplicate') return unstored(stored);
+  }
+  const removed = await ports.parked.remove({ key });
+  return removed.kind === 'removed' ? { found: true } : unstored(removed);
+}

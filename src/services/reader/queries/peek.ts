@@ -1,0 +1,89 @@
+/**
+ * Shows a member its pending posts. The broker counts every delivery and moves a returned copy, so a look cannot be a
+ * pull. It reads the entries, and judges them as a hand-off would.
+ */
+import { type Member, memberKey } from '../../../domain/names.ts';
+import { planLane } from '../../../domain/reader/lane-plan.ts';
+import { messageSchema, readJson, shaped } from '../../../domain/wire/message.ts';
+import { type DataOf, REPLY_FRAME } from '../../../domain/wire/rail.ts';
+import type { HeldEntry } from '../../ports.ts';
+import { loadAuthorizer } from '../hand-off/authorize.ts';
+import { type BodyPorts, postBytes, withPosts } from '../hand-off/bodies.ts';
+import { heldCopies } from './known-copies.ts';
+import { collectedOf, type OwedPorts } from './owed-answers.ts';
+
+type Page = DataOf<'peekPending'>;
+
+/** Up to `limit` pending posts above the sequence `after`, as far as they fit into `maxPayload` bytes. */
+export async function peekPending(
+  ports: OwedPorts & BodyPorts,
+  member: Member,
+  { after, limit, maxPayload }: { after: number; limit: number; maxPayload: number },
+): Promise<Page | 'silent'> {
+  const confirmed = [...collectedOf(ports, memberKey(member))].filter((seq) => seq > after).length;
+  const read = await ports.entries.page({ member, after, limit: limit + confirmed });
+  if (read.kind === 'silent') return 'silent';
+  const page: Page = { items: [], after, more: read.more };
+  if (read.entries.length === 0) return page;
+  const pending = await stillPending(ports, member, read.entries);
+  if (pending === 'silent') return 'silent';
+  let wanted = 0;
+  const fitting = read.entries.filter((held) => {
+    const isFitting = wanted <= maxPayload;
+    if (pending.has(held.seq)) wanted += postBytes(held);
+    return isFitting;
+  });
+  page.more ||= fitting.length < read.entries.length;
+  const whole = await withPosts(
+    ports,
+    fitting.map(({ body, ...held }) => (body && pending.has(held.seq) ? { ...held, body } : held)),
+  );
+  if (whole.kind === 'silent') return 'silent';
+  const authorizer = await loadAuthorizer(
+    ports.rows,
+    member,
+    read.entries.flatMap(({ entry }) => entry ?? []),
+  );
+  if (authorizer.kind === 'silent') return 'silent';
+  let room = maxPayload - REPLY_FRAME;
+  for (const { seq, entry, post } of whole.entries.map(authorizer.withGeneration)) {
+    const isShown = entry !== undefined && pending.has(seq) && authorizer.disposition(entry).kind === 'release';
+    const msg = isShown ? shaped(messageSchema, readJson(post)) : undefined;
+    if (entry !== undefined && msg !== undefined) {
+      const item = { seq: entry.seq, msg, delivered: pending.get(seq) === true };
+      const bytes = Buffer.byteLength(JSON.stringify(item)) + 1;
+      if (page.items.length >= (bytes > room ? 1 : limit)) return { ...page, more: true };
+      if (bytes > room) return { ...page, after: seq, more: true, omitted: [{ seq: entry.seq, bytes }] };
+      page.items.push(item);
+      room -= bytes;
+    }
+    page.after = seq;
+  }
+  return page;
+}
+
+/** The entries that are not confirmed, by sequence, and whether a reader has had each. Confirmed ones stay for a while. */
+export async function stillPending(
+  { rows, copies, members }: OwedPorts,
+  member: Member,
+  entries: readonly Omit<HeldEntry, 'post'>[],
+): Promise<Map<number, boolean> | 'silent'> {
+  // The mark first: an entry at or below it had its copy by then.
+  const marked = await rows.mark({ member });
+  const [held, consumer] = await Promise.all([
+    heldCopies({ copies, members }, member),
+    copies.consumerInfo({ member }),
+  ]);
+  if (marked.kind === 'silent' || held.kind === 'silent' || consumer.kind === 'silent') return 'silent';
+  const { awaiting, waiting } = planLane(
+    entries.map(({ seq, storedAt, entry }) => ({ seq, storedAt, channel: entry?.channel })),
+    new Set(held.copies.map(({ entrySeq }) => entrySeq)),
+    { ...marked.mark, storedAt: marked.storedAt, ...(held.damaged && { handedTo: 0 }) },
+  );
+  // The consumer delivers copies in order, so those that it has out are the first. Its count can include purged copies.
+  const { unconfirmed = 0, deliveredTo = 0 } = consumer.kind === 'read' ? consumer : {};
+  const out = held.copies.slice(0, unconfirmed).filter(({ seq }) => seq <= deliveredTo);
+  const delivered = new Set(out.map(({ entrySeq }) => entrySeq));
+  const settled = collectedOf({ members }, memberKey(member));
+  return new Map([...awaiting, ...waiting].filter((seq) => !settled.has(seq)).map((seq) => [seq, delivered.has(seq)]));
+}

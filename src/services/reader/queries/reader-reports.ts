@@ -1,0 +1,162 @@
+/**
+ * Which readers of each agent are connected, and what they work on, by their own reports. A serving period begins without
+ * any, and a client of an earlier release or of another maker sends none. So "no reader" is said only once every reader
+ * has had the time to report, and while there is no other sign of one.
+ */
+import {
+  type Attendance,
+  REPORT_MS,
+  REPORTED_MAX,
+  type Report,
+  type StalledWorker,
+} from '../../../domain/wire/reports.ts';
+import type { Clock } from '../../ports.ts';
+import { ReportedNotes } from './reported-notes.ts';
+
+/**
+ * How many readers of one agent are tracked. An agent has at most 256 unconfirmed copies, so no more readers can be at
+ * work.
+ */
+const READERS_MAX = 256;
+/** So many agents with a stalled worker are named. */
+const STALLED_MAX = 50;
+const FIRST_REPORTS_MS = 1.5 * REPORT_MS.idle.every;
+/** What a reader did last may be heard so long after its last report. */
+const TRAILING_MS = 2_000;
+const NEVER = Number.NEGATIVE_INFINITY;
+
+/** All times are monotonic. */
+interface Reader {
+  readonly until: number;
+  /** Since when, by the sequence of the post. */
+  readonly runs: ReadonlyMap<number, number>;
+  readonly stalled: Report['stalled'];
+}
+
+interface Agent {
+  readonly readers: Map<string, Reader>;
+  /** Posts that a reader gave back, and that none has reported since. */
+  readonly returned: Set<number>;
+  readonly notes: ReportedNotes;
+  reportedAt: number;
+  /** Until when it may have a reader that has not reported. */
+  unknownUntil: number;
+  /** It was added in this period, so it has no reader from before. */
+  isNew: boolean;
+}
+
+export class ReaderReports {
+  readonly #clock: Clock;
+  readonly #agents = new Map<string, Agent>();
+  #listeningSince = Number.POSITIVE_INFINITY;
+
+  constructor({ clock }: { clock: Clock }) {
+    this.#clock = clock;
+  }
+
+  /** Reports are heard from now on. */
+  listening(): void {
+    this.#listeningSince = this.#now();
+  }
+
+  /** For how long reports have been heard. */
+  get listenedMs(): number {
+    return Math.max(0, this.#now() - this.#listeningSince);
+  }
+
+  added(principal: string): void {
+    this.#of(principal).isNew = true;
+  }
+
+  retired(principal: string): void {
+    this.#agents.delete(principal);
+  }
+
+  report(principal: string, { reader, runs, returned = [], ended, stalled, notes = [] }: Report): void {
+    const [agent, now] = [this.#of(principal), this.#now()];
+    Object.assign(agent, { reportedAt: now, unknownUntil: NEVER });
+    for (const seq of returned) agent.returned.add(seq);
+    for (const [seq] of runs) agent.returned.delete(seq);
+    for (const seq of agent.returned) if (agent.returned.size > REPORTED_MAX) agent.returned.delete(seq);
+    agent.readers.delete(reader);
+    if (!ended && agent.readers.size < READERS_MAX) {
+      const since = runs.map(([seq, ms]): [number, number] => [seq, now - ms]);
+      const until = now + REPORT_MS[runs.length > 0 ? 'busy' : 'idle'].lasts;
+      agent.readers.set(reader, { until, runs: new Map(since), stalled });
+    }
+    agent.notes.update(reader, notes, now);
+  }
+
+  /** Some client of the agent has announced a read, or confirmed a copy. */
+  noteActivity(principal: string): void {
+    const [agent, now] = [this.#of(principal), this.#now()];
+    if (agent.readers.size > 0 || now - agent.reportedAt < TRAILING_MS) return;
+    agent.unknownUntil = now + REPORT_MS.idle.lasts;
+    agent.returned.clear();
+  }
+
+  /** Undefined if it is not known whether the agent has a connected reader. */
+  readerCount(principal: string): number | undefined {
+    const agent = this.#find(principal);
+    const count = agent?.readers.size ?? 0;
+    const completeAt = this.#listeningSince + FIRST_REPORTS_MS;
+    const knownFrom = Math.max(agent?.unknownUntil ?? NEVER, agent?.isNew ? NEVER : completeAt);
+    return count === 0 && this.#now() < knownFrom ? undefined : count;
+  }
+
+  attendance(principal: string): Attendance {
+    if (this.readerCount(principal) === undefined) return {};
+    const readers = [...(this.#agents.get(principal)?.readers.values() ?? [])];
+    return { readers: readers.length, running: new Set(readers.flatMap(({ runs }) => [...runs.keys()])).size };
+  }
+
+  /** For how many milliseconds a reader has worked on the post, or that it gave it back; undefined if none has said so. */
+  runOf(principal: string, seq: number): number | 'returned' | undefined {
+    const agent = this.#find(principal);
+    const since = [...(agent?.readers.values() ?? [])].flatMap(({ runs }) => runs.get(seq) ?? []);
+    if (since.length > 0) return Math.round(this.#now() - Math.min(...since));
+    return agent?.returned.has(seq) ? 'returned' : undefined;
+  }
+
+  /** What the reader that works on the post has noted last. */
+  noteOf(principal: string, channel: string, seq: number): { text?: string; nextRunMs?: number } {
+    const { text, nextRunAt } = this.#find(principal)?.notes.get(channel, seq) ?? {};
+    return {
+      ...(text && { text }),
+      ...(nextRunAt !== undefined && { nextRunMs: Math.max(0, Math.round(nextRunAt - this.#now())) }),
+    };
+  }
+
+  /** Of each agent the worker that has stood still for longest, so that no agent crowds out the others. The longest first. */
+  stalled(): StalledWorker[] {
+    const longestFirst = (a: { ms: number }, b: { ms: number }): number => b.ms - a.ms;
+    const workers = [...this.#agents.keys()].flatMap((agent) => {
+      const readers = [...(this.#find(agent)?.readers.values() ?? [])];
+      const [longest] = readers.flatMap(({ stalled }) => stalled ?? []).sort(longestFirst);
+      return longest === undefined ? [] : [{ agent, ...longest }];
+    });
+    return workers.sort(longestFirst).slice(0, STALLED_MAX);
+  }
+
+  /** Drops the reports that have expired. */
+  #find(principal: string): Agent | undefined {
+    const [agent, now] = [this.#agents.get(principal), this.#now()];
+    for (const [reader, { until }] of agent?.readers ?? []) if (until <= now) agent?.readers.delete(reader);
+    return agent;
+  }
+
+  #of(principal: string): Agent {
+    let agent = this.#find(principal);
+    if (agent === undefined) {
+      const readers = new Map<string, Reader>();
+      const notes = new ReportedNotes(({ reader, seq }) => readers.get(reader)?.runs.has(seq) === true);
+      agent = { readers, notes, returned: new Set(), reportedAt: NEVER, unknownUntil: NEVER, isNew: false };
+      this.#agents.set(principal, agent);
+    }
+    return agent;
+  }
+
+  #now(): number {
+    return this.#clock.now().monotonicMs;
+  }
+}

@@ -1,0 +1,147 @@
+/**
+ * Finds a member's pending and parked posts by their sequences or ids. A list says where to look (`post-lists.ts`); the
+ * store says what is there.
+ */
+import { type Member, memberKey } from '../../../domain/names.ts';
+import { withPosts } from '../hand-off/bodies.ts';
+import { LargePosts } from './large-posts.ts';
+import { type Listed, type ListingPorts, readListed, type Scope } from './listed-posts.ts';
+import type { OwedPorts } from './owed-answers.ts';
+import { stillPending } from './peek.ts';
+import type { Hint, PostKeys } from './post-list.ts';
+import { type ListsPorts, PostLists } from './post-lists.ts';
+import { readAt } from './read-at.ts';
+
+export type RecordPorts = OwedPorts & ListingPorts & Omit<ListsPorts, 'readPage'>;
+
+export type Query = PostKeys & {
+  readonly member: Member;
+  /** Undefined: any. All of the member's backlog is then listed. */
+  readonly channel: string | undefined;
+  /** The posts will be removed by their sequences in INBOX, so each is read now, however large it is. */
+  readonly isForRemoval?: boolean;
+};
+
+export interface Found extends Listed {
+  readonly state: Scope['state'];
+  /** A reader has had the pending post. */
+  readonly delivered?: boolean;
+}
+/** `unknown`: a long backlog is still being listed. */
+type Outcome<T> = T[] | 'unknown' | 'silent';
+type Filter = (post: Listed) => boolean;
+
+/** A post moves to its new place before it leaves the old one, so one of three reads finds it. */
+const PLACES = ['pending', 'parked', 'pending'] as const;
+
+/** The subjects of parked posts cannot be filtered by channel. */
+const scopeOf = ({ member, channel }: Query, state: Scope['state']): Scope =>
+  state === 'parked' ? { member, state } : { member, state, channel };
+
+export class PostRecord {
+  readonly #ports: RecordPorts;
+  readonly #lists: PostLists;
+  readonly #large: LargePosts;
+
+  constructor(ports: RecordPorts) {
+    this.#ports = ports;
+    this.#large = new LargePosts(ports.clock);
+    this.#lists = new PostLists({ ...ports, readPage: this.#readPage });
+  }
+
+  /** Resolves when it is worth asking again after `unknown`. */
+  listed(): Promise<unknown> {
+    return this.#lists.listed();
+  }
+
+  /** The member's lane has made a review. @param removed The entries that it may have removed. Default: any. */
+  reviewed(key: string, removed?: Iterable<number>): void {
+    this.#large.reviewed(key, removed);
+  }
+
+  /** The posts that `find` would read. */
+  async hints(query: Query): Promise<Outcome<Hint>> {
+    const hints = new Map<number, Hint>();
+    for (const state of PLACES) {
+      const read = await this.#lists.complete(scopeOf(query, state));
+      if (typeof read === 'string') return read;
+      for (const hint of read.list.hints(query)) hints.set(hint.at, hint);
+    }
+    return [...hints.values()];
+  }
+
+  /** @param isWanted Has to compare the ids of a query, because the lists have only their hashes. */
+  async find(query: Query, isWanted: Filter, places: readonly Scope['state'][] = PLACES): Promise<Outcome<Found>> {
+    const seen = new Set<number>();
+    let found: Found[] = [];
+    for (const state of places) {
+      const stored = await this.#stored(scopeOf(query, state), query, seen);
+      if (typeof stored === 'string') return stored;
+      for (const { at } of stored) seen.add(at);
+      const wanted = stored.filter((post) => post.channel === (query.channel ?? post.channel) && isWanted(post));
+      const here =
+        state === 'parked' ? wanted.map((post) => ({ ...post, state })) : await this.#unconfirmed(query.member, wanted);
+      if (here === 'silent') return here;
+      found = [...found, ...here];
+    }
+    return found;
+  }
+
+  /** The post itself; undefined if it has gone meanwhile. */
+  async read(member: Member, { at, state }: Found): Promise<Uint8Array | undefined | 'silent'> {
+    const of = { member, after: at - 1, limit: 1 };
+    const page = await this.#ports[state === 'parked' ? 'parked' : 'entries'].page(of);
+    if (page.kind === 'silent') return 'silent';
+    if ('posts' in page) return page.posts.find(({ key }) => key === at)?.post;
+    const whole = await withPosts(this.#ports, page.entries);
+    return whole.kind === 'silent' ? 'silent' : whole.entries.find(({ seq }) => seq === at)?.post;
+  }
+
+  /** What the store has where the list points to, in the order of INBOX. */
+  async #stored(scope: Scope, query: Query, except: ReadonlySet<number>): Promise<Outcome<Listed>> {
+    const complete = await this.#lists.complete(scope);
+    if (typeof complete === 'string') return complete;
+    const { list, fresh } = complete;
+    const hints = list.hints(query).filter(({ at }) => !except.has(at));
+    const there = new Map(fresh.map((post) => [post.at, post]));
+    for (const { at } of query.isForRemoval ? [] : hints) {
+      const large = this.#large.get(memberKey(scope.member), at);
+      if (large !== undefined) there.set(at, large);
+    }
+    const unread = hints.flatMap(({ at }) => (there.has(at) ? [] : at));
+    const read = await readAt(
+      unread,
+      async (range) => {
+        const page = await this.#readPage(scope, range);
+        if (page === 'silent') return page;
+        return { messages: new Map(page.posts.map((post) => [post.at, post])), upTo: page.upTo };
+      },
+      (post) => there.set(post.at, post),
+    );
+    if (read === 'silent') return read;
+    const stored: Listed[] = [];
+    for (const { at, seq } of hints) {
+      const post = there.get(at);
+      if (post?.seq === seq) stored.push(post);
+      else list.noteGone(at);
+    }
+    return stored.sort((a, b) => a.at - b.at);
+  }
+
+  async #unconfirmed(member: Member, posts: readonly Listed[]): Promise<Found[] | 'silent'> {
+    if (posts.length === 0) return [];
+    const entries = posts.map((post) => ({ seq: post.at, storedAt: post.storedAt, entry: post }));
+    const pending = await stillPending(this.#ports, member, entries);
+    if (pending === 'silent') return pending;
+    return posts.flatMap((post) =>
+      pending.has(post.at) ? { ...post, state: 'pending', delivered: pending.get(post.at) === true } : [],
+    );
+  }
+
+  readonly #readPage: ListsPorts['readPage'] = async (scope, range) => {
+    const keepLarge = this.#large.beginRead(memberKey(scope.member));
+    const page = await readListed(this.#ports, scope, range);
+    if (page !== 'silent' && scope.state === 'pending') keepLarge(page.posts);
+    return page;
+  };
+}

@@ -1,0 +1,128 @@
+/**
+ * Finds the agents whose posts have waited longest, for the alerts. Direct replies and notices do not count, since nobody
+ * has to read them; a reply on a channel may be a worker's job. Telling them apart takes a read of each, so a look has a
+ * budget: it remembers how far it got with each member, and begins with those that it has not seen for longest.
+ */
+import { directChannel, markOf } from '../../../domain/client/direct.ts';
+import { type Member, principalOf, readMember } from '../../../domain/names.ts';
+import { messageSchema, readJson, shaped } from '../../../domain/wire/message.ts';
+import { type BodyPorts, withPosts } from '../hand-off/bodies.ts';
+import { collectedOf, type OwedPorts } from './owed-answers.ts';
+
+type Ages = readonly { readonly agent: string; readonly ageMs: number }[];
+
+/** Each list has the age of an agent's oldest such post, the oldest first. */
+export interface Waiting {
+  readonly posts: Ages;
+  /** Direct posts, of the agents that have no connected reader. */
+  readonly unattended: Ages;
+  /** Posts that a worker cannot settle; their age is that of the stall. */
+  readonly stalled: Ages;
+}
+
+/** For each list of a look. */
+const BUDGET = { reads: 256, bytes: 8 * 1024 * 1024 } as const;
+type Budget = { reads: number; bytes: number };
+const PAGE = 256;
+
+interface Place {
+  readonly key: string;
+  readonly member: Member;
+  readonly channel: string | undefined;
+  /** No entry up to this sequence counts. */
+  after: number;
+  /** The first one that does, with its age when it was last seen. */
+  oldest: { readonly seq: number; readonly ageMs: number } | undefined;
+  lookedAt: number;
+}
+
+type Ports = OwedPorts & BodyPorts;
+
+export class WaitingPosts {
+  readonly #ports: Ports;
+  readonly #places = { posts: new Map<string, Place>(), unattended: new Map<string, Place>() };
+  #looking: Promise<Waiting | undefined> | undefined;
+
+  constructor(ports: Ports) {
+    this.#ports = ports;
+  }
+
+  look(): Promise<Waiting | undefined> {
+    this.#looking ??= this.#look().finally(() => {
+      this.#looking = undefined;
+    });
+    return this.#looking;
+  }
+
+  async #look(): Promise<Waiting | undefined> {
+    const { entries, index, reports } = this.#ports;
+    const owed = await entries.counts({});
+    if (owed.kind === 'silent') return undefined;
+    const behind = [...owed.counts.keys()].flatMap((key) => {
+      const member = readMember(key);
+      return member === undefined ? [] : [{ key, member, channel: undefined }];
+    });
+    const away = behind.flatMap(({ key, member }) => {
+      const acl = index.acl(member);
+      const isAway = acl?.kind === 'grant' && acl.direct && reports.readerCount(principalOf(member)) === 0;
+      return isAway ? [{ key, member, channel: directChannel(member.actor) }] : [];
+    });
+    const [posts, unattended] = await Promise.all([this.#ages('posts', behind), this.#ages('unattended', away)]);
+    const stalled = reports.stalled().map(({ agent, ms }) => ({ agent, ageMs: ms }));
+    return posts && unattended && { posts, unattended, stalled };
+  }
+
+  async #ages(
+    list: 'posts' | 'unattended',
+    members: Pick<Place, 'key' | 'member' | 'channel'>[],
+  ): Promise<Ages | undefined> {
+    const fresh = { after: 0, oldest: undefined, lookedAt: Number.MIN_SAFE_INTEGER };
+    const places = members.map((each) => this.#places[list].get(each.key) ?? { ...each, ...fresh });
+    this.#places[list] = new Map(places.map((place) => [place.key, place]));
+    const budget: Budget = { ...BUDGET };
+    for (const place of places.sort((a, b) => a.lookedAt - b.lookedAt)) {
+      if (isSpent(budget)) break;
+      if ((await findOldest(this.#ports, place, budget)) === 'silent') return undefined;
+    }
+    return places
+      .flatMap(({ member, oldest }) => (oldest ? [{ agent: principalOf(member), ageMs: oldest.ageMs }] : []))
+      .sort((a, b) => b.ageMs - a.ageMs);
+  }
+}
+
+const isSpent = ({ reads, bytes }: Budget): boolean => reads <= 0 || bytes <= 0;
+
+/** Moves the place on to the member's oldest post that counts, as far as the budget goes. */
+async function findOldest(ports: Ports, place: Place, budget: Budget): Promise<'silent' | undefined> {
+  const { key, member, channel } = place;
+  const [known, { wallMs, monotonicMs }] = [place.oldest?.seq, ports.clock.now()];
+  Object.assign(place, { oldest: undefined, lookedAt: monotonicMs });
+  for (let limit = 1, more = true; more && !isSpent(budget); limit = PAGE) {
+    const page = await ports.entries.page({ member, channel, after: place.after, limit });
+    if (page.kind === 'silent') return 'silent';
+    budget.reads--;
+    budget.bytes -= page.entries.reduce((sum, { post }) => sum + post.length, 0);
+    const confirmed = collectedOf(ports, key);
+    for (const held of page.entries) {
+      let counts = held.entry !== undefined && !confirmed.has(held.seq);
+      if (counts && held.seq !== known && held.entry?.channel === directChannel(member.actor)) {
+        if (held.body !== undefined) {
+          if (isSpent(budget)) return undefined;
+          budget.reads--;
+          budget.bytes -= held.body.bytes;
+        }
+        const whole = await withPosts(ports, [held]);
+        if (whole.kind === 'silent') return 'silent';
+        const message = shaped(messageSchema, readJson(whole.entries[0]?.post ?? held.post));
+        counts = message === undefined || markOf(message)?.reply !== true;
+      }
+      if (counts) {
+        place.oldest = { seq: held.seq, ageMs: Math.max(0, wallMs - held.storedAt) };
+        return undefined;
+      }
+      place.after = held.seq;
+    }
+    more = page.more;
+  }
+  return undefined;
+}

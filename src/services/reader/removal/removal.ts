@@ -1,0 +1,76 @@
+/**
+ * Removes *settled* entries from INBOX: those whose copies were confirmed, refused or withdrawn. There are three ways:
+ *
+ * - One by one. Each removal is a write for the broker, and with strict durability also a disk sync.
+ * - With a purge, which removes all of a member's entries up to a sequence in one write. All of those entries must be
+ *   settled. The broker also scans other members' entries in that range, so a purge is slower if the backlog is large.
+ * - With one purge for many members (`shared-removal.ts`).
+ */
+import type { Entries, Journal } from '../../ports.ts';
+import type { Tally } from '../../tally.ts';
+import type { OwedCounts } from '../../writer/owed.ts';
+import type { MemberState } from '../members/member-state.ts';
+import type { Members } from '../members/members.ts';
+import { MANY_MEMBERS } from './broadcast.ts';
+import { isWorthPurge, removeShared } from './shared-removal.ts';
+
+/**
+ * How many members have their entries removed concurrently. With more, a hand-off's requests would queue behind the
+ * removals.
+ */
+const CONCURRENCY = 16;
+
+export interface RemovalPorts {
+  readonly members: Members;
+  readonly entries: Entries;
+  readonly owed: OwedCounts;
+  readonly journal: Journal;
+  readonly tally: Tally;
+}
+
+/**
+ * The effect `removeSettled` of `hand-off.machine.ts`: removes the settled entries of each member whose removal is due.
+ */
+export async function removeDue(ports: RemovalPorts): Promise<{ type: 'entries.removed'; collecting: number }> {
+  const collecting = ports.members.forRemoval.take();
+  const due = [...collecting].filter(({ removal }) => removal === 'due');
+  if (due.length >= MANY_MEMBERS) await removeShared(ports);
+  const waiting = due.values();
+  const removeInTurn = async (): Promise<void> => {
+    for (const state of waiting) {
+      if (state.removal === 'due') await removeSettled(ports, state);
+      if (state.isKnown && state.settled.isGivenUp) ports.journal.tell('lane.removal-given-up', { member: state.key });
+    }
+  };
+  await Promise.all(Array.from({ length: Math.min(due.length, CONCURRENCY) }, removeInTurn));
+  return { type: 'entries.removed', collecting: collecting.size };
+}
+
+/**
+ * Removes one member's settled entries, and returns whether all are gone. Those that remain are removed again later.
+ * @param kept Entries that have no copy, but must stay in INBOX.
+ */
+export async function removeSettled(
+  ports: RemovalPorts,
+  state: MemberState,
+  kept?: Iterable<number>,
+): Promise<boolean> {
+  const { entries, owed, tally } = ports;
+  const { seqs: all, upTo } = state.beginRemoval(kept);
+  const low = all.filter((seq) => seq <= upTo);
+  const purged = isWorthPurge(ports, low.length) ? low : [];
+  const singly = purged.length > 0 ? all.filter((seq) => seq > upTo) : all;
+  for (const seqs of [purged, singly].filter(({ length }) => length > 0)) {
+    const outcome = await (seqs === purged
+      ? entries.purge({ member: state.member, upTo: Math.max(...seqs), seqs })
+      : entries.remove({ seqs }));
+    if (outcome.kind !== 'removed') {
+      state.endRemoval(seqs === purged ? all : singly, outcome.kind !== 'silent');
+      return false;
+    }
+    owed.add(state.key, -seqs.length, seqs);
+    tally.add('entries.settled', '', seqs.length);
+  }
+  state.endRemoval([]);
+  return true;
+}

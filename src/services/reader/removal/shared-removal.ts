@@ -1,0 +1,80 @@
+/**
+ * Removes the settled entries of many members with one purge. A purge has no lower end, so two things have to be certain:
+ * the reader knows every sequence of a range as settled, and the store proves that the purge reaches nothing below it.
+ */
+
+import type { Entries } from '../../ports.ts';
+import type { Tally } from '../../tally.ts';
+import type { OwedCounts } from '../../writer/owed.ts';
+import type { MemberState } from '../members/member-state.ts';
+import type { Members } from '../members/members.ts';
+import { MANY_MEMBERS } from './broadcast.ts';
+
+interface PurgePorts {
+  readonly members: Members;
+  readonly entries: Entries;
+  readonly owed: OwedCounts;
+  readonly tally: Tally;
+}
+
+/** Messages that a purge scans in the time that a single removal takes. */
+const PURGE_SCAN_RATIO = 500;
+
+/** Whether a purge of so many entries is quicker than removing each. */
+export const isWorthPurge = ({ owed }: Pick<PurgePorts, 'owed'>, count: number): boolean =>
+  count > 1 && owed.total <= PURGE_SCAN_RATIO * (count - 1);
+
+interface Range {
+  readonly first: number;
+  last: number;
+}
+
+/** Purges the long ranges of settled entries, from the oldest on, until a pending entry is in the way. */
+export async function removeShared(ports: PurgePorts): Promise<void> {
+  const collecting = ports.members.forRemoval.members;
+  for (const { first, last } of rangesOf(collecting)) {
+    const count = last - first + 1;
+    if (count < MANY_MEMBERS || !isWorthPurge(ports, count)) continue;
+    const oldest = await ports.entries.oldest({ seq: first });
+    if (oldest.kind !== 'oldest') return;
+    // Meanwhile, a lane may have taken a member over.
+    const range = rangesOf(collecting).find((each) => each.first === first);
+    if (range === undefined || !(await purgeRange(ports, range, oldest.channel))) return;
+  }
+}
+
+/** The settled entries of these members, as ascending ranges without a gap. */
+function rangesOf(states: Iterable<MemberState>): Range[] {
+  const seqs = [...states].flatMap(({ settled }) => settled.seqs).sort((a, b) => a - b);
+  const ranges: Range[] = [];
+  for (const seq of seqs) {
+    const range = ranges.at(-1);
+    if (range?.last === seq - 1) range.last = seq;
+    else ranges.push({ first: seq, last: seq });
+  }
+  return ranges;
+}
+
+/** Returns whether all entries of the range are gone. Otherwise all stay settled, and each member removes its own. */
+async function purgeRange(ports: PurgePorts, { first, last }: Range, channel: string | undefined): Promise<boolean> {
+  const { members, entries, owed, tally } = ports;
+  const isInRange = (seq: number): boolean => first <= seq && seq <= last;
+  const shares = [...members.forRemoval.members]
+    .filter(({ settled }) => settled.seqs.some(isInRange))
+    .map((state) => ({ state, seqs: state.beginSharedRemoval(isInRange) }));
+  const all = shares.flatMap(({ seqs }) => seqs);
+  const purged = await entries.purgeOfAll({ channel, upTo: last, seqs: all });
+  // The range may also have entries of other channels, and a broker that refuses a purge may still remove each entry.
+  const isDecided = purged.kind === 'silent' || (purged.kind === 'removed' && purged.count === all.length);
+  const outcome = isDecided ? purged : await entries.remove({ seqs: all });
+  if (outcome.kind !== 'removed') {
+    for (const { state, seqs } of shares) state.endRemoval(seqs, outcome.kind !== 'silent');
+    return false;
+  }
+  tally.add('entries.settled', '', all.length);
+  for (const { state, seqs } of shares) {
+    owed.add(state.key, -seqs.length, seqs);
+    state.endRemoval([]);
+  }
+  return true;
+}
