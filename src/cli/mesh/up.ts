@@ -59,7 +59,10 @@ const isOnlyProcess = (): boolean => process.ppid === 1 && process.env.COTAL_INI
 export const define: Define = (command, frame) => {
   command
     .option('-d, --detach', 'run in the background; return once everything is ready')
-    .option('--standby', 'if another daemon serves, stand by for it; if a crashed one left its lease, wait for that')
+    .option(
+      '--standby',
+      'wait for another container that runs this mesh, or for the lease of a crashed daemon; stand by for one that serves',
+    )
     .option('--open', 'a mesh without accounts, for trying things out: live messages only, nothing is stored')
     .option('--host <address>', 'address to listen on (first start: 127.0.0.1)', nonEmpty('--host'))
     .option('--port <n>', 'port of the broker, 0 for any free one (first start: 4222)', portOf('--port'))
