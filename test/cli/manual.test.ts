@@ -66,8 +66,8 @@ it('the first example of workers.md has a script answer a private question', asy
   expect(ran).toMatchObject({ code: 0, stdout: expect.stringContaining(`\n${block.split('# prints: ')[1]}`) });
 });
 
-it('the example manager in manager.md adds, grants, lists and retires an agent', async () => {
-  const { ended } = start('docs/manager.md', 'plane3/manager', mesh.ws.root);
+it('the example manager in embedding.md adds, grants, lists and retires an agent', async () => {
+  const { ended } = start('docs/reference/embedding.md', 'plane3/manager', mesh.ws.root);
   expect(await ended).toEqual([0, expect.stringMatching(/local\.scout may read team\.>\n.*retired\n$/s)]);
 });
 
