@@ -58,8 +58,8 @@ export interface DaemonOptions {
   readonly server?: string;
   readonly tls?: { readonly caFile?: string };
   /**
-   * Reads credentials from this store instead of the workspace's files. Needs no workspace root and ignores the mesh
-   * registry.
+   * Where the daemon reads its credentials, instead of the workspace's files. The daemon then needs no workspace, and
+   * takes the broker's address only from `server`.
    */
   readonly store?: SecretStore;
   /** If another daemon holds the lease, wait for it instead of ending. */
@@ -70,7 +70,7 @@ export interface DaemonOptions {
    * daemon.
    */
   readonly incarnation?: string;
-  /** File of the delivery credential, instead of the one in the store. */
+  /** The path of the daemon's credential file, which overrides the one in the workspace or in `store`. */
   readonly creds?: string;
   /** The number of entries that a member may have pending, in place of the space's quota. */
   readonly quota?: number;
@@ -108,8 +108,9 @@ export function createDaemon(options: DaemonOptions): DeliveryDaemon {
   // The services that connect to the broker, and that renew the daemon's credential.
   const start = new Start({ ...plainCopy(options), space, numbers, clock, broker: nesting?.broker });
   const renewal = new CredentialRenewal({ ...setting, start });
-  // Writer, reader and registry are created anew for each *serving period*, a stretch of time with the lease and one
-  // connection. The *fence* blocks their requests as soon as the lease is not certainly held.
+  // The writer, the reader and the registry of memberships are created anew for each *serving period*, a stretch of
+  // time with the lease and one connection. The *fence* blocks their requests as soon as the lease is not certainly
+  // held.
   const fence = new Fence({ clock, fenceMs: numbers.leaseFenceMs });
   const record = daemonRecord({ space, start, fence });
   const periods = new ServingPeriods({ ...setting, start, fence, record, tell: toDaemon });

@@ -27,16 +27,16 @@ import { bindRailWait } from './bind-rail.ts';
 import { askAs } from './per-actor.ts';
 import type { ManagerPorts } from './ports.ts';
 
-/** How many ledger rows are read concurrently. */
+/** How many rows of the ledger, the list of issued credentials, are read concurrently. */
 const READ_CONCURRENCY = 64;
 
 export type Family = Pick<Freeze, 'endpoint' | 'instance'>;
 
-/** The key of a credential's ledger row. */
+/** The key of the row that records one issued credential. */
 export const rowKeyOf = ({ endpoint, instance }: Family, credentialId: string): string =>
   endpoint === AGENT_FAMILY ? ledgerKey(instance, credentialId) : endpointLedgerKey(endpoint, instance, credentialId);
 
-/** The ledger row of a credential that is about to be handed out. */
+/** Builds the row that records a credential which is about to be handed out. */
 export const activeRow = (
   { publicKey, claims }: Credential,
   of: Pick<LedgerRow, 'holderPrincipal' | 'lifecycleUid' | 'post'>,
@@ -49,11 +49,11 @@ export const activeRow = (
   iat: claims.iat,
 });
 
-/** A ledger row with its revision in the store. */
+/** An issued credential's row, with the row's revision in its bucket. */
 export type KeptRow = LedgerRow & { readonly revision: number };
 export type FamilyRows = { type: 'rows'; rows: Map<string, KeptRow> } | Exclude<ListFact, { type: 'family.listed' }>;
 
-/** All ledger rows of a family, by credential id. */
+/** Reads the rows of all credentials that were issued to one agent or manager, by credential id. */
 export async function familyRows(
   { rows }: Pick<ManagerPorts, 'rows'>,
   family: Family,
@@ -75,7 +75,7 @@ export async function familyRows(
   return unreadable === undefined ? { type: 'rows', rows: found } : { type: 'row.unreadable', key: unreadable };
 }
 
-/** Marks ledger rows as revoked. Skips rows that are missing or already marked. */
+/** Marks the rows of these credentials as revoked. Skips rows that are missing or already marked. */
 export function markRevoked(
   { rows, numbers }: Pick<ManagerPorts, 'rows' | 'numbers'>,
   family: Family,
@@ -193,8 +193,8 @@ export function bindFamily(ports: ManagerPorts) {
 }
 
 /**
- * Returns the ledger revision up to which an earlier eviction has verified the holders of all revoked credentials as
- * gone, or 0 if none is recorded.
+ * Returns the row revision up to which revoked credentials need no further work, because their holders were already
+ * disconnected. 0 if none is recorded.
  */
 async function clearedUpTo({ rows }: Pick<ManagerPorts, 'rows'>, { endpoint, instance }: Family, signal: AbortSignal) {
   if (endpoint === AGENT_FAMILY) return 0;
@@ -204,8 +204,8 @@ async function clearedUpTo({ rows }: Pick<ManagerPorts, 'rows'>, { endpoint, ins
 }
 
 /**
- * Records that all of a family's credentials are revoked and their holders gone, so that the next manager need not
- * evict them again. Call it before the freeze ends, while the family can get no new credential.
+ * Records that all credentials of a manager are revoked and their holders disconnected, so that the next manager need
+ * not repeat that. Call it while that manager is still barred from getting new credentials.
  */
 export async function keepCleared(ports: Pick<ManagerPorts, 'rows'>, family: Family, signal: AbortSignal) {
   const found = await familyRows(ports, family, signal);
@@ -222,7 +222,9 @@ export async function keepCleared(ports: Pick<ManagerPorts, 'rows'>, family: Fam
   return written.type === 'conflict' ? ({ type: 'store.unanswered' } as const) : written;
 }
 
-/** Removes the eviction cursor of a finished operation. A cursor that belongs to another operation is left alone. */
+/**
+ * Removes the row in which a finished eviction has recorded its progress. The row of another operation is left alone.
+ */
 export async function forgetCursor(
   { rows }: Pick<ManagerPorts, 'rows'>,
   of: Family & { opId: string },

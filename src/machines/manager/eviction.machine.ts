@@ -20,7 +20,10 @@ import type { RailWaitBounds } from '../../domain/manager/manager-numbers.ts';
 import { type EffectFailed, effect, fact, ignoreLateErrors, promiseEffect, traced } from '../effects.ts';
 import { type RailWaitOutcome, railWaitMachine } from './rail-wait.machine.ts';
 
-/** Identifies one freeze: `endpoint` and `instance` name the family, and the rest the operation that froze it. */
+/**
+ * Identifies one revocation: `endpoint` and `instance` name the agent or manager whose credentials are revoked, and the
+ * other fields the operation that does it.
+ */
 export interface Freeze {
   readonly endpoint: string;
   readonly instance: string;
@@ -42,8 +45,8 @@ export type RecordFact =
   | { type: 'store.refused'; reason: string };
 
 /**
- * The eviction's output. The end `raced` means that another process wrote the cursor. `verified` counts the holders
- * that are gone, and `requests` the requests that the daemon answered.
+ * The eviction's output. The end `raced` means that another process has written the row with its progress. `verified`
+ * counts the holders that are disconnected, and `requests` the requests that the daemon answered.
  */
 export interface EvictionOutcome {
   readonly type: 'eviction.ended';
@@ -225,7 +228,7 @@ export const evictionMachine = eviction.createMachine({
         ],
         'cursor.conflicted': { target: 'Raced', actions: 'keepRaced' },
         'store.refused': unverified(withItsReason),
-        /** The unanswered write may have been stored, so the cursor is read again. */
+        /** The unanswered write may have been stored, so the recorded progress is read again. */
         'store.unanswered': 'Resting',
       },
     },

@@ -1,8 +1,11 @@
 /**
- * provider-link: the connection of one provider to one hosted node, on the provider's side.
+ * provider-link: the client's side of a WebSocket connection to the provider plane, the server that keeps messages for
+ * hosted agents. The server knows each connecting machine as a *node*, and each program on it as a *provider*.
  *
- * The *peer* is the node's server. A *deliver* is its frame with one message for an agent. An *inventory* is the link's
+ * The *peer* is that server. A *deliver* is its frame with one message for an agent. An *inventory* is the link's
  * request that lists its agents; the reply has each agent's *cursor*, the number of its last acknowledged delivery.
+ *
+ * The machine keeps these promises, which its path tests cite by their numbers:
  *
  *   H1   connected means `Ready`: a register was accepted, with cursors, on this connection
  *   H2   before `Ready` only node.register is sent

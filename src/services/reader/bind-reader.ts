@@ -104,8 +104,9 @@ export function bindReader(services: DeliveryServices) {
     actions: {
       handBack: (_, { member }) => {
         const { members, survey } = period();
-        // The survey starts a lane for a member whose counts of entries and copies have changed. It keeps the counts of
-        // a member whose lane has given up, so that the lane is not started again without cause.
+        // The periodic check of the stores (`survey.ts`) starts a lane only if a member's counts have changed since its
+        // last check. Forgetting the counts lets it start another lane if work is left. If this lane has stopped
+        // retrying, the counts are kept, because another lane would fail in the same way.
         if (members.of(member).position.mark.givenUp === undefined) survey.forget(member);
         members.of(member).endLane();
       },

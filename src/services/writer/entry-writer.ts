@@ -1,6 +1,6 @@
 /**
- * Stores the entries of rounds and catch-ups in INBOX, and passes them to the reader, which then need not read them
- * back.
+ * Stores entries in INBOX, and passes them to the reader, which then need not read them back. They come from a round,
+ * or from a *catch-up*, which gives a new member the posts that were fanned out during its join.
  */
 import type { Clock, Entries, EntryToStore, HeldEntry, Journal } from '../ports.ts';
 import type { Stored } from '../reader/members/members.ts';

@@ -33,7 +33,7 @@ export interface FanoutPorts extends RoutingPorts {
   readonly owed: OwedCounts;
   readonly quota: Quota;
   readonly settled: AdmissionPorts['settled'];
-  /** Resolves once the routing index has every grant that was stored before the call. */
+  /** Resolves once the writer's in-memory index of grants has every grant that was stored before the call. */
   readonly grantsIndexed: () => Promise<{ kind: 'told' } | Silent>;
 }
 
@@ -80,8 +80,8 @@ export class FanoutWork {
   /** No daemon has routed a post above this sequence. The value is valid only while the writer pulls posts. */
   #routedTo = 0;
   /**
-   * Mentions can be resolved in posts up to this sequence, because the routing index has every grant that is older than
-   * them.
+   * The @-mentions of posts up to this sequence can be resolved, because the writer knows every grant that is older
+   * than those posts.
    */
   #grantsKnownTo = 0;
   readonly #storedBefore = new StoredBefore();
@@ -113,8 +113,8 @@ export class FanoutWork {
   }
 
   /**
-   * The highest sequence that the writer has received. Later posts are routed with the current memberships, so a new
-   * member's catch-up has to cover the posts only up to here.
+   * The highest sequence that the writer has received. Later posts are routed with the current memberships, so a join
+   * has to fetch missed posts for its new member only up to here.
    */
   get position(): number {
     return this.#position;
@@ -256,7 +256,8 @@ export class FanoutWork {
     const sinceAudit = this.#ports.clock.now().monotonicMs - this.#auditedAt;
     if (this.#losses.gaps.size > 0 || this.#ports.invalid.isUnsaved || sinceAudit >= AUDIT_EVERY_MS) await this.audit();
     else await this.#ports.shortfalls.flush();
-    // If this read gets no answer, the quota that was read last still applies.
+    // Reads the quota: how many pending posts a member may have. Without an answer, the value that was read last
+    // applies.
     if (this.#buffer.length > 0) await this.#ports.quota.read();
     if (this.#buffer.length > 0) this.#attempts++;
     this.#wakeWaiters();
@@ -289,8 +290,9 @@ export class FanoutWork {
 
   /**
    * Builds a round from the buffered posts, starting at the index `from`. The round ends before the first post whose
-   * mentions cannot be resolved yet. Undefined if it would be empty, or if the senders of a member at its quota have to
-   * be counted first.
+   * mentions cannot be resolved yet. Undefined if it would be empty, or if a member has reached its quota of pending
+   * posts: that member's posts must first be counted by sender, because only the senders that filled the quota are
+   * refused.
    */
   #buildRound(from: number, admission: Admission): Round | undefined {
     const posts: DeliveredPost[] = [];
@@ -340,7 +342,8 @@ export class FanoutWork {
   }
 
   /**
-   * Counts the recipients of the post `seq` that get no entry for it because they are at their quota.
+   * Counts the recipients of the post `seq` that get no entry for it, because they have reached their quota of pending
+   * posts.
    * @param wait Waits, with a time limit, until the writer has fanned out the post.
    */
   async overQuota(
@@ -356,7 +359,7 @@ export class FanoutWork {
   }
 
   /**
-   * Builds the entries of a catch-up: those of `posts` for the one member that has just joined. They have the same
+   * Builds the entries for a new member that has missed `posts` while its join was being stored. They have the same
    * bytes and ids as the entries that a round would build.
    * @param before The entries that the member already has.
    */
@@ -379,9 +382,8 @@ export class FanoutWork {
     const storing = this.#ports.entryWriter.storeAll(
       this.#ports.entryWriter.missing(this.#round.entries, this.#storedBefore),
     );
-    // Route the next round while the broker stores this one. A join or leave meanwhile is safe, because the next
-    // round's posts are at or below `position`: a join's catch-up covers them, and after a leave the reader removes
-    // their entries.
+    // Route the next round while the broker stores this one. A join or leave meanwhile is safe: a join fetches all
+    // posts that the writer has received for its new member, and after a leave the reader removes the member's entries.
     this.#next = this.#buildRound(this.#round.posts.length, this.#admission(this.#storedBefore, this.#round.entries));
     return storing;
   }
@@ -398,8 +400,8 @@ export class FanoutWork {
   async settle(): Promise<{ type: 'posts.settled'; posts: number }> {
     const { posts, entries, reports } = this.#round;
     for (const report of reports) report.emit();
-    // The round's posts need not be first in the buffer: `audit` may have added earlier posts while the round was
-    // stored.
+    // The round's posts need not be first in the buffer: earlier posts whose delivery was lost may have been fetched
+    // while the round was stored.
     const settled = new Set(posts);
     this.#buffer = this.#buffer.filter((post) => !settled.has(post));
     this.#ports.posts.settle({ posts: this.#early.settle(posts) });

@@ -27,8 +27,8 @@ export interface RoutingPorts {
 }
 
 /**
- * A metric or log line about a post. It is emitted only once the round has succeeded, so that a repeated round or a
- * catch-up does not emit it twice.
+ * A metric or log line about a post. It is emitted only once the round has succeeded, because a post can be routed more
+ * than once.
  */
 export interface DeferredReport {
   /** The member's key, if the report is about one member's entry. */
@@ -42,8 +42,8 @@ export interface Routed {
 
 /**
  * Returns the post's entries. Returns undefined if the post mentions an agent and its sequence is above
- * `grantsKnownTo`, because the routing index may still lack that agent's grant.
- * @param check Returns why the member's quota refuses the entry, or undefined if the entry fits.
+ * `grantsKnownTo`, because the writer may not have seen that agent's grant yet.
+ * @param check Returns why the entry exceeds the member's quota of pending posts, or undefined if it fits.
  */
 export function routePost(
   ports: RoutingPorts,

@@ -132,8 +132,8 @@ export class MemberState {
     return this.#copies.size > 0 || this.isBusy || this.#settled.isYielding ? this.#settled.seqs : [];
   }
   /**
-   * A busy member's number of pending posts, if all of them have copies; otherwise undefined. Counting INBOX would give
-   * too many, because it still has the member's settled entries.
+   * The number of pending posts of a member that confirms in quick succession, if all of them have copies; otherwise
+   * undefined. Counting INBOX would give too many, because it still has the member's settled entries.
    */
   get pendingIfBusy(): number | undefined {
     const { withheld, givenUp } = this.#position.mark;

@@ -15,8 +15,8 @@ const PAUSE_MS = 500;
  */
 const BUSY_STREAK = 8;
 /**
- * How long a member stays busy after its last confirmation. That is long enough for its collected entries to be
- * removed.
+ * How long after its last confirmation a member still counts as confirming in quick succession. That is long enough for
+ * its collected entries to be removed.
  */
 const BUSY_MS = 4 * PAUSE_MS;
 /** The longest that a removal is put off for *broadcasts*: posts to many members, whose delivery it would slow down. */
@@ -33,7 +33,10 @@ export class SettledEntries {
   #streak = 0;
   /** How many removals in a row the broker has refused. */
   #refusals = 0;
-  /** The time until which the removal may be put off. The member's first confirmation during a broadcast sets it. */
+  /**
+   * The time until which the removal may wait for the delivery of a post to many members. The member's first
+   * confirmation during such a delivery sets it.
+   */
   #yieldsUntil: number | undefined;
 
   constructor(numbers: RemovalNumbers) {
@@ -54,7 +57,10 @@ export class SettledEntries {
   get isGivenUp(): boolean {
     return this.#refusals > this.#numbers.giveUpRetries;
   }
-  /** Whether the removal may be put off, because some of the entries were confirmed during a broadcast. */
+  /**
+   * Whether the removal may be put off, because some of the entries were confirmed while a post to many members was
+   * being delivered.
+   */
   get isYielding(): boolean {
     return this.#yieldsUntil !== undefined;
   }
@@ -69,7 +75,7 @@ export class SettledEntries {
   /**
    * Whether to remove the settled entries now.
    * @param hasCopies The member has further copies that it has not confirmed.
-   * @param mayYield A broadcast is being delivered, and no hand-off waits for this removal.
+   * @param mayYield A post to many members is being delivered, and no hand-off waits for this removal.
    */
   isDue(now: number, window: number, hasCopies: boolean, mayYield: boolean): boolean {
     const { removalBatch, removalDelayMs, giveUpSpacingMs } = this.#numbers;
