@@ -6,6 +6,7 @@ import { expect, it } from 'vitest';
 import { NotNowError, textOf } from '../../src/client/client.ts';
 import { joinDurably } from '../support/agents.ts';
 import { TestJournal } from '../support/delivery/daemon.ts';
+import { applicationsOf } from '../support/mcp.ts';
 import { offices } from '../support/office.ts';
 import { until } from '../support/until.ts';
 
@@ -117,6 +118,27 @@ it('cotal job shows a note, and cotal ask prints it on stderr, except inside a r
   expect((await asking.ended).stdout).toBe('done\n');
   expect((await inRun.ended).stdout).toBe('done\n');
   expect(inRun.stderr).not.toContain('step');
+});
+
+it('a wait that ends first names the note, except inside a run and through MCP', async () => {
+  const { from, to, boss, clerk, seen } = await office();
+  const { handler, run } = driven();
+  void clerk.work(handler);
+  await boss.post({ to, id: 'job', text: 'go' });
+  (await run(0)).progress(SECRET);
+  await seen('job', (job) => job.progress);
+  const words = ['ask', '--to', to, '--as', from, '--id', 'job', '--wait', '1s'];
+  const { call } = await applicationsOf({ ws: mesh() }).application(from);
+  const [outside, inRun, answer] = await Promise.all([
+    cotal(words).ended,
+    cotal(words, { COTAL_ID: 'outer' }).ended,
+    call('ask', { to, id: 'job', text: 'go', wait_seconds: 1 }),
+  ]);
+  expect(outside.stderr).toContain(` s); "${SECRET}"\n`);
+  for (const text of [inRun.stderr, JSON.stringify(answer)]) {
+    expect(text).toContain('is running since');
+    expect.soft(text).not.toContain(SECRET);
+  }
 });
 
 it('a callback onProgress that throws ends the question, and not the job', async () => {

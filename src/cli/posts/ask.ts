@@ -11,7 +11,7 @@ import { type Define, examples } from '../shared/frame.ts';
 import type { Output } from '../shared/output.ts';
 import { askChild, parentInRun } from './ask-child.ts';
 import { type PostArguments, type PostOptions, requestOf, withPostOptions } from './post.ts';
-import { beforeInterrupt, printWaysOn } from './ways-on.ts';
+import { beforeInterrupt, printWaysOn, showsNotes } from './ways-on.ts';
 
 interface Options extends PostOptions {
   readonly wait: number;
@@ -60,7 +60,6 @@ export const define: Define = (command, frame) => {
         const parent = options.child && parentInRun(process.env);
         const hasWait = !parent || command.getOptionValueSource('wait') !== 'default';
         const isOnlyWaiting = Boolean(options.to && options.id && !parent) && (first ?? options.file) === undefined;
-        const isInRun = process.env.COTAL_ID !== undefined;
         const request = await requestOf(call, 'cotal ask', [isOnlyWaiting ? '' : first, second], options);
         const ask = (agent: Agent) => {
           let waysOn: (() => Promise<void>) | undefined;
@@ -75,9 +74,8 @@ export const define: Define = (command, frame) => {
               else void printQuestionId(out, agent, 'to' in request ? '' : request.channel, posted);
             },
             onNoReader: () => out.remark(`! no reader of ${options.to} is connected; the question waits for one`),
-            // The stderr of a run goes into its worker's log and into a parked post, where no note may be.
             ...('to' in request &&
-              !isInRun && { onProgress: (text) => out.remark(`• ${options.to}: ${terminalLine(text)}`) }),
+              showsNotes() && { onProgress: (text) => out.remark(`• ${options.to}: ${terminalLine(text)}`) }),
             onQuestion: ({ from, id }) =>
               out.remark(
                 `! ${from.id} asks back, as ${terminalText(id)}; "cotal inbox" has that question; still waiting`,

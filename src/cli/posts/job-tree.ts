@@ -1,6 +1,6 @@
 /** `cotal job` for the operator of a workspace: finds the jobs of an id with all their children, and prints or retries them. */
 import { fittingCount } from '../../client/batches.ts';
-import { jobText } from '../../domain/client/job.ts';
+import { jobTextWithNote } from '../../domain/client/job.ts';
 import { bottomUp, type FoundPost, JobTrees, type TreeJob } from '../../domain/client/job-tree.ts';
 import { nameOf } from '../../domain/client/thread.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
@@ -54,7 +54,7 @@ function stateText(job: TreeJob): string {
   const why = reason ? `: ${terminalLine(reason)}` : '';
   const behind = backlog === undefined ? '' : `; its agent has ${backlog} pending`;
   const reader = job.state === 'queued' && job.readers ? '; a reader is connected' : '';
-  return `${jobText(job, Date.now())}${why}${reader}${behind}${orphan ? '; an orphan, which is not run again' : ''}`;
+  return `${jobTextWithNote(job, Date.now())}${why}${reader}${behind}${orphan ? '; an orphan, which is not run again' : ''}`;
 }
 
 /** With `--json`, each job is a line of its own, after that of its parent. */

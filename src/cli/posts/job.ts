@@ -1,7 +1,7 @@
 /** `cotal job`: says what has become of a direct post and its child jobs, takes it back, or retries it. */
 import { Option } from 'commander';
 import type { Agent, Cancelled, Job } from '../../client/client.ts';
-import { jobText } from '../../domain/client/job.ts';
+import { jobTextWithNote } from '../../domain/client/job.ts';
 import { bottomUp } from '../../domain/client/job-tree.ts';
 import { idInRun } from '../../domain/client/reply.ts';
 import { agentNamed, isNamed, nameOf } from '../../domain/client/thread.ts';
@@ -136,7 +136,7 @@ async function asSender(call: Call, id: string, { to, as, cancel }: Options & { 
 
 function print({ out }: Call, from: string | null, job: Shown, cancel?: true): void {
   const what = `${idText(job.id)}${from === null ? '' : ` of ${from}`} to ${job.to}`;
-  out.answer({ from, ...(cancel && { cancelled: false }), ...job }, `${what}: ${jobText(job, Date.now())}`);
+  out.answer({ from, ...(cancel && { cancelled: false }), ...job }, `${what}: ${jobTextWithNote(job, Date.now())}`);
   if (cancel && job.why !== 'cancelled') {
     out.remark(job.cancelled ? '! it was taken back, but had a reply or a notice already' : '! nothing was cancelled');
   }

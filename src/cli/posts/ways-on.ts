@@ -1,7 +1,7 @@
 /** What `cotal ask --to` says when its wait ends before the job does. */
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Agent } from '../../client/client.ts';
-import { jobText } from '../../domain/client/job.ts';
+import { jobText, jobTextWithNote } from '../../domain/client/job.ts';
 import { idText, quoted, terminalText } from '../../domain/terminal-text.ts';
 import type { Call } from '../shared/frame.ts';
 
@@ -9,6 +9,9 @@ import type { Call } from '../shared/frame.ts';
 const LOOK_MS = 3_000;
 
 const word = (text: string): string => (/^[\w.:@/=-]+$/.test(text) ? text : quoted(terminalText(text)));
+
+/** The stderr of a run goes into its worker's log and into a parked post, where no note may be. */
+export const showsNotes = (): boolean => process.env.COTAL_ID === undefined;
 
 /** Prints the job's state, and the commands that wait again and cancel it. */
 export async function printWaysOn(
@@ -22,7 +25,8 @@ export async function printWaysOn(
     .flatMap(([name, value]) => (value === undefined ? [] : [`--${name} ${word(value)}`]))
     .join(' ');
   const [named, isDashed] = [word(id), id.startsWith('-')];
-  out.remark(`• ${idText(id)} is ${jobText(job ?? { state: 'unknown', why: 'daemon' }, Date.now())}`);
+  const stateText = showsNotes() ? jobTextWithNote : jobText;
+  out.remark(`• ${idText(id)} is ${stateText(job ?? { state: 'unknown', why: 'daemon' }, Date.now())}`);
   out.remark(`  to wait again: cotal ask --id${isDashed ? '=' : ' '}${named} ${where}`);
   out.remark(`  to cancel it:  cotal job ${isDashed ? `${where} --cancel -- ${named}` : `${named} ${where} --cancel`}`);
 }

@@ -95,15 +95,16 @@ function judgePending(record: PostState, now: number | undefined): JobState {
 
 /** For people, such as `running since 2026-01-01T12:00:00.000Z (40 s)`. */
 export function jobText(job: JobState, now: number): string {
-  const { state, why, since, readers, exitCode } = job;
+  const { state, why, since, nextRunAt, readers, exitCode } = job;
   const time =
     since === undefined ? '' : ` since ${new Date(since).toISOString()} (${Math.round((now - since) / 1_000)} s)`;
   const more = `${exitCode ? ` (exit code ${exitCode})` : ''}${why === undefined ? '' : `: ${REASONS[why]}`}`;
-  return `${state}${time}${more}${runText(job, now)}${readers === 0 ? '; no reader is connected' : ''}`;
+  const wait = nextRunAt === undefined ? '' : `; next run in ${Math.max(0, Math.ceil((nextRunAt - now) / 1_000))} s`;
+  return `${state}${time}${more}${wait}${readers === 0 ? '; no reader is connected' : ''}`;
 }
 
-/** What a running job's worker has reported, to follow its state. The note is quoted, because it is the handler's text. */
-export function runText({ progress, nextRunAt }: Pick<JobState, 'progress' | 'nextRunAt'>, now: number): string {
-  const wait = nextRunAt === undefined ? '' : `; next run in ${Math.max(0, Math.ceil((nextRunAt - now) / 1_000))} s`;
-  return `${wait}${progress === undefined ? '' : `; ${terminalLine(JSON.stringify(progress))}`}`;
+/** `jobText` with the handler's note in quotes. It is only for an output that no log, parked post or model gets. */
+export function jobTextWithNote(job: JobState, now: number): string {
+  const note = job.progress === undefined ? '' : `; ${terminalLine(JSON.stringify(job.progress))}`;
+  return `${jobText(job, now)}${note}`;
 }
