@@ -39,7 +39,7 @@ import type { Reading } from './reading/read-loop.ts';
 import { Receiver } from './reading/receiver.ts';
 import { Reporter } from './reading/reporter.ts';
 import { RouteWatch } from './reading/route-watch.ts';
-import type { Tracing } from './tracing/tracing.ts';
+import { PassingOn, type Tracing } from './tracing/tracing.ts';
 
 const TIMEOUT_MS = 5_000;
 const REMEMBERED = 10_000;
@@ -132,7 +132,7 @@ export async function connect(options: AgentOptions): Promise<Connected> {
     });
   const tls = options.tls?.caFile === undefined ? (broker?.tls ?? options.tls) : options.tls;
   const name = options.name ?? identity.member.actor;
-  const tracing = options.tracing ?? (await spansOf(principalOf(identity.member)));
+  const tracing = options.tracing instanceof PassingOn ? options.tracing : await spansOf(principalOf(identity.member));
   const opening = AgentConnection.open({
     url,
     name,

@@ -56,7 +56,7 @@ export interface AgentOptions {
   readonly inspect?: ((event: InspectionEvent) => void) | Observer<InspectionEvent>;
   /** Ends the wait of `connectAgent`. It has no effect on an agent that is connected. */
   readonly signal?: AbortSignal | undefined;
-  /** @internal In place of OpenTelemetry's spans. */
+  /** @internal A `PassingOn`, in place of OpenTelemetry's spans. Any other value is a program's own, and is ignored. */
   readonly tracing?: Tracing;
 }
 

@@ -7,6 +7,7 @@ import type { Ignored } from './ignored.ts';
 import type { AgentOptions } from './options.ts';
 import type { DirectRequest, ReplyRequest } from './posting/direct.ts';
 import type { PostRequest } from './posting/posting.ts';
+import { PassingOn } from './tracing/tracing.ts';
 
 /** The compiler demands every name of the type, so that no new option is warned of. */
 const namesOf = <T>(names: Record<keyof T, true>): string[] => Object.keys(names);
@@ -34,7 +35,7 @@ const ASK_OPTIONS = namesOf<AskOptions>({
   keepPending: true,
 });
 
-const AGENT_OPTIONS = namesOf<AgentOptions>({
+const AGENT_OPTIONS = namesOf<Omit<AgentOptions, 'tracing'>>({
   url: true,
   creds: true,
   open: true,
@@ -49,14 +50,14 @@ const AGENT_OPTIONS = namesOf<AgentOptions>({
   remembered: true,
   inspect: true,
   signal: true,
-  tracing: true,
 });
 const NESTED_OPTIONS = { open: ['space', 'name'], tls: ['caFile'], presence: ['kind'], watch: ['urgentMs', 'calmMs'] };
 
 export function warnOfConnect(ignored: Ignored, options: AgentOptions): void {
-  ignored.options('connectAgent()', options, AGENT_OPTIONS);
+  const isCommand = options.tracing instanceof PassingOn;
+  ignored.options('connectAgent()', options, isCommand ? [...AGENT_OPTIONS, 'tracing'] : AGENT_OPTIONS);
   for (const [name, used] of Object.entries(NESTED_OPTIONS)) {
-    const given: unknown = Reflect.get(options, name);
+    const given: unknown = Object(options)[name];
     if (typeof given === 'object') ignored.options(`the option ${name} of connectAgent()`, given, used);
   }
   for (const name of ['creds', 'presence'] as const) {

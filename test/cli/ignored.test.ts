@@ -1,6 +1,6 @@
 /** The client warns of what a program passes to no effect, and goes on as it always has. */
 import { expect, it } from 'vitest';
-import { NotNowError, textOf } from '../../src/client/client.ts';
+import { connectAgent, NotNowError, Plane3Error, textOf } from '../../src/client/client.ts';
 import { TestJournal } from '../support/delivery/daemon.ts';
 import { offices } from '../support/office.ts';
 
@@ -89,6 +89,18 @@ it('so do connectAgent, an open read, its posts, a handler and its NotNowError',
     `a handler's result ignores the field "data"`,
   ]);
   expect(textOf(await boss.ask({ to, id: 'worked' }))).toBe('kept');
+});
+
+it.each([true, false, { endpoint: 'collector' }])('the option tracing: %j is ignored as any other', async (tracing) => {
+  const { boss, journal } = await office({ tracing });
+  expect((await boss.post({ channel, text: 'kept' })).duplicate).toBe(false);
+  expect(warningsOf(journal)).toEqual([expect.stringMatching(/^connectAgent\(\) ignores the option "tracing"/)]);
+});
+
+it('a wrong argument is still refused with a code', async () => {
+  const { to, boss } = await office();
+  await expect.soft(connectAgent('nats://127.0.0.1:1')).rejects.toMatchObject({ code: 'client.option' });
+  await expect(boss.ask({ to, id: 5 }, { waitMs: 5_000 })).rejects.toBeInstanceOf(Plane3Error);
 });
 
 it('a used id gives the old answer, with a warning only if the content differs', async () => {

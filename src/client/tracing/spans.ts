@@ -68,7 +68,8 @@ export class Spans implements Tracing {
       'messaging.operation.type': isRun ? 'process' : 'send',
       'messaging.destination.name': post.channel,
       'messaging.client.id': this.#principal,
-      'messaging.message.id': post.id.slice(0, ID_CHARS),
+      // A call that only waits has no message, so nothing has checked its id yet.
+      'messaging.message.id': String(post.id).slice(0, ID_CHARS),
       ...(post.contextId && { 'messaging.message.conversation_id': post.contextId.slice(0, ID_CHARS) }),
       ...more,
     };

@@ -31,8 +31,21 @@ export interface Tracing {
 
 export const NO_SPAN: RunSpan = { trace: undefined, enter: (call) => call(), end: () => {} };
 
-/** Makes no span, and gives every post this context. */
-export const passingOn = (trace: Trace | undefined): Tracing => ({
-  sending: (_, send) => send(trace),
-  running: () => NO_SPAN,
-});
+/** Makes no span, and gives every post one context. */
+export class PassingOn implements Tracing {
+  readonly #trace: Trace | undefined;
+
+  constructor(trace: Trace | undefined) {
+    this.#trace = trace;
+  }
+
+  sending<T>(_: Sending, send: (trace: Trace | undefined) => Promise<T>): Promise<T> {
+    return send(this.#trace);
+  }
+
+  running(): RunSpan {
+    return NO_SPAN;
+  }
+}
+
+export const passingOn = (trace: Trace | undefined): Tracing => new PassingOn(trace);
