@@ -48,7 +48,7 @@ import type {
 } from './results.ts';
 import { warnOfAsk, warnOfConnect, warnOfJob, warnOfPost, warnOfReply } from './unused.ts';
 import { Children } from './working/children.ts';
-import type { WorkHandler } from './working/handler.ts';
+import type { JobHandler } from './working/handler.ts';
 import type { Parent } from './working/parent.ts';
 import { type PoolSetting, runPool } from './working/pool.ts';
 import { type WorkOptions, work } from './working/work.ts';
@@ -83,9 +83,11 @@ export type {
 } from './results.ts';
 export type { ChildOptions, ChildRequest } from './working/children.ts';
 export {
+  type JobHandler,
   NotNowError,
   type NotNowOptions,
   ParkNowError,
+  type RunningJob,
   type WorkHandler,
   type WorkItem,
   type WorkResult,
@@ -433,7 +435,7 @@ export class Agent implements AsyncDisposable {
    * `NotNowError`. While the mesh is away, results wait for it. Resolves after `signal`, `limit` or `close()`.
    * @throws Plane3Error `client.option`, `client.unknown-option`, `mesh.open`, and as `read`.
    */
-  work(handler: WorkHandler, options: WorkOptions = {}): Promise<void> {
+  work(handler: JobHandler, options: WorkOptions = {}): Promise<void> {
     return work(this.#parts, handler, options);
   }
 

@@ -250,6 +250,12 @@ it.each(RELEASES)(
   },
 );
 
+function typeCheck(...files: string[]) {
+  const options = ['--strict', '--skipLibCheck', '--verbatimModuleSyntax', '--module', 'nodenext', '--types', 'node'];
+  const typeRoots = ['--typeRoots', join(home, 'node_modules', '@types')];
+  return spawnSync('tsc', [...options, ...typeRoots, ...files], { cwd: folder, encoding: 'utf8' });
+}
+
 /** The help of each command; most are in every release. */
 const helps = new Map<string, string>();
 
@@ -269,12 +275,7 @@ it.each(RELEASES)(
     ];
     writeFileSync(join(folder, 'surface.mts'), uses.join('\n'));
     writeFileSync(join(folder, 'program.mts'), released(`program-${release}.ts.txt`));
-    const options = ['--strict', '--skipLibCheck', '--verbatimModuleSyntax', '--module', 'nodenext', '--types', 'node'];
-    const typeRoots = ['--typeRoots', join(home, 'node_modules', '@types')];
-    const tsc = spawnSync('tsc', [...options, ...typeRoots, 'surface.mts', 'program.mts'], {
-      cwd: folder,
-      encoding: 'utf8',
-    });
+    const tsc = typeCheck('surface.mts', 'program.mts');
     expect([tsc.status, tsc.stdout]).toEqual([0, '']);
     execFileSync(node, ['surface.mjs'], { cwd: folder });
     for (const [command, flags] of Object.entries<string[]>(surface.commands)) {
@@ -285,6 +286,22 @@ it.each(RELEASES)(
     }
   },
 );
+
+it('a test that calls its handler with an item of 0.7.0 compiles, and so does a handler that asks and reports', () => {
+  const program = `
+    import type { Agent, JobHandler, Message, RunningJob, WorkHandler, WorkItem } from 'plane3/client';
+    declare const agent: Agent, message: Message, signal: AbortSignal;
+    const item: WorkItem = { message, channel: 'to.bob', seq: 1, attempt: 1, signal };
+    const released: WorkHandler = ({ attempt }) => String(attempt);
+    released(item);
+    agent.work(released);
+    const asking: JobHandler = async (job: RunningJob) => void (await job.ask({ to: 'bob', text: 'go' }));
+    agent.work(asking);
+    agent.work(({ progress }) => progress('half'));`;
+  writeFileSync(join(folder, 'handlers.mts'), program);
+  const tsc = typeCheck('handlers.mts');
+  expect([tsc.status, tsc.stdout]).toEqual([0, '']);
+});
 
 it('the installed package loads every command on Node.js 20, and hosted serve says which version it needs', async () => {
   expect(await ws.run(['completion', 'bash'])).toMatchObject({ code: 0, stderr: '' });

@@ -10,7 +10,7 @@ import type { Ignored } from '../ignored.ts';
 import type { Surfaced } from '../reading/receiver.ts';
 import { isError, reasonOf } from '../reading/thrown.ts';
 import type { RunSpan } from '../tracing/tracing.ts';
-import { contentOf, NotNowError, optionsOf, ParkNowError, type WorkHandler } from './handler.ts';
+import { contentOf, type JobHandler, NotNowError, optionsOf, ParkNowError } from './handler.ts';
 import { HandlerChildren } from './handler-children.ts';
 import type { JobNote } from './job-note.ts';
 import type { ReplyContent, Unfit } from './reply.ts';
@@ -18,7 +18,7 @@ import type { Run, RunEnd } from './runner.ts';
 
 export interface HandlerSetting {
   readonly client: Assembly;
-  readonly handler: WorkHandler;
+  readonly handler: JobHandler;
   readonly timeoutMs: number;
   readonly journal: Journal;
   readonly ignored: Ignored;

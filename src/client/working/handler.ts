@@ -10,6 +10,7 @@ import type { ReplyContent, Unfit } from './reply.ts';
 /** A registered symbol, so that every copy of this package finds them. */
 const GIVEN_OPTIONS = Symbol.for('plane3.NotNowError.options');
 
+/** The post of a run. A handler that needs no more is easy to call in a test. */
 export interface WorkItem {
   readonly message: Message;
   readonly channel: string;
@@ -22,6 +23,10 @@ export interface WorkItem {
    * `work.timeout`, or `work.stopped` at the end of a drain and at `close()`.
    */
   readonly signal: AbortSignal;
+}
+
+/** What `agent.work()` gives its handler. */
+export interface RunningJob extends WorkItem {
   /**
    * Asks another agent for a child job, and waits for its reply for as long as this run lasts. A repeated run that asks the same
    * gets the same child. The child is removed once this job is neither pending nor parked.
@@ -39,7 +44,10 @@ export interface WorkItem {
 /** The reply to a post. With nothing or an empty text, the sender of a direct post gets the notice `no-reply`. */
 export type WorkResult = string | ReplyContent | null | undefined;
 
+/** A handler that neither asks for child jobs nor reports its progress. */
 export type WorkHandler = (item: WorkItem) => WorkResult | void | Promise<WorkResult> | Promise<void>;
+
+export type JobHandler = (job: RunningJob) => ReturnType<WorkHandler>;
 
 /** A handler throws this if no run of its post can succeed. The post is parked at once, with the message as its reason. */
 export class ParkNowError extends Error {

@@ -15,7 +15,7 @@ import {
   type Expected,
   refuseUnknown,
 } from '../check-options.ts';
-import type { WorkHandler } from './handler.ts';
+import type { JobHandler } from './handler.ts';
 import { HandlerRun } from './handler-run.ts';
 import type { WorkListener, WorkOutcome } from './outcome.ts';
 import { runPool } from './pool.ts';
@@ -45,7 +45,7 @@ const WORK_OPTIONS: Readonly<Record<keyof WorkOptions, Expected>> = {
   onOutcome: aFunction,
 };
 
-export async function work(client: Assembly, handler: WorkHandler, options: WorkOptions): Promise<void> {
+export async function work(client: Assembly, handler: JobHandler, options: WorkOptions): Promise<void> {
   checkArgument('the handler', handler, aFunction);
   checkOptions(options, WORK_OPTIONS);
   refuseUnknown(options, WORK_OPTIONS);
