@@ -96,10 +96,17 @@ it('cotal work parks a post after --attempts failed runs, and cotal parked can l
     ...['failed 1', 'parked 2', 'parked 1', 'confirmed 1'],
   ]);
 
-  const [broken, wrong] = outcomes.filter(({ outcome }) => outcome === 'parked').map(({ seq }) => seq);
+  const parked = outcomes.filter(({ outcome }) => outcome === 'parked');
+  const [broken, wrong] = parked.map(({ seq }) => seq);
   expect((await ws.run(['parked'])).stdout.replace(/\d{4}-\S+Z/g, 'TIME').split('\n')).toEqual([
     ...[`local.bea team.bea #${broken} of local.to_bea: broken`, '  parked at TIME: exit code 3', '  │ no luck'],
-    ...[`local.bea team.bea #${wrong} of local.to_bea: wrong`, '  parked at TIME: exit code 65', ''],
+    `  id ${parked[0].id}`,
+    ...[
+      `local.bea team.bea #${wrong} of local.to_bea: wrong`,
+      '  parked at TIME: exit code 65',
+      `  id ${parked[1].id}`,
+      '',
+    ],
   ]);
   const { stdout, stderr } = await ws.run(['doctor']);
   expect(stdout).toMatch(/no posts are pending\n✗ delivery.parked +parked posts: 2 of local.bea\n/);
