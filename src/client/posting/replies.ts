@@ -73,14 +73,18 @@ export class Replies {
     await this.#notify(notice, wait, async () => !(await this.#hasReplied(notice.message.channel, thread, wait)));
   }
 
-  /** Tells the sender of a direct post that the post is parked. This is one attempt: `park` repeats all of its steps. */
-  async tellParked(post: Pick<Surfaced, 'message' | 'isPending'>, options: NoticeOptions): Promise<void> {
+  /**
+   * Tells the sender of a direct post that the post is parked. This is one attempt: `park` repeats all of its steps.
+   * @returns Whether the notice was sent.
+   */
+  async tellParked(post: Pick<Surfaced, 'message' | 'isPending'>, options: NoticeOptions): Promise<boolean> {
     try {
       const notice = this.#composeNotice(post.message, 'parked', options);
-      if (notice !== undefined)
-        await this.#notify(notice, { signal: options.signal, waitMs: 0 }, () => post.isPending(options));
+      if (notice === undefined) return false;
+      return await this.#notify(notice, { signal: options.signal, waitMs: 0 }, () => post.isPending(options));
     } catch (error) {
       ignoreIfLasting(error);
+      return false;
     }
   }
 
@@ -108,14 +112,18 @@ export class Replies {
     return { ...reply, mark: { outcome, ...(exitCode !== undefined && { exitCode }) } };
   }
 
-  #notify(notice: Notice, wait: WaitOptions, isDue: () => Promise<boolean>): Promise<void> {
+  /** @returns Whether the notice was sent. */
+  #notify(notice: Notice, wait: WaitOptions, isDue: () => Promise<boolean>): Promise<boolean> {
     const { addresses, direct } = this.#setting;
     return this.#enter(notice, wait, async (attempt) => {
-      if (!(await addresses.isDirectAgent())) return;
+      if (!(await addresses.isDirectAgent())) return false;
       try {
-        if (await isDue()) await direct.sendReply(notice, { ...attempt, mark: notice.mark });
+        if (!(await isDue())) return false;
+        await direct.sendReply(notice, { ...attempt, mark: notice.mark });
+        return true;
       } catch (error) {
         ignoreIfLasting(error);
+        return false;
       }
     });
   }

@@ -82,8 +82,15 @@ export interface ReceiverSetting {
   isTaken?(message: Message, seq: number | null, isCopy: boolean): boolean;
   /** Asks the daemon to park the post of this copy. False if the copy is gone. */
   park(copy: PulledCopy, note: Note, signal?: AbortSignal): Promise<boolean>;
-  /** Called before `park`. A park removes the copy, so work that came after it would not be repeated after a crash. */
-  beforePark?(post: Pick<Surfaced, 'message' | 'seq' | 'isPending'>, note: Note, signal?: AbortSignal): Promise<void>;
+  /**
+   * Called before `park`. A park removes the copy, so work that came after it would not be repeated after a crash.
+   * @returns Whether the sender was told of the park.
+   */
+  beforePark?(
+    post: Pick<Surfaced, 'message' | 'seq' | 'isPending'>,
+    note: Note,
+    signal?: AbortSignal,
+  ): Promise<boolean>;
   /** Runs an attempt, for whose end a close waits. @throws Plane3Error `client.closed` once the client has begun to close. */
   beforeClose(attempt: () => Promise<void>): Promise<void>;
   readonly patience: Patience;
@@ -249,8 +256,10 @@ export class Receiver {
       }
       if (copy === undefined || receipt.state === 'confirmed') return isParked;
       await this.#whileParking(receipt, async () => {
-        if (!isParked) await this.#setting.beforePark?.({ ...post, isPending }, note, signal);
-        if (!isParked && (await this.#track(this.#setting.park(copy, note, signal)))) isParked = true;
+        const isTold = !isParked && (await this.#setting.beforePark?.({ ...post, isPending }, note, signal));
+        // An abort after the notice would make the notice untrue, so only the request's timeout ends this wait.
+        const ending = isTold ? undefined : signal;
+        if (!isParked && (await this.#track(this.#setting.park(copy, note, ending)))) isParked = true;
         await this.#forget(receipt, isParked ? copies : []);
       });
       return isParked;

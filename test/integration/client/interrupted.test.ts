@@ -145,6 +145,20 @@ describe('a park that is not awaited', () => {
   });
 });
 
+it('a park is finished if its signal aborts while the asker is being told', async () => {
+  const [ann, { creds, principal }, stop] = [await newAgent(), await add(), new AbortController()];
+  const proxy = await TcpProxy.to(mesh.url, (client) =>
+    client.on('data', (sent) => sent.includes('has parked this post') && stop.abort('enough')),
+  );
+  onTestFinished(() => proxy.close());
+  const bob = await connect({ url: proxy.url, creds });
+  const asking = ann.ask({ to: principal, text: 'job' }).catch(({ facts }) => facts.outcome);
+  const { posts } = await bob.take({ limit: 1, waitMs: 60_000 });
+  const isParked = await posts[0].park('no', { signal: stop.signal }).catch((reason) => reason);
+  expect([stop.signal.aborted, await asking, isParked]).toEqual([true, 'parked', true]);
+  expect((await bob.parked()).items).toHaveLength(1);
+});
+
 it('a question waits for a broker that pauses for longer than a request may take', async () => {
   const [proxy, bob] = [await proxied(), await newAgent()];
   const ann = await connect({ url: proxy.url, creds: (await add()).creds, timeoutMs: 3_000 });
