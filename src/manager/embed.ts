@@ -11,6 +11,7 @@
  */
 
 import { createActor } from 'xstate';
+import { plainCopy } from '../domain/plain-copy.ts';
 import type { AttachInput, AttachOutcome } from '../machines/manager/attach.machine.ts';
 import type { EvictionOutcome, Freeze } from '../machines/manager/eviction.machine.ts';
 import type { FamilyOutcome } from '../machines/manager/family.machine.ts';
@@ -27,7 +28,15 @@ import { bindRailWait, bindStoreProof } from './bind-rail.ts';
 import { bindRenewal, type RenewalPorts } from './bind-renewal.ts';
 import { bindRetirement } from './bind-retirement.ts';
 import { bindStoreLimit } from './bind-store-limit.ts';
-import { clearingBounds, proofInput, railBounds, railWaitInput, registrationInput } from './handshakes.ts';
+import {
+  clearingBounds,
+  evictionInput,
+  familyInput,
+  proofInput,
+  railBounds,
+  railWaitInput,
+  registrationInput,
+} from './handshakes.ts';
 import type { EmbeddedPorts, ManagerPorts } from './ports.ts';
 import { type Retired, retireBy } from './retire.ts';
 import { type Cancellable, type Oversight, runToEnd } from './run.ts';
@@ -79,7 +88,7 @@ export function proveStore(
   { store, waitMs }: { store: SecretStore; waitMs?: number },
   cancel: Cancellable = {},
 ): Promise<ProofOutcome> {
-  return runToEnd(bindStoreProof({ ...ports, store }), proofInput(ports, waitMs), ports, cancel);
+  return runToEnd(bindStoreProof({ ...plainCopy(ports), store }), proofInput(ports, waitMs), ports, cancel);
 }
 
 /**
@@ -88,19 +97,19 @@ export function proveStore(
  */
 export function evictHolders(
   ports: Pick<ManagerPorts, 'line' | 'rows' | 'numbers'> & Oversight,
-  { holders, waitMs, ...freeze }: Freeze & { holders: readonly string[]; waitMs?: number },
+  asked: Freeze & { holders: readonly string[]; waitMs?: number },
   cancel: Cancellable = {},
 ): Promise<EvictionOutcome> {
-  return runToEnd(bindEviction(ports), { ...freeze, holders, ...clearingBounds(ports, waitMs) }, ports, cancel);
+  return runToEnd(bindEviction(ports), evictionInput(ports, asked), ports, cancel);
 }
 
 /** Revokes every credential of a frozen family, then evicts the holders. */
 export function evictFamily(
   ports: ManagerPorts,
-  { waitMs, ...freeze }: Freeze & { waitMs?: number },
+  asked: Freeze & { waitMs?: number },
   cancel: Cancellable = {},
 ): Promise<FamilyOutcome> {
-  return runToEnd(bindFamily(ports), { ...freeze, ...clearingBounds(ports, waitMs) }, ports, cancel);
+  return runToEnd(bindFamily(ports), familyInput(ports, asked), ports, cancel);
 }
 
 /**

@@ -1,8 +1,9 @@
 /** The manager's handshakes with their effects bound. Each takes what its caller knows; the ports supply the rest. */
 import { randomBytes } from 'node:crypto';
 import { railWaitBounds } from '../domain/manager/manager-numbers.ts';
-import type { evictionMachine, Freeze } from '../machines/manager/eviction.machine.ts';
-import type { familyMachine } from '../machines/manager/family.machine.ts';
+import { plainCopy } from '../domain/plain-copy.ts';
+import type { EvictionInput, evictionMachine, Freeze } from '../machines/manager/eviction.machine.ts';
+import type { FamilyInput, familyMachine } from '../machines/manager/family.machine.ts';
 import type { gateRepairMachine } from '../machines/manager/gate-repair.machine.ts';
 import type { RailWaitInput, railWaitMachine } from '../machines/manager/rail-wait.machine.ts';
 import type { RegistrationInput, registrationMachine } from '../machines/manager/registration.machine.ts';
@@ -19,6 +20,7 @@ type WithNumbers = Pick<ManagerPorts, 'numbers'>;
 /** `waitMs`: how long each request is repeated while no daemon answers. Default: 60 s. */
 type Patience = { waitMs?: number | undefined };
 type AskedOfRail = Patience & { op?: string; args?: unknown };
+type AskedEviction = Patience & Freeze & { holders: readonly string[] };
 type AskedRegistration = Patience & Family & { incarnation: string; opId?: string };
 
 /** Machines for `invoke`. Each has the input and the output of the function of the same name. */
@@ -35,11 +37,11 @@ export interface Handshakes {
 export function bindHandshakes({ ports, store }: { ports: EmbeddedPorts; store: SecretStore }): Handshakes {
   return {
     waitForRail: withInput(bindRailWait(ports), (asked) => railWaitInput(ports, asked)),
-    proveStore: withInput(bindStoreProof({ ...ports, store }), (asked) => proofInput(ports, asked?.waitMs)),
-    repairGate: withInput(bindGateRepair(ports), (asked) => clearingInput(ports, asked)),
+    proveStore: withInput(bindStoreProof({ ...plainCopy(ports), store }), (asked) => proofInput(ports, asked?.waitMs)),
+    repairGate: withInput(bindGateRepair(ports), (asked) => repairInput(ports, asked)),
     register: withInput(bindRegistration(ports), (asked) => registrationInput(ports, asked)),
-    evictFamily: withInput(bindFamily(ports), (asked) => clearingInput(ports, asked)),
-    evictHolders: withInput(bindEviction(ports), (asked) => clearingInput(ports, asked)),
+    evictFamily: withInput(bindFamily(ports), (asked) => familyInput(ports, asked)),
+    evictHolders: withInput(bindEviction(ports), (asked) => evictionInput(ports, asked)),
   };
 }
 
@@ -55,9 +57,22 @@ export const clearingBounds = (ports: WithNumbers, waitMs?: number) => ({
   batch: ports.numbers.evictionBatch,
 });
 
-const clearingInput = <Asked extends Patience>(ports: WithNumbers, { waitMs, ...asked }: Asked) => ({
-  ...asked,
+/** The inputs name each field, because a spread would miss the getters of a class. */
+export const repairInput = (ports: WithNumbers, { endpoint, instance, waitMs }: Patience & Family) => ({
+  endpoint,
+  instance,
   ...clearingBounds(ports, waitMs),
+});
+
+export const familyInput = (ports: WithNumbers, asked: Patience & Freeze): FamilyInput => ({
+  ...repairInput(ports, asked),
+  opId: asked.opId,
+  freezeToken: asked.freezeToken,
+});
+
+export const evictionInput = (ports: WithNumbers, asked: AskedEviction): EvictionInput => ({
+  ...familyInput(ports, asked),
+  holders: asked.holders,
 });
 
 export function railWaitInput(ports: WithNumbers, asked: AskedOfRail = {}): RailWaitInput {
@@ -72,7 +87,8 @@ export const proofInput = (ports: WithNumbers, waitMs?: number): StoreProofInput
 });
 
 export const registrationInput = (ports: EmbeddedPorts, asked: AskedRegistration): RegistrationInput => ({
-  ...clearingInput(ports, asked),
+  ...repairInput(ports, asked),
+  incarnation: asked.incarnation,
   opId: asked.opId ?? randomBytes(12).toString('hex'),
   by: ports.principal,
   windowMs: ports.numbers.executorWindowMs,

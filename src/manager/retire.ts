@@ -48,7 +48,7 @@ export function retireBy(
   const input = { ...plainCopy(asked), opId: randomBytes(12).toString('hex'), by: ports.principal };
   const { keyring } = ports;
   if (keyring === undefined) return run(input);
-  return retireWithKeys({ ...ports, keyring }, { principal: asked.principal, ...cancel }, () => run(input));
+  return retireWithKeys({ ...ports, keyring }, { principal: asked.principal, ...plainCopy(cancel) }, () => run(input));
 }
 
 async function retireWithKeys(

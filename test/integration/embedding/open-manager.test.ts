@@ -274,6 +274,16 @@ it('the bound handshakes run in a program’s own machine, and the functions rep
   expect(await invoked('evictHolders', freeze)).toMatchObject({ end: 'verified', verified: 1 });
   expect(await invoked('evictFamily', freeze)).toEqual(await library.evictFamily(station.ports, freeze));
 
+  // The fields of an instance of a class may all be inherited.
+  const inherited = Object.create({ ...freeze, instance: 'two', incarnation: 'b' });
+  expect(await invoked('register', inherited)).toMatchObject({ end: 'registered' });
+  expect(await invoked('repairGate', inherited)).toEqual(await library.repairGate(station.ports, inherited));
+  const frozen = Object.create(freeze);
+  expect(await invoked('evictHolders', frozen)).toMatchObject({ end: 'verified', verified: 1 });
+  expect(await library.evictHolders(station.ports, frozen)).toMatchObject({ end: 'verified', verified: 1 });
+  expect(await invoked('evictFamily', frozen)).toEqual(await library.evictFamily(station.ports, freeze));
+  expect(await library.proveStore(Object.create(station.ports), station)).toMatchObject({ end: 'matched' });
+
   await library.proveStore(station.ports, station, { inspect: ofCall.inspect });
   expect([ofStation.machines.has('family'), ofCall.machines.has('store-proof')]).toEqual([true, true]);
 });
