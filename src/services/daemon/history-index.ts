@@ -1,7 +1,7 @@
 /**
  * Finds posts in the history by their ids, by the ids that they reply to, and by those of their parents. CHAT can only be read
- * in order, so a search from the start of a history lists the pages that it reads, and the next search reads only what the
- * list points to and what is new. The store says what is there: a listed post may have been removed since.
+ * in order, so a search lists the pages that it reads, and the next search reads only what the list points to and what is
+ * new. The store says what is there: a listed post may have been removed since.
  */
 import { linkOf } from '../../domain/client/child.ts';
 import { type Message, readPost } from '../../domain/wire/message.ts';
@@ -15,6 +15,8 @@ import type { View } from './direct.ts';
 const MOST_INDEXED = 500_000;
 /** An empty list takes the memory of so many posts. */
 const LIST_WEIGHT = 10;
+/** A shorter tail is cheap to read again, and most searches for a recent reply have one. */
+const LEAST_TAIL = 16;
 
 /** The posts of a channel, or of all that a pattern covers, as far as a caller may see them. */
 export type History = View & { readonly channel: string };
@@ -49,9 +51,8 @@ export class HistoryIndex {
    */
   async search(history: History, ids: readonly string[], from: number): Promise<Candidates | 'silent'> {
     const { floor, ...filter } = history;
-    const key = `${filter.channel} ${filter.sender} ${floor}`;
     const after = Math.max(from, floor);
-    const list = this.#lists.get(key)?.list ?? new PostList(floor);
+    const { key, list, isNewTail } = this.#listFor(history, after);
     const { readTo } = list;
 
     const hints = list.hints({ ids }).filter(({ seq }) => seq > after);
@@ -62,13 +63,27 @@ export class HistoryIndex {
     const known = this.#valid([...listed.values()]);
     if (seqs.length < hints.length) return { posts: known, upTo: Math.max(...seqs), more: true };
 
-    const start = Math.max(after, readTo);
-    const page = await this.#ports.posts.page({ ...filter, after: start });
+    const page = await this.#ports.posts.page({ ...filter, after: readTo });
     if (page.kind === 'silent') return 'silent';
     const fresh = this.#valid(page.posts);
-    const upTo = page.posts.at(-1)?.seq ?? start;
-    if (start === readTo) this.#keep(key, list, { posts: fresh, upTo, more: page.more });
+    const upTo = page.posts.at(-1)?.seq ?? readTo;
+    const isShortTail = isNewTail && !page.more && page.posts.length < LEAST_TAIL;
+    if (!isShortTail) this.#keep(key, list, { posts: fresh, upTo, more: page.more });
     return { posts: [...known, ...fresh], upTo, more: page.more };
+  }
+
+  /**
+   * A list that reaches `after`. A history has one from its start, and one of its tail for searches that begin beyond that
+   * list, as for the reply to an old job.
+   */
+  #listFor({ channel, sender, floor }: History, after: number): { key: string; list: PostList; isNewTail: boolean } {
+    const wholeKey = `${channel} ${sender} ${floor}`;
+    const whole = this.#lists.get(wholeKey)?.list ?? new PostList(floor);
+    if (after <= whole.readTo) return { key: wholeKey, list: whole, isNewTail: false };
+    const key = `${wholeKey} tail`;
+    const tail = this.#lists.get(key)?.list;
+    const isCovered = tail !== undefined && tail.after <= after && after <= tail.readTo;
+    return { key, list: isCovered ? tail : new PostList(after), isNewTail: !isCovered };
   }
 
   async #readAt(filter: Omit<History, 'floor'>, seqs: number[]): Promise<Map<number, StoredPost> | 'silent'> {

@@ -45,6 +45,18 @@ it('the second search reads only the posts that it finds, and those that are new
   expect(await search('post50')).toEqual({ seqs: [50, 101], read: 2 });
 });
 
+it('a search that begins far before the end of a history, as for the reply to an old job, reads that part once', async () => {
+  const { add, search } = historyOf();
+  for (let n = 1; n <= 100; n++) add(`post${n}`, `job${n}`);
+  const after = (seq: number) => search(`job${seq + 1}`, { floor: 0 }, seq);
+  expect(await after(10)).toEqual({ seqs: [11], read: 90 });
+  expect(await after(10)).toEqual({ seqs: [11], read: 1 });
+  for (const n of [101, 102]) add(`post${n}`, `job${n}`);
+  expect(await after(101)).toEqual({ seqs: [102], read: 1 });
+  expect(await after(50)).toEqual({ seqs: [51], read: 3 });
+  expect(await after(5)).toEqual({ seqs: [6], read: 97 });
+});
+
 it('a history beyond the limit of the index is read whole by each search', async () => {
   const { add, search } = historyOf(100);
   for (let n = 1; n <= 100; n++) add(`post${n}`);

@@ -48,10 +48,12 @@ export class PostList {
   /** Offsets in `numbers`, by sequence and by hash. */
   readonly #offsets = new Map<number, number | number[]>();
   readonly #gone = new Set<number>();
+  /** The list begins above this sequence. */
+  readonly after: number;
   #readTo: number;
 
-  /** @param after The list begins above this sequence. */
   constructor(after = 0) {
+    this.after = after;
     this.#readTo = after;
   }
 
