@@ -23,10 +23,13 @@ export interface OrphanPorts extends ConfirmPorts, CopiesPorts {
 
 export type JobRef = JobKey & { readonly member: Member };
 
-/** The jobs of one member on one channel. */
+/** Senders choose the channels in their links, and each takes about ten requests. More are searched for together. */
+const MOST_CHANNELS = 8;
+
+/** The jobs of one member on one channel, or on any. */
 interface Group {
   readonly member: Member;
-  readonly channel: string;
+  readonly channel: string | undefined;
   readonly jobs: JobKey[];
 }
 
@@ -42,17 +45,21 @@ interface Walk {
 }
 
 const keyOf = ({ member, channel, seq, id }: JobRef): string => JSON.stringify([memberKey(member), channel, seq, id]);
-const isSame = (one: JobKey, other: JobKey): boolean => one.seq === other.seq && one.id === other.id;
+const isSame = (one: JobKey, other: JobKey): boolean =>
+  one.channel === other.channel && one.seq === other.seq && one.id === other.id;
 
 function groupsOf(jobs: readonly JobRef[]): Group[] {
-  const groups = new Map<string, Group>();
+  const members = new Map<string, Omit<Group, 'channel'>>();
   for (const { member, ...job } of jobs) {
-    const key = `${memberKey(member)} ${job.channel}`;
-    const group = groups.get(key) ?? { member, channel: job.channel, jobs: [] };
+    const group = members.get(memberKey(member)) ?? { member, jobs: [] };
     group.jobs.push(job);
-    groups.set(key, group);
+    members.set(memberKey(member), group);
   }
-  return [...groups.values()];
+  return [...members.values()].flatMap(({ member, jobs }): Group[] => {
+    const channels = [...new Set(jobs.map(({ channel }) => channel))];
+    if (channels.length > MOST_CHANNELS) return [{ member, channel: undefined, jobs }];
+    return channels.map((channel) => ({ member, channel, jobs: jobs.filter((job) => job.channel === channel) }));
+  });
 }
 
 function parentOf(member: Member, { parent, channel, from, uid }: Found): JobRef | undefined {
@@ -86,7 +93,7 @@ async function locateAnywhere(ports: OrphanPorts, { member, channel, jobs }: Gro
     const post = found.find((each) => isSame(each, job));
     if (post !== undefined) return post;
     // A copy has no id, but it is known to be another post's if the record has that post.
-    const copies = held.copies.filter((copy) => copy.post === job.seq && copy.channel === channel);
+    const copies = held.copies.filter((copy) => copy.post === job.seq && copy.channel === job.channel);
     if (held.damaged || copies.some((copy) => !found.some(({ at }) => at === copy.entrySeq))) return 'wanted';
     return unrouted.has(job.seq) && job.seq <= frontier.seq ? 'unknown' : 'unwanted';
   });

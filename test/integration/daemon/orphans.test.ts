@@ -1,8 +1,11 @@
 /** When the daemon takes a child job for an orphan. A wrong removal is for good, and links are their senders' own. */
+import { headers } from '@nats-io/nats-core';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { streams } from '../../../src/domain/wire/subjects.ts';
+import { memberKey } from '../../../src/domain/names.ts';
+import { encodeEntry, MEMBER_HEADER, WRITER_HEADER } from '../../../src/domain/wire/entry.ts';
+import { entrySubject, streams } from '../../../src/domain/wire/subjects.ts';
 import { costOf, least } from '../../support/cost/meter.ts';
-import { all, startStage } from '../../support/cost/stage.ts';
+import { all, startStage, times } from '../../support/cost/stage.ts';
 import { until } from '../../support/until.ts';
 
 let stage: Awaited<ReturnType<typeof startStage>>;
@@ -110,4 +113,35 @@ it('a check of fifty siblings costs about as many requests as a check of one', a
   const ofOne = await requests(children.slice(0, 1));
   expect(ofOne).toBeGreaterThan(0);
   expect(await requests(children)).toBeLessThanOrEqual(ofOne + 10);
+});
+
+it('a check of jobs on five hundred channels costs about as many requests as a check of one, and tells them apart', async () => {
+  const [user, top] = await agents('user', 'top');
+  const job = await send(user, top);
+  const elsewhere = times(500, (n) => ({ ...job, channel: `team.c${n}` }));
+  expect(await standings(top, job, ...elsewhere)).toEqual(['wanted', ...elsewhere.map(() => 'unwanted')]);
+  const { requests } = await costOf(() => top.asked('checkJobs', { jobs: elsewhere }));
+  expect(requests).toBeLessThan(100);
+});
+
+/** Stores an entry as a provider link does: with a number of its own, and without a post in CHAT. */
+async function host({ member }, seq: number) {
+  const [{ space }, channel, id] = [stage.mesh, 'team.hosted', `hosted${count++}`];
+  const post = { id, ts: 1, space, from: { id: 'hosted.ann', name: 'ann' }, channel, parts: [] };
+  const entry = encodeEntry(Buffer.from(JSON.stringify(post)), { channel, seq, reason: 'live-mention', generation: 0 });
+  const marks = headers();
+  marks.set(WRITER_HEADER, 'provider-link');
+  marks.set(MEMBER_HEADER, memberKey(member));
+  await stage.store.publish(entrySubject(space, member, channel), entry, { headers: marks });
+  return { channel, seq, id };
+}
+
+it.each([1, 1_000_000])('two hosted parents with the number %i each keep their own child', async (seq) => {
+  const [top, below] = await agents('top', 'below');
+  const children = [await send(top, below, await host(top, seq)), await send(top, below, await host(top, seq))];
+  await stage.restart();
+  const [first] = await top.take(2, 30_000);
+  expect(await standings(below, ...children)).toEqual(['wanted', 'wanted']);
+  await first.message.ackAck();
+  expect(await standings(below, ...children)).toEqual(['unwanted', 'wanted']);
 });
