@@ -181,6 +181,13 @@ describe('a workspace of its own', () => {
     expect((await ws.run(['down'], { env })).stdout).toContain('broker stopped');
   });
 
+  it('where this user may not run "flock", "up" warns and "down" works', async () => {
+    const up = 'cotal up --port 0 --detach --no-delivery --no-manager';
+    const only = container('only', `mount --bind /dev/null "$(command -v flock)"; ${up}; cotal down`);
+    expect(await only.succeeded()).toContain('broker stopped');
+    expect(only.stderr).toContain('the store is not locked');
+  });
+
   it('a mesh with --server takes no lock of a store, and the unit of a node locks its folder', async () => {
     const [port] = await freeNodePorts(1);
     const init = await ws.run(['cluster', 'init', '--node', `127.0.0.1:${port}`, '--out', 'nodes', '--json']);

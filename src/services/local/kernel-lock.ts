@@ -23,7 +23,8 @@ const SYSTEM_PATH = '/usr/bin:/bin';
 export function takeLock(path: string): KernelLock {
   let descriptor: number;
   try {
-    descriptor = openSync(path, constants.O_RDWR | constants.O_CREAT, 0o644);
+    // The file is overwritten, also by root in another user's folder.
+    descriptor = openSync(path, constants.O_RDWR | constants.O_CREAT | constants.O_NOFOLLOW, 0o644);
   } catch (error) {
     // Another user's file can still be read, and that user may hold it.
     const state = lockState(path);
@@ -72,9 +73,12 @@ function flock(descriptor: number, mode: '-x' | '-s'): LockState {
     encoding: 'utf8',
   });
   if (error !== undefined) {
+    const { code } = error as NodeJS.ErrnoException;
+    if (code === 'ENOENT') return { kind: 'unavailable', reason: 'the program "flock" is not installed' };
+    // Also if it is missing, and PATH has a folder of another user.
+    if (code === 'EACCES') return { kind: 'unavailable', reason: 'this user can run no program "flock"' };
     // Any other failure to start it says nothing about the lock.
-    if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error;
-    return { kind: 'unavailable', reason: 'the program "flock" is not installed' };
+    throw error;
   }
   // Ctrl-C reaches the whole process group.
   if (signal === 'SIGINT' || signal === 'SIGTERM' || signal === 'SIGHUP') return flock(descriptor, mode);
