@@ -8,11 +8,14 @@ import {
   mkdirSync,
   readdirSync,
   readFileSync,
+  renameSync,
   rmSync,
+  symlinkSync,
   writeFileSync,
 } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
+import { takeLock } from '../../src/services/local/kernel-lock.ts';
 import { until } from '../support/until.ts';
 import { type Running, Workstation } from '../support/workstation.ts';
 
@@ -103,6 +106,52 @@ it('up names a file or folder that root has left, with the chown, and loses noth
   }
   await ran(0, service, 'up', '--detach');
   expect((await ran(0, service, 'inbox', '--as', 'bob')).stdout).toContain('kept');
+});
+
+it('root follows a link to a folder of the service, but gives it nothing in another folder', LONG, async () => {
+  const agents = ws.file('space.KEY/agents');
+  const moved = join(ws.root, 'agents');
+  renameSync(agents, moved);
+  symlinkSync(moved, agents);
+  await ran(0, root, 'agent', 'rotate', 'alice');
+  expect(lstatSync(join(moved, 'local.alice.creds')).uid).toBe(SERVICE);
+  rmSync(agents);
+  renameSync(moved, agents);
+
+  const outside = at('outside');
+  mkdirSync(outside);
+  symlinkSync(outside, ws.file('linked'));
+  for (const out of ['linked/bob.creds', 'linked/new/folder/bob.creds']) {
+    const { stderr } = await ran(1, root, 'agent', 'export', 'bob', '--out', ws.file(out));
+    expect(stderr).toContain(`a link leads to ${outside}, which does not belong to ${serviceName}`);
+    expect(readdirSync(outside)).toEqual([]);
+  }
+  rmSync(ws.file('linked'));
+});
+
+it('a lock does not overwrite the file that a link in its place leads to', () => {
+  writeFileSync(at('kept'), 'kept');
+  symlinkSync(at('kept'), at('linked.lock'));
+  expect(takeLock(at('linked.lock')).kind).toBe('unavailable');
+  expect(readFileSync(at('kept'), 'utf8')).toBe('kept');
+});
+
+it('a service starts on volumes that root has mounted at .cotal and at the store', LONG, async () => {
+  const mounted = at('mounted');
+  const [cotal, store] = [join(mounted, '.cotal'), join(mounted, '.cotal/broker/store')];
+  mkdirSync(cotal, { recursive: true });
+  // As Kubernetes does for an fsGroup.
+  chownSync(cotal, 0, SERVICE);
+  chmodSync(cotal, 0o2775);
+  const up = ['up', '--detach', '--port', '0', '--no-delivery', '--no-manager', '--root', mounted];
+  await ran(0, service, ...up);
+  await ran(0, root, 'down', '--root', mounted);
+  expect(pathsIn(cotal).filter((path) => lstatSync(path).uid !== SERVICE)).toEqual([]);
+  expect((await ran(1, root, ...up)).stderr).toContain(`belongs to ${serviceName}`);
+
+  mkdirSync(join(store, 'lost+found'), { mode: 0o700 });
+  await ran(0, service, ...up);
+  await ran(0, service, 'down', '--root', mounted);
 });
 
 it('an agent whose file cannot be read is not taken for gone, and a stranger learns the owner', LONG, async () => {

@@ -46,6 +46,8 @@ function ownerOfNewFiles(folder: string): number | undefined {
 function* unusableIn(folder: string, fileMode: number): Generator<string> {
   if (!mayUse(folder, R_OK | W_OK | X_OK)) return yield folder;
   for (const entry of entriesOf(folder)) {
+    // Root has this folder at the top of a mounted disk.
+    if (entry.name === 'lost+found') continue;
     const path = join(folder, entry.name);
     if (entry.isDirectory() || entry.name === 'store')
       yield* unusableIn(path, entry.name === 'tls' ? R_OK : R_OK | W_OK);

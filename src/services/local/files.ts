@@ -51,7 +51,7 @@ export function writeAtomic(
     syncFolders(folder, made === undefined ? folder : dirname(made));
   } catch (error) {
     discard(fresh);
-    throw unwritable(path, error);
+    throw error instanceof Plane3Error ? error : unwritable(path, error);
   }
 }
 

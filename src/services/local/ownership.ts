@@ -9,15 +9,18 @@ import {
   constants,
   fchownSync,
   fstatSync,
-  lchownSync,
   lstatSync,
   mkdirSync,
   openSync,
+  readlinkSync,
+  realpathSync,
+  rmdirSync,
   rmSync,
   type Stats,
   statSync,
 } from 'node:fs';
-import { basename, dirname, resolve } from 'node:path';
+import { basename, dirname, join, resolve } from 'node:path';
+import { Plane3Error } from '../../domain/errors/catalogue.ts';
 
 interface Owner {
   /** The `.cotal` that the path is in. */
@@ -26,16 +29,25 @@ interface Owner {
   readonly gid: number;
 }
 
+const WRITABLE_BY_OTHERS = 0o022;
+
 const ownUid = (): number => process.geteuid?.() ?? 0;
 
 /** Undefined for a path outside of a `.cotal`, and before that folder exists. */
 export function ownerOf(path: string): Owner | undefined {
   for (let folder = resolve(path); dirname(folder) !== folder; folder = dirname(folder)) {
     if (basename(folder) !== '.cotal') continue;
-    const stats = statsOf(folder);
+    const stats = ownerStats(folder);
     return stats && { folder, uid: stats.uid, gid: stats.gid };
   }
   return undefined;
+}
+
+/** A `.cotal` that root has opened to others, such as a mounted volume, belongs to the user who has started its mesh. */
+function ownerStats(folder: string): Stats | undefined {
+  const stats = statsOf(folder);
+  if (stats?.uid !== 0 || (stats.mode & WRITABLE_BY_OTHERS) === 0) return stats;
+  return statsOf(join(folder, 'auth')) ?? statsOf(join(folder, 'broker'));
 }
 
 function statsOf(path: string): Stats | undefined {
@@ -49,24 +61,57 @@ function statsOf(path: string): Stats | undefined {
 /**
  * Gives a new file to the owner. It goes by the file, because some file systems give all files to one user.
  * @throws EPERM for a user who is neither the owner nor root.
+ * @throws Plane3Error `file.unwritable` if a link has led out of the owner's folders. With such a link, the owner could
+ *   otherwise get a file anywhere in the system.
  */
 export function handOver(path: string, descriptor: number): void {
   const owner = ownerOf(path);
-  if (owner !== undefined && fstatSync(descriptor).uid !== owner.uid) fchownSync(descriptor, owner.uid, owner.gid);
+  if (owner === undefined || fstatSync(descriptor).uid === owner.uid) return;
+  const folder = dirname(realPathOf(path, descriptor));
+  if (ownerOf(folder)?.uid !== owner.uid && !isWithinFolderOf(owner.uid, folder)) {
+    const reason = `a link leads to ${folder}, which does not belong to ${userName(owner.uid)}`;
+    throw new Plane3Error('file.unwritable', { path, reason });
+  }
+  fchownSync(descriptor, owner.uid, owner.gid);
 }
 
-/** The same for a path. It follows no link. */
+/** Where the system can tell, this goes by the descriptor: a link may have changed since the file was opened. */
+function realPathOf(path: string, descriptor: number): string {
+  try {
+    return readlinkSync(`/proc/self/fd/${descriptor}`);
+  } catch {
+    return realpathSync(path);
+  }
+}
+
+const isWithinFolderOf = (uid: number, folder: string): boolean =>
+  statsOf(folder)?.uid === uid || (dirname(folder) !== folder && isWithinFolderOf(uid, dirname(folder)));
+
+/** The same for a path that is no link. */
 export function handOverPath(path: string): void {
   const owner = ownerOf(path);
-  if (owner !== undefined && lstatSync(path).uid !== owner.uid) lchownSync(path, owner.uid, owner.gid);
+  if (owner === undefined || lstatSync(path).uid === owner.uid) return;
+  const descriptor = openSync(path, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK);
+  try {
+    handOver(path, descriptor);
+  } finally {
+    closeSync(descriptor);
+  }
 }
 
-/** Creates a folder and its missing parents for the owner. Returns the first one that it has created. */
+/** Creates a folder and its missing parents for the owner, or else none. Returns the first one that it has created. */
 export function makeFolder(path: string, mode: number): string | undefined {
   const folder = resolve(path);
   const first = mkdirSync(folder, { recursive: true, mode });
   if (first === undefined) return first;
-  for (let made = folder; made !== dirname(first); made = dirname(made)) handOverPath(made);
+  const made: string[] = [];
+  for (let each = folder; each !== dirname(first); each = dirname(each)) made.push(each);
+  try {
+    for (const each of made.toReversed()) handOverPath(each);
+  } catch (error) {
+    for (const each of made) rmdirSync(each);
+    throw error;
+  }
   return first;
 }
 
