@@ -10,7 +10,7 @@ import { svgOf } from './svg.ts';
 import { systemDot } from './system.ts';
 import { escaped, FONTS, fitted } from './text.ts';
 
-/** The picture of one machine. `npm run generate` writes it; a path test checks that it is current. */
+/** The picture of one machine. `npm run generate` writes it; test/scripts/drawings checks that it is current. */
 export interface Drawing {
   readonly svg: string;
   /** Texts that something covers. There should be none. */
