@@ -84,11 +84,12 @@ async function locateAnywhere(ports: OrphanPorts, { member, channel, jobs }: Gro
   const seqs = jobs.map(({ seq }) => seq);
   // After a rebuild of INBOX, the writer may still have to store a job's entry again.
   const unrouted = new Set(seqs.filter((seq) => !ports.isRouted(seq)));
-  const [frontier, held] = await Promise.all([ports.posts.frontier(), heldCopies(ports, member)]);
-  if (frontier.kind === 'silent' || held.kind === 'silent') return 'silent';
   const found = await ports.record.find({ member, channel, seqs }, () => true);
   if (found === 'silent') return found;
   if (found === 'unknown') return jobs.map(() => 'unknown');
+  // The copies are read last. A job that ends meanwhile would otherwise look like a copy whose entry is lost.
+  const [frontier, held] = await Promise.all([ports.posts.frontier(), heldCopies(ports, member)]);
+  if (frontier.kind === 'silent' || held.kind === 'silent') return 'silent';
   return jobs.map((job) => {
     const post = found.find((each) => isSame(each, job));
     if (post !== undefined) return post;
