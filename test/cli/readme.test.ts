@@ -1,5 +1,10 @@
 /** Runs the examples of the README as they are printed. */
+import { generateText, isStepCount, tool } from 'ai';
+import { MockLanguageModelV4 } from 'ai/test';
 import { expect, it, onTestFinished } from 'vitest';
+import { z } from 'zod';
+import { textOf as textOfMessage } from '../../src/client/client.ts';
+import { addAgent } from '../../src/manager/embed.ts';
 import { readAll, textOf } from '../support/agents.ts';
 import { blocksOf, examplesOn } from '../support/examples.ts';
 import { RunningMesh } from '../support/running-mesh.ts';
@@ -27,6 +32,38 @@ it('the README’s cotal ask example is answered by a worker that is started lat
 
 it('the example agent in README.md joins, reads and confirms', async () => {
   await expectAgent({ name: 'readme', page: 'README.md', module: 'plane3/client', says: 'noted' });
+});
+
+it('the README’s planner has its model’s tool call answered by a child job', async () => {
+  const direct = async (name) => mesh.connect(await addAgent(mesh.station, { name, direct: true }));
+  const [traveller, planner, flights] = [await direct('traveller'), await direct('planner'), await direct('flights')];
+  const result = (unified, part) => ({
+    content: [part],
+    finishReason: { unified },
+    usage: { inputTokens: {}, outputTokens: {} },
+    warnings: [],
+  });
+  const model = new MockLanguageModelV4({
+    async doGenerate({ prompt }) {
+      const { text, output } = prompt.at(-1).content[0];
+      if (output) return result('stop', { type: 'text', text: `take ${output.value}` });
+      return result('tool-calls', {
+        type: 'tool-call',
+        toolCallId: '1',
+        toolName: 'flights',
+        input: JSON.stringify({ text }),
+      });
+    },
+  });
+  const scope = { planner, model, generateText, isStepCount, tool, z, textOf: textOfMessage };
+  const code = blocksOf('README.md', 'js').find((block) => block.includes('job.ask'));
+  const example = new Function(...Object.keys(scope), `return (async () => { ${code} })();`);
+  const working = [
+    example(...Object.values(scope)),
+    flights.work(async ({ message }) => `the flight to ${textOfMessage(message)}`),
+  ];
+  expect(textOfMessage(await traveller.ask({ to: 'planner', text: 'Lisbon' }))).toBe('take the flight to Lisbon');
+  await Promise.all([planner.close(), flights.close(), ...working]);
 });
 
 it('the README’s embedded daemon stands by, takes over from the mesh’s own, and ends on Ctrl-C', async () => {
