@@ -384,7 +384,10 @@ it('cotal ask --child is refused outside a run and for another agent, and a park
   writeFileSync(`${ws.root}/other.log`, '');
   const ask = `cotal ${words.map((word) => `'${word}'`).join(' ')} --as`;
   const worker = startWorker(planner.name, `${ask} ${user.name} 2> other.log || true; ${ask} ${planner.name}`);
-  await expect(user.ask({ to: planner.name, text: 'plan' })).rejects.toMatchObject({ facts: { exitCode: 65 } });
+  const question = { to: planner.name, id: 'script', text: 'plan' };
+  await expect(user.ask(question)).rejects.toMatchObject({ facts: { exitCode: 65 } });
+  await hasPending(planner, 0);
+  expect((await tree('script')).text).toMatch(/^planner.*: parked \(exit code 65\)\n/);
   expect(readFileSync(`${ws.root}/other.log`, 'utf8')).toContain(`the job is one of ${planner.principal}`);
   expect(worker.stderr()).not.toContain('attempt 2');
   expect(expert.runs).toEqual(['well?']);

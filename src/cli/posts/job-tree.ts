@@ -50,8 +50,8 @@ export function findTrees(call: Call, id: string): Promise<TreeJob[]> {
 }
 
 function stateText(job: TreeJob): string {
-  const { backlog, reason, orphan } = job;
-  const why = reason ? `: ${terminalLine(reason)}` : '';
+  const { backlog, reason, exitCode, orphan } = job;
+  const why = reason && reason !== `exit code ${exitCode}` ? `: ${terminalLine(reason)}` : '';
   const behind = backlog === undefined ? '' : `; its agent has ${backlog} pending`;
   const reader = job.state === 'queued' && job.readers ? '; a reader is connected' : '';
   return `${jobTextWithNote(job, Date.now())}${why}${reader}${behind}${orphan ? '; an orphan, which is not run again' : ''}`;
