@@ -13,6 +13,7 @@ import type { ArgsOf, DataOf, JobStanding } from '../../domain/wire/rail.ts';
 import { type CopiesPorts, heldCopies } from '../reader/queries/known-copies.ts';
 import type { Found } from '../reader/queries/record.ts';
 import { type ConfirmPorts, settlePending } from './confirm-posts.ts';
+import { noteCancelled, type StatePorts } from './post-states.ts';
 import type { Aside } from './read-turns.ts';
 import { briefly } from './short-waits.ts';
 
@@ -131,7 +132,7 @@ export async function areOrphans(ports: OrphanPorts, jobs: readonly JobRef[]): P
 
 /** A parked orphan stays, because its reason may still be of use. */
 export async function checkJobs(
-  ports: OrphanPorts & { readonly cancelled: { noteFinal(posts: [seq: number][]): void } },
+  ports: OrphanPorts & Pick<StatePorts, 'cancelled'>,
   member: Member,
   args: ArgsOf<'checkJobs'>,
   aside: Aside,
@@ -150,7 +151,7 @@ export async function checkJobs(
     if (found === 'silent') return found;
     if (found === 'unknown') continue;
     await settlePending(ports, group.member, found);
-    ports.cancelled.noteFinal(found.map(({ seq }) => [seq]));
+    noteCancelled(ports, found);
   }
   return { standings: walks.map(({ standing }) => standing) };
 }

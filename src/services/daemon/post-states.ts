@@ -66,21 +66,30 @@ async function lookAtSent(
   const recipient = memberOf(`${principal}.${lifecycleUid}`);
 
   const isOwn = ownPosts(ports, sender);
-  const routed = new Set(seqs.filter((seq) => seq > joinCursor && ports.isRouted(seq)));
-  const query = { member: recipient, channel: directChannel(to), seqs: [...routed], isForRemoval };
-  const recorded =
-    routed.size === 0 ? [] : await ports.record.find(query, (post) => post.from === from && isOwn(post.seq, post.uid));
-  if (recorded === 'silent') return recorded;
-  const found = recorded === 'unknown' ? [] : recorded;
+  const channel = directChannel(to);
   const readers = ports.reports.readerCount(principal);
-  for (const { seq, state, delivered, exitCode } of found) {
-    // A post that is being parked or retried is in both places, and counts as pending.
-    if (state === 'pending') {
-      const run = reportedRun(ports, { principal, channel: query.channel, seq }, notes);
-      states.set(seq, { state, delivered, readers, ...run });
-    } else if (!states.has(seq)) states.set(seq, { state, exitCode });
-  }
+  const found: Found[] = [];
+  const lookInRecord = async (seqs: number[]): Promise<'read' | 'unknown' | 'silent'> => {
+    const query = { member: recipient, channel, seqs, isForRemoval };
+    const recorded =
+      seqs.length === 0
+        ? []
+        : await ports.record.find(query, (post) => post.from === from && isOwn(post.seq, post.uid));
+    if (typeof recorded === 'string') return recorded;
+    found.push(...recorded);
+    for (const { seq, state, delivered, exitCode } of recorded) {
+      // A post that is being parked or retried is in both places, and counts as pending.
+      if (state === 'pending') {
+        const run = reportedRun(ports, { principal, channel, seq }, notes);
+        states.set(seq, { state, delivered, readers, ...run });
+      } else if (!states.has(seq)) states.set(seq, { state, exitCode });
+    }
+    return 'read';
+  };
 
+  const routed = new Set(seqs.filter((seq) => seq > joinCursor && ports.isRouted(seq)));
+  const recorded = await lookInRecord([...routed]);
+  if (recorded === 'silent') return recorded;
   const rest = new Set(seqs.filter((seq) => !states.has(seq) && !(routed.has(seq) && recorded === 'unknown')));
   const history = await inHistory(ports, sender, recipient, rest);
   if (history === 'silent') return history;
@@ -96,6 +105,9 @@ async function lookAtSent(
       unrouted.push(post.print);
     }
   }
+  // A rebuilt CHAT assigns its sequences anew, so the record may have a post that lies beyond its end.
+  const beyond = [...rest].filter((seq) => !routed.has(seq) && !history.has(seq));
+  if ((await lookInRecord(beyond)) === 'silent') return 'silent';
   return { states, recipient, found, unrouted };
 }
 
@@ -172,8 +184,13 @@ export async function takeBack(ports: StatePorts, sender: Sender, sent: Sent): P
   for (const { at, state } of found) {
     if (state === 'parked' && (await ports.parked.remove({ key: at })).kind !== 'removed') return 'silent';
   }
-  ports.cancelled.noteFinal(found.map(({ seq }) => [seq]));
+  noteCancelled(ports, found);
   return inOrder(sent.seqs, states);
+}
+
+/** A sequence that the writer has not reached is from a lost CHAT, and another post will get it. */
+export function noteCancelled(ports: Pick<StatePorts, 'cancelled' | 'isRouted'>, removed: readonly Found[]): void {
+  ports.cancelled.noteFinal(removed.filter(({ seq }) => ports.isRouted(seq)).map(({ seq }) => [seq]));
 }
 
 /** Asks once more for the posts whose state is `unknown`, after a short wait for the writer and the record. */

@@ -124,17 +124,18 @@ it('a check of jobs on five hundred channels costs about as many requests as a c
   expect(requests).toBeLessThan(100);
 });
 
-/** Stores an entry as a provider link does: with a number of its own, and without a post in CHAT. */
-async function host({ member }, seq: number) {
-  const [{ space }, channel, id] = [stage.mesh, 'team.hosted', `hosted${count++}`];
-  const post = { id, ts: 1, space, from: { id: 'hosted.ann', name: 'ann' }, channel, parts: [] };
+/** Stores an entry whose post is not in CHAT, as a provider link does, and as a rebuild of CHAT leaves them. */
+async function enter({ member }, seq: number, channel: string, more: object) {
+  const [{ space }, id] = [stage.mesh, `entry${count++}`];
+  const post = { id, ts: 1, space, channel, parts: [], ...more };
   const entry = encodeEntry(Buffer.from(JSON.stringify(post)), { channel, seq, reason: 'live-mention', generation: 0 });
   const marks = headers();
-  marks.set(WRITER_HEADER, 'provider-link');
+  marks.set(WRITER_HEADER, 'test');
   marks.set(MEMBER_HEADER, memberKey(member));
   await stage.store.publish(entrySubject(space, member, channel), entry, { headers: marks });
   return { channel, seq, id };
 }
+const host = (agent, seq: number) => enter(agent, seq, 'team.hosted', { from: { id: 'hosted.ann', name: 'ann' } });
 
 it.each([1, 1_000_000])('two hosted parents with the number %i each keep their own child', async (seq) => {
   const [top, below] = await agents('top', 'below');
@@ -144,4 +145,22 @@ it.each([1, 1_000_000])('two hosted parents with the number %i each keep their o
   expect(await standings(below, ...children)).toEqual(['wanted', 'wanted']);
   await first.message.ackAck();
   expect(await standings(below, ...children)).toEqual(['unwanted', 'wanted']);
+});
+
+it('a request that has outlasted CHAT can be cancelled with its child, and the next posts with their sequences are not', async () => {
+  const [user, top, below] = await agents('user', 'top', 'below');
+  const { seq: last } = await send(user, below);
+  const of = ({ principal, member }) => ({ from: { id: principal, name: '' }, direct: { uid: member.uid } });
+  const root = await enter(top, last + 1, `to.${top.member.actor}`, of(user));
+  const parent = { ...root, above: [top.principal], request: root.id };
+  const child = await enter(below, last + 2, `to.${below.member.actor}`, { ...of(top), parent });
+  expect(await standings(below, child)).toEqual(['wanted']);
+  expect(await cancel(user, top, root)).toMatchObject({ states: [{ state: 'pending' }] });
+  expect(await standings(below, child)).toEqual(['unwanted']);
+
+  const seqs = [(await send(user, top)).seq, (await send(user, top)).seq];
+  expect(seqs).toEqual([root.seq, child.seq]);
+  for (const { message } of await top.take(2, 30_000)) await message.ackAck();
+  const { states } = await user.asked('postStates', { to: top.member.actor, seqs });
+  expect(states).toEqual([{ state: 'absent' }, { state: 'absent' }]);
 });
