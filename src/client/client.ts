@@ -205,7 +205,7 @@ export class Agent implements AsyncDisposable {
 
   /**
    * Publishes a post on a channel, or with `to` a direct post. `DeliveryTier` explains what the answer guarantees.
-   * Many posts at once wait for their turn. `signal` ends that wait; a post that is under way reports its outcome.
+   * Many posts at once wait for their turn. `signal` ends that wait; a post that is in flight reports its outcome.
    * @throws Plane3Error `post.malformed`, `post.denied`, `post.refused`, `post.unanswered` if it is unknown whether
    *   the post was stored, `client.closed` if it was not sent; `direct.off`, `direct.unknown`, `direct.whom`; `rail.silent`
    *   if the search for the post that `replyTo` names has had no answer for 45 s.
@@ -221,7 +221,7 @@ export class Agent implements AsyncDisposable {
 
   /**
    * Answers a post on `replyChannel(message)`: the reply names its id, keeps its context and mentions its sender.
-   * It waits for a daemon or broker that is away, until `waitMs`, the signal or `close()` ends that.
+   * It waits for a daemon or broker that is offline, until `waitMs`, the signal or `close()` ends that.
    * @throws as `post`; for a direct post `direct.unknown` if its sender is gone, and `rail.silent` after `waitMs`.
    */
   reply(message: Message, request: ReplyRequest, options: WaitOptions = {}): Promise<Posted> {
@@ -432,7 +432,7 @@ export class Agent implements AsyncDisposable {
   /**
    * Runs the handler for each pending post, by the rules of `cotal work`. What it returns is the reply, and then the post is
    * confirmed. If it throws, it is run again, and after the last attempt the post is parked; see also `ParkNowError` and
-   * `NotNowError`. While the mesh is away, results wait for it. Resolves after `signal`, `limit` or `close()`.
+   * `NotNowError`. While the mesh is offline, results wait for it. Resolves after `signal`, `limit` or `close()`.
    * @throws Plane3Error `client.option`, `client.unknown-option`, `mesh.open`, and as `read`.
    */
   work(handler: JobHandler, options: WorkOptions = {}): Promise<void> {

@@ -6,7 +6,7 @@ import { isRefusal, isSilence } from './daemon.ts';
 
 export interface WaitOptions extends Abortable {
   /**
-   * For how long the call is repeated while the daemon or the broker is away, in milliseconds. With 0 it is tried once.
+   * For how long the call is repeated while the daemon or the broker is offline, in milliseconds. With 0 it is tried once.
    * Default: 2 minutes.
    */
   readonly waitMs?: number | undefined;

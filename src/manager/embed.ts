@@ -163,7 +163,7 @@ export function renewCredentials(
 }
 
 /**
- * Keeps the limit of the store at the room that is left, and trims and ages out the history, by the settings of the
+ * Keeps the limit of the store at the capacity that is left, and trims and ages out the history, by the settings of the
  * workspace. Once it has run, senders that get a slack beyond `--history` are refused while it does not.
  * The promise never resolves; it rejects with the signal's reason.
  */

@@ -48,7 +48,7 @@ export interface Surfaced {
   /**
    * Sets a durable post aside, with the reason: it blocks nothing and does not surface again until it is retried, as by
    * `cotal parked`. The sender of a direct post is told that first, with the exit code but not the reason. False if it was no
-   * longer pending. It waits for a daemon or broker that is away. After an error it may be called again.
+   * longer pending. It waits for a daemon or broker that is offline. After an error it may be called again.
    * @throws Plane3Error `rail.silent` after `waitMs`, `rail.refused`, `park.no-copy`, `park.unanswered`, `park.note`.
    */
   park(reason: string | Error, options?: ParkDetails & WaitOptions): Promise<boolean>;

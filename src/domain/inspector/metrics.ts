@@ -136,7 +136,7 @@ export const metrics = defineMetrics({
   },
   plane3_store_level: {
     kind: 'gauge',
-    help: '0: the store has room. 1: it is close to its limit. 2: posts are refused. Absent without a limit.',
+    help: '0: the store has capacity. 1: it is close to its limit. 2: posts are refused. Absent without a limit.',
     panel: 'Store level',
   },
   plane3_posts_awaiting_fanout: {
@@ -147,7 +147,7 @@ export const metrics = defineMetrics({
   },
   plane3_posts_refused: {
     kind: 'gauge',
-    help: "1 while the broker refuses some posts: a sender's history is full, or the room that was set aside is used up.",
+    help: "1 while the broker refuses some posts: a sender's history is full, or the capacity that was set aside is used up.",
     panel: 'Store level',
   },
   plane3_link_stuck_seconds: {

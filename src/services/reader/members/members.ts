@@ -190,9 +190,9 @@ export class Members {
   }
 
   /**
-   * Records a member that became idle while memory is short, and drops the state of the earliest such member beyond
-   * `restingLimit`. All other members keep their states. Evicting the least recently used would drop every state in
-   * turn, because each post reaches all members in the same order.
+   * Lists a member that became idle while memory is short. The list holds `restingLimit` members; when it overflows,
+   * its first member loses its state. Members that were idle before the shortage keep theirs. Evicting the least
+   * recently used would drop every state in turn, because each post reaches all members in the same order.
    */
   #addSurplus(key: string): void {
     this.#surplus.delete(key);
