@@ -27,7 +27,7 @@ const projects = groups
 
 /** Short files that run for long. Vitest goes by size, so one of them would still run when all others have ended. */
 const STARTED_FIRST =
-  /\/(containers\/image|torture\/scripts|cli\/(package|readme)|released\/link|usual-bounds|model\/(seeds|found)|nats\/contract|provider\/(acceptance-workerd|interrupted|killed|link))\.test\.ts$/;
+  /\/(containers\/image|torture\/scripts|cli\/(package|readme)|released\/link|live-and-drawn|usual-bounds|model\/(seeds|found)|nats\/contract|provider\/(acceptance-workerd|interrupted|killed|link))\.test\.ts$/;
 
 class LongestFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {

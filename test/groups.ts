@@ -80,7 +80,8 @@ export const groups: readonly Group[] = [
     files: ['cli/package', 'scripts/prepare'],
   },
   { name: 'applications', long: true, needs: [registry, namespaces], files: ['applications/**/*'] },
-  { name: 'generated', long: true, pure: true, files: ['scripts/{diagrams,drawings,libraries}'] },
+  { name: 'charts', long: true, pure: true, files: ['paths/live-and-drawn'] },
+  { name: 'generated', long: true, pure: true, files: ['scripts/{diagrams,libraries}'] },
   { name: 'mutants', long: true, commands: [script('mutants.ts --quick'), script('member-mutants.ts')] },
   { name: 'audit', long: true, advisory: true, commands: [script('audit.ts')] },
 

@@ -16,12 +16,11 @@ import {
 } from './checks.ts';
 import { type Exploration, explore } from './explore.ts';
 import { goldenTable } from './golden.ts';
-import { differences, routesOver } from './live.ts';
 import { notJson, unrestorable, unsaveable } from './restore.ts';
 import type { AnySamples } from './samples.ts';
 
 /** The faults as one text, the first of them in full: an empty one is what a test expects. */
-const told = (faults: readonly string[]): string =>
+export const told = (faults: readonly string[]): string =>
   faults.length > 12 ? `${faults.slice(0, 12).join('\n')}\n… and ${faults.length - 12} more` : faults.join('\n');
 
 const withDescendants = (actor: Supervised): Supervised[] => [
@@ -30,7 +29,7 @@ const withDescendants = (actor: Supervised): Supervised[] => [
 ];
 const actors = supervision.flatMap(({ roots }) => roots.flatMap(withDescendants));
 
-/** Registers every path test of a machine of the catalogue: the six kinds, and the snapshot's way through JSON. */
+/** Registers the path tests of a machine of the catalogue. Two slow ones are in `test/paths/live-and-drawn.test.ts`. */
 export function provesPaths(name: string, samples: AnySamples): void {
   describe(`the machine that ${actors.find((actor) => actor.name === name)?.about}`, () => {
     const subject = `${name} machine`;
@@ -75,10 +74,6 @@ export function provesPaths(name: string, samples: AnySamples): void {
         expect(told(broken(explored(), promise))).toBe('');
       });
     }
-    it(`${subject} behaves at run time as its transition table says: same states, same effects`, () => {
-      const all = explored();
-      expect(told(routesOver(all).flatMap((route) => differences(all, route)))).toBe('');
-    });
     it(`${subject} has a snapshot that is plain JSON and is unchanged by saving and restoring`, () => {
       expect(told([...notJson(explored()), ...unsaveable(explored())])).toBe('');
     });

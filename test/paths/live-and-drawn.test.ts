@@ -1,0 +1,34 @@
+/** The two slow path tests of every machine: a live actor takes each path, and the chart is drawn anew. */
+import { readFileSync } from 'node:fs';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { chartOf } from '../../scripts/diagrams/chart.ts';
+import { definitionFile, drawingOf } from '../../scripts/diagrams/drawing.ts';
+import { catalogue, chartFile, pathOf } from '../../src/machines/catalogue.ts';
+import { type Exploration, explore } from '../support/paths/explore.ts';
+import { differences, routesOver } from '../support/paths/live.ts';
+import { told } from '../support/paths/prove.ts';
+import { samplesFor } from '../support/paths/proved.ts';
+
+const stored = (file: string) => readFileSync(`diagrams/${file}`, 'utf8');
+
+describe.each(catalogue)('$name', (entry) => {
+  const { name, machine } = entry;
+  let explored: Exploration | undefined;
+  beforeAll(async () => {
+    explored = explore(machine, await samplesFor(entry));
+  });
+  afterAll(() => {
+    explored = undefined;
+  });
+
+  it(`${name} machine behaves at run time as its transition table says: same states, same effects`, () => {
+    expect(told(routesOver(explored).flatMap((route) => differences(explored, route)))).toBe('');
+  });
+
+  it(`diagrams/${pathOf(name)}.svg and .json are up to date, and no labels overlap (npm run generate)`, async () => {
+    const { svg, overlaps } = await drawingOf(chartOf(name, explored));
+    expect(told(overlaps)).toBe('');
+    expect(svg).toBe(stored(chartFile(name)));
+    expect(definitionFile(machine)).toBe(stored(`${pathOf(name)}.json`));
+  });
+});
