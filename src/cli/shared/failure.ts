@@ -2,6 +2,7 @@
 import { CommanderError } from 'commander';
 import { messageOf, Plane3Error } from '../../domain/errors/catalogue.ts';
 import { validSpelling } from '../../domain/names.ts';
+import { terminalText } from '../../domain/terminal-text.ts';
 import { withOwnerAdvice } from '../../services/local/ownership.ts';
 import { DASH_HINT } from './ambiguous-arguments.ts';
 import type { Output } from './output.ts';
@@ -36,8 +37,8 @@ export function printFailure(error: unknown, out: Output, command: string): numb
     out.remark(`✗ ${message}`, { event: 'command.failed', code, help, stack });
   } else {
     if (stack !== undefined) process.stderr.write(`${stack}\n`);
-    out.remark(`✗ ${message}`);
-    out.remark(`  ${help}`);
+    out.remark(`✗ ${terminalText(message)}`);
+    out.remark(`  ${terminalText(help)}`);
   }
   try {
     if (out.json) out.answer({ error: { code, message, help } }, '');

@@ -1,0 +1,12 @@
+import { expect, it } from 'vitest';
+import { printFailure } from '../../../src/cli/shared/failure.ts';
+import { Plane3Error } from '../../../src/domain/errors/catalogue.ts';
+
+it('a command’s error shows a user’s text without its escape sequences, and unchanged in JSON', () => {
+  const id = 'a\x1b[2Jb\x1b]0;title\x07c';
+  const [remarks, answers] = [[], []];
+  const out = { json: true, remark: (line) => remarks.push(line), answer: (record) => answers.push(record) };
+  printFailure(new Plane3Error('ask.timeout', { id, channel: 'team', seconds: 1, doubt: '' }), out, 'cotal ask');
+  expect(remarks).toEqual(['✗ no reply to abc came on team within 1 s', expect.stringMatching(/--id abc$/)]);
+  expect(answers[0].error.message).toContain(id);
+});
