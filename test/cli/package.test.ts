@@ -263,14 +263,14 @@ it.each(RELEASES)(
   'the installed package has every export, type, method, command and flag of release %s',
   async (release) => {
     const surface = JSON.parse(released(`surface-${release}.json`));
-    // Several modules export the same names.
-    const exported = (how: string, modules: Record<string, string[]>): string[] =>
+    // Several modules export the same names, and a name may be listed both as a value and as a type.
+    const exported = (how: string, modules: Record<string, string[]>, suffix = ''): string[] =>
       Object.entries(modules).map(
-        ([from, names], n) => `${how} { ${names.map((name) => `${name} as ${name}${n}`)} } from '${from}';`,
+        ([from, names], n) => `${how} { ${names.map((name) => `${name} as ${name}${suffix}${n}`)} } from '${from}';`,
       );
     const uses = [
       ...exported('export', surface.exports),
-      ...exported('export type', surface.types),
+      ...exported('export type', surface.types, 'Type'),
       `export const methods: (keyof import('plane3/client').Agent)[] = ${JSON.stringify(surface.agentMethods)};`,
     ];
     writeFileSync(join(folder, 'surface.mts'), uses.join('\n'));
