@@ -4,7 +4,7 @@
  * Node.js has no call for it, so the program `flock` locks a descriptor of ours. The file names its holder's host.
  */
 import { spawnSync } from 'node:child_process';
-import { closeSync, constants, ftruncateSync, openSync, readSync, writeSync } from 'node:fs';
+import { closeSync, constants, fstatSync, ftruncateSync, lstatSync, openSync, readSync, writeSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { messageOf } from '../../domain/errors/catalogue.ts';
 
@@ -37,8 +37,17 @@ export function takeLock(path: string): KernelLock {
     if (state?.kind !== 'free') closeSync(descriptor);
   }
   if (state.kind !== 'free') return state;
+  // The last holder may have removed the file since it was opened, and nobody would see a lock on that one.
+  if (!isOpenAs(path, descriptor)) {
+    closeSync(descriptor);
+    return takeLock(path);
+  }
   writeHost(descriptor);
   return { kind: 'taken', descriptor };
+}
+
+function isOpenAs(path: string, descriptor: number): boolean {
+  return lstatSync(path, { bigint: true, throwIfNoEntry: false })?.ino === fstatSync(descriptor, { bigint: true }).ino;
 }
 
 function lockExclusively(path: string, descriptor: number): LockState {
