@@ -53,6 +53,8 @@ export interface ManagerPortsOptions extends Pick<ManagerPorts, 'inspect' | 'los
   readonly keyring?: Keyring;
   readonly numbers?: ManagerNumbers;
   readonly clock?: Clock;
+  /** @internal Awaited before the rail's connection is dialled. */
+  readonly beforeDial?: () => Promise<void>;
 }
 
 export type EmbeddedPorts = ManagerPorts & {
@@ -64,7 +66,7 @@ export type EmbeddedPorts = ManagerPorts & {
 /** Connects to the rail only when it is first needed; `close` closes that connection. */
 export function managerPorts(of: ManagerPortsOptions): EmbeddedPorts {
   const { space, principal, connection, dial, revoke, keyring, numbers = managerNumbers, clock = systemClock } = of;
-  const line = new RailLine({ space, principal, dial, clock });
+  const line = new RailLine({ space, principal, dial, beforeDial: of.beforeDial, clock });
   const rows = new ManagerRows({ space, connection, timeoutMs: numbers.effectTimeoutMs });
   const { inspect, lost } = of;
   const close = (): Promise<void> => line.close();

@@ -28,6 +28,8 @@ export interface RailLineOptions {
   readonly principal: string;
   /** How to connect to the broker. Called before every connection, so that it uses a renewed credential. */
   dial(): Dial;
+  /** Awaited before a new connection is dialled, so that an expired credential can be renewed first. */
+  readonly beforeDial?: (() => Promise<void>) | undefined;
   readonly clock: Clock;
 }
 
@@ -55,6 +57,7 @@ export class RailLine {
       if (!(await this.#isOpen())) {
         const spoken = await brokerAnswers(this.#options.dial().url, ends - now(), signal);
         if ('why' in spoken) return silent(spoken.why);
+        await this.#options.beforeDial?.();
       }
       const connection = await this.#connected(ends - now(), signal);
       const timeoutMs = Math.floor(ends - now());

@@ -105,6 +105,10 @@ export async function openWorkstation(of: WorkstationOptions): Promise<Workstati
     principal,
     connection: () => connection,
     dial: () => ({ ...dial, name: 'manager-rail', credential }),
+    // When the clock jumps forward, the broker keeps the open connection, so nothing else notices the expiry at once.
+    beforeDial: async () => {
+      if (isExpired(credential.claims, Date.now())) await renewOwn();
+    },
     revoke: revoker({ root, space, operator: keys.operator, dial, nowMs: () => clock.now().wallMs }),
     keyring: keyring({ root, space, dial }),
     clock,
