@@ -41,7 +41,7 @@ export interface Manager extends ManagedAgents, AsyncDisposable {
   ready(waiting?: Waiting): Promise<void>;
   /** Resolves with the cause when everything has ended: after a stop, or because a part cannot go on. */
   run(): Promise<HostEnded>;
-  /** Lets begun calls end, and stops the daemon and then the manager, as a signal does. Resolves as `run` does, within 15 s. */
+  /** Lets begun calls end, and stops the daemon and then the manager, as a signal does. Resolves as `run` does, within 14 s. */
   stop(reason?: string): Promise<HostEnded>;
 }
 
