@@ -13,7 +13,7 @@ import { describeOutcome, GatedBroker } from '../nats/connection/gated-broker.ts
 import type { Clock, Journal } from '../ports.ts';
 import type { CredentialServices } from './bind-credential.ts';
 import { PendingRequests } from './pending-requests.ts';
-import type { Handlers } from './rail-work.ts';
+import type { Handlers } from './rails/rail-work.ts';
 import type { Start } from './start.ts';
 
 export class CredentialRenewal {

@@ -38,12 +38,12 @@ import { OwedCounts } from '../writer/owed.ts';
 import { Quota } from '../writer/quota.ts';
 import { RevisionWaiters } from '../writer/revision-waiters.ts';
 import { Shortfalls } from '../writer/shortfalls.ts';
-import { HistoryIndex } from './history-index.ts';
+import { HistoryIndex } from './history/history-index.ts';
 import { PendingRequests } from './pending-requests.ts';
-import { answerRequest, deliveryHandlers, type Handlers } from './rail-work.ts';
-import { readerHandlers, trackClient } from './readers.ts';
-import { RequestLimit } from './request-limit.ts';
-import { briefly } from './short-waits.ts';
+import { answerRequest, deliveryHandlers, type Handlers } from './rails/rail-work.ts';
+import { readerHandlers, trackClient } from './rails/readers.ts';
+import { RequestLimit } from './rails/request-limit.ts';
+import { briefly } from './rails/short-waits.ts';
 
 export interface PeriodSetting {
   readonly space: string;

@@ -10,7 +10,7 @@ import type { Unsettled } from '../writer/fanout-work.ts';
 import { HOLDER } from './bind-daemon.ts';
 import type { DaemonRecord } from './daemon-record.ts';
 import { type PeriodEvent, ServingPeriod } from './period.ts';
-import type { Handlers } from './rail-work.ts';
+import type { Handlers } from './rails/rail-work.ts';
 import type { DaemonSetting } from './setting.ts';
 import type { Start } from './start.ts';
 

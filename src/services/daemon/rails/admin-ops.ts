@@ -2,11 +2,11 @@
  * The administrative requests that the daemon answers for managers: prove which secret store it reads, say whether a
  * principal is connected, and disconnect principals.
  */
-import { Plane3Error } from '../../domain/errors/catalogue.ts';
-import { attestationText, proofText } from '../../domain/manager/store-proof.ts';
-import { type Credential, newPair, signText } from '../credential.ts';
-import type { Sweeper } from '../nats/system/sweep.ts';
-import type { SecretStore } from '../ports.ts';
+import { Plane3Error } from '../../../domain/errors/catalogue.ts';
+import { attestationText, proofText } from '../../../domain/manager/store-proof.ts';
+import { type Credential, newPair, signText } from '../../credential.ts';
+import type { Sweeper } from '../../nats/system/sweep.ts';
+import type { SecretStore } from '../../ports.ts';
 import type { Handlers } from './rail-work.ts';
 
 /**

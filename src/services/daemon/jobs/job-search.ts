@@ -2,21 +2,21 @@
  * Answers `findJobs`: the posts that have one of some ids, reply to it or are its children, among all direct posts of the
  * history, or among what agents that take direct posts have pending or parked. An answer has no content of any post.
  */
-import { linkOf } from '../../domain/client/child.ts';
-import { DIRECT_CHANNELS, directChannel, markOf, recipientOf } from '../../domain/client/direct.ts';
-import { type Member, principalOf, readMember } from '../../domain/names.ts';
-import { type Message, messageSchema, readJson, shaped } from '../../domain/wire/message.ts';
-import { type ArgsOf, type DataOf, type PostState, REPLY_FRAME } from '../../domain/wire/rail.ts';
-import type { StoredPost } from '../ports.ts';
-import { type OwedPorts, owedTo } from '../reader/queries/owed-answers.ts';
-import type { Found } from '../reader/queries/record.ts';
-import { shortId } from '../short-id.ts';
-import { printOf } from '../writer/cancelled-posts.ts';
-import type { HistoryIndex } from './history-index.ts';
+import { linkOf } from '../../../domain/client/child.ts';
+import { DIRECT_CHANNELS, directChannel, markOf, recipientOf } from '../../../domain/client/direct.ts';
+import { type Member, principalOf, readMember } from '../../../domain/names.ts';
+import { type Message, messageSchema, readJson, shaped } from '../../../domain/wire/message.ts';
+import { type ArgsOf, type DataOf, type PostState, REPLY_FRAME } from '../../../domain/wire/rail.ts';
+import type { StoredPost } from '../../ports.ts';
+import { type OwedPorts, owedTo } from '../../reader/queries/owed-answers.ts';
+import type { Found } from '../../reader/queries/record.ts';
+import { shortId } from '../../short-id.ts';
+import { printOf } from '../../writer/cancelled-posts.ts';
+import type { HistoryIndex } from '../history/history-index.ts';
+import { briefly } from '../rails/short-waits.ts';
 import { areOrphans, type OrphanPorts } from './orphans.ts';
 import { type StatePorts, withoutEntry } from './post-states.ts';
 import { reportedRun } from './reported-runs.ts';
-import { briefly } from './short-waits.ts';
 
 type Ports = StatePorts & OrphanPorts & OwedPorts & { readonly history: HistoryIndex; maxPayload(): number };
 type Page = DataOf<'findJobs'>;

@@ -1,7 +1,7 @@
 /** Answers `readHistory`: the newest posts of a channel that fit into one reply. Nothing older is read. */
-import { readPost } from '../../domain/wire/message.ts';
-import { type DataOf, REPLY_FRAME } from '../../domain/wire/rail.ts';
-import type { Posts } from '../ports.ts';
+import { readPost } from '../../../domain/wire/message.ts';
+import { type DataOf, REPLY_FRAME } from '../../../domain/wire/rail.ts';
+import type { Posts } from '../../ports.ts';
 
 type History = DataOf<'readHistory'>;
 

@@ -1,6 +1,6 @@
 /** What the state of a pending post says about its run, from the reports of the recipient's readers. */
-import { type DataOf, type PostState, REPLY_FRAME } from '../../domain/wire/rail.ts';
-import type { ReaderReports } from '../reader/queries/reader-reports.ts';
+import { type DataOf, type PostState, REPLY_FRAME } from '../../../domain/wire/rail.ts';
+import type { ReaderReports } from '../../reader/queries/reader-reports.ts';
 
 type States = DataOf<'postStates'>;
 

@@ -1,10 +1,10 @@
 /** A parked child job whose parent has ended is marked in the list, and is never made pending again. */
-import { linkOf } from '../../domain/client/child.ts';
-import type { Member } from '../../domain/names.ts';
-import type { ArgsOf, DataOf } from '../../domain/wire/rail.ts';
-import { listParked, type ParkingPorts } from '../reader/parking/parking.ts';
-import { readListed } from '../reader/queries/listed-posts.ts';
-import { shortId } from '../short-id.ts';
+import { linkOf } from '../../../domain/client/child.ts';
+import type { Member } from '../../../domain/names.ts';
+import type { ArgsOf, DataOf } from '../../../domain/wire/rail.ts';
+import { listParked, type ParkingPorts } from '../../reader/parking/parking.ts';
+import { readListed } from '../../reader/queries/listed-posts.ts';
+import { shortId } from '../../short-id.ts';
 import { areOrphans, type OrphanPorts } from './orphans.ts';
 
 type Ports = OrphanPorts & ParkingPorts;

@@ -6,16 +6,16 @@
  *   O2  a job is gone only if a complete listing has neither its entry, its copy nor a parked post
  *   O3  a check reads each job once, however many of its descendants are checked
  */
-import { directChannel } from '../../domain/client/direct.ts';
-import { type Member, memberKey, readMember } from '../../domain/names.ts';
-import { DEPTH_MAX, type JobKey } from '../../domain/wire/link.ts';
-import type { ArgsOf, DataOf, JobStanding } from '../../domain/wire/rail.ts';
-import { type CopiesPorts, heldCopies } from '../reader/queries/known-copies.ts';
-import type { Found } from '../reader/queries/record.ts';
-import { type ConfirmPorts, settlePending } from './confirm-posts.ts';
+import { directChannel } from '../../../domain/client/direct.ts';
+import { type Member, memberKey, readMember } from '../../../domain/names.ts';
+import { DEPTH_MAX, type JobKey } from '../../../domain/wire/link.ts';
+import type { ArgsOf, DataOf, JobStanding } from '../../../domain/wire/rail.ts';
+import { type CopiesPorts, heldCopies } from '../../reader/queries/known-copies.ts';
+import type { Found } from '../../reader/queries/record.ts';
+import { type ConfirmPorts, settlePending } from '../rails/confirm-posts.ts';
+import type { Aside } from '../rails/read-turns.ts';
+import { briefly } from '../rails/short-waits.ts';
 import { noteCancelled, type StatePorts } from './post-states.ts';
-import type { Aside } from './read-turns.ts';
-import { briefly } from './short-waits.ts';
 
 export interface OrphanPorts extends ConfirmPorts, CopiesPorts {
   /** Runs `work` while no post of the agent is parked or retried. */

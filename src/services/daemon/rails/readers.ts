@@ -1,12 +1,12 @@
 /** What requests on `ctl.delivery` tell about an agent's client, and the operations about its readers. */
 import { setTimeout as pause } from 'node:timers/promises';
-import { memberKey } from '../../domain/names.ts';
-import { clientOf } from '../../domain/wire/rail.ts';
-import type { Announcement } from '../../domain/wire/reports.ts';
-import type { RoutingIndex } from '../../domain/writer/routing.ts';
-import type { RailRequest } from '../ports.ts';
-import type { ReaderDemand } from '../reader/members/reader-demand.ts';
-import type { ReaderReports } from '../reader/queries/reader-reports.ts';
+import { memberKey } from '../../../domain/names.ts';
+import { clientOf } from '../../../domain/wire/rail.ts';
+import type { Announcement } from '../../../domain/wire/reports.ts';
+import type { RoutingIndex } from '../../../domain/writer/routing.ts';
+import type { RailRequest } from '../../ports.ts';
+import type { ReaderDemand } from '../../reader/members/reader-demand.ts';
+import type { ReaderReports } from '../../reader/queries/reader-reports.ts';
 import type { Handlers } from './rail-work.ts';
 
 /** An answer waits for the hand-offs that its request has allowed, but far less than the sender waits. */

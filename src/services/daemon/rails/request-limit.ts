@@ -4,10 +4,10 @@
  * requests are counted apart, so that no number of reads keeps out a join or leave. Above their limit they get no reply,
  * and the sender may repeat them. A read is dropped if its turn comes after its sender has stopped waiting.
  */
-import { describeError, Plane3Error } from '../../domain/errors/catalogue.ts';
-import { storeReadOf } from '../../domain/wire/rail.ts';
-import type { Clock, RailRequest } from '../ports.ts';
-import type { Tally } from '../tally.ts';
+import { describeError, Plane3Error } from '../../../domain/errors/catalogue.ts';
+import { storeReadOf } from '../../../domain/wire/rail.ts';
+import type { Clock, RailRequest } from '../../ports.ts';
+import type { Tally } from '../../tally.ts';
 import { type Aside, ReadTurns } from './read-turns.ts';
 
 /** Per principal and rail. This is more than a client with very many channels asks at once. */

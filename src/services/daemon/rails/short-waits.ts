@@ -1,6 +1,6 @@
 /** The waits of requests that may answer `unknown`. They are short, and take place outside of the agent's turn. */
 import { setTimeout as pause } from 'node:timers/promises';
-import type { PostRecord } from '../reader/queries/record.ts';
+import type { PostRecord } from '../../reader/queries/record.ts';
 import type { Aside } from './read-turns.ts';
 
 const WAIT_MS = 1_000;

@@ -1,11 +1,11 @@
 /** The operation `roomFor`. Agents may not ask for the info of CHAT themselves: it names all channels and senders. */
 import { setTimeout as pause } from 'node:timers/promises';
-import { leftIn } from '../../domain/storage/chat-limit.ts';
-import { historyIn } from '../../domain/storage/history-limit.ts';
-import { roomFor } from '../../domain/storage/room-words.ts';
-import { chatSubject, streams } from '../../domain/wire/subjects.ts';
-import type { GatedBroker } from '../nats/connection/gated-broker.ts';
-import { readStreamRoom, sendersAbove, writerBacklog } from '../storage/store-size.ts';
+import { leftIn } from '../../../domain/storage/chat-limit.ts';
+import { historyIn } from '../../../domain/storage/history-limit.ts';
+import { roomFor } from '../../../domain/storage/room-words.ts';
+import { chatSubject, streams } from '../../../domain/wire/subjects.ts';
+import type { GatedBroker } from '../../nats/connection/gated-broker.ts';
+import { readStreamRoom, sendersAbove, writerBacklog } from '../../storage/store-size.ts';
 import type { Handlers } from './rail-work.ts';
 
 /** After a read, the next one for the same agent waits so many times as long, up to a limit. */

@@ -2,12 +2,12 @@
  * The operations of the rails. A handler returns the operation's data, refuses by throwing a `Plane3Error`, or returns
  * `silent` because the broker did not answer. The caller then gets no reply and may ask again.
  */
-import { nameOf } from '../../domain/client/thread.ts';
-import { describeError, Plane3Error } from '../../domain/errors/catalogue.ts';
-import { type Member, memberKey } from '../../domain/names.ts';
-import type { JoinAnswer, LeaveAnswer } from '../../domain/registry/membership.ts';
-import { readPost } from '../../domain/wire/message.ts';
-import { totalOf } from '../../domain/wire/parked.ts';
+import { nameOf } from '../../../domain/client/thread.ts';
+import { describeError, Plane3Error } from '../../../domain/errors/catalogue.ts';
+import { type Member, memberKey } from '../../../domain/names.ts';
+import type { JoinAnswer, LeaveAnswer } from '../../../domain/registry/membership.ts';
+import { readPost } from '../../../domain/wire/message.ts';
+import { totalOf } from '../../../domain/wire/parked.ts';
 import {
   type AdminOp,
   type ArgsOf,
@@ -17,26 +17,26 @@ import {
   OWED_MAX,
   REPLY_FRAME,
   readRequest,
-} from '../../domain/wire/rail.ts';
-import { type AclState, type InvalidPost, mayRead } from '../../domain/wire/rows.ts';
-import { memberRowKey } from '../../domain/wire/subjects.ts';
-import type { Posts, RailRequest } from '../ports.ts';
-import { type ParkingPorts, parkPost, unparkPost } from '../reader/parking/parking.ts';
-import { checkCopies, checkCopy } from '../reader/queries/check-copy.ts';
-import { attendanceOf, type OwedPorts, owedTo, owedToAll } from '../reader/queries/owed-answers.ts';
-import { peekPending } from '../reader/queries/peek.ts';
+} from '../../../domain/wire/rail.ts';
+import { type AclState, type InvalidPost, mayRead } from '../../../domain/wire/rows.ts';
+import { memberRowKey } from '../../../domain/wire/subjects.ts';
+import type { Posts, RailRequest } from '../../ports.ts';
+import { type ParkingPorts, parkPost, unparkPost } from '../../reader/parking/parking.ts';
+import { checkCopies, checkCopy } from '../../reader/queries/check-copy.ts';
+import { attendanceOf, type OwedPorts, owedTo, owedToAll } from '../../reader/queries/owed-answers.ts';
+import { peekPending } from '../../reader/queries/peek.ts';
+import { readHistory } from '../history/history.ts';
+import type { HistoryIndex } from '../history/history-index.ts';
+import { readPendingThreads, readThreads } from '../history/thread.ts';
+import { findJobs } from '../jobs/job-search.ts';
+import { checkJobs } from '../jobs/orphans.ts';
+import { isParkedOrphan, listWithOrphans } from '../jobs/parked-orphans.ts';
+import { askTwice, findSent, type StatePorts, sentStates, takeBack } from '../jobs/post-states.ts';
+import { withFittingNotes } from '../jobs/reported-runs.ts';
 import { channelMembers } from './channel-members.ts';
 import { confirmPost, confirmReplies } from './confirm-posts.ts';
 import { directAddress, viewOf } from './direct.ts';
-import { readHistory } from './history.ts';
-import type { HistoryIndex } from './history-index.ts';
-import { findJobs } from './job-search.ts';
-import { checkJobs } from './orphans.ts';
-import { isParkedOrphan, listWithOrphans } from './parked-orphans.ts';
-import { askTwice, findSent, type StatePorts, sentStates, takeBack } from './post-states.ts';
 import type { Aside } from './read-turns.ts';
-import { withFittingNotes } from './reported-runs.ts';
-import { readPendingThreads, readThreads } from './thread.ts';
 
 /**
  * Carries out the joins and leaves of each principal in the order in which it asked for them, separately for each

@@ -3,13 +3,13 @@
  * in order, so a search lists the pages that it reads, and the next search reads only what the list points to and what is
  * new. The store says what is there: a listed post may have been removed since.
  */
-import { linkOf } from '../../domain/client/child.ts';
-import { type Message, readPost } from '../../domain/wire/message.ts';
-import type { Posts, StoredPost } from '../ports.ts';
-import { firstPage, type Indexed, PostList } from '../reader/queries/post-list.ts';
-import { pageOf, readAt } from '../reader/queries/read-at.ts';
-import { shortId } from '../short-id.ts';
-import type { View } from './direct.ts';
+import { linkOf } from '../../../domain/client/child.ts';
+import { type Message, readPost } from '../../../domain/wire/message.ts';
+import type { Posts, StoredPost } from '../../ports.ts';
+import { firstPage, type Indexed, PostList } from '../../reader/queries/post-list.ts';
+import { pageOf, readAt } from '../../reader/queries/read-at.ts';
+import { shortId } from '../../short-id.ts';
+import type { View } from '../rails/direct.ts';
 
 /** In all lists together. */
 const MOST_INDEXED = 500_000;

@@ -4,7 +4,7 @@
  * other agents ask for something too, an agent with many reads rests between them.
  */
 import { setTimeout as pause } from 'node:timers/promises';
-import type { Clock } from '../ports.ts';
+import type { Clock } from '../../ports.ts';
 
 /** Agents whose reads are in progress at a time. Each holds a few pages in memory. */
 export const READERS_AT_ONCE = 16;

@@ -1,12 +1,12 @@
 /** Tells agents that take direct posts who has a name, and what they may read of the channels of direct posts. */
-import { DIRECT_CHANNELS, directChannel } from '../../domain/client/direct.ts';
-import { nameOf } from '../../domain/client/thread.ts';
-import { Plane3Error } from '../../domain/errors/catalogue.ts';
-import { covers, type Member, principalOf } from '../../domain/names.ts';
-import type { DataOf } from '../../domain/wire/rail.ts';
-import { type AclState, mayRead } from '../../domain/wire/rows.ts';
-import type { RoutingIndex } from '../../domain/writer/routing.ts';
-import type { Rows, Silent } from '../ports.ts';
+import { DIRECT_CHANNELS, directChannel } from '../../../domain/client/direct.ts';
+import { nameOf } from '../../../domain/client/thread.ts';
+import { Plane3Error } from '../../../domain/errors/catalogue.ts';
+import { covers, type Member, principalOf } from '../../../domain/names.ts';
+import type { DataOf } from '../../../domain/wire/rail.ts';
+import { type AclState, mayRead } from '../../../domain/wire/rows.ts';
+import type { RoutingIndex } from '../../../domain/writer/routing.ts';
+import type { Rows, Silent } from '../../ports.ts';
 
 export interface DirectPorts {
   readonly index: RoutingIndex;

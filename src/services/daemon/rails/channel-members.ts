@@ -1,8 +1,8 @@
 /** Tells an agent who else is a member of its channels. Of other channels it learns nothing. */
-import { type Member, memberKey, principalOf } from '../../domain/names.ts';
-import type { DataOf } from '../../domain/wire/rail.ts';
-import { type AclState, mayRead } from '../../domain/wire/rows.ts';
-import type { RoutingIndex } from '../../domain/writer/routing.ts';
+import { type Member, memberKey, principalOf } from '../../../domain/names.ts';
+import type { DataOf } from '../../../domain/wire/rail.ts';
+import { type AclState, mayRead } from '../../../domain/wire/rows.ts';
+import type { RoutingIndex } from '../../../domain/writer/routing.ts';
 
 /** Names in one reply. The channels share them, and each has at least one. */
 const MAX_NAMES = 2_000;

@@ -1,6 +1,6 @@
-import { railsMachine } from '../../machines/daemon/rails.machine.ts';
-import { listen } from '../bind-effects.ts';
-import type { DeliveryServices } from './period.ts';
+import { railsMachine } from '../../../machines/daemon/rails.machine.ts';
+import { listen } from '../../bind-effects.ts';
+import type { DeliveryServices } from '../period.ts';
 
 export function bindRails({ period, journal }: DeliveryServices) {
   return railsMachine.provide({

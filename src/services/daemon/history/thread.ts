@@ -1,16 +1,16 @@
 /** Searches the history of a channel, or a member's record, for posts and their replies. A request reads one page. */
-import type { Member } from '../../domain/names.ts';
-import { type Message, messageSchema, readJson, shaped } from '../../domain/wire/message.ts';
-import { type ArgsOf, type DataOf, REPLY_FRAME } from '../../domain/wire/rail.ts';
-import type { Rows } from '../ports.ts';
-import { loadAuthorizer } from '../reader/hand-off/authorize.ts';
-import { firstPage } from '../reader/queries/post-list.ts';
-import type { PostRecord } from '../reader/queries/record.ts';
-import { shortId } from '../short-id.ts';
-import type { View } from './direct.ts';
+import type { Member } from '../../../domain/names.ts';
+import { type Message, messageSchema, readJson, shaped } from '../../../domain/wire/message.ts';
+import { type ArgsOf, type DataOf, REPLY_FRAME } from '../../../domain/wire/rail.ts';
+import type { Rows } from '../../ports.ts';
+import { loadAuthorizer } from '../../reader/hand-off/authorize.ts';
+import { firstPage } from '../../reader/queries/post-list.ts';
+import type { PostRecord } from '../../reader/queries/record.ts';
+import { shortId } from '../../short-id.ts';
+import type { View } from '../rails/direct.ts';
+import type { Aside } from '../rails/read-turns.ts';
+import { onceListed } from '../rails/short-waits.ts';
 import type { HistoryIndex } from './history-index.ts';
-import type { Aside } from './read-turns.ts';
-import { onceListed } from './short-waits.ts';
 
 type Page = DataOf<'readThreads'>;
 

@@ -1,11 +1,11 @@
 /** Confirms pending posts that their member is not going to pull, with or without a copy. */
-import { directChannel } from '../../domain/client/direct.ts';
-import type { Member } from '../../domain/names.ts';
-import type { ArgsOf, DataOf } from '../../domain/wire/rail.ts';
-import { readChatSubject } from '../../domain/wire/subjects.ts';
-import type { Posts } from '../ports.ts';
-import type { Found, PostRecord } from '../reader/queries/record.ts';
-import { shortId } from '../short-id.ts';
+import { directChannel } from '../../../domain/client/direct.ts';
+import type { Member } from '../../../domain/names.ts';
+import type { ArgsOf, DataOf } from '../../../domain/wire/rail.ts';
+import { readChatSubject } from '../../../domain/wire/subjects.ts';
+import type { Posts } from '../../ports.ts';
+import type { Found, PostRecord } from '../../reader/queries/record.ts';
+import { shortId } from '../../short-id.ts';
 import type { Aside } from './read-turns.ts';
 import { briefly, onceListed } from './short-waits.ts';
 
