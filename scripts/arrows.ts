@@ -19,6 +19,9 @@ const WORKER = 'src/provider/cloudflare/';
 const INTERNALS = 'src/services/nats/internals/';
 /** An import from below a package's entry point, or a private field that a cast reaches without one. */
 const internalsPattern = /(?<=['"])@nats-io\/[\w-]+\/[^'"]+|\b(?:_rdata|_msg|muxSubscriptions|protocol\.transport)\b/;
+/** The only folder that may interpret the verdicts on a post, and declare something released. */
+const ACCESS = 'src/services/reader/access/';
+const accessPattern = /(?<=\/)disposition\.ts(?=['"])|\bas (?:Released\w*|Answer(?=<))/;
 const PIECES = ['writer', 'reader', 'registry'].map((piece) => `src/services/${piece}/`);
 const HELPERS = ['src/services/tally.ts', 'src/services/short-id.ts'];
 const ON_PORTS = ['src/domain/', 'src/services/ports.ts', ...HELPERS, ...PIECES];
@@ -175,6 +178,8 @@ export function faults(root: string): string[] {
     if (isBarrel(file, source)) found.push(`${file}: barrels and catch-all files are not wanted`);
     const internal = rule.from === INTERNALS ? undefined : internalsPattern.exec(source)?.[0];
     if (internal !== undefined) found.push(`${file}: only ${INTERNALS} may use ${internal}`);
+    const access = file.startsWith(ACCESS) ? undefined : accessPattern.exec(source)?.[0];
+    if (access !== undefined) found.push(`${file}: only ${ACCESS} may use "${access}"`);
     const arrows: string[] = [];
     for (const target of importsOf(source)) {
       if (!target.startsWith('.')) {

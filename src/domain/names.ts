@@ -91,6 +91,13 @@ export function readMember(key: string): Member | undefined {
   return whole === undefined ? undefined : { owner, actor, uid };
 }
 
+/** Reads a key that is known to be valid. An invalid one is a bug, and throws. */
+export function memberOf(key: string): Member {
+  const member = readMember(key);
+  if (member === undefined) throw new Error(`"${key}" is not a member`);
+  return member;
+}
+
 /** Whether the pattern covers the channel. `a.>` does not cover `a`. */
 export function covers(pattern: string, channel: string): boolean {
   if (pattern === '>' || pattern === channel) return true;

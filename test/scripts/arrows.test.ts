@@ -70,6 +70,21 @@ describe('the import check', () => {
     ]);
   });
 
+  it('the import check lets one folder interpret the verdicts, and declare a post released', () => {
+    const verdicts = "import { disposition } from '../../../domain/reader/disposition.ts';";
+    const cast = 'export const release = (post) => post as Released<Message>;';
+    const found = faultsOf({
+      'src/domain/reader/disposition.ts': 'export const disposition = 1;',
+      'src/services/reader/access/a.ts': `${verdicts}\n${cast}`,
+      'src/services/daemon/jobs/b.ts': verdicts,
+      'src/services/reader/queries/c.ts': cast,
+    });
+    expect(found).toEqual([
+      'src/services/daemon/jobs/b.ts: only src/services/reader/access/ may use "disposition.ts"',
+      'src/services/reader/queries/c.ts: only src/services/reader/access/ may use "as Released"',
+    ]);
+  });
+
   it('the import check reports an import cycle with its path', () => {
     const found = faultsOf({
       'src/domain/a.ts': "import { b } from './b.ts';\nexport const a = b;",

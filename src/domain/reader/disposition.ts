@@ -1,10 +1,10 @@
 /**
- * Decides whether a member may read a post now. The reader asks this for every entry, with rows that were read after
- * the entry was chosen. If a row is unknown, nothing is handed off and nothing is removed.
+ * Decides whether a member may read a post now. Only `src/services/reader/access/` interprets the verdicts. If a row is
+ * unknown, nothing is handed off and nothing is removed.
  */
 
 import { inInterval, isOpen } from '../registry/interval.ts';
-import type { Entry } from '../wire/entry.ts';
+import { type Entry, isMention } from '../wire/entry.ts';
 import { type AclState, type MemberRow, mayRead } from '../wire/rows.ts';
 
 /** A membership row; `unknown` if it could not be read. */
@@ -29,8 +29,6 @@ export type Disposition =
   | { kind: 'withhold' };
 
 type Judged = Pick<Entry, 'channel' | 'seq' | 'generation'>;
-/** Generation 0 marks a mention, which needs no membership. */
-export const isMention = (entry: Pick<Entry, 'generation'>): boolean => entry.generation === 0;
 
 export function disposition(entry: Judged, acl: AclState, membership: MembershipState): Disposition {
   if (acl.kind === 'retired') return { kind: 'retired' };

@@ -16,6 +16,8 @@ export type EntryReason = 'durable-channel' | 'live-mention';
 
 /** Generation of an entry that was stored while nobody could read the membership row: the one that the row has. */
 export const ANY_GENERATION = 999_999_999;
+/** Generation 0 marks a mention, which needs no membership. */
+export const isMention = (entry: Pick<Entry, 'generation'>): boolean => entry.generation === 0;
 
 /** `seq`: the post's sequence in CHAT. `generation`: of the membership, or 0 for a mention. */
 export interface Entry {

@@ -6,10 +6,9 @@
 import { z } from 'zod';
 import { directChannel } from '../../domain/client/direct.ts';
 import { type Member, memberKey, principalOf } from '../../domain/names.ts';
-import { isMention } from '../../domain/reader/disposition.ts';
 import { BATCH_BYTES } from '../../domain/wire/batches.ts';
 import { postOfCopy, readCopy } from '../../domain/wire/copy.ts';
-import { ANY_GENERATION, carriedSize, readEntry } from '../../domain/wire/entry.ts';
+import { ANY_GENERATION, carriedSize, isMention, readEntry } from '../../domain/wire/entry.ts';
 import { readJson, readPost, shaped } from '../../domain/wire/message.ts';
 import { readParked } from '../../domain/wire/parked.ts';
 import { aclRowSchema, type MemberRow } from '../../domain/wire/rows.ts';

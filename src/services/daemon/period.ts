@@ -7,11 +7,10 @@
 import type { Numbers } from '../../domain/daemon/numbers.ts';
 import { messageOf } from '../../domain/errors/catalogue.ts';
 import type { RankingAnswer } from '../../domain/inspector/overview.ts';
-import { memberKey, principalOf } from '../../domain/names.ts';
+import { memberKey, memberOf, principalOf } from '../../domain/names.ts';
 import type { Ask, JoinAnswer, LeaveAnswer } from '../../domain/registry/membership.ts';
 import { RoutingIndex } from '../../domain/writer/routing.ts';
 import type { Clock, DeliveryPorts, FollowedRows, Journal, Silent, Stoppable } from '../ports.ts';
-import { memberOf } from '../reader/hand-off/authorize.ts';
 import { HandOff } from '../reader/hand-off/hand-off.ts';
 import { Members, type MembersPorts } from '../reader/members/members.ts';
 import { ReaderDemand } from '../reader/members/reader-demand.ts';

@@ -1,5 +1,5 @@
+import { memberOf } from '../../domain/names.ts';
 import type { Entries, Silent } from '../ports.ts';
-import { memberOf } from '../reader/hand-off/authorize.ts';
 import { PendingSenders } from './pending-senders.ts';
 
 /**

@@ -28,7 +28,11 @@ function historyOf(mostIndexed?: number) {
       const seqs = [];
       counts.read = 0;
       for (let page = { after, more: true }; page.more; ) {
-        page = await readThreads({ history, maxPayload }, { channel: 'to.bob', ids: [id], after: page.after }, view);
+        page = await readThreads(
+          { history, maxPayload },
+          { ids: [id], after: page.after },
+          { channel: 'to.bob', ...view },
+        );
         seqs.push(...page.items.map(({ seq }) => seq));
       }
       return { seqs, read: counts.read };

@@ -6,8 +6,7 @@
 import fc from 'fast-check';
 import { expect, it, vi } from 'vitest';
 import { numbers } from '../../../src/domain/daemon/numbers.ts';
-import { type Member, memberKey } from '../../../src/domain/names.ts';
-import { memberOf } from '../../../src/services/reader/hand-off/authorize.ts';
+import { type Member, memberKey, memberOf } from '../../../src/domain/names.ts';
 import { memberChart } from '../../support/member-chart.ts';
 import { ann, bob, range, startReader } from '../../support/reader.ts';
 

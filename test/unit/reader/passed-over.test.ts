@@ -33,6 +33,16 @@ it('copies that the member’s consumer skipped are replaced, so the member stil
   expect([entries(), seqs(), await surveys()]).toEqual([[], [], [false, false]]);
 });
 
+it('a skipped copy is neither replaced nor removed while the member’s grant cannot be read', async () => {
+  const { surveys, run, seqs, deleteAcl, grant } = await passedOver(2);
+  deleteAcl();
+  await surveys().then(run);
+  expect(seqs()).toEqual([1, 2]);
+  grant(ann);
+  await surveys().then(run);
+  expect(seqs()).toEqual([3, 4]);
+});
+
 it('the survey starts no repair for a skipped copy that is gone by the next survey', async () => {
   const { broker, seqs, survey, surveys } = await passedOver(1);
   expect(await survey()).toBe(false);

@@ -1,10 +1,9 @@
 /** Posts of a megabyte: what is sent at once stays small, however many there are and however many members get them. */
 import { setImmediate } from 'node:timers/promises';
 import { expect, it, vi } from 'vitest';
-import { memberKey } from '../../../src/domain/names.ts';
+import { memberKey, memberOf } from '../../../src/domain/names.ts';
 import { BATCH_BYTES } from '../../../src/domain/wire/batches.ts';
 import { buckets, chatSubject, keySubject, memberRowKey, partSubject } from '../../../src/domain/wire/subjects.ts';
-import { memberOf } from '../../../src/services/reader/hand-off/authorize.ts';
 import { encodeRow } from '../../support/memory/rows.ts';
 import type { MemoryStream } from '../../support/memory/stream.ts';
 import { bench, memberNamed, SPACE } from '../../support/period.ts';

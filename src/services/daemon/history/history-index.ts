@@ -6,10 +6,10 @@
 import { linkOf } from '../../../domain/client/child.ts';
 import { type Message, readPost } from '../../../domain/wire/message.ts';
 import type { Posts, StoredPost } from '../../ports.ts';
+import type { View } from '../../reader/access/history-view.ts';
 import { firstPage, type Indexed, PostList } from '../../reader/queries/post-list.ts';
 import { pageOf, readAt } from '../../reader/queries/read-at.ts';
 import { shortId } from '../../short-id.ts';
-import type { View } from '../rails/direct.ts';
 
 /** In all lists together. */
 const MOST_INDEXED = 500_000;
@@ -17,9 +17,6 @@ const MOST_INDEXED = 500_000;
 const LIST_WEIGHT = 10;
 /** A shorter tail is cheap to read again, and most searches for a recent reply have one. */
 const LEAST_TAIL = 16;
-
-/** The posts of a channel, or of all that a pattern covers, as far as a caller may see them. */
-export type History = View & { readonly channel: string };
 
 /** It covers everything up to `upTo`, and has at least the posts that name one of the ids. */
 export interface Candidates {
@@ -47,9 +44,10 @@ export class HistoryIndex {
 
   /**
    * Reads a page of the listed posts, and once those are exhausted, a page of the history.
+   * @param history Its channel may be a pattern.
    * @param ids As `shortId` makes them.
    */
-  async search(history: History, ids: readonly string[], from: number): Promise<Candidates | 'silent'> {
+  async search(history: View, ids: readonly string[], from: number): Promise<Candidates | 'silent'> {
     const { floor, ...filter } = history;
     const after = Math.max(from, floor);
     const { key, list, isNewTail } = this.#listFor(history, after);
@@ -76,7 +74,7 @@ export class HistoryIndex {
    * A list that reaches `after`. A history has one from its start, and one of its tail for searches that begin beyond that
    * list, as for the reply to an old job.
    */
-  #listFor({ channel, sender, floor }: History, after: number): { key: string; list: PostList; isNewTail: boolean } {
+  #listFor({ channel, sender, floor }: View, after: number): { key: string; list: PostList; isNewTail: boolean } {
     const wholeKey = `${channel} ${sender} ${floor}`;
     const whole = this.#lists.get(wholeKey)?.list ?? new PostList(floor);
     if (after <= whole.readTo) return { key: wholeKey, list: whole, isNewTail: false };
@@ -86,7 +84,7 @@ export class HistoryIndex {
     return { key, list: isCovered ? tail : new PostList(after), isNewTail: !isCovered };
   }
 
-  async #readAt(filter: Omit<History, 'floor'>, seqs: number[]): Promise<Map<number, StoredPost> | 'silent'> {
+  async #readAt(filter: Omit<View, 'floor'>, seqs: number[]): Promise<Map<number, StoredPost> | 'silent'> {
     const posts = new Map<number, StoredPost>();
     const read = await readAt(
       seqs,

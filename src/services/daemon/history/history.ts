@@ -1,29 +1,33 @@
 /** Answers `readHistory`: the newest posts of a channel that fit into one reply. Nothing older is read. */
 import { readPost } from '../../../domain/wire/message.ts';
-import { type DataOf, REPLY_FRAME } from '../../../domain/wire/rail.ts';
+import { REPLY_FRAME } from '../../../domain/wire/rail.ts';
 import type { Posts } from '../../ports.ts';
+import { releaseFrom, type View } from '../../reader/access/history-view.ts';
+import type { Answer, Released } from '../../reader/access/released.ts';
 
-type History = DataOf<'readHistory'>;
+type History = Answer<'readHistory'>;
 
 /** Oldest first. For a post that fits into no reply, only its size is given. */
 export async function readHistory(
   { posts, space }: { posts: Posts; space: string },
-  { channel, limit, maxPayload, floor = 0 }: { channel: string; limit: number; maxPayload: number; floor?: number },
+  view: Released<View>,
+  { limit, maxPayload }: { limit: number; maxPayload: number },
 ): Promise<History | 'silent'> {
   const history: History = { items: [], complete: true };
   let room = maxPayload - REPLY_FRAME;
-  const read = await posts.newest({ channel, limit }, ({ seq, subject, data }) => {
-    if (seq <= floor) return false;
+  const read = await posts.newest({ channel: view.channel, limit }, ({ seq, subject, data }) => {
+    if (seq <= view.floor) return false;
     const post = readPost(space, subject, data);
-    if (post.kind === 'poison') return true;
-    const bytes = Buffer.byteLength(JSON.stringify({ seq, msg: post.message })) + 1;
+    const msg = post.kind === 'post' ? releaseFrom(view, seq, post.message) : undefined;
+    if (msg === undefined) return true;
+    const bytes = Buffer.byteLength(JSON.stringify({ seq, msg })) + 1;
     if (bytes > maxPayload - REPLY_FRAME) {
       history.omitted = [...(history.omitted ?? []), { seq, bytes }];
     } else if (bytes > room) {
       history.complete = false;
     } else {
       room -= bytes;
-      history.items.unshift({ seq, msg: post.message });
+      history.items.unshift({ seq, msg });
     }
     return history.complete;
   });

@@ -1,21 +1,22 @@
 /** Searches the history of a channel, or a member's record, for posts and their replies. A request reads one page. */
 import type { Member } from '../../../domain/names.ts';
-import { type Message, messageSchema, readJson, shaped } from '../../../domain/wire/message.ts';
-import { type ArgsOf, type DataOf, REPLY_FRAME } from '../../../domain/wire/rail.ts';
+import type { Message } from '../../../domain/wire/message.ts';
+import { type ArgsOf, REPLY_FRAME } from '../../../domain/wire/rail.ts';
 import type { Rows } from '../../ports.ts';
-import { loadAuthorizer } from '../../reader/hand-off/authorize.ts';
+import { Access } from '../../reader/access/access.ts';
+import { releaseFrom, type View } from '../../reader/access/history-view.ts';
+import { type Answer, type Released, toMessage } from '../../reader/access/released.ts';
 import { firstPage } from '../../reader/queries/post-list.ts';
 import type { PostRecord } from '../../reader/queries/record.ts';
 import { shortId } from '../../short-id.ts';
-import type { View } from '../rails/direct.ts';
 import type { Aside } from '../rails/read-turns.ts';
 import { onceListed } from '../rails/short-waits.ts';
 import type { HistoryIndex } from './history-index.ts';
 
-type Page = DataOf<'readThreads'>;
+type Page = Answer<'readThreads'>;
 
 /** Fills a page. The function takes each post, or only passes its sequence; it returns false once the page is full. */
-function filling(page: Page, maxPayload: number): (seq: number, msg: Message | undefined) => boolean {
+function filling(page: Page, maxPayload: number): (seq: number, msg: Released<Message> | undefined) => boolean {
   let room = maxPayload - REPLY_FRAME;
   return (seq, msg) => {
     const bytes = msg === undefined ? 0 : Buffer.byteLength(JSON.stringify({ seq, msg })) + 1;
@@ -33,15 +34,15 @@ const isAnyOf = (ids: ReadonlySet<string>, { id, replyTo }: { id: string; replyT
 
 export async function readThreads(
   { history, maxPayload }: { history: HistoryIndex; maxPayload(): number },
-  { channel, ids, after = 0 }: ArgsOf<'readThreads'>,
-  view: View,
+  { ids, after = 0 }: ArgsOf<'readThreads'>,
+  view: Released<View>,
 ): Promise<Page | 'silent'> {
-  const found = await history.search({ channel, ...view }, ids.map(shortId), after);
+  const found = await history.search(view, ids.map(shortId), after);
   if (found === 'silent') return found;
   const page: Page = { items: [], after, more: found.more };
   const [take, wanted] = [filling(page, maxPayload()), new Set(ids)];
   for (const { stored, message } of found.posts) {
-    if (!take(stored.seq, isAnyOf(wanted, message) ? message : undefined)) return page;
+    if (!take(stored.seq, isAnyOf(wanted, message) ? releaseFrom(view, stored.seq, message) : undefined)) return page;
   }
   return { ...page, after: found.upTo };
 }
@@ -64,13 +65,14 @@ export async function readPendingThreads(
   const found = await record.find({ member, channel, seqs }, (post) => isAnyOf(wanted, post));
   if (found === 'silent') return found;
   if (found === 'unknown') return { ...page, more: true };
-  const authorizer = await loadAuthorizer(rows, member, found);
-  if (authorizer.kind === 'silent') return 'silent';
+  const access = await Access.read(rows, member, found);
+  if (access === 'silent') return 'silent';
   const take = filling(page, maxPayload());
   for (const each of found.sort((a, b) => a.seq - b.seq)) {
-    const post = authorizer.disposition(each).kind === 'release' ? await record.read(member, each) : undefined;
+    const released = access.release({ entry: each });
+    const post = released && (await record.read(member, each));
     if (post === 'silent') return 'silent';
-    if (!take(each.seq, post && shaped(messageSchema, readJson(post)))) return page;
+    if (!take(each.seq, released && post && toMessage({ ...released, post }))) return page;
   }
   return page.more ? { ...page, after: Math.max(...seqs) } : page;
 }

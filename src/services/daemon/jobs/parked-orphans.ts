@@ -1,7 +1,8 @@
 /** A parked child job whose parent has ended is marked in the list, and is never made pending again. */
 import { linkOf } from '../../../domain/client/child.ts';
 import type { Member } from '../../../domain/names.ts';
-import type { ArgsOf, DataOf } from '../../../domain/wire/rail.ts';
+import type { ArgsOf } from '../../../domain/wire/rail.ts';
+import type { Answer } from '../../reader/access/released.ts';
 import { listParked, type ParkingPorts } from '../../reader/parking/parking.ts';
 import { readListed } from '../../reader/queries/listed-posts.ts';
 import { shortId } from '../../short-id.ts';
@@ -13,7 +14,7 @@ export async function listWithOrphans(
   ports: Ports,
   member: Member,
   args: ArgsOf<'listParked'>,
-): Promise<DataOf<'listParked'> | 'silent'> {
+): Promise<Answer<'listParked'> | 'silent'> {
   const page = await listParked(ports, member, args);
   if (page === 'silent') return page;
   const children = page.items.filter(({ msg }) => msg !== undefined && linkOf(msg) !== undefined);

@@ -1,11 +1,11 @@
 /** Says what has become of a sender's direct posts, and takes them back. No answer waits for the writer's backlog. */
 import { directChannel, markOf } from '../../../domain/client/direct.ts';
-import { type Member, memberKey, principalOf } from '../../../domain/names.ts';
+import { type Member, memberKey, memberOf, principalOf } from '../../../domain/names.ts';
 import { readPost } from '../../../domain/wire/message.ts';
 import type { ArgsOf, DataOf, PostState } from '../../../domain/wire/rail.ts';
 import type { AclState } from '../../../domain/wire/rows.ts';
 import type { Parked, StoredPost } from '../../ports.ts';
-import { memberOf } from '../../reader/hand-off/authorize.ts';
+import { viewOf } from '../../reader/access/history-view.ts';
 import { pageOf, readAt } from '../../reader/queries/read-at.ts';
 import type { ReaderReports } from '../../reader/queries/reader-reports.ts';
 import type { Found } from '../../reader/queries/record.ts';
@@ -13,7 +13,7 @@ import { shortId } from '../../short-id.ts';
 import { type CancelledPosts, type PostPrint, printOf } from '../../writer/cancelled-posts.ts';
 import type { Shortfalls } from '../../writer/shortfalls.ts';
 import { type ConfirmPorts, settlePending } from '../rails/confirm-posts.ts';
-import { type DirectPorts, directAddress, viewOf } from '../rails/direct.ts';
+import { type DirectPorts, directAddress } from '../rails/direct.ts';
 import type { Aside } from '../rails/read-turns.ts';
 import { briefly, onceListed } from '../rails/short-waits.ts';
 import { reportedRun } from './reported-runs.ts';

@@ -1,10 +1,10 @@
-/** Tells agents that take direct posts who has a name, and what they may read of the channels of direct posts. */
-import { DIRECT_CHANNELS, directChannel } from '../../../domain/client/direct.ts';
+/** Tells agents that take direct posts who has a name. */
+import { directChannel } from '../../../domain/client/direct.ts';
 import { nameOf } from '../../../domain/client/thread.ts';
 import { Plane3Error } from '../../../domain/errors/catalogue.ts';
-import { covers, type Member, principalOf } from '../../../domain/names.ts';
+import { type Member, principalOf } from '../../../domain/names.ts';
 import type { DataOf } from '../../../domain/wire/rail.ts';
-import { type AclState, mayRead } from '../../../domain/wire/rows.ts';
+import { mayRead } from '../../../domain/wire/rows.ts';
 import type { RoutingIndex } from '../../../domain/writer/routing.ts';
 import type { Rows, Silent } from '../../ports.ts';
 
@@ -42,31 +42,4 @@ function holders(index: RoutingIndex, agent: string): Member[] {
     throw new Plane3Error('agent.list', { what: `the permissions of ${agent}`, reason: 'the row is invalid' });
   }
   return found.map(({ member }) => member);
-}
-
-/** The posts of a channel that a caller may see: those above `floor`, and only those of `sender` if there is one. */
-export interface View {
-  readonly floor: number;
-  readonly sender?: string;
-}
-
-/**
- * An agent that takes direct posts sees nothing that was for an earlier one of its name.
- * @param orOwn In the channels of the others, it may see its own posts.
- * @throws Plane3Error `rail.not-readable`.
- */
-export function viewOf(
-  index: RoutingIndex,
-  { member, acl }: { member: Member; acl: AclState },
-  channel: string,
-  orOwn = false,
-): View {
-  const principal = principalOf(member);
-  // A rebuilt ACL row does not say when the agent was added.
-  const joinedAfter = index.membership(directChannel(principal), member)?.joinCursor ?? Number.MAX_SAFE_INTEGER - 1;
-  const floor = acl.kind === 'grant' && acl.direct ? (acl.addedAfter ?? joinedAfter) : undefined;
-  const ownFloor = (acl.kind === 'grant' ? acl.directAfter : undefined) ?? floor ?? 0;
-  if (mayRead(acl, channel)) return { floor: channel === directChannel(principal) ? ownFloor : 0 };
-  if (orOwn && floor !== undefined && covers(DIRECT_CHANNELS, channel)) return { floor, sender: principal };
-  throw new Plane3Error('rail.not-readable', { principal, channel });
 }

@@ -21,6 +21,8 @@ import {
 import { type AclState, type InvalidPost, mayRead } from '../../../domain/wire/rows.ts';
 import { memberRowKey } from '../../../domain/wire/subjects.ts';
 import type { Posts, RailRequest } from '../../ports.ts';
+import { viewOf } from '../../reader/access/history-view.ts';
+import type { Answer } from '../../reader/access/released.ts';
 import { type ParkingPorts, parkPost, unparkPost } from '../../reader/parking/parking.ts';
 import { checkCopies, checkCopy } from '../../reader/queries/check-copy.ts';
 import { attendanceOf, type OwedPorts, owedTo, owedToAll } from '../../reader/queries/owed-answers.ts';
@@ -35,7 +37,7 @@ import { askTwice, findSent, type StatePorts, sentStates, takeBack } from '../jo
 import { withFittingNotes } from '../jobs/reported-runs.ts';
 import { channelMembers } from './channel-members.ts';
 import { confirmPost, confirmReplies } from './confirm-posts.ts';
-import { directAddress, viewOf } from './direct.ts';
+import { directAddress } from './direct.ts';
 import type { Aside } from './read-turns.ts';
 
 /**
@@ -73,7 +75,7 @@ type Handler<O extends DeliveryOp | AdminOp> = (asked: {
   args: ArgsOf<O>;
   /** For waits that must not hold up the agent's other reads. */
   aside: Aside;
-}) => Promise<DataOf<O> | Silence>;
+}) => Promise<(O extends DeliveryOp ? Answer<O> : DataOf<O>) | Silence>;
 export type Handlers = { [O in DeliveryOp | AdminOp]?: Handler<O> };
 
 export interface RailPorts extends OwedPorts, ParkingPorts, StatePorts {
@@ -200,12 +202,7 @@ export function deliveryHandlers(ports: RailPorts): Handlers {
     readHistory: async ({ principal, args: { channel, limit = HISTORY_DEFAULT } }) => {
       const lifecycle = await lifecycleOf(principal);
       if (lifecycle === 'silent') return 'silent';
-      return readHistory(ports, {
-        channel,
-        limit,
-        maxPayload: ports.maxPayload(),
-        ...viewOf(index, lifecycle, channel),
-      });
+      return readHistory(ports, viewOf(index, lifecycle, channel), { limit, maxPayload: ports.maxPayload() });
     },
 
     readThread: ({ args: { id, ...args }, ...asked }) => threads({ ...asked, args: { ...args, ids: [id] } }),

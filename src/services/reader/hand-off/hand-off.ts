@@ -9,13 +9,14 @@ import { carriedSize } from '../../../domain/wire/entry.ts';
 import type { LaneMark } from '../../../domain/wire/rows.ts';
 import type { Copies, HeldEntry, Journal, Rows } from '../../ports.ts';
 import type { Tally } from '../../tally.ts';
+import { Access } from '../access/access.ts';
+import { type ReleasedEntry, toCopy } from '../access/released.ts';
 import type { MemberState } from '../members/member-state.ts';
 import type { Members } from '../members/members.ts';
 import type { Batch } from '../members/position.ts';
 import type { ReaderDemand } from '../members/reader-demand.ts';
 import type { LoadedEntry } from '../members/upcoming.ts';
-import { countForeign, toCopy } from '../recovery/backlog.ts';
-import { type Authorizer, loadAuthorizer } from './authorize.ts';
+import { countForeign } from '../recovery/backlog.ts';
 
 export interface HandOffPorts {
   readonly members: Members;
@@ -43,10 +44,10 @@ export class HandOff {
   async authorize(): Promise<{ type: 'batches.authorized'; count: number }> {
     this.#authorized = await this.#each(this.#choose(), async (state, entries) => {
       const posts = entries.flatMap(({ entry }) => entry ?? []);
-      const authorizer = await loadAuthorizer(this.#ports.rows, state.member, posts);
+      const access = await Access.read(this.#ports.rows, state.member, posts);
       // If the member's grant is missing or retired, the member leaves the step, and its lane decides what follows.
-      if (authorizer.kind === 'silent' || authorizer.acl.kind !== 'grant') return 'failed';
-      return state.position.hasPassedStale(authorizer) ? 'stale' : this.#judge(state, entries, authorizer);
+      if (access === 'silent' || !access.hasGrant) return 'failed';
+      return state.position.hasPassedStale(access) ? 'stale' : this.#judge(state, entries, access);
     });
     return { type: 'batches.authorized', count: this.#authorized.length };
   }
@@ -55,7 +56,7 @@ export class HandOff {
     const { copies, demand, journal, tally } = this.#ports;
     this.#stored = await this.#each(this.#authorized.splice(0), async (state, batch) => {
       const { key, member } = state;
-      const made = batch.release.flatMap(toCopy);
+      const made = batch.release.map(toCopy);
       if (made.length === 0) return state.handedOff(batch, []);
       const outcome = await copies.storeAll({ member, copies: made.map(({ copy }) => copy) });
       if (outcome.kind === 'silent') return 'failed';
@@ -103,21 +104,28 @@ export class HandOff {
     return step;
   }
 
-  #judge({ key }: MemberState, entries: readonly LoadedEntry[], authorizer: Authorizer): Batch {
-    const [release, withheld, refused] = [[] as HeldEntry[], [] as HeldEntry[], [] as number[]];
-    for (const held of entries.filter(({ isHandled }) => isHandled !== true).map(authorizer.withGeneration)) {
-      const verdict = held.entry === undefined ? 'foreign' : authorizer.disposition(held.entry).kind;
-      if (verdict === 'withhold') withheld.push(held);
-      else if (verdict === 'release' && this.#fits(key, held)) release.push(held);
-      else refused.push(held.seq);
-      if (verdict === 'refuse') this.#ports.tally.add('entries.refused');
-      if (verdict === 'foreign') countForeign(this.#ports, held);
+  #judge({ key }: MemberState, entries: readonly LoadedEntry[], access: Access): Batch {
+    const release: ReleasedEntry[] = [];
+    const withheld: HeldEntry[] = [];
+    const refused: number[] = [];
+    for (const held of entries.filter(({ isHandled }) => isHandled !== true)) {
+      const released = access.release(held);
+      if (released !== undefined) {
+        if (this.#fits(key, released)) release.push(released);
+        else refused.push(held.seq);
+      } else if (held.entry === undefined) {
+        countForeign(this.#ports, held);
+        refused.push(held.seq);
+      } else if (access.mustTakeBack(held.entry)) {
+        this.#ports.tally.add('entries.refused');
+        refused.push(held.seq);
+      } else withheld.push(held);
     }
-    return { entries, release, refused, withheld, ...(withheld.length > 0 && { generations: authorizer.generations }) };
+    return { entries, release, refused, withheld, ...(withheld.length > 0 && { generations: access.generations }) };
   }
 
-  #fits(key: string, { entry, post }: HeldEntry): boolean {
-    const [bytes, limit] = [carriedSize(post, entry?.channel ?? ''), this.#ports.maxPayload()];
+  #fits(key: string, { entry, post }: ReleasedEntry): boolean {
+    const [bytes, limit] = [carriedSize(post, entry.channel), this.#ports.maxPayload()];
     if (bytes <= limit) return true;
     this.#ports.tally.add('entries.oversize');
     this.#ports.journal.tell('entry.oversize', { member: key, bytes, limit });

@@ -13,12 +13,11 @@
  */
 import type { Numbers } from '../../../domain/daemon/numbers.ts';
 import type { MemberPhase } from '../../../domain/inspector/overview.ts';
-import type { Member } from '../../../domain/names.ts';
+import { type Member, memberOf } from '../../../domain/names.ts';
 import type { PhaseCause } from '../../../domain/reader/phase-cause.ts';
 import { copySize } from '../../../domain/wire/copy.ts';
 import type { LaneMark } from '../../../domain/wire/rows.ts';
 import type { Clock, HeldCopy, HeldEntry, Journal } from '../../ports.ts';
-import { memberOf } from '../hand-off/authorize.ts';
 import { postBytes } from '../hand-off/bodies.ts';
 import { type Admitted, type Page, PageLoad } from '../recovery/page-load.ts';
 import type { Broadcast } from '../removal/broadcast.ts';

@@ -5,13 +5,14 @@
 import { isWithheld, withheldNow } from '../../../domain/reader/lane-plan.ts';
 import type { LaneMark } from '../../../domain/wire/rows.ts';
 import type { HeldEntry } from '../../ports.ts';
+import type { ReleasedEntry } from '../access/released.ts';
 import type { LoadedEntry } from './upcoming.ts';
 
 /** What a step has decided about one member's entries. */
 export interface Batch {
   /** All that it looked at, ascending. */
   readonly entries: readonly LoadedEntry[];
-  readonly release: readonly HeldEntry[];
+  readonly release: readonly ReleasedEntry[];
   readonly refused: readonly number[];
   readonly withheld: readonly HeldEntry[];
   /** Of the membership rows that it judged by, by channel. Only if it withheld entries. */

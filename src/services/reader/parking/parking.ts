@@ -5,14 +5,13 @@
 import { createHash } from 'node:crypto';
 import { Plane3Error } from '../../../domain/errors/catalogue.ts';
 import { type Member, memberKey, principalOf } from '../../../domain/names.ts';
-import { isMention } from '../../../domain/reader/disposition.ts';
 import { postOfCopy, readEnvelope } from '../../../domain/wire/copy.ts';
-import { carriedSize, type Entry, encodeEntry } from '../../../domain/wire/entry.ts';
-import { messageSchema, readJson, shaped } from '../../../domain/wire/message.ts';
+import { carriedSize, type Entry, encodeEntry, isMention } from '../../../domain/wire/entry.ts';
 import { type Fit, type Note, PARKED_MAX, RETRIED, totalOf } from '../../../domain/wire/parked.ts';
 import { type ArgsOf, type DataOf, HISTORY_DEFAULT, REPLY_FRAME } from '../../../domain/wire/rail.ts';
 import type { Denied, Entries, EntryToStore, Parked, Refused, Rows, Silent } from '../../ports.ts';
-import { loadAuthorizer } from '../hand-off/authorize.ts';
+import { Access } from '../access/access.ts';
+import { type Answer, toMessage } from '../access/released.ts';
 import type { ParkedCopies } from './parked-copies.ts';
 import { withdrawParked } from './withdraw-parked.ts';
 
@@ -98,21 +97,21 @@ export async function listParked(
   ports: ParkingPorts,
   member: Member,
   { after = 0, limit = HISTORY_DEFAULT }: ArgsOf<'listParked'>,
-): Promise<DataOf<'listParked'> | 'silent'> {
+): Promise<Answer<'listParked'> | 'silent'> {
   const read = await ports.parked.page({ member, after, limit });
   if (read.kind === 'silent') return 'silent';
-  const authorizer = await loadAuthorizer(
+  const access = await Access.read(
     ports.rows,
     member,
     read.posts.map(({ entry }) => entry),
   );
-  if (authorizer.kind === 'silent') return 'silent';
-  const items: DataOf<'listParked'>['items'] = [];
+  if (access === 'silent') return 'silent';
+  const items: Answer<'listParked'>['items'] = [];
   let room = ports.maxPayload() - REPLY_FRAME;
-  for (const { key, parkedAt, entry, post, note } of read.posts) {
-    if (authorizer.disposition(entry).kind !== 'release') continue;
+  for (const released of read.posts.flatMap((post) => access.release(post) ?? [])) {
+    const { key, parkedAt, entry, note } = released;
     const item = { key, seq: entry.seq, channel: entry.channel, parkedAt, ...note };
-    const whole = { ...item, msg: shaped(messageSchema, readJson(post)) };
+    const whole = { ...item, msg: toMessage(released) };
     // The item may yet be marked as an orphan.
     room -= Buffer.byteLength(JSON.stringify({ ...whole, orphan: true })) + 1;
     if (room < 0 && items.length > 0) return { items, after: key - 1, more: true };

@@ -2,7 +2,7 @@
 import type { Member } from '../../../domain/names.ts';
 import type { ParkedGroup } from '../../../domain/wire/parked.ts';
 import type { Parked, Rows } from '../../ports.ts';
-import { loadAuthorizer } from '../hand-off/authorize.ts';
+import { Access } from '../access/access.ts';
 
 /** A parked post was within its interval, and stays there while the membership is open. */
 const ANY_POST = Number.MAX_SAFE_INTEGER;
@@ -20,11 +20,11 @@ export async function withdrawParked(
   if (read.kind === 'silent') return undefined;
   if (read.groups.length === 0) return [];
   const groups = read.groups.map((group) => ({ ...group, seq: ANY_POST }));
-  const authorizer = await loadAuthorizer(rows, member, groups);
-  if (authorizer.kind === 'silent') return undefined;
+  const access = await Access.read(rows, member, groups);
+  if (access === 'silent') return undefined;
   const channels: string[] = [];
   for (const group of groups) {
-    if (!isClosed(group) && !['refuse', 'retired'].includes(authorizer.disposition(group).kind)) continue;
+    if (!isClosed(group) && !access.mustTakeBack(group)) continue;
     const purged = await parked.purge({ group, upTo: read.lastSeq });
     if (purged.kind !== 'removed') return undefined;
     channels.push(...Array<string>(purged.count).fill(group.channel));

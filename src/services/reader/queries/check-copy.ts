@@ -2,7 +2,7 @@
 import type { Member } from '../../../domain/names.ts';
 import type { ArgsOf, DataOf } from '../../../domain/wire/rail.ts';
 import type { HeldCopy, Rows } from '../../ports.ts';
-import { loadAuthorizer, postRefOf } from '../hand-off/authorize.ts';
+import { Access, postRefOf } from '../access/access.ts';
 import { type CopiesPorts, knownCopies } from './known-copies.ts';
 import { pageOf, readAt } from './read-at.ts';
 
@@ -40,12 +40,12 @@ export async function checkCopies(
   const held = known === 'unknown' && missing().length > 0 ? await ports.copies.held({ member }) : undefined;
   if (held?.kind === 'silent') return 'silent';
   const asked = copies.flatMap(({ copySeq }) => there.get(copySeq) ?? []);
-  const authorizer = await loadAuthorizer(ports.rows, member, asked.map(postRefOf));
-  if (authorizer.kind === 'silent') return 'silent';
+  const access = await Access.read(ports.rows, member, asked.map(postRefOf));
+  if (access === 'silent') return 'silent';
   const pending = copies.map(({ copySeq, seq }) => {
     const copy = there.get(copySeq);
     if (copy === undefined) return held?.damaged === true;
-    return copy.post === seq && !['refuse', 'retired'].includes(authorizer.disposition(postRefOf(copy)).kind);
+    return copy.post === seq && !access.mustTakeBack(postRefOf(copy));
   });
   return { pending };
 }

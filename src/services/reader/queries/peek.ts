@@ -4,15 +4,15 @@
  */
 import { type Member, memberKey } from '../../../domain/names.ts';
 import { planLane } from '../../../domain/reader/lane-plan.ts';
-import { messageSchema, readJson, shaped } from '../../../domain/wire/message.ts';
-import { type DataOf, REPLY_FRAME } from '../../../domain/wire/rail.ts';
+import { REPLY_FRAME } from '../../../domain/wire/rail.ts';
 import type { HeldEntry } from '../../ports.ts';
-import { loadAuthorizer } from '../hand-off/authorize.ts';
+import { Access } from '../access/access.ts';
+import { type Answer, toMessage } from '../access/released.ts';
 import { type BodyPorts, postBytes, withPosts } from '../hand-off/bodies.ts';
 import { heldCopies } from './known-copies.ts';
 import { collectedOf, type OwedPorts } from './owed-answers.ts';
 
-type Page = DataOf<'peekPending'>;
+type Page = Answer<'peekPending'>;
 
 /** Up to `limit` pending posts above the sequence `after`, as far as they fit into `maxPayload` bytes. */
 export async function peekPending(
@@ -39,16 +39,17 @@ export async function peekPending(
     fitting.map(({ body, ...held }) => (body && pending.has(held.seq) ? { ...held, body } : held)),
   );
   if (whole.kind === 'silent') return 'silent';
-  const authorizer = await loadAuthorizer(
+  const access = await Access.read(
     ports.rows,
     member,
     read.entries.flatMap(({ entry }) => entry ?? []),
   );
-  if (authorizer.kind === 'silent') return 'silent';
+  if (access === 'silent') return 'silent';
   let room = maxPayload - REPLY_FRAME;
-  for (const { seq, entry, post } of whole.entries.map(authorizer.withGeneration)) {
-    const isShown = entry !== undefined && pending.has(seq) && authorizer.disposition(entry).kind === 'release';
-    const msg = isShown ? shaped(messageSchema, readJson(post)) : undefined;
+  for (const held of whole.entries) {
+    const { seq, entry } = held;
+    const released = pending.has(seq) ? access.release(held) : undefined;
+    const msg = released && toMessage(released);
     if (entry !== undefined && msg !== undefined) {
       const item = { seq: entry.seq, msg, delivered: pending.get(seq) === true };
       const bytes = Buffer.byteLength(JSON.stringify(item)) + 1;

@@ -1,10 +1,8 @@
 /** What the stores hold for one member. Its lane recovers its state from this (`src/domain/reader/lane-plan.ts`). */
 
 import type { PlannedEntry } from '../../../domain/reader/lane-plan.ts';
-import { encodeCopy } from '../../../domain/wire/copy.ts';
-import type { Entry } from '../../../domain/wire/entry.ts';
 import type { LaneMark } from '../../../domain/wire/rows.ts';
-import type { Copies, CopyToStore, Entries, HeldCopy, HeldEntry, Journal, Rows } from '../../ports.ts';
+import type { Copies, Entries, HeldCopy, HeldEntry, Journal, Rows } from '../../ports.ts';
 import type { Tally } from '../../tally.ts';
 import type { MemberState } from '../members/member-state.ts';
 
@@ -91,21 +89,4 @@ export function countForeign({ tally, journal }: { tally: Tally; journal: Journa
   if (why === 'no-body') journal.tell('entry.bodiless', { seq: held.seq });
   else if (tally.get('entries.foreign', why) === 0) journal.tell('entry.foreign', { store: 'INBOX', why });
   tally.add('entries.foreign', why);
-}
-
-/** The writer gives all members of a post the same entry, so their copy is encoded once. */
-const encoded = new WeakMap<Entry, Uint8Array>();
-
-/** The copy to hand off for an entry; none if the message is foreign. */
-export function toCopy({ seq, entry, post }: HeldEntry): { copy: CopyToStore; held: HeldCopy }[] {
-  if (entry === undefined) return [];
-  const { channel, generation } = entry;
-  const data = encoded.get(entry) ?? encodeCopy(post, entry);
-  encoded.set(entry, data);
-  return [
-    {
-      copy: { entrySeq: seq, channel, data },
-      held: { seq: 0, channel, generation, post: entry.seq, entrySeq: seq, bytes: data.length },
-    },
-  ];
 }

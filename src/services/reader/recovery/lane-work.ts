@@ -4,7 +4,7 @@ import { planLane } from '../../../domain/reader/lane-plan.ts';
 import type { Clock, Copies, Entries, Journal, Parked, Rows } from '../../ports.ts';
 import type { Tally } from '../../tally.ts';
 import type { OwedCounts } from '../../writer/owed.ts';
-import { loadAuthorizer, postRefOf } from '../hand-off/authorize.ts';
+import { Access, postRefOf } from '../access/access.ts';
 import type { BodyPorts } from '../hand-off/bodies.ts';
 import type { MemberState } from '../members/member-state.ts';
 import type { Members } from '../members/members.ts';
@@ -64,9 +64,9 @@ export async function recover(ports: LanePorts, state: MemberState) {
   );
   const plan = planLane(entries, new Set(copies.map((copy) => copy.entrySeq)), { ...mark, storedAt: markedAt });
   if (plan.handedTo < mark.handedTo) journal.tell('lane.mark-ahead', { member: key, seq: plan.handedTo + 1 });
-  const authorizer = await loadAuthorizer(rows, member, all.map(postRefOf));
-  if (authorizer.kind === 'silent') return SILENT;
-  if (authorizer.acl.kind === 'retired') return { type: 'lifecycle.retired' } as const;
+  const access = await Access.read(rows, member, all.map(postRefOf));
+  if (access === 'silent') return SILENT;
+  if (access.isRetired) return { type: 'lifecycle.retired' } as const;
   const [firstWaiting = Number.POSITIVE_INFINITY] = plan.waiting;
   const hasMore = backlog.more || plan.waiting.length > 0;
   const position = new Position(
@@ -75,10 +75,10 @@ export async function recover(ports: LanePorts, state: MemberState) {
   );
   const isListProven = backlog.isListProven && plan.waiting.length === 0;
   state.recovered({ position, copies, settled: plan.settled, hasMore, isListProven });
-  const isRefused = all.some((copy) => authorizer.disposition(postRefOf(copy)).kind === 'refuse');
+  const isRefused = all.some((copy) => access.mustTakeBack(postRefOf(copy)));
   if (isRefused || all.length < backlog.copies.length) state.reviewAsked();
   const { isReviewDue } = state;
-  if (authorizer.acl.kind === 'grant' || !hasMore) return { type: 'state.recovered', isReviewDue } as const;
+  if (access.hasGrant || !hasMore) return { type: 'state.recovered', isReviewDue } as const;
   state.abandon();
   return { type: 'row.missing', isReviewDue, isGivenUp: mark.givenUp !== undefined } as const;
 }

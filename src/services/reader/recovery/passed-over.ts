@@ -6,13 +6,13 @@
  * The entry is still pending, so it is handed off again before the old copy is removed. A crash in between leaves
  * two copies of one post, which the receiver treats as one.
  */
-import type { Member } from '../../../domain/names.ts';
-import type { Entries, HeldCopy, Journal, MemberConsumerInfo, StoreOutcome } from '../../ports.ts';
+import { type Member, memberOf } from '../../../domain/names.ts';
+import type { Entries, HeldCopy, HeldEntry, Journal, MemberConsumerInfo, Rows, StoreOutcome } from '../../ports.ts';
 import type { Tally } from '../../tally.ts';
-import { memberOf } from '../hand-off/authorize.ts';
+import { Access } from '../access/access.ts';
+import { toCopy } from '../access/released.ts';
 import { type BodyPorts, withPosts } from '../hand-off/bodies.ts';
 import type { MemberState } from '../members/member-state.ts';
-import { toCopy } from './backlog.ts';
 import { hasPostdated, isUnclaimed, type PostdatedPorts } from './postdated-copies.ts';
 
 /** Consumers that one survey checks. The next surveys check the others. */
@@ -75,9 +75,12 @@ export class PassedOverDetector {
   }
 }
 
-/** Replaces the copies that were passed over, up to a sequence. Returns false if it has to be tried again. */
+/**
+ * Replaces the copies that were passed over, up to a sequence. One whose post is not released stays for a later review.
+ * Returns false if it has to be tried again.
+ */
 export async function handOffAgain(
-  ports: BodyPorts & PostdatedPorts & { entries: Entries; journal: Journal; tally: Tally },
+  ports: BodyPorts & PostdatedPorts & { entries: Entries; rows: Rows; journal: Journal; tally: Tally },
   state: MemberState,
   upTo: number,
 ): Promise<boolean> {
@@ -94,7 +97,7 @@ export async function handOffAgain(
   const wanted = new Set(passed.map(({ entrySeq }) => entrySeq));
   for (const copy of held.copies) if (!old.has(copy.seq)) wanted.delete(copy.entrySeq);
   const pages = await Promise.all([...wanted].map((seq) => entries.page({ member, after: seq - 1, limit: 1 })));
-  const loaded = [];
+  const loaded: HeldEntry[] = [];
   for (const page of pages) {
     if (page.kind === 'silent') return false;
     const whole = await withPosts(
@@ -102,22 +105,28 @@ export async function handOffAgain(
       page.entries.filter(({ seq }) => wanted.has(seq)),
     );
     if (whole.kind === 'silent') return false;
-    loaded.push(...whole.entries.flatMap(toCopy));
+    loaded.push(...whole.entries);
   }
+  const posts = loaded.flatMap(({ entry }) => entry ?? []);
+  const access = await Access.read(ports.rows, member, posts);
+  if (access === 'silent') return false;
   // Confirmations arrive during the reads too.
   const settled = new Set(state.settled.seqs);
-  const again = loaded.filter((each) => !settled.has(each.held.entrySeq));
+  const pending = loaded.filter(({ seq, entry }) => entry !== undefined && !settled.has(seq));
+  const again = pending.flatMap((each) => access.release(each) ?? []).map(toCopy);
+  const waiting = new Set(pending.filter((each) => !access.release(each)).map(({ seq }) => seq));
+  const replaced = passed.filter(({ entrySeq }) => !waiting.has(entrySeq));
   const stored: StoreOutcome =
     again.length === 0
       ? { kind: 'stored', lastSeq: 0 }
       : await copies.storeAll({ member, copies: again.map(({ copy }) => copy) });
   if (stored.kind !== 'stored') return false;
   const first = stored.lastSeq - again.length + 1;
-  state.copiesWithdrawn(passed);
+  state.copiesWithdrawn(replaced);
   state.copiesStored(again.map((each, i) => ({ ...each.held, seq: first + i })));
   if (again.length > 0) {
     tally.add('copies.passed-over', '', again.length);
     journal.tell('copies.passed-over', { member: key, count: passed.length, again: again.length });
   }
-  return (await copies.remove({ seqs: [...old] })).kind === 'removed';
+  return (await copies.remove({ seqs: replaced.map(({ seq }) => seq) })).kind === 'removed';
 }

@@ -9,8 +9,8 @@
  * wait for a scan: if something happens to one of them earlier, its lane reads for itself.
  */
 import { setImmediate } from 'node:timers';
+import { memberOf } from '../../../domain/names.ts';
 import type { Copies, Entries, HeldCopy, HeldEntry, PageOfAll, Rows, Silent } from '../../ports.ts';
-import { memberOf } from '../hand-off/authorize.ts';
 import type { HowSettled } from '../members/copy-window.ts';
 import { ScanSlice, type SliceResult } from './scan-slice.ts';
 

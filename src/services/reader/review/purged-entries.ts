@@ -1,9 +1,10 @@
 /** The part of a review that removes what the operator has purged. */
+
+import { memberOf } from '../../../domain/names.ts';
 import type { ArgsOf } from '../../../domain/wire/rail.ts';
 import type { Copies, Entries, HeldCopy } from '../../ports.ts';
 import type { Tally } from '../../tally.ts';
 import type { OwedCounts } from '../../writer/owed.ts';
-import { memberOf } from '../hand-off/authorize.ts';
 
 export class PurgedEntries {
   readonly #asked: ArgsOf<'dropEntries'>;

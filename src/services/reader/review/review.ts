@@ -1,7 +1,7 @@
 /** A lane's review: takes back the copies and entries that are no longer covered after a leave, a changed grant or a purge, and settles those that a request names. */
 import type { Member } from '../../../domain/names.ts';
 import type { HeldCopy } from '../../ports.ts';
-import { loadAuthorizer, postRefOf } from '../hand-off/authorize.ts';
+import { Access, postRefOf } from '../access/access.ts';
 import type { MemberState } from '../members/member-state.ts';
 import { withdrawParked } from '../parking/withdraw-parked.ts';
 import { heldCopies } from '../queries/known-copies.ts';
@@ -28,16 +28,16 @@ export async function review(ports: LanePorts, state: MemberState) {
   const there = new Set(held.copies.map((copy) => copy.seq));
   const missed = held.damaged ? [] : state.copies.seqs.filter((seq) => !there.has(seq));
   for (const seq of missed) state.copySettled(seq, 'confirmed');
-  const authorizer = await loadAuthorizer(rows, member, held.copies.map(postRefOf));
-  if (authorizer.kind === 'silent') return SILENT;
-  if (authorizer.acl.kind === 'retired') return { type: 'lifecycle.retired' } as const;
+  const access = await Access.read(rows, member, held.copies.map(postRefOf));
+  if (access === 'silent') return SILENT;
+  if (access.isRetired) return { type: 'lifecycle.retired' } as const;
   const settles = new Map(requests.flatMap((request) => [...(request.settles ?? [])]));
   const isSettled = (copy: HeldCopy): boolean => settles.get(copy.entrySeq) === copy.post;
   const refused = held.copies.filter(
     (copy) =>
       copy.entrySeq === 0 ||
       isSettled(copy) ||
-      authorizer.disposition(postRefOf(copy)).kind === 'refuse' ||
+      access.mustTakeBack(postRefOf(copy)) ||
       requests.some((request) => request.closes(copy) || request.purged?.hasCopy(copy)),
   );
   // Before the copies are removed: the broker reports purged copies as terminated, which must not settle anything.
@@ -73,7 +73,7 @@ export async function review(ports: LanePorts, state: MemberState) {
   for (const request of requests) {
     // Without an ACL row nobody can say what a changed grant still covers. The answer waits until there is one.
     const isOfGrant = request.channel === undefined && !request.again && !request.purged && !request.settles;
-    if (isOfGrant && authorizer.acl.kind === 'unknown') continue;
+    if (isOfGrant && !access.hasGrant) continue;
     const ofChannel = [...taken.values()].filter((channel) => channel === request.channel).length;
     const counted = request.channel === undefined ? taken.size : Math.max(ofChannel, request.removed);
     const ofParked = parked.filter((channel) => channel === (request.channel ?? channel)).length;
