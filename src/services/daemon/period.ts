@@ -24,7 +24,7 @@ import { Scan } from '../reader/recovery/scan.ts';
 import { Survey } from '../reader/recovery/survey.ts';
 import { BodyCollector } from '../reader/removal/body-collector.ts';
 import { PurgedEntries } from '../reader/review/purged-entries.ts';
-import { ReviewRequests, type ReviewScope } from '../reader/review/review-requests.ts';
+import { type ReviewRequest, ReviewRequests } from '../reader/review/review-requests.ts';
 import { MembershipWork } from '../registry/membership-work.ts';
 import { ParkingRoom } from '../storage/parking-room.ts';
 import type { StoreSize } from '../storage/store-size.ts';
@@ -152,14 +152,14 @@ export class ServingPeriod {
       },
       of.unsettled,
     );
-    const passedOver = (member: string, upTo: number) => void this.#review(member, { again: { upTo } });
-    const review = (member: string) => void this.#review(member, {}).catch(() => {});
+    const passedOver = (member: string, upTo: number) => void this.#review(member, { kind: 'repair', upTo });
+    const review = (member: string) => void this.#review(member, { kind: 'grant' }).catch(() => {});
     this.survey = new Survey({ ...shared, passedOver, review, bodies });
     this.memberships = new MembershipWork({
       ...shared,
       entryWriter: this.entryWriter,
       fanout: this.fanout,
-      review: ({ member, ...of }) => this.#review(member, of),
+      review: ({ member, ...of }) => this.#review(member, { kind: 'leave', ...of }),
     });
   }
 
@@ -221,14 +221,14 @@ export class ServingPeriod {
         cancelled: this.#cancelled,
         cancelUnrouted: (posts) => this.fanout.cancel(posts),
         shortfalls: this.#shortfalls,
-        settle: (member, settles) => this.#review(memberKey(member), { settles }),
+        settle: (member, entries) => this.#review(memberKey(member), { kind: 'settle', entries }),
         isDelivering: (member) => this.members.isDelivering(member),
         invalid: () => this.#invalid.records,
         grantsIndexed: async () => (await this.#watch?.caughtUp()) ?? NOT_FOLLOWED,
         ask: (key, ask) => this.#ask(key, ask),
         channelSeen: (channel, revision) => this.#revisions.wait(channel, revision),
         handOff: (member) => this.members.stored({ unlisted: [member] }),
-        review: (member) => this.#review(member, {}),
+        review: (member) => this.#review(member, { kind: 'grant' }),
         format: this.#setting.format,
         parkedCopies: this.#parkedCopies,
         parkingRoom: new ParkingRoom(this.#setting.storeSize),
@@ -236,7 +236,7 @@ export class ServingPeriod {
       }),
       dropEntries: async ({ args }) => {
         const isAny = args.upTo + args.entries.length + args.copies.length > 0;
-        if (isAny) await this.#review(args.member, { purged: new PurgedEntries(args) });
+        if (isAny) await this.#review(args.member, { kind: 'purge', purged: new PurgedEntries(args) });
         return { dropped: true };
       },
       writerFloor: async () => ({ floor: this.fanout.floor }),
@@ -285,10 +285,11 @@ export class ServingPeriod {
     return answer;
   }
 
-  #review(member: string, of: ReviewScope) {
-    const answer = this.reader.reviews.ask(member, of);
+  #review(member: string, request: ReviewRequest) {
+    const answer = this.reader.reviews.ask(member, request);
     this.members.of(member).reviewAsked();
-    return answer.finally(() => this.#record.reviewed(member, of.settles?.keys()));
+    const settled = request.kind === 'settle' ? request.entries.keys() : undefined;
+    return answer.finally(() => this.#record.reviewed(member, settled));
   }
 
   readonly requestHandOff = (key: string): boolean =>

@@ -112,7 +112,7 @@ it('nothing is repaired if the member has no consumer or the broker does not ans
   expect(await surveys()).toEqual([false, false]);
   broker.deliveries.remove(ann);
   expect(await surveys()).toEqual([false, false]);
-  const reviewed = serving.reader.reviews.ask(key, { again: { upTo: 2 } });
+  const reviewed = serving.reader.reviews.ask(key, { kind: 'repair', upTo: 2 });
   state().reviewAsked();
   await run();
   expect([await reviewed, seqs()]).toEqual([{ withdrawn: 0, removed: 0 }, [1, 2]]);

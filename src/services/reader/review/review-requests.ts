@@ -1,6 +1,5 @@
 /** Requests to review a member's copies, and who waits for the result. The member's lane makes the reviews. */
 
-import type { HeldCopy } from '../../ports.ts';
 import type { PurgedEntries } from './purged-entries.ts';
 
 export interface ReviewAnswer {
@@ -10,77 +9,59 @@ export interface ReviewAnswer {
   readonly removed: number;
 }
 
-export interface ReviewScope {
-  readonly channel?: string;
-  readonly generation?: number;
-  /** Hands off again the copies up to this sequence that the member's consumer has passed over. */
-  readonly again?: { readonly upTo: number };
-  readonly purged?: PurgedEntries;
-  /** Entries to settle, with or without a copy: INBOX sequence → sequence of the post. */
-  readonly settles?: ReadonlyMap<number, number>;
-}
+export type ReviewRequest =
+  /** The member's grant may have changed. */
+  | { readonly kind: 'grant' }
+  /** A leave has closed the channel, up to this generation of the membership. */
+  | { readonly kind: 'leave'; readonly channel: string; readonly generation: number }
+  /** The operator has purged entries. */
+  | { readonly kind: 'purge'; readonly purged: PurgedEntries }
+  /** Entries are to be settled, with or without a copy: INBOX sequence → sequence of the post. */
+  | { readonly kind: 'settle'; readonly entries: ReadonlyMap<number, number> }
+  /** The member's consumer has passed over copies up to this sequence, which are to be handed off again. */
+  | { readonly kind: 'repair'; readonly upTo: number };
 
-export class ReviewRequest {
-  /** The channel that a leave closes; undefined for other reviews. */
-  readonly channel: string | undefined;
-  readonly again: ReviewScope['again'];
-  readonly purged: PurgedEntries | undefined;
-  readonly settles: ReviewScope['settles'];
-  /** Entries of the channel that were removed for this request so far. */
-  removed = 0;
-  /** Entries whose copies were withdrawn for this request so far: INBOX sequence → channel. */
-  readonly taken = new Map<number, string>();
-  readonly #generation: number;
-  readonly settle: (answer: ReviewAnswer) => void;
-  readonly refuse: (error: Error) => void;
-
-  constructor(of: ReviewScope & { settle: (answer: ReviewAnswer) => void; refuse: (error: Error) => void }) {
-    this.channel = of.channel;
-    this.again = of.again;
-    this.purged = of.purged;
-    this.settles = of.settles;
-    this.#generation = of.generation ?? 0;
-    this.settle = of.settle;
-    this.refuse = of.refuse;
-  }
-
-  /** True for copies of the channel, up to the generation that the leave closed. This includes mentions. */
-  closes(copy: Pick<HeldCopy, 'channel' | 'generation'>): boolean {
-    return copy.channel === this.channel && copy.generation <= this.#generation;
-  }
-}
+/** A request that has no answer yet. It may take several attempts, so it keeps what they have done. */
+export type OpenRequest = ReviewRequest & {
+  /** Entries whose copies were withdrawn so far: INBOX sequence → channel. */
+  readonly taken: Map<number, string>;
+  /** Entries that were purged so far from the channel of a leave. */
+  removed: number;
+  resolve(answer: ReviewAnswer): void;
+  reject(error: Error): void;
+};
 
 export class ReviewRequests {
-  readonly #requests = new Map<string, ReviewRequest[]>();
+  readonly #requests = new Map<string, OpenRequest[]>();
 
   /** Resolves when the member's lane has made the review; rejects if the review is refused. */
-  ask(key: string, of: ReviewScope): Promise<ReviewAnswer> {
-    return new Promise((settle, refuse) => {
-      const request = new ReviewRequest({ ...of, settle, refuse });
-      this.#requests.set(key, [...this.of(key), request]);
+  ask(key: string, request: ReviewRequest): Promise<ReviewAnswer> {
+    return new Promise((resolve, reject) => {
+      const open: OpenRequest = { ...request, taken: new Map(), removed: 0, resolve, reject };
+      this.#requests.set(key, [...this.of(key), open]);
     });
   }
 
-  of(key: string): readonly ReviewRequest[] {
+  of(key: string): readonly OpenRequest[] {
     return this.#requests.get(key) ?? [];
   }
 
-  answer(key: string, request: ReviewRequest, answer: ReviewAnswer): void {
+  answer(key: string, request: OpenRequest, answer: ReviewAnswer): void {
     this.#drop(key, request);
-    request.settle(answer);
+    request.resolve(answer);
   }
 
-  #drop(key: string, request: ReviewRequest): void {
+  #drop(key: string, request: OpenRequest): void {
     const left = this.of(key).filter((each) => each !== request);
     if (left.length === 0) this.#requests.delete(key);
     else this.#requests.set(key, left);
   }
 
-  /** Refuses the requests that follow a changed grant. A leave has to be completed, so it stays for the next review. */
+  /** Refuses the member's requests. A leave or a repair has to be completed, so it stays for the next review. */
   refuse(key: string, error: Error): void {
-    for (const request of this.of(key).filter(({ channel, again }) => channel === undefined && !again)) {
+    for (const request of this.of(key).filter(({ kind }) => kind !== 'leave' && kind !== 'repair')) {
       this.#drop(key, request);
-      request.refuse(error);
+      request.reject(error);
     }
   }
 

@@ -8,91 +8,148 @@ import { heldCopies } from '../queries/known-copies.ts';
 import type { LanePorts } from '../recovery/lane-work.ts';
 import { handOffAgain } from '../recovery/passed-over.ts';
 import { removeSettled } from '../removal/removal.ts';
-import type { ReviewRequest } from './review-requests.ts';
+import type { OpenRequest, ReviewAnswer } from './review-requests.ts';
 
 const SILENT = { type: 'broker.silent' } as const;
 
+type Requests = readonly OpenRequest[];
+type RequestOf<Kind> = Extract<OpenRequest, { kind: Kind }>;
+
+interface Withdrawal {
+  /** Copies that this attempt has withdrawn, without those that it was asked to settle. */
+  readonly withdrawn: number;
+  /** The entries of the copies that it or an earlier attempt has removed: INBOX sequence → channel. */
+  readonly taken: ReadonlyMap<number, string>;
+}
+
 /**
- * Checks all copies of the member against the current rows, and against the generations that a leave has closed. Copies
- * that are no longer allowed are withdrawn before their entries are removed. A withdrawal must never look like a
- * confirmation.
+ * Serves all open requests of the member at once. Copies are withdrawn before their entries are removed, and a withdrawal
+ * must never look like a confirmation. A step that returns false or undefined has failed, and the lane tries again.
  */
 export async function review(ports: LanePorts, state: MemberState) {
-  const { copies, rows, reviews, tally } = ports;
   const { key, member } = state;
   state.beginReview();
-  const requests = reviews.of(key);
-  const onlySettles = requests.length > 0 && requests.every((request) => request.settles !== undefined);
-  const held = await (onlySettles ? heldCopies(ports, member) : copies.held({ member }));
-  if (held.kind === 'silent') return SILENT;
-  const there = new Set(held.copies.map((copy) => copy.seq));
-  const missed = held.damaged ? [] : state.copies.seqs.filter((seq) => !there.has(seq));
-  for (const seq of missed) state.copySettled(seq, 'confirmed');
-  const access = await Access.read(rows, member, held.copies.map(postRefOf));
+  const requests = ports.reviews.of(key);
+  const held = await readCopies(ports, state, requests);
+  if (held === undefined) return SILENT;
+  const access = await Access.read(ports.rows, member, held.map(postRefOf));
   if (access === 'silent') return SILENT;
   if (access.isRetired) return { type: 'lifecycle.retired' } as const;
-  const settles = new Map(requests.flatMap((request) => [...(request.settles ?? [])]));
-  const isSettled = (copy: HeldCopy): boolean => settles.get(copy.entrySeq) === copy.post;
-  const refused = held.copies.filter(
-    (copy) =>
-      copy.entrySeq === 0 ||
-      isSettled(copy) ||
-      access.mustTakeBack(postRefOf(copy)) ||
-      requests.some((request) => request.closes(copy) || request.purged?.hasCopy(copy)),
-  );
-  // Before the copies are removed: the broker reports purged copies as terminated, which must not settle anything.
-  const mine = state.copiesWithdrawn(refused).map(({ entrySeq, channel }) => [entrySeq, channel] as const);
-  for (const { taken } of requests) for (const [seq, channel] of mine) taken.set(seq, channel);
-  const purges = requests.flatMap((request) => request.purged ?? []);
-  for (const each of purges) if (!(await each.eraseCopies(copies, refused))) return SILENT;
-  if (!(await takeBack(ports, member, held.copies, refused))) return SILENT;
-  const withdrawn = refused.filter((copy) => !isSettled(copy)).length;
-  tally.add('copies.withdrawn', '', withdrawn);
-  if (settles.size > 0) tally.add('copies.settled', 'confirmed', refused.length - withdrawn);
-  // Includes what an earlier attempt has withdrawn.
-  const taken = new Map([...requests.flatMap((request) => [...request.taken]), ...mine]);
-  // Confirmed entries are removed first, so that a leave counts only what was still pending.
-  state.entriesSettled(state.settled.seqs.filter((seq) => !taken.has(seq)));
-  if (!(await removeSettled(ports, state, taken.keys()))) return SILENT;
-  for (const request of requests) if (!(await purgeChannel(ports, state, request))) return SILENT;
-  for (const each of purges) if (!(await each.removeEntries(ports))) return SILENT;
-  const parked = await withdrawParked(ports, member, (of) => requests.some((request) => request.closes(of)));
+
+  const withdrawal = await withdrawCopies(ports, state, requests, held, access);
+  if (withdrawal === undefined) return SILENT;
+  if (!(await removeConfirmed(ports, state, withdrawal))) return SILENT;
+  for (const leave of only('leave', requests)) if (!(await purgeChannel(ports, state, leave))) return SILENT;
+  for (const { purged } of only('purge', requests)) if (!(await purged.removeEntries(ports))) return SILENT;
+  const parked = await withdrawParked(ports, member, (group) => isLeft(requests, group));
   if (parked === undefined) return SILENT;
-  const purged = new Set(requests.map(({ channel }) => channel));
-  const left = [...taken]
-    .filter(([seq, channel]) => !purged.has(channel) && !purges.some((each) => each.hasEntry(seq, channel)))
-    .map(([seq]) => seq);
-  // Only its removal records that an entry which was never handed off is settled.
-  const uncopied = [...settles.keys()].filter((seq) => seq > state.position.handledTo);
-  state.entriesSettled([...new Set([...state.settled.seqs, ...left, ...uncopied])]);
-  // The same holds for an entry whose hand-off was never marked.
-  const isUnmarked = [...settles.keys()].some((seq) => seq > state.position.mark.handedTo);
-  if (!(await removeSettled(ports, state)) && (uncopied.length > 0 || isUnmarked)) return SILENT;
-  const again = requests.findLast((request) => request.again)?.again;
-  if (again !== undefined && !(await handOffAgain(ports, state, again.upTo))) return SILENT;
-  for (const request of requests) {
-    // Without an ACL row nobody can say what a changed grant still covers. The answer waits until there is one.
-    const isOfGrant = request.channel === undefined && !request.again && !request.purged && !request.settles;
-    if (isOfGrant && !access.hasGrant) continue;
-    const ofChannel = [...taken.values()].filter((channel) => channel === request.channel).length;
-    const counted = request.channel === undefined ? taken.size : Math.max(ofChannel, request.removed);
-    const ofParked = parked.filter((channel) => channel === (request.channel ?? channel)).length;
-    reviews.answer(key, request, { withdrawn, removed: counted + ofParked });
-  }
+  if (!(await removeRemaining(ports, state, requests, withdrawal))) return SILENT;
+  const repair = only('repair', requests).at(-1);
+  if (repair !== undefined && !(await handOffAgain(ports, state, repair.upTo))) return SILENT;
+
+  // Without an ACL row nobody can say what a changed grant still covers. That answer waits until there is one.
+  const served = requests.filter(({ kind }) => kind !== 'grant' || access.hasGrant);
+  for (const request of served) ports.reviews.answer(key, request, answerTo(request, withdrawal, parked));
   state.endReview();
   return { type: 'copies.reviewed' } as const;
 }
 
+const only = <Kind extends OpenRequest['kind']>(kind: Kind, requests: Requests): RequestOf<Kind>[] =>
+  requests.filter((request): request is RequestOf<Kind> => request.kind === kind);
+
+/** True for posts up to the generation that a leave has closed. This includes the channel's mentions. */
+const isLeft = (requests: Requests, post: Pick<HeldCopy, 'channel' | 'generation'>): boolean =>
+  only('leave', requests).some(({ channel, generation }) => post.channel === channel && post.generation <= generation);
+
+const toSettle = (requests: Requests): Map<number, number> =>
+  new Map(only('settle', requests).flatMap(({ entries }) => [...entries]));
+
+/** The member's copies. One that only its state has was confirmed, although the reader has not heard of that. */
+async function readCopies(
+  ports: LanePorts,
+  state: MemberState,
+  requests: Requests,
+): Promise<readonly HeldCopy[] | undefined> {
+  const { member } = state;
+  const onlySettles = requests.length > 0 && requests.every(({ kind }) => kind === 'settle');
+  const held = await (onlySettles ? heldCopies(ports, member) : ports.copies.held({ member }));
+  if (held.kind === 'silent') return undefined;
+  const there = new Set(held.copies.map((copy) => copy.seq));
+  const missed = held.damaged ? [] : state.copies.seqs.filter((seq) => !there.has(seq));
+  for (const seq of missed) state.copySettled(seq, 'confirmed');
+  return held.copies;
+}
+
+/** Removes the copies that are foreign, that must be taken back, or that a request names. */
+async function withdrawCopies(
+  ports: LanePorts,
+  state: MemberState,
+  requests: Requests,
+  held: readonly HeldCopy[],
+  access: Access,
+): Promise<Withdrawal | undefined> {
+  const [settles, purges] = [toSettle(requests), only('purge', requests)];
+  const isSettled = (copy: HeldCopy): boolean => settles.get(copy.entrySeq) === copy.post;
+  const refused = held.filter(
+    (copy) =>
+      copy.entrySeq === 0 ||
+      isSettled(copy) ||
+      access.mustTakeBack(postRefOf(copy)) ||
+      isLeft(requests, copy) ||
+      purges.some(({ purged }) => purged.hasCopy(copy)),
+  );
+  // Before the copies are removed: the broker reports purged copies as terminated, which must not settle anything.
+  const mine = state.copiesWithdrawn(refused).map(({ entrySeq, channel }) => [entrySeq, channel] as const);
+  for (const { taken } of requests) for (const [seq, channel] of mine) taken.set(seq, channel);
+  for (const { purged } of purges) if (!(await purged.eraseCopies(ports.copies, refused))) return undefined;
+  if (!(await takeBack(ports, state.member, held, refused))) return undefined;
+  const withdrawn = refused.filter((copy) => !isSettled(copy)).length;
+  ports.tally.add('copies.withdrawn', '', withdrawn);
+  if (settles.size > 0) ports.tally.add('copies.settled', 'confirmed', refused.length - withdrawn);
+  return { withdrawn, taken: new Map([...requests.flatMap(({ taken }) => [...taken]), ...mine]) };
+}
+
+/** Confirmed entries are removed first, so that a leave counts only what was still pending. */
+function removeConfirmed(ports: LanePorts, state: MemberState, { taken }: Withdrawal): Promise<boolean> {
+  state.entriesSettled(state.settled.seqs.filter((seq) => !taken.has(seq)));
+  return removeSettled(ports, state, taken.keys());
+}
+
 /** Removes all entries that the member still has on the channel that it left. */
-async function purgeChannel({ entries, owed }: LanePorts, { key, member }: MemberState, request: ReviewRequest) {
-  if (request.channel === undefined) return true;
+async function purgeChannel({ entries, owed }: LanePorts, { key, member }: MemberState, leave: RequestOf<'leave'>) {
   const counts = await entries.counts({ member });
   if (counts.kind === 'silent') return false;
-  const purged = await entries.purge({ member, channel: request.channel, upTo: counts.lastSeq });
+  const purged = await entries.purge({ member, channel: leave.channel, upTo: counts.lastSeq });
   if (purged.kind !== 'removed') return false;
-  request.removed += purged.count;
+  leave.removed += purged.count;
   owed.add(key, -purged.count);
   return true;
+}
+
+/** Removes the entries of withdrawn copies that no leave or purge has removed, and the entries to settle. */
+async function removeRemaining(
+  ports: LanePorts,
+  state: MemberState,
+  requests: Requests,
+  { taken }: Withdrawal,
+): Promise<boolean> {
+  const [leaves, purges] = [only('leave', requests), only('purge', requests)];
+  const isGone = (seq: number, channel: string): boolean =>
+    leaves.some((leave) => leave.channel === channel) || purges.some(({ purged }) => purged.hasEntry(seq, channel));
+  const remaining = [...taken].filter(([seq, channel]) => !isGone(seq, channel)).map(([seq]) => seq);
+  const settles = [...toSettle(requests).keys()];
+  const uncopied = settles.filter((seq) => seq > state.position.handledTo);
+  state.entriesSettled([...new Set([...state.settled.seqs, ...remaining, ...uncopied])]);
+  // Only its removal records that an entry is settled, if it was never handed off or its hand-off was never marked.
+  const mayWait = uncopied.length === 0 && settles.every((seq) => seq <= state.position.mark.handedTo);
+  return (await removeSettled(ports, state)) || mayWait;
+}
+
+/** @param parked The channel of each parked post that was removed. */
+function answerTo(request: OpenRequest, { withdrawn, taken }: Withdrawal, parked: readonly string[]): ReviewAnswer {
+  if (request.kind !== 'leave') return { withdrawn, removed: taken.size + parked.length };
+  const count = (channels: Iterable<string>): number => [...channels].filter((each) => each === request.channel).length;
+  return { withdrawn, removed: Math.max(count(taken.values()), request.removed) + count(parked) };
 }
 
 /**
