@@ -97,6 +97,7 @@ export const groups: readonly Group[] = [
     files: [
       // The specification: "The three pieces, and why a trusted reader".
       'integration/{daemon/story,reader/authorization,registry/interval,writer/mentions,auth/permissions}',
+      'integration/reader/access',
       // "Where it runs".
       'integration/{daemon/daemon,daemon/expired-lease,manager/rail-wait,manager/both-accounts}',
       // The RFC: its acceptance list on workerd, the link, and the repair.
