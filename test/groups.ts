@@ -109,7 +109,7 @@ export const groups: readonly Group[] = [
       // The README's examples.
       'cli/readme',
       // What the last release stored.
-      'released/{link,recordings}',
+      'released/{trees,recordings}',
     ],
   },
 

@@ -1,7 +1,16 @@
 import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
 
-export const RELEASES = ['2cb570c', '07c95f0', '7a1dfcc', '8ba61e5', 'fe5b94b', 'b9fb544', '6dd6145'] as const;
+export const RELEASES = [
+  '2cb570c',
+  '07c95f0',
+  '7a1dfcc',
+  '8ba61e5',
+  'fe5b94b',
+  'b9fb544',
+  '6dd6145',
+  '6f1a35e',
+] as const;
 
 export const samplePath = (name: string): string => join(import.meta.dirname, name);
 
