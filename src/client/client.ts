@@ -46,7 +46,7 @@ import type {
   Recipients,
   ThreadPage,
 } from './results.ts';
-import { warnOfAsk, warnOfConnect, warnOfJob, warnOfPost, warnOfReply } from './unused.ts';
+import { AGENT_OPTIONS, warnOfAsk, warnOfConnect, warnOfJob, warnOfPost, warnOfReply } from './unused.ts';
 import { Children } from './working/children.ts';
 import type { JobHandler } from './working/handler.ts';
 import type { Parent } from './working/parent.ts';
@@ -123,7 +123,7 @@ export interface PageOptions extends Abortable {
 export async function connectAgent(options: AgentOptions): Promise<Agent> {
   // An ignored option may be the reason why the connection fails, so the warning comes first.
   if (options) warnOfConnect(ignoredOf(options), options);
-  const agent = new Agent(await connect(plainCopy(options)));
+  const agent = new Agent(await connect(plainCopy(options, AGENT_OPTIONS)));
   try {
     await orAborted(agent.bind(), options.signal);
   } catch (error) {

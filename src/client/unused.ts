@@ -5,6 +5,7 @@ import type { Message } from '../domain/wire/message.ts';
 import type { AskOptions } from './asking/call.ts';
 import type { Ignored } from './ignored.ts';
 import type { AgentOptions } from './options.ts';
+import { POST_FIELDS } from './posting/compose.ts';
 import type { DirectRequest, ReplyRequest } from './posting/direct.ts';
 import type { PostRequest } from './posting/posting.ts';
 import { PassingOn } from './tracing/tracing.ts';
@@ -12,17 +13,9 @@ import { PassingOn } from './tracing/tracing.ts';
 /** The compiler demands every name of the type, so that no new option is warned of. */
 const namesOf = <T>(names: Record<keyof T, true>): string[] => Object.keys(names);
 
-const REPLY_FIELDS = namesOf<ReplyRequest>({
-  text: true,
-  parts: true,
-  mentions: true,
-  id: true,
-  contextId: true,
-  hops: true,
-});
-const POST_FIELDS = [...REPLY_FIELDS, 'channel', 'to', 'replyTo'];
+const REPLY_FIELDS = POST_FIELDS.filter((name) => !['channel', 'to', 'replyTo'].includes(name));
 
-const ASK_OPTIONS = namesOf<AskOptions>({
+export const ASK_OPTIONS = namesOf<AskOptions>({
   waitMs: true,
   signal: true,
   onAsked: true,
@@ -35,7 +28,7 @@ const ASK_OPTIONS = namesOf<AskOptions>({
   keepPending: true,
 });
 
-const AGENT_OPTIONS = namesOf<Omit<AgentOptions, 'tracing'>>({
+export const AGENT_OPTIONS = namesOf<Omit<AgentOptions, 'tracing'>>({
   url: true,
   creds: true,
   open: true,

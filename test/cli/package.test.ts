@@ -303,6 +303,26 @@ it('a test that calls its handler with an item of 0.7.0 compiles, and so does a 
   expect([tsc.status, tsc.stdout]).toEqual([0, '']);
 });
 
+it('a double of work() as the upgrade steps advise compiles, and so do both names of a guard and an action', () => {
+  const [job] = /\{ \.\.\.item, [^`]*/.exec(readFileSync(join(installed, 'docs/reference/upgrades.md'), 'utf8'));
+  const program = `
+    import type { Agent, Message, WorkItem } from 'plane3/client';
+    import { evictionMachine, railWaitMachine } from 'plane3/manager';
+    import { assign, createActor } from 'xstate';
+    declare const item: WorkItem, reply: Message, input: never;
+    export const work: Agent['work'] = async (handler) => void (await handler(${job}));
+    const machine = railWaitMachine
+      .provide({ guards: { hasTimeForRetry: ({ context }, { leftMs }) => leftMs > context.attempts } })
+      .provide({ guards: { hasRoom: ({ context }, { leftMs }) => leftMs > context.attempts } })
+      .provide({ actions: { keepSilence: assign((_, { why }) => ({ why })) } })
+      .provide({ actions: { countUnanswered: assign((_, { why }) => ({ why })) } });
+    createActor(machine, { input }).getSnapshot().context.attempts.toFixed();
+    evictionMachine.provide({ guards: { isNobodyProved: () => true, isAnybodyLeft: () => true } });`;
+  writeFileSync(join(folder, 'upgraded.mts'), program);
+  const tsc = typeCheck('upgraded.mts');
+  expect([tsc.status, tsc.stdout]).toEqual([0, '']);
+});
+
 it('the installed package loads every command on Node.js 20, and hosted serve says which version it needs', async () => {
   expect(await ws.run(['completion', 'bash'])).toMatchObject({ code: 0, stderr: '' });
   const db = join(folder, 'hosted.db');

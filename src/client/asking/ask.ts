@@ -11,8 +11,10 @@ import type { Message } from '../../domain/wire/message.ts';
 import { chatOfChannel } from '../../domain/wire/subjects.ts';
 import { mustNotBeAborted, orAborted } from '../abort.ts';
 import { LONGEST_TIMER_MS } from '../options.ts';
+import { POST_FIELDS } from '../posting/compose.ts';
 import { type DirectRequest, isDirectRequest } from '../posting/direct.ts';
 import type { PostRequest } from '../posting/posting.ts';
+import { ASK_OPTIONS } from '../unused.ts';
 import type { Asker, AskOptions, Call } from './call.ts';
 import { Question } from './question.ts';
 
@@ -116,8 +118,8 @@ function check(asker: Asker, request: PostRequest | DirectRequest, options: AskO
   const hasRandomId = request.id === undefined;
   const named = !hasRandomId && !options.isNewId;
   const onlyWaits = named && !request.text && !request.parts?.length;
-  const message = onlyWaits ? undefined : direct.compose({ ...plainCopy(request), id });
-  return { message, options: plainCopy(options), id, hasRandomId, named, channel, recipient, waitMs };
+  const message = onlyWaits ? undefined : direct.compose({ ...plainCopy(request, POST_FIELDS), id });
+  return { message, options: plainCopy(options, ASK_OPTIONS), id, hasRandomId, named, channel, recipient, waitMs };
 }
 
 function timedOut({ id, channel, waitMs }: Call, whyIncomplete: string | undefined): Error {

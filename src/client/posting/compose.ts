@@ -30,6 +30,19 @@ export interface PostRequest {
   readonly hops?: number;
 }
 
+/** The fields of a request, for a channel or an agent. The compiler demands every one. */
+export const POST_FIELDS: readonly string[] = Object.keys({
+  text: true,
+  parts: true,
+  mentions: true,
+  id: true,
+  contextId: true,
+  hops: true,
+  channel: true,
+  to: true,
+  replyTo: true,
+} satisfies Record<keyof PostRequest | 'to', true>);
+
 export interface Sender {
   readonly space: string;
   /** `owner.actor` */

@@ -12,7 +12,7 @@ import type { Lookups } from '../lookups.ts';
 import { isDaemonAway, type Patience } from '../patience.ts';
 import type { Tracing } from '../tracing/tracing.ts';
 import type { Address, Addresses } from './addresses.ts';
-import { compose } from './compose.ts';
+import { compose, POST_FIELDS } from './compose.ts';
 import type { Entrance } from './entrance.ts';
 import {
   mustNotBeOffline,
@@ -89,8 +89,9 @@ export class Direct {
 
   /** @throws as `compose`; Plane3Error `name.token`, `name.principal`. */
   compose(request: PostRequest | DirectRequest): Message {
-    if (!isDirectRequest(request)) return compose(this.#setting, request);
-    return compose(this.#setting, { ...plainCopy(request), channel: directChannel(agentNamed(request.to)) });
+    const fields = plainCopy(request, POST_FIELDS);
+    if (!isDirectRequest(fields)) return compose(this.#setting, fields);
+    return compose(this.#setting, { ...fields, channel: directChannel(agentNamed(fields.to)) });
   }
 
   /** @throws as `compose`. */
@@ -100,7 +101,7 @@ export class Direct {
     const message = compose(this.#setting, {
       hops: hopsOf(question) + 1,
       ...(contextId !== undefined && { contextId }),
-      ...plainCopy(request),
+      ...plainCopy(request, POST_FIELDS),
       ...(id !== '' && { replyTo: id }),
       channel: mark === undefined ? channel : directChannel(from.id),
     });

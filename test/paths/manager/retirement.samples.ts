@@ -8,11 +8,11 @@ type Context = ContextFrom<typeof retirementMachine>;
 type Given = { uid: string; opId: string; revision: number; principal: string };
 
 const WRITES = ['markRetiring', 'removeResources', 'writeTombstone', 'settleRetirement'] as const;
-const follows = (effect: string, fact: string, clause: string, says: string): PathPromise<Context> => ({
+const follows = (effect: string, facts: string[], clause: string, says: string): PathPromise<Context> => ({
   clause,
   says,
   when: (step) => step.started(effect) !== undefined,
-  holds: (step) => step.heard(fact) || `on ${step.fact.type}`,
+  holds: (step) => step.heard(...facts) || `on ${step.fact.type}`,
 });
 
 /** Another lifecycle has the name by now. */
@@ -41,13 +41,13 @@ const promises: readonly PathPromise<Context>[] = [
   },
   follows(
     'writeTombstone',
-    'resources.removed',
+    ['resources.removed', 'belongings.removed'],
     'RT2',
     "a retired agent's tombstone record is written only after the agent's data was removed",
   ),
   follows(
     'settleRetirement',
-    'tombstone.written',
+    ['tombstone.written'],
     'RT3',
     'an agent is marked as retired, which frees its name, only after its tombstone record was written',
   ),
@@ -69,14 +69,14 @@ const promises: readonly PathPromise<Context>[] = [
     clause: 'RT2',
     says: "a retirement remembers the latest revision of the agent's record, so that its next compare-and-set does not fail needlessly",
     when: (step) =>
-      step.heard('lifecycle.marked', 'resources.removed') ||
+      step.heard('lifecycle.marked', 'resources.removed', 'belongings.removed') ||
       (step.heard('lifecycle.active', 'lifecycle.retiring') && !isSuccessor(step)),
     holds: ({ after, fact }) => after.context.revision === fact.revision || 'it is not',
   },
   {
     clause: 'RT2',
     says: "the counts of the agent's removed data add up over all attempts",
-    when: (step) => step.heard('resources.removed'),
+    when: (step) => step.heard('resources.removed', 'belongings.removed'),
     holds: ({ before: { context: was }, after: { context: is }, fact }) =>
       (is.durables === was.durables + (fact.durables as number) &&
         is.memberships === was.memberships + (fact.memberships as number) &&
@@ -188,7 +188,11 @@ export const samples = samplesOf(retirementMachine, {
     ],
     markRetiring: [{ type: 'lifecycle.marked', freezeToken: '7', revision: 5 }, raced, ...trouble],
     family: [family('cleared'), family('unverified', 'local.alice is there'), family('raced', 'another wrote')],
-    removeResources: [{ type: 'resources.removed', revision: 6, durables: 1, memberships: 2, marks: 1 }, ...trouble],
+    removeResources: [
+      { type: 'resources.removed', revision: 6, durables: 1, memberships: 2, marks: 1 },
+      { type: 'belongings.removed', revision: 6, durables: 1, memberships: 2, marks: 1 },
+      ...trouble,
+    ],
     writeTombstone: [{ type: 'tombstone.written' }, ...trouble],
     settleRetirement: [{ type: 'lifecycle.settled' }, raced, ...trouble],
   },
