@@ -3,7 +3,7 @@ import { generateText, isStepCount, tool } from 'ai';
 import { MockLanguageModelV4 } from 'ai/test';
 import { expect, it, onTestFinished } from 'vitest';
 import { z } from 'zod';
-import { textOf as textOfMessage } from '../../src/client/client.ts';
+import { Plane3Error, textOf as textOfMessage } from '../../src/client/client.ts';
 import { addAgent } from '../../src/manager/embed.ts';
 import { readAll, textOf } from '../support/agents.ts';
 import { blocksOf, examplesOn } from '../support/examples.ts';
@@ -55,7 +55,7 @@ it('the README’s planner has its model’s tool call answered by a child job',
       });
     },
   });
-  const scope = { planner, model, generateText, isStepCount, tool, z, textOf: textOfMessage };
+  const scope = { planner, model, generateText, isStepCount, tool, z, Plane3Error, textOf: textOfMessage };
   const code = blocksOf('README.md', 'js').find((block) => block.includes('job.ask'));
   const example = new Function(...Object.keys(scope), `return (async () => { ${code} })();`);
   const working = [

@@ -1,7 +1,7 @@
 /** Runs the manual's recipe of a planner as it is printed, with the AI SDK's mock model and OpenTelemetry's real SDK. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { connectAgent } from '../../src/client/client.ts';
@@ -81,7 +81,7 @@ beforeAll(async () => {
   symlinkSync(resolve('.'), join(root, 'node_modules', 'plane3'));
   writeFileSync(join(root, 'team.mjs'), block('js'));
   writeFileSync(join(root, 'setup.mjs'), SETUP);
-  writeFileSync(join(root, 'weather.sh'), 'echo "$TRACEPARENT" >> commands; echo sunny');
+  writeFileSync(join(root, 'weather.sh'), '[ -e broken ] && exit 65; echo "$TRACEPARENT" >> commands; echo sunny');
   const { code, output } = await mesh.shell(`set -e; cotal agent add me --direct; ${adding}; ${exporting}`);
   expect(code, output).toBe(0);
   [planner] = [guide, flights, weather].map(start);
@@ -129,4 +129,32 @@ it('Ctrl-C cancels the request, and ends the model call of its specialist', asyn
   me.child.kill('SIGINT');
   expect(await me.ended, said()).toEqual([0, null]);
   await until(() => textIn('aborted') === '"work.withdrawn"\n', said, PATIENT);
+});
+
+async function isParkedUntilRetried(id: string, answer: string) {
+  const line = request.replace('lisbon', id);
+  for (const file of ['open', 'broken']) writeFileSync(join(root, file), '');
+  const first = start(line);
+  expect([await first.ended, first.stdout], said()).toEqual([[1, null], '']);
+  const tree = async () => (await mesh.shell(`cotal job ${id}`)).output;
+  await until(async () => /^guide [^\n]*\): parked.*─ weather [^\n]*\): parked/s.test(await tree()), tree, PATIENT);
+  rmSync(join(root, 'broken'));
+  expect(await mesh.shell(`cotal job ${id} --retry`)).toMatchObject({ code: 0 });
+  const second = start(line);
+  expect([await second.ended, second.stdout], said()).toEqual([[0, null], answer]);
+}
+
+it('a parked specialist parks the request, and a retry answers it', () =>
+  isParkedUntilRetried('parked', 'TP 1 and TP 2; sunny\n'));
+
+it("so it does with the README's planner", async () => {
+  const [, printed] = /^```js\n(await planner\.work.*?)^```/ms.exec(readFileSync('README.md', 'utf8'));
+  const imports = block('js').match(/^import .*$/gm);
+  const connect = "const planner = await connectAgent({ creds: () => readFile('guide.creds') });";
+  const program = [...imports, connect, printed.replace("to: 'flights'", "to: 'weather'")];
+  writeFileSync(join(root, 'readme.mjs'), program.join('\n'));
+  planner.child.kill('SIGTERM');
+  await planner.ended;
+  start('node readme.mjs');
+  await isParkedUntilRetried('readme', 'sunny\n');
 });
