@@ -145,6 +145,7 @@ describe('one mesh, of which one part after the other fails', () => {
       'delivery.blocked',
       'delivery.invalid',
       'delivery.stalled',
+      'delivery.paused',
       'store.writes',
       'store.space',
       'store.layout',

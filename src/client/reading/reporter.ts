@@ -51,6 +51,11 @@ export class Reporter {
   #takesStalled = false;
   /** The same for notes. */
   #takesNotes = false;
+  /** The same for a pause. */
+  #takesPaused = false;
+  /** When the last pause of each slot ends, by the monotonic clock. */
+  readonly #pauses = new Map<string, number>();
+  #reportedPauseEnd: number | undefined;
   readonly #notes = new RunNotes();
   /** The oldest first. */
   readonly #stalls = new Set<Stall>();
@@ -74,8 +79,25 @@ export class Reporter {
     this.#gathering ??= setTimeout(() => {
       this.#gathering = undefined;
       const hasOtherRuns = this.#returned.size > 0 || String(this.#setting.runs()) !== this.#reported;
-      if (hasOtherRuns || (this.#takesNotes && this.#notes.isDue)) void this.#report();
+      if (hasOtherRuns || this.#hasNews()) void this.#report();
     }, GATHER_MS).unref();
+  }
+
+  #hasNews(): boolean {
+    return (this.#takesNotes && this.#notes.isDue) || this.#pauseEnd() !== this.#reportedPauseEnd;
+  }
+
+  /** A slot of the worker starts no run for so long, because its posts keep failing. */
+  paused(slot: string, waitMs: number): void {
+    this.#pauses.set(slot, performance.now() + waitMs);
+    this.changed();
+  }
+
+  /** When the first of the paused slots goes on; undefined if there is nothing to report. */
+  #pauseEnd(): number | undefined {
+    const now = performance.now();
+    const ends = [...this.#pauses.values()].filter((end) => end > now);
+    return this.#takesPaused && ends.length > 0 ? Math.min(...ends) : undefined;
   }
 
   /** Replaces what the sender of a post may see of its run. */
@@ -108,6 +130,7 @@ export class Reporter {
   end(): void {
     if (!this.#isReading) return;
     this.#isReading = false;
+    this.#pauses.clear();
     void this.#report();
   }
 
@@ -120,6 +143,8 @@ export class Reporter {
     const everyMs = runs.length > 0 ? REPORT_MS.busy.every : REPORT_MS.idle.every + BEAT_FIRST_MS;
     if (this.#isReading) this.#heartbeat = setTimeout(() => void this.#report(), everyMs).unref();
     const [stall] = this.#stalls;
+    const pauseEnd = this.#pauseEnd();
+    this.#reportedPauseEnd = pauseEnd;
     const report: Report = {
       reader: this.#reader,
       runs: runs.slice(0, REPORTED_MAX).map(([seq, since]) => [seq, Math.round(now - since)]),
@@ -127,17 +152,19 @@ export class Reporter {
       ...(!this.#isReading && { ended: true }),
       ...(reading !== undefined && { reading }),
       ...(stall !== undefined && this.#takesStalled && { stalled: reportOf(stall, now) }),
+      ...(pauseEnd !== undefined && { pausedMs: Math.ceil(pauseEnd - now) }),
     };
     const notes = this.#takesNotes && this.#isReading ? this.#notes.take(this.#bytesLeftBy(report)) : [];
     const answer = await this.#setting.send(notes.length > 0 ? { ...report, notes } : report).catch(() => undefined);
-    const { allDurable, takesStalled, takesNotes } = answer?.kind === 'answered' ? answer.data : {};
+    const { allDurable, takesStalled, takesNotes, takesPaused } = answer?.kind === 'answered' ? answer.data : {};
     if (answer?.kind !== 'silent') {
       this.#takesReading = allDurable !== undefined;
       this.#takesStalled = takesStalled === true;
       this.#takesNotes = takesNotes === true;
+      this.#takesPaused = takesPaused === true;
     }
     this.#setting.assured(this.#isReading && allDurable === true);
-    if (takesNotes && this.#notes.isDue) this.changed();
+    if (answer?.kind === 'answered' && this.#hasNews()) this.changed();
   }
 
   #bytesLeftBy(report: Report): number {

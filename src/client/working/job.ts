@@ -4,6 +4,7 @@ import { linkOf } from '../../domain/client/child.ts';
 import { markOf, whyNoRun } from '../../domain/client/direct.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { lastingAs, mayPass } from '../../domain/errors/passing.ts';
+import type { Message } from '../../domain/wire/message.ts';
 import type {
   CheckFact,
   EndCause,
@@ -82,6 +83,10 @@ export class Job {
     this.#note = new JobNote(setting.client, post);
     this.#isChild = linkOf(post.message) !== undefined;
     this.#searchedTo = post.seq ?? 0;
+  }
+
+  get message(): Message {
+    return this.#post.message;
   }
 
   /** The machine repeats what the mesh does not answer, so the client is not to do that too. */

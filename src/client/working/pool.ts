@@ -14,6 +14,7 @@ import { Intake } from './intake.ts';
 import { Job, type JobSetting } from './job.ts';
 import { Outages } from './outages.ts';
 import type { WorkOutcome } from './outcome.ts';
+import { Streaks } from './streaks.ts';
 
 export interface PoolSetting extends Pick<JobSetting, 'runner' | 'rules' | 'listener'> {
   /** No further run begins, and the runs are ended after `rules.drainMs`. */
@@ -40,6 +41,7 @@ class Pool {
   readonly #jobSetting: JobSetting;
   readonly #actor: Actor<typeof workPoolMachine>;
   readonly #chains = new Chains();
+  readonly #streaks = new Streaks();
   readonly #outages: Outages;
   readonly #deadline = new AbortController();
   /** The job of each actor of the machine `worker`. The machines hold no post, so `inspect` sees none. */
@@ -121,8 +123,16 @@ class Pool {
       },
       actions: {
         reportTaken: () => this.#countTaken(),
-        tellRest: ({ self }, { waitMs }) => this.#jobOf(self).tellRest(waitMs),
-        tellPause: (_, pause) => this.#setting.listener.paused(pause),
+        reportFailedPost: ({ self }) => this.#streaks.add(self.id, this.#jobOf(self).message),
+        reportConfirmed: ({ self }) => this.#streaks.end(self.id),
+        tellRest: ({ self }, { waitMs, isPause }) => {
+          if (isPause) this.#client.reporter.paused(self.id, waitMs);
+          this.#jobOf(self).tellRest(waitMs);
+        },
+        tellPause: ({ self }, pause) => {
+          this.#client.reporter.paused(self.id, pause.waitMs);
+          this.#setting.listener.paused(pause);
+        },
       },
     });
   }
@@ -160,7 +170,7 @@ class Pool {
     const post = await this.#intake.take(signal);
     if (post === undefined) return { type: 'limit.reached' };
     this.#jobs.set(worker, new Job(this.#jobSetting, post, this.#chains.of(post)));
-    return { type: 'post.taken' };
+    return { type: 'post.taken', isSibling: this.#streaks.hasSibling(worker.id, post.message) };
   }
 
   #countTaken(): void {

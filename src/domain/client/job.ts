@@ -29,6 +29,8 @@ export interface JobState {
   readonly progress?: string;
   /** Of a running job that waits to be run again: when that will be, in milliseconds since the epoch. */
   readonly nextRunAt?: number;
+  /** Of a queued job whose worker pauses because its posts keep failing: until when, in milliseconds since the epoch. */
+  readonly pausedUntil?: number;
   /** Of a pending job: how many readers of the recipient are connected, if that is known. */
   readonly readers?: number;
   /** Of the run that has parked or finished it. */
@@ -79,7 +81,7 @@ export function judgeJob({ record, replies, isCancelled, isCut }: JobEvidence, n
 }
 
 function judgePending(record: PostState, now: number | undefined): JobState {
-  const { delivered, returned, runningMs, nextRunMs, note, readers } = record;
+  const { delivered, returned, runningMs, nextRunMs, note, readers, pausedMs } = record;
   const known = readers === undefined ? {} : { readers };
   if (runningMs !== undefined) {
     return {
@@ -90,17 +92,27 @@ function judgePending(record: PostState, now: number | undefined): JobState {
       ...known,
     };
   }
-  return delivered && !returned ? { state: 'unknown', why: 'unreported', ...known } : { state: 'queued', ...known };
+  if (delivered && !returned) return { state: 'unknown', why: 'unreported', ...known };
+  return {
+    state: 'queued',
+    ...known,
+    ...(now !== undefined && pausedMs !== undefined && { pausedUntil: now + pausedMs }),
+  };
 }
+
+export const untilText = (end: number, now: number): string =>
+  `until ${new Date(end).toISOString()} (${Math.max(0, Math.ceil((end - now) / 1_000))} s)`;
 
 /** For people, such as `running since 2026-01-01T12:00:00.000Z (40 s)`. */
 export function jobText(job: JobState, now: number): string {
-  const { state, why, since, nextRunAt, readers, exitCode } = job;
+  const { state, why, since, nextRunAt, pausedUntil, readers, exitCode } = job;
   const time =
     since === undefined ? '' : ` since ${new Date(since).toISOString()} (${Math.round((now - since) / 1_000)} s)`;
   const more = `${exitCode ? ` (exit code ${exitCode})` : ''}${why === undefined ? '' : `: ${REASONS[why]}`}`;
   const wait = nextRunAt === undefined ? '' : `; next run in ${Math.max(0, Math.ceil((nextRunAt - now) / 1_000))} s`;
-  return `${state}${time}${more}${wait}${readers === 0 ? '; no reader is connected' : ''}`;
+  const pause =
+    pausedUntil === undefined ? '' : `; its worker keeps failing, and pauses ${untilText(pausedUntil, now)}`;
+  return `${state}${time}${more}${wait}${pause}${readers === 0 ? '; no reader is connected' : ''}`;
 }
 
 /** `jobText` with the handler's note in quotes. It is only for an output that no log, parked post or model gets. */

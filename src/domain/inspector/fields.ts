@@ -167,6 +167,7 @@ export const shownFields: Readonly<Record<string, Shown>> = {
   pauseMs: 'name',
   delayMs: 'name',
   streak: 'name',
+  isSibling: 'name',
   isClosing: 'name',
   isDraining: 'name',
   isStopping: 'name',

@@ -120,7 +120,7 @@ export const contextReviews: Readonly<Record<string, ContextReview>> = {
   worker: {
     shown: [
       ...['attempts', 'graceMs', 'backOffMs', 'pauseMs'],
-      ...['failures', 'retries', 'streak', 'cause', 'delayMs', 'isClosing', 'isDraining', 'isStopping'],
+      ...['failures', 'retries', 'streak', 'isSibling', 'cause', 'delayMs', 'isClosing', 'isDraining', 'isStopping'],
     ],
   },
   reading: { shown: ['connected', 'follow', 'failures', 'why'] },

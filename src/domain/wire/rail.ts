@@ -10,7 +10,14 @@ import { channelSchema, principalSchema, readMember, sequenceSchema, tokenSchema
 import { jobKeySchema } from './link.ts';
 import { firstIssue, messageSchema } from './message.ts';
 import { noteSchema } from './parked.ts';
-import { attendanceSchema, readingSchema, reportAnswerSchema, reportSchema, stalledWorkerSchema } from './reports.ts';
+import {
+  attendanceSchema,
+  pausedWorkerSchema,
+  readingSchema,
+  reportAnswerSchema,
+  reportSchema,
+  stalledWorkerSchema,
+} from './reports.ts';
 import { floorRowSchema, memberRowSchema, shortfallSchema } from './rows.ts';
 import type { RailName } from './subjects.ts';
 
@@ -93,6 +100,8 @@ const postStateSchema = z.object({
   note: z.string().optional(),
   /** Of a pending post: the recipient's connected readers, if that is known. */
   readers: attendanceSchema.shape.readers,
+  /** Of a pending post: a worker of the recipient pauses for so many more milliseconds. */
+  pausedMs: z.int().optional(),
   /** Of the run that has parked it. */
   exitCode: z.int().optional(),
   why: z.enum(['quota', 'recipient', 'removed', 'cancelled']).optional(),
@@ -404,6 +413,8 @@ export const adminOps = {
       invalid: floorRowSchema.shape.invalid,
       /** Workers of the whole space that cannot settle a post. A daemon before 0.7.0 does not say. */
       stalled: z.array(stalledWorkerSchema).optional(),
+      /** Workers of the whole space that pause. A daemon before 0.9.0 does not say. */
+      paused: z.array(pausedWorkerSchema).optional(),
     }),
   },
   /**

@@ -30,6 +30,10 @@ const stallSchema = z.object({
 export const stalledWorkerSchema = stallSchema.extend({ agent: z.string() });
 export type StalledWorker = z.infer<typeof stalledWorkerSchema>;
 
+/** An agent whose worker pauses for `ms` more, because its posts keep failing. */
+export const pausedWorkerSchema = z.object({ agent: z.string(), ms: z.int().min(0) });
+export type PausedWorker = z.infer<typeof pausedWorkerSchema>;
+
 export const NOTE_CHARS = 256;
 
 /** What the sender may see of a run. It replaces the post's earlier note. */
@@ -61,6 +65,8 @@ export const reportSchema = z.strictObject({
   stalled: stallSchema.optional(),
   /** About some of the `runs`. Only a daemon that answers with `takesNotes` takes them. */
   notes: z.array(runNoteSchema).max(REPORTED_MAX).optional(),
+  /** The time until the first of its paused slots goes on. Only a daemon that answers with `takesPaused` takes it. */
+  pausedMs: z.int32().min(0).optional(),
 });
 export type Report = z.infer<typeof reportSchema>;
 
@@ -70,6 +76,7 @@ export const reportAnswerSchema = z.object({
   allDurable: z.boolean().optional(),
   takesStalled: z.literal(true).optional(),
   takesNotes: z.literal(true).optional(),
+  takesPaused: z.literal(true).optional(),
 });
 
 /** How many readers of an agent are connected, and on how many posts they work. Both are absent if that is unknown. */

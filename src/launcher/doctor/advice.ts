@@ -168,6 +168,10 @@ const adviceAt = ({ root, space }: FactOptions, facts: readonly Fact[]): readonl
       say: 'these workers go on by themselves once the reason is gone; if it is not the store or a limit, restart the worker, which may run that post again',
     },
     {
+      about: /^delivery\.paused$/,
+      say: '"cotal parked" shows why their posts fail: mend that, and restart the worker if it is not to wait for the end of its pause',
+    },
+    {
       about: /^delivery\.parked$/,
       say: 'the work on these posts has failed: "cotal parked" shows why, and retries or drops them',
     },

@@ -267,6 +267,7 @@ const PLANE_FACTS = [
   'delivery.blocked',
   'delivery.invalid',
   'delivery.stalled',
+  'delivery.paused',
 ] as const;
 const MANAGER_FACTS = ['manager.lease', 'manager.rail'] as const;
 const unknownFacts = (names: readonly string[]): Fact[] =>

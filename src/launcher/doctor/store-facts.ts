@@ -15,6 +15,7 @@ import { askRail } from '../../services/nats/rails/rail-client.ts';
 import { compareStore } from '../../services/nats/streams/provision.ts';
 import { askStoreHealth, type StoppedStore } from '../../services/nats/system/store-health.ts';
 import { type Fact, type FactOptions, fact, type Opened } from './fact.ts';
+import { pausedFact } from './paused-fact.ts';
 import { stalledFact } from './stalled-fact.ts';
 
 const ASK_MS = 2_000;
@@ -98,6 +99,7 @@ export async function shortfallFacts(of: {
     'delivery.blocked',
     'delivery.invalid',
     'delivery.stalled',
+    'delivery.paused',
   ] as const;
   const { connection, publicKey, space, principal, timeoutMs } = of;
   const broker = new GatedBroker({ connection, inboxPrefix: inboxPrefix(publicKey), gate: () => undefined, timeoutMs });
@@ -108,6 +110,7 @@ export async function shortfallFacts(of: {
   let discarded: Discarded | undefined;
   let invalid: readonly InvalidPost[] | undefined;
   let stalled: DataOf<'owed'>['stalled'];
+  let paused: DataOf<'owed'>['paused'];
   for (let after = ''; ; ) {
     const answer = await askRail({ broker, space, principal, op: 'owed', args: after === '' ? {} : { after } });
     if (answer.kind !== 'answered') {
@@ -120,7 +123,7 @@ export async function shortfallFacts(of: {
       return names.map((name) => fact(name, null, null, `unknown: ${why}`));
     }
     const { members, more } = answer.data;
-    ({ discarded, invalid, stalled } = answer.data);
+    ({ discarded, invalid, stalled, paused } = answer.data);
     all.push(...members);
     for (const { member, shortfall, blocked, behind } of members) {
       isBehind ||= behind === true;
@@ -155,6 +158,7 @@ export async function shortfallFacts(of: {
     ),
     ...(invalid === undefined ? [] : [invalidFact(names[3], invalid)]),
     ...(stalled === undefined ? [] : [stalledFact(names[4], stalled)]),
+    ...(paused === undefined ? [] : [pausedFact(names[5], paused)]),
   ];
 }
 

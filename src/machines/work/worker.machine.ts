@@ -5,7 +5,8 @@
  *   J1  a post is confirmed only after a run has succeeded and its reply is stored, or if its reply was found
  *   J2  a post is kept until it is confirmed, parked or withdrawn, so no later post overtakes it
  *   J3  only failed runs count. After `attempts` of them the post is parked. A run that says "not now" may name its wait
- *   J4  after three posts in a row have failed, every run waits for a pause that grows, until one succeeds
+ *   J4  after three posts in a row have failed, every run waits for a pause that grows, until one succeeds. The
+ *       children of one request count as one post, and a post without a run costs no pause
  *   J5  a run that has failed or is cut short is told to end, then killed, and keeps its slot until it is gone
  *   J6  a stop or a fault starts no run and gives the post back. What a finished run has earned is still tried once
  *   J7  what the mesh does not answer, or refuses for now, is asked again, without another run. A post that comes
@@ -13,7 +14,7 @@
  *   J8  a run, or the wait for the next one, ends when its post is no longer pending, and nothing follows from it
  *   J9  a drain starts no run. The one that has begun may finish, and is not counted if it fails
  */
-import { assign, not, or, setup } from 'xstate';
+import { and, assign, not, or, setup } from 'xstate';
 import { backOff } from '../../domain/pacing.ts';
 import { type EffectFailed, effect, fact, ignoreLateErrors, promiseEffect, type Traced, traced } from '../effects.ts';
 
@@ -21,7 +22,9 @@ import { type EffectFailed, effect, fact, ignoreLateErrors, promiseEffect, type 
 export type Stalled = { type: 'mesh.stalled' };
 /** The post is no longer pending. */
 export type Withdrawn = { type: 'post.withdrawn' };
-export type TakeFact = { type: 'post.taken' } | { type: 'limit.reached' };
+/** `isSibling`: another child of the post's request is among the failures of the streak. */
+type Taken = { type: 'post.taken'; isSibling?: boolean };
+export type TakeFact = Taken | { type: 'limit.reached' };
 export type CheckFact =
   | { type: 'post.due' }
   | { type: 'post.answered' }
@@ -82,6 +85,8 @@ export interface WorkerContext extends WorkerInput {
   readonly retries: number;
   /** Posts that have failed since the last one that was confirmed. */
   readonly streak: number;
+  /** The streak has counted the request of this post already. */
+  readonly isSibling: boolean;
   /** Why the run is ended. */
   readonly cause: EndCause | null;
   /** The wait that the last run has asked for. */
@@ -99,10 +104,13 @@ const LONGEST_DELAY_MS = 86_400_000;
 /** The longest pause, as a multiple of the first. */
 const LONGEST_PAUSE = 15;
 
+const isFailing = ({ streak, isSibling }: WorkerContext): boolean => streak >= PAUSE_FROM && !isSibling;
+
 /** How long the next run waits. */
-function restMs({ streak, attempts, failures, retries, backOffMs, pauseMs, delayMs }: WorkerContext): number {
+function restMs(context: WorkerContext): number {
+  const { streak, attempts, failures, retries, backOffMs, pauseMs, delayMs } = context;
   if (delayMs !== null) return Math.min(Math.max(Math.ceil(delayMs), backOffMs), LONGEST_DELAY_MS);
-  if (streak < PAUSE_FROM) return backOff(retries, backOffMs, Math.max(backOffMs, LONGEST_BACK_OFF_MS));
+  if (!isFailing(context)) return backOff(retries, backOffMs, Math.max(backOffMs, LONGEST_BACK_OFF_MS));
   return backOff((streak - PAUSE_FROM) * attempts + failures + 1, pauseMs, LONGEST_PAUSE * pauseMs);
 }
 
@@ -130,16 +138,19 @@ const worker = setup({
     keepClosing: assign({ isClosing: true }),
     keepDraining: assign({ isClosing: true, isDraining: true }),
     keepStopping: assign({ isClosing: true, isDraining: true, isStopping: true }),
+    keepSibling: assign((_, { isSibling = false }: Taken) => ({ isSibling })),
     keepCause: assign((_, { cause }: Pick<WorkerContext, 'cause'>) => ({ cause })),
     keepDelay: assign((_, { delayMs }: Deferred) => ({ delayMs: delayMs ?? null })),
     forgetDelay: assign({ delayMs: null }),
     countFailure: assign(({ context }) => ({ failures: context.failures + 1 })),
     countRetry: assign(({ context }) => ({ retries: context.retries + 1 })),
-    countFailedPost: assign(({ context }) => ({ streak: context.streak + 1 })),
+    countFailedPost: assign(({ context }) => ({ streak: context.streak + (context.isSibling ? 0 : 1) })),
     forgetStreak: assign({ streak: 0 }),
-    forgetRuns: assign({ failures: 0, retries: 0, cause: null, delayMs: null }),
+    forgetRuns: assign({ failures: 0, retries: 0, cause: null, delayMs: null, isSibling: false }),
     reportTaken: () => {},
-    tellRest: (_, _rest: { waitMs: number }) => {},
+    reportFailedPost: () => {},
+    reportConfirmed: () => {},
+    tellRest: (_, _rest: { waitMs: number; isPause: boolean }) => {},
     tellPause: (_, _pause: { waitMs: number; streak: number }) => {},
   },
   guards: {
@@ -147,7 +158,8 @@ const worker = setup({
     isDraining: ({ context }) => context.isDraining,
     isClosing: ({ context }) => context.isClosing,
     isSpent: ({ context }) => context.failures >= context.attempts,
-    isFailing: ({ context }) => context.streak >= PAUSE_FROM,
+    isFailing: ({ context }) => isFailing(context),
+    hasRunInVain: ({ context }) => context.cause !== null,
     isUnfit: ({ context }) => context.cause === 'rejection' || context.cause === 'overflow',
     isWithdrawn: ({ context }) => context.cause === 'withdrawal',
     isDeferred: ({ context }) => context.cause === 'deferral',
@@ -184,6 +196,7 @@ export const workerMachine = worker.createMachine({
     failures: 0,
     retries: 0,
     streak: 0,
+    isSibling: false,
     cause: null,
     delayMs: null,
     isClosing: false,
@@ -203,7 +216,7 @@ export const workerMachine = worker.createMachine({
       tags: 'serving',
       invoke: effect('takePost', traced()),
       on: {
-        'post.taken': { target: 'Checking', actions: 'reportTaken' },
+        'post.taken': { target: 'Checking', actions: [{ type: 'keepSibling', params: fact }, 'reportTaken'] },
         'limit.reached': 'Stopped',
         'drain.requested': 'Stopped',
         'stop.requested': 'Stopped',
@@ -286,12 +299,24 @@ export const workerMachine = worker.createMachine({
 
     Failed: {
       entry: 'countFailure',
-      always: [{ guard: 'isSpent', target: 'Parking', actions: 'countFailedPost' }, { target: 'Resting' }],
+      always: [
+        { guard: 'isSpent', target: 'Parking', actions: ['countFailedPost', 'reportFailedPost'] },
+        { target: 'Resting' },
+      ],
     },
 
     Resting: {
       description: 'The post is kept, so that no later one overtakes it.',
-      entry: ['countRetry', { type: 'tellRest', params: ({ context }) => ({ waitMs: restMs(context) }) }],
+      entry: [
+        'countRetry',
+        {
+          type: 'tellRest',
+          params: ({ context }) => ({
+            waitMs: restMs(context),
+            isPause: isFailing(context) && context.delayMs === null,
+          }),
+        },
+      ],
       invoke: effect('watchPost', traced()),
       after: { rest: { target: 'Checking', actions: 'forgetDelay' } },
       on: { 'post.withdrawn': 'Releasing', 'drain.requested': drain, 'stop.requested': giveUp },
@@ -304,7 +329,7 @@ export const workerMachine = worker.createMachine({
 
     Confirming: {
       ...asking(effect('confirmPost', traced())),
-      on: { 'post.settled': { target: 'Releasing', actions: 'forgetStreak' } },
+      on: { 'post.settled': { target: 'Releasing', actions: ['forgetStreak', 'reportConfirmed'] } },
     },
 
     Parking: {
@@ -314,12 +339,12 @@ export const workerMachine = worker.createMachine({
 
     Releasing: {
       description: 'A post that is neither confirmed nor parked goes back.',
-      entry: 'forgetRuns',
+      exit: 'forgetRuns',
       invoke: effect('releasePost', traced()),
       on: {
         'post.released': [
           { guard: 'isClosing', target: 'Stopped' },
-          { guard: 'isFailing', target: 'Paused' },
+          { guard: and(['isFailing', 'hasRunInVain']), target: 'Paused' },
           { target: 'Waiting' },
         ],
         'effect.failed': 'Stopped',

@@ -33,6 +33,9 @@ const CAUSES = {
 };
 const isSpent = (step: WorkerStep): boolean =>
   hasFailed(step) && step.before.context.failures + 1 >= step.before.context.attempts;
+const earnsPause = ({ before: { context } }: WorkerStep): boolean =>
+  context.streak >= 3 && !context.isSibling && context.cause !== null;
+const acts = ({ effects }: WorkerStep, name: string): boolean => effects.some(({ action }) => action === name);
 const isFirstAsk = (step: WorkerStep): boolean => step.before.begun && step.elapsed !== 'askAgain';
 const told = ({ effects }: WorkerStep, name: string) =>
   effects.find((effect) => effect.kind === 'act' && effect.action === name)?.params;
@@ -45,7 +48,7 @@ export const samples = samplesOf(workerMachine, {
   },
   events: facts('limit.reached', 'drain.requested', 'stop.requested'),
   answers: {
-    takePost: facts('post.taken', 'limit.reached'),
+    takePost: [...facts('post.taken', 'limit.reached'), { type: 'post.taken', isSibling: true }],
     checkPost: facts('post.due', 'post.answered', 'post.contested', 'post.exhausted', 'post.withdrawn', 'mesh.stalled'),
     runPost: [
       ...facts('run.succeeded', 'run.failed', 'run.deferred', 'run.rejected', 'run.overflowed'),
@@ -60,9 +63,10 @@ export const samples = samplesOf(workerMachine, {
     parkPost: facts('post.settled', 'mesh.stalled'),
     releasePost: facts('post.released'),
   },
-  clamp: ({ failures, streak, cause, delayMs, isClosing, isDraining, isStopping }) => ({
+  clamp: ({ failures, streak, isSibling, cause, delayMs, isClosing, isDraining, isStopping }) => ({
     failures,
     streak: Math.min(streak, 3),
+    isSibling,
     cause,
     delayMs,
     isClosing,
@@ -134,11 +138,11 @@ export const samples = samplesOf(workerMachine, {
       says: 'the worker takes a new post only when it is free: previous post released, not paused or stopping, --limit not reached',
       when: () => true,
       holds: (step) => {
-        const { isClosing, streak } = step.after.context;
+        const { isClosing } = step.after.context;
         const isDue =
           !step.before.begun ||
           (step.before.is('Paused') && step.elapsed === 'rest') ||
-          (step.heard('post.released') && !isClosing && streak < 3);
+          (step.heard('post.released') && !isClosing && !earnsPause(step));
         return starts(step, 'takePost') === isDue || 'it has two posts, or none';
       },
     },
@@ -170,9 +174,11 @@ export const samples = samplesOf(workerMachine, {
       says: 'a failed run with attempts left is retried after a wait that doubles each time and is logged',
       when: (step) => (isDeferred(step) && step.before.context.delayMs === null) || (hasFailed(step) && !isSpent(step)),
       holds: (step) => {
-        const { streak, retries } = step.before.context;
+        const { streak, retries, isSibling } = step.before.context;
+        const isPause = streak >= 3 && !isSibling;
+        if (told(step, 'tellRest')?.isPause !== isPause) return 'its report is wrong';
         const waitMs = restOf(step);
-        const isRight = streak < 3 ? waitMs === Math.min(1_000 * 2 ** retries, 300_000) : waitMs >= times.pauseMs;
+        const isRight = !isPause ? waitMs === Math.min(1_000 * 2 ** retries, 300_000) : waitMs >= times.pauseMs;
         return (isRight && told(step, 'tellRest')?.waitMs === waitMs) || `it waits ${waitMs} ms`;
       },
     },
@@ -191,18 +197,27 @@ export const samples = samplesOf(workerMachine, {
     },
     {
       clause: 'J4',
-      says: "the worker's count of consecutive failed posts rises when a post fails for good, and is reset when one is confirmed",
+      says: "the worker's count of consecutive failed posts rises when a post fails for good, unless a sibling was counted, and is reset when one is confirmed",
       when: ({ before }) => before.begun,
       holds: (step) => {
         const isConfirmed = step.from === 'confirmPost' && step.heard('post.settled');
-        const streak = step.before.context.streak + Number(isSpent(step));
+        const streak = step.before.context.streak + Number(isSpent(step) && !step.before.context.isSibling);
+        if (acts(step, 'reportFailedPost') !== isSpent(step) || acts(step, 'reportConfirmed') !== isConfirmed)
+          return 'the pool cannot tell siblings';
         return step.after.context.streak === (isConfirmed ? 0 : streak) || 'it miscounts';
       },
     },
     {
       clause: 'J4',
-      says: 'after three posts in a row have failed, the worker pauses before it takes each further post, and logs the pause',
-      when: (step) => step.heard('post.released') && step.after.status === 'active' && step.after.context.streak >= 3,
+      says: 'each post begins without a run, and is a sibling only if the pool says so',
+      when: (step) => step.heard('post.taken'),
+      holds: ({ after: { context }, fact }) =>
+        (context.cause === null && context.isSibling === (fact.isSibling ?? false)) || 'it is taken for the last post',
+    },
+    {
+      clause: 'J4',
+      says: 'once three posts in a row have failed, the worker pauses after each post that ran in vain and is no sibling, and logs the pause',
+      when: (step) => step.heard('post.released') && step.after.status === 'active' && earnsPause(step),
       holds: (step) =>
         (restOf(step) >= times.pauseMs && told(step, 'tellPause')?.waitMs === restOf(step)) || 'it parks the inbox',
     },

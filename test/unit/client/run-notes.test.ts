@@ -104,3 +104,16 @@ it('an answer has notes only if asked, and those that do not fit cost no state a
   expect(replies.length).toBeGreaterThan(3);
   expect(replies.filter(({ ok }) => !ok)).toEqual([]);
 });
+
+it.each([
+  ['reaches a daemon that takes it, and ends', { takesPaused: true }, [59_800]],
+  ['is kept from an earlier daemon', { takesNotes: true }, []],
+])('a pause %s', async (_, answer, reported) => {
+  const { reporter, daemon } = reporting([], { answer });
+  reporter.paused('worker.1', 120_000);
+  reporter.paused('worker.2', 60_000);
+  await vi.advanceTimersByTimeAsync(1_000);
+  expect(daemon.heard.flatMap(({ pausedMs }) => pausedMs ?? [])).toEqual(reported);
+  await vi.advanceTimersByTimeAsync(140_000);
+  expect(daemon.reports.paused()).toEqual([]);
+});

@@ -21,7 +21,10 @@ import { reportedRun } from './reported-runs.ts';
 export interface StatePorts extends DirectPorts, ConfirmPorts {
   readonly parked: Parked;
   readonly cancelled: Pick<CancelledPosts, 'isFinal' | 'noteFinal'>;
-  readonly reports: Pick<ReaderReports, 'attendance' | 'readerCount' | 'runOf' | 'noteOf' | 'stalled'>;
+  readonly reports: Pick<
+    ReaderReports,
+    'attendance' | 'readerCount' | 'runOf' | 'noteOf' | 'stalled' | 'paused' | 'pausedMs'
+  >;
   readonly shortfalls: Pick<Shortfalls, 'hasMissed'>;
   /** Has the writer pass these posts, and stores that. Returns the sequences of those for which it was not too late. */
   cancelUnrouted(posts: readonly PostPrint[]): Promise<ReadonlySet<number> | 'silent'>;

@@ -5,12 +5,13 @@ import type { ReaderReports } from '../../reader/queries/reader-reports.ts';
 type States = DataOf<'postStates'>;
 
 export function reportedRun(
-  { reports }: { readonly reports: Pick<ReaderReports, 'runOf' | 'noteOf'> },
+  { reports }: { readonly reports: Pick<ReaderReports, 'runOf' | 'noteOf' | 'pausedMs'> },
   { principal, channel, seq }: { principal: string; channel: string; seq: number },
   withNote = false,
 ): Partial<PostState> {
   const run = reports.runOf(principal, seq);
-  if (run === 'returned') return { returned: true };
+  if (run === undefined) return { pausedMs: reports.pausedMs(principal) };
+  if (run === 'returned') return { returned: true, pausedMs: reports.pausedMs(principal) };
   const { text, nextRunMs } = reports.noteOf(principal, channel, seq);
   return { runningMs: run, nextRunMs, ...(text !== undefined && { hasNote: true, ...(withNote && { note: text }) }) };
 }

@@ -300,7 +300,13 @@ export function deliveryHandlers(ports: RailPorts): Handlers {
       if (principal === undefined) {
         const [owed, kept] = await Promise.all([owedToAll(ports, { after, limit }), rows.floor()]);
         if (owed === 'silent' || kept.kind === 'silent') return 'silent';
-        return { ...owed, discarded: kept.row?.discarded, invalid: ports.invalid(), stalled: ports.reports.stalled() };
+        return {
+          ...owed,
+          discarded: kept.row?.discarded,
+          invalid: ports.invalid(),
+          stalled: ports.reports.stalled(),
+          paused: ports.reports.paused(),
+        };
       }
       const lifecycle = await lifecycleOf(principal);
       if (lifecycle === 'silent') return 'silent';

@@ -35,7 +35,7 @@ export const readerHandlers = (ports: ReaderPorts): Handlers => ({
     reports.report(principal, args);
     if (args.reading !== undefined) announce(ports, principal, args.reading);
     const allDurable = demand.channelsOf(principal).every((channel) => index.classOf(channel) === 'durable');
-    return { noted: true, allDurable, takesStalled: true, takesNotes: true };
+    return { noted: true, allDurable, takesStalled: true, takesNotes: true, takesPaused: true };
   },
   servedFor: async () => ({ ms: Math.round(ports.reports.listenedMs) }),
   readersOf: async ({ args }) => ({ agents: args.principals.map((principal) => ports.reports.attendance(principal)) }),

@@ -23,7 +23,10 @@ export interface OwedPorts {
   /** The copies that a member may have at a time. */
   readonly window: number;
   readonly members: Pick<Members, 'find' | 'known'>;
-  readonly reports: Pick<ReaderReports, 'attendance' | 'readerCount' | 'runOf' | 'noteOf' | 'stalled'>;
+  readonly reports: Pick<
+    ReaderReports,
+    'attendance' | 'readerCount' | 'runOf' | 'noteOf' | 'stalled' | 'paused' | 'pausedMs'
+  >;
 }
 
 type Owed = DataOf<'pendingCount'>;

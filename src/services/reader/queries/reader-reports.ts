@@ -5,6 +5,7 @@
  */
 import {
   type Attendance,
+  type PausedWorker,
   REPORT_MS,
   REPORTED_MAX,
   type Report,
@@ -18,7 +19,7 @@ import { ReportedNotes } from './reported-notes.ts';
  * work.
  */
 const READERS_MAX = 256;
-/** So many agents with a stalled worker are named. */
+/** So many agents with a stalled worker are named, and as many with a paused one. */
 const STALLED_MAX = 50;
 const FIRST_REPORTS_MS = 1.5 * REPORT_MS.idle.every;
 /** What a reader did last may be heard so long after its last report. */
@@ -31,6 +32,7 @@ interface Reader {
   /** Since when, by the sequence of the post. */
   readonly runs: ReadonlyMap<number, number>;
   readonly stalled: Report['stalled'];
+  readonly pausedUntil: number;
 }
 
 interface Agent {
@@ -72,7 +74,7 @@ export class ReaderReports {
     this.#agents.delete(principal);
   }
 
-  report(principal: string, { reader, runs, returned = [], ended, stalled, notes = [] }: Report): void {
+  report(principal: string, { reader, runs, returned = [], ended, stalled, pausedMs = 0, notes = [] }: Report): void {
     const [agent, now] = [this.#of(principal), this.#now()];
     Object.assign(agent, { reportedAt: now, unknownUntil: NEVER });
     for (const seq of returned) agent.returned.add(seq);
@@ -82,7 +84,7 @@ export class ReaderReports {
     if (!ended && agent.readers.size < READERS_MAX) {
       const since = runs.map(([seq, ms]): [number, number] => [seq, now - ms]);
       const until = now + REPORT_MS[runs.length > 0 ? 'busy' : 'idle'].lasts;
-      agent.readers.set(reader, { until, runs: new Map(since), stalled });
+      agent.readers.set(reader, { until, runs: new Map(since), stalled, pausedUntil: now + pausedMs });
     }
     agent.notes.update(reader, notes, now);
   }
@@ -136,6 +138,22 @@ export class ReaderReports {
       return longest === undefined ? [] : [{ agent, ...longest }];
     });
     return workers.sort(longestFirst).slice(0, STALLED_MAX);
+  }
+
+  /** The time until the first of the agent's paused workers goes on; undefined if none pauses. */
+  pausedMs(principal: string): number | undefined {
+    const [readers = [], now] = [this.#find(principal)?.readers.values(), this.#now()];
+    const left = [...readers].map(({ pausedUntil }) => pausedUntil - now).filter((ms) => ms > 0);
+    return left.length === 0 ? undefined : Math.ceil(Math.min(...left));
+  }
+
+  /** The longest pause first. */
+  paused(): PausedWorker[] {
+    const workers = [...this.#agents.keys()].flatMap((agent) => {
+      const ms = this.pausedMs(agent);
+      return ms === undefined ? [] : { agent, ms };
+    });
+    return workers.sort((a, b) => b.ms - a.ms).slice(0, STALLED_MAX);
   }
 
   /** Drops the reports that have expired. */

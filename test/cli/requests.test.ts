@@ -1,0 +1,83 @@
+/** A request beside others, and with agents that are no library workers. */
+import { expect, it } from 'vitest';
+import { textOf } from '../../src/client/client.ts';
+import { addAgent } from '../../src/manager/embed.ts';
+import { reuseProcess } from '../support/reused-process.ts';
+import { RunningMesh } from '../support/running-mesh.ts';
+import { until } from '../support/until.ts';
+
+reuseProcess();
+const mesh = new RunningMesh();
+const { ws } = mesh;
+const HOUR_MS = 3_600_000;
+let teams = 0;
+
+/** New agents. Each has `events`, the names of what it has logged. */
+function team() {
+  const number = ++teams;
+  const agents = ['user', 'planner', 'expert'].map(async (role) => {
+    const grant = { name: `${role}${number}`, direct: true, read: ['team.>'], post: ['team.>'] };
+    const events = [];
+    const journal = { tell: (event) => void events.push(event) };
+    return Object.assign(await mesh.connect(await addAgent(mesh.station, grant), { journal }), { events });
+  });
+  return Promise.all(agents);
+}
+
+/** A handler that asks a child for each word of its job. */
+const fanOutTo =
+  ({ name }) =>
+  async ({ message, ask }) => {
+    const words = textOf(message).split(' ');
+    await Promise.allSettled(words.map((text) => ask({ to: name, text })));
+    return 'planned';
+  };
+const picky = ({ message }) => (textOf(message) === 'bad' ? Promise.reject(new Error('bad')) : 'fine');
+const repeated = (word: string, count: number) => Array(count).fill(word).join(' ');
+const hasPending = (agent, count: number) =>
+  until(async () => (await agent.pendingCount()).pending === count, `${agent.name} has not ${count} pending`, 60_000);
+const pausesOf = ({ events }) => events.filter((event) => event === 'client.work-paused').length;
+const printed = async (...words: string[]) => (await ws.run(words)).stdout;
+
+it('40 children of one request that throw do not pause their worker', async () => {
+  const [user, planner, expert] = await team();
+  planner.work(fanOutTo(expert));
+  await user.post({ to: planner.name, text: repeated('bad', 40) });
+  await hasPending(expert, 40);
+  expert.work(picky, { concurrency: 8, backoffMs: 1, pauseMs: HOUR_MS });
+  await until(async () => pausesOf(expert) > 0 || (await expert.parked()).items.length === 40, 'not all are parked');
+  expect(pausesOf(expert)).toBe(0);
+  expect(textOf(await user.ask({ to: expert.name, text: 'good' }))).toBe('fine');
+});
+
+it('a worker that fails for three requests pauses, and status and job say until when', async () => {
+  const [user, planner, expert] = await team();
+  planner.work(fanOutTo(expert), { concurrency: 3 });
+  for (const id of ['a', 'b', 'c']) await user.post({ to: planner.name, id, text: 'bad bad' });
+  await hasPending(expert, 6);
+  const job = { to: expert.name, id: 'behind-a-pause' };
+  await user.post({ ...job, text: 'good' });
+  const stop = new AbortController();
+  const working = expert.work(picky, { attempts: 1, pauseMs: HOUR_MS, signal: stop.signal });
+  const end = await until(async () => (await user.job(job)).pausedUntil, 'no pause is shown');
+  expect(Math.round((end - Date.now()) / HOUR_MS)).toBe(1);
+  expect(await printed('job', job.id)).toMatch(
+    /: queued; its worker keeps failing, and pauses until 20\S+ \(3\d{3} s\)/,
+  );
+  expect(await printed('status')).toMatch(new RegExp(`✗ delivery.paused .*\\n +${expert.principal}, until 20`));
+  stop.abort();
+  await working;
+  await until(async () => (await user.job(job)).pausedUntil === undefined, 'the pause outlasts its worker');
+});
+
+it('orphans cost a failing worker no pause', async () => {
+  const [user, planner, expert] = await team();
+  for (const id of ['a', 'b', 'c']) await user.post({ to: expert.name, id, text: 'bad' });
+  planner.work(fanOutTo(expert));
+  await user.post({ to: planner.name, id: 'cancelled', text: repeated('bad', 5) });
+  await hasPending(expert, 8);
+  await user.cancel({ to: planner.name, id: 'cancelled' });
+  expert.work(picky, { attempts: 1, pauseMs: 1 });
+  await user.ask({ to: expert.name, text: 'good' });
+  expect(pausesOf(expert)).toBe(1);
+});
