@@ -11,6 +11,7 @@ import { ask, listen } from '../services/bind-effects.ts';
 import { guardedJournal } from '../services/log/guarded-journal.ts';
 import { PlaneRows } from '../services/nats/rows/plane-rows.ts';
 import type { Journal } from '../services/ports.ts';
+import { shortId } from '../services/short-id.ts';
 import { Tally } from '../services/tally.ts';
 import { abortably, orAborted } from './abort.ts';
 import { AgentConnection, type Connection } from './agent-connection.ts';
@@ -261,6 +262,8 @@ function readingParts(options: Connected, shared: Shared, others: PostingParts &
     isJoined: (channel) => memberships.isJoined(channel),
     isLeaving: (copy) => memberships.isLeaving(copy),
     isPending: (copy, signal) => lookups.isPending(copy, signal),
+    isChildPending: ({ copySeq, channel, seq }, id, signal) =>
+      lookups.isChildPending({ copySeq, channel, seq, id: shortId(id) }, signal),
     isTaken: (message, seq, isCopy) => {
       if (message.replyTo === undefined) return false;
       listeners.offer(message, seq ?? undefined);

@@ -1,3 +1,5 @@
+import { setTimeout as pause } from 'node:timers/promises';
+import { Plane3Error } from '../domain/errors/catalogue.ts';
 import type { JobKey } from '../domain/wire/link.ts';
 import type { Message } from '../domain/wire/message.ts';
 import type { ArgsOf, DataOf, JobStanding, PostState } from '../domain/wire/rail.ts';
@@ -23,7 +25,12 @@ interface Search {
   isAwaited(): boolean;
 }
 
+type ChildCopy = ArgsOf<'checkChildren'>['children'][number];
+
 const NEWEST = 16;
+/** The daemon may take a second before it says that it does not know yet whether a child is wanted. */
+const CHILD_CHECKS = 10;
+const CHECK_AGAIN_MS = 100;
 
 export class Lookups {
   readonly #ask: AskDaemon;
@@ -104,6 +111,30 @@ export class Lookups {
     }
     return results;
   });
+
+  /**
+   * Whether the copy of a child job is still pending, and the child is no orphan. The daemon removes an orphan.
+   * @throws Plane3Error `child.unknown`.
+   */
+  async isChildPending(child: ChildCopy, signal?: AbortSignal): Promise<boolean> {
+    for (let check = 1; ; check++) {
+      const standing = await this.#childStanding('', child, signal);
+      if (standing !== 'unknown') return standing === 'wanted';
+      if (check === CHILD_CHECKS) throw new Plane3Error('child.unknown', {});
+      await pause(CHECK_AGAIN_MS);
+    }
+  }
+
+  readonly #childStanding = batched<ChildCopy, JobStanding>(async (_, children) => {
+    const answer = await ifKnown(this.#ask('checkChildren', { children }));
+    return answer?.standings ?? Promise.all(children.map((child) => this.#standingInTwoSteps(child)));
+  });
+
+  /** For a daemon before 0.9.0. One before 0.8.0 knows no orphans. */
+  async #standingInTwoSteps({ copySeq, ...job }: ChildCopy): Promise<JobStanding> {
+    if (!(await this.isPending({ copySeq, seq: job.seq }))) return 'unwanted';
+    return (await ifKnown(this.standing(job))) ?? 'wanted';
+  }
 
   /** Whether one of the agent's jobs, and every job above it, is pending or parked. The daemon removes an orphan. */
   standing(job: JobKey, signal?: AbortSignal): Promise<JobStanding> {

@@ -11,10 +11,11 @@ import {
   type Surfaced,
   type TakeOptions,
 } from '../client/client.ts';
+import { mayBeOrphan } from '../client/reading/orphans.ts';
 import { isSameMember } from '../domain/names.ts';
 import type { Outcome } from '../machines/mcp/inbox-call.machine.ts';
 import { type Connection, connect, type WithAgent } from './connection.ts';
-import { type Item, type Keeper, Recent, repeatOf } from './keeper.ts';
+import { type Item, type Keeper, Recent, repeatOf, takeWanted } from './keeper.ts';
 
 /** How much longer than its wait a take may last. After that, its connection is not coming back. */
 const OVERDUE_MS = 8_000;
@@ -64,10 +65,14 @@ export class ConfirmExplicit implements Keeper {
     this.#isTaking = true;
     try {
       this.#holder ??= await connect(this.#withAgent).then((made) => ({ ...made, read: made.agent.openRead() }));
-      const posts = await this.#holder?.read.take({ ...options, signal: AbortSignal.any([options.signal, overdue]) });
-      if (posts === undefined || (posts.length === 0 && overdue.aborted)) {
-        throw new Plane3Error('mcp.holder-lost', { count: this.#held.size });
-      }
+      const signal = AbortSignal.any([options.signal, overdue]);
+      const posts = await takeWanted(options.waitMs, async (waitMs) => {
+        const taken = await this.#holder?.read.take({ ...options, waitMs, signal });
+        if (taken === undefined || (taken.length === 0 && overdue.aborted)) {
+          throw new Plane3Error('mcp.holder-lost', { count: this.#held.size });
+        }
+        return taken;
+      });
       return posts.map((post) => {
         const item = this.#itemOf(agent, post);
         this.#held.set(item.receipt, { item, post, isShown: false, isDue: true });
@@ -98,6 +103,11 @@ export class ConfirmExplicit implements Keeper {
   /** They go back, in case the daemon has not withdrawn them after all. */
   withdraw(receipts: readonly string[]): void {
     for (const receipt of receipts) void this.#release(receipt)?.post.retryLater({ delayMs: 0 });
+  }
+
+  async withdrawOrphans(): Promise<void> {
+    const checks = [...this.#held].map(async ([receipt, { post }]) => ((await mayBeOrphan(post)) ? [receipt] : []));
+    this.withdraw((await Promise.all(checks)).flat());
   }
 
   /**

@@ -4,7 +4,7 @@
  */
 import type { Agent, Batch, Surfaced, TakeOptions } from '../client/client.ts';
 import type { Outcome } from '../machines/mcp/inbox-call.machine.ts';
-import { type Item, type Keeper, Recent, receiptOf, repeatOf } from './keeper.ts';
+import { type Item, type Keeper, Recent, receiptOf, repeatOf, takeWanted } from './keeper.ts';
 
 export class ConfirmShown implements Keeper {
   readonly isExplicit = false;
@@ -19,9 +19,13 @@ export class ConfirmShown implements Keeper {
     this.#itemOf = itemOf;
   }
 
-  async take(agent: Agent, options: TakeOptions): Promise<Item[]> {
-    this.#batch = await agent.take(options);
-    return this.#batch.posts.map((post) => this.#itemOf(agent, post));
+  async take(agent: Agent, options: TakeOptions & { waitMs: number }): Promise<Item[]> {
+    const posts = await takeWanted(options.waitMs, async (waitMs) => {
+      await this.#batch?.giveBack();
+      this.#batch = await agent.take({ ...options, waitMs });
+      return this.#batch.posts;
+    });
+    return posts.map((post) => this.#itemOf(agent, post));
   }
 
   async settle(items: readonly Item[], outcome: Outcome): Promise<void> {

@@ -53,6 +53,7 @@ export async function takeAnswer(
     agent.deliveredCount(),
     lookAhead(agent, keeper, asked),
     authorizeDue(agent, keeper),
+    keeper.withdrawOrphans?.(),
   ]);
   const due = keeper.due;
   const share = 1 - shareOf(due.map(({ page }) => page));

@@ -1,6 +1,7 @@
 /** What keeps the posts that `inbox` takes. There is one for each rule of confirmation. */
 import { createHash } from 'node:crypto';
-import type { Agent, Message, TakeOptions } from '../client/client.ts';
+import type { Agent, Message, Surfaced, TakeOptions } from '../client/client.ts';
+import { skipIfOrphan } from '../client/reading/orphans.ts';
 import type { Member } from '../domain/names.ts';
 import type { Outcome } from '../machines/mcp/inbox-call.machine.ts';
 import type { Shown } from './shown.ts';
@@ -28,7 +29,26 @@ export interface Keeper {
   repeat(items: readonly Item[]): void;
   /** The agent may no longer read these. */
   withdraw(receipts: readonly string[]): void;
+  /** Withdraws the held posts that have become orphans. */
+  withdrawOrphans?(): Promise<void>;
   close(): Promise<void>;
+}
+
+/** How much longer than its wait a take may spend on orphans. The next call goes on with them. */
+const ORPHANS_MS = 5_000;
+
+/** Takes posts without the orphans among them, and takes again if it got nothing else. */
+export async function takeWanted(
+  waitMs: number,
+  take: (waitMs: number) => Promise<readonly Surfaced[]>,
+): Promise<Surfaced[]> {
+  const until = performance.now() + waitMs;
+  for (;;) {
+    const posts = await take(Math.max(0, until - performance.now()));
+    const skipped = await Promise.all(posts.map(skipIfOrphan));
+    const wanted = posts.filter((_, at) => !skipped[at]);
+    if (wanted.length > 0 || posts.length === 0 || performance.now() > until + ORPHANS_MS) return wanted;
+  }
 }
 
 /** Senders choose their ids, and a provider plane has sequences of its own, so neither identifies a post. */

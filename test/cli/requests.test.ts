@@ -2,6 +2,7 @@
 import { expect, it } from 'vitest';
 import { textOf } from '../../src/client/client.ts';
 import { addAgent } from '../../src/manager/embed.ts';
+import { applicationsOf, texts } from '../support/mcp.ts';
 import { reuseProcess } from '../support/reused-process.ts';
 import { RunningMesh } from '../support/running-mesh.ts';
 import { until } from '../support/until.ts';
@@ -9,6 +10,7 @@ import { until } from '../support/until.ts';
 reuseProcess();
 const mesh = new RunningMesh();
 const { ws } = mesh;
+const { application } = applicationsOf(mesh);
 const HOUR_MS = 3_600_000;
 let teams = 0;
 
@@ -80,4 +82,46 @@ it('orphans cost a failing worker no pause', async () => {
   expert.work(picky, { attempts: 1, pauseMs: 1 });
   await user.ask({ to: expert.name, text: 'good' });
   expect(pausesOf(expert)).toBe(1);
+});
+
+/** The expert has three children of a request that `cancel` ends, and behind them one of a request that goes on. */
+async function refunds() {
+  const [user, planner, expert] = await team();
+  planner.work(fanOutTo(expert), { concurrency: 2 });
+  await user.post({ to: planner.name, id: 'refund', text: repeated('refund', 3) });
+  await hasPending(expert, 3);
+  await user.post({ to: planner.name, text: 'wanted' });
+  await hasPending(expert, 4);
+  return { expert, cancel: () => user.cancel({ to: planner.name, id: 'refund' }) };
+}
+
+it('isPending() of a child is false once its request is cancelled', async () => {
+  const { expert, cancel } = await refunds();
+  const posts = [];
+  for await (const post of expert.read({ limit: 4, follow: true })) posts.push(post);
+  const checks = () => Promise.all(posts.map((post) => post.isPending()));
+  expect(await checks()).toEqual([true, true, true, true]);
+  await cancel();
+  expect(await checks()).toEqual([false, false, false, true]);
+  await hasPending(expert, 1);
+  expect((await posts[0].confirm()).kind).not.toBe('unanswered');
+});
+
+it.each([[[]], [['--limit', '1', '--follow']]])('cotal inbox %j prints no orphan', async (flags) => {
+  const { expert, cancel } = await refunds();
+  await cancel();
+  const { code, stdout } = await ws.run(['inbox', '--as', expert.name, ...flags]);
+  expect([code, stdout.match(/(refund|wanted)$/gm)]).toEqual([0, ['wanted']]);
+  await hasPending(expert, 0);
+});
+
+it.each(['shown', 'explicit'])('MCP with --confirm %s hands out no orphan, not even again', async (confirm) => {
+  const { expert, cancel } = await refunds();
+  const { call } = await application(expert.name, { confirm });
+  const one = { limit: 1, wait_seconds: 30 };
+  expect(texts(await call('inbox', one))).toEqual(['refund']);
+  await cancel();
+  const isExplicit = confirm === 'explicit';
+  expect(texts(await call('inbox', { ...one, ...(isExplicit && { again: true }) }))).toEqual(['wanted']);
+  await hasPending(expert, isExplicit ? 1 : 0);
 });

@@ -5,6 +5,7 @@
 import { fstatSync } from 'node:fs';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Agent, Surfaced } from '../../client/client.ts';
+import { skipIfOrphan } from '../../client/reading/orphans.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { heldNotice, isAllHeld, WINDOW } from '../../notices/held-notice.ts';
 import { JoinedChannels } from '../../services/local/joined-channels.ts';
@@ -83,6 +84,9 @@ export const define: Define = (command, frame) => {
   );
 };
 
+/** `first`: the read ends with its first post. */
+type Reading = { idleMs?: number; follow?: boolean; first?: boolean };
+
 class Reader {
   readonly #call: Call;
   readonly #agent: Agent;
@@ -91,6 +95,7 @@ class Reader {
   readonly #confirming = new Set<Promise<void>>();
   readonly #isPipe = fstatSync(process.stdout.fd).isFIFO();
   #printed = 0;
+  #orphans = 0;
   #unanswered = 0;
   /** Why the last of them failed. */
   #why = '';
@@ -140,10 +145,10 @@ class Reader {
   async #drain(): Promise<void> {
     do {
       await this.#handedOff();
-      const before = this.#printed;
+      const before = this.#printed + this.#orphans;
       await this.#read({ idleMs: 0 });
       if (this.#over || !this.#options.confirm) break;
-      if (this.#printed === before) break;
+      if (this.#printed + this.#orphans === before) break;
       await Promise.all(this.#confirming);
     } while ((await this.#owed()) !== undefined);
     const { wait = 0 } = this.#options;
@@ -152,10 +157,24 @@ class Reader {
     if (this.#printed > 0 && !this.#over && this.#options.confirm) await this.#read({ idleMs: 0 });
   }
 
-  async #read(how: { idleMs?: number; follow?: boolean; first?: boolean }): Promise<void> {
-    const { first = false, ...options } = how;
+  /** An orphan counts towards the limit of a read, so another read makes up for it. */
+  async #read(how: Reading): Promise<void> {
+    const began = performance.now();
+    for (let next = how; ; ) {
+      const before = this.#orphans;
+      await this.#readOnce(next);
+      if (this.#orphans === before || this.#over || !this.#options.confirm) return;
+      if (how.idleMs) next = { ...how, idleMs: Math.max(0, began + how.idleMs - performance.now()) };
+    }
+  }
+
+  async #readOnce({ first = false, ...options }: Reading): Promise<void> {
     const limit = first && !this.#options.confirm ? this.#left : first ? 1 : this.#left;
     for await (const post of this.#agent.read({ ...options, limit, signal: this.#stop })) {
+      if (await skipIfOrphan(post)) {
+        this.#orphans++;
+        continue;
+      }
       await this.#print(post);
       if (this.#lost) return;
       if (this.#options.confirm) await this.#confirm(post);

@@ -7,6 +7,7 @@
  *       are then confirmed without surfacing.
  *   V4  No copy is skipped: it surfaces, belongs to a post that has surfaced, or goes back to the broker.
  */
+import { linkOf } from '../../domain/client/child.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import type { Message } from '../../domain/wire/message.ts';
 import type { Note } from '../../domain/wire/parked.ts';
@@ -53,9 +54,9 @@ export interface Surfaced {
    */
   park(reason: string | Error, options?: ParkDetails & WaitOptions): Promise<boolean>;
   /**
-   * False once the post was purged or withdrawn, or any reader of the agent has confirmed or parked it. Always false for
-   * a post without a copy.
-   * @throws Plane3Error `rail.silent` without a daemon, `rail.refused`, `client.closed`.
+   * False once the post was purged or withdrawn, or any reader of the agent has confirmed or parked it. Also false for
+   * a child job whose request has ended, which the daemon then removes. Always false for a post without a copy.
+   * @throws Plane3Error `rail.silent` without a daemon, `rail.refused`, `client.closed`, `child.unknown`.
    */
   isPending(options?: Abortable): Promise<boolean>;
   /**
@@ -78,6 +79,8 @@ export interface ReceiverSetting {
   /** Whether the copy is of a membership whose leave the daemon has not answered yet. */
   isLeaving(copy: PulledCopy): boolean;
   isPending(copy: PulledCopy, signal?: AbortSignal): Promise<boolean>;
+  /** As `isPending`, and false for an orphan. */
+  isChildPending(copy: PulledCopy, id: string, signal?: AbortSignal): Promise<boolean>;
   /** Whether a question of this client takes the post as its reply. Such a post is confirmed without surfacing. */
   isTaken?(message: Message, seq: number | null, isCopy: boolean): boolean;
   /** Asks the daemon to park the post of this copy. False if the copy is gone. */
@@ -243,9 +246,11 @@ export class Receiver {
     const { key, attempt } = receipt;
     const { ignored } = this.#setting;
     let isParked = false;
-    const isPending = async ({ signal }: Abortable = {}): Promise<boolean> => {
+    const isPending = async ({ signal }: Abortable = {}, asChild = false): Promise<boolean> => {
       mustNotBeAborted(signal);
-      const checks = [...receipt.copies.values()].map((copy) => this.#setting.isPending(copy, signal));
+      const checks = [...receipt.copies.values()].map((copy) =>
+        asChild ? this.#setting.isChildPending(copy, post.message.id, signal) : this.#setting.isPending(copy, signal),
+      );
       return (await Promise.all(checks)).includes(true);
     };
     const parkOnce = async (note: Note, { signal }: Abortable): Promise<boolean> => {
@@ -256,6 +261,7 @@ export class Receiver {
       }
       if (copy === undefined || receipt.state === 'confirmed') return isParked;
       await this.#whileParking(receipt, async () => {
+        // An orphan is parked like any other post, because its reason may still be of use.
         const isTold = !isParked && (await this.#setting.beforePark?.({ ...post, isPending }, note, signal));
         // An abort after the notice would make the notice untrue, so only the request's timeout ends this wait.
         const ending = isTold ? undefined : signal;
@@ -293,7 +299,7 @@ export class Receiver {
       },
       isPending: (options) => {
         ignored?.options('isPending()', options, ['signal']);
-        return isPending(options);
+        return isPending(options, linkOf(post.message) !== undefined);
       },
       hold: () => {
         if (this.#open.has(receipt)) receipt.state = 'held';

@@ -25,7 +25,6 @@ import type { Chain } from './chains.ts';
 import { JobNote } from './job-note.ts';
 import type { Outages } from './outages.ts';
 import type { WorkListener, WorkOutcome } from './outcome.ts';
-import { jobKeyOf } from './parent.ts';
 import { replyId, replyOf, type Unfit } from './reply.ts';
 import type { WorkRules } from './rules.ts';
 import type { Run, RunEnd, Runner } from './runner.ts';
@@ -158,20 +157,13 @@ export class Job {
   /** @param whileAway What to do while the mesh is away. With a daemon that is too old to know, the work goes on. */
   async #isWithdrawn(whileAway: 'wait' | 'go on'): Promise<boolean> {
     try {
-      return !(await this.#post.isPending()) || (this.#isChild && (await this.#isOrphan()));
+      return !(await this.#post.isPending());
     } catch (error) {
       if (!(error instanceof Plane3Error) || error.is('client.closed')) throw error;
       if (isRefusal(error, 'rail.no-lifecycle')) return true;
       if (whileAway === 'go on' || isRefusal(error, 'rail.unknown-op') || !mayPass(error)) return false;
       throw error;
     }
-  }
-
-  /** @throws Plane3Error `child.unknown`. */
-  async #isOrphan(): Promise<boolean> {
-    const standing = await this.#setting.client.lookups.standing(jobKeyOf(this.#post));
-    if (standing === 'unknown') throw new Plane3Error('child.unknown', {});
-    return standing === 'unwanted';
   }
 
   #withdrawn(): Withdrawn {

@@ -21,7 +21,7 @@ export type Parent = z.infer<typeof parentSchema>;
 
 export const digestOf = (...values: unknown[]): string => hash('sha256', JSON.stringify(values), 'hex').slice(0, 24);
 
-export const jobKeyOf = ({ message, channel, seq }: Surfaced): JobKey => ({
+const jobKeyOf = ({ message, channel, seq }: Surfaced): JobKey => ({
   channel,
   seq: seq ?? 0,
   id: shortId(message.id),

@@ -60,7 +60,7 @@ export const questionErrors = defineErrors({
   'child.unknown': {
     kind: 'retry',
     template: 'the daemon does not know yet whether the job above this one is still pending',
-    help: 'It is reading a long backlog; the worker asks again.',
+    help: 'It is reading a long backlog. Ask again; a worker does so by itself.',
   },
   'direct.off': {
     kind: 'refuse',

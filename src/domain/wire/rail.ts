@@ -297,6 +297,11 @@ export const deliveryOps = {
     args: z.strictObject({ jobs: several(jobKeySchema.strict()) }),
     data: z.object({ standings: z.array(standingSchema) }),
   },
+  /** `checkCopies` and `checkJobs` at once: a child is `wanted` only if its copy is pending too. */
+  checkChildren: {
+    args: z.strictObject({ children: several(jobKeySchema.extend({ copySeq: z.int().min(1) }).strict()) }),
+    data: z.object({ standings: z.array(standingSchema) }),
+  },
   /** Settles the caller's entry of this post, as an acknowledgement would. `again`: it may get one in a moment. */
   confirmPost: {
     args: z.strictObject({ seq: sequenceSchema }),
@@ -482,6 +487,7 @@ const STORE_READS: readonly DeliveryOp[] = [
   'checkCopy',
   'checkCopies',
   'checkJobs',
+  'checkChildren',
   'confirmPost',
   'parkPost',
   'listParked',

@@ -93,6 +93,13 @@ const table: Record<string, Row> = {
     args: ({ copies }) => ({ jobs: [{ channel: 'team.work', seq: copies[20].seq, id: 'other' }] }),
     sized: [NAMED_MAX, (_, count) => ({ jobs: times(count, (n) => ({ channel: 'to.ann', seq: n, id: `reply${n}` })) })],
   },
+  checkChildren: {
+    args: ({ copies }) => ({ children: [{ ...copies[20], channel: 'team.work', id: 'other' }] }),
+    sized: [
+      NAMED_MAX,
+      (_, count) => ({ children: times(count, (n) => ({ copySeq: n + 1, channel: 'to.ann', seq: 1, id: '' })) }),
+    ],
+  },
   listParked: { args: () => ({ limit: 5 }), sized: [HISTORY_MAX, (_, limit) => ({ limit })] },
 
   'history()': { call: ({ client }) => client.history('team.talk', { limit: 10 }) },

@@ -71,3 +71,23 @@ it('an earlier daemon is asked for one thing after the other', async () => {
   await taken.close();
   expect(confirmed).toEqual([7, 8]);
 });
+
+const child = { copySeq: 1, channel: 'to.ann', seq: 2, id: 'child' };
+const checkCopy = () => ({ pending: true });
+const unwanted = () => ({ standings: ['unwanted'] });
+
+it.each([
+  ['this release', { checkChildren: unwanted }, false, 1],
+  ['0.8.0', { checkCopy, checkJobs: unwanted }, false, 3],
+  ['0.7.0', { checkCopy }, true, 3],
+])('an orphan is checked with what a daemon of %s knows', async (_, answers, isPending, requests) => {
+  const { ask, asked } = daemon(answers);
+  expect([await new Lookups(ask).isChildPending(child), asked.length]).toEqual([isPending, requests]);
+});
+
+it('a child of which the daemon does not know is asked for again, and is neither pending nor gone', async () => {
+  const standings = ['unknown', 'wanted'];
+  const lookups = new Lookups(daemon({ checkChildren: () => ({ standings: [standings.shift() ?? 'unknown'] }) }).ask);
+  expect(await lookups.isChildPending(child)).toBe(true);
+  await expect(lookups.isChildPending(child)).rejects.toMatchObject({ code: 'child.unknown' });
+});

@@ -30,6 +30,7 @@ import { peekPending } from '../../reader/queries/peek.ts';
 import { readHistory } from '../history/history.ts';
 import type { HistoryIndex } from '../history/history-index.ts';
 import { readPendingThreads, readThreads } from '../history/thread.ts';
+import { checkChildren } from '../jobs/check-children.ts';
 import { findJobs } from '../jobs/job-search.ts';
 import { checkJobs } from '../jobs/orphans.ts';
 import { isParkedOrphan, listWithOrphans } from '../jobs/parked-orphans.ts';
@@ -280,6 +281,7 @@ export function deliveryHandlers(ports: RailPorts): Handlers {
     checkCopy: forMember(checkCopy),
     checkCopies: forMember(checkCopies),
     checkJobs: forMember(checkJobs),
+    checkChildren: forMember(checkChildren),
     confirmPost: forMember(confirmPost),
     parkPost: (asked) => moving(asked.principal, () => forMember(parkPost)(asked)),
     listParked: forMember(listWithOrphans),

@@ -1,0 +1,23 @@
+/** Answers `checkChildren`: whether the caller still has the copy of each child job, and whether that child is wanted. */
+import type { Member } from '../../../domain/names.ts';
+import type { ArgsOf, DataOf } from '../../../domain/wire/rail.ts';
+import { checkCopies } from '../../reader/queries/check-copy.ts';
+import type { Aside } from '../rails/read-turns.ts';
+import { checkJobs } from './orphans.ts';
+
+type Ports = Parameters<typeof checkCopies>[0] & Parameters<typeof checkJobs>[0];
+
+export async function checkChildren(
+  ports: Ports,
+  member: Member,
+  { children }: ArgsOf<'checkChildren'>,
+  aside: Aside,
+): Promise<DataOf<'checkChildren'> | 'silent'> {
+  const copies = await checkCopies(ports, member, { copies: children });
+  if (copies === 'silent') return copies;
+  const jobs = children.filter((_, at) => copies.pending[at]);
+  const checked = await checkJobs(ports, member, { jobs }, aside);
+  if (checked === 'silent') return checked;
+  const standings = new Map(jobs.map((job, at) => [job, checked.standings[at] ?? 'unknown']));
+  return { standings: children.map((child) => standings.get(child) ?? 'unwanted') };
+}
