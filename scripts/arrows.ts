@@ -22,7 +22,7 @@ const internalsPattern = /(?<=['"])@nats-io\/[\w-]+\/[^'"]+|\b(?:_rdata|_msg|mux
 /** The only folder that may interpret the verdicts on a post, and declare something released. */
 const ACCESS = 'src/services/reader/access/';
 const accessPattern = /(?<=\/)disposition\.ts(?=['"])|\bas (?:Released\w*|Answer(?=<))/;
-const PIECES = ['writer', 'reader', 'registry'].map((piece) => `src/services/${piece}/`);
+const PIECES = ['writer', 'reader', 'registry', 'children'].map((piece) => `src/services/${piece}/`);
 const HELPERS = ['src/services/tally.ts', 'src/services/short-id.ts'];
 const ON_PORTS = ['src/domain/', 'src/services/ports.ts', ...HELPERS, ...PIECES];
 
@@ -41,7 +41,7 @@ export const RULES: readonly Rule[] = [
     packages: ['pino', 'pino-pretty', 'node:'],
   },
   { from: 'src/services/bind-effects.ts', to: ['src/domain/', 'src/services/ports.ts'], packages: ['xstate'] },
-  // The three pieces work on ports alone, and only their bindings know the machines.
+  // These pieces work on ports alone, and only their bindings know the machines.
   ...PIECES.flatMap((piece) => [
     { from: piece, to: ON_PORTS, packages: ['node:crypto', 'node:timers'] },
     {

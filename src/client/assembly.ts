@@ -1,4 +1,5 @@
 /** Builds the parts of a client, connects them with each other, and starts their root actor. */
+
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { type Actor, type ActorRefFrom, createActor, type SnapshotFrom } from 'xstate';
 import { directChannel } from '../domain/client/direct.ts';
@@ -36,6 +37,7 @@ import { Presence } from './presence.ts';
 import { OwnCopies } from './reading/copies.ts';
 import { Inbox } from './reading/inbox.ts';
 import { LiveQueue } from './reading/live-queue.ts';
+import { parkCopy } from './reading/park-note.ts';
 import type { Reading } from './reading/read-loop.ts';
 import { Receiver } from './reading/receiver.ts';
 import { Reporter } from './reading/reporter.ts';
@@ -269,10 +271,7 @@ function readingParts(options: Connected, shared: Shared, others: PostingParts &
       listeners.offer(message, seq ?? undefined);
       return taken.has(message, isCopy);
     },
-    park: async ({ copySeq, seq }, note, signal) => {
-      const { parked } = await daemon.askWhileClosing('parkPost', { copySeq, seq, ...note }, { signal });
-      return parked;
-    },
+    park: ({ copySeq, seq }, note, signal) => parkCopy(daemon, { copySeq, seq, ...note }, { signal }),
     beforePark: (post, { exitCode }, signal) => replies.tellParked(post, { exitCode, signal }),
     beforeClose: (attempt) => entrance.enter({ channel: undefined }, attempt),
     patience: shared.patience,

@@ -444,6 +444,12 @@ export class Agent implements AsyncDisposable {
     return runPool(this.#parts, setting);
   }
 
+  /** @internal As `retryParked`; the post's next run asks anew for its `silentChildren`. */
+  async retryAnew(key: number): Promise<boolean> {
+    const { found } = await this.#parts.daemon.ask('unparkPost', { key, retry: true, anew: true });
+    return found;
+  }
+
   /** @internal The children of a job that another process of this agent works on. */
   childrenOf(parent: Parent): Children {
     return new Children(this.#parts, parent);

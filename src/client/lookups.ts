@@ -2,7 +2,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { Plane3Error } from '../domain/errors/catalogue.ts';
 import type { JobKey } from '../domain/wire/link.ts';
 import type { Message } from '../domain/wire/message.ts';
-import type { ArgsOf, DataOf, JobStanding, PostState } from '../domain/wire/rail.ts';
+import type { Admission, ArgsOf, DataOf, JobStanding, PostState } from '../domain/wire/rail.ts';
 import { batched, fits } from './batches.ts';
 import { type AskDaemon, ifKnown } from './daemon.ts';
 
@@ -16,6 +16,7 @@ export interface ThreadRead {
 }
 /** `upTo`: no further page is needed once the read has reached this sequence. */
 type Wanted = { readonly id: string; readonly after: number; readonly upTo?: number };
+type ChildToAdmit = ArgsOf<'admitChildren'>['children'][number];
 type Page = DataOf<'readThread'>;
 
 /** One caller's part in a shared read. */
@@ -90,7 +91,7 @@ export class Lookups {
     return calls.map(() => items);
   });
 
-  /** Reads a thread from the agent's pending and parked posts of a channel. An earlier daemon shows none. */
+  /** Reads a thread from the agent's pending and parked posts of a channel, and its children's outcomes. An earlier daemon shows none. */
   readonly pending = batched<Wanted, ThreadRead>(async (channel, wanted, isAwaited) => {
     const { reads, searches } = searchesFor(wanted, isAwaited);
     await this.#readTogether(searches, { channel, pending: true });
@@ -144,6 +145,16 @@ export class Lookups {
   readonly #standing = batched<JobKey, JobStanding>(async (_, jobs) => {
     const { standings } = await this.#ask('checkJobs', { jobs });
     return standings;
+  });
+
+  /** What the daemon knows of a child that is about to be asked. Undefined with a daemon before 0.9.0. */
+  admission(child: ChildToAdmit, signal?: AbortSignal): Promise<Admission | undefined> {
+    return this.#admission('', child, signal);
+  }
+
+  readonly #admission = batched<ChildToAdmit, Admission | undefined>(async (_, children) => {
+    const answer = await ifKnown(this.#ask('admitChildren', { children }));
+    return answer?.admissions ?? [];
   });
 
   /** @returns False if the daemon cannot read several threads at once. */

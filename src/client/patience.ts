@@ -21,7 +21,7 @@ export function isDaemonAway(error: unknown): boolean {
   return isSilence(error) || isRefusal(error, 'rail.too-many-reads');
 }
 
-function isMeshAway(error: unknown): boolean {
+export function isMeshAway(error: unknown): boolean {
   const code = error instanceof Plane3Error ? error.code : undefined;
   return code === 'post.unanswered' || code === 'park.unanswered' || isDaemonAway(error);
 }

@@ -12,6 +12,7 @@ import type { StoreIdentity } from '../domain/manager/store-proof.ts';
 import type { Member } from '../domain/names.ts';
 import type { BodyPart, HeldSpan } from '../domain/wire/body.ts';
 import type { Entry } from '../domain/wire/entry.ts';
+import type { KeptChild, KeptOutcome, KeptToStore } from '../domain/wire/kept.ts';
 import type { Note, ParkedCount, ParkedGroup, ParkedPost } from '../domain/wire/parked.ts';
 import type { RailReply } from '../domain/wire/rail.ts';
 import type { AclState, ChannelRow, FloorRow, Grant, LaneMark, LeaseRow, MemberRow } from '../domain/wire/rows.ts';
@@ -222,13 +223,13 @@ export interface PageOfAll<T> {
 /** The pending entries (INBOX). */
 export interface Entries extends MemberMessages {
   /** Stores all entries or none. A few with ids, each of another member, may also be stored in part. */
-  storeAll(of: { entries: readonly (EntryToStore | BodyPart)[] }): Promise<StoreOutcome>;
+  storeAll(of: { entries: readonly (EntryToStore | BodyPart | KeptToStore)[] }): Promise<StoreOutcome>;
   /**
    * Stores entries one by one, pipelined; a duplicate counts as stored. `known`: indexes of the duplicates. `refused`:
    * entries that the broker does not accept, with the error code.
    */
   storeEach(of: {
-    entries: readonly EntryToStore[];
+    entries: readonly (EntryToStore | KeptToStore)[];
   }): Promise<{ kind: 'stored'; known: number[]; refused: { index: number; code: string }[] } | Denied | Silent>;
   /** A page of one member's entries above a sequence, ascending. `more`: the store has further ones. */
   page(of: {
@@ -349,6 +350,18 @@ export interface Parked {
   }): Promise<{ kind: 'removed'; count: number } | Refused | Denied | Silent>;
 }
 
+/** Ascending. The page covers everything up to `upTo`. */
+export type KeptPage<T> = { kind: 'read'; items: T[]; upTo: number; more: boolean };
+
+/** What is kept of child jobs (INBOX). The writer stores it together with its entries. */
+export interface Kept {
+  children(of: { after: number; limit: number }): Promise<KeptPage<KeptChild> | Silent>;
+  /** Of one of the member's jobs, or of all. */
+  outcomes(of: { member: Member; job?: string; after: number; limit: number }): Promise<KeptPage<KeptOutcome> | Silent>;
+  /** Removes the children and outcomes of a job. */
+  purge(of: { member: Member; job: string; upTo: number }): Promise<{ kind: 'removed' } | Refused | Denied | Silent>;
+}
+
 /** The rows that the reader bases its decisions on. Every call reads them from the store, never from a cache. */
 export interface Rows {
   acl(of: { member: Member }): Promise<{ kind: 'read'; acl: AclState; revision: number } | Silent>;
@@ -421,6 +434,7 @@ export interface DeliveryPorts {
   readonly entries: Entries;
   readonly copies: Copies;
   readonly parked: Parked;
+  readonly kept: Kept;
   readonly rows: Rows;
   readonly rowWatch: RowWatch;
   readonly rails: Rails;

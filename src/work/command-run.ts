@@ -1,12 +1,14 @@
 /** One run of the command of `cotal work`: what its exit code means, and where its output goes. */
+
 import type { Surfaced } from '../client/client.ts';
 import { REPLY_BYTES, type ReplyContent, tooLargeReason, type Unfit } from '../client/working/reply.ts';
 import type { WorkRules } from '../client/working/rules.ts';
 import type { Run, RunEnd } from '../client/working/runner.ts';
 import type { Member } from '../domain/names.ts';
 import { terminalText } from '../domain/terminal-text.ts';
-import { STDERR_CHARS } from '../domain/wire/parked.ts';
+import { type SilentChild, STDERR_CHARS } from '../domain/wire/parked.ts';
 import type { EndCause } from '../machines/work/worker.machine.ts';
+import { newAskLog, takeSilentChild } from './ask-log.ts';
 import { type INPUTS, jobVariable, stdinOf, variablesOf } from './command-input.ts';
 import type { Orphans } from './orphans.ts';
 import type { Outlet } from './outlet.ts';
@@ -16,6 +18,8 @@ import { Subprocess, type SubprocessEnd } from './subprocess.ts';
 /** EX_DATAERR and EX_TEMPFAIL of sysexits.h. */
 export const EXIT_PARK = 65;
 export const EXIT_LATER = 75;
+/** That of `cotal ask` if no reply will come. */
+const EXIT_UNANSWERED = 69;
 
 const STDOUT_END_BYTES = 1_000;
 /** After these ends, the end of the command's stdout may say what went wrong. */
@@ -41,6 +45,8 @@ export interface CommandSetting {
 
 export class CommandRun implements Run {
   readonly ended: Promise<RunEnd>;
+  silentChildren: SilentChild[] = [];
+  readonly #askLog = newAskLog();
   readonly #setting: CommandSetting;
   readonly #process: Subprocess;
   /** Until this is called, the run's processes are ended if the worker is killed. */
@@ -58,7 +64,11 @@ export class CommandRun implements Run {
     this.#process = new Subprocess({
       command,
       stdin: stdinOf(post, input),
-      variables: { ...variablesOf(post, attempt, rules.maxHops), ...jobVariable(post, setting.agent.member) },
+      variables: {
+        ...variablesOf(post, attempt, rules.maxHops),
+        ...jobVariable(post, setting.agent.member),
+        COTAL_ASK_LOG: this.#askLog,
+      },
       stdout: replies ? { most: REPLY_BYTES } : output,
       stderr,
       pipes: openPipes(),
@@ -71,6 +81,8 @@ export class CommandRun implements Run {
   async #awaitEnd(): Promise<RunEnd> {
     const end = runEndOf(await this.#process.ended);
     this.#endedAt = performance.now();
+    const silent = takeSilentChild(this.#askLog);
+    if (silent !== undefined && end.exitCode === EXIT_UNANSWERED) this.silentChildren = [silent];
     if (!this.#setting.replies) await this.#print('');
     await this.#setting.stderr.write();
     if (end.type === 'run.succeeded' && !this.#isTerminating) this.#unguard();

@@ -1,81 +1,18 @@
 /** A request that passes through several agents is one piece of work. All workers have the default options. */
-import { once } from 'node:events';
 import { readFileSync, writeFileSync } from 'node:fs';
-import { resolve } from 'node:path';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { NotNowError, ParkNowError, textOf } from '../../src/client/client.ts';
-import { addAgent } from '../../src/manager/embed.ts';
 import { joinDurably } from '../support/agents.ts';
 import { expireDeliveries } from '../support/redelivery.ts';
 import { reuseProcess } from '../support/reused-process.ts';
 import { RunningMesh } from '../support/running-mesh.ts';
+import { echo, endless, hasOutcome, hasParked, hasPending, passTo, teamsOn } from '../support/teams.ts';
 import { until } from '../support/until.ts';
 
 reuseProcess();
 const mesh = new RunningMesh();
 const { ws } = mesh;
-const quiet = { journal: { tell: () => {} } };
-let teams = 0;
-
-/** New agents by their roles. Each has `runs`, the texts that its handlers were given, and `outcomes`. */
-async function team(...roles: string[]) {
-  const number = ++teams;
-  const agents = roles.map(async (role) => {
-    const grant = { name: `${role}${number}`, direct: true, read: ['team.>'], post: ['team.>'] };
-    const agent = await mesh.connect(await addAgent(mesh.station, grant), quiet);
-    const [runs, outcomes] = [[], []];
-    /** @returns A function that stops the worker, as a deploy does. */
-    const serve = (handler, options = {}) => {
-      const stop = new AbortController();
-      const noted = (job) => {
-        runs.push(textOf(job.message));
-        return handler(job);
-      };
-      const onOutcome = ({ outcome }) => outcomes.push(outcome);
-      const working = agent.work(noted, { ...options, signal: stop.signal, onOutcome });
-      return () => {
-        stop.abort();
-        return working;
-      };
-    };
-    return Object.assign(agent, { runs, outcomes, serve });
-  });
-  return Promise.all(agents);
-}
-
-const echo = ({ message }) => `re ${textOf(message)}`;
-const passTo =
-  ({ name }) =>
-  async ({ message, ask }) =>
-    textOf(await ask({ to: name, text: textOf(message) }));
-/** A handler that works until its signal aborts, and notes why it did. */
-const endless = (reasons: string[]) => (job) =>
-  once(job.signal, 'abort').then(() => void reasons.push(job.signal.reason.code));
-const hasPending = (agent, count: number) =>
-  until(async () => (await agent.pendingCount()).pending === count, `${agent.name} has not ${count} pending`, 60_000);
-const hasParked = (agent) => until(async () => (await agent.parked()).items[0], `${agent.name} has parked nothing`);
-const hasOutcome = (agent, outcome: string) =>
-  until(
-    () => agent.outcomes.includes(outcome),
-    () => agent.outcomes,
-  );
-const tree = async (...words: string[]) => {
-  const { code, stdout } = await ws.run(['job', ...words]);
-  return {
-    code,
-    text: stdout
-      .replace(/child-\w+/g, 'CHILD')
-      .replace(/\d+ s\b/g, 'N s')
-      .replace(/20\d\d-\S+/g, 'TIME'),
-  };
-};
-
-function startWorker(name: string, script: string) {
-  const env = { PATH: `${resolve('bin')}:${process.env.PATH}` };
-  const worker = ws.start(['work', '--as', name, '--reply', '--', 'sh', '-ec', script], { cwd: ws.root, env });
-  onTestFinished(() => worker.kill('SIGKILL'));
-  return worker;
-}
+const { team, tree, startWorker } = teamsOn(mesh);
 
 it('a request that is cancelled while its planner is being deployed ends the runs below it, and starts none', async () => {
   const [user, planner, expert, third, late] = await team('user', 'planner', 'expert', 'third', 'late');
@@ -189,7 +126,7 @@ it('one command shows where a request waits', async () => {
   planner.serve((job) => passTo(quick)(job).then(() => passTo(busy)(job)));
   await user.post({ to: planner.name, id: 'where is it?', text: 'plan' });
   await hasPending(slow, 3);
-  const n = teams;
+  const n = user.name.slice('user'.length);
   const expected = [
     `planner${n} (id "where is it?" of local.user${n}, N s old): running since TIME (N s)`,
     `├─ quick${n} (id CHILD, N s old): answered`,
@@ -349,7 +286,7 @@ it('job.ask refuses what it cannot use, and sends nothing', async () => {
   const to = expert.name;
   const calls = [
     [{ to: `@${planner.name.toUpperCase()}`, text: 'me' }],
-    [{ to, text: 'a', id: 'mine' }],
+    [{ to, text: 'a', id: 7 }],
     [{ to, text: 'a', data: 1 }],
     [{ channel: 'team.a', text: 'a' }],
     [{ to, text: 'a' }, { from: to }],
@@ -362,7 +299,7 @@ it('job.ask refuses what it cannot use, and sends nothing', async () => {
   );
   expect(textOf(await user.ask({ to: planner.name, text: 'plan' })).split(' ')).toEqual([
     'child.circle',
-    'client.unknown-option',
+    'client.option',
     'client.unknown-option',
     'client.option',
     'client.unknown-option',

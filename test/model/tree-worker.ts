@@ -1,6 +1,7 @@
 /**
  * A worker of the model of trees, with default options but for its slots. A job's text is its path, such as `3/0/1`. Above the
- * last level, a job asks two children; a job of a `hasty` request takes the first answer. The test ends the runs of the last level.
+ * last level, a job asks two children; a job of a `hasty` request takes the first answer.
+ * One of an `impatient` request waits again after each timeout. The test ends the runs of the last level, unless their request is `passing`.
  */
 import { readFileSync } from 'node:fs';
 import { client } from './product.ts';
@@ -15,6 +16,7 @@ const stop = new AbortController();
 process.on('SIGTERM', () => stop.abort());
 
 async function answer(path: string, { ask, signal }): Promise<string> {
+  if (path.startsWith('passing')) return below ? client.textOf(await ask({ to: below, text: `${path}/0` })) : path;
   if (below === undefined) {
     const how = await new Promise((resolve, reject) => {
       gates.set(path, resolve);
@@ -23,7 +25,14 @@ async function answer(path: string, { ask, signal }): Promise<string> {
     if (how === 'park') throw new client.ParkNowError('hopeless');
     return path;
   }
-  const answers = [0, 1].map(async (n) => client.textOf(await ask({ to: below, text: `${path}/${n}` })));
+  const options = path.startsWith('impatient') ? { waitMs: 1_000 } : {};
+  const replyTo = (question) =>
+    ask(question, options).catch((error) => {
+      if (error.code !== 'ask.timeout') throw error;
+      void report('timed out', path);
+      return replyTo({ ...question, id: error.facts.id });
+    });
+  const answers = [0, 1].map(async (n) => client.textOf(await replyTo({ to: below, text: `${path}/${n}` })));
   return path.startsWith('hasty') ? Promise.race(answers) : (await Promise.all(answers)).join(' ');
 }
 

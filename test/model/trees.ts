@@ -1,5 +1,5 @@
 /**
- * Requests whose trees of child jobs are three deep, with a worker process for each level. Whatever happens to them,
+ * Requests whose trees of child jobs are three deep, with a worker process for each level and a short history. Whatever happens to them,
  *
  *   no job that has succeeded is run again, unless its worker was stopped or killed before it had confirmed the job
  *   no job is withdrawn while all jobs above it are open
@@ -14,6 +14,7 @@ import { expireDeliveries } from '../support/redelivery.ts';
 import type { Mesh } from './mesh.ts';
 import { client } from './product.ts';
 
+export const HISTORY = 2;
 const LEVELS = ['planner', 'expert', 'helper', 'leaf'] as const;
 type Level = (typeof LEVELS)[number];
 
@@ -24,7 +25,7 @@ const step = (weight: number, name: string, ...args: fc.Arbitrary<unknown>[]) =>
 });
 /** The name of a method of `Trees`, and its arguments. */
 export const steps = fc.oneof(
-  step(4, 'request', fc.constantFrom('patient', 'patient', 'hasty')),
+  step(4, 'request', fc.constantFrom('patient', 'impatient', 'hasty')),
   step(5, 'endLeaves', fc.constant('answer'), choice),
   step(3, 'endLeaves', fc.constant('park'), choice),
   step(3, 'cancel', choice),
@@ -33,6 +34,7 @@ export const steps = fc.oneof(
   step(3, 'startAll'),
   step(1, 'killDaemon'),
   step(2, 'settle'),
+  step(2, 'traffic'),
 );
 
 const levelOf = (path: string): Level => LEVELS[path.split('/').length - 1];
@@ -54,6 +56,7 @@ export class Trees {
   readonly #over = new Set<string>();
   /** The jobs that must not be run again. */
   readonly #succeeded = new Set<string>();
+  #passed = 0;
 
   constructor(mesh: Mesh) {
     this.#mesh = mesh;
@@ -122,6 +125,17 @@ export class Trees {
         .find((leaf) => !this.#running.has(leaf))
         ?.concat(' is not run'),
     );
+  }
+
+  /** Other requests pass through all levels, and push the earlier posts out of the history. */
+  async traffic(): Promise<void> {
+    this.startAll();
+    const ids = Array.from({ length: 2 * HISTORY }, () => `passing${this.#passed++}`);
+    for (const id of ids) await this.#user.ask({ to: 'planner', text: id });
+    await this.#mesh.until(async () => {
+      const { items } = await this.#agents.get('helper').history('to.helper');
+      return items.length > 2 * HISTORY ? 'the history is not trimmed' : undefined;
+    });
   }
 
   /** Parks one running leaf, or answers about half of them. */

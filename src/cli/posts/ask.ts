@@ -1,15 +1,18 @@
 /** `cotal ask`: posts a question, and prints the first reply. */
+
 import { Option } from 'commander';
 import { REFUSED } from '../../client/agent-connection.ts';
 import { type Agent, type ChildOptions, Plane3Error, type Posted, textOf } from '../../client/client.ts';
+import { silentChildOf } from '../../client/working/children.ts';
 import { agentNamed } from '../../domain/client/thread.ts';
 import { terminalLine, terminalText } from '../../domain/terminal-text.ts';
 import { postWarnings } from '../../notices/post-warnings.ts';
+import { noteAsk } from '../../work/ask-log.ts';
 import { asAgent, inheritedTrace, warningsBesidesDaemon } from '../shared/as-agent.ts';
 import { duration } from '../shared/flags.ts';
 import { type Define, examples } from '../shared/frame.ts';
 import type { Output } from '../shared/output.ts';
-import { askChild, parentInRun } from './ask-child.ts';
+import { askChild, mayBeChildOf, parentInRun } from './ask-child.ts';
 import { type PostArguments, type PostOptions, requestOf, withPostOptions } from './post.ts';
 import { beforeInterrupt, printWaysOn, showsNotes } from './ways-on.ts';
 
@@ -28,8 +31,9 @@ is confirmed; no other pending post is used up. With --to and --id the text may
 be left out, and "cotal job" shows or cancels the question.
 
 With --child, a repeated run that asks the same gets the same child; --id tells
-equal questions apart. It waits for as long as the run lasts, and exits 65 if the
-child is parked. The child is removed once the job has ended.`;
+equal questions apart, or is a child's own id, to wait for it again. It waits for
+as long as the run lasts, and exits 65 if the child is parked. The child is
+removed once the job has ended.`;
 
 const AWAY = {
   broker: '! the mesh does not answer; still waiting',
@@ -59,8 +63,11 @@ export const define: Define = (command, frame) => {
         }
         const parent = options.child && parentInRun(process.env);
         const hasWait = !parent || command.getOptionValueSource('wait') !== 'default';
-        const isOnlyWaiting = Boolean(options.to && options.id && !parent) && (first ?? options.file) === undefined;
+        const isOnlyWaiting =
+          Boolean(options.to && options.id && (!parent || mayBeChildOf(parent, options.id))) &&
+          (first ?? options.file) === undefined;
         const request = await requestOf(call, 'cotal ask', [isOnlyWaiting ? '' : first, second], options);
+        const noteFailure = noteAsk(process.env);
         const ask = (agent: Agent) => {
           let waysOn: (() => Promise<void>) | undefined;
           const how: ChildOptions = {
@@ -97,6 +104,9 @@ export const define: Define = (command, frame) => {
         const reply = await asAgent(call, options.as, ask, {
           journal: warningsBesidesDaemon(out),
           ...inheritedTrace(),
+        }).catch((error: unknown) => {
+          noteFailure(parent && silentChildOf(error));
+          throw error;
         });
         out.remark(`• ${reply.from.id} answered`);
         const isText = reply.parts.every(({ kind }) => kind === 'text');

@@ -1,7 +1,7 @@
 /** `cotal job` for the operator of a workspace: finds the jobs of an id with all their children, and prints or retries them. */
 import { fittingCount } from '../../client/batches.ts';
 import { jobTextWithNote } from '../../domain/client/job.ts';
-import { bottomUp, type FoundPost, JobTrees, type TreeJob } from '../../domain/client/job-tree.ts';
+import { bottomUp, type FoundPost, JobTrees, type TreeJob, toRetry } from '../../domain/client/job-tree.ts';
 import { nameOf } from '../../domain/client/thread.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { idText, terminalLine } from '../../domain/terminal-text.ts';
@@ -73,20 +73,24 @@ export function printTree(out: Output, top: TreeJob): void {
   print(top, { depth: 0 }, '', '');
 }
 
-/** A parent that is retried before its child would be parked again at once. @returns Whether any job was parked. */
+/** @returns Whether there was anything to retry. */
 export async function retryTrees(call: Call, trees: readonly TreeJob[]): Promise<boolean> {
   const { out } = call;
-  const parked = bottomUp(trees).flatMap(({ key, ...job }) => (key === undefined ? [] : { key, ...job }));
-  for (const { key, id, from, to, seq, orphan } of parked) {
-    const isFound = await asAgent(call, to, (agent) => agent.retryParked(key));
-    const outcome = !isFound ? 'gone' : orphan ? 'dropped' : 'retried';
-    const words = {
-      gone: 'is no longer parked',
-      retried: 'is pending again',
-      dropped: 'was an orphan, and is dropped',
-    };
-    const mark = isFound ? out.paint('green', '✓') : '•';
-    out.answer({ id, from, to, seq, outcome }, `${mark} ${nameOf(to)} (${idText(id)}) ${words[outcome]}`);
+  const parked = toRetry(trees);
+  for (const { key, id, from, to, seq, silentChildren } of parked) {
+    const isFound = await asAgent(call, to, (agent) =>
+      silentChildren ? agent.retryAnew(key) : agent.retryParked(key),
+    );
+    const job = `${nameOf(to)} (${idText(id)})`;
+    if (!isFound) {
+      out.answer({ id, from, to, seq, outcome: 'gone' }, `• ${job} is no longer parked`);
+      continue;
+    }
+    const anew = silentChildren?.map((child) => `; ${child.to} (${idText(child.id)}) had no output, and is asked anew`);
+    out.answer(
+      { id, from, to, seq, outcome: 'retried', ...(silentChildren && { askedAnew: silentChildren }) },
+      `${out.paint('green', '✓')} ${job} is pending again${anew?.join('') ?? ''}`,
+    );
   }
   return parked.length > 0;
 }

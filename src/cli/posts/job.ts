@@ -2,7 +2,7 @@
 import { Option } from 'commander';
 import type { Agent, Cancelled, Job } from '../../client/client.ts';
 import { jobTextWithNote } from '../../domain/client/job.ts';
-import { bottomUp } from '../../domain/client/job-tree.ts';
+import { bottomUp, toRetry } from '../../domain/client/job-tree.ts';
 import { idInRun } from '../../domain/client/reply.ts';
 import { agentNamed, isNamed, nameOf } from '../../domain/client/thread.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
@@ -82,13 +82,18 @@ async function asOperator(call: Call, id: string, { to, as, cancel, retry }: Opt
     for (const tree of trees) printTree(out, tree);
     return trees.some(({ state }) => state === 'unknown') ? 1 : 0;
   }
-  const meant = trees.filter((tree) => cancel || bottomUp([tree]).some(({ state }) => state === 'parked'));
+  const meant = trees.filter((tree) => cancel || toRetry([tree]).length > 0);
   const names = new Set(meant.map((job) => (cancel ? `of ${job.from} to ${nameOf(job.to)}` : `of ${job.from}`)));
   if (names.size > 1)
     throw refuse(`there are jobs with this id ${[...names].join(' and ')}; --as and --to say which is meant`);
   if (cancel) return asSender(call, id, { to: nameOf(first.to), as: first.from, cancel });
   if (await retryTrees(call, meant)) return 0;
-  out.remark('! none of its jobs is parked');
+  const hasOrphans = bottomUp(trees).some(({ state }) => state === 'parked');
+  out.remark(
+    hasOrphans
+      ? '! there is nothing to retry: its parked jobs are below one that has ended, and stay; "cotal parked" can drop them'
+      : '! none of its jobs is parked',
+  );
   return 1;
 }
 

@@ -28,14 +28,14 @@ const WHY_GONE: Readonly<Record<string, string>> = {
   removed: 'it is neither pending nor in the history, as after a purge',
 };
 
-/** @param parent Makes the question a child of that job. */
+/** `parent` makes the question a child of that job. */
 export async function ask(
   asker: Asker,
   request: PostRequest | DirectRequest,
   options: AskOptions,
-  parent?: Link,
+  { parent, askedSeq }: { parent?: Link } & Pick<Call, 'askedSeq'> = {},
 ): Promise<Message> {
-  const call = check(asker, request, options);
+  const call = { ...check(asker, request, options), askedSeq };
   const { id, channel, recipient = '', message } = call;
   const post = message ?? { id, channel: isDirectRequest(request) ? directChannel(recipient) : channel };
   return asker.tracing.sending({ operation: 'ask', post }, (trace) =>

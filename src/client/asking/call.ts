@@ -63,6 +63,8 @@ export interface Call {
   readonly hasRandomId: boolean;
   /** The caller chose the id, and may have used it before. */
   readonly named: boolean;
+  /** The sequence of the question, if the caller knows that it was asked. It may have left the history. */
+  readonly askedSeq?: number | undefined;
   readonly options: AskOptions;
   readonly id: string;
   /** The channel on which replies come. */

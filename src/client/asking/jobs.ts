@@ -9,7 +9,7 @@ import type { PostState } from '../../domain/wire/rail.ts';
 import type { Abortable } from '../abort.ts';
 import { batched } from '../batches.ts';
 import { type AskDaemon, ifKnown, isRefusal, isSilence } from '../daemon.ts';
-import type { Lookups } from '../lookups.ts';
+import type { Lookups, ThreadRead } from '../lookups.ts';
 import type { Direct } from '../posting/direct.ts';
 
 export interface JobRequest {
@@ -194,7 +194,9 @@ export class Jobs {
   /** A thread on the agent's own channel, oldest first. It includes pending posts, which may have left the history. */
   async #readThread(id: string, after: number, { signal }: Abortable): Promise<{ thread: Message[]; isCut: boolean }> {
     const { history, pending } = this.#setting.lookups;
-    const reads = await Promise.all([history, pending].map((read) => read(this.#ownChannel, { id, after }, signal)));
+    // A post is pending before it can leave the history, so in this order one of the reads has it.
+    const reads: ThreadRead[] = [];
+    for (const read of [history, pending]) reads.push(await read(this.#ownChannel, { id, after }, signal));
     const items = reads.flatMap((read) => read.items).sort((a, b) => a.seq - b.seq);
     return { thread: items.map(({ msg }) => msg), isCut: reads.some(({ isCut }) => isCut) };
   }

@@ -110,6 +110,7 @@ export class Question {
   async recall(signal: AbortSignal): Promise<RecallFact> {
     const { id, address, options, ticket } = this.#call;
     await this.search.recall(signal);
+    this.findings.thread.seq ??= this.#call.askedSeq;
     const { seq, question } = this.findings.thread;
     const hasDirectAnswer = address !== undefined && this.findings.answer !== undefined;
     if (seq === undefined && !hasDirectAnswer) return { type: 'question.missing' };

@@ -4,21 +4,42 @@ import { z } from 'zod';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { plainCopy } from '../../domain/plain-copy.ts';
 import { firstIssue } from '../../domain/wire/message.ts';
-import { type Note, REASON_CHARS, STDERR_CHARS } from '../../domain/wire/parked.ts';
+import { type Note, noteSchema, REASON_CHARS, type SilentChild, STDERR_CHARS } from '../../domain/wire/parked.ts';
+import type { ArgsOf } from '../../domain/wire/rail.ts';
+import type { Abortable } from '../abort.ts';
+import { type Daemon, isRefusal } from '../daemon.ts';
 import { isError, reasonOf } from './thrown.ts';
 
 /** The exit code and the error output of the command that failed. */
 export interface ParkDetails {
   readonly exitCode?: number | undefined;
   readonly stderr?: string | undefined;
+  /** @internal */
+  readonly silentChildren?: readonly SilentChild[] | undefined;
 }
 
-const givenSchema = z.object({ reason: z.string(), exitCode: z.int().optional(), stderr: z.string().optional() });
+const givenSchema = noteSchema.extend({ reason: z.string(), stderr: z.string().optional() });
 
 /** Keeps the start of the reason and the end of stderr. @throws Plane3Error `park.note`. */
 export function noteOf(why: string | Error, details: ParkDetails = {}): Note {
   const { data, error } = givenSchema.safeParse({ ...plainCopy(details), reason: isError(why) ? reasonOf(why) : why });
   if (data === undefined) throw new Plane3Error('park.note', { reason: firstIssue(error) });
-  const { reason, exitCode, stderr } = data;
-  return { reason: reason.slice(0, REASON_CHARS), exitCode, stderr: stderr?.slice(-STDERR_CHARS) || undefined };
+  const { reason, exitCode, stderr, silentChildren = [] } = data;
+  return {
+    reason: reason.slice(0, REASON_CHARS),
+    exitCode,
+    stderr: stderr?.slice(-STDERR_CHARS) || undefined,
+    ...(silentChildren.length > 0 && { silentChildren }),
+  };
+}
+
+/** Sends as much of the note as the daemon takes: one before 0.9.0 refuses `silentChildren`. False if the copy is gone. */
+export async function parkCopy(daemon: Daemon, args: ArgsOf<'parkPost'>, options: Abortable): Promise<boolean> {
+  try {
+    return (await daemon.askWhileClosing('parkPost', args, options)).parked;
+  } catch (error) {
+    const { silentChildren, ...known } = args;
+    if (silentChildren === undefined || !isRefusal(error, 'rail.bad-args')) throw error;
+    return parkCopy(daemon, known, options);
+  }
 }

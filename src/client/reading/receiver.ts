@@ -292,7 +292,7 @@ export class Receiver {
         await this.#return(receipt, delayMs);
       },
       park: async (reason, options) => {
-        ignored?.options('park()', options, ['exitCode', 'stderr', 'waitMs', 'signal']);
+        ignored?.options('park()', options, ['exitCode', 'stderr', 'silentChildren', 'waitMs', 'signal']);
         const note = noteOf(reason, options);
         const wait = options ?? {};
         return this.#setting.patience.repeat(() => parkOnce(note, wait), wait);

@@ -36,3 +36,28 @@ function describe(thrown: unknown, depth: number): string {
   if (typeof code === 'string' && name !== 'Plane3Error' && !text.includes(code)) text += ` (${code})`;
   return text;
 }
+
+/** The fields of an `Error`, an `AggregateError`, a `SuppressedError` and a result of `Promise.allSettled`. */
+const WRAPPING_FIELDS = ['cause', 'errors', 'error', 'suppressed', 'reason'];
+/** A getter could make up causes without end. */
+const MOST_WRAPPED = 100_000;
+
+/** What was thrown, and all that it wraps at any depth. */
+export function unwrap(thrown: unknown): unknown[] {
+  const found = new Set([thrown]);
+  for (const each of found) {
+    if (found.size > MOST_WRAPPED) break;
+    for (const inner of wrappedBy(each)) found.add(inner);
+  }
+  return [...found];
+}
+
+function wrappedBy(thrown: unknown): unknown[] {
+  try {
+    return Array.isArray(thrown)
+      ? thrown.slice(0, MOST_WRAPPED)
+      : WRAPPING_FIELDS.map((field) => Object(thrown)[field]);
+  } catch {
+    return [];
+  }
+}

@@ -1,18 +1,18 @@
 /**
- * Asks the child jobs of one run. A child's id derives from its parent and its content, so a repeated run finds the replies
- * that an earlier run got, and nothing has to be stored.
+ * Names the child jobs of one run. A child's id derives from its parent and its content, so a repeated run finds the replies
+ * that an earlier run got.
  */
-import { setTimeout as pause } from 'node:timers/promises';
+
 import { mustBeBelow } from '../../domain/client/child.ts';
 import { directChannel } from '../../domain/client/direct.ts';
 import { agentNamed, nameOf } from '../../domain/client/thread.ts';
-import { Plane3Error } from '../../domain/errors/catalogue.ts';
+import { messageOf, Plane3Error } from '../../domain/errors/catalogue.ts';
 import { plainCopy } from '../../domain/plain-copy.ts';
+import { readChildId } from '../../domain/wire/link.ts';
 import type { Message } from '../../domain/wire/message.ts';
-import { type Abortable, onAbort, orAborted } from '../abort.ts';
-import { ask } from '../asking/ask.ts';
+import type { SilentChild } from '../../domain/wire/parked.ts';
+import { onAbort } from '../abort.ts';
 import type { AskOptions } from '../asking/call.ts';
-import type { Job } from '../asking/jobs.ts';
 import type { Assembly } from '../assembly.ts';
 import {
   aFunction,
@@ -24,13 +24,18 @@ import {
   type Expected,
   refuseUnknown,
 } from '../check-options.ts';
-import { isRefusal } from '../daemon.ts';
 import { LONGEST_TIMER_MS } from '../options.ts';
+import { isMeshAway } from '../patience.ts';
 import type { DirectRequest } from '../posting/direct.ts';
+import { ChildSearch, isUnanswered, type Question } from './child-search.ts';
 import { digestOf, type Parent } from './parent.ts';
 
-/** Without a `contextId`, the child gets one that derives from the sender and the `contextId` of its parent. */
-export type ChildRequest = Pick<DirectRequest, 'to' | 'text' | 'parts' | 'mentions' | 'contextId'>;
+/**
+ * An `id` names a step: it tells equal questions apart, in place of their count. The id of one of the job's children, as an
+ * error names it, means that child, and needs no text. Without a `contextId`, the child gets one that derives from the sender
+ * and the `contextId` of its parent.
+ */
+export type ChildRequest = Pick<DirectRequest, 'to' | 'id' | 'text' | 'parts' | 'mentions' | 'contextId'>;
 
 export interface ChildOptions extends Omit<AskOptions, 'isNewId' | 'from' | 'keepPending' | 'waitMs'> {
   /** How long to wait for a reply, in milliseconds. Default: for as long as the run lasts. */
@@ -42,6 +47,7 @@ const anArray: Expected = { words: 'an array', accepts: Array.isArray };
 
 const REQUEST_FIELDS: Readonly<Record<keyof ChildRequest, Expected>> = {
   to: aString,
+  id: aString,
   text: aString,
   parts: anArray,
   mentions: anArray,
@@ -57,116 +63,103 @@ const CHILD_OPTIONS: Readonly<Record<keyof ChildOptions, Expected>> = {
   onAway: aFunction,
 };
 
-/** A worker ends the run of a withdrawn job well within this time. */
-const WITHDRAWAL_MS = 10_000;
-
-type Question = ChildRequest & { readonly id: string };
-
-/** Whether an earlier run has asked the child, and no reply will come. */
-const isLost = ({ state, why, seq }: Job): boolean =>
-  why === 'no-notice' || why === 'cancelled' || (state === 'gone' && seq !== null);
-
-const isUnanswered = (error: unknown, outcome: 'parked' | 'gone'): boolean =>
-  error instanceof Plane3Error && error.is('ask.unanswered') && error.facts.outcome === outcome;
-
 /** Whether another run of the parent would end with the same error of `Children.ask`. */
 export const isHopeless = (error: unknown): boolean =>
   isUnanswered(error, 'parked') ||
-  (error instanceof Plane3Error && ['child.circle', 'child.depth'].includes(error.code));
+  (error instanceof Plane3Error && ['child.circle', 'child.depth', 'child.too-many'].includes(error.code));
+
+/** The child whose lack of output is this error of `Children.ask`. */
+export const silentChildOf = (error: unknown): SilentChild | undefined =>
+  isUnanswered(error, 'no-reply') ? { to: nameOf(error.facts.name), id: error.facts.id } : undefined;
+
+const isOutage = (error: unknown): boolean =>
+  isMeshAway(error) || (error instanceof Plane3Error && error.is('ask.deaf'));
+
+/** What a request may mean. At least one is defined. */
+interface Meanings {
+  /** If its id has the form of a child's. It may still be the name of a step, as when a job passes its own id on. */
+  readonly child: Question | undefined;
+  /** If it has content. */
+  readonly step: Question | undefined;
+}
 
 export class Children {
   readonly #client: Assembly;
   readonly #parent: Parent;
+  readonly #search: ChildSearch;
   readonly #run: AbortSignal | undefined;
   /** How many equal questions the run has asked, by their digest. */
   readonly #counts = new Map<string, number>();
+  /** By the ids that the run has derived. The daemon may not have heard of them. */
+  readonly #recipients = new Map<string, string>();
 
   /** @param run Aborts when the run is over. */
   constructor(client: Assembly, parent: Parent, run?: AbortSignal) {
     this.#client = client;
     this.#parent = parent;
+    this.#search = new ChildSearch(client, parent.link);
     this.#run = run;
   }
 
-  /** @param label Tells equal questions apart, in place of their count. */
-  async ask(request: ChildRequest, options: ChildOptions = {}, label?: string): Promise<Message> {
+  async ask(request: ChildRequest, options: ChildOptions = {}): Promise<Message> {
     checkOptions(options, CHILD_OPTIONS);
     refuseUnknown(options, CHILD_OPTIONS);
-    const question = this.#questionOf(request, label);
+    const meanings = this.#meaningsOf(request);
     const call = new AbortController();
     const listeners = [this.#run, options.signal].map((each) => onAbort(each, () => call.abort(each?.reason)));
     const { signal } = call;
     const how = { ...plainCopy(options), waitMs: options.waitMs ?? LONGEST_TIMER_MS, signal };
     try {
-      return await this.#client.patience.repeat(() => this.#answerTo(question, how), {
-        waitMs: how.waitMs,
-        signal,
-      });
+      return await this.#client.patience.repeat(() => this.#answerTo(meanings, how), how, isOutage);
+    } catch (error) {
+      throw isOutage(error) ? this.#timedOut(meanings, how.waitMs, error) : error;
     } finally {
       for (const stopListening of listeners) stopListening();
     }
   }
 
-  /** Checks and copies the request, and gives it its id. */
-  #questionOf(request: ChildRequest, label: string | undefined): Question {
+  /** The child may have been asked, so the caller needs its id to ask again. */
+  #timedOut({ child, step }: Meanings, waitMs: number, cause: unknown): Error {
+    const { id } = child ?? (step as Question);
+    const facts = { id, channel: directChannel(this.#client.principal), seconds: waitMs / 1_000 };
+    return new Plane3Error('ask.timeout', { ...facts, doubt: `; ${messageOf(cause)}` }, { cause });
+  }
+
+  /** Checks and copies the request, and derives its id. */
+  #meaningsOf(request: ChildRequest): Meanings {
     checkArgument('the request', request, anObject);
     checkArgument('to', request.to, aString);
     checkOptions(request, REQUEST_FIELDS);
     refuseUnknown(request, REQUEST_FIELDS);
     const { member, seed, link } = this.#parent;
+    const { id: label, ...rest } = plainCopy(request);
     const to = agentNamed(request.to);
     mustBeBelow(link, to);
-    const { parts, mentions = [], contextId = this.#parent.contextId } = this.#client.direct.compose(request);
+    const child = label && readChildId(label) ? { to, id: label } : undefined;
+    if (child !== undefined && !request.text && !request.parts?.length) return { child, step: undefined };
+
+    const { parts, mentions = [], contextId = this.#parent.contextId } = this.#client.direct.compose(rest);
     const content = digestOf(nameOf(to), parts, mentions, contextId);
+    const isOwn = label !== undefined && this.#recipients.get(label) === nameOf(to);
+    const id = isOwn ? label : `child-${digestOf(member, seed, content, label ?? this.#count(content))}`;
+    this.#recipients.set(id, nameOf(to));
+    const step = { to, id, parts, mentions, ...(contextId !== undefined && { contextId }) };
+    return { child: child && { ...step, ...child }, step };
+  }
+
+  /** Counts a question, and returns how many equal ones came before it. */
+  #count(content: string): number {
     const count = this.#counts.get(content) ?? 0;
     this.#counts.set(content, count + 1);
-    const id = `child-${digestOf(member, seed, content, label ?? count)}`;
-    return { to, id, parts, mentions, ...(contextId !== undefined && { contextId }) };
+    return count;
   }
 
-  /** An id stays used after its post has gone, so a child that is asked anew gets the next number behind its id. */
-  async #answerTo(question: Question, options: AskOptions): Promise<Message> {
-    await this.#mustBeWanted(options);
-    for (let number = 1; ; number++) {
-      const id = number === 1 ? question.id : `${question.id}-${number}`;
-      const reply = await this.#askUnlessLost({ ...question, id }, options);
-      if (reply !== undefined) return reply;
-    }
-  }
-
-  async #askUnlessLost(question: Question, options: AskOptions): Promise<Message | undefined> {
-    const earlier = await this.#client.jobs.look(question, options);
-    if (earlier.reply !== undefined) {
-      const post = { ...question, channel: directChannel(question.to) };
-      return this.#client.tracing.sending({ operation: 'ask', post }, async () => earlier.reply);
-    }
-    if (isLost(earlier)) return undefined;
-
-    // After a purge, only the broker's memory of ids shows that the child was asked before.
-    let isDuplicate = false;
-    const onAsked: AskOptions['onAsked'] = (posted, post) => {
-      isDuplicate = posted.duplicate;
-      options.onAsked?.(posted, post);
-    };
-    const isNewId = earlier.state === 'gone';
-    try {
-      return await ask(this.#client, question, { ...options, isNewId, onAsked }, this.#parent.link);
-    } catch (error) {
-      if (!isUnanswered(error, 'gone')) throw error;
-      await this.#mustBeWanted(options);
-      if (isDuplicate && earlier.seq === null) return undefined;
-      throw error;
-    }
-  }
-
-  /** The run of a job that is no longer wanted is about to be ended. An error before that would count as its failure. */
-  async #mustBeWanted({ signal }: Abortable): Promise<void> {
-    const { channel, seq, id } = this.#parent.link;
-    const standing = await this.#client.lookups.standing({ channel, seq, id }, signal).catch((error: unknown) => {
-      throw isRefusal(error, 'rail.unknown-op') ? new Plane3Error('child.old-daemon', {}) : error;
-    });
-    if (standing !== 'unwanted') return;
-    await orAborted(pause(WITHDRAWAL_MS, undefined, { ref: false }), signal);
-    throw new Plane3Error('work.withdrawn', { channel, seq });
+  async #answerTo({ child, step }: Meanings, options: AskOptions): Promise<Message> {
+    const reply = child && (await this.#search.waitAgain(child, options));
+    if (reply !== undefined) return reply;
+    if (step !== undefined) return this.#search.answerTo(step, options);
+    const { to, id } = child as Question;
+    const reason = `it has no text, and this job has asked ${to} for no child with the id ${id}`;
+    throw new Plane3Error('post.malformed', { channel: directChannel(to), reason });
   }
 }

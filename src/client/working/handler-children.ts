@@ -1,10 +1,13 @@
 /** `job.ask` for one call of a handler. A handler that asks nothing pays for nothing. */
+
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import type { Message } from '../../domain/wire/message.ts';
+import { SILENT_CHILDREN_MAX, type SilentChild } from '../../domain/wire/parked.ts';
 import { onAbort } from '../abort.ts';
 import type { Assembly } from '../assembly.ts';
 import type { Surfaced } from '../reading/receiver.ts';
-import { type ChildOptions, type ChildRequest, Children, isHopeless } from './children.ts';
+import { unwrap } from '../reading/thrown.ts';
+import { type ChildOptions, type ChildRequest, Children, isHopeless, silentChildOf } from './children.ts';
 import { parentOf } from './parent.ts';
 
 export class HandlerChildren {
@@ -13,7 +16,8 @@ export class HandlerChildren {
   readonly #signal: AbortSignal;
   /** Made at the first question. */
   #asking: { readonly children: Children; readonly over: AbortController } | undefined;
-  readonly #hopeless = new Set<unknown>();
+  /** The errors of `ask` that every run would get. */
+  readonly #errors = new Set<unknown>();
   #isOver = false;
 
   /** @param signal That of the handler. */
@@ -26,13 +30,24 @@ export class HandlerChildren {
   readonly ask = (request: ChildRequest, options?: ChildOptions): Promise<Message> => {
     const asking = this.#children().ask(request, options);
     // This also keeps a question that the handler has left behind from ending the process.
-    asking.catch((error: unknown) => isHopeless(error) && this.#hopeless.add(error));
+    asking.catch((error: unknown) => (isHopeless(error) || silentChildOf(error)) && this.#errors.add(error));
     return asking;
   };
 
-  /** Whether `ask` has thrown this error, and would do so in every run. */
-  isHopeless(error: unknown): boolean {
-    return this.#hopeless.has(error);
+  /** Whether what the handler has thrown is, or wraps, an error of `ask` that parks its job at once. */
+  isHopeless(thrown: unknown): boolean {
+    return this.#errorsIn(thrown).some(isHopeless);
+  }
+
+  /** The children without output whose errors the handler has let through. */
+  silentChildren(thrown: unknown): SilentChild[] {
+    return this.#errorsIn(thrown)
+      .flatMap((error) => silentChildOf(error) ?? [])
+      .slice(0, SILENT_CHILDREN_MAX);
+  }
+
+  #errorsIn(thrown: unknown): unknown[] {
+    return this.#errors.size === 0 ? [] : unwrap(thrown).filter((error) => this.#errors.has(error));
   }
 
   /** Ends the waits that the handler has left behind. Their children go on. */

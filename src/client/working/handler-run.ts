@@ -2,7 +2,7 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Trace } from '../../domain/client/trace.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
-import { STDERR_CHARS } from '../../domain/wire/parked.ts';
+import { type SilentChild, STDERR_CHARS } from '../../domain/wire/parked.ts';
 import type { EndCause } from '../../machines/work/worker.machine.ts';
 import type { Journal } from '../../services/ports.ts';
 import type { Assembly } from '../assembly.ts';
@@ -27,6 +27,7 @@ export interface HandlerSetting {
 export class HandlerRun implements Run {
   readonly ended: Promise<RunEnd>;
   diagnostics = '';
+  silentChildren: SilentChild[] = [];
   abandon: () => void = () => {};
   readonly #setting: HandlerSetting;
   readonly #place: { readonly channel: string; readonly seq: number };
@@ -84,9 +85,10 @@ export class HandlerRun implements Run {
       return { type: 'run.succeeded' };
     } catch (error) {
       if (isError(error)) this.diagnostics = String(error.stack ?? '').slice(0, STDERR_CHARS);
+      this.silentChildren = children.silentChildren(error);
       const delay = error instanceof NotNowError && delayOf(error, ignored);
       return {
-        type: children.isHopeless(error) ? 'run.rejected' : endOf(error),
+        type: endOf(error, children),
         reason: reasonOf(error),
         error,
         ...delay,
@@ -153,8 +155,8 @@ function delayOf(error: NotNowError, ignored: Ignored): Pick<RunEnd, 'delayMs'> 
   return {};
 }
 
-function endOf(error: unknown): RunEnd['type'] {
+function endOf(error: unknown, children: HandlerChildren): RunEnd['type'] {
   if (error instanceof ParkNowError) return 'run.rejected';
   if (error instanceof NotNowError) return 'run.deferred';
-  return 'run.failed';
+  return children.isHopeless(error) ? 'run.rejected' : 'run.failed';
 }

@@ -30,8 +30,9 @@ export interface RunningJob extends WorkItem {
   /**
    * Asks another agent for a child job, and waits for its reply for as long as this run lasts. A repeated run that asks the same
    * gets the same child. The child is removed once this job is neither pending nor parked.
-   * @throws as `agent.ask()`; Plane3Error `child.circle`, `child.depth`, `child.old-daemon`, `child.run-over`; the reason of
-   *   `signal`. If the handler does not catch the error of a parked child, a circle or the depth, this job is parked at once.
+   * @throws as `agent.ask()`; Plane3Error `child.circle`, `child.depth`, `child.too-many`, `child.no-room`, `child.old-daemon`,
+   *   `child.run-over`; the reason of `signal`. If the handler lets the error of a parked child or one of the first three through,
+   *   also inside another error, this job is parked at once.
    */
   readonly ask: (request: ChildRequest, options?: ChildOptions) => Promise<Message>;
   /**

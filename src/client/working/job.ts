@@ -284,9 +284,9 @@ export class Job {
 
   park(): Promise<SettleFact> {
     const { reason = '', exitCode } = this.#details;
-    const stderr = this.#lastAttempt?.run.diagnostics;
+    const { diagnostics: stderr, silentChildren } = this.#lastAttempt?.run ?? {};
     return this.#unlessStalled(async () => {
-      const isParked = await this.#post.park(reason, { exitCode, stderr, ...this.#oneTry });
+      const isParked = await this.#post.park(reason, { exitCode, stderr, silentChildren, ...this.#oneTry });
       this.#fate = isParked ? 'parked' : 'withdrawn';
       return POST_SETTLED;
     });

@@ -1,5 +1,7 @@
 /** What a worker runs for each post: a function for `agent.work()`, a process for `cotal work`. */
+
 import type { Trace } from '../../domain/client/trace.ts';
+import type { SilentChild } from '../../domain/wire/parked.ts';
 import type { EndCause, RunFact } from '../../machines/work/worker.machine.ts';
 import type { Surfaced } from '../reading/receiver.ts';
 import type { JobNote } from './job-note.ts';
@@ -33,6 +35,8 @@ export interface Run {
   readonly durationMs: number;
   /** What a parked post keeps of the run: the end of its output, or a stack trace. */
   readonly diagnostics: string;
+  /** The child jobs whose lack of output has made the run fail. */
+  readonly silentChildren: readonly SilentChild[];
   /** The context of the run's span, if it has one. */
   readonly trace?: Trace | undefined;
   /** Resolves when the run has outlasted its time-out, with the words for that failure. */

@@ -7,7 +7,9 @@ import { nameOf } from './thread.ts';
 
 export type FoundPost = DataOf<'findJobs'>['items'][number];
 
-export interface TreeJob extends Omit<JobState, 'reply'>, Pick<FoundPost, 'to' | 'seq' | 'key' | 'reason' | 'orphan'> {
+export interface TreeJob
+  extends Omit<JobState, 'reply'>,
+    Pick<FoundPost, 'to' | 'seq' | 'key' | 'reason' | 'silentChildren' | 'orphan'> {
   readonly id: string;
   readonly from: string;
   /** By its sender's clock. */
@@ -83,7 +85,7 @@ export class JobTrees {
 }
 
 function describe(job: FoundPost, thread: readonly FoundPost[], now: number): Omit<TreeJob, 'children'> {
-  const { to, seq, msg, record, key, reason, orphan, backlog } = job;
+  const { to, seq, msg, record, key, reason, silentChildren, orphan, backlog } = job;
   const from = msg.from.id;
   const later = thread.filter((post) => post.seq > seq && post.msg.channel === directChannel(from));
   const posts = later.map((post) => post.msg);
@@ -94,7 +96,7 @@ function describe(job: FoundPost, thread: readonly FoundPost[], now: number): Om
   return {
     ...{ id: msg.id, from, to, seq, ...state, ageMs: Math.max(0, now - msg.ts) },
     ...(state.state === 'queued' && backlog !== undefined && { backlog }),
-    ...(state.state === 'parked' && { key, reason }),
+    ...(state.state === 'parked' && { key, reason, ...(silentChildren && { silentChildren }) }),
     ...(orphan && { orphan }),
     ...(request !== undefined && { request }),
   };
@@ -103,3 +105,13 @@ function describe(job: FoundPost, thread: readonly FoundPost[], now: number): Om
 /** Each job comes after all jobs below it. */
 export const bottomUp = (trees: readonly TreeJob[]): TreeJob[] =>
   trees.flatMap((job) => [...bottomUp(job.children), job]);
+
+const hasEnded = ({ state, orphan }: TreeJob): boolean => orphan === true || state === 'answered' || state === 'done';
+
+/** The parked jobs that a job above still waits for. A parent that was retried before its child would be parked again at once. */
+export const toRetry = (trees: readonly TreeJob[]): (TreeJob & { key: number })[] =>
+  trees.flatMap((job) => {
+    if (hasEnded(job)) return [];
+    const { key } = job;
+    return [...toRetry(job.children), ...(key === undefined ? [] : [{ ...job, key }])];
+  });

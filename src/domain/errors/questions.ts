@@ -36,6 +36,17 @@ export const questionErrors = defineErrors({
     template: 'cannot ask {name} for a child job: a request has at most {most} levels of them',
     help: 'Nothing was sent.',
   },
+  'child.too-many': {
+    kind: 'refuse',
+    exit: 65,
+    template: 'cannot ask for a child job: a job has at most {most} of them',
+    help: 'Nothing was sent. Give each child more of the work, or split the request.',
+  },
+  'child.no-room': {
+    kind: 'retry',
+    template: 'cannot ask for a child job: the pending and parked jobs of an agent have at most {most} of them',
+    help: 'Nothing was sent. There is room again when some of those jobs have ended; "cotal parked" lists the parked ones.',
+  },
   'child.parked': {
     kind: 'refuse',
     exit: 65,

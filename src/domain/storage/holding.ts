@@ -8,7 +8,7 @@ import { partSubject, readMemberSubject } from '../wire/subjects.ts';
 
 /** A message that holds a post, or refers to one. */
 export interface Holding {
-  readonly kind: 'history' | 'entry' | 'body' | 'parked' | 'copy';
+  readonly kind: 'history' | 'entry' | 'body' | 'parked' | 'outcome' | 'copy';
   /** In its own stream. A body is followed by its span, which counts as a part of it. */
   readonly seq: number;
   readonly subject: string;
@@ -56,11 +56,12 @@ export function inDelivery(space: string, family: 'dinbox' | 'dlv', message: Sto
   if (carrier === undefined || sender === undefined) return undefined;
   const held = { seq, subject, bytes, sender, channel: carrier.channel, post: carrier.seq };
   if (subject.startsWith(`cotal.${space}.dinbox.=parked.`)) return { kind: 'parked', ...held };
+  if (subject.startsWith(`cotal.${space}.dinbox.=outcome.`)) return { kind: 'outcome', ...held };
   const address = readMemberSubject(space, family, subject);
   return address && { kind: family === 'dlv' ? 'copy' : 'entry', ...held, member: memberKey(address.member) };
 }
 
-/** Bytes, and the number of messages of each kind. `pendingBytes`: entries, bodies and parked posts. */
+/** Bytes, and the number of messages of each kind. `pendingBytes`: entries, bodies, parked posts and children's outcomes. */
 export interface Usage {
   bytes: number;
   historyBytes: number;
@@ -82,7 +83,7 @@ const COUNTED = { history: 'posts', entry: 'entries', parked: 'parked', copy: 'c
 function addTo(usage: Usage, { kind, bytes }: Holding): void {
   usage.bytes += bytes;
   usage[kind === 'history' ? 'historyBytes' : kind === 'copy' ? 'copyBytes' : 'pendingBytes'] += bytes;
-  if (kind !== 'body') usage[COUNTED[kind]]++;
+  if (kind !== 'body' && kind !== 'outcome') usage[COUNTED[kind]]++;
 }
 
 export type UsageRow = Partial<Pick<Holding, 'channel' | 'sender'>> & Usage;

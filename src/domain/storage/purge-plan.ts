@@ -41,6 +41,7 @@ export class PurgePlan {
   /** Sequences that are removed one by one: of CHAT, and of INBOX. */
   readonly posts: number[] = [];
   readonly bodies: number[] = [];
+  /** Also the kept outcomes of child jobs. */
   readonly parked: number[] = [];
   readonly #drops = new Map<string, MemberDrop>();
   /** Members and channels with an entry that stays. */
@@ -76,7 +77,7 @@ export class PurgePlan {
       const hasNoFilter = channel === NO_CHANNEL || this.#purged.has(holding.subject);
       if (isSingle || hasNoFilter) this.posts.push(seq);
       else this.subjects.set(holding.subject, seq);
-    } else if (kind === 'body' || kind === 'parked') {
+    } else if (kind === 'body' || kind === 'parked' || kind === 'outcome') {
       (kind === 'body' ? this.bodies : this.parked).push(seq);
     } else {
       const drop = this.#drops.get(key) ?? { member, channel, upTo: 0, entries: [], copies: [] };

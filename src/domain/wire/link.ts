@@ -1,4 +1,4 @@
-/** The field `parent` of a child job, which names the job that has asked it. Nothing else records a tree of jobs. */
+/** The field `parent` of a child job, which names the job that has asked it. And the form of a child's id. */
 import { z } from 'zod';
 import { channelSchema, principalSchema, sequenceSchema } from '../names.ts';
 
@@ -17,3 +17,19 @@ export const linkSchema = jobKeySchema.extend({
   request: z.string().max(REQUEST_CHARS),
 });
 export type Link = z.infer<typeof linkSchema>;
+
+const CHILD_ID = /^(child-[\da-f]{24})(?:-([2-9]|[1-9]\d{1,8}))?$/;
+export const childIdSchema = z.string().regex(CHILD_ID);
+
+/** The `stem` derives from the parent and the question. The `number` counts how often that was asked anew, from 1. */
+export interface ChildId {
+  readonly stem: string;
+  readonly number: number;
+}
+
+export const childId = ({ stem, number }: ChildId): string => (number === 1 ? stem : `${stem}-${number}`);
+
+export function readChildId(id: string | undefined): ChildId | undefined {
+  const [, stem, number = 1] = CHILD_ID.exec(id ?? '') ?? [];
+  return stem === undefined ? undefined : { stem, number: Number(number) };
+}

@@ -2,9 +2,11 @@
  * A parked post: an entry that has moved to a subject of INBOX that the reader passes by, with a note in a header. It always
  * carries its post. The subject has fewer tokens than that of an entry, and says all that its authorization depends on.
  */
+
 import { z } from 'zod';
-import { isChannel, type Member, memberKey, readMember } from '../names.ts';
+import { isChannel, type Member, memberKey, readMember, tokenSchema } from '../names.ts';
 import { type Entry, MEMBER_HEADER, readEntry, WRITER_HEADER } from './entry.ts';
+import { childIdSchema } from './link.ts';
 import { readJson, shaped } from './message.ts';
 import type { StoredMessage } from './stored.ts';
 import { entrySubject } from './subjects.ts';
@@ -17,10 +19,16 @@ export const NOTE_HEADER = 'Plane3-Parked';
 /** Begins the message id of the entry that a retry stores. */
 export const RETRIED = 'retried.';
 
+export const SILENT_CHILDREN_MAX = 8;
+export const silentChildSchema = z.object({ to: tokenSchema, id: childIdSchema });
+export type SilentChild = z.infer<typeof silentChildSchema>;
+
 export const noteSchema = z.object({
   reason: z.string().max(REASON_CHARS),
   exitCode: z.int().optional(),
   stderr: z.string().max(STDERR_CHARS).optional(),
+  /** The child jobs without output whose error the last run has not caught. */
+  silentChildren: z.array(silentChildSchema).max(SILENT_CHILDREN_MAX).optional(),
 });
 export type Note = z.infer<typeof noteSchema>;
 

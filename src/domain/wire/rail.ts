@@ -7,7 +7,7 @@ import { z } from 'zod';
 import { describeError, Plane3Error } from '../errors/catalogue.ts';
 import { storeIdentitySchema } from '../manager/store-proof.ts';
 import { channelSchema, principalSchema, readMember, sequenceSchema, tokenSchema, uidSchema } from '../names.ts';
-import { jobKeySchema } from './link.ts';
+import { childIdSchema, jobKeySchema } from './link.ts';
 import { firstIssue, messageSchema } from './message.ts';
 import { noteSchema } from './parked.ts';
 import {
@@ -113,6 +113,20 @@ const statesSchema = z.object({ states: z.array(postStateSchema) });
 const standingSchema = z.enum(['wanted', 'unwanted', 'unknown']);
 export type JobStanding = z.infer<typeof standingSchema>;
 
+const admissionSchema = z.discriminatedUnion('state', [
+  /** `unwanted`: its parent has ended. `new`: it was never asked. `none`: the parent has no such child. */
+  z.object({ state: z.enum(['unwanted', 'new', 'none']) }),
+  /** The latest child with this stem. With `seq` it was asked; without, it may have been. */
+  z.object({
+    state: z.literal('known'),
+    number: z.int().min(1),
+    seq: sequenceSchema.optional(),
+    to: principalSchema.optional(),
+  }),
+  z.object({ state: z.literal('full'), bound: z.enum(['job', 'agent']) }),
+]);
+export type Admission = z.infer<typeof admissionSchema>;
+
 const threadSchema = z.object({
   items: z.array(z.object({ seq: sequenceSchema, msg: messageSchema })),
   /** Where the next page begins. A page may be empty although there are `more`. */
@@ -166,7 +180,7 @@ export const deliveryOps = {
     args: z.strictObject({ channel: channelSchema, id: z.string(), after: sequenceSchema.optional() }),
     data: threadSchema,
   },
-  /** The same for several ids. `pending`: from the caller's pending and parked posts, in place of the history. */
+  /** The same for several ids. `pending`: from the caller's pending and parked posts and kept outcomes, in place of the history. */
   readThreads: {
     args: z.strictObject({
       channel: channelSchema,
@@ -302,6 +316,15 @@ export const deliveryOps = {
     args: z.strictObject({ children: several(jobKeySchema.extend({ copySeq: z.int().min(1) }).strict()) }),
     data: z.object({ standings: z.array(standingSchema) }),
   },
+  /** Checks the parents as `checkJobs` does, and keeps a place for the outcome of each child, unless `onlyKnown` is set. */
+  admitChildren: {
+    args: z.strictObject({
+      children: several(
+        z.strictObject({ parent: jobKeySchema.strict(), id: childIdSchema, onlyKnown: z.boolean().optional() }),
+      ),
+    }),
+    data: z.object({ admissions: z.array(admissionSchema) }),
+  },
   /** Settles the caller's entry of this post, as an acknowledgement would. `again`: it may get one in a moment. */
   confirmPost: {
     args: z.strictObject({ seq: sequenceSchema }),
@@ -330,9 +353,9 @@ export const deliveryOps = {
       more: z.boolean(),
     }),
   },
-  /** Makes a parked post pending again, or drops it. An orphan is always dropped. */
+  /** Makes a parked post pending again, or drops it. An orphan is always dropped. `anew`: its `silentChildren` are replaced. */
   unparkPost: {
-    args: z.strictObject({ key: z.int().min(1), retry: z.boolean() }),
+    args: z.strictObject({ key: z.int().min(1), retry: z.boolean(), anew: z.boolean().optional() }),
     data: z.object({ found: z.boolean() }),
   },
 } as const;
@@ -446,6 +469,7 @@ export const adminOps = {
           /** Of a parked post, as in `listParked`. */
           key: sequenceSchema.optional(),
           reason: z.string().optional(),
+          silentChildren: noteSchema.shape.silentChildren,
           orphan: z.literal(true).optional(),
         }),
       ),
@@ -488,6 +512,7 @@ const STORE_READS: readonly DeliveryOp[] = [
   'checkCopies',
   'checkJobs',
   'checkChildren',
+  'admitChildren',
   'confirmPost',
   'parkPost',
   'listParked',

@@ -27,7 +27,7 @@ export const witnessSubject = (space: string, key: string): string => `cotal.${s
 export const isWitnessSubject = (subject: string): boolean => subject.includes('.dinbox.=witness/');
 /** Whether it is one of our subjects in INBOX or DLV that hold nothing pending. */
 export const isKeptApart = (subject: string): boolean =>
-  /^cotal\.[^.]+\.(?:dlv\.=barrier$|dinbox\.=(?:body$|span$|witness\/|parked\.))/.test(subject);
+  /^cotal\.[^.]+\.(?:dlv\.=barrier$|dinbox\.=(?:body$|span$|witness\/|(?:parked|child|outcome)\.))/.test(subject);
 
 /** Subject of messages that only take up a sequence of DLV and are removed again (`services/nats/streams/write-barrier.ts`). */
 export const barrierSubject = (space: string): string => `cotal.${space}.dlv.=barrier`;

@@ -346,10 +346,10 @@ async function owedFact(connection: NatsConnection, space: string): Promise<Fact
     if (isLeaderless(json)) return fact('delivery.owed', null, null, 'unknown: the store has no leader');
     const info = shaped(owedSchema, json);
     if (info === undefined) return fact('delivery.owed', null, null, 'unknown: the reply of the store is invalid');
-    const { total: parked } = await parkedFact(connection, space, ASK_MS);
-    const messages = Math.max(0, info.messages - parked);
-    // The oldest message of the store may be a parked post, or a link's witness.
-    const hasOthers = parked > 0 || info.hasWitnesses;
+    const { total: apart } = await parkedFact(connection, space, ASK_MS);
+    const messages = Math.max(0, info.messages - apart);
+    // The oldest message of the store may be a parked post, one that is kept for a child job, or a link's witness.
+    const hasOthers = apart > 0 || info.hasWitnesses;
     const oldestAgeMs = messages === 0 || hasOthers ? null : Math.max(0, info.ts - Date.parse(info.first_ts));
     const age = oldestAgeMs === null ? '' : `, the oldest for ${Math.round(oldestAgeMs / 1000)} s`;
     const words = messages === 0 ? 'no posts are pending' : `${messages} pending${age}`;

@@ -1,16 +1,18 @@
 /** Counts the parked posts of each agent. It asks the store, so it needs no daemon. */
+
 import type { NatsConnection } from '@nats-io/nats-core';
 import { z } from 'zod';
 import { messageOf } from '../../domain/errors/catalogue.ts';
+import { keptIn, keptSubject } from '../../domain/wire/kept.ts';
 import { readJson, shaped } from '../../domain/wire/message.ts';
-import { parkedByMember, parkedOf, totalOf } from '../../domain/wire/parked.ts';
+import { parkedByMember, totalOf } from '../../domain/wire/parked.ts';
 import { streams } from '../../domain/wire/subjects.ts';
 import { type Fact, fact } from './fact.ts';
 
 const NAME = 'delivery.parked';
 const infoSchema = z.object({ state: z.object({ subjects: z.record(z.string(), z.number()).default({}) }) });
 
-/** `total` is 0 if it is unknown. */
+/** `total` also counts what is kept for child jobs, since that is not pending either. It is 0 if it is unknown. */
 export async function parkedFact(
   connection: NatsConnection,
   space: string,
@@ -18,15 +20,16 @@ export async function parkedFact(
 ): Promise<{ fact: Fact; total: number }> {
   const unknown = (why: string) => ({ fact: fact(NAME, null, null, `unknown: ${why}`), total: 0 });
   try {
-    const query = JSON.stringify({ subjects_filter: parkedOf(space) });
+    const query = JSON.stringify({ subjects_filter: keptSubject(space, {}) });
     const reply = await connection.request(`$JS.API.STREAM.INFO.${streams(space).inbox}`, query, { timeout });
     const info = shaped(infoSchema, readJson(reply.data));
     if (info === undefined) return unknown('the store does not say');
-    const { parked = [] } = parkedByMember(Object.entries(info.state.subjects));
+    const subjects = Object.entries(info.state.subjects);
+    const { parked = [] } = parkedByMember(subjects);
     const value = [...parked].map(([key, count]) => ({ member: key.slice(0, key.lastIndexOf('.')), count }));
     const each = value.map(({ member, count }) => `${count} of ${member}`).join(', ');
     const words = value.length === 0 ? 'no posts are parked' : `parked posts: ${each}`;
-    return { fact: fact(NAME, value.length === 0, value, words), total: totalOf(value) };
+    return { fact: fact(NAME, value.length === 0, value, words), total: totalOf(value) + keptIn(subjects) };
   } catch (error) {
     return unknown(messageOf(error));
   }

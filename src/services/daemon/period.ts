@@ -4,12 +4,15 @@
  * from the store again, except for posts that were delivered but not acknowledged, which it takes over.
  */
 
+import { nameOf } from '../../domain/client/thread.ts';
 import type { Numbers } from '../../domain/daemon/numbers.ts';
 import { messageOf } from '../../domain/errors/catalogue.ts';
 import type { RankingAnswer } from '../../domain/inspector/overview.ts';
 import { memberKey, memberOf, principalOf } from '../../domain/names.ts';
 import type { Ask, JoinAnswer, LeaveAnswer } from '../../domain/registry/membership.ts';
 import { RoutingIndex } from '../../domain/writer/routing.ts';
+import { ChildIndex } from '../children/child-index.ts';
+import { KeptOutcomes } from '../children/outcomes.ts';
 import type { Clock, DeliveryPorts, FollowedRows, Journal, Silent, Stoppable } from '../ports.ts';
 import { HandOff } from '../reader/hand-off/hand-off.ts';
 import { Members, type MembersPorts } from '../reader/members/members.ts';
@@ -38,7 +41,10 @@ import { Quota } from '../writer/quota.ts';
 import { RevisionWaiters } from '../writer/revision-waiters.ts';
 import { Shortfalls } from '../writer/shortfalls.ts';
 import { HistoryIndex } from './history/history-index.ts';
+import { ChildSweep } from './jobs/child-sweep.ts';
+import type { OrphanPorts } from './jobs/orphans.ts';
 import { PendingRequests } from './pending-requests.ts';
+import { InOrder } from './rails/in-order.ts';
 import { answerRequest, deliveryHandlers, type Handlers } from './rails/rail-work.ts';
 import { readerHandlers, trackClient } from './rails/readers.ts';
 import { RequestLimit } from './rails/request-limit.ts';
@@ -93,6 +99,10 @@ export class ServingPeriod {
   readonly #tell: (news: PeriodEvent) => void;
   readonly #revisions = new RevisionWaiters((channel) => this.index.classRevision(channel));
   readonly #cancelled: CancelledPosts;
+  readonly #children = new ChildIndex();
+  /** What the rails and the sweep find jobs with. */
+  readonly #jobPorts: OrphanPorts;
+  readonly #sweep: ChildSweep;
   readonly #invalid: InvalidPosts;
   readonly #parkedCopies: ParkedCopies;
   readonly #record: PostRecord;
@@ -121,12 +131,13 @@ export class ServingPeriod {
     const owed = new OwedCounts();
     const shortfalls = new Shortfalls({ ...setting, rows: ports.rows });
     const { index } = this;
+    const children = this.#children;
     const reports = new ReaderReports(setting);
     const demand = new ReaderDemand({ ...ports, ...setting, active: (principal) => reports.noteActivity(principal) });
     const scan: Scan = new Scan({ ...ports, ...setting, isActive: (key) => members.find(key) !== undefined });
     const members = new Members({ ...setting, demand, scan });
     const reviews = new ReviewRequests();
-    const shared = { ...ports, ...setting, index, demand, reports, scan, members, owed, reviews, shortfalls };
+    const shared = { ...ports, ...setting, index, demand, reports, scan, members, owed, reviews, shortfalls, children };
     this.demand = demand;
     this.reports = reports;
     this.#waiting = new WaitingPosts(shared);
@@ -154,7 +165,18 @@ export class ServingPeriod {
     );
     const passedOver = (member: string, upTo: number) => void this.#review(member, { kind: 'repair', upTo });
     const review = (member: string) => void this.#review(member, { kind: 'grant' }).catch(() => {});
-    this.survey = new Survey({ ...shared, passedOver, review, bodies });
+    // By name: a post must not be parked or retried while its sender takes it back, or while it is searched for.
+    const moves = new InOrder();
+    this.#jobPorts = {
+      ...shared,
+      isRouted: (seq) => this.fanout.isSettled(seq),
+      routed: (seq) => this.fanout.settledTo(seq),
+      record: this.#record,
+      settle: (member, entries) => this.#review(memberKey(member), { kind: 'settle', entries }),
+      moving: (agent, move) => moves.run(nameOf(agent), '', move),
+    };
+    this.#sweep = new ChildSweep({ ...shared, ...this.#jobPorts });
+    this.survey = new Survey({ ...shared, passedOver, review, bodies, sweep: () => void this.#sweep.run() });
     this.memberships = new MembershipWork({
       ...shared,
       entryWriter: this.entryWriter,
@@ -167,6 +189,8 @@ export class ServingPeriod {
   async open(): Promise<{ kind: 'open' } | Silent> {
     // Before the reader runs, because it removes entries.
     await this.fanout.readStoredEntries();
+    const loaded = await this.#children.load(this.ports);
+    if (loaded.kind === 'silent') return loaded;
     const followed = await this.ports.rowWatch.follow({
       channel: (key, row, revision) => {
         this.index.applyChannel(key, row, revision);
@@ -204,8 +228,8 @@ export class ServingPeriod {
     const { handlers, space, clock } = this.#setting;
     const all: Handlers = {
       ...deliveryHandlers({
+        ...this.#jobPorts,
         ...this.ports,
-        space,
         clock,
         index: this.index,
         window: this.#setting.window,
@@ -214,14 +238,13 @@ export class ServingPeriod {
         uncopied: () => this.fanout.uncopied,
         overQuota: (seq, members, aside) =>
           this.fanout.overQuota(seq, members, (settled) => aside(briefly(settled, ROUTED_MS))),
-        isRouted: (seq) => this.fanout.isSettled(seq),
-        routed: (seq) => this.fanout.settledTo(seq),
-        record: this.#record,
+        children: this.#children,
+        outcomes: new KeptOutcomes(this.reader),
+        sweep: this.#sweep,
         history: new HistoryIndex({ ...this.ports, space }),
         cancelled: this.#cancelled,
         cancelUnrouted: (posts) => this.fanout.cancel(posts),
         shortfalls: this.#shortfalls,
-        settle: (member, entries) => this.#review(memberKey(member), { kind: 'settle', entries }),
         isDelivering: (member) => this.members.isDelivering(member),
         invalid: () => this.#invalid.records,
         grantsIndexed: async () => (await this.#watch?.caughtUp()) ?? NOT_FOLLOWED,

@@ -1,6 +1,7 @@
 /**
  * The ports of one serving period: they use a resident connection and send only while the gate of that period is open.
  */
+
 import type { Gate } from '../fence.ts';
 import type { DeliveryPorts, Journal } from '../ports.ts';
 import type { Tally } from '../tally.ts';
@@ -11,6 +12,7 @@ import { natsRowWatch } from './rows/row-watch.ts';
 import { natsRows } from './rows/stored-rows.ts';
 import { natsCopies } from './streams/copies.ts';
 import { natsEntries } from './streams/entries.ts';
+import { natsKept } from './streams/kept.ts';
 import { natsParked } from './streams/parked.ts';
 import { natsPosts } from './streams/posts.ts';
 
@@ -32,6 +34,7 @@ export function natsDeliveryPorts(of: {
     entries: natsEntries({ broker, space, incarnation }),
     copies: natsCopies({ broker, space, incarnation }),
     parked: natsParked({ broker, space, incarnation }),
+    kept: natsKept({ broker, space }),
     rows: natsRows({ broker, space }),
     rowWatch: natsRowWatch({ broker, space }),
     rails: natsRails({ broker, space, journal, tally }),

@@ -2,6 +2,7 @@
  * Stores entries in INBOX, and passes them to the reader, which then need not read them back. They come from a round,
  * or from a *catch-up*, which gives a new member the posts that were fanned out during its join.
  */
+import type { KeptToStore } from '../../domain/wire/kept.ts';
 import type { Clock, Entries, EntryToStore, HeldEntry, Journal } from '../ports.ts';
 import type { Stored } from '../reader/members/members.ts';
 import type { Tally } from '../tally.ts';
@@ -93,8 +94,8 @@ export class EntryWriter {
   /**
    * Stores the entries in atomic batches. A duplicate id, or any other problem with one entry, rejects the whole batch.
    */
-  async storeAll(entries: readonly EntryToStore[]) {
-    for (const batch of batchesOf(entries, this.#ports.batchSize)) {
+  async storeAll(entries: readonly EntryToStore[], kept: readonly KeptToStore[] = []) {
+    for (const batch of batchesOf(entries, this.#ports.batchSize, kept)) {
       const part = batch.filter((each) => 'key' in each);
       this.#storing.begin(part);
       const outcome = await this.#ports.entries.storeAll({ entries: batch });
@@ -113,7 +114,11 @@ export class EntryWriter {
    * Stores the entries one by one. An entry that already exists counts as stored. One that the broker rejects is logged
    * and dropped.
    */
-  async storeEach(entries: readonly EntryToStore[]) {
+  async storeEach(entries: readonly EntryToStore[], kept: readonly KeptToStore[] = []) {
+    if (kept.length > 0) {
+      const stored = await this.#ports.entries.storeEach({ entries: kept });
+      if (stored.kind !== 'stored') return stored;
+    }
     this.#storing.begin(entries);
     const outcome = await storeEntries(this.#ports.entries, entries, this.#ports.batchSize);
     this.#storing.end(entries);
@@ -146,7 +151,7 @@ export class EntryWriter {
     const isContiguous = this.#gaps.isContiguous({ first: firstSeq, count: batch.length });
     const [entries, unlisted] = [[] as { key: string; held: HeldEntry }[], new Set<string>()];
     for (const [i, each] of batch.entries()) {
-      if ('part' in each) continue;
+      if (!('key' in each)) continue;
       const { key, entry, post } = each;
       if (alone.has(key)) entries.push({ key, held: { seq: firstSeq + i, storedAt, entry, post } });
       else unlisted.add(key);

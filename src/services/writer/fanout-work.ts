@@ -1,7 +1,10 @@
 /**
  * The effects of `fanout.machine.ts`: buffers the posts of CHAT, and routes, stores and acknowledges them in rounds.
  */
+
 import { BATCH_BYTES } from '../../domain/wire/batches.ts';
+import type { KeptToStore } from '../../domain/wire/kept.ts';
+import { type KeepPorts, keptOf } from '../children/keep.ts';
 import type {
   Clock,
   DeliveredPost,
@@ -23,7 +26,7 @@ import { type Gap, RetentionLosses } from './retention-losses.ts';
 import { type DeferredReport, type Routed, type RoutingPorts, routePost } from './route-post.ts';
 import { StoredBefore } from './stored-before.ts';
 
-export interface FanoutPorts extends RoutingPorts {
+export interface FanoutPorts extends RoutingPorts, KeepPorts {
   readonly posts: Posts;
   readonly entries: Entries;
   readonly rows: Rows;
@@ -41,10 +44,11 @@ const AUDIT_EVERY_MS = 5_000;
 /** How many bytes of posts the writer prefetches: enough for the round that is being stored, and the next one. */
 const BUFFER_BYTES = 2 * BATCH_BYTES;
 
-interface Round extends Routed {
+interface Round extends Omit<Routed, 'post'> {
+  readonly kept: readonly KeptToStore[];
   readonly posts: readonly DeliveredPost[];
 }
-const EMPTY_ROUND: Round = { posts: [], entries: [], reports: [] };
+const EMPTY_ROUND: Round = { posts: [], kept: [], entries: [], reports: [] };
 
 /**
  * What one serving period hands to the next: the posts that the writer has received but not acknowledged, the highest
@@ -278,7 +282,7 @@ export class FanoutWork {
     // The pull was lost while this call waited, and a later call has begun a round. That round must not be replaced.
     if (call !== this.#routeCalls) return { kind: 'silent', why: 'a later round was begun' };
     this.#round = ready;
-    return { posts: ready.posts.length, entries: ready.entries.length };
+    return { posts: ready.posts.length, entries: ready.entries.length + ready.kept.length };
   }
 
   async #learnGrants(): Promise<{ kind: 'told' } | Silent> {
@@ -298,6 +302,7 @@ export class FanoutWork {
     const posts: DeliveredPost[] = [];
     const entries: SentEntry[] = [];
     const reports: DeferredReport[] = [];
+    const kept: KeptToStore[] = [];
     let bytes = 0;
     for (const post of this.#buffer.slice(from, from + this.#ports.batchSize)) {
       const copies = this.#routePost(post, (entry) => admission.check(entry));
@@ -307,10 +312,11 @@ export class FanoutWork {
       if (entries.length > 0 && (count > this.#ports.batchSize || bytes > BATCH_BYTES)) break;
       for (const copy of copies.entries) entries.push(copy);
       for (const report of copies.reports) reports.push(report);
+      if (copies.post !== undefined && this.#ports.format() >= 2) kept.push(...keptOf(this.#ports, copies.post));
       posts.push(post);
       if (entries.length >= this.#ports.batchSize) break;
     }
-    return posts.length === 0 || admission.uncounted.size > 0 ? undefined : { posts, entries, reports };
+    return posts.length === 0 || admission.uncounted.size > 0 ? undefined : { posts, kept, entries, reports };
   }
 
   #routePost(post: StoredPost, check: Admission['check']): Routed | undefined {
@@ -381,6 +387,7 @@ export class FanoutWork {
   async storeRound() {
     const storing = this.#ports.entryWriter.storeAll(
       this.#ports.entryWriter.missing(this.#round.entries, this.#storedBefore),
+      this.#round.kept,
     );
     // Route the next round while the broker stores this one. A join or leave meanwhile is safe: a join fetches all
     // posts that the writer has received for its new member, and after a leave the reader removes the member's entries.
@@ -393,7 +400,10 @@ export class FanoutWork {
    * logged and dropped.
    */
   async storeEach() {
-    return this.#ports.entryWriter.storeEach(this.#ports.entryWriter.missing(this.#round.entries, this.#storedBefore));
+    return this.#ports.entryWriter.storeEach(
+      this.#ports.entryWriter.missing(this.#round.entries, this.#storedBefore),
+      this.#round.kept,
+    );
   }
 
   /** Acknowledges the round's posts. */

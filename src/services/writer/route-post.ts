@@ -1,10 +1,12 @@
 /** Routes one post: builds an entry for each member that is entitled to it. */
+
 import { createHash } from 'node:crypto';
 import { directChannel } from '../../domain/client/direct.ts';
 import { INLINE_BYTES } from '../../domain/wire/body.ts';
 import { carriedSize, encodeEntry, entryIdentity } from '../../domain/wire/entry.ts';
 import { type Message, readPost } from '../../domain/wire/message.ts';
 import type { RoutingIndex, Target } from '../../domain/writer/routing.ts';
+import type { RoutedPost } from '../children/keep.ts';
 import type { EntryToStore, Journal, StoredPost } from '../ports.ts';
 import type { Tally } from '../tally.ts';
 import type { Excess, SentEntry } from './admission.ts';
@@ -38,6 +40,8 @@ export interface DeferredReport {
 export interface Routed {
   readonly entries: readonly SentEntry[];
   readonly reports: readonly DeferredReport[];
+  /** Undefined if it is no valid post. */
+  readonly post?: RoutedPost;
 }
 
 /**
@@ -95,7 +99,7 @@ export function routePost(
     };
     reports.push({ key: target.key, emit });
   }
-  return { entries, reports };
+  return { entries, reports, post: { seq: post.seq, message, data, targets: route.targets } };
 }
 
 type Body = Pick<EntryToStore, 'entry' | 'data' | 'post'>;

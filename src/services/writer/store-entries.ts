@@ -1,14 +1,16 @@
 /** Stores entries so that a large post is stored once for all its members (`src/domain/wire/body.ts`). */
+
 import { inBatches } from '../../domain/wire/batches.ts';
 import { type BodyPart, partsOf } from '../../domain/wire/body.ts';
 import { encodeReference } from '../../domain/wire/entry.ts';
+import type { KeptToStore } from '../../domain/wire/kept.ts';
 import type { Entries, EntryToStore } from '../ports.ts';
 
 /** Messages before the entries of a body. */
 const PARTS = 2;
 const BATCH_SIZE = 1_000;
 
-export type ToStore = EntryToStore | BodyPart;
+export type ToStore = EntryToStore | BodyPart | KeptToStore;
 type EachStored = Awaited<ReturnType<Entries['storeEach']>>;
 
 /** Cuts the entries into runs that can share a body. Every other entry is a run of its own. */
@@ -37,9 +39,16 @@ function messagesOf(run: readonly EntryToStore[]): readonly ToStore[] {
   ];
 }
 
-/** The messages for these entries, as atomic batches. A body is in the same batch as its entries. */
-export function* batchesOf(entries: readonly EntryToStore[], batchSize: number): Generator<ToStore[], void> {
-  const runs = [...runsOf(entries, batchSize)].map(messagesOf);
+/**
+ * The messages for these entries, as atomic batches. A body is in the same batch as its entries.
+ * @param kept Goes first, so that no reply can be confirmed before it is kept.
+ */
+export function* batchesOf(
+  entries: readonly EntryToStore[],
+  batchSize: number,
+  kept: readonly KeptToStore[] = [],
+): Generator<ToStore[], void> {
+  const runs = [...kept.map((each) => [each]), ...Array.from(runsOf(entries, batchSize), messagesOf)];
   const bytesOf = (run: readonly ToStore[]): number => run.reduce((sum, { data }) => sum + data.length, 0);
   for (const batch of inBatches(runs, batchSize, bytesOf, (run) => run.length)) yield batch.flat();
 }

@@ -26,6 +26,7 @@ interface Row {
 
 const ids = (count: number) => times(count, (n) => `job${n}`);
 const reply = (n: number) => ({ from: 'local.bob', id: `reply${n}`, replyTo: `question${n}` });
+const childOf = (n) => ({ parent: { channel: 'to.ann', seq: n, id: `reply${n}` }, id: `child-${'0'.repeat(24)}` });
 const everyThird = (seqs: number[], count: number) => times(count, (n) => seqs[3 * n]);
 const BACKLOG = { what: "the member's backlog on that channel", most: 3_000, once: true } as const;
 const PAGE = { what: "a page of the channel's history", most: 256 };
@@ -99,6 +100,10 @@ const table: Record<string, Row> = {
       NAMED_MAX,
       (_, count) => ({ children: times(count, (n) => ({ copySeq: n + 1, channel: 'to.ann', seq: 1, id: '' })) }),
     ],
+  },
+  admitChildren: {
+    args: (_, n) => ({ children: [childOf(n)] }),
+    sized: [500, (_, count) => ({ children: times(count, childOf) })],
   },
   listParked: { args: () => ({ limit: 5 }), sized: [HISTORY_MAX, (_, limit) => ({ limit })] },
 

@@ -16,7 +16,7 @@ const NO_SURVEY = { COTAL_DELIVERY_SURVEY_MS: '3600000' };
 export const times = <T>(length: number, make: (n: number) => T): T[] => Array.from({ length }, (_, n) => make(n));
 export const all = <T>(length: number, make: (n: number) => Promise<T>) => Promise.all(times(length, make));
 
-export async function startStage() {
+export async function startStage(env = {}) {
   const mesh = await startMesh();
   const { space } = mesh;
   const { chat } = streams(space);
@@ -26,7 +26,7 @@ export async function startStage() {
     await jetstreamManager(account, { timeout: 60_000 }),
   ];
   const clients = [];
-  let daemon = await startInProcess(mesh, NO_SURVEY);
+  let daemon = await startInProcess(mesh, { ...NO_SURVEY, ...env });
   return {
     mesh,
     store,
@@ -69,7 +69,7 @@ export async function startStage() {
     async restart(meanwhile = () => {}): Promise<void> {
       await daemon.stop();
       meanwhile();
-      daemon = await startInProcess(mesh, NO_SURVEY);
+      daemon = await startInProcess(mesh, { ...NO_SURVEY, ...env });
     },
 
     async dispose(): Promise<void> {

@@ -1,4 +1,5 @@
 /** The ports of one serving period on the in-memory broker. They send only while the gate of that period is open. */
+
 import type { Gate } from '../../../src/services/fence.ts';
 import type { DeliveryPorts, Journal } from '../../../src/services/ports.ts';
 import type { Tally } from '../../../src/services/tally.ts';
@@ -6,6 +7,7 @@ import type { MemoryBroker } from './broker.ts';
 import { memoryCopies } from './copies.ts';
 import { memoryEntries } from './entries.ts';
 import type { Faults } from './faults.ts';
+import { memoryKept } from './kept.ts';
 import { memoryParked } from './parked.ts';
 import { memoryPosts } from './posts.ts';
 import { memoryRails } from './rails.ts';
@@ -29,6 +31,7 @@ export function memoryDeliveryPorts(of: {
     entries: memoryEntries({ wire, incarnation }),
     copies: memoryCopies({ wire, incarnation }),
     parked: memoryParked({ wire, incarnation }),
+    kept: memoryKept(wire),
     rows: memoryRows(wire),
     rowWatch: memoryRowWatch(wire),
     rails: memoryRails({ wire, journal, tally }),

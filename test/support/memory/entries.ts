@@ -3,6 +3,7 @@
 import { covers, memberKey } from '../../../src/domain/names.ts';
 import { type BodyPart, heldSpan, partHeaders } from '../../../src/domain/wire/body.ts';
 import { MEMBER_HEADER, WRITER_HEADER } from '../../../src/domain/wire/entry.ts';
+import { type KeptToStore, keptHeaders, keptSubject } from '../../../src/domain/wire/kept.ts';
 import { heldEntry } from '../../../src/domain/wire/stored.ts';
 import {
   allEntries,
@@ -34,20 +35,23 @@ export function memoryEntries({ wire, incarnation }: { wire: Wire; incarnation: 
     headers: { [WRITER_HEADER]: incarnation, [MEMBER_HEADER]: memberKey(member) },
     ...(id === undefined ? {} : { msgId: id }),
   });
-  const message = (each: EntryToStore | BodyPart): ToKeep =>
-    'part' in each
-      ? { subject: partSubject(space, each.part), data: each.data, headers: partHeaders(each, incarnation) }
-      : outgoing(each);
+  const message = (each: EntryToStore | BodyPart | KeptToStore): ToKeep => {
+    const { data } = each;
+    if ('part' in each)
+      return { subject: partSubject(space, each.part), data, headers: partHeaders(each, incarnation) };
+    if ('key' in each) return outgoing(each);
+    return { subject: keptSubject(space, each), data, headers: keptHeaders(each.member, incarnation), msgId: each.id };
+  };
   return {
     storeAll: ({ entries }) => storeAll(store, entries.map(message)),
     async storeEach({ entries }) {
       const outcome = await wire.ask('entries.storeEach', () => {
         const known: number[] = [];
         const refused: { index: number; code: string }[] = [];
-        for (const [index, message] of entries.map(outgoing).entries()) {
-          const large = tooLarge(store, message);
+        for (const [index, each] of entries.map(message).entries()) {
+          const large = tooLarge(store, each);
           if (large !== undefined) refused.push({ index, code: large.code });
-          else if (inbox.publish(message).kind === 'duplicate') known.push(index);
+          else if (inbox.publish(each).kind === 'duplicate') known.push(index);
         }
         return { kind: 'stored' as const, known, refused };
       });

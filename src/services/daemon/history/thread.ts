@@ -1,7 +1,11 @@
 /** Searches the history of a channel, or a member's record, for posts and their replies. A request reads one page. */
+
+import { directChannel } from '../../../domain/client/direct.ts';
+import { Plane3Error } from '../../../domain/errors/catalogue.ts';
 import type { Member } from '../../../domain/names.ts';
 import type { Message } from '../../../domain/wire/message.ts';
 import { type ArgsOf, REPLY_FRAME } from '../../../domain/wire/rail.ts';
+import type { KeptOutcomes } from '../../children/outcomes.ts';
 import type { Rows } from '../../ports.ts';
 import { Access } from '../../reader/access/access.ts';
 import { releaseFrom, type View } from '../../reader/access/history-view.ts';
@@ -47,9 +51,17 @@ export async function readThreads(
   return { ...page, after: found.upTo };
 }
 
-/** It has only what a hand-off would give the member now. */
+/**
+ * It has only what a hand-off would give the member now.
+ * @throws Plane3Error `agent.list` if that is unknown for a child's outcome, whose lack would have the child run again.
+ */
 export async function readPendingThreads(
-  { record, rows, maxPayload }: { record: PostRecord; rows: Rows; maxPayload(): number },
+  {
+    record,
+    outcomes,
+    rows,
+    maxPayload,
+  }: { record: PostRecord; outcomes: KeptOutcomes; rows: Rows; maxPayload(): number },
   member: Member,
   { channel, ids, after = 0 }: ArgsOf<'readThreads'>,
   aside: Aside,
@@ -57,22 +69,43 @@ export async function readPendingThreads(
   const wanted = new Set(ids.map(shortId));
   const hints = await onceListed({ record }, aside, () => record.hints({ member, channel, ids: [...wanted] }));
   if (hints === 'silent') return hints;
-  if (hints === 'unknown') return { items: [], after, more: true };
-  const later = hints.filter(({ seq }) => seq > after);
+  const keptHints = channel === directChannel(member.actor) ? await outcomes.hints(member, [...wanted]) : [];
+  if (keptHints === 'silent') return keptHints;
+  if (hints === 'unknown' || keptHints === 'unknown') return { items: [], after, more: true };
+  const keptAt = new Map(keptHints.map((hint) => [hint.seq, hint]));
+  const later = [...keptAt.values(), ...hints.filter(({ seq }) => !keptAt.has(seq))].filter(({ seq }) => seq > after);
   const seqs = firstPage(later, maxPayload());
   const page: Page = { items: [], after, more: seqs.length < later.length };
   if (seqs.length === 0) return page;
-  const found = await record.find({ member, channel, seqs }, (post) => isAnyOf(wanted, post));
-  if (found === 'silent') return found;
+
+  const query = { member, channel, seqs: seqs.filter((seq) => !keptAt.has(seq)) };
+  const found = query.seqs.length === 0 ? [] : await record.find(query, (post) => isAnyOf(wanted, post));
+  const kept = await outcomes.read(
+    member,
+    seqs.flatMap((seq) => keptAt.get(seq) ?? []),
+  );
+  if (found === 'silent' || kept === 'silent') return 'silent';
   if (found === 'unknown') return { ...page, more: true };
-  const access = await Access.read(rows, member, found);
+  const posts = [
+    ...found.map((entry) => ({ entry, read: () => record.read(member, entry) })),
+    ...kept.map(({ entry, post }) => ({ entry, read: async () => post })),
+  ].sort((a, b) => a.entry.seq - b.entry.seq);
+  const access = await Access.read(
+    rows,
+    member,
+    posts.map(({ entry }) => entry),
+  );
   if (access === 'silent') return 'silent';
+  if (kept.some((outcome) => !access.release(outcome) && !access.mustTakeBack(outcome.entry))) {
+    throw new Plane3Error('agent.list', { what: `the membership of ${channel}`, reason: 'the row is invalid' });
+  }
+
   const take = filling(page, maxPayload());
-  for (const each of found.sort((a, b) => a.seq - b.seq)) {
-    const released = access.release({ entry: each });
-    const post = released && (await record.read(member, each));
+  for (const each of posts) {
+    const released = access.release(each);
+    const post = await released?.read();
     if (post === 'silent') return 'silent';
-    if (!take(each.seq, released && post && toMessage({ ...released, post }))) return page;
+    if (!take(each.entry.seq, released && post && toMessage({ ...released, post }))) return page;
   }
   return page.more ? { ...page, after: Math.max(...seqs) } : page;
 }

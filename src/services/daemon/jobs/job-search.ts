@@ -116,11 +116,11 @@ async function describe(
     backlogs.set(member, backlog);
     const message = data && shaped(messageSchema, readJson(data));
     if (message === undefined) continue;
-    const { at, seq, channel, state, delivered, exitCode, whyParked } = post;
+    const { at, seq, channel, state, delivered, exitCode, whyParked, silentChildren } = post;
     const to = principalOf(member);
     const item = { to, seq, msg: outlineOf(message), ...(orphans[position] && { orphan: true as const }) };
     if (state === 'parked') {
-      items.push([at, { ...item, record: { state, exitCode }, key: at, reason: whyParked }]);
+      items.push([at, { ...item, record: { state, exitCode }, key: at, reason: whyParked, silentChildren }]);
     } else {
       const run = reportedRun(ports, { principal: to, channel, seq }, true);
       const record = { state, delivered, readers: ports.reports.readerCount(to), ...run };

@@ -1,5 +1,5 @@
 /**
- * A child job is wanted only while every job above it is pending or parked. Nothing lists a job's children: a check follows
+ * A child job is wanted only while every job above it is pending or parked. No end of a job is passed down: a check follows
  * the links upwards through the record, and removes the orphans that it meets.
  *
  *   O1  a parent is searched for only among the jobs of the child's sender, so a link tells nothing about jobs of others
@@ -101,17 +101,35 @@ async function locateAnywhere(ports: OrphanPorts, { member, channel, jobs }: Gro
   });
 }
 
+async function locateAll(
+  ports: OrphanPorts,
+  jobs: readonly JobRef[],
+): Promise<Map<string, Place | undefined> | 'silent'> {
+  const places = new Map<string, Place | undefined>();
+  const distinct = new Map(jobs.map((job) => [keyOf(job), job]));
+  for (const group of groupsOf([...distinct.values()])) {
+    const located = await locate(ports, group);
+    if (located === 'silent') return located;
+    for (const [at, job] of group.jobs.entries()) places.set(keyOf({ ...job, member: group.member }), located[at]);
+  }
+  return places;
+}
+
+/** For each job, whether it is known to be neither pending nor parked. */
+export async function areGone(ports: OrphanPorts, jobs: readonly JobRef[]): Promise<boolean[] | 'silent'> {
+  const places = await locateAll(ports, jobs);
+  return places === 'silent' ? places : jobs.map((job) => places.get(keyOf(job)) === 'unwanted');
+}
+
 /** Walks up from all jobs together, one level at a time. Forged links may form a circle, so a walk is bounded. */
 async function walkUp(ports: OrphanPorts, jobs: readonly JobRef[]): Promise<Walk[] | 'silent'> {
   const walks = jobs.map((next): Walk => ({ passed: [], next, standing: 'wanted' }));
   const places = new Map<string, Place | undefined>();
   for (let level = 0; level <= DEPTH_MAX; level++) {
     const unread = walks.flatMap(({ next }) => (next === undefined || places.has(keyOf(next)) ? [] : next));
-    for (const group of groupsOf(unread)) {
-      const located = await locate(ports, group);
-      if (located === 'silent') return located;
-      for (const [at, job] of group.jobs.entries()) places.set(keyOf({ ...job, member: group.member }), located[at]);
-    }
+    const located = await locateAll(ports, unread);
+    if (located === 'silent') return located;
+    for (const [key, place] of located) places.set(key, place);
     for (const walk of walks) {
       const job = walk.next;
       if (job === undefined) continue;

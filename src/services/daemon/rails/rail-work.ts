@@ -2,7 +2,7 @@
  * The operations of the rails. A handler returns the operation's data, refuses by throwing a `Plane3Error`, or returns
  * `silent` because the broker did not answer. The caller then gets no reply and may ask again.
  */
-import { nameOf } from '../../../domain/client/thread.ts';
+
 import { describeError, Plane3Error } from '../../../domain/errors/catalogue.ts';
 import { type Member, memberKey } from '../../../domain/names.ts';
 import type { JoinAnswer, LeaveAnswer } from '../../../domain/registry/membership.ts';
@@ -20,6 +20,7 @@ import {
 } from '../../../domain/wire/rail.ts';
 import { type AclState, type InvalidPost, mayRead } from '../../../domain/wire/rows.ts';
 import { memberRowKey } from '../../../domain/wire/subjects.ts';
+import type { KeptOutcomes } from '../../children/outcomes.ts';
 import type { Posts, RailRequest } from '../../ports.ts';
 import { viewOf } from '../../reader/access/history-view.ts';
 import type { Answer } from '../../reader/access/released.ts';
@@ -30,6 +31,7 @@ import { peekPending } from '../../reader/queries/peek.ts';
 import { readHistory } from '../history/history.ts';
 import type { HistoryIndex } from '../history/history-index.ts';
 import { readPendingThreads, readThreads } from '../history/thread.ts';
+import { type AdmissionPorts, admitChildren, replaceSilentChildren } from '../jobs/admit-children.ts';
 import { checkChildren } from '../jobs/check-children.ts';
 import { findJobs } from '../jobs/job-search.ts';
 import { checkJobs } from '../jobs/orphans.ts';
@@ -39,36 +41,8 @@ import { withFittingNotes } from '../jobs/reported-runs.ts';
 import { channelMembers } from './channel-members.ts';
 import { confirmPost, confirmReplies } from './confirm-posts.ts';
 import { directAddress } from './direct.ts';
+import { InOrder } from './in-order.ts';
 import type { Aside } from './read-turns.ts';
-
-/**
- * Carries out the joins and leaves of each principal in the order in which it asked for them, separately for each
- * channel. The sender of a request may have given up waiting while it is still in progress, for example because the
- * broker does not answer. What it asks for next must not overtake that request.
- */
-class InOrder {
-  /** The last change of each channel that is in progress, by principal. */
-  readonly #last = new Map<string, Map<string, Promise<unknown>>>();
-
-  async run<T>(principal: string, channel: string, change: () => Promise<T>): Promise<T> {
-    const ofAll = this.#last.get(principal) ?? new Map<string, Promise<unknown>>();
-    this.#last.set(principal, ofAll);
-    const earlier = ofAll.get(channel);
-    const answer = earlier === undefined ? change() : earlier.then(change, change);
-    ofAll.set(channel, answer);
-    try {
-      return await answer;
-    } finally {
-      if (ofAll.get(channel) === answer) ofAll.delete(channel);
-      if (ofAll.size === 0) this.#last.delete(principal);
-    }
-  }
-
-  /** Resolves when everything that the principal has asked for so far was carried out. */
-  async settled(principal: string): Promise<void> {
-    await Promise.allSettled(this.#last.get(principal)?.values() ?? []);
-  }
-}
 
 export type Silence = 'silent';
 type Handler<O extends DeliveryOp | AdminOp> = (asked: {
@@ -79,7 +53,8 @@ type Handler<O extends DeliveryOp | AdminOp> = (asked: {
 }) => Promise<(O extends DeliveryOp ? Answer<O> : DataOf<O>) | Silence>;
 export type Handlers = { [O in DeliveryOp | AdminOp]?: Handler<O> };
 
-export interface RailPorts extends OwedPorts, ParkingPorts, StatePorts {
+export interface RailPorts extends OwedPorts, ParkingPorts, StatePorts, Omit<AdmissionPorts, 'members'> {
+  readonly outcomes: KeptOutcomes;
   readonly space: string;
   readonly posts: Posts;
   readonly history: HistoryIndex;
@@ -119,12 +94,8 @@ export async function answerRequest(handlers: Handlers, request: RailRequest, as
 
 /** The operations of `ctl.delivery`, and those of `ctl.delivery-admin` that need only the delivery stores. */
 export function deliveryHandlers(ports: RailPorts): Handlers {
-  const { rows, posts, index, space } = ports;
+  const { rows, posts, index, space, moving } = ports;
   const changes = new InOrder();
-  /** By name: a post must not be parked or retried while its sender takes it back. */
-  const moves = new InOrder();
-  const moving = <T>(agent: string, move: () => Promise<T>): Promise<T> => moves.run(nameOf(agent), '', move);
-  const treePorts = { ...ports, moving };
 
   /** The only live lifecycle of a principal. Callers can never choose one themselves. */
   const lifecycleOf = async (principal: string): Promise<{ member: Member; acl: AclState } | Silence> => {
@@ -138,10 +109,10 @@ export function deliveryHandlers(ports: RailPorts): Handlers {
 
   /** A handler that works for the caller's lifecycle. */
   const forMember =
-    <Args, Data>(work: (ports: typeof treePorts, member: Member, args: Args, aside: Aside) => Promise<Data>) =>
+    <Args, Data>(work: (ports: RailPorts, member: Member, args: Args, aside: Aside) => Promise<Data>) =>
     async ({ principal, args, aside }: { principal: string; args: Args; aside: Aside }): Promise<Data | Silence> => {
       const lifecycle = await lifecycleOf(principal);
-      return lifecycle === 'silent' ? 'silent' : work(treePorts, lifecycle.member, args, aside);
+      return lifecycle === 'silent' ? 'silent' : work(ports, lifecycle.member, args, aside);
     };
 
   const threads: Handler<'readThreads'> = async ({ principal, args, aside }) => {
@@ -282,13 +253,15 @@ export function deliveryHandlers(ports: RailPorts): Handlers {
     checkCopies: forMember(checkCopies),
     checkJobs: forMember(checkJobs),
     checkChildren: forMember(checkChildren),
+    admitChildren: forMember(admitChildren),
     confirmPost: forMember(confirmPost),
     parkPost: (asked) => moving(asked.principal, () => forMember(parkPost)(asked)),
     listParked: forMember(listWithOrphans),
-    unparkPost: forMember(async (_, member, { key, retry }: ArgsOf<'unparkPost'>) => {
+    unparkPost: forMember(async (_, member, { key, retry, anew }: ArgsOf<'unparkPost'>) => {
       // The check takes the turns of the agents above the post, so it must not hold this agent's.
-      const isOrphan = retry && (await isParkedOrphan(treePorts, member, key));
+      const isOrphan = retry && (await isParkedOrphan(ports, member, key));
       if (isOrphan === 'silent') return isOrphan;
+      if (anew && retry && !isOrphan && (await replaceSilentChildren(ports, member, key)) === 'silent') return 'silent';
       return moving(member.actor, () => unparkPost(ports, member, { key, retry: retry && !isOrphan }));
     }),
 
@@ -320,7 +293,7 @@ export function deliveryHandlers(ports: RailPorts): Handlers {
       return { members: [{ ...row, ...(parked > 0 && { parked }) }], more: false };
     },
 
-    findJobs: ({ args }) => findJobs(treePorts, args),
+    findJobs: ({ args }) => findJobs(ports, args),
 
     handOff: async ({ args: { principal } }) => {
       const lifecycle = await lifecycleOf(principal);

@@ -4,8 +4,9 @@ import { z } from 'zod';
 import { covers, type Member, memberKey } from '../../../domain/names.ts';
 import { type BodyPart, heldSpan, partHeaders } from '../../../domain/wire/body.ts';
 import { MEMBER_HEADER, WRITER_HEADER } from '../../../domain/wire/entry.ts';
+import { type KeptToStore, keptHeaders, keptIn, keptSubject } from '../../../domain/wire/kept.ts';
 import { quotaIn } from '../../../domain/wire/layout.ts';
-import { parkedByMember, parkedIn, parkedOf, totalOf } from '../../../domain/wire/parked.ts';
+import { parkedByMember, parkedIn, totalOf } from '../../../domain/wire/parked.ts';
 import { heldByAll, heldEntry, type StoredMessage } from '../../../domain/wire/stored.ts';
 import {
   allEntries,
@@ -43,10 +44,13 @@ export function natsEntries({
     headers: { [WRITER_HEADER]: incarnation, [MEMBER_HEADER]: key },
     ...(id === undefined ? {} : { msgId: id }),
   });
-  const message = (each: EntryToStore | BodyPart): Outgoing =>
-    'part' in each
-      ? { subject: partSubject(space, each.part), data: each.data, headers: partHeaders(each, incarnation) }
-      : outgoing(each);
+  const message = (each: EntryToStore | BodyPart | KeptToStore): Outgoing => {
+    const { data } = each;
+    if ('part' in each)
+      return { subject: partSubject(space, each.part), data, headers: partHeaders(each, incarnation) };
+    if ('key' in each) return outgoing(each);
+    return { subject: keptSubject(space, each), data, headers: keptHeaders(each.member, incarnation), msgId: each.id };
+  };
   /** Pages of all members leave out bodies and parked posts, once one was met. */
   let filter = '>';
   return {
@@ -64,7 +68,7 @@ export function natsEntries({
         : notStored(outcome);
     },
     async storeEach({ entries }) {
-      const outcomes = await broker.each(entries.map(outgoing));
+      const outcomes = await broker.each(entries.map(message));
       if (!Array.isArray(outcomes)) return outcomes;
       const known: number[] = [];
       const refused: { index: number; code: string }[] = [];
@@ -167,7 +171,8 @@ export function natsEntries({
   };
 }
 
-const hasId = (each: EntryToStore | BodyPart): each is EntryToStore => 'id' in each && each.id !== undefined;
+const hasId = (each: EntryToStore | BodyPart | KeptToStore): each is EntryToStore =>
+  'key' in each && each.id !== undefined;
 
 /** `duplicate` unless the messages were stored one after the other: their sequences then have to be read. */
 function together(outcomes: readonly EachOutcome[]): StoreOutcome {
@@ -279,12 +284,13 @@ export async function readOwed(of: { broker: GatedBroker; space: string }): Prom
   const info = await of.broker.api(`STREAM.INFO.${streams(of.space).inbox}`, owedQuery(of.space), owedSchema);
   if (info.kind !== 'reply') return undefined;
   const store = new StreamStore(of.broker, streams(of.space).inbox);
-  const counted = await store.subjects(parkedOf(of.space));
+  const counted = await store.subjects(keptSubject(of.space, {}));
   if (counted.kind !== 'read') return undefined;
   const parked = totalOf(parkedIn(counted.subjects));
-  const entries = Math.max(0, info.value.messages - parked);
-  // The oldest message may be a parked post, or a link's witness.
-  const hasOthers = parked > 0 || info.value.hasWitnesses;
+  const apart = parked + keptIn(counted.subjects);
+  const entries = Math.max(0, info.value.messages - apart);
+  // The oldest message may be a parked post, one that is kept for a child job, or a link's witness.
+  const hasOthers = apart > 0 || info.value.hasWitnesses;
   const first = hasOthers ? await store.page({ filter: allEntries(of.space), after: 0, limit: 1 }) : undefined;
   if (first?.kind === 'silent') return undefined;
   const since = first === undefined ? Date.parse(info.value.first_ts) : (first.messages[0]?.storedAt ?? info.value.ts);

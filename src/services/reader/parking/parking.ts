@@ -34,14 +34,14 @@ export interface ParkingPorts {
 /** The first format of the store that has parked posts. */
 const FORMAT_OF_PARKED = 2;
 /** The longest note as a header, and a reason that fits beside any post and into a full store. */
-const NOTE_BYTES = 20_480;
+const NOTE_BYTES = 22_528;
 const SHORT_REASON = 80;
 const SILENT: Silent = { kind: 'silent', why: 'the size of the store is unknown' };
 
 const idOf = (...names: unknown[]): string => createHash('sha256').update(names.join('\n')).digest('base64url');
 
 /** @throws Plane3Error `park.refused` unless the broker was silent. */
-function unstored(outcome: Refused | Denied | Silent): 'silent' {
+export function unstored(outcome: Refused | Denied | Silent): 'silent' {
   if (outcome.kind === 'silent') return 'silent';
   const reason = outcome.kind === 'refused' ? outcome.message : `the broker denied ${outcome.subject}`;
   throw new Plane3Error('park.refused', { reason });
@@ -81,7 +81,13 @@ export async function parkPost(
       if (own === undefined || own.body !== undefined) throw new Plane3Error('park.refused', { reason: fit.refusal });
     }
     const isRoomy = fit.refusal === undefined && bytes + NOTE_BYTES <= ports.maxPayload();
-    const note: Note = isRoomy ? given : { reason: given.reason.slice(0, SHORT_REASON), exitCode: given.exitCode };
+    const note: Note = isRoomy
+      ? given
+      : {
+          reason: given.reason.slice(0, SHORT_REASON),
+          exitCode: given.exitCode,
+          silentChildren: given.silentChildren?.slice(0, 1),
+        };
     return parked.store({ member, entry, post, note, id: idOf('park', copySeq, copy.storedAt) });
   });
   if (stored.kind !== 'stored' && stored.kind !== 'duplicate') return unstored(stored);

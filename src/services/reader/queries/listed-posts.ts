@@ -37,6 +37,7 @@ export interface Listed extends Entry, Hint {
   /** Of the run that has parked the post. */
   readonly exitCode?: number | undefined;
   readonly whyParked?: string | undefined;
+  readonly silentChildren?: Note['silentChildren'];
 }
 
 /** The page covers everything up to the sequence `upTo` of INBOX. */
@@ -82,6 +83,6 @@ function listed({ seq: at, storedAt, entry, post }: HeldEntry, note?: Note): Lis
   const ids = { uid: uid && shortId(uid), id: shortId(id), replyTo: replyTo ? shortId(replyTo) : undefined };
   const link = linkOf(message);
   const parent = link && { channel: link.channel, seq: link.seq, id: link.id };
-  const park = { exitCode: note?.exitCode, whyParked: note?.reason };
+  const park = { exitCode: note?.exitCode, whyParked: note?.reason, silentChildren: note?.silentChildren };
   return [{ ...entry, ...ids, ...park, at, storedAt, bytes: post.length, from: from.id, parent }];
 }

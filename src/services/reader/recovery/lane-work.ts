@@ -1,6 +1,7 @@
 /** What a lane does for its member, apart from a review (`review.ts`). Each function is one effect of `lane.machine.ts`. */
 
 import { planLane } from '../../../domain/reader/lane-plan.ts';
+import { type OutcomePorts, withdrawOutcomes } from '../../children/withdraw-outcomes.ts';
 import type { Clock, Copies, Entries, Journal, Parked, Rows } from '../../ports.ts';
 import type { Tally } from '../../tally.ts';
 import type { OwedCounts } from '../../writer/owed.ts';
@@ -16,7 +17,7 @@ import { countForeign, readBacklog } from './backlog.ts';
 import type { PostdatedPorts } from './postdated-copies.ts';
 import type { Scan } from './scan.ts';
 
-export interface LanePorts extends BodyPorts, PostdatedPorts {
+export interface LanePorts extends BodyPorts, PostdatedPorts, OutcomePorts {
   readonly members: Members;
   readonly scan: Pick<Scan, 'take'>;
   readonly reviews: ReviewRequests;
@@ -131,6 +132,7 @@ export async function removeEverything(ports: LanePorts, state: MemberState) {
   owed.add(key, -removed.count);
   tally.add('entries.retired', '', removed.count);
   if ((await withdrawParked(ports, member)) === undefined) return failed({ kind: 'refused' });
+  if (!(await withdrawOutcomes(ports, member))) return failed({ kind: 'refused' });
   const unmarked = await rows.removeMark({ member });
   if (unmarked.kind !== 'removed') return failed(unmarked);
   reviews.answerAll(key, { withdrawn: withdrawn.count, removed: removed.count });

@@ -20,6 +20,8 @@ export interface SurveyPorts extends PostdatedPorts {
   /** With fewer members than this, every lane reads for itself. */
   readonly scanFrom: number;
   readonly bodies: Pick<BodyCollector, 'survey'>;
+  /** Starts to remove what is kept for the children of jobs that have ended. */
+  readonly sweep: () => void;
   /** The member's consumer has passed over copies up to this sequence: the member's lane has to check them. */
   readonly passedOver: (member: string, upTo: number) => void;
   /** Has the member's lane check what the member may still get. */
@@ -58,6 +60,7 @@ export class Survey {
     await this.#removeForeign('INBOX', entries, owed);
     await this.#removeForeign('DLV', copies, held);
     this.#ports.bodies.survey({ all, isAny: owed.hasBodies === true });
+    this.#ports.sweep();
     // Their grants may have changed while no daemon ran.
     if (all) for (const key of owed.parked?.keys() ?? []) this.#ports.review(key);
     const selected: { key: string; owed: number; messages: number }[] = [];

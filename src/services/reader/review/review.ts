@@ -1,5 +1,7 @@
 /** A lane's review: takes back the copies and entries that are no longer covered after a leave, a changed grant or a purge, and settles those that a request names. */
+
 import type { Member } from '../../../domain/names.ts';
+import { withdrawOutcomes } from '../../children/withdraw-outcomes.ts';
 import type { HeldCopy } from '../../ports.ts';
 import { Access, postRefOf } from '../access/access.ts';
 import type { MemberState } from '../members/member-state.ts';
@@ -43,6 +45,8 @@ export async function review(ports: LanePorts, state: MemberState) {
   for (const { purged } of only('purge', requests)) if (!(await purged.removeEntries(ports))) return SILENT;
   const parked = await withdrawParked(ports, member, (group) => isLeft(requests, group));
   if (parked === undefined) return SILENT;
+  const isNarrowed = requests.some(({ kind }) => kind === 'grant' || kind === 'leave');
+  if (isNarrowed && !(await withdrawOutcomes(ports, member, (entry) => isLeft(requests, entry)))) return SILENT;
   if (!(await removeRemaining(ports, state, requests, withdrawal))) return SILENT;
   const repair = only('repair', requests).at(-1);
   if (repair !== undefined && !(await handOffAgain(ports, state, repair.upTo))) return SILENT;

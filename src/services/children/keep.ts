@@ -1,0 +1,69 @@
+/**
+ * What the writer stores for a child job or its reply, beside the post's entries. A post can be routed more than once, and then
+ * gives the same messages. A quota has no say in them.
+ */
+import { hash } from 'node:crypto';
+import { linkOf } from '../../domain/client/child.ts';
+import { directChannel, markOf } from '../../domain/client/direct.ts';
+import { isAnswer } from '../../domain/client/job.ts';
+import { principalOf, readMember } from '../../domain/names.ts';
+import { encodeEntry } from '../../domain/wire/entry.ts';
+import type { ChildRow, KeptToStore } from '../../domain/wire/kept.ts';
+import type { Message } from '../../domain/wire/message.ts';
+import type { RoutingIndex, Target } from '../../domain/writer/routing.ts';
+import type { ChildIndex, ParentJob } from './child-index.ts';
+
+export interface KeepPorts {
+  readonly index: RoutingIndex;
+  readonly children: ChildIndex;
+}
+
+export interface RoutedPost {
+  readonly seq: number;
+  readonly message: Message;
+  readonly data: Uint8Array;
+  readonly targets: readonly Target[];
+}
+
+export function keptOf(ports: KeepPorts, post: RoutedPost): KeptToStore[] {
+  const { message, targets } = post;
+  if (message.parent === undefined && message.replyTo === undefined) return [];
+  const owners = targets.filter(({ member }) => directChannel(member.actor) === message.channel);
+  const outcomes = owners.flatMap((asker) => outcomeOf(ports, post, asker) ?? []);
+  return outcomes.concat(rowOf(ports, post, owners) ?? []);
+}
+
+function rowOf({ index, children }: KeepPorts, post: RoutedPost, owners: readonly Target[]): KeptToStore | undefined {
+  const { seq, message } = post;
+  const link = linkOf(message);
+  const asker = link && readMember(`${message.from.id}.${markOf(message)?.uid}`);
+  // A sender could make up lifecycles, each with a bound of its own.
+  if (link === undefined || asker === undefined || index.acl(asker) === undefined) return undefined;
+  // An agent of another owner may have the same name, and merely read the channel.
+  const recipient = owners.find(({ member }) => Object(index.acl(member)).direct) ?? owners[0];
+  const row = { id: message.id, seq, to: recipient && principalOf(recipient.member) };
+  const child = children.add(asker, { ...row, parent: link });
+  if (child?.seq !== seq) return undefined;
+  child.parent.lastPost = Math.max(child.parent.lastPost, seq);
+  return childRow(child.parent, row);
+}
+
+function outcomeOf({ children }: KeepPorts, post: RoutedPost, asker: Target): KeptToStore | undefined {
+  const { seq, message, data } = post;
+  const child = children.child(asker.member, message.replyTo);
+  if (child?.to !== message.from.id) return undefined;
+  // A reply may still follow a notice.
+  if (isAnswer(message)) child.reply ??= seq;
+  else if (markOf(message)?.outcome === 'no-reply') child.notice ??= seq;
+  if (seq !== child.reply && seq !== child.notice) return undefined;
+  child.parent.lastPost = Math.max(child.parent.lastPost, seq);
+  const { reason, generation } = asker;
+  return toStore('outcome', child.parent, encodeEntry(data, { channel: message.channel, seq, reason, generation }));
+}
+
+export const childRow = (parent: ParentJob, row: Omit<ChildRow, 'parent'>): KeptToStore =>
+  toStore('child', parent, Buffer.from(JSON.stringify({ parent: parent.key, ...row })));
+
+function toStore(kept: KeptToStore['kept'], { member, digest }: ParentJob, data: Uint8Array): KeptToStore {
+  return { kept, member, job: digest, data, id: `${member.uid}.${hash('sha256', data, 'base64url')}` };
+}

@@ -1,0 +1,39 @@
+/** Removes the kept outcomes that their agent may no longer read. */
+import type { Member } from '../../domain/names.ts';
+import type { Entry } from '../../domain/wire/entry.ts';
+import type { Entries, Kept, Rows } from '../ports.ts';
+import { Access } from '../reader/access/access.ts';
+import type { ChildIndex } from './child-index.ts';
+
+export interface OutcomePorts {
+  readonly kept: Kept;
+  readonly children: ChildIndex;
+  readonly entries: Entries;
+  readonly rows: Rows;
+}
+
+const PAGE = 256;
+
+/**
+ * All of them are of the agent's own channel, so if it may keep the oldest, it may keep the others.
+ * @param isClosed By a leave, which also ends the channel's mentions.
+ * @returns False if some may be left.
+ */
+export async function withdrawOutcomes(
+  { kept, children, entries, rows }: OutcomePorts,
+  member: Member,
+  isClosed: (entry: Entry) => boolean = () => false,
+): Promise<boolean> {
+  if (!children.has(member)) return true;
+  for (let range = { after: 0, limit: 1 }; ; ) {
+    const page = await kept.outcomes({ member, ...range });
+    if (page.kind === 'silent') return false;
+    const posts = page.items.map(({ entry }) => entry);
+    const access = await Access.read(rows, member, posts);
+    if (access === 'silent') return false;
+    const seqs = page.items.filter(({ entry }) => isClosed(entry) || access.mustTakeBack(entry)).map(({ at }) => at);
+    if (seqs.length > 0 && (await entries.remove({ seqs })).kind !== 'removed') return false;
+    if (!page.more || seqs.length < page.items.length) return true;
+    range = { after: page.upTo, limit: PAGE };
+  }
+}

@@ -1,0 +1,28 @@
+/**
+ * Carries out the joins and leaves of each principal in the order in which it asked for them, separately for each
+ * channel. The sender of a request may have given up waiting while it is still in progress, for example because the
+ * broker does not answer. What it asks for next must not overtake that request.
+ */
+export class InOrder {
+  /** The last change of each channel that is in progress, by principal. */
+  readonly #last = new Map<string, Map<string, Promise<unknown>>>();
+
+  async run<T>(principal: string, channel: string, change: () => Promise<T>): Promise<T> {
+    const ofAll = this.#last.get(principal) ?? new Map<string, Promise<unknown>>();
+    this.#last.set(principal, ofAll);
+    const earlier = ofAll.get(channel);
+    const answer = earlier === undefined ? change() : earlier.then(change, change);
+    ofAll.set(channel, answer);
+    try {
+      return await answer;
+    } finally {
+      if (ofAll.get(channel) === answer) ofAll.delete(channel);
+      if (ofAll.size === 0) this.#last.delete(principal);
+    }
+  }
+
+  /** Resolves when everything that the principal has asked for so far was carried out. */
+  async settled(principal: string): Promise<void> {
+    await Promise.allSettled(this.#last.get(principal)?.values() ?? []);
+  }
+}

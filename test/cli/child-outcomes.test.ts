@@ -1,0 +1,258 @@
+/** A finished child job is not paid for again: not beside other requests, nor after a timeout, a resume or a retry. */
+import { rmSync } from 'node:fs';
+import { AIMessage } from '@langchain/core/messages';
+import { FakeListChatModel } from '@langchain/core/utils/testing';
+import { END, MemorySaver, MessagesAnnotation, START, StateGraph } from '@langchain/langgraph';
+import { expect, it } from 'vitest';
+import { NotNowError, ParkNowError, textOf } from '../../src/client/client.ts';
+import { reuseProcess } from '../support/reused-process.ts';
+import { RunningMesh } from '../support/running-mesh.ts';
+import { echo, hasParked, hasPending, passTo, teamsOn } from '../support/teams.ts';
+import { until } from '../support/until.ts';
+
+reuseProcess();
+const HISTORY = 20;
+const mesh = new RunningMesh(['--history', `${HISTORY}`], {}, { manager: true });
+const { ws } = mesh;
+const { team, tree, startWorker } = teamsOn(mesh);
+const parked = { facts: { outcome: 'parked' } };
+const paid = (payer) => payer.runs.filter((text) => !text.startsWith('other'));
+const isOther = ({ message }) => textOf(message).startsWith('other');
+
+/** Other requests pass until the history between planner and payer has nothing else. */
+async function traffic(user, planner, payer, count = 2 * HISTORY) {
+  await Promise.all(Array.from({ length: count }, (_, n) => user.ask({ to: planner.name, text: `other ${n}` })));
+  const isTrimmed = async (reader, sender) => {
+    const { items } = await reader.history(`to.${reader.name}`, { limit: 200 });
+    return items.every(({ msg }) => msg.from.id !== sender.principal || textOf(msg).includes('other'));
+  };
+  await until(async () => (await isTrimmed(planner, payer)) && isTrimmed(payer, planner), 'it is not trimmed', 60_000);
+}
+
+/** A request whose refund is paid, and that waits for an approval while its planner is down. */
+async function halfDone(pay = echo, others = undefined) {
+  const [user, planner, payer, approver] = await team('user', 'planner', 'payer', 'approver');
+  payer.serve((job) => (isOther(job) ? echo(job) : pay(job)), { concurrency: 8 });
+  const plan = async (job) => {
+    const receipt = await passTo(payer)(job).catch(({ facts }) => facts.outcome);
+    return isOther(job) ? receipt : `${receipt}, ${await passTo(approver)(job)}`;
+  };
+  const stop = planner.serve(plan, { concurrency: 8 });
+  const answer = user.ask({ to: planner.name, text: 'refund' });
+  await hasPending(approver, 1);
+  await traffic(user, planner, payer, others);
+  await stop();
+  const finish = async () => {
+    planner.serve(plan);
+    approver.serve(() => 'approved');
+    return textOf(await answer);
+  };
+  return { planner, payer, finish };
+}
+
+it('a refund is paid once, although 100 other requests pass and the planner is deployed', async () => {
+  const { payer, finish } = await halfDone(echo, 100);
+  const facts = (await ws.run(['doctor', '--json'])).stdout;
+  expect(await finish()).toBe('re refund, approved');
+  expect(paid(payer)).toEqual(['refund']);
+  expect(Number(/"entries":(\d+)/.exec(facts)[1]), 'what is kept counts as pending').toBeLessThan(100);
+});
+
+it('a purge removes a kept outcome', async () => {
+  const { planner, payer, finish } = await halfDone();
+  expect(await ws.run(['purge', '--sender', payer.name, '--channel', `to.${planner.name}`, '--yes'])).toMatchObject({
+    code: 0,
+  });
+  expect(await finish()).toBe('re refund, approved');
+  expect(paid(payer)).toEqual(['refund', 'refund']);
+});
+
+it('a child that was cancelled and then asked anew keeps its reply while its parent is parked', async () => {
+  const [user, planner, payer] = await team('user', 'planner', 'payer');
+  const question = { to: planner.name, id: 'renumbered', text: 'refund' };
+  const stop = planner.serve(passTo(payer));
+  await user.post(question);
+  await hasPending(payer, 1);
+  await stop();
+  await planner.cancel({ to: payer.name, id: (await payer.peek()).items[0].msg.id });
+  payer.serve(echo, { concurrency: 8 });
+  const plan = async (job) => {
+    const receipt = await passTo(payer)(job);
+    if (planner.runs.length === 2) throw new ParkNowError('later');
+    return receipt;
+  };
+  planner.serve(plan, { concurrency: 8 });
+  const { key } = await hasParked(planner);
+  await traffic(user, planner, payer);
+  await ws.run(['purge', '--sender', planner.name, '--yes']);
+  await planner.retryParked(key);
+  expect(textOf(await user.ask(question))).toBe('re refund');
+  expect(paid(payer)).toEqual(['refund']);
+});
+
+it('the id that a timeout names means that child, with or without its text', async () => {
+  const [user, planner, slow] = await team('user', 'planner', 'slow');
+  const [to, text] = [slow.name, 'think'];
+  planner.serve(async ({ ask }) => {
+    const idAfter = (request) => ask(request, { waitMs: 200 }).catch(({ facts }) => facts.id);
+    const id = await idAfter({ to, text });
+    const again = [await idAfter({ to, text, id }), await idAfter({ to, id })];
+    const stranger = await ask({ to, id: `child-${'0'.repeat(24)}` }).catch(({ code }) => code);
+    slow.serve(echo);
+    return [...again.map((each) => each === id), stranger, textOf(await ask({ to, id }))].join();
+  });
+  expect(textOf(await user.ask({ to: planner.name, text: 'plan' }))).toBe('true,true,post.malformed,re think');
+  expect(slow.runs).toEqual(['think']);
+});
+
+it('a script waits again as its error advises, and may still name a step after its own job', async () => {
+  const [user, top, planner, slow] = await team('user', 'top', 'planner', 'slow');
+  const ask = `cotal ask --child --to ${slow.name} --as ${planner.name}`;
+  const script = [
+    `id=$(${ask} think --wait 200 2>&1 | sed -n 's/.*--id //p')`,
+    `${ask} think --wait 200 --id "$id" || echo "exit $?" >&2`,
+    `${ask} --id "$id"`,
+    `${ask} more --id "$COTAL_ID"`,
+  ];
+  const worker = startWorker(planner.name, script.join('\n'));
+  top.serve(passTo(planner));
+  const answer = user.ask({ to: top.name, text: 'plan' });
+  await ws.said(worker, 'exit 124\n', 120_000);
+  slow.serve(echo);
+  expect(textOf(await answer)).toBe('re think\nre more');
+  expect(slow.runs).toEqual(['think', 'more']);
+});
+
+it('a wait goes on after a reader has confirmed the child without a word', async () => {
+  const [user, planner, person] = await team('user', 'planner', 'person');
+  const step = { to: person.name, text: 'well?', id: 'approval' };
+  planner.serve(async ({ ask }) => {
+    await ask(step, { waitMs: 0 }).catch(() => {});
+    for await (const post of person.read({ follow: true })) {
+      await post.confirm();
+      return textOf(await ask(step, { onAsked: () => void person.reply(post.message, { text: 'late' }) }));
+    }
+  });
+  expect(textOf(await user.ask({ to: planner.name, text: 'plan' }))).toBe('late');
+});
+
+it('a named step does not advance the count, and gets no old reply for other words', async () => {
+  const [user, planner, expert] = await team('user', 'planner', 'expert');
+  expert.serve(() => `${expert.runs.length}`);
+  planner.serve(async ({ ask }) => {
+    const reply = async (text, id) => textOf(await ask({ to: expert.name, text, id }));
+    if (planner.runs.length > 1) return [await reply('a'), await reply('a', 'step'), await reply('b', 'step')].join();
+    await reply('a', 'step');
+    await reply('a');
+    throw new NotNowError();
+  });
+  expect(textOf(await user.ask({ to: planner.name, text: 'plan' }))).toBe('2,1,3');
+});
+
+it('a graph of LangGraph.js resumes from its checkpoint beside other requests: each step gets its own approval, and pays once', async () => {
+  const [user, planner, payer, approver] = await team('user', 'planner', 'payer', 'approver');
+  const checkpointer = new MemorySaver();
+  const model = new FakeListChatModel({ responses: ['Refund?'] });
+  const support = async (job) => {
+    if (isOther(job)) return passTo(payer)(job);
+    const order = async ({ messages }, { metadata }) => {
+      const id = `${metadata.langgraph_node} ${metadata.langgraph_step}`;
+      await job.ask({ to: payer.name, id, text: `voucher for the ${metadata.langgraph_node} order` });
+      const { text } = await model.invoke(messages);
+      return { messages: [new AIMessage(textOf(await job.ask({ to: approver.name, id, text })))] };
+    };
+    const graph = new StateGraph(MessagesAnnotation)
+      .addSequence({ first: order, second: order })
+      .addEdge(START, 'first')
+      .addEdge('second', END)
+      .compile({ checkpointer });
+    const config = { configurable: { thread_id: job.message.id }, signal: job.signal };
+    const isResumed = (await graph.getState(config)).next.length > 0;
+    const { messages } = await graph.invoke(isResumed ? null : { messages: [textOf(job.message)] }, config);
+    return `${isResumed}: ${messages.map(({ text }) => text).join()}`;
+  };
+  payer.serve(echo, { concurrency: 8 });
+  const stop = planner.serve(support, { concurrency: 8 });
+  const answer = user.ask({ to: planner.name, text: 'two orders' });
+  await approver.work(() => 'yes', { limit: 1 });
+  await until(() => payer.runs.length === 2, 'the second step has not begun');
+  await hasPending(approver, 1);
+  await traffic(user, planner, payer);
+  await stop();
+  planner.serve(support);
+  approver.serve(() => 'no');
+  expect(textOf(await answer)).toBe('true: two orders,yes,no');
+  expect(paid(payer)).toEqual(['voucher for the first order', 'voucher for the second order']);
+  expect(approver.runs).toEqual(['Refund?']);
+});
+
+it.each(['handler', 'script'])('--retry asks anew only for the child whose silence has parked a %s', async (kind) => {
+  const [user, planner, payer, writer] = await team('user', 'planner', 'payer', 'writer');
+  payer.serve(() => '');
+  writer.serve((job) => (writer.runs.length === 1 ? '' : echo(job)));
+  const ask = `cotal ask --child --as ${planner.name} plan 2>/dev/null --to`;
+  const handler = async (job) => {
+    await passTo(payer)(job).catch(() => {});
+    return passTo(writer)(job).catch((cause) => Promise.reject(new Error('the step has failed', { cause })));
+  };
+  if (kind === 'handler') planner.serve(handler, { attempts: 1 });
+  else startWorker(planner.name, `${ask} ${payer.name} || true; ${ask} ${writer.name}`, '--attempts', '1');
+  const question = { to: planner.name, id: `silent ${kind}`, text: 'plan' };
+  await expect(user.ask(question)).rejects.toMatchObject(parked);
+  if (kind === 'handler') await planner.retryParked((await hasParked(planner)).key);
+  await hasParked(planner);
+  await hasPending(planner, 0);
+  expect(writer.runs).toEqual(['plan']);
+
+  expect((await tree(question.id, '--retry')).text).toContain(
+    `is pending again; ${writer.name} (id CHILD) had no output, and is asked anew\n`,
+  );
+  expect(textOf(await user.ask(question))).toBe('re plan');
+  expect([payer.runs.length, writer.runs.length]).toEqual([1, 2]);
+});
+
+it('--retry leaves the parked children of an answered request as they are', async () => {
+  const [user, planner, expert] = await team('user', 'planner', 'expert');
+  expert.serve(() => Promise.reject(new ParkNowError('the reason')));
+  planner.serve((job) => passTo(expert)(job).catch(() => 'sorry'));
+  await user.ask({ to: planner.name, id: 'apology', text: 'plan' });
+  await hasPending(expert, 0);
+  expect(await ws.run(['job', 'apology', '--retry'])).toMatchObject({
+    code: 1,
+    stderr: expect.stringContaining('there is nothing to retry'),
+  });
+  expect((await expert.parked()).items).toMatchObject([{ reason: 'the reason' }]);
+});
+
+it('a parked child\'s error parks its parent at once inside any other error, but a handler\'s own "not now" counts', async () => {
+  const [user, planner, expert] = await team('user', 'planner', 'expert');
+  const wrappers = {
+    cause: (cause) => new Error('outer', { cause: new TypeError('inner', { cause }) }),
+    aggregate: (error) => new AggregateError([new Error('other'), error]),
+    suppressing: (error) => new SuppressedError(error, new Error('other')),
+    suppressed: (error) => new SuppressedError(new Error('other'), error),
+    settled: (reason) => new Error('some failed', { cause: [{ status: 'rejected', reason }] }),
+    circle: (error) => {
+      const outer = new AggregateError([error]);
+      return Object.assign(outer, { cause: outer });
+    },
+    later: (cause) => (planner.outcomes.includes('deferred') ? cause : new NotNowError('later', { cause })),
+  };
+  expert.serve(() => Promise.reject(new ParkNowError('no')));
+  planner.serve((job) => passTo(expert)(job).catch((error) => Promise.reject(wrappers[textOf(job.message)](error))));
+  for (const text of Object.keys(wrappers))
+    await expect(user.ask({ to: planner.name, text })).rejects.toMatchObject(parked);
+  expect(planner.runs).toEqual([...Object.keys(wrappers), 'later']);
+});
+
+it('a payer that prints nothing is not run again either, also after a backup is restored', async () => {
+  const { payer, finish } = await halfDone(() => '');
+  const file = `${ws.root}/mesh.backup`;
+  expect(await ws.run(['backup', file])).toMatchObject({ code: 0 });
+  await ws.run(['down']);
+  rmSync(`${ws.root}/.cotal`, { recursive: true });
+  expect(await ws.run(['restore', file])).toMatchObject({ code: 0 });
+  expect(await ws.run(['up', '--detach', '--port', new URL(mesh.url).port])).toMatchObject({ code: 0 });
+  expect(await finish()).toBe('no-reply, approved');
+  expect(paid(payer)).toEqual(['refund']);
+});

@@ -1,0 +1,133 @@
+/** What the daemon keeps of child jobs, for whom, and for how long. */
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import { CHILDREN_MAX, keptSubject } from '../../../src/domain/wire/kept.ts';
+import { streams } from '../../../src/domain/wire/subjects.ts';
+import { all, startStage, times } from '../../support/cost/stage.ts';
+import { until } from '../../support/until.ts';
+
+const QUOTA = 20;
+let stage: Awaited<ReturnType<typeof startStage>>;
+beforeAll(async () => {
+  stage = await startStage({ COTAL_DELIVERY_SURVEY_MS: '200', COTAL_DELIVERY_QUOTA: `${QUOTA}` });
+});
+afterAll(() => stage.dispose());
+
+let count = 0;
+const agents = (...roles: string[]) => Promise.all(roles.map((role) => stage.agent(`${role}${count++}`)));
+const newId = () => `child-${`${count++}`.padStart(24, '0')}`;
+const channelOf = (agent) => `to.${agent.member.actor}`;
+
+async function send(from, to, { mark = {}, ...more } = {}) {
+  const [channel, id] = [channelOf(to), newId()];
+  const seq = await stage.post(from.principal, channel, { id, direct: { uid: from.member.uid, ...mark }, ...more });
+  await stage.fannedOut();
+  return { channel, seq, id };
+}
+const askChild = (from, to, job) => send(from, to, { parent: { ...job, above: [from.principal], request: 'top' } });
+const reply = (from, to, { id }, text: string, mark = {}) =>
+  send(from, to, { replyTo: id, text, mark: { reply: true, ...mark } });
+const cancel = (from, to, ...posts) =>
+  from.asked('settlePosts', { to: to.member.actor, seqs: posts.map(({ seq }) => seq) });
+
+async function found(agent, ...children) {
+  const texts = [];
+  for (let page = { after: 0, more: true }; page.more; ) {
+    const ids = children.map(({ id }) => id);
+    page = await agent.asked('readThreads', { channel: channelOf(agent), ids, pending: true, after: page.after });
+    texts.push(...page.items.map(({ msg }) => msg.parts[0].text));
+  }
+  return texts;
+}
+
+async function stored({ member }, kept?: string): Promise<number> {
+  const { space } = stage.mesh;
+  const manager = await stage.store.jetstreamManager();
+  const { state } = await manager.streams.info(streams(space).inbox, {
+    subjects_filter: keptSubject(space, { member, kept }),
+  });
+  return Object.values(state.subjects ?? {}).reduce((sum, each) => sum + each, 0);
+}
+
+it("only the recipient's first reply and first notice are kept, also at a quota and after the child's entry has gone", async () => {
+  const [user, planner, payer, stranger] = await agents('user', 'planner', 'payer', 'stranger');
+  const child = await askChild(planner, payer, await send(user, planner));
+  await all(QUOTA, () => send(payer, planner));
+  await send(stranger, planner);
+  await payer.asked('confirmPost', { seq: child.seq });
+  await stage.restart();
+  await reply(stranger, planner, child, 'forged');
+  await reply(payer, planner, child, 'a question in return', { reply: undefined });
+  await reply(payer, planner, child, 'parked', { outcome: 'parked' });
+  for (const text of ['silent', 'silent again']) await reply(payer, planner, child, text, { outcome: 'no-reply' });
+  for (const text of ['paid', 'paid again']) await reply(payer, planner, child, text);
+  expect(await found(planner, child)).toEqual(['silent', 'paid']);
+  expect(await found(stranger, child)).toEqual([]);
+  await stage.restart();
+  expect(await found(planner, child)).toEqual(['silent', 'paid']);
+});
+
+it('the sweep removes the children of a job that has ended, and leaves those of pending and parked jobs', async () => {
+  const [user, planner, payer] = await agents('user', 'planner', 'payer');
+  const jobs = [await send(user, planner), await send(user, planner), await send(user, planner)];
+  const children = await all(3, (n) => askChild(planner, payer, jobs[n]));
+  for (const [n, text] of ['parked', 'pending', 'ended'].entries()) {
+    await cancel(payer, planner, await reply(payer, planner, children[n], text));
+  }
+  const [{ message }] = await planner.take(1, 30_000);
+  await planner.asked('parkPost', { copySeq: message.seq, seq: jobs[0].seq, reason: 'later' });
+  await cancel(user, planner, jobs[2]);
+  await until(async () => (await stored(planner, 'outcome')) < 3, 'nothing is swept');
+  expect(await found(planner, ...children)).toEqual(['parked', 'pending']);
+  await stage.restart();
+  await cancel(user, planner, ...jobs);
+  await until(async () => (await stored(planner)) === 0, 'something is left');
+});
+
+it('outcomes that fill many answers are all found', async () => {
+  const [user, planner, payer] = await agents('user', 'planner', 'payer');
+  const children = await all(6, async () => askChild(planner, payer, await send(user, planner)));
+  for (const child of children) await cancel(payer, planner, await reply(payer, planner, child, 'x'.repeat(900_000)));
+  expect((await found(planner, ...children)).map(({ length }) => length)).toEqual(times(6, () => 900_000));
+});
+
+it('a leave of its own channel takes the outcomes of a job on another channel', async () => {
+  const [user, planner, payer] = await agents('user', 'planner', 'payer');
+  await planner.asked('durableJoin', { channel: 'team.tasks' });
+  const job = {
+    channel: 'team.tasks',
+    id: 'task',
+    seq: await stage.post(user.principal, 'team.tasks', { id: 'task' }),
+  };
+  await reply(payer, planner, await askChild(planner, payer, job), 'paid');
+  expect(await stored(planner, 'outcome')).toBe(1);
+  await planner.asked('durableLeave', { channel: channelOf(planner), generation: 1, lifecycleUid: planner.member.uid });
+  expect([await stored(planner, 'outcome'), await stored(planner, 'child')]).toEqual([0, 1]);
+});
+
+it("at a job's bound and at its agent's the next child is refused, and an earlier one keeps its outcome", async () => {
+  const [user, planner, payer] = await agents('user', 'planner', 'payer');
+  const jobs = await all(5, () => send(user, planner));
+  const first = await askChild(planner, payer, jobs[0]);
+  const admit = async (parent, ids = [newId()]) =>
+    (await planner.asked('admitChildren', { children: ids.map((id) => ({ parent, id })) })).admissions.at(-1);
+  const fill = async (job) => {
+    for (let n = 0; n < CHILDREN_MAX.job; n += 400) await admit(job, times(400, newId));
+  };
+  await fill(jobs[0]);
+  expect([await admit(jobs[0]), await admit(jobs[1])]).toEqual([{ state: 'full', bound: 'job' }, { state: 'new' }]);
+  for (const job of jobs.slice(1, 4)) await fill(job);
+  expect(await admit(jobs[4])).toEqual({ state: 'full', bound: 'agent' });
+
+  expect(await admit(jobs[0], [first.id])).toMatchObject({ state: 'known', seq: first.seq });
+  await cancel(payer, planner, await reply(payer, planner, first, 'paid'));
+  expect(await found(planner, first)).toEqual(['paid']);
+
+  const codes = [];
+  const handler = ({ ask }) => ask({ to: payer.member.actor, text: 'more' }).catch(({ code }) => void codes.push(code));
+  const client = await stage.client(planner);
+  const beforeAnyEnds = (job) => handler(job).then(() => until(() => codes.length === 5 && 'done', 'a run is missing'));
+  await client.work(beforeAnyEnds, { limit: 5, concurrency: 5 });
+  expect(codes.sort()).toEqual(['child.no-room', ...times(4, () => 'child.too-many')]);
+  const later = await send(user, planner);
+  await until(async () => (await admit(later)).state === 'new', 'ended jobs keep their places');
+});

@@ -1,0 +1,21 @@
+import { existsSync } from 'node:fs';
+import { expect, it } from 'vitest';
+import { newAskLog, noteAsk, takeSilentChild } from '../../../src/work/ask-log.ts';
+
+const [payer, writer] = ['payer', 'writer'].map((to) => ({ to, id: `child-${'0'.repeat(24)}` }));
+
+it.each([
+  ['the last of two silent children is named', (begin) => [begin()(payer), begin()(writer)], writer],
+  ['none is named if a later question has succeeded', (begin) => [begin()(payer), begin()], undefined],
+  ['none is named if a later question has failed otherwise', (begin) => [begin()(payer), begin()()], undefined],
+  [
+    'none is named if two have failed side by side',
+    (begin) => [begin(), begin()].map((fail) => fail(payer)),
+    undefined,
+  ],
+  ['none is named without a question', () => {}, undefined],
+])('%s', (_, run, expected) => {
+  const path = newAskLog();
+  run(() => noteAsk({ COTAL_ASK_LOG: path }));
+  expect([takeSilentChild(path), existsSync(path)]).toEqual([expected, false]);
+});
