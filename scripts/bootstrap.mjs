@@ -13,6 +13,9 @@ import { constants } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
+/** The oldest major version of Node.js that runs the source. */
+const SOURCE_NODE = 24;
+
 const root = fileURLToPath(new URL('..', import.meta.url));
 const modules = join(root, 'node_modules');
 const stamps = { running: join(modules, '.plane3-lock'), tools: join(modules, '.plane3-tools') };
@@ -85,10 +88,29 @@ function withInstallLock(work) {
   release();
 }
 
+/** The pinned binary needs glibc, which Alpine lacks. There the system's node takes its place, if that can run the source. */
+function ensureNodeStarts() {
+  const own = join(modules, '.bin', 'node');
+  if (!existsSync(own) || spawnSync(own, ['--version']).status === 0) return;
+  const cause =
+    'the Node.js that npm has installed cannot start on this system (on Linux it needs glibc, which Alpine lacks)';
+  if (Number.parseInt(process.versions.node, 10) < SOURCE_NODE || !process.features.typescript) {
+    process.stderr.write(
+      `✗ plane3: ${cause}, and the system's ${process.version} cannot run the source.\n` +
+        `  Install Node.js ${SOURCE_NODE} or later with its support of TypeScript, or install plane3 as a package: npm install git+URL\n`,
+    );
+    process.exit(1);
+  }
+  say(`${cause}; using ${process.execPath}`);
+  rmSync(own);
+  symlinkSync(process.execPath, own);
+}
+
 function install(stamp, what, args, env) {
   if (installed(stamp)) return;
   say(`installing ${what} …`);
   npm([...args, '--workspaces', '--include-workspace-root', '--no-audit', '--no-fund', '--loglevel=error'], env);
+  ensureNodeStarts();
   // npm does not sync to disk. Without this, the stamp could survive a power cut that left installed files empty.
   if (spawnSync('sync', ['-f', modules]).status !== 0) spawnSync('sync');
   writeFileSync(stamp, fingerprint());

@@ -53,7 +53,8 @@ export class RootLock {
   /** Checks a broker that this run has just started. */
   warnIfUnlocked(journal: Journal): void {
     const state = lockState(storeLockPath(this.#root));
-    if (state.kind === 'held') return;
+    // No Mac has `flock`, so every start there would warn. `doctor` says it instead.
+    if (state.kind === 'held' || (state.kind === 'unavailable' && process.platform === 'darwin')) return;
     journal.tell('up.unlocked', { reason: state.kind === 'free' ? 'the broker has not kept the lock' : state.reason });
   }
 }

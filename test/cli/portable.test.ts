@@ -32,3 +32,15 @@ it('cotal starts, finds and stops a workspace’s processes on a system without 
   expect(await run(moved, 'UTC', 'down')).toMatchObject({ code: 0 });
   expect(ws.processes()).toEqual([]);
 });
+
+it('on a Mac, which has no flock, doctor says that the store is not locked, and up and status do not', async () => {
+  const tools = join(ws.folder, 'mac');
+  mkdirSync(tools);
+  writeFileSync(join(tools, 'flock'), '#!/bin/sh\nexit 127', { mode: 0o755 });
+  writeFileSync(join(tools, 'darwin.cjs'), "Object.defineProperty(process, 'platform', { value: 'darwin' });");
+  const env = { PATH: `${tools}:${process.env.PATH}`, NODE_OPTIONS: `--require=${tools}/darwin.cjs` };
+  for (const line of ['up --detach --port 0', 'status', 'doctor']) {
+    const { code, stdout, stderr } = await ws.run(line.split(' '), { env });
+    expect([code, (stdout + stderr).includes('not locked')], stdout + stderr).toEqual([0, line === 'doctor']);
+  }
+});

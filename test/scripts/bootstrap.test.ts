@@ -1,8 +1,8 @@
-import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
+import { type ChildProcess, execFileSync, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { copyFileSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { writeAtomic } from '../../src/services/local/files.ts';
@@ -127,4 +127,21 @@ it('bin/cotal still runs after a git pull when the checkout is read-only', async
   writeFileSync(join(root, 'package-lock.json'), '{ "pulled": true }');
   execFileSync('mount', ['-o', 'remount,ro', root]);
   expect(await once(bootstrap('', [cotal, 'up']), 'exit')).toEqual([0, null]);
+});
+
+/** Runs `bin/cotal` where npm installs a node whose loader is missing, as on Alpine. */
+function withoutGlibc(env = {}) {
+  const cotal = checkout();
+  mkdirSync(join(root, 'src/cli'), { recursive: true });
+  writeFileSync(join(root, 'src/cli/cotal.ts'), "console.log('runs' as string);");
+  writeFileSync(join(root, 'node_modules/.bin/node'), '#!/lib/no-such-loader\n');
+  writeFileSync(join(folder, 'npm'), '#!/bin/sh\n', { mode: 0o755 });
+  const PATH = [folder, dirname(process.execPath), process.env.PATH].join(':');
+  return spawnSync(cotal, ['up'], { env: { PATH, ...env }, encoding: 'utf8' });
+}
+
+it('where the pinned Node.js cannot start, bin/cotal names cause and remedy until that of the system runs the source', () => {
+  const stderr = expect.stringMatching(/needs glibc.*cannot run the source.\n {2}Install Node.js 24/);
+  expect(withoutGlibc({ NODE_OPTIONS: '--no-strip-types' })).toMatchObject({ status: 1, stderr });
+  expect(withoutGlibc()).toMatchObject({ status: 0, stdout: 'runs\n' });
 });

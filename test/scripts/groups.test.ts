@@ -36,6 +36,12 @@ it('npm test runs no file that needs a broker unless test/groups.ts names it', (
   expect(named.filter((pattern) => pattern.includes('*'))).toEqual([]);
 });
 
+it('no file of npm test starts flock, prlimit or setsid, which a Mac lacks', () => {
+  const users = filesWith(/\('(flock|prlimit|setsid)'/, 'test/**/*.test.ts');
+  expect(users).not.toEqual([]);
+  expect(users.filter((file) => groupOf.get(file)?.long !== true)).toEqual([]);
+});
+
 it('npm test opens the workspace of the last release', () => {
   const files = filesWith(new RegExp(`new MeshSample\\('${RELEASES.at(-1)}'`), 'test/released/*.test.ts');
   expect(files.filter((file) => groupOf.get(file)?.long !== true)).not.toEqual([]);

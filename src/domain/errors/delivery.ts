@@ -45,7 +45,7 @@ export const deliveryErrors = defineErrors({
   'rail.uncopied': {
     kind: 'retry',
     template: 'posts wait that could not be fanned out: {posts}',
-    help: 'They stay owed, and to whom is not known yet. Why they cannot be fanned out is in the log of the daemon, and "cotal doctor" says whether the broker has stopped a store.',
+    help: 'The posts are stored, but the daemon has not yet copied them to their recipients, so some may be for you. Try again later. The log of the daemon has the cause, and "cotal doctor" says whether the broker has stopped a store.',
   },
   'rail.not-readable': {
     kind: 'refuse',

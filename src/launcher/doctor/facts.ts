@@ -18,7 +18,8 @@ import { compareClocks } from '../../services/keys/wrong-clock.ts';
 import { claimsOnce } from '../../services/local/agent-files.ts';
 import { accountsOf, type MeshKeys, meshKeys } from '../../services/local/auth-store.ts';
 import { portsOf } from '../../services/local/broker.ts';
-import { upLockPath } from '../../services/local/mesh-locks.ts';
+import { lockState } from '../../services/local/kernel-lock.ts';
+import { storeLockPath, upLockPath } from '../../services/local/mesh-locks.ts';
 import { credsPath, mint } from '../../services/local/mint.ts';
 import {
   hasProcess,
@@ -70,7 +71,7 @@ export async function factsOf(options: FactOptions): Promise<Fact[]> {
   // The processes of another container cannot be seen. Its broker and the leases say whether they serve.
   const ofProcess = (what: RecordedProcess): Fact[] => (host === undefined ? processFacts(options, what) : []);
   const facts: Fact[] = [
-    ...(settings?.servers ? await clusterFacts({ root, space, settings }) : [brokerFact(running?.pid, host)]),
+    ...(settings?.servers ? await clusterFacts({ root, space, settings }) : [brokerFact(root, running?.pid, host)]),
     settings === undefined
       ? fact('broker.durability', null, null, 'unknown: this mesh was never started')
       : fact('broker.durability', true, settings.durability, settings.durability),
@@ -150,12 +151,14 @@ export async function factsOf(options: FactOptions): Promise<Fact[]> {
   }
 }
 
-function brokerFact(pid: number | undefined, host: string | undefined): Fact {
+function brokerFact(root: string, pid: number | undefined, host: string | undefined): Fact {
   const name = 'broker.process';
   if (host !== undefined) return fact(name, true, { pid: null, host }, `runs in another container (host ${host})`);
-  return pid === undefined
-    ? fact(name, false, null, 'nats-server is not running')
-    : fact(name, true, { pid }, `nats-server is running (pid ${pid})`);
+  if (pid === undefined) return fact(name, false, null, 'nats-server is not running');
+  const lock = lockState(storeLockPath(root));
+  const unlocked =
+    lock.kind === 'unavailable' ? `\nthe store is not locked (${lock.reason}); start no second container on it` : '';
+  return fact(name, true, { pid }, `nats-server is running (pid ${pid})${unlocked}`);
 }
 
 async function open(of: {
