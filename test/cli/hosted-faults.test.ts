@@ -182,7 +182,9 @@ it('a member gets each message once through a restored database, a removed node,
   await arrives('on the new node');
 
   const leaked = plane.key;
-  [plane.key] = (await page.run("A workspace's key has leaked", ws)).stdout.match(/rk_live_\w+/);
+  [plane.key] = (
+    await new Runbook('reference/provider-protocol.md').run("A workspace's key has leaked", ws)
+  ).stdout.match(/rk_live_\w+/);
   expect((await plane.api('workspace', undefined, { token: leaked })).status).toBe(401);
   await arrives('with the new key');
 

@@ -3,6 +3,8 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { text as bodyOf } from 'node:stream/consumers';
 import { expect, it, onTestFinished } from 'vitest';
+import { textOf as textOfMessage } from '../../src/client/client.ts';
+import { addAgent } from '../../src/manager/embed.ts';
 import { readAll, textOf } from '../support/agents.ts';
 import { blocksOf, examplesOn } from '../support/examples.ts';
 import { RunningMesh } from '../support/running-mesh.ts';
@@ -28,7 +30,7 @@ it.each([
   await expectAgent(example);
 });
 
-it('the worker in agents.md outlasts a rate limit, parks a hopeless job, and drains at SIGTERM', async () => {
+it('the worker in worker.md outlasts a rate limit, parks a hopeless job, and drains at SIGTERM', async () => {
   const asked = [];
   const service = createServer(async (request, response) => asked.push({ job: await bodyOf(request), response }));
   await once(service.listen(0, '127.0.0.1'), 'listening');
@@ -37,7 +39,7 @@ it('the worker in agents.md outlasts a rate limit, parks a hopeless job, and dra
   const [sender, same] = [await mesh.member('employer', 'team.jobs'), await mesh.connect(added)];
   await same.join('team.jobs');
   const address = `http://127.0.0.1:${service.address().port}`;
-  const worker = startWith('docs/agents.md', 'new NotNowError', added.credsPath, address);
+  const worker = startWith('docs/reference/worker.md', 'new NotNowError', added.credsPath, address);
   const responseTo = async (job) => {
     await until(() => asked.length > 0, worker.output, 60_000);
     expect(asked[0].job).toBe(job);
@@ -56,6 +58,21 @@ it('the worker in agents.md outlasts a rate limit, parks a hopeless job, and dra
   expect(await worker.ended).toEqual([0, expect.any(String)]);
   expect((await readAll(sender, { limit: 1, idleMs: 30_000 })).map(textOf)).toEqual(['done']);
   expect(JSON.stringify(await same.parked())).toContain('no such order');
+});
+
+it('the workers in agents.md answer JSON and a text, and print what the page shows', async () => {
+  const direct = async (name) => mesh.connect(await addAgent(mesh.station, { name, direct: true }));
+  const [alice, bob, printed] = [await direct('buyer'), await direct('seller'), []];
+  const scope = { alice, bob, agent: bob, textOf: textOfMessage, console: { log: (...all) => printed.push(all) } };
+  const run = (excerpt) => {
+    const code = blocksOf('docs/agents.md', 'js').find((block) => block.includes(excerpt));
+    return new Function(...Object.keys(scope), `return (async () => { ${code} })();`)(...Object.values(scope));
+  };
+  await run('onOutcome');
+  expect(printed).toEqual([['confirmed', 1], [{ total: 6 }]]);
+  const working = run('toUpperCase');
+  expect(textOfMessage(await alice.ask({ to: 'seller', text: 'hello' }))).toBe('HELLO');
+  await Promise.all([bob.close(), working]);
 });
 
 it('the first example of workers.md has a script answer a private question', async () => {
