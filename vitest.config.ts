@@ -1,9 +1,10 @@
+import { readFileSync } from 'node:fs';
 import { defineConfig } from 'vitest/config';
 import { BaseSequencer, type TestSpecification } from 'vitest/node';
 import { groups, patternsOf } from './test/groups.ts';
 
 const TIMEOUT_MS = 240_000;
-const NODE = ['--conditions=plane3-source', '--disable-warning=ExperimentalWarning'];
+const NODE = ['--conditions=plane3-source', '--preserve-symlinks', '--disable-warning=ExperimentalWarning'];
 
 const projects = groups
   .filter(({ files }) => files !== undefined)
@@ -21,18 +22,25 @@ const projects = groups
       // is many small objects of a short life, for which the usual young generation is too small.
       ...(group.pure === true
         ? { isolate: false, execArgv: [...NODE, '--max-semi-space-size=64'], setupFiles: ['test/support/seed.ts'] }
-        : { execArgv: NODE, globalSetup: ['test/support/nats-server.ts'] }),
+        : {
+            execArgv: NODE,
+            setupFiles: ['test/support/resolve-once.ts'],
+            globalSetup: ['test/support/nats-server.ts'],
+          }),
     },
   }));
 
-/** Short files that run for long. Vitest goes by size, so one of them would still run when all others have ended. */
-const STARTED_FIRST =
-  /\/(containers\/image|torture\/scripts|cli\/(package|readme)|released\/link|live-and-drawn|usual-bounds|model\/(seeds|found)|nats\/contract|provider\/(acceptance-workerd|interrupted|killed|link))\.test\.ts$/;
-
+/** Vitest goes by a file's size, so a short file that runs for long would still run when all others have ended. */
 class LongestFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
-    const isFirst = ({ moduleId }: TestSpecification): number => Number(STARTED_FIRST.test(moduleId));
-    return (await super.sort(files)).toSorted((a, b) => isFirst(b) - isFirst(a));
+    const longest = readFileSync(new URL('test/longest.txt', import.meta.url), 'utf8')
+      .trim()
+      .split(/\s+/);
+    const rank = ({ moduleId }: TestSpecification): number => {
+      const place = longest.findIndex((file) => moduleId.endsWith(`/${file}`));
+      return place === -1 ? longest.length : place;
+    };
+    return (await super.sort(files)).toSorted((a, b) => rank(a) - rank(b));
   }
 }
 

@@ -9,7 +9,8 @@ import { bundle } from './bundle.mjs';
 const remove = (folder) => rmSync(folder, { recursive: true, force: true });
 
 remove('dist');
-execFileSync('tsc', ['-p', 'tsconfig.build.json'], { stdio: 'inherit' });
+// Each further checker would infer the types of the same machines again.
+execFileSync('tsc', ['-p', 'tsconfig.build.json', '--checkers', '1'], { stdio: 'inherit' });
 for (const path of ['provider/migrations', 'inspector/page', 'services/log/load-pino.cjs']) {
   cpSync(`src/${path}`, `dist/${path}`, { recursive: true });
 }

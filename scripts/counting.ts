@@ -1,5 +1,7 @@
-import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, globSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
+
+export const TIMES = 'test-artifacts/times';
 
 /** The result of a test run. */
 export interface Count {
@@ -77,7 +79,7 @@ export function countRun(name: string, reportFile: string, ended: string | undef
 }
 
 /** How long each file of a report took from its first test to its last, the slowest first. */
-const timesOf = (reportFile: string): { name: string; seconds: number }[] =>
+export const timesOf = (reportFile: string): { name: string; seconds: number }[] =>
   (readReport(reportFile)?.testResults ?? [])
     .map(({ name, startTime, endTime }) => ({ name: relative('.', name), seconds: (endTime - startTime) / 1_000 }))
     .sort((a, b) => b.seconds - a.seconds);
@@ -89,6 +91,18 @@ export function keepTimes(reportFile: string, folder: string): string {
   mkdirSync(folder, { recursive: true });
   writeFileSync(path, `seconds\tfile\n${rows.join('')}`);
   return path;
+}
+
+/** Shorter files keep Vitest's order, in which those that share a process stand together. */
+const LONG_S = 30;
+
+/** The long files by their latest time in `folder`, the longest first. Those of `listed` that have no time there stay ahead. */
+export function longestFiles(folder: string, listed: readonly string[]): string[] {
+  const runs = globSync('*.tsv', { cwd: folder }).sort();
+  const rows = runs.flatMap((run) => [...readFileSync(join(folder, run), 'utf8').matchAll(/^([\d.]+)\t(.+)$/gm)]);
+  const times = new Map(rows.map(([, seconds, name]) => [name, Number(seconds)]));
+  const long = [...times].filter(([, seconds]) => seconds >= LONG_S).sort(([, a], [, b]) => b - a);
+  return [...listed.filter((name) => !times.has(name)), ...long.map(([name]) => name)];
 }
 
 /** The ten slowest files of a report, under a heading. */

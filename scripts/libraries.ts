@@ -70,7 +70,7 @@ function pageOf(library: string, file: string): string {
 
 const folder = mkdtempSync(join(tmpdir(), 'plane3-declarations-'));
 try {
-  const flags = ['--emitDeclarationOnly', '--stripInternal', '--outDir', folder];
+  const flags = ['--emitDeclarationOnly', '--stripInternal', '--checkers', '1', '--outDir', folder];
   execFileSync('tsc', ['-p', 'tsconfig.build.json', ...flags], { stdio: 'inherit' });
   const entryPoints = Object.entries(manifest.exports).map(([path, { types }]) => ({
     library: join(manifest.name, path),

@@ -8,19 +8,24 @@
  *
  * The test files of all groups share one run of vitest, so that no core idles while a group waits for its last file.
  * Their commands run beside it, with the processor time that it leaves. A group whose needs are not met
- * counts as failed. The summary lists the ten slowest files, and its last line is `N passed, N failed`. The times of all
+ * counts as failed. The summary lists each group's time and the ten slowest files, and its last line is `N passed, N failed`. The times of all
  * files are kept in test-artifacts/times. The exit code is 1 if something failed or nothing ran.
  */
 import { spawn } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join, resolve } from 'node:path';
+import { join, matchesGlob, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { parseArgs } from 'node:util';
-import type { Group } from '../test/groups.ts';
-import { type Count, countProgram, countRun, keepTimes, slowestFiles, sum } from './counting.ts';
+import { type Group, patternsOf } from '../test/groups.ts';
+import { type Count, countProgram, countRun, keepTimes, slowestFiles, sum, TIMES, timesOf } from './counting.ts';
 
-const TIMES = 'test-artifacts/times';
+// Vitest's own process and the groups' scripts then share the compiled code of the tests.
+process.env.NODE_COMPILE_CACHE ??= resolve('node_modules/.cache/plane3');
+
+const secondsByGroup = new Map<string, number>();
+const addTime = (group: string, seconds: number): void =>
+  void secondsByGroup.set(group, (secondsByGroup.get(group) ?? 0) + seconds);
 
 const say = (line: string): void => void process.stdout.write(`${line}\n`);
 
@@ -41,6 +46,10 @@ async function runFiles(groups: readonly Group[]): Promise<{ counts: Count[]; sl
     const report = join(folder, 'report.json');
     const reporters = ['--reporter=default', '--reporter=json', `--outputFile.json=${report}`];
     const end = await ended(['vitest', 'run', ...projects, '--allowOnly=false', ...reporters]);
+    for (const { name, seconds } of timesOf(report)) {
+      const group = groups.find((each) => patternsOf(each).some((pattern) => matchesGlob(name, pattern)));
+      if (group !== undefined) addTime(group.name, seconds);
+    }
     const slowest = [...slowestFiles(report), `the times of all files are in ${keepTimes(report, TIMES)}`];
     return { counts: [countRun('vitest', report, end)], slowest };
   } finally {
@@ -53,7 +62,9 @@ async function runCommands(groups: readonly Group[]): Promise<Count[]> {
   for (const { name, commands = [], advisory = false } of groups) {
     for (const line of commands) {
       say(`── ${name}: ${line}`);
+      const begun = performance.now();
       const end = await ended(['nice', '-n', '19', ...line.split(' ')]);
+      addTime(name, (performance.now() - begun) / 1_000);
       if (!advisory) counts.push(countProgram(`${name}: ${line}`, end));
       else if (end !== undefined) say(`! ${name} ended with ${end}; that fails no commit, but look before a release`);
     }
@@ -102,6 +113,9 @@ const { passed, failed, notes } = sum([
   ...commands,
 ]);
 say('');
+say('the time of each group, as the sum of its files or commands:');
+for (const [name, seconds] of [...secondsByGroup].sort(([, a], [, b]) => b - a))
+  say(`${seconds.toFixed(1).padStart(8)} s  ${name}`);
 for (const line of files.slowest) say(line);
 for (const note of notes) say(`✗ ${note}`);
 const isEmpty = passed + failed === 0 && !(ready.length > 0 && ready.every(({ advisory }) => advisory));

@@ -88,7 +88,7 @@ export const groups: readonly Group[] = [
   { name: 'lint', commands: ['biome check --error-on-warnings .', script('arrows.ts'), script('plots.ts --check')] },
   {
     name: 'types',
-    commands: ['tsc', 'tsc -p src/provider/cloudflare', 'tsc -p src/inspector/page'],
+    commands: ['tsc --checkers 1', 'tsc -p src/provider/cloudflare', 'tsc -p src/inspector/page'],
   },
   { name: 'unit', pure: true, files: ['{unit,contract,scripts}/**/*'] },
   { name: 'paths', pure: true, files: ['paths/**/*'] },

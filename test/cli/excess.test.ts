@@ -9,8 +9,11 @@ import { connectOnce } from '../../src/services/nats/connection/connect.ts';
 import { withStorage } from '../../src/services/storage/storage-connection.ts';
 import { StoreLimit } from '../../src/services/storage/store-limit.ts';
 import { MemoryJournal } from '../support/memory/journal.ts';
+import { reuseProcess } from '../support/reused-process.ts';
 import { RunningMesh } from '../support/running-mesh.ts';
 import { until } from '../support/until.ts';
+
+reuseProcess();
 
 const mesh = new RunningMesh(['--quota', '5']);
 const { ws } = mesh;

@@ -256,12 +256,8 @@ function typeCheck(...files: string[]) {
   return spawnSync('tsc', [...options, ...typeRoots, ...files], { cwd: folder, encoding: 'utf8' });
 }
 
-/** The help of each command; most are in every release. */
-const helps = new Map<string, string>();
-
-it.each(RELEASES)(
-  'the installed package has every export, type, method, command and flag of release %s',
-  async (release) => {
+it('the installed package has every export, type and method of each release, and their programs compile', () => {
+  for (const release of RELEASES) {
     const surface = JSON.parse(released(`surface-${release}.json`));
     // Several modules export the same names, and a name may be listed both as a value and as a type.
     const exported = (how: string, modules: Record<string, string[]>, suffix = ''): string[] =>
@@ -273,19 +269,27 @@ it.each(RELEASES)(
       ...exported('export type', surface.types, 'Type'),
       `export const methods: (keyof import('plane3/client').Agent)[] = ${JSON.stringify(surface.agentMethods)};`,
     ];
-    writeFileSync(join(folder, 'surface.mts'), uses.join('\n'));
-    writeFileSync(join(folder, 'program.mts'), released(`program-${release}.ts.txt`));
-    const tsc = typeCheck('surface.mts', 'program.mts');
-    expect([tsc.status, tsc.stdout]).toEqual([0, '']);
-    execFileSync(node, ['surface.mjs'], { cwd: folder });
-    for (const [command, flags] of Object.entries<string[]>(surface.commands)) {
-      const stdout = helps.get(command) ?? (await ws.run([...command.split(' ').slice(1), '--help'])).stdout;
-      helps.set(command, stdout);
-      expect(stdout).toContain(`Usage: ${command}`);
-      expect(stdout.split(/[\s,]+/), command).toEqual(expect.arrayContaining(flags));
-    }
-  },
-);
+    writeFileSync(join(folder, `surface-${release}.mts`), uses.join('\n'));
+    writeFileSync(join(folder, `program-${release}.mts`), released(`program-${release}.ts.txt`));
+  }
+  const tsc = typeCheck(...RELEASES.flatMap((release) => [`surface-${release}.mts`, `program-${release}.mts`]));
+  expect([tsc.status, tsc.stdout]).toEqual([0, '']);
+  const imports = RELEASES.map((release) => `import './surface-${release}.mjs';`);
+  execFileSync(node, ['--input-type=module', '-e', imports.join('')], { cwd: folder });
+});
+
+/** The help of each command; most are in every release. */
+const helps = new Map<string, string>();
+
+it.each(RELEASES)('the installed package has every command and flag of release %s', async (release) => {
+  const surface = JSON.parse(released(`surface-${release}.json`));
+  for (const [command, flags] of Object.entries<string[]>(surface.commands)) {
+    const stdout = helps.get(command) ?? (await ws.run([...command.split(' ').slice(1), '--help'])).stdout;
+    helps.set(command, stdout);
+    expect(stdout).toContain(`Usage: ${command}`);
+    expect(stdout.split(/[\s,]+/), command).toEqual(expect.arrayContaining(flags));
+  }
+});
 
 it('a test that calls its handler with an item of 0.7.0 compiles, and so does a handler that asks and reports', () => {
   const program = `

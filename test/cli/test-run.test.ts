@@ -25,7 +25,7 @@ describe('the test run', () => {
     writeFileSync(join(root, name), text);
   }
   function groups(...more: string[]): void {
-    const own = ["{ name: 'one', files: [] }", "{ name: 'two', files: [] }"];
+    const own = ["{ name: 'one', files: ['one/*'] }", "{ name: 'two', files: ['two/*'] }"];
     file('test/groups.ts', `export const groups = [${[...own, ...more]}];`);
   }
   const tests = (name: string, body: string) =>
@@ -56,7 +56,9 @@ describe('the test run', () => {
     );
     expect(run()).toMatchObject({ status: 0, last: '4 passed, 0 failed', plain: 1, stdout });
     expect(run('--full', '--rest')).toMatchObject({ status: 0, last: '2 passed, 0 failed' });
-    expect(run('--full')).toMatchObject({ status: 0, last: '6 passed, 0 failed' });
+    const full = run('--full');
+    expect(full).toMatchObject({ status: 0, last: '6 passed, 0 failed' });
+    expect(full.stdout.match(/(?<=^ +\d+\.\d s {2})\w+$/gm).sort()).toEqual(['lint', 'long', 'one', 'two']);
     expect(run('--group', 'long', '--group', 'lint')).toMatchObject({ status: 0, last: '3 passed, 0 failed' });
   });
 

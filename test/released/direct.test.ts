@@ -4,8 +4,11 @@ import { expect, it } from 'vitest';
 import { textOf } from '../../src/client/client.ts';
 import { noticeSchema, ROOM_METADATA } from '../../src/domain/storage/room.ts';
 import { freeNodePorts } from '../../src/torture/brokers.ts';
+import { reuseProcess } from '../support/reused-process.ts';
 import { until } from '../support/until.ts';
 import { MeshSample } from './mesh-sample.ts';
+
+reuseProcess();
 
 /** The asker's file from before `agent resign --keep-old`. */
 const OLD_KEY = 'old-key.agent.json';

@@ -1,8 +1,11 @@
 /** What release b9fb544 left when the host of its daemon and manager was killed: a cancel ahead of the writer, and a link's files. */
 import { expect, it } from 'vitest';
 import { readRecord } from '../../src/domain/launcher/process-record.ts';
+import { reuseProcess } from '../support/reused-process.ts';
 import { until } from '../support/until.ts';
 import { MeshSample } from './mesh-sample.ts';
+
+reuseProcess();
 
 /** The writer had routed only the first of three jobs. The cancel of the second is stored with its floor. */
 async function expectCancel(mesh: MeshSample): Promise<void> {

@@ -5,7 +5,10 @@ import { expect, it } from 'vitest';
 import { textOf } from '../../src/client/client.ts';
 import { historyIn, isGuarded } from '../../src/domain/storage/history-limit.ts';
 import { scriptOf } from '../deploy/units.ts';
+import { reuseProcess } from '../support/reused-process.ts';
 import { MeshSample } from './mesh-sample.ts';
+
+reuseProcess();
 
 /** Runs the clerk as its systemd unit does. The sample's `workers/clerk.env` has `--reply --limit 2`. */
 async function runClerk({ ws, file }: MeshSample): Promise<void> {

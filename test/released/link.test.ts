@@ -1,8 +1,11 @@
 /** What release 6dd6145 stored: a link's marks with their witnesses, a node's resting window, and the timers' beat. */
 import { DatabaseSync } from 'node:sqlite';
 import { expect, it } from 'vitest';
+import { reuseProcess } from '../support/reused-process.ts';
 import { until } from '../support/until.ts';
 import { MeshSample } from './mesh-sample.ts';
+
+reuseProcess();
 
 const LARGE = `${'large '.repeat(1_000)}end`;
 

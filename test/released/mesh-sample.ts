@@ -92,9 +92,9 @@ export class MeshSample {
     const { expected } = this;
     const { items } = await this.as('bob', (agent) => agent.history('team.plan'));
     expect(items.map(({ msg }) => textOf(msg))).toEqual(expected['history of team.plan']);
-    const [members, agents, timers] = await Promise.all(
-      ['members team.plan --json', 'agent list', 'timer list'].map((line) => this.cotal(line)),
-    );
+    const members = await this.cotal('members team.plan --json');
+    const agents = await this.cotal('agent list');
+    const timers = await this.cotal('timer list');
     expect(members.json().durable).toEqual(expected['members of team.plan']);
     expect(agents.stdout).toMatch(/gone.*retired/);
     expect(timers.stdout).toContain(expected.timer);

@@ -7,8 +7,11 @@ import { startBroker, stopBroker } from '../../src/services/local/broker.ts';
 import { mint } from '../../src/services/local/mint.ts';
 import { findNatsServer } from '../../src/services/local/nats-binary.ts';
 import { connectOnce } from '../../src/services/nats/connection/connect.ts';
+import { reuseProcess } from '../support/reused-process.ts';
 import type { Workstation } from '../support/workstation.ts';
 import { MeshSample } from './mesh-sample.ts';
+
+reuseProcess();
 
 let mesh: MeshSample;
 let ws: Workstation;

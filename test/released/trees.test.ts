@@ -5,7 +5,10 @@ import { textOf } from '../../src/client/client.ts';
 import { leaseRowSchema } from '../../src/domain/wire/rows.ts';
 import { advertisedAddresses } from '../../src/services/local/advertised.ts';
 import { withdrawalFile } from '../../src/services/local/withdrawal-file.ts';
+import { reuseProcess } from '../support/reused-process.ts';
 import { MeshSample } from './mesh-sample.ts';
+
+reuseProcess();
 
 /** The handler and the command that had begun the trees. Each had the payer's answer, and waited for the approver's. */
 async function plan({ ask }) {

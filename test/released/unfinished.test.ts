@@ -3,8 +3,11 @@ import { renameSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { startNodes } from '../support/nodes.ts';
+import { reuseProcess } from '../support/reused-process.ts';
 import { Workstation } from '../support/workstation.ts';
 import { unpack } from './samples.ts';
+
+reuseProcess();
 
 let ws: Workstation;
 beforeEach(() => {

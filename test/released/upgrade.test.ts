@@ -6,10 +6,13 @@ import { StdioClientTransport } from '@modelcontextprotocol/client/stdio';
 import { expect, it, onTestFinished } from 'vitest';
 import type { Shown } from '../../src/mcp/shown.ts';
 import { COTAL } from '../support/cli.ts';
+import { reuseProcess } from '../support/reused-process.ts';
 import { until } from '../support/until.ts';
 import type { Workstation } from '../support/workstation.ts';
 import { MeshSample } from './mesh-sample.ts';
 import { unpack } from './samples.ts';
+
+reuseProcess();
 
 async function readByMcp(ws: Workstation, name: string, post: { channel: string; id: string }) {
   const client = new Client({ name: 'test', version: '1' });

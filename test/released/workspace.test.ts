@@ -1,8 +1,11 @@
 /** What release 7a1dfcc left: pending, parked and large posts, a missed and a purged one, and keys that were replaced. */
 import { expect, it } from 'vitest';
 import { textOf } from '../../src/client/client.ts';
+import { reuseProcess } from '../support/reused-process.ts';
 import { until } from '../support/until.ts';
 import { MeshSample } from './mesh-sample.ts';
+
+reuseProcess();
 
 it.each(['workspace', 'backup'])('the %s of release 7a1dfcc starts with all its data', async (kind) => {
   const mesh = new MeshSample('7a1dfcc', { manager: true });

@@ -1,8 +1,8 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { countProgram, countRun, slowestFiles, sum } from '../../scripts/counting.ts';
+import { countProgram, countRun, longestFiles, slowestFiles, sum } from '../../scripts/counting.ts';
 
 describe('the result count of a test run', () => {
   let file: string;
@@ -34,6 +34,13 @@ describe('the result count of a test run', () => {
     expect(lines.map((line) => line.trim())).toEqual(
       [12, 11, 10, 9, 8, 7, 6, 5, 4, 3].map((n) => `${n}.0 s  test/${n}.test.ts`),
     );
+  });
+
+  it('long files are ordered by their latest recorded time, and one without a record stays listed', () => {
+    const folder = dirname(file);
+    writeFileSync(join(folder, '1.tsv'), 'seconds\tfile\n300.0\tmended\n40.0\tlong\n');
+    writeFileSync(join(folder, '2.tsv'), 'seconds\tfile\n100.0\tlonger\n2.0\tmended\n');
+    expect(longestFiles(folder, ['mended', 'not run'])).toEqual(['not run', 'longer', 'long']);
   });
 
   it('the test summary shows at most 20 lines of a failed test’s message', () => {

@@ -23,7 +23,8 @@ export function examplesOn(mesh: RunningMesh) {
     expect(code).not.toBe('');
     const address = code.includes('openManager') ? [] : [mesh.url];
     const words = ['--conditions=plane3-source', '--input-type=module', '--eval', code, 'example', ...address, ...args];
-    const child = spawn(process.execPath, words, { cwd: project, env: { COTAL_HOME: mesh.ws.home } });
+    const env = { COTAL_HOME: mesh.ws.home, NODE_COMPILE_CACHE: process.env.NODE_COMPILE_CACHE };
+    const child = spawn(process.execPath, words, { cwd: project, env });
     onTestFinished(() => void child.kill('SIGKILL'));
     let output = '';
     for (const stream of [child.stdout, child.stderr]) {

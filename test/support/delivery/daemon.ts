@@ -97,6 +97,7 @@ export function startProcess(
     {
       execArgv: [
         '--conditions=plane3-source',
+        '--preserve-symlinks',
         ...(of.killAt === undefined ? [] : ['--import', fileURLToPath(new URL('kill-at.ts', import.meta.url))]),
       ],
       stdio: ['ignore', 'ignore', 'pipe', 'ipc'],
