@@ -1,8 +1,10 @@
 /**
  * A question of 200 bytes and its answer: `agent.ask()` to a read loop, to `agent.work()` and to
  * `cotal work --reply -- cat`, beside the same exchange by hand and beside BullMQ.
- * Figures and ratios are medians of runs that take turns. The part `history` compares a full history with an empty one.
+ * Figures and ratios are medians of runs that take turns.
+ * The part `trees` has requests with child jobs. The part `history` compares a full history with an empty one.
  */
+
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -12,6 +14,7 @@ import { runInNewContext } from 'node:vm';
 import type { Agent } from 'plane3/client';
 import { inFullHistory } from './ask/history.ts';
 import { LANES, onBullmq, onPlane3, type Place, type System } from './ask/systems.ts';
+import { trees } from './ask/trees.ts';
 import type { Asked, Bench } from './bench.ts';
 import { median, rounded } from './figures.ts';
 import { heldBy } from './processes.ts';
@@ -109,7 +112,7 @@ async function speed(place: Place, plane3: Awaited<ReturnType<typeof onPlane3>>,
 }
 
 export const bench: Bench = {
-  parts: ['speed', 'history'],
+  parts: ['speed', 'trees', 'history'],
   async run(asked) {
     const place: Place = { folder: mkdtempSync(join(tmpdir(), 'plane3-ask-')), ends: [] };
     try {
@@ -118,6 +121,7 @@ export const bench: Bench = {
       const plane3 = await onPlane3(place);
       return {
         ...(isAsked('speed') && (await speed(place, plane3, asked))),
+        ...(isAsked('trees') && { trees: await trees(place, plane3.add, asked) }),
         ...(isAsked('history') && { history: await inFullHistory(plane3.add, asked) }),
       };
     } finally {

@@ -1,7 +1,7 @@
 /** The ways to get an answer that are compared. Every write is synced, and an answer is its question's text. */
 import { type ChildProcess, execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, mkdirSync, readFileSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { type AddressInfo, createServer } from 'node:net';
 import { join } from 'node:path';
@@ -34,7 +34,7 @@ function endsWith({ ends }: Place, child: ChildProcess): void {
   ends.push(async () => child.kill() && ended);
 }
 
-function serve(agent: Agent, work: (post: Surfaced) => Promise<unknown>): void {
+export function serve(agent: Agent, work: (post: Surfaced) => Promise<unknown>): void {
   void (async () => {
     for await (const post of agent.read({ follow: true })) {
       post.hold();
@@ -101,28 +101,39 @@ export async function onPlane3(place: Place) {
 }
 
 /** Needs `redis-server`. BullMQ is no dependency, so it is installed into a cache at the first run. */
-export async function onBullmq(place: Place): Promise<System> {
+export async function startBullmq(place: Place) {
   const cache = join(CHECKOUT, 'node_modules/.cache', BULLMQ.join('+'));
   if (!existsSync(join(cache, 'package-lock.json'))) {
     mkdirSync(cache, { recursive: true });
     await run('npm', ['install', '--prefix', cache, '--ignore-scripts', '--no-audit', ...BULLMQ], { cwd: cache });
   }
-  const { Queue, QueueEvents, Worker } = createRequire(join(cache, 'package.json'))('bullmq');
+  const bullmq = createRequire(join(cache, 'package.json'))('bullmq');
   const connection = { host: '127.0.0.1', port: await freePort() };
   const words = `--bind ${connection.host} --port ${connection.port} --appendonly yes --appendfsync always`.split(' ');
-  const redis = spawn('redis-server', [...words, '--dir', place.folder], { stdio: ['ignore', 'pipe', 'ignore'] });
+  const redis = spawn('redis-server', [...words, '--dir', mkdtempSync(join(place.folder, 'redis-'))], {
+    stdio: ['ignore', 'pipe', 'ignore'],
+  });
   endsWith(place, redis);
   await new Promise((ready, fail) => {
     redis.stdout.on('data', (line) => /Ready to accept/.test(line) && ready(undefined));
     redis.on('error', (error) => fail(new Error(`redis-server is needed: ${error.message}`)));
     redis.on('exit', (code) => fail(new Error(`redis-server ended with ${code}`)));
   });
+  const ready = async (...parts) => {
+    for (const part of parts) {
+      await part.setMaxListeners(0).waitUntilReady();
+      place.ends.push(() => part.close());
+    }
+  };
+  return { bullmq, connection, redis, ready };
+}
+
+export async function onBullmq(place: Place): Promise<System> {
+  const { bullmq, connection, redis, ready } = await startBullmq(place);
+  const { Queue, QueueEvents, Worker } = bullmq;
   const [queue, events] = [new Queue('bob', { connection }), new QueueEvents('bob', { connection })];
   const worker = new Worker('bob', async (job) => job.data, { connection, concurrency: LANES });
-  for (const part of [queue, events, worker]) {
-    await part.setMaxListeners(0).waitUntilReady();
-    place.ends.push(() => part.close());
-  }
+  await ready(queue, events, worker);
   return {
     pids: { clients: process.pid, broker: redis.pid ?? 0 },
     ask: async (text) => (await queue.add('question', text)).waitUntilFinished(events),

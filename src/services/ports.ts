@@ -440,6 +440,8 @@ export interface DeliveryPorts {
   readonly rails: Rails;
   /** The broker's payload limit, in bytes. */
   maxPayload(): number;
+  /** How many bytes have come from the broker so far. */
+  receivedBytes(): number;
 }
 
 /** Where a daemon's credentials come from: files on this machine, or a store provided by the program that embeds it. */

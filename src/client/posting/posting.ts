@@ -61,6 +61,8 @@ export interface PostingSetting extends Sender {
 
 export interface PostOptions extends Abortable {
   readonly ticket: Ticket;
+  /** Nobody looks at the post's `delivery`, so its rows are not read, and it is `unknown`. */
+  readonly skipsTier?: boolean | undefined;
 }
 
 /**
@@ -107,7 +109,8 @@ async function broadcast(setting: PostingSetting, message: Message, { ticket, si
   return { id, seq: null, duplicate: false, delivery: 'live' };
 }
 
-async function store(setting: PostingSetting, message: Message, { ticket, signal }: PostOptions): Promise<Posted> {
+async function store(setting: PostingSetting, message: Message, options: PostOptions): Promise<Posted> {
+  const { ticket, signal, skipsTier } = options;
   const { link, broker, tiers, outbox, patienceMs } = setting;
   const { deadline } = ticket;
   const { id, channel } = message;
@@ -124,7 +127,7 @@ async function store(setting: PostingSetting, message: Message, { ticket, signal
   const attempt = async (turn: Turn): Promise<EachOutcome> => {
     // Each of these can happen in the pause between two attempts.
     if (signal?.aborted || turn.isCutOff() || broker.shut() !== undefined) return NOT_SENT;
-    reading = tiers.of(channel, calledAt);
+    if (!skipsTier) reading = tiers.of(channel, calledAt);
     return sendOnce(setting, outgoing);
   };
   const mayTryAgain = (turn: Turn, { kind }: EachOutcome): boolean => {
@@ -146,10 +149,12 @@ async function store(setting: PostingSetting, message: Message, { ticket, signal
   const outcome = await outbox.send({ channel, bytes, mayRepeat, deadline, isUrgent, send }, { place, signal });
   if (outcome.kind !== 'stored' && outcome.kind !== 'duplicate') throw errorOf(setting, message, outcome);
 
+  const stored = { id, seq: outcome.seq, duplicate: outcome.kind === 'duplicate' };
+  if (skipsTier) return { ...stored, delivery: 'unknown' };
   reading ??= tiers.of(channel);
   const delivery = await reading.tier;
   tiers.offer(reading);
-  return { id, seq: outcome.seq, duplicate: outcome.kind === 'duplicate', delivery };
+  return { ...stored, delivery };
 }
 
 /** Another node may soon take the connection. A single server that is down may stay so, and the caller hears of it at once. */

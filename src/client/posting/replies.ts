@@ -48,16 +48,28 @@ export class Replies {
 
   /**
    * All attempts have one id, so the reply is stored once.
-   * @param parent The span of the run whose result this is.
+   * @param run The worker's run whose result this is.
    */
-  async reply(message: Message, request: ReplyRequest, options: WaitOptions, parent?: Trace): Promise<Posted> {
+  async reply(
+    message: Message,
+    request: ReplyRequest,
+    options: WaitOptions,
+    run?: { readonly trace?: Trace | undefined },
+  ): Promise<Posted> {
     const { direct, tracing } = this.#setting;
     const { id } = request;
     const composed = direct.composeReply(message, request);
-    const sending = { operation: 'reply', post: composed.message, parent, fallback: traceOf(message) } as const;
+    const sending = {
+      operation: 'reply',
+      post: composed.message,
+      parent: run?.trace,
+      fallback: traceOf(message),
+    } as const;
     return tracing.sending(sending, async (trace) => {
       const reply = { ...composed, message: withTrace(composed.message, trace) };
-      const posted = await this.#enter(reply, options, (attempt) => direct.sendReply(reply, attempt));
+      const posted = await this.#enter(reply, options, (attempt) =>
+        direct.sendReply(reply, { ...attempt, skipsTier: run !== undefined }),
+      );
       // Only an earlier attempt of this call can have used a random id.
       return id === undefined ? { ...posted, duplicate: false } : posted;
     });
@@ -119,7 +131,7 @@ export class Replies {
       if (!(await addresses.isDirectAgent())) return false;
       try {
         if (!(await isDue())) return false;
-        await direct.sendReply(notice, { ...attempt, mark: notice.mark });
+        await direct.sendReply(notice, { ...attempt, mark: notice.mark, skipsTier: true });
         return true;
       } catch (error) {
         ignoreIfLasting(error);

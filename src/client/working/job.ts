@@ -254,7 +254,7 @@ export class Job {
   async #postReply(reply: PostRequest, channel: string): Promise<ReplyFact> {
     const { client } = this.#setting;
     try {
-      const { seq } = await client.replies.reply(this.#post.message, reply, this.#oneTry, this.#attempt.run.trace);
+      const { seq } = await client.replies.reply(this.#post.message, reply, this.#oneTry, this.#attempt.run);
       this.#details = { replySeq: seq };
       this.#chain.replies++;
     } catch (error) {

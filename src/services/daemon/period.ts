@@ -147,7 +147,13 @@ export class ServingPeriod {
     this.#record = new PostRecord(shared);
     this.#shortfalls = shortfalls;
     this.handOff = new HandOff(shared);
-    this.entryWriter = new EntryWriter({ ...shared, stored: (stored) => members.stored(stored) });
+    this.entryWriter = new EntryWriter({
+      ...shared,
+      stored: (stored) => {
+        for (const { key, held } of stored.entries ?? []) this.#record.entered(key, held);
+        members.stored(stored);
+      },
+    });
     const grantsIndexed = async () => (await this.#watch?.caughtUp()) ?? NOT_FOLLOWED;
     this.#invalid = new InvalidPosts(setting);
     this.#cancelled = new CancelledPosts(ports);
@@ -267,7 +273,7 @@ export class ServingPeriod {
       ...handlers,
     };
     this.reports.listening();
-    const requestLimit = new RequestLimit(this.#setting);
+    const requestLimit = new RequestLimit({ ...this.#setting, receivedBytes: this.ports.receivedBytes });
     return this.ports.rails.serve({
       ...listener,
       request: (request) => {

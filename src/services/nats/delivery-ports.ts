@@ -39,5 +39,6 @@ export function natsDeliveryPorts(of: {
     rowWatch: natsRowWatch({ broker, space }),
     rails: natsRails({ broker, space, journal, tally }),
     maxPayload: () => broker.maxPayload,
+    receivedBytes: () => connection.stats().inBytes,
   };
 }

@@ -36,5 +36,6 @@ export function memoryDeliveryPorts(of: {
     rowWatch: memoryRowWatch(wire),
     rails: memoryRails({ wire, journal, tally }),
     maxPayload: () => broker.maxPayload,
+    receivedBytes: () => 0,
   };
 }

@@ -59,9 +59,9 @@ describe('the limit on concurrent requests', () => {
 });
 
 describe('fairness between agents’ read requests', () => {
-  const daemon = () => {
+  const daemon = (receivedBytes?) => {
     const clock = new ManualClock();
-    const requestLimit = new RequestLimit({ tally: new Tally(), clock });
+    const requestLimit = new RequestLimit({ tally: new Tally(), clock, receivedBytes });
     const [begun, ends, replies] = [[], [], []];
     const ask = (principal, op = 'readHistory') =>
       requestLimit.take({ rail: RAIL, principal, body: { op }, reply: (_, reply) => replies.push(reply) }, () => {
@@ -82,6 +82,20 @@ describe('fairness between agents’ read requests', () => {
     ask('local.eve', 'durableLeave');
     expect(begun).toEqual(['local.eve readHistory', 'local.eve durableJoin', 'local.eve durableLeave']);
     expect(replies).toMatchObject([{ ok: false, error: { code: 'rail.too-many-reads' } }]);
+  });
+
+  it.each([
+    [1_000, 2],
+    [1_000_000, 1],
+  ])('after a slow read of %i bytes beside another agent, %i of two reads have begun at once', async (bytes, count) => {
+    let received = 0;
+    const { clock, begun, ask, finishOne } = daemon(() => received);
+    for (let n = 0; n < 2; n++) ask('local.eve');
+    clock.advance(50);
+    received += bytes;
+    ask('local.bob', 'durableJoin');
+    await finishOne();
+    expect(begun.filter((each) => each === 'local.eve readHistory')).toHaveLength(count);
   });
 
   it.each([

@@ -1,11 +1,11 @@
 /** Answers `checkChildren`: whether the caller still has the copy of each child job, and whether that child is wanted. */
 import type { Member } from '../../../domain/names.ts';
 import type { ArgsOf, DataOf } from '../../../domain/wire/rail.ts';
-import { checkCopies } from '../../reader/queries/check-copy.ts';
+import { findCopies } from '../../reader/queries/check-copy.ts';
 import type { Aside } from '../rails/read-turns.ts';
 import { checkJobs } from './orphans.ts';
 
-type Ports = Parameters<typeof checkCopies>[0] & Parameters<typeof checkJobs>[0];
+type Ports = Parameters<typeof findCopies>[0] & Parameters<typeof checkJobs>[0];
 
 export async function checkChildren(
   ports: Ports,
@@ -13,10 +13,10 @@ export async function checkChildren(
   { children }: ArgsOf<'checkChildren'>,
   aside: Aside,
 ): Promise<DataOf<'checkChildren'> | 'silent'> {
-  const copies = await checkCopies(ports, member, { copies: children });
+  const copies = await findCopies(ports, member, children);
   if (copies === 'silent') return copies;
   const jobs = children.filter((_, at) => copies.pending[at]);
-  const checked = await checkJobs(ports, member, { jobs }, aside);
+  const checked = await checkJobs(ports, member, { jobs }, aside, ports.record.ofCopies(member, copies.held));
   if (checked === 'silent') return checked;
   const standings = new Map(jobs.map((job, at) => [job, checked.standings[at] ?? 'unknown']));
   return { standings: children.map((child) => standings.get(child) ?? 'unwanted') };

@@ -5,12 +5,13 @@
  *   O1  a parent is searched for only among the jobs of the child's sender, so a link tells nothing about jobs of others
  *   O2  a job is gone only if a complete listing has neither its entry, its copy nor a parked post
  *   O3  a check reads each job once, however many of its descendants are checked
+ *   O4  a job is pending if it has a copy, which one read shows. Only the others are searched for
  */
 import { directChannel } from '../../../domain/client/direct.ts';
 import { type Member, memberKey, readMember } from '../../../domain/names.ts';
 import { DEPTH_MAX, type JobKey } from '../../../domain/wire/link.ts';
 import type { ArgsOf, DataOf, JobStanding } from '../../../domain/wire/rail.ts';
-import { type CopiesPorts, heldCopies } from '../../reader/queries/known-copies.ts';
+import { type CopiesPorts, heldCopies, knownCopies } from '../../reader/queries/known-copies.ts';
 import type { Found } from '../../reader/queries/record.ts';
 import { type ConfirmPorts, settlePending } from '../rails/confirm-posts.ts';
 import type { Aside } from '../rails/read-turns.ts';
@@ -69,8 +70,24 @@ function parentOf(member: Member, { parent, channel, from, uid }: Found): JobRef
   return sender && { ...parent, member: sender };
 }
 
-/** Where each job of the group is. Most are pending, which one read shows. */
+/** Where each job of the group is. */
 async function locate(ports: OrphanPorts, group: Group): Promise<Place[] | 'silent'> {
+  const { member, jobs } = group;
+  const copies = await knownCopies(ports, member);
+  if (copies === 'silent') return copies;
+  if (copies === 'unknown') return search(ports, group);
+  const seqs = new Set(jobs.map(({ seq }) => seq));
+  const copied = ports.record.ofCopies(
+    member,
+    copies.filter(({ post }) => seqs.has(post)),
+  );
+  const places = jobs.map((job) => copied.find((post) => isSame(post, job)));
+  const others = jobs.filter((_, at) => places[at] === undefined);
+  const searched = others.length === 0 ? [] : await search(ports, { ...group, jobs: others });
+  return searched === 'silent' ? searched : places.map((place) => place ?? searched.shift() ?? 'unknown');
+}
+
+async function search(ports: OrphanPorts, group: Group): Promise<Place[] | 'silent'> {
   const { member, channel, jobs } = group;
   const query = { member, channel, seqs: jobs.map(({ seq }) => seq) };
   const pending = await ports.record.find(query, () => true, ['pending']);
@@ -78,10 +95,10 @@ async function locate(ports: OrphanPorts, group: Group): Promise<Place[] | 'sile
   if (pending === 'unknown') return jobs.map(() => 'unknown');
   const places = jobs.map((job) => pending.find((post) => isSame(post, job)));
   if (places.every((place) => place !== undefined)) return places;
-  return ports.moving(member.actor, () => locateAnywhere(ports, group));
+  return ports.moving(member.actor, () => searchAnywhere(ports, group));
 }
 
-async function locateAnywhere(ports: OrphanPorts, { member, channel, jobs }: Group): Promise<Place[] | 'silent'> {
+async function searchAnywhere(ports: OrphanPorts, { member, channel, jobs }: Group): Promise<Place[] | 'silent'> {
   const seqs = jobs.map(({ seq }) => seq);
   // After a rebuild of INBOX, the writer may still have to store a job's entry again.
   const unrouted = new Set(seqs.filter((seq) => !ports.isRouted(seq)));
@@ -122,9 +139,13 @@ export async function areGone(ports: OrphanPorts, jobs: readonly JobRef[]): Prom
 }
 
 /** Walks up from all jobs together, one level at a time. Forged links may form a circle, so a walk is bounded. */
-async function walkUp(ports: OrphanPorts, jobs: readonly JobRef[]): Promise<Walk[] | 'silent'> {
+async function walkUp(
+  ports: OrphanPorts,
+  jobs: readonly JobRef[],
+  proven: readonly (Found & JobRef)[] = [],
+): Promise<Walk[] | 'silent'> {
   const walks = jobs.map((next): Walk => ({ passed: [], next, standing: 'wanted' }));
-  const places = new Map<string, Place | undefined>();
+  const places = new Map<string, Place | undefined>(proven.map((job) => [keyOf(job), job]));
   for (let level = 0; level <= DEPTH_MAX; level++) {
     const unread = walks.flatMap(({ next }) => (next === undefined || places.has(keyOf(next)) ? [] : next));
     const located = await locateAll(ports, unread);
@@ -148,15 +169,23 @@ export async function areOrphans(ports: OrphanPorts, jobs: readonly JobRef[]): P
   return walks === 'silent' ? walks : walks.map(({ standing, passed }) => standing === 'unwanted' && passed.length > 0);
 }
 
-/** A parked orphan stays, because its reason may still be of use. */
+/**
+ * A parked orphan stays, because its reason may still be of use.
+ * @param proven Those of the jobs that this request has found pending already.
+ */
 export async function checkJobs(
   ports: OrphanPorts & Pick<StatePorts, 'cancelled'>,
   member: Member,
   args: ArgsOf<'checkJobs'>,
   aside: Aside,
+  proven: readonly Found[] = [],
 ): Promise<DataOf<'checkJobs'> | 'silent'> {
   const jobs = args.jobs.map((job) => ({ ...job, member }));
-  let walks = await walkUp(ports, jobs);
+  let walks = await walkUp(
+    ports,
+    jobs,
+    proven.map((post) => ({ ...post, member })),
+  );
   if (walks !== 'silent' && walks.some(({ standing }) => standing === 'unknown')) {
     await aside(briefly(ports.record.listed()));
     walks = await walkUp(ports, jobs);

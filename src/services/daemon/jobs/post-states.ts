@@ -73,7 +73,7 @@ async function lookAtSent(
   const readers = ports.reports.readerCount(principal);
   const found: Found[] = [];
   const lookInRecord = async (seqs: number[]): Promise<'read' | 'unknown' | 'silent'> => {
-    const query = { member: recipient, channel, seqs, isForRemoval };
+    const query = { member: recipient, channel, seqs, isForRemoval, isLook: !isForRemoval };
     const recorded =
       seqs.length === 0
         ? []

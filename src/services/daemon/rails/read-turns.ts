@@ -1,7 +1,7 @@
 /**
  * Lets agents take turns at reading the store. Each agent has one read in progress and then goes to the end of the line,
  * so that its number of requests delays only itself. A large read also keeps the daemon's only thread busy, so while
- * other agents ask for something too, an agent with many reads rests between them.
+ * other agents ask for something too, an agent with many large reads rests between them.
  */
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Clock } from '../../ports.ts';
@@ -12,6 +12,8 @@ export const READERS_AT_ONCE = 16;
 const REST_FACTOR = 2;
 /** A shorter read hinders nobody, and a longer one mostly waited for the broker. */
 const RESTS_AFTER_MS = { least: 10, most: 100 };
+/** A read is small if no more than this has come from the broker meanwhile. It is then slow only because the daemon is busy. */
+const SMALL_BYTES = 65_536;
 /** How long after its request an agent counts as active. */
 const ACTIVE_MS = 250;
 
@@ -23,14 +25,17 @@ export type Aside = (awaited: Promise<unknown>) => Promise<unknown>;
 
 export class ReadTurns {
   readonly #clock: Clock;
-  /** The last read that each principal has asked for, which resolves with its duration. */
+  readonly #receivedBytes: (() => number) | undefined;
+  /** The last read that each principal has asked for, which resolves with its duration, or with 0 if it was small. */
   readonly #last = new Map<string, Promise<number>>();
   readonly #queue: (() => void)[] = [];
   #free = READERS_AT_ONCE;
   /** The last two principals that sent a request, the latest first. */
   #active: { principal: string; at: number }[] = [];
 
-  constructor(clock: Clock) {
+  /** Without `receivedBytes`, no read counts as small. */
+  constructor(clock: Clock, receivedBytes?: () => number) {
+    this.#receivedBytes = receivedBytes;
     this.#clock = clock;
   }
 
@@ -82,8 +87,10 @@ export class ReadTurns {
     else await new Promise<void>((start) => this.#queue.push(start));
     try {
       const began = this.#clock.now().monotonicMs;
+      const bytesBefore = this.#receivedBytes?.() ?? 0;
       await read();
-      return this.#clock.now().monotonicMs - began;
+      const isSmall = this.#receivedBytes !== undefined && this.#receivedBytes() - bytesBefore <= SMALL_BYTES;
+      return isSmall ? 0 : this.#clock.now().monotonicMs - began;
     } finally {
       const next = this.#queue.shift();
       if (next === undefined) this.#free++;

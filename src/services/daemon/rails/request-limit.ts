@@ -19,8 +19,8 @@ export class RequestLimit {
   readonly #turns: ReadTurns;
   readonly #clock: Clock;
 
-  constructor({ tally, clock }: { tally: Tally; clock: Clock }) {
-    this.#turns = new ReadTurns(clock);
+  constructor({ tally, clock, receivedBytes }: { tally: Tally; clock: Clock; receivedBytes?: () => number }) {
+    this.#turns = new ReadTurns(clock, receivedBytes);
     this.#tally = tally;
     this.#clock = clock;
   }

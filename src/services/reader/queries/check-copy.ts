@@ -17,12 +17,21 @@ export async function checkCopy(
   return checked === 'silent' ? checked : { pending: checked.pending[0] === true };
 }
 
-/** A member can get a copy before its state has it, so only the store can say that a copy is missing. */
 export async function checkCopies(
   ports: Ports,
   member: Member,
   { copies }: ArgsOf<'checkCopies'>,
 ): Promise<DataOf<'checkCopies'> | 'silent'> {
+  const found = await findCopies(ports, member, copies);
+  return found === 'silent' ? found : { pending: found.pending };
+}
+
+/** A member can get a copy before its state has it, so only the store can say that a copy is missing. */
+export async function findCopies(
+  ports: Ports,
+  member: Member,
+  copies: ArgsOf<'checkCopies'>['copies'],
+): Promise<{ pending: boolean[]; held: HeldCopy[] } | 'silent'> {
   const known = await knownCopies(ports, member);
   if (known === 'silent') return known;
   const there = new Map<number, HeldCopy>(known === 'unknown' ? [] : known.map((copy) => [copy.seq, copy]));
@@ -47,5 +56,5 @@ export async function checkCopies(
     if (copy === undefined) return held?.damaged === true;
     return copy.post === seq && !access.mustTakeBack(postRefOf(copy));
   });
-  return { pending };
+  return { pending, held: asked };
 }

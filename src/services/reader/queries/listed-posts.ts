@@ -75,7 +75,7 @@ function fitting(entries: readonly HeldEntry[]): HeldEntry[] {
 }
 
 /** Nothing if the message is foreign. */
-function listed({ seq: at, storedAt, entry, post }: HeldEntry, note?: Note): Listed[] {
+export function listed({ seq: at, storedAt, entry, post }: HeldEntry, note?: Note): Listed[] {
   const message: Message = Object(readJson(post));
   const { from, id, replyTo } = message;
   if (entry === undefined || from === undefined) return [];

@@ -6,7 +6,7 @@ import { memberKey } from '../../../domain/names.ts';
 import { PARKED_MAX } from '../../../domain/wire/parked.ts';
 import type { OwedCounts } from '../../writer/owed.ts';
 import type { Listed, ListedPage, Scope } from './listed-posts.ts';
-import { PostList } from './post-list.ts';
+import { PostList, weightOf } from './post-list.ts';
 
 export interface ListsPorts {
   readonly owed: Pick<OwedCounts, 'of'>;
@@ -21,8 +21,6 @@ const PAGES_PER_REQUEST = 2;
 const REST_SHARE = 0.5;
 /** Ten backlogs at the default quota, and some short ones. */
 const MOST_LISTED = 1_100_000;
-/** An empty list takes the memory of so many posts. */
-const LIST_WEIGHT = 10;
 
 const keyOf = ({ member, state, channel = '' }: Scope): string => `${state} ${memberKey(member)} ${channel}`;
 
@@ -97,7 +95,7 @@ export class PostLists {
    */
   #keep(key: string, list: PostList): void {
     const most = this.#ports.mostListed ?? MOST_LISTED;
-    const weight = Math.min(list.size + LIST_WEIGHT, most / 2);
+    const weight = Math.min(weightOf(list, key), most / 2);
     this.#drop(key);
     this.#lists.set(key, { list, weight });
     this.#weight += weight;

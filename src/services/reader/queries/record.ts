@@ -2,10 +2,12 @@
  * Finds a member's pending and parked posts by their sequences or ids. A list says where to look (`post-lists.ts`); the
  * store says what is there.
  */
+import { recipientOf } from '../../../domain/client/direct.ts';
 import { type Member, memberKey } from '../../../domain/names.ts';
+import type { HeldCopy, HeldEntry } from '../../ports.ts';
 import { withPosts } from '../hand-off/bodies.ts';
-import { LargePosts } from './large-posts.ts';
-import { type Listed, type ListingPorts, readListed, type Scope } from './listed-posts.ts';
+import { KnownPosts } from './known-posts.ts';
+import { type Listed, type ListingPorts, listed, readListed, type Scope } from './listed-posts.ts';
 import type { OwedPorts } from './owed-answers.ts';
 import { stillPending } from './peek.ts';
 import type { Hint, PostKeys } from './post-list.ts';
@@ -20,6 +22,8 @@ export type Query = PostKeys & {
   readonly channel: string | undefined;
   /** The posts will be removed by their sequences in INBOX, so each is read now, however large it is. */
   readonly isForRemoval?: boolean;
+  /** The answer is only shown, and will be asked for again, so no known post is read, however small it is. */
+  readonly isLook?: boolean;
 };
 
 export interface Found extends Listed {
@@ -31,6 +35,9 @@ export interface Found extends Listed {
 type Outcome<T> = T[] | 'unknown' | 'silent';
 type Filter = (post: Listed) => boolean;
 
+/** A larger post is read again only for its removal. */
+const LARGE_BYTES = 4_096;
+
 /** A post moves to its new place before it leaves the old one, so one of three reads finds it. */
 const PLACES = ['pending', 'parked', 'pending'] as const;
 
@@ -41,11 +48,11 @@ const scopeOf = ({ member, channel }: Query, state: Scope['state']): Scope =>
 export class PostRecord {
   readonly #ports: RecordPorts;
   readonly #lists: PostLists;
-  readonly #large: LargePosts;
+  readonly #known: KnownPosts;
 
   constructor(ports: RecordPorts) {
     this.#ports = ports;
-    this.#large = new LargePosts(ports.clock);
+    this.#known = new KnownPosts(ports.clock);
     this.#lists = new PostLists({ ...ports, readPage: this.#readPage });
   }
 
@@ -56,7 +63,21 @@ export class PostRecord {
 
   /** The member's lane has made a review. @param removed The entries that it may have removed. Default: any. */
   reviewed(key: string, removed?: Iterable<number>): void {
-    this.#large.reviewed(key, removed);
+    this.#known.reviewed(key, removed);
+  }
+
+  /** The writer has stored an entry. A direct post is likely to be asked about. */
+  entered(key: string, held: HeldEntry): void {
+    if (recipientOf(held.entry?.channel ?? '') !== undefined) this.#known.beginRead(key)(listed(held));
+  }
+
+  /** The posts of these copies, as far as they are known. It reads nothing: a post is pending while it has a copy. */
+  ofCopies(member: Member, copies: readonly HeldCopy[]): Found[] {
+    const key = memberKey(member);
+    return copies.flatMap((copy) => {
+      const post = this.#known.get(key, copy.entrySeq);
+      return post?.seq === copy.post && post.channel === copy.channel ? { ...post, state: 'pending' as const } : [];
+    });
   }
 
   /** The posts that `find` would read. */
@@ -99,14 +120,16 @@ export class PostRecord {
 
   /** What the store has where the list points to, in the order of INBOX. */
   async #stored(scope: Scope, query: Query, except: ReadonlySet<number>): Promise<Outcome<Listed>> {
+    const key = memberKey(scope.member);
+    const remember = this.#known.beginRead(key);
     const complete = await this.#lists.complete(scope);
     if (typeof complete === 'string') return complete;
     const { list, fresh } = complete;
     const hints = list.hints(query).filter(({ at }) => !except.has(at));
     const there = new Map(fresh.map((post) => [post.at, post]));
     for (const { at } of query.isForRemoval ? [] : hints) {
-      const large = this.#large.get(memberKey(scope.member), at);
-      if (large !== undefined) there.set(at, large);
+      const known = this.#known.get(key, at);
+      if (known !== undefined && (query.isLook || known.bytes > LARGE_BYTES)) there.set(at, known);
     }
     const unread = hints.flatMap(({ at }) => (there.has(at) ? [] : at));
     const read = await readAt(
@@ -125,6 +148,7 @@ export class PostRecord {
       if (post?.seq === seq) stored.push(post);
       else list.noteGone(at);
     }
+    if (scope.state === 'pending') remember(stored.filter((post) => post !== this.#known.get(key, post.at)));
     return stored.sort((a, b) => a.at - b.at);
   }
 
@@ -139,9 +163,9 @@ export class PostRecord {
   }
 
   readonly #readPage: ListsPorts['readPage'] = async (scope, range) => {
-    const keepLarge = this.#large.beginRead(memberKey(scope.member));
+    const remember = this.#known.beginRead(memberKey(scope.member));
     const page = await readListed(this.#ports, scope, range);
-    if (page !== 'silent' && scope.state === 'pending') keepLarge(page.posts);
+    if (page !== 'silent' && scope.state === 'pending') remember(page.posts.filter(({ bytes }) => bytes > LARGE_BYTES));
     return page;
   };
 }

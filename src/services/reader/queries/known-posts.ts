@@ -1,21 +1,25 @@
 /**
- * What the record has read of large pending posts. The broker gives no message without its body, and an open question is
- * looked up every few seconds. An entry leaves INBOX either after its hand-off, which the member's mark and copies show, or
- * in a review. So what was read holds until a review, or for some minutes in case somebody else removes entries.
+ * What the daemon knows of pending posts, without their content: of the direct posts that the writer has stored, and of the
+ * posts that the record has read. The broker gives no message without its body, and an open job is looked up every few seconds.
+ *
+ * That a post is here does not make it pending. An entry leaves INBOX either after its hand-off, which the member's mark and
+ * copies show, or in a review. So what is known holds until a review, or for some minutes in case somebody else removes entries.
  */
 import type { Clock } from '../../ports.ts';
 import type { Listed } from './listed-posts.ts';
 
-const LARGE_BYTES = 4_096;
 const KEPT_MS = 600_000;
-/** Posts of all members; about 300 bytes each. */
-const MOST_KEPT = 50_000;
+/** For the posts of all members. */
+const MOST_BYTES = 32 * 2 ** 20;
 
-export class LargePosts {
+/** Senders choose the channels. All other fields are short. */
+const bytesOf = ({ channel, parent }: Listed): number => 800 + channel.length + (parent?.channel.length ?? 0);
+
+export class KnownPosts {
   readonly #clock: Clock;
   /** By the member's key. `posts`: by their sequences in INBOX. */
   readonly #members = new Map<string, { readonly posts: Map<number, Listed>; reviews: number }>();
-  #added = 0;
+  #addedBytes = 0;
   #clearedAt = Number.NEGATIVE_INFINITY;
 
   constructor(clock: Clock) {
@@ -34,9 +38,11 @@ export class LargePosts {
     this.#members.set(key, member);
     return (posts) => {
       if (member.reviews !== reviews) return;
-      const large = posts.filter(({ bytes }) => bytes > LARGE_BYTES);
-      for (const post of large) member.posts.set(post.at, post);
-      this.#added += large.length;
+      for (const post of posts) {
+        if (!member.posts.has(post.at)) this.#addedBytes += bytesOf(post);
+        // In V8, a substring keeps the whole text that it was cut from in memory.
+        member.posts.set(post.at, { ...post, channel: Buffer.from(post.channel).toString() });
+      }
     };
   }
 
@@ -50,9 +56,9 @@ export class LargePosts {
 
   #clearIfDue(): void {
     const now = this.#clock.now().monotonicMs;
-    if (this.#added < MOST_KEPT && now - this.#clearedAt < KEPT_MS) return;
+    if (this.#addedBytes < MOST_BYTES && now - this.#clearedAt < KEPT_MS) return;
     this.#members.clear();
-    this.#added = 0;
+    this.#addedBytes = 0;
     this.#clearedAt = now;
   }
 }
