@@ -1,0 +1,167 @@
+/** Plausible faults for `promises.ts`: at least one for each bold guarantee, and one at each way out of the daemon. */
+import type { Edit } from './plant.ts';
+
+export interface Fault extends Edit {
+  readonly what: string;
+  /** Its bold words in `docs/guarantees.md`. */
+  readonly guarantee: string;
+  /** Words of the row in `docs/reference/specification.md` whose tests have to notice. */
+  readonly row: string;
+}
+
+const TAKEN_BACK = { guarantee: 'Nobody reads what they may not', row: 'takes back what is unread' };
+const WAY_OUT = { guarantee: 'Nobody reads what they may not', row: 'No copy and no answer has a post' };
+
+export const FAULTS: Readonly<Record<string, Fault>> = {
+  loss: {
+    what: 'a new daemon leaves out the posts that were not yet handed off',
+    guarantee: 'Every member gets every post',
+    row: 'The durable backstop is at-least-once',
+    file: 'src/services/reader/recovery/lane-work.ts',
+    original: 'backlog.more || plan.waiting.length > 0',
+    mutated: 'plan.waiting.length > 0',
+  },
+  'at-most-once': {
+    what: 'a copy that was read but not confirmed never comes again',
+    guarantee: 'A post can come twice',
+    row: 'An entry stays pending until the member confirms',
+    file: 'src/client/reading/copies.ts',
+    original: "delayMs === 0 ? '-NAK'",
+    mutated: "delayMs === 0 ? '+TERM'",
+  },
+  'late-class': {
+    what: 'the class at the time of the fan-out decides',
+    guarantee: 'Who gets a post is decided when it is made',
+    row: 'The class that a channel has at the time of a post',
+    file: 'src/domain/writer/routing.ts',
+    original: 'this.classOf(message.channel, seq)',
+    mutated: 'this.classOf(message.channel)',
+  },
+  'late-member': {
+    what: 'the members at the time of the fan-out get the post',
+    guarantee: 'Who gets a post is decided when it is made',
+    row: 'The fan-out writer copies each post',
+    file: 'src/domain/writer/routing.ts',
+    original: '!inInterval(row, seq)',
+    mutated: "row.state === 'left'",
+  },
+  'own-copy': {
+    what: 'a sender gets a copy of its own post',
+    guarantee: 'Who gets a post is decided when it is made',
+    row: 'Senders get no copy',
+    file: 'src/domain/writer/routing.ts',
+    original: 'principal === sender || ',
+    mutated: '',
+  },
+  order: {
+    what: 'a step stores the newest copy first',
+    guarantee: 'The posts of a durable channel come in order',
+    row: 'A durable channel comes in order',
+    file: 'src/services/reader/hand-off/hand-off.ts',
+    original: 'release.push(released)',
+    mutated: 'release.unshift(released)',
+  },
+  id: {
+    what: "the broker's message id depends on the whole post",
+    guarantee: 'A post with an id is idempotent',
+    row: 'A post that is sent twice with one id',
+    file: 'src/client/posting/posting.ts',
+    original: '.update(key)',
+    mutated: '.update(data)',
+  },
+  'early-timer': {
+    what: 'a deadline is rounded down to its second',
+    guarantee: 'A timer fires once and never early',
+    row: 'A timer fires once and never early',
+    file: 'src/domain/timers/timers.ts',
+    original: 'new Date(deadline).toISOString()',
+    mutated: 'new Date(deadline - (deadline % 1000)).toISOString()',
+  },
+  'second-timer': {
+    what: 'a repeated request arms a timer that has fired',
+    guarantee: 'A timer fires once and never early',
+    row: 'A timer fires once and never early',
+    file: 'src/domain/timers/timers.ts',
+    original: 'fired.generation >= timer.generation',
+    mutated: 'fired.generation > timer.generation',
+  },
+  'kept-copy': {
+    what: 'a review leaves the copies that a narrower grant forbids',
+    ...TAKEN_BACK,
+    file: 'src/services/reader/review/review.ts',
+    original: 'access.mustTakeBack(postRefOf(copy))',
+    mutated: 'false',
+  },
+  'kept-parked': {
+    what: 'only a leave takes parked posts back',
+    ...TAKEN_BACK,
+    file: 'src/services/reader/parking/withdraw-parked.ts',
+    original: ' && !access.mustTakeBack(group)',
+    mutated: '',
+  },
+  unreadable: {
+    what: 'a membership that cannot be read counts as open',
+    ...WAY_OUT,
+    file: 'src/services/reader/access/access.ts',
+    original: "this.#verdict(entry) !== 'release'",
+    mutated: "!['release', 'withhold'].includes(this.#verdict(entry))",
+  },
+  'hand-off': {
+    what: 'a step also releases refused entries',
+    guarantee: 'Nobody reads what they may not',
+    row: 'The trusted reader re-authorizes every entry',
+    file: 'src/services/reader/hand-off/hand-off.ts',
+    original: 'access.release(held)',
+    mutated: 'held.entry && access.mustTakeBack(held.entry) ? held : access.release(held)',
+  },
+  repair: {
+    what: 'a copy that was passed over is replaced unchecked',
+    ...WAY_OUT,
+    file: 'src/services/reader/recovery/passed-over.ts',
+    original: 'access.release(each) ?? []',
+    mutated: 'each',
+  },
+  retry: {
+    what: 'a parked post is retried as a mention, which needs no membership',
+    ...WAY_OUT,
+    file: 'src/services/reader/parking/parking.ts',
+    original: 'const { entry, post, parkedAt } = found;',
+    mutated: "const { post, parkedAt } = found, entry = { ...found.entry, generation: 0, reason: 'live-mention' };",
+  },
+  peek: {
+    what: 'a look shows a forbidden post',
+    ...WAY_OUT,
+    file: 'src/services/reader/queries/peek.ts',
+    original: 'access.release(held)',
+    mutated: 'held',
+  },
+  parked: {
+    what: 'the list of parked posts has a forbidden one',
+    ...WAY_OUT,
+    file: 'src/services/reader/parking/parking.ts',
+    original: 'access.release(post) ?? []',
+    mutated: 'post',
+  },
+  'pending-thread': {
+    what: 'a search gives out a pending post unchecked',
+    ...WAY_OUT,
+    file: 'src/services/daemon/history/thread.ts',
+    original: 'access.release(each)',
+    mutated: 'each',
+  },
+  thread: {
+    what: 'a search of the history needs no grant',
+    ...WAY_OUT,
+    file: 'src/services/daemon/rails/rail-work.ts',
+    original: 'viewOf(index, lifecycle, args.channel, true)',
+    mutated: 'args.pending ? viewOf(index, lifecycle, args.channel, true) : { channel: args.channel, floor: 0 }',
+  },
+  history: {
+    what: 'the history goes by the credential, and ignores a narrower grant',
+    guarantee: 'Nobody reads what they may not',
+    row: 'History is bounded by the ACL',
+    file: 'src/services/daemon/rails/rail-work.ts',
+    original: 'viewOf(index, lifecycle, channel)',
+    mutated: 'viewOf(index, { ...lifecycle, acl: { ...lifecycle.acl, allow: lifecycle.acl.issued } }, channel)',
+  },
+};
