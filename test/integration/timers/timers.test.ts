@@ -120,6 +120,9 @@ describe('timers that the daemon sets on the broker to wake paused workflows', (
     const first = await fired('over');
     await ask('over', first.timer?.deadline ?? 0);
     await settled(left);
+    // If it was armed again, it fires no later than a timer that is armed after it.
+    await ask('later', Date.now());
+    await fired('later');
     expect((await last('over', 'fire'))?.seq).toBe(first.seq);
   });
 
