@@ -58,8 +58,24 @@ it('a search that begins far before the end of a history, as for the reply to an
   for (const n of [101, 102]) add(`post${n}`, `job${n}`);
   expect(await after(101)).toEqual({ seqs: [102], read: 1 });
   expect(await after(50)).toEqual({ seqs: [51], read: 3 });
-  expect(await after(5)).toEqual({ seqs: [6], read: 97 });
+  expect(await after(5)).toEqual({ seqs: [6], read: 5 });
 });
+
+it.each([1, 300])(
+  'searches for the replies to every %i. job, newest first, read the history about once',
+  async (step) => {
+    const { add, search } = historyOf();
+    for (let n = 1; n <= 1_500; n++) add(`post${n}`, `job${n}`);
+    let total = 0;
+    for (let seq = 1_400; seq > 1; seq -= step) {
+      const { seqs, read } = await search(`job${seq}`, { floor: 0 }, seq - 1);
+      expect(seqs).toEqual([seq]);
+      total += read;
+    }
+    expect(total).toBeLessThanOrEqual(1_500);
+    expect(await search('job500', { floor: 0 }, 300)).toEqual({ seqs: [500], read: 1 });
+  },
+);
 
 it('a history beyond the limit of the index is read whole by each search', async () => {
   const { add, search } = historyOf(100);
@@ -74,7 +90,7 @@ it('whatever is added, removed and evicted, a search finds exactly the posts tha
   const step = fc.oneof(
     { weight: 4, arbitrary: fc.tuple(fc.constant('add'), id, fc.option(id, { nil: undefined }), sender) },
     { weight: 1, arbitrary: fc.tuple(fc.constant('remove'), fc.nat(20)) },
-    { weight: 3, arbitrary: fc.tuple(fc.constant('search'), id, view, fc.constantFrom(0, 0, 5, 20)) },
+    { weight: 3, arbitrary: fc.tuple(fc.constant('search'), id, view, fc.constantFrom(0, 2, 5, 9, 14, 20)) },
   );
   const holds = fc.asyncProperty(
     fc.constantFrom(40, 1_000),
@@ -92,5 +108,5 @@ it('whatever is added, removed and evicted, a search finds exactly the posts tha
       }
     },
   );
-  await fc.assert(holds, { seed: 77, numRuns: 50 });
+  await fc.assert(holds, { seed: 77, numRuns: 100 });
 });

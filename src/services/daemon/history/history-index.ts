@@ -17,6 +17,10 @@ const MOST_INDEXED = 500_000;
 const LIST_WEIGHT = 10;
 /** A shorter tail is cheap to read again, and most searches for a recent reply have one. */
 const LEAST_TAIL = 16;
+/** A gap of fewer sequences needs no whole page. */
+const SHORT_GAP = 256;
+
+type Keyed = { readonly key: string; readonly list: PostList };
 
 /** It covers everything up to `upTo`, and has at least the posts that name one of the ids. */
 export interface Candidates {
@@ -50,7 +54,7 @@ export class HistoryIndex {
   async search(history: View, ids: readonly string[], from: number): Promise<Candidates | 'silent'> {
     const { floor, ...filter } = history;
     const after = Math.max(from, floor);
-    const { key, list, isNewTail } = this.#listFor(history, after);
+    const { key, list, isNewTail, tail } = this.#listFor(history, after);
     const { readTo } = list;
 
     const hints = list.hints({ ids }).filter(({ seq }) => seq > after);
@@ -61,27 +65,46 @@ export class HistoryIndex {
     const known = this.#valid([...listed.values()]);
     if (seqs.length < hints.length) return { posts: known, upTo: Math.max(...seqs), more: true };
 
-    const page = await this.#ports.posts.page({ ...filter, after: readTo });
+    const gapEnd = tail?.list.after ?? Number.POSITIVE_INFINITY;
+    const limit = gapEnd - readTo < SHORT_GAP && { limit: Math.max(1, gapEnd - readTo) };
+    const page = await this.#ports.posts.page({ ...filter, after: readTo, ...limit });
     if (page.kind === 'silent') return 'silent';
     const fresh = this.#valid(page.posts);
     const upTo = page.posts.at(-1)?.seq ?? readTo;
+    if (tail !== undefined && (upTo >= gapEnd || !page.more)) {
+      const isInGap = ({ stored }: { stored: StoredPost }): boolean => stored.seq <= gapEnd;
+      list.addPage(fresh.filter(isInGap).map(indexed), gapEnd);
+      tail.list.prepend(list);
+      this.#drop(key);
+      this.#keep(tail.key, tail.list);
+      const rest = await this.search(history, ids, Math.max(after, gapEnd));
+      const inGap = [...known, ...fresh].filter(isInGap);
+      return rest === 'silent' ? rest : { ...rest, posts: [...inGap, ...rest.posts] };
+    }
     const isShortTail = isNewTail && !page.more && page.posts.length < LEAST_TAIL;
-    if (!isShortTail) this.#keep(key, list, { posts: fresh, upTo, more: page.more });
+    if (!isShortTail) {
+      list.addPage(fresh.map(indexed), upTo);
+      this.#keep(key, list);
+    }
     return { posts: [...known, ...fresh], upTo, more: page.more };
   }
 
   /**
    * A list that reaches `after`. A history has one from its start, and one of its tail for searches that begin beyond that
-   * list, as for the reply to an old job.
+   * list, as for the reply to an old job. A search that begins between the two lists the gap before the `tail`, which then grows by it.
    */
-  #listFor({ channel, sender, floor }: View, after: number): { key: string; list: PostList; isNewTail: boolean } {
+  #listFor({ channel, sender, floor }: View, after: number): Keyed & { isNewTail: boolean; tail?: Keyed } {
     const wholeKey = `${channel} ${sender} ${floor}`;
     const whole = this.#lists.get(wholeKey)?.list ?? new PostList(floor);
     if (after <= whole.readTo) return { key: wholeKey, list: whole, isNewTail: false };
     const key = `${wholeKey} tail`;
     const tail = this.#lists.get(key)?.list;
-    const isCovered = tail !== undefined && tail.after <= after && after <= tail.readTo;
-    return { key, list: isCovered ? tail : new PostList(after), isNewTail: !isCovered };
+    if (tail === undefined || after > tail.readTo) return { key, list: new PostList(after), isNewTail: true };
+    if (after >= tail.after) return { key, list: tail, isNewTail: false };
+    const gapKey = `${wholeKey} gap`;
+    const gap = this.#lists.get(gapKey)?.list;
+    const isCovered = gap !== undefined && gap.after <= after && after <= gap.readTo;
+    return { key: gapKey, list: isCovered ? gap : new PostList(after), isNewTail: false, tail: { key, list: tail } };
   }
 
   async #readAt(filter: Omit<View, 'floor'>, seqs: number[]): Promise<Map<number, StoredPost> | 'silent'> {
@@ -108,9 +131,8 @@ export class HistoryIndex {
    * Makes room by dropping the lists that were not used for longest. Nobody reports removals, so a list that has outgrown
    * half of the index is dropped too, and the next search begins it anew.
    */
-  #keep(key: string, list: PostList, { posts, upTo }: Candidates): void {
+  #keep(key: string, list: PostList): void {
     const most = this.#ports.mostIndexed ?? MOST_INDEXED;
-    list.addPage(posts.map(listed), upTo);
     this.#drop(key);
     if (list.size > most / 2) return;
     const weight = list.size + LIST_WEIGHT;
@@ -128,7 +150,7 @@ export class HistoryIndex {
   }
 }
 
-function listed({ stored: { seq, data }, message }: Candidates['posts'][number]): Indexed {
+function indexed({ stored: { seq, data }, message }: Candidates['posts'][number]): Indexed {
   const { id, replyTo } = message;
   const ids = { id: shortId(id), replyTo: replyTo && shortId(replyTo), parent: linkOf(message) };
   return { at: seq, seq, bytes: data.length, ...ids };

@@ -48,13 +48,17 @@ export class PostList {
   /** Offsets in `numbers`, by sequence and by hash. */
   readonly #offsets = new Map<number, number | number[]>();
   readonly #gone = new Set<number>();
-  /** The list begins above this sequence. */
-  readonly after: number;
+  #after: number;
   #readTo: number;
 
   constructor(after = 0) {
-    this.after = after;
+    this.#after = after;
     this.#readTo = after;
+  }
+
+  /** The list begins above this sequence. */
+  get after(): number {
+    return this.#after;
   }
 
   /** Everything up to this sequence was read. */
@@ -79,6 +83,17 @@ export class PostList {
       if (parent?.id) this.#index(hashOf(parent.id), offset);
     }
     this.#readTo = Math.max(this.#readTo, upTo);
+  }
+
+  /** Adds the posts before this list, from one that reaches its beginning. */
+  prepend(earlier: PostList): void {
+    const base = this.#numbers.length;
+    for (const number of earlier.#numbers) this.#numbers.push(number);
+    for (const [key, offsets] of earlier.#offsets) {
+      const before = [offsets].flat().filter((offset) => (earlier.#numbers[offset] ?? 0) <= this.#after);
+      for (const offset of before) this.#index(key, base + offset);
+    }
+    this.#after = Math.min(this.#after, earlier.#after);
   }
 
   hints(wanted: PostKeys): Hint[] {
