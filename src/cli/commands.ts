@@ -125,7 +125,7 @@ const posts: readonly CommandEntry[] = [
   { name: 'ask', summary: 'post a question and print the first reply', load: () => import('./posts/ask.ts') },
   {
     name: 'job',
-    summary: 'show a job with its child jobs, and cancel or retry it',
+    summary: 'list the open requests, or show, cancel or retry one',
     load: () => import('./posts/job.ts'),
   },
   {

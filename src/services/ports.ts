@@ -339,7 +339,8 @@ export interface Parked {
   counts(of: { member: Member }): Promise<{ kind: 'read'; groups: ParkedCount[]; lastSeq: number } | Silent>;
   /** Those above a key, ascending. The page covers everything up to `upTo`. */
   page(of: {
-    member: Member;
+    /** Default: all. */
+    member?: Member;
     after: number;
     limit: number;
   }): Promise<{ kind: 'read'; posts: ParkedPost[]; upTo: number; more: boolean } | Silent>;

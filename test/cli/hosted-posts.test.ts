@@ -119,6 +119,21 @@ it('cotal parked refuses a number that a local and a hosted post have, and takes
   expect(await parked()).toEqual(['local']);
 });
 
+it('the cancel of a hosted request prints the purge that ends it', async () => {
+  const hal = await mesh.connect(await mesh.add('hal', ['hosted.hal.dm']));
+  await api('agents', { name: 'hal' });
+  const { id } = (await api('dm', { to: 'hal', text: 'unwanted' })).data;
+  await api('dm', { to: 'hal', text: 'wanted' });
+  const linked = link('hal');
+  const pending = async () => (await hal.peek()).items.map(({ msg }) => textOf(msg));
+  await soon(async () => (await pending()).length === 2, linked.stderr);
+  const { purge } = (await ws.run(['job', id, '--cancel', '--json'])).json();
+  const named = await ws.run(['job', id, '--cancel', '--to', 'hal', '--as', 'hosted.workspace']);
+  expect(named).toMatchObject({ code: 1, stdout: expect.stringContaining(purge) });
+  expect(await ws.shell(purge)).toMatchObject({ code: 0 });
+  expect(await pending()).toEqual(['wanted']);
+});
+
 it('no way of replying stores a reply to a hosted direct message, and each says so', async () => {
   const cy = await mesh.connect(await mesh.add('cy', ['hosted.>']));
   const [channel, said] = ['hosted.cy.dm', 'the link is one-way'];

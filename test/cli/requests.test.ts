@@ -5,6 +5,7 @@ import { addAgent } from '../../src/manager/embed.ts';
 import { applicationsOf, texts } from '../support/mcp.ts';
 import { reuseProcess } from '../support/reused-process.ts';
 import { RunningMesh } from '../support/running-mesh.ts';
+import { hasPending } from '../support/teams.ts';
 import { until } from '../support/until.ts';
 
 reuseProcess();
@@ -36,8 +37,6 @@ const fanOutTo =
   };
 const picky = ({ message }) => (textOf(message) === 'bad' ? Promise.reject(new Error('bad')) : 'fine');
 const repeated = (word: string, count: number) => Array(count).fill(word).join(' ');
-const hasPending = (agent, count: number) =>
-  until(async () => (await agent.pendingCount()).pending === count, `${agent.name} has not ${count} pending`, 60_000);
 const pausesOf = ({ events }) => events.filter((event) => event === 'client.work-paused').length;
 const printed = async (...words: string[]) => (await ws.run(words)).stdout;
 

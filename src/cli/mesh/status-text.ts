@@ -3,7 +3,7 @@ import { sizeText } from '../../domain/sizes.ts';
 import { attendanceText } from '../../domain/wire/reports.ts';
 import { type Fact, hostIn } from '../../launcher/doctor/fact.ts';
 import type { Output } from '../shared/output.ts';
-import { plural } from '../shared/table.ts';
+import { ageText, plural } from '../shared/table.ts';
 
 type Line = Pick<Fact, 'name' | 'ok' | 'words'>;
 type Painter = Pick<Output, 'paint'>;
@@ -75,12 +75,6 @@ function behindText(members: Fact['members']): string | undefined {
   });
   const more = behind.length > NAMED ? ` and ${behind.length - NAMED} more: "cotal pending"` : '';
   return behind.length === 0 ? 'nobody' : named.join(', ') + more;
-}
-
-function ageText(ms: number): string {
-  const units = { d: 86_400_000, h: 3_600_000, min: 60_000 };
-  const [unit, size] = Object.entries(units).find(([, each]) => ms >= 2 * each) ?? ['s', 1_000];
-  return `${Math.floor(ms / size)} ${unit}`;
 }
 
 function roomText({ ok, value }: Fact): string | undefined {

@@ -4,8 +4,10 @@ import { jobTextWithNote } from '../../domain/client/job.ts';
 import { bottomUp, type FoundPost, JobTrees, type TreeJob, toRetry } from '../../domain/client/job-tree.ts';
 import { nameOf } from '../../domain/client/thread.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
+import { groupedBy } from '../../domain/grouped.ts';
 import { idText, terminalLine } from '../../domain/terminal-text.ts';
 import { DEPTH_MAX } from '../../domain/wire/link.ts';
+import type { ArgsOf } from '../../domain/wire/rail.ts';
 import { shortId } from '../../services/short-id.ts';
 import { askAdmin, whyNot } from '../shared/admin-rail.ts';
 import { asAgent } from '../shared/as-agent.ts';
@@ -13,10 +15,10 @@ import type { Call } from '../shared/frame.ts';
 import { type Opened, withConnection } from '../shared/open-mesh.ts';
 import type { Output } from '../shared/output.ts';
 
-async function readAll(daemon: Opened & { space: string }, ids: string[], pending: boolean): Promise<FoundPost[]> {
+async function readAll(daemon: Opened & { space: string }, search: ArgsOf<'findJobs'>): Promise<FoundPost[]> {
   const posts: FoundPost[] = [];
   for (let page = { after: 0, more: true }; page.more; ) {
-    const answer = await askAdmin(daemon, 'findJobs', { ids, pending, after: page.after });
+    const answer = await askAdmin(daemon, 'findJobs', { ...search, after: page.after });
     if (answer.kind !== 'answered') {
       const isOld = answer.kind === 'refused' && answer.code === 'rail.unknown-op';
       const reason = isOld ? 'that needs a delivery daemon of 0.8.0 or later' : whyNot(answer);
@@ -39,13 +41,27 @@ export function findTrees(call: Call, id: string): Promise<TreeJob[]> {
     for (let [depth, left] = [0, [top]]; depth <= DEPTH_MAX && left.length > 0; depth++) {
       while (left.length > 0) {
         const ids = left.splice(0, fittingCount(left));
-        found.add({ record: await readAll(daemon, ids, true), history: await readAll(daemon, ids, false) });
+        found.add({
+          record: await readAll(daemon, { ids, pending: true }),
+          history: await readAll(daemon, { ids, pending: false }),
+        });
         for (const each of ids) searched.add(each);
       }
       trees = found.of(top, Date.now());
       left = [...new Set(bottomUp(trees).map((job) => job.id))].filter((each) => !searched.has(each));
     }
     return trees.map((job) => (job.id === top ? { ...job, id } : job));
+  });
+}
+
+/** The pending or parked jobs with this id that are no direct posts, also of an agent that takes none. */
+export function findOnChannels(call: Call, id: string): Promise<TreeJob[]> {
+  const workspace = call.workspace();
+  return withConnection(workspace, 'manager', async (opened) => {
+    const [found, top] = [new JobTrees(), shortId(id)];
+    const search = { ids: [top], pending: true, others: true };
+    found.add({ record: await readAll({ ...opened, space: workspace.space }, search), history: [] });
+    return found.of(top, Date.now()).flatMap((job) => (job.channel === undefined ? [] : { ...job, id }));
   });
 }
 
@@ -57,6 +73,24 @@ function stateText(job: TreeJob): string {
   return `${jobTextWithNote(job, Date.now())}${why}${reader}${behind}${orphan ? '; an orphan, which is not run again' : ''}`;
 }
 
+/** So many finished siblings are one line of the text. */
+const FOLDED_FROM = 5;
+/** Agents that such a line names. */
+const NAMED = 3;
+
+const isFinished = ({ state, why, children }: TreeJob): boolean =>
+  (state === 'answered' || state === 'done' || why === 'cancelled') && children.every(isFinished);
+
+/** Such as `expert (300 jobs): 298 answered, 2 cancelled`. */
+function foldedText(out: Output, jobs: readonly TreeJob[]): string {
+  const agents = [...new Set(jobs.map(({ to }) => nameOf(to)))];
+  const who = agents.length > NAMED ? `${agents.length} agents` : agents.join(', ');
+  const below = bottomUp(jobs).length - jobs.length;
+  const count = `(${jobs.length} jobs${below > 0 ? `, and ${below} below them` : ''})`;
+  const ends = [...groupedBy(jobs, ({ state, why }) => why ?? state)].map(([end, { length }]) => `${length} ${end}`);
+  return `${out.paint('bold', who)} ${out.paint('dim', count)}: ${ends.join(', ')}`;
+}
+
 /** With `--json`, each job is a line of its own, after that of its parent. */
 export function printTree(out: Output, top: TreeJob): void {
   const print = (job: TreeJob, place: { depth: number; parent?: string }, branch: string, indent: string): void => {
@@ -65,8 +99,12 @@ export function printTree(out: Output, top: TreeJob): void {
     const request = place.depth > 0 || job.request === undefined ? '' : `, for the request with ${idText(job.request)}`;
     const details = out.paint('dim', `(${idText(job.id)}${origin}${request}, ${Math.round(job.ageMs / 1_000)} s old)`);
     out.answer({ ...fields, ...place }, `${branch}${out.paint('bold', nameOf(job.to))} ${details}: ${stateText(job)}`);
-    for (const child of children) {
-      const [fork, stem] = child === children.at(-1) ? ['└─ ', '   '] : ['├─ ', '│  '];
+    const finished = out.json ? [] : children.filter(isFinished);
+    const isFolded = finished.length >= FOLDED_FROM;
+    const shown = isFolded ? children.filter((child) => !isFinished(child)) : children;
+    if (isFolded) out.text(`${indent}${shown.length > 0 ? '├─' : '└─'} ${foldedText(out, finished)}`);
+    for (const child of shown) {
+      const [fork, stem] = child === shown.at(-1) ? ['└─ ', '   '] : ['├─ ', '│  '];
       print(child, { depth: place.depth + 1, parent: job.id }, indent + fork, indent + stem);
     }
   };

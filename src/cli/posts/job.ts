@@ -1,4 +1,4 @@
-/** `cotal job`: says what has become of a direct post and its child jobs, takes it back, or retries it. */
+/** `cotal job`: lists the open requests, or says what has become of a direct post and its child jobs, takes it back, or retries it. */
 import { Option } from 'commander';
 import type { Agent, Cancelled, Job } from '../../client/client.ts';
 import { jobTextWithNote } from '../../domain/client/job.ts';
@@ -7,17 +7,21 @@ import { idInRun } from '../../domain/client/reply.ts';
 import { agentNamed, isNamed, nameOf } from '../../domain/client/thread.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { idText } from '../../domain/terminal-text.ts';
+import { NAMED_MAX } from '../../domain/wire/rail.ts';
 import { asAgent, isAgentFile, warningsBesidesDaemon } from '../shared/as-agent.ts';
 import type { ExitCode } from '../shared/failure.ts';
-import { nonEmpty } from '../shared/flags.ts';
+import { integerIn, nonEmpty } from '../shared/flags.ts';
 import { type Call, type Define, examples } from '../shared/frame.ts';
-import { findTrees, printTree, retryTrees } from './job-tree.ts';
+import { LISTED_DEFAULT, listRequests } from './job-list.ts';
+import { advisePurge } from './job-purge.ts';
+import { findOnChannels, findTrees, printTree, retryTrees } from './job-tree.ts';
 
 interface Options {
   readonly to?: string;
   readonly as?: string;
   readonly cancel?: true;
   readonly retry?: true;
+  readonly limit?: number;
 }
 
 type Shown = Job & Partial<Cancelled>;
@@ -31,6 +35,8 @@ their child jobs; the exit code is 1 too if there is none, or none to retry.`;
 
 const UNUSABLE = ['agent.no-credential', 'credential.refused', 'direct.off', 'rail.not-readable'];
 
+const refuse = (reason: string): Error => new Plane3Error('cli.usage', { reason, command: 'cotal job' });
+
 /** A run names its own job by `"$COTAL_ID" --as "$COTAL_FROM"`. The id of any other job is taken as it is typed. */
 function jobId(typed: string, sender: string | undefined): string {
   const isSenderOfRun = sender !== undefined && sender === process.env.COTAL_FROM;
@@ -39,14 +45,25 @@ function jobId(typed: string, sender: string | undefined): string {
 
 export const define: Define = (command, frame) => {
   command
-    .argument('<id>', 'the id of the direct post', nonEmpty('the id'))
+    .argument('[id]', 'the id of the post; without it, the pending and parked requests are listed', nonEmpty('the id'))
     .option('--to <name>', 'the agent that it was sent to; shows this job alone', agentNamed)
     .option('--as <name>', 'the agent that sent it (default: any of this workspace)')
     .option('--cancel', 'take it back, if it is queued, running or parked')
     .addOption(new Option('--retry', 'retry its parked jobs, from the bottom up').conflicts('cancel'))
+    .option(
+      '--limit <n>',
+      `how many requests to list, oldest first (default: ${LISTED_DEFAULT})`,
+      integerIn('--limit', 1, NAMED_MAX),
+    )
     .action(
-      frame.action<[id: string, options: Options]>((call, typed, options) => {
-        const { to, as, retry } = options;
+      frame.action<[id: string | undefined, options: Options]>((call, typed, options) => {
+        const { to, as, cancel, retry, limit } = options;
+        if (typed === undefined) {
+          if ((to ?? as ?? cancel ?? retry) !== undefined)
+            throw refuse('--to, --as, --cancel and --retry need the id of a job');
+          return listRequests(call, limit);
+        }
+        if (limit !== undefined) throw refuse('--limit is for the list of requests, which takes no id');
         const id = jobId(typed, as);
         return to === undefined || retry ? asOperator(call, id, options) : asSender(call, id, { ...options, to });
       }),
@@ -54,6 +71,7 @@ export const define: Define = (command, frame) => {
   command.addHelpText('after', STATES);
   examples(
     command,
+    'cotal job',
     'cotal job review-17',
     'cotal job review-17 --retry',
     'cotal job review-17 --to bob --as alice',
@@ -62,10 +80,21 @@ export const define: Define = (command, frame) => {
   );
 };
 
+/** For a cancel that has found no direct post. Without the keys of the workspace, there is no advice. */
+async function hasAdvisedPurge(call: Call, id: string, options: Options): Promise<boolean> {
+  if (!options.cancel || isAgentFile(options.as ?? '')) return false;
+  const sender = options.as && agentNamed(options.as);
+  const jobs = await findOnChannels(call, id).catch(() => []);
+  return advisePurge(
+    call.out,
+    jobs.filter(({ from }) => isNamed(from, sender || from)),
+  );
+}
+
 /** Searches all jobs of the workspace. */
-async function asOperator(call: Call, id: string, { to, as, cancel, retry }: Options): Promise<ExitCode> {
+async function asOperator(call: Call, id: string, options: Options): Promise<ExitCode> {
+  const { to, as, cancel, retry } = options;
   const { out } = call;
-  const refuse = (reason: string): Error => new Plane3Error('cli.usage', { reason, command: 'cotal job' });
   if (as !== undefined && isAgentFile(as)) {
     throw refuse("an agent's file shows only its own job: give --to, and no --retry");
   }
@@ -75,6 +104,7 @@ async function asOperator(call: Call, id: string, { to, as, cancel, retry }: Opt
   );
   const [first] = trees;
   if (first === undefined) {
+    if (await hasAdvisedPurge(call, id, options)) return 1;
     out.remark(`! no job with ${idText(id)} is pending, parked or in the history of direct posts`);
     return 1;
   }
@@ -82,6 +112,7 @@ async function asOperator(call: Call, id: string, { to, as, cancel, retry }: Opt
     for (const tree of trees) printTree(out, tree);
     return trees.some(({ state }) => state === 'unknown') ? 1 : 0;
   }
+  if (cancel && trees.every(({ channel }) => channel !== undefined) && advisePurge(out, trees)) return 1;
   const meant = trees.filter((tree) => cancel || toRetry([tree]).length > 0);
   const names = new Set(meant.map((job) => (cancel ? `of ${job.from} to ${nameOf(job.to)}` : `of ${job.from}`)));
   if (names.size > 1)
@@ -98,7 +129,8 @@ async function asOperator(call: Call, id: string, { to, as, cancel, retry }: Opt
 }
 
 /** Looks at one job with the credential of its sender. */
-async function asSender(call: Call, id: string, { to, as, cancel }: Options & { to: string }): Promise<ExitCode> {
+async function asSender(call: Call, id: string, options: Options & { to: string }): Promise<ExitCode> {
+  const { to, as, cancel } = options;
   const journal = warningsBesidesDaemon(call.out);
   const unknown = (why: Job['why'] = 'sender'): Job => ({ id, to, seq: null, state: 'unknown', why });
   /** The user has not chosen the agents that the search acts as, so one that cannot be used is no error. */
@@ -114,12 +146,12 @@ async function asSender(call: Call, id: string, { to, as, cancel }: Options & { 
     as === undefined ? await asAgent(call, to, search, { journal }).catch(orUnknown) : [{ principal: as }];
   if (!Array.isArray(senders) || senders.length === 0) {
     const job: Job = Array.isArray(senders) ? { id, to, seq: null, state: 'gone', why: 'removed' } : senders;
-    print(call, null, job, cancel);
+    if (!(await hasAdvisedPurge(call, id, options))) print(call, null, job, cancel);
     return cancel || job.state === 'unknown' ? 1 : 0;
   }
   if (cancel && senders.length > 1) {
     const reason = `${senders.map(({ principal }) => principal).join(' and ')} have each sent a job with this id; --as says whose is meant`;
-    throw new Plane3Error('cli.usage', { reason, command: 'cotal job' });
+    throw refuse(reason);
   }
   let isWell = true;
   for (const { principal, uid } of senders) {
@@ -129,10 +161,13 @@ async function asSender(call: Call, id: string, { to, as, cancel }: Options & { 
         ? unknown()
         : await (cancel ? agent.cancel({ to, id }) : agent.job({ to, id })),
     ];
-    const [from, job] = await asAgent(call, principal, work, { journal }).catch((error: unknown): [string, Shown] => [
-      principal,
-      orUnknown(error),
-    ]);
+    const looking = asAgent(call, principal, work, { journal });
+    const isFound = await looking.then(
+      ([, { seq }]) => seq !== null,
+      () => false,
+    );
+    if (!isFound && (await hasAdvisedPurge(call, id, options))) return 1;
+    const [from, job] = await looking.catch((error: unknown): [string, Shown] => [principal, orUnknown(error)]);
     print(call, from, job, cancel);
     isWell &&= cancel ? job.cancelled === true || job.why === 'cancelled' : job.state !== 'unknown';
   }

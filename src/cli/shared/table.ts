@@ -15,7 +15,8 @@ export function printRows(out: Output, rows: readonly Row[]): void {
 /** Pads the cells of each column to the same width, ignoring colour codes. */
 export function aligned(rows: readonly (readonly string[])[]): string[] {
   const widthOf = (cell = '') => stripVTControlCharacters(cell).length;
-  const widthAt = (column: number) => Math.max(...rows.map((row) => widthOf(row[column])));
+  const widths: number[] = [];
+  const widthAt = (column: number) => (widths[column] ??= Math.max(...rows.map((row) => widthOf(row[column]))));
   return rows.map((row) =>
     row
       .map((cell, column) => cell + ' '.repeat(widthAt(column) - widthOf(cell)))
@@ -26,3 +27,10 @@ export function aligned(rows: readonly (readonly string[])[]): string[] {
 
 /** `1 post`, `2 posts`. */
 export const plural = (count: number, what: string): string => `${count} ${what}${count === 1 ? '' : 's'}`;
+
+/** `40 s`, `3 min`. */
+export function ageText(ms: number): string {
+  const units = { d: 86_400_000, h: 3_600_000, min: 60_000 };
+  const [unit, size] = Object.entries(units).find(([, each]) => ms >= 2 * each) ?? ['s', 1_000];
+  return `${Math.floor(ms / size)} ${unit}`;
+}

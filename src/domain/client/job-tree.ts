@@ -1,4 +1,5 @@
 /** Puts the posts that the daemon has found together into trees of jobs. All ids are as the daemon shortens them. */
+import { groupedBy } from '../grouped.ts';
 import type { DataOf } from '../wire/rail.ts';
 import { linkOf } from './child.ts';
 import { directChannel, isReply, markOf, recipientOf } from './direct.ts';
@@ -12,6 +13,8 @@ export interface TreeJob
     Pick<FoundPost, 'to' | 'seq' | 'key' | 'reason' | 'silentChildren' | 'orphan'> {
   readonly id: string;
   readonly from: string;
+  /** Of a job that is no direct post. */
+  readonly channel?: string;
   /** By its sender's clock. */
   readonly ageMs: number;
   /** Of a queued job: how many posts its agent has pending. */
@@ -33,19 +36,9 @@ function parentKeyOf({ msg }: FoundPost): string | undefined {
 }
 
 /** An agent that merely reads another's channel has no job there. */
-export function isJob({ to, msg }: FoundPost): boolean {
+export function isJob({ to, msg }: Pick<FoundPost, 'to' | 'msg'>): boolean {
   if (isReply(msg)) return false;
   return recipientOf(msg.channel) === undefined || (msg.channel === directChannel(to) && markOf(msg) !== undefined);
-}
-
-function groupedBy(posts: Iterable<FoundPost>, key: (post: FoundPost) => string | undefined) {
-  const groups = new Map<string | undefined, FoundPost[]>();
-  for (const post of posts) {
-    const group = groups.get(key(post)) ?? [];
-    group.push(post);
-    groups.set(key(post), group);
-  }
-  return groups;
 }
 
 export class JobTrees {
@@ -98,6 +91,7 @@ function describe(job: FoundPost, thread: readonly FoundPost[], now: number): Om
     ...(state.state === 'queued' && backlog !== undefined && { backlog }),
     ...(state.state === 'parked' && { key, reason, ...(silentChildren && { silentChildren }) }),
     ...(orphan && { orphan }),
+    ...(recipientOf(msg.channel) === undefined && { channel: msg.channel }),
     ...(request !== undefined && { request }),
   };
 }

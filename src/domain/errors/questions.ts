@@ -24,6 +24,16 @@ export const questionErrors = defineErrors({
     template: 'cannot search for the job: {reason}',
     help: 'Nothing was changed. "cotal doctor" checks the mesh; with --to, a job is looked up as its sender.',
   },
+  'job.no-list': {
+    kind: 'retry',
+    template: 'cannot list the requests: {reason}',
+    help: '"cotal pending" and "cotal parked" show what each agent has, and "cotal doctor" checks the mesh.',
+  },
+  'job.too-many': {
+    kind: 'refuse',
+    template: 'the agents that take direct posts have more pending and parked posts than the daemon can list',
+    help: '"cotal pending" shows who has them. "cotal job ID" still finds a job.',
+  },
   'child.circle': {
     kind: 'refuse',
     exit: 65,

@@ -370,6 +370,18 @@ const evictionResult = z.object({
 });
 export type EvictionResult = z.infer<typeof evictionResult>;
 
+const openRequestSchema = z.object({
+  id: z.string(),
+  from: z.string(),
+  to: principalSchema,
+  channel: channelSchema,
+  seq: sequenceSchema,
+  ts: z.number(),
+  record: postStateSchema,
+  /** How many jobs below it are pending or parked. */
+  open: z.int(),
+});
+
 /** Arguments and answers of the operations for managers. */
 export const adminOps = {
   reloadCreds: {
@@ -454,6 +466,8 @@ export const adminOps = {
       ids: several(z.string()),
       after: sequenceSchema.optional(),
       pending: z.boolean().optional(),
+      /** With `pending`: if those agents have nothing, the others are searched until one has something. */
+      others: z.boolean().optional(),
     }),
     data: z.object({
       items: z.array(
@@ -475,6 +489,14 @@ export const adminOps = {
       ),
       after: sequenceSchema,
       more: z.boolean(),
+    }),
+  },
+  /** The oldest pending or parked jobs that are nobody's children. Without a `list`: ask again. Added by plane3. */
+  listRequests: {
+    args: z.strictObject({ limit: z.int().min(1).max(NAMED_MAX) }),
+    data: z.object({
+      /** `omitted`: further requests. `others`: the posts of agents that take no direct posts, which are not looked at. */
+      list: z.object({ requests: z.array(openRequestSchema), omitted: z.int(), others: z.int() }).optional(),
     }),
   },
   /** What the readers of these agents have reported, in the same order. Added by plane3. */

@@ -42,6 +42,7 @@ import { RevisionWaiters } from '../writer/revision-waiters.ts';
 import { Shortfalls } from '../writer/shortfalls.ts';
 import { HistoryIndex } from './history/history-index.ts';
 import { ChildSweep } from './jobs/child-sweep.ts';
+import { OpenPosts } from './jobs/open-posts.ts';
 import type { OrphanPorts } from './jobs/orphans.ts';
 import { PendingRequests } from './pending-requests.ts';
 import { InOrder } from './rails/in-order.ts';
@@ -248,6 +249,7 @@ export class ServingPeriod {
         outcomes: new KeptOutcomes(this.reader),
         sweep: this.#sweep,
         history: new HistoryIndex({ ...this.ports, space }),
+        openPosts: new OpenPosts({ ...this.ports, space, index: this.index }),
         cancelled: this.#cancelled,
         cancelUnrouted: (posts) => this.fanout.cancel(posts),
         shortfalls: this.#shortfalls,

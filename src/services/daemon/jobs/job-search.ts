@@ -4,21 +4,24 @@
  */
 import { linkOf } from '../../../domain/client/child.ts';
 import { DIRECT_CHANNELS, directChannel, markOf, recipientOf } from '../../../domain/client/direct.ts';
-import { type Member, principalOf, readMember } from '../../../domain/names.ts';
+import { type Member, memberKey, memberOf, principalOf } from '../../../domain/names.ts';
 import { type Message, messageSchema, readJson, shaped } from '../../../domain/wire/message.ts';
 import { type ArgsOf, type DataOf, type PostState, REPLY_FRAME } from '../../../domain/wire/rail.ts';
 import type { StoredPost } from '../../ports.ts';
 import { type OwedPorts, owedTo } from '../../reader/queries/owed-answers.ts';
-import type { Found } from '../../reader/queries/record.ts';
+import type { Found, Query } from '../../reader/queries/record.ts';
 import { shortId } from '../../short-id.ts';
 import { printOf } from '../../writer/cancelled-posts.ts';
 import type { HistoryIndex } from '../history/history-index.ts';
 import { briefly } from '../rails/short-waits.ts';
+import type { Inventory, OpenPosts } from './open-posts.ts';
 import { areOrphans, type OrphanPorts } from './orphans.ts';
 import { type StatePorts, withoutEntry } from './post-states.ts';
 import { reportedRun } from './reported-runs.ts';
 
-type Ports = StatePorts & OrphanPorts & OwedPorts & { readonly history: HistoryIndex; maxPayload(): number };
+type Ports = StatePorts &
+  OrphanPorts &
+  OwedPorts & { readonly history: HistoryIndex; readonly openPosts: OpenPosts; maxPayload(): number };
 type Page = DataOf<'findJobs'>;
 type Item = Page['items'][number];
 
@@ -53,8 +56,11 @@ function pageOf(ports: Ports, items: readonly [at: number, Item][], end: Omit<Pa
   return { ...page, ...end };
 }
 
-export function findJobs(ports: Ports, { ids, after = 0, pending }: ArgsOf<'findJobs'>): Promise<Page | 'silent'> {
-  return (pending ? findInRecord : findInHistory)(ports, new Set(ids), after);
+export function findJobs(
+  ports: Ports,
+  { ids, after = 0, pending, others = false }: ArgsOf<'findJobs'>,
+): Promise<Page | 'silent'> {
+  return pending ? findInRecord(ports, new Set(ids), after, others) : findInHistory(ports, new Set(ids), after);
 }
 
 async function findInHistory(ports: Ports, ids: ReadonlySet<string>, after: number): Promise<Page | 'silent'> {
@@ -77,17 +83,37 @@ function stateInHistory(ports: Ports, stored: StoredPost, message: Message): Pos
   return ports.isRouted(stored.seq) ? withoutEntry(ports, recipient, stored.seq) : { state: 'pending' };
 }
 
-async function findInRecord(ports: Ports, ids: ReadonlySet<string>, after: number): Promise<Page | 'silent'> {
-  const owed = await ports.entries.counts({});
-  if (owed.kind === 'silent') return 'silent';
-  const members = [...new Set([...owed.counts.keys(), ...(owed.parked?.keys() ?? [])])]
-    .flatMap((key) => readMember(key) ?? [])
-    .filter((member) => Object(ports.index.acl(member)).direct);
+/** Where the record may have posts that name one of the ids. */
+function scopesOf(inventory: Inventory, ids: ReadonlySet<string>): Pick<Query, 'member' | 'channel'>[] {
+  if (inventory.kind === 'too-many') return inventory.members.map((member) => ({ member, channel: undefined }));
+  const scopes = new Map<string, Pick<Query, 'member' | 'channel'>>();
+  for (const { member, posts } of inventory.shelves) {
+    for (const post of posts.values()) {
+      if (post === undefined || !namesAny(ids, post.id, post.replyTo, post.parent?.id)) continue;
+      const known = scopes.get(memberKey(member)) ?? post;
+      scopes.set(memberKey(member), { member, channel: known.channel === post.channel ? post.channel : undefined });
+    }
+  }
+  return [...scopes.values()];
+}
+
+async function findInRecord(
+  ports: Ports,
+  ids: ReadonlySet<string>,
+  after: number,
+  withOthers: boolean,
+): Promise<Page | 'silent'> {
+  const inventory = await ports.openPosts.inventory('tolerated');
+  if (inventory === 'silent') return inventory;
+  if (inventory === 'unknown') return { items: [], after, more: true };
   const found: { member: Member; post: Found }[] = [];
-  for (const member of members) {
+  const scopes = scopesOf(inventory, ids);
+  const others = withOthers ? inventory.others.keys.map((key) => ({ member: memberOf(key), channel: undefined })) : [];
+  for (const [position, { member, channel }] of [...scopes, ...others].entries()) {
+    if (position >= scopes.length && found.length > 0) break;
     const isWanted = ({ id, replyTo, parent, at }: Omit<Found, 'state'>): boolean =>
       at > after && namesAny(ids, id, replyTo, parent?.id);
-    const posts = await ports.record.find({ member, channel: undefined, ids: [...ids] }, isWanted);
+    const posts = await ports.record.find({ member, channel, ids: [...ids] }, isWanted);
     if (posts === 'silent') return posts;
     if (posts === 'unknown') return briefly(ports.record.listed()).then(() => ({ items: [], after, more: true }));
     found.push(...posts.map((post) => ({ member, post })));

@@ -34,10 +34,12 @@ import { readPendingThreads, readThreads } from '../history/thread.ts';
 import { type AdmissionPorts, admitChildren, replaceSilentChildren } from '../jobs/admit-children.ts';
 import { checkChildren } from '../jobs/check-children.ts';
 import { findJobs } from '../jobs/job-search.ts';
+import type { OpenPosts } from '../jobs/open-posts.ts';
 import { checkJobs } from '../jobs/orphans.ts';
 import { isParkedOrphan, listWithOrphans } from '../jobs/parked-orphans.ts';
 import { askTwice, findSent, type StatePorts, sentStates, takeBack } from '../jobs/post-states.ts';
 import { withFittingNotes } from '../jobs/reported-runs.ts';
+import { listRequests } from '../jobs/request-list.ts';
 import { channelMembers } from './channel-members.ts';
 import { confirmPost, confirmReplies } from './confirm-posts.ts';
 import { directAddress } from './direct.ts';
@@ -58,6 +60,7 @@ export interface RailPorts extends OwedPorts, ParkingPorts, StatePorts, Omit<Adm
   readonly space: string;
   readonly posts: Posts;
   readonly history: HistoryIndex;
+  readonly openPosts: OpenPosts;
   maxPayload(): number;
   /** Number of posts that the writer currently fails to copy; undefined if it cannot even see them. */
   uncopied(): number | undefined;
@@ -293,6 +296,7 @@ export function deliveryHandlers(ports: RailPorts): Handlers {
       return { members: [{ ...row, ...(parked > 0 && { parked }) }], more: false };
     },
 
+    listRequests: ({ args }) => listRequests(ports, args),
     findJobs: ({ args }) => findJobs(ports, args),
 
     handOff: async ({ args: { principal } }) => {

@@ -66,7 +66,7 @@ export async function readListed(
 }
 
 /** The first entries, as far as their posts fit into memory together. */
-function fitting(entries: readonly HeldEntry[]): HeldEntry[] {
+export function fitting(entries: readonly HeldEntry[]): HeldEntry[] {
   let bytes = 0;
   return entries.filter((held) => {
     bytes += postBytes(held);

@@ -67,7 +67,7 @@ export async function peekPending(
 export async function stillPending(
   { rows, copies, members }: OwedPorts,
   member: Member,
-  entries: readonly Omit<HeldEntry, 'post'>[],
+  entries: readonly (Pick<HeldEntry, 'seq' | 'storedAt'> & { readonly entry: { channel: string } | undefined })[],
 ): Promise<Map<number, boolean> | 'silent'> {
   // The mark first: an entry at or below it had its copy by then.
   const marked = await rows.mark({ member });

@@ -1,0 +1,72 @@
+/** `cotal job` without an id: the requests that are pending or parked, oldest first. */
+import { recipientOf } from '../../domain/client/direct.ts';
+import { judgeJob, untilText } from '../../domain/client/job.ts';
+import { nameOf } from '../../domain/client/thread.ts';
+import { Plane3Error } from '../../domain/errors/catalogue.ts';
+import { idText } from '../../domain/terminal-text.ts';
+import type { DataOf } from '../../domain/wire/rail.ts';
+import { askAdmin, whyNot } from '../shared/admin-rail.ts';
+import type { Call } from '../shared/frame.ts';
+import { withConnection } from '../shared/open-mesh.ts';
+import { ageText, plural, printRows, type Row } from '../shared/table.ts';
+
+type List = NonNullable<DataOf<'listRequests'>['list']>;
+
+export const LISTED_DEFAULT = 50;
+
+function readList(call: Call, limit: number): Promise<List> {
+  const workspace = call.workspace();
+  return withConnection(workspace, 'manager', async (opened) => {
+    for (;;) {
+      const answer = await askAdmin({ ...opened, space: workspace.space }, 'listRequests', { limit });
+      if (answer.kind !== 'answered') {
+        const isOld = answer.kind === 'refused' && answer.code === 'rail.unknown-op';
+        const reason = isOld ? 'that needs a delivery daemon of 0.9.0 or later' : whyNot(answer);
+        throw new Plane3Error('job.no-list', { reason });
+      }
+      if (answer.data.list !== undefined) return answer.data.list;
+    }
+  });
+}
+
+function rowOf({ record, ts, channel, ...request }: List['requests'][number], now: number): Row {
+  const { id, from, to, open } = request;
+  const job = judgeJob({ record, replies: [], isCancelled: false, isCut: false }, now);
+  const ageMs = Math.max(0, now - ts);
+  const isDirect = recipientOf(channel) !== undefined;
+  const details = [
+    open > 0 && `${plural(open, 'open job')} below`,
+    !isDirect && `on ${channel}`,
+    job.readers === 0 && 'no reader is connected',
+    job.pausedUntil !== undefined && `its worker pauses ${untilText(job.pausedUntil, now)}`,
+  ];
+  return {
+    record: { ...request, ...(!isDirect && { channel }), ...job, ageMs },
+    cells: [
+      idText(id),
+      `of ${from}`,
+      `to ${nameOf(to)}`,
+      job.state,
+      `${ageText(ageMs)} old`,
+      details.filter(Boolean).join('; '),
+    ],
+  };
+}
+
+export async function listRequests(call: Call, limit = LISTED_DEFAULT): Promise<0> {
+  const { out } = call;
+  const { requests, omitted, others } = await out.waiting('reading the pending posts', () => readList(call, limit));
+  const now = Date.now();
+  printRows(
+    out,
+    requests.map((request) => rowOf(request, now)),
+  );
+  if (omitted > 0) out.remark(`• ${plural(omitted, 'newer request')} left out; --limit says how many are shown`);
+  else if (requests.length === 0) out.text('no request is pending or parked');
+  if (others > 0) {
+    out.remark(
+      `• not listed: ${plural(others, 'post')} for agents without --direct; see "cotal pending" and "cotal parked"`,
+    );
+  }
+  return 0;
+}

@@ -1,0 +1,22 @@
+/** `cotal job --cancel` for a request that came on a channel or from the hosted server. Only a purge ends it. */
+import type { TreeJob } from '../../domain/client/job-tree.ts';
+import { idText } from '../../domain/terminal-text.ts';
+import type { Output } from '../shared/output.ts';
+
+/** A hosted post has a sequence of its own, so the command names its channel and sender too. */
+const purgeOf = ({ channel, from, seq }: TreeJob): string =>
+  `cotal purge --channel ${channel} --sender ${from} --post ${seq} --yes`;
+
+/** @returns Whether any of the jobs is such a request. */
+export function advisePurge(out: Output, jobs: readonly TreeJob[]): boolean {
+  const posts = new Map(jobs.filter(({ channel }) => channel !== undefined).map((job) => [purgeOf(job), job]));
+  for (const [purge, { id, from, to, channel, seq, state }] of posts) {
+    const why = `${idText(id)} of ${from} came on ${channel}, and only a direct post can be taken back.`;
+    out.answer(
+      { id, from, to, channel, seq, state, cancelled: false, purge },
+      `${why} This erases it for every member, and ends its child jobs:\n  ${purge}`,
+    );
+  }
+  if (posts.size > 0) out.remark('! nothing was cancelled');
+  return posts.size > 0;
+}
