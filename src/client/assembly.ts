@@ -19,6 +19,7 @@ import { AgentConnection, type Connection } from './agent-connection.ts';
 import { Jobs } from './asking/jobs.ts';
 import { ReplyListeners } from './asking/reply-listeners.ts';
 import { TakenReplies } from './asking/taken-replies.ts';
+import { inThisContext } from './call-context.ts';
 import { Daemon } from './daemon.ts';
 import { type Ignored, ignoredFor } from './ignored.ts';
 import { Lookups } from './lookups.ts';
@@ -284,7 +285,7 @@ function readingParts(options: Connected, shared: Shared, others: PostingParts &
     queue,
     preferDurableMs,
     withdrawn: () => inbox.withdrawn(),
-    ...(onStanding && { onStanding }),
+    ...(onStanding && { onStanding: inThisContext(onStanding) }),
   });
   const inbox: Inbox = new Inbox({ ...shared, copies, receiver, reporter, member: principal, live: queue });
   const routes: RouteWatch = new RouteWatch({

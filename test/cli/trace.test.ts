@@ -1,4 +1,5 @@
 /** The spans of a client with OpenTelemetry's real SDK, and the trace context of commands. */
+import { AsyncLocalStorage } from 'node:async_hooks';
 import { execFile } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync, writeFileSync } from 'node:fs';
@@ -140,6 +141,74 @@ it('the span of a run ends at a cancel, and at a stop although the handler goes 
   await clerk.close();
   const runs = spans().filter(({ name }) => name.startsWith('process'));
   expect(runs.map(({ attributes }) => attributes['plane3.outcome'])).toEqual(['withdrawn', 'stopped']);
+});
+
+const outcomesOf = (spans, name: string) =>
+  spans()
+    .filter((span) => span.name === name)
+    .map(({ attributes, status }) => attributes['plane3.outcome'] + (status.code === SpanStatusCode.ERROR ? '!' : ''));
+
+it.each([
+  ['cancel', 'withdrawn', 'cancelled'],
+  ['deploy', 'stopped', 'stopped'],
+  ['close', 'stopped', 'stopped'],
+])('the %s of a parent of 30 children makes no span an error', async (end, ofRun, ofRequest) => {
+  const { spans } = withSdk();
+  const { to, boss, clerk } = await office();
+  const below = await connect(`below_${end}`);
+  const stop = new AbortController();
+  const plan = ({ ask }) => Promise.all(Array.from({ length: 30 }, () => ask({ to: below.name, text: 'go' })));
+  const working = clerk.work(plan, { limit: 1, signal: stop.signal });
+  const asking = boss.ask({ to, id: 'wide', text: 'go' }).catch(() => {});
+  await until(async () => (await below.pendingCount()).pending === 30, 'not all are asked');
+  if (end === 'cancel') await Promise.all([boss.cancel({ to, id: 'wide' }), asking]);
+  else await (end === 'close' ? clerk.close() : stop.abort());
+  await Promise.all([working, boss.close(), asking]);
+  expect([`ask to.${to}`, `process to.${to}`, `ask to.${below.name}`].map((name) => outcomesOf(spans, name))).toEqual([
+    [ofRequest],
+    [ofRun],
+    Array(30).fill(ofRun),
+  ]);
+});
+
+it('a wait that is given up is no failure, and a result that is not posted is no success', async () => {
+  const { spans } = withSdk();
+  const { to, boss, clerk } = await office();
+  const stop = new AbortController();
+  await boss
+    .ask({ to, id: 'cancelled', text: 'go' }, { signal: stop.signal, onAsked: () => stop.abort() })
+    .catch(() => {});
+  await boss.ask({ to, text: 'go' }, { waitMs: 0 }).catch(() => {});
+  const runs = [() => boss.cancel({ to, id: 'cancelled' }).then(() => 'late'), () => 'x'.repeat(2 ** 21)];
+  await clerk.work(() => runs.shift()(), { limit: 2 });
+  expect(outcomesOf(spans, `ask to.${to}`)).toEqual(['abandoned', 'timeout!']);
+  expect(outcomesOf(spans, `process to.${to}`)).toEqual(['withdrawn', 'rejected!']);
+});
+
+it('every callback runs in the context of its call, although three users share the client', async () => {
+  const { from, to, boss, clerk } = await office();
+  const [storage, seen, users] = [new AsyncLocalStorage(), [], ['ann', 'bob', 'cy']];
+  const noting = (callback: string, caller: string) => () =>
+    void seen.push({ callback, caller, context: storage.getStore() });
+  const handler = async ({ message, progress }) => {
+    noting('handler', 'worker')();
+    progress('busy');
+    await clerk.ask({ to: from, replyTo: message.id, text: 'which?' }, { waitMs: 0 }).catch(() => {});
+    await until(
+      () => seen.filter(({ caller }) => caller === message.id).length === 3,
+      () => seen,
+    );
+    return 'done';
+  };
+  const working = storage.run('worker', () =>
+    clerk.work(handler, { limit: 3, concurrency: 3, onOutcome: noting('onOutcome', 'worker') }),
+  );
+  const asking = users.map((id) => {
+    const callbacks = ['onAsked', 'onQuestion', 'onProgress'].map((name) => [name, noting(name, id)]);
+    return storage.run(id, () => boss.ask({ to, id, text: 'go' }, Object.fromEntries(callbacks)));
+  });
+  await Promise.all([working, ...asking]);
+  expect([seen.length, seen.filter(({ caller, context }) => caller !== context)]).toEqual([15, []]);
 });
 
 it('the reply of a read loop stays in the trace of its question, and a bad context begins a new trace', async () => {

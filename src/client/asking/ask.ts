@@ -10,6 +10,7 @@ import type { Link } from '../../domain/wire/link.ts';
 import type { Message } from '../../domain/wire/message.ts';
 import { chatOfChannel } from '../../domain/wire/subjects.ts';
 import { mustNotBeAborted, orAborted } from '../abort.ts';
+import { bindCallbacks } from '../call-context.ts';
 import { LONGEST_TIMER_MS } from '../options.ts';
 import { POST_FIELDS } from '../posting/compose.ts';
 import { type DirectRequest, isDirectRequest } from '../posting/direct.ts';
@@ -21,6 +22,7 @@ import { Question } from './question.ts';
 type CheckedCall = Omit<Call, 'ticket' | 'address'>;
 
 const WAIT_MS = 300_000;
+const CANCELLED = 'does not have it: it was cancelled';
 
 const WHY_GONE: Readonly<Record<string, string>> = {
   recipient: 'it was retired, has left its channel, or took no direct posts',
@@ -38,7 +40,12 @@ export async function ask(
   const call = { ...check(asker, request, options), askedSeq };
   const { id, channel, recipient = '', message } = call;
   const post = message ?? { id, channel: isDirectRequest(request) ? directChannel(recipient) : channel };
-  return asker.tracing.sending({ operation: 'ask', post }, (trace) =>
+  const outcomeOf = (error: unknown): string | undefined => {
+    if (!(error instanceof Plane3Error)) return undefined;
+    if (error.code === 'client.closed' && asker.closed()?.asked) return 'stopped';
+    return error.is('ask.unanswered') && error.facts.what === CANCELLED ? 'cancelled' : undefined;
+  };
+  return asker.tracing.sending({ operation: 'ask', post, signal: call.options.signal, outcomeOf }, (trace) =>
     enter(asker, request, { ...call, message: message && withTrace({ ...message, ...(parent && { parent }) }, trace) }),
   );
 }
@@ -88,7 +95,7 @@ async function answerTo(asker: Asker, call: Call): Promise<Message> {
     case 'NoReply':
       throw unanswered('no-reply', 'is done with it, and had no output');
     case 'Cancelled':
-      throw unanswered('gone', 'does not have it: it was cancelled');
+      throw unanswered('gone', CANCELLED);
     case 'Gone':
       throw unanswered('gone', `does not have it: ${WHY_GONE[why]}`);
     case 'TimedOut':
@@ -119,7 +126,16 @@ function check(asker: Asker, request: PostRequest | DirectRequest, options: AskO
   const named = !hasRandomId && !options.isNewId;
   const onlyWaits = named && !request.text && !request.parts?.length;
   const message = onlyWaits ? undefined : direct.compose({ ...plainCopy(request, POST_FIELDS), id });
-  return { message, options: plainCopy(options, ASK_OPTIONS), id, hasRandomId, named, channel, recipient, waitMs };
+  return {
+    message,
+    options: bindCallbacks(plainCopy(options, ASK_OPTIONS)),
+    id,
+    hasRandomId,
+    named,
+    channel,
+    recipient,
+    waitMs,
+  };
 }
 
 function timedOut({ id, channel, waitMs }: Call, whyIncomplete: string | undefined): Error {

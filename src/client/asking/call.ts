@@ -53,6 +53,8 @@ export interface Asker {
   readonly taken: TakenReplies;
   readonly ignored: Ignored;
   readonly tracing: Tracing;
+  /** `asked`: the program has closed the client. */
+  closed(): { readonly asked: boolean } | null;
 }
 
 /** A checked call of `ask`. */

@@ -116,7 +116,7 @@ export class Direct {
   /** `agent.post()`. */
   async post(request: PostRequest | DirectRequest, options: Abortable): Promise<Posted> {
     const message = this.compose(request);
-    return this.#setting.tracing.sending({ operation: 'send', post: message }, (trace) =>
+    return this.#setting.tracing.sending({ operation: 'send', post: message, signal: options?.signal }, (trace) =>
       this.#post(request, withTrace(message, trace), options),
     );
   }

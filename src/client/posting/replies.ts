@@ -64,6 +64,7 @@ export class Replies {
       post: composed.message,
       parent: run?.trace,
       fallback: traceOf(message),
+      signal: options?.signal,
     } as const;
     return tracing.sending(sending, async (trace) => {
       const reply = { ...composed, message: withTrace(composed.message, trace) };

@@ -31,7 +31,7 @@ export class Spans implements Tracing {
   }
 
   sending<T>(
-    { operation, post, parent, fallback }: Sending,
+    { operation, post, parent, fallback, signal, outcomeOf }: Sending,
     send: (trace: Trace | undefined) => Promise<T>,
   ): Promise<T> {
     const active = context.active();
@@ -41,7 +41,11 @@ export class Spans implements Tracing {
     const sent = send(traceOfSpan(span));
     sent.then(
       (result) => end(span, operation === 'ask' ? 'answered' : outcomeOfPost(result)),
-      (error: unknown) => end(span, outcomeOfFailure(error), { error }),
+      (error: unknown) => {
+        const harmless = outcomeOf?.(error) ?? outcomeOfAbort(error, signal);
+        if (harmless !== undefined) end(span, harmless);
+        else end(span, outcomeOfFailure(error), { error });
+      },
     );
     return sent;
   }
@@ -55,7 +59,7 @@ export class Spans implements Tracing {
     return {
       trace: traceOfSpan(span),
       enter: (call) => context.with(trace.setSpan(parent, span), call),
-      end: (outcome, failure) => end(span, outcome, failure),
+      end: (outcome, failure, at) => end(span, outcome, failure, at),
     };
   }
 
@@ -84,19 +88,31 @@ export class Spans implements Tracing {
   }
 }
 
-function end(span: Span, outcome: string, failure?: { readonly error: unknown }): void {
+function end(span: Span, outcome: string, failure?: { readonly error: unknown }, at?: number): void {
   span.setAttribute('plane3.outcome', outcome);
   if (failure !== undefined) {
     span.setAttribute('error.type', typeOf(failure.error));
     span.setStatus({ code: SpanStatusCode.ERROR });
   }
-  span.end();
+  span.end(at);
 }
 
 const outcomeOfPost = (posted: unknown): string => (Object(posted).duplicate ? 'duplicate' : 'sent');
 
-const outcomeOfFailure = (error: unknown): string =>
-  error instanceof Plane3Error && error.is('ask.unanswered') ? String(Object(error.facts).outcome) : 'failed';
+/** The end of `waitMs`, or of `AbortSignal.timeout()`. */
+const isTimeout = (error: unknown): boolean => ['ask.timeout', 'TimeoutError'].includes(typeOf(error));
+
+/** Undefined unless the caller has given up. If that was because its run has failed, the run's span has the error. */
+function outcomeOfAbort(error: unknown, signal: AbortSignal | undefined): string | undefined {
+  if (!signal?.aborted || error !== signal.reason || isTimeout(error)) return undefined;
+  if (typeOf(error) === 'work.withdrawn') return 'withdrawn';
+  return typeOf(error) === 'work.stopped' ? 'stopped' : 'abandoned';
+}
+
+function outcomeOfFailure(error: unknown): string {
+  if (error instanceof Plane3Error && error.is('ask.unanswered')) return error.facts.outcome;
+  return isTimeout(error) ? 'timeout' : 'failed';
+}
 
 function typeOf(error: unknown): string {
   if (error instanceof Plane3Error) return error.code;

@@ -12,6 +12,10 @@ export interface Sending {
   readonly parent?: Trace | undefined;
   /** The parent if there is no other. */
   readonly fallback?: Trace | undefined;
+  /** That of the call. An end by its reason is no failure of the post. */
+  readonly signal?: AbortSignal | undefined;
+  /** The outcome that an error stands for, if it is no failure either. */
+  outcomeOf?(error: unknown): string | undefined;
 }
 
 export interface RunSpan {
@@ -19,8 +23,11 @@ export interface RunSpan {
   readonly trace: Trace | undefined;
   /** Calls the function with this span as the active one. */
   enter<T>(call: () => T): T;
-  /** @param failure Given if the outcome is an error. */
-  end(outcome: string, failure?: { readonly error: unknown }): void;
+  /**
+   * @param failure Given if the outcome is an error.
+   * @param at By `performance.now()`. Default: now.
+   */
+  end(outcome: string, failure?: { readonly error: unknown }, at?: number): void;
 }
 
 export interface Tracing {

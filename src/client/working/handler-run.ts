@@ -14,7 +14,7 @@ import { contentOf, type JobHandler, NotNowError, optionsOf, ParkNowError } from
 import { HandlerChildren } from './handler-children.ts';
 import type { JobNote } from './job-note.ts';
 import type { ReplyContent, Unfit } from './reply.ts';
-import type { Run, RunEnd } from './runner.ts';
+import type { Run, RunEnd, Verdict } from './runner.ts';
 
 export interface HandlerSetting {
   readonly client: Assembly;
@@ -29,6 +29,11 @@ export class HandlerRun implements Run {
   diagnostics = '';
   silentChildren: SilentChild[] = [];
   abandon: () => void = () => {};
+  judged: (verdict: Verdict) => void = () => {};
+  /** A handler that has returned may still have worked in vain, so its span waits for this. */
+  readonly #verdict = new Promise<Verdict>((resolve) => {
+    this.judged = resolve;
+  });
   readonly #setting: HandlerSetting;
   readonly #place: { readonly channel: string; readonly seq: number };
   readonly #note: JobNote;
@@ -63,9 +68,13 @@ export class HandlerRun implements Run {
     if (reason?.is('work.timeout')) this.#span.end('timeout', { error: reason });
     else if (reason?.code === 'work.withdrawn') this.#span.end('withdrawn');
     else if (reason !== undefined || end === undefined) this.#span.end('stopped');
-    else if (end.type === 'run.succeeded') this.#span.end('succeeded');
+    else if (end.type === 'run.succeeded') void this.#verdict.then((verdict) => this.#endSpanOfResult(verdict));
     else if (end.type === 'run.deferred') this.#span.end('deferred');
     else this.#span.end(end.type === 'run.rejected' ? 'rejected' : 'failed', { error: end.error });
+  }
+
+  #endSpanOfResult(verdict: Verdict): void {
+    this.#span.end(verdict, verdict === 'rejected' ? { error: undefined } : undefined, this.#endedAt);
   }
 
   async #call(post: Surfaced, attempt: number): Promise<RunEnd> {

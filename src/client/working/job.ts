@@ -232,6 +232,7 @@ export class Job {
       }
       if (reply !== undefined && 'unfit' in reply) return this.#unfit(reply.unfit);
       if (await this.#isWithdrawn('go on')) return this.#withdrawn();
+      this.#attempt.run.judged?.('succeeded');
       return reply === undefined ? this.#postNoReply() : this.#postReply(reply, channel);
     });
   }
@@ -269,12 +270,14 @@ export class Job {
   }
 
   #unfit(reason: string): ReplyFact {
+    this.#attempt.run.judged?.('rejected');
     const exitCode = this.#attempt.end?.exitCode;
     this.#details = { reason, ...(exitCode !== undefined && { exitCode }) };
     return { type: 'reply.unfit' };
   }
 
   async confirm(): Promise<SettleFact> {
+    this.#lastAttempt?.run.judged?.('succeeded');
     this.#standstill.waiting();
     const confirmed = await this.#post.confirm();
     if (confirmed.kind === 'unanswered') return this.#stalled(NO_BROKER);
@@ -295,6 +298,7 @@ export class Job {
   /** Tells what became of the post. Unless it is confirmed or parked, it goes back. */
   async release(): Promise<{ type: 'post.released' }> {
     this.#standstill.end();
+    this.#lastAttempt?.run.judged?.(this.#fate === 'withdrawn' ? 'withdrawn' : 'stopped');
     this.#note.clear();
     if (this.#fate === 'withdrawn') this.#details = {};
     this.#tell(this.#fate);

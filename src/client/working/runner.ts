@@ -27,6 +27,9 @@ export interface RunEnd {
   readonly delayMs?: number;
 }
 
+/** `rejected`: the result is unfit for a reply. `stopped`: the post has gone back without one. */
+export type Verdict = 'succeeded' | 'rejected' | 'withdrawn' | 'stopped';
+
 /** One attempt at a post. */
 export interface Run {
   /** A rejection is a fault of the worker, and no failed attempt. */
@@ -49,6 +52,8 @@ export interface Run {
   abandon?(): void;
   /** The result of a successful run; undefined if it has nothing to say. */
   result(): ReplyContent | Unfit | undefined;
+  /** What has become of the result of a successful run. Only the first call counts. */
+  judged?(verdict: Verdict): void;
   /**
    * The result is not posted, and the post is confirmed once this resolves.
    * @param refusal Why the mesh does not take the reply; undefined if the sender wants none.

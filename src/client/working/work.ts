@@ -4,6 +4,7 @@ import { REASON_CHARS } from '../../domain/wire/parked.ts';
 import { rateBound } from '../../services/log/rate-bound.ts';
 import type { Journal } from '../../services/ports.ts';
 import type { Assembly } from '../assembly.ts';
+import { inThisContext } from '../call-context.ts';
 import {
   aBoolean,
   aFunction,
@@ -55,14 +56,14 @@ export async function work(client: Assembly, handler: JobHandler, options: WorkO
   const bounded = rateBound(journal, (facts) => journal.tell('client.lines-omitted', facts));
   const runner: Runner = {
     replies: true,
-    start: (post, attempt, note) => new HandlerRun(setting, post, attempt, note),
+    start: inThisContext((post, attempt, note) => new HandlerRun(setting, post, attempt, note)),
   };
   const listener: WorkListener = {
-    outcome: (outcome) => {
+    outcome: inThisContext((outcome) => {
       // Attempts bound the failures of a post, but nothing bounds its deferrals.
       logOutcome(outcome.outcome === 'deferred' ? bounded : journal, outcome);
       return options.onOutcome?.(outcome);
-    },
+    }),
     stalled: ({ channel, seq }, reason) => journal.tell('client.work-waits', { channel, seq: seq ?? 0, reason }),
     paused: (pause) => journal.tell('client.work-paused', pause),
   };
