@@ -6,6 +6,7 @@ import { jobText } from '../domain/client/job.ts';
 import { mentionsIn } from '../domain/client/mentions.ts';
 import { postWarnings } from '../notices/post-warnings.ts';
 import { jobFields, shownJob } from './cancel.ts';
+import type { ChildQuestions } from './child-questions.ts';
 import type { WithAgent } from './connection.ts';
 import { parameters, WRITES, within } from './parameters.ts';
 import { destination, destinationOf } from './post.ts';
@@ -42,6 +43,14 @@ type Answer = z.infer<typeof askTool.outputSchema>;
 
 type Input = z.infer<typeof askTool.inputSchema>;
 
+interface Memory {
+  input: Input;
+  /** The questions in return that have ended a call. */
+  readonly shown: Set<string>;
+  /** Of a child: the name of its step, and once it is asked, its own id. */
+  step?: string;
+}
+
 /** Applications end a call after a minute. */
 const CALL_MS = 50_000;
 /** Questions of which the id is enough. */
@@ -51,15 +60,20 @@ const QUOTED_CHARS = 300;
 export class McpAsk {
   readonly #withAgent: WithAgent;
   readonly #callMs: number;
-  readonly #asked = new Map<string, { input: Input; readonly shown: Set<string> }>();
+  readonly #asked = new Map<string, Memory>();
+  readonly #children: ChildQuestions | undefined;
 
-  constructor(withAgent: WithAgent, callMs = CALL_MS) {
+  constructor(
+    withAgent: WithAgent,
+    { callMs = CALL_MS, children }: { callMs?: number; children?: ChildQuestions | undefined } = {},
+  ) {
+    this.#children = children;
     this.#withAgent = withAgent;
     this.#callMs = callMs;
   }
 
   async ask(given: Input, signal: AbortSignal): Promise<Answer> {
-    const id = given.id || randomUUID();
+    let id = given.id || randomUUID();
     const known = this.#asked.get(id)?.input;
     const input = given.to || given.channel ? given : { ...known, wait_seconds: given.wait_seconds, text: given.text };
     const { from, context_id: contextId } = input;
@@ -68,7 +82,8 @@ export class McpAsk {
     const before = known !== undefined && known.to === input.to && known.channel === input.channel ? known : undefined;
     const text = input.text || before?.text || '';
     const request = { ...where, id, text, mentions: mentionsIn(text), ...(contextId && { contextId }) };
-    const memory = (before && this.#asked.get(id)) ?? this.#remember(id, input);
+    const memory = (before && this.#asked.get(id)) ?? this.#remember(id, { input, shown: new Set() });
+    if (this.#children && 'to' in request) memory.step ??= given.id || this.#children.nextStep(request);
 
     const ended = new AbortController();
     let endEarly = (_: Omit<Answer, 'id'>): void => {};
@@ -79,9 +94,20 @@ export class McpAsk {
     const warnings: string[] = [];
     const asking = async (agent: Agent): Promise<Omit<Answer, 'id'>> => {
       let warned: Promise<unknown> | undefined;
+      const whyNoChild = 'to' in request ? this.#children?.whyNot(agent) : undefined;
+      if (whyNoChild !== undefined) warnings.push(whyNoChild);
+      const children = 'to' in request && whyNoChild === undefined ? this.#children : undefined;
+      /** A child's id derives from its step and its text, so one that an earlier run has asked has this text. */
+      const keepChildId = (childId: string): boolean => {
+        if (children === undefined || childId === memory.step) return false;
+        id = childId;
+        this.#remember(id, memory).step = id;
+        return true;
+      };
       const onAsked = (posted: Posted, earlier?: Message): void => {
+        const hasThisText = keepChildId(posted.id) || !posted.duplicate;
         isAsked = true;
-        const stored = !posted.duplicate ? text : earlier ? textOf(earlier) : before?.text;
+        const stored = hasThisText ? text : earlier ? textOf(earlier) : before?.text;
         memory.input = { ...input, text: stored };
         if (posted.duplicate) unsent = unsentNote(text, stored);
         else
@@ -95,10 +121,19 @@ export class McpAsk {
         endEarly({ outcome: 'waiting', question: pageOf(shownTo(agent, question, null), 0, 1 / 2) });
       };
       // The application may miss this result, and a long reply is cut, so it stays pending.
-      const options = { onAsked, onQuestion, keepPending: true, isNewId: !given.id, ...(from && { from }) };
-      const wait = { waitMs: input.wait_seconds * 1_000, signal: AbortSignal.any([signal, ended.signal]) };
+      const options = { keepPending: true, isNewId: !given.id, ...(from && { from }) };
+      const wait = {
+        onAsked,
+        onQuestion,
+        waitMs: input.wait_seconds * 1_000,
+        signal: AbortSignal.any([signal, ended.signal]),
+      };
       try {
-        const reply = await agent.ask(request, { ...options, ...wait });
+        const reply = await (children && 'to' in request
+          ? children.ask(agent, { ...request, id: memory.step ?? id }, wait)
+          : agent.ask(request, { ...options, ...wait }));
+        // The kept reply of a child comes without a question.
+        if (children && !isAsked && !keepChildId(reply.replyTo ?? id)) unsent = unsentNote(text, before?.text);
         return { outcome: 'answered', reply: pageOf(shownTo(agent, reply, null), 0, 2 / 3) };
       } catch (error) {
         if (!(error instanceof Plane3Error && (error.is('ask.timeout') || error.is('ask.unanswered')))) throw error;
@@ -126,9 +161,7 @@ export class McpAsk {
     }
   }
 
-  /** `shown`: the questions in return that have ended a call. */
-  #remember(id: string, input: Input): { input: Input; readonly shown: Set<string> } {
-    const memory = { input, shown: new Set<string>() };
+  #remember(id: string, memory: Memory): Memory {
     const [oldest = id] = this.#asked.set(id, memory).keys();
     if (this.#asked.size > REMEMBERED) this.#asked.delete(oldest);
     return memory;

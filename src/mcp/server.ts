@@ -4,9 +4,11 @@
  */
 import { type CallToolResult, McpServer } from '@modelcontextprotocol/server';
 import { serveStdio } from '@modelcontextprotocol/server/stdio';
+import type { Parent } from '../client/working/parent.ts';
 import { describeError, Plane3Error } from '../domain/errors/catalogue.ts';
 import { askTool, McpAsk } from './ask.ts';
 import { cancel, cancelTool } from './cancel.ts';
+import { ChildQuestions } from './child-questions.ts';
 import type { WithAgent } from './connection.ts';
 import { confirmTool, explicitInboxTool, inboxTool, McpInbox } from './inbox.ts';
 import { LongPosts } from './long-posts.ts';
@@ -26,19 +28,21 @@ export interface McpSetting {
   readonly version: string;
   /** The model confirms posts itself. */
   readonly isExplicit: boolean;
+  /** Direct questions are children of this job. */
+  readonly parent?: Parent | undefined;
   /** Writes a line to stderr. */
   warn(line: string): void;
 }
 
 /** Serves until the application closes stdin, or `stopped` is aborted. */
 export async function serveMcp(
-  { withAgent, version, isExplicit, warn }: McpSetting,
+  { withAgent, version, isExplicit, parent, warn }: McpSetting,
   stopped: AbortSignal,
 ): Promise<void> {
   const [transport, longPosts] = [new WatchedStdio(warn), new LongPosts(warn)];
   const inbox = new McpInbox({ withAgent, transport, longPosts, isExplicit });
   const { explicit } = inbox;
-  const questions = new McpAsk(withAgent);
+  const questions = new McpAsk(withAgent, { children: parent && new ChildQuestions(parent) });
   const create = (): McpServer => {
     const instructions = isExplicit ? INSTRUCTIONS + CONFIRMING : INSTRUCTIONS;
     const server = new McpServer({ name: 'plane3', version }, { instructions });
@@ -87,6 +91,8 @@ function adviceFor(error: unknown): string {
       return 'The tool channels shows what you may do. If you need more, ask your user to allow it.';
     }
     if (code === 'direct.unknown') return 'Nothing was sent. Check the name, or ask your user.';
+    if (/^child\.(circle|depth|too-many)/.test(code))
+      return 'Nothing was sent, and asking again does not help. Answer without it.';
     if (code === 'work.hops') return 'Nothing was sent. Agents may be answering each other in a loop: do not reply.';
     if (/^(post\.|mcp\.|name\.|job\.|direct\.whom)/.test(code)) return error.help;
   }

@@ -1,10 +1,8 @@
 /** What a command is told about its post. All of it is the sender's text, except for space, sender, channel and sequence. */
 import { createHash } from 'node:crypto';
 import type { Surfaced } from '../client/client.ts';
-import { parentOf } from '../client/working/parent.ts';
 import { hopsOf } from '../domain/client/reply.ts';
 import { traceOf } from '../domain/client/trace.ts';
-import type { Member } from '../domain/names.ts';
 
 export const INPUTS = ['text', 'json'] as const;
 
@@ -54,9 +52,4 @@ export const variablesOf = (
   COTAL_ATTEMPT: String(attempt),
   TRACEPARENT: traceOf(message)?.traceparent ?? '',
   TRACESTATE: traceOf(message)?.tracestate ?? '',
-});
-
-/** What `cotal ask --child` needs of the job. */
-export const jobVariable = (post: Surfaced, member: Member): Record<string, string> => ({
-  COTAL_JOB: JSON.stringify(parentOf(post, member)),
 });

@@ -9,7 +9,8 @@ import { terminalText } from '../domain/terminal-text.ts';
 import { type SilentChild, STDERR_CHARS } from '../domain/wire/parked.ts';
 import type { EndCause } from '../machines/work/worker.machine.ts';
 import { newAskLog, takeSilentChild } from './ask-log.ts';
-import { type INPUTS, jobVariable, stdinOf, variablesOf } from './command-input.ts';
+import { type INPUTS, stdinOf, variablesOf } from './command-input.ts';
+import { jobVariable, type Origin } from './job-variable.ts';
 import type { Orphans } from './orphans.ts';
 import type { Outlet } from './outlet.ts';
 import type { Pipes } from './pipes.ts';
@@ -27,6 +28,7 @@ const FAILURES: readonly EndCause[] = ['failure', 'deferral', 'rejection', 'time
 
 export interface CommandSetting {
   readonly agent: { readonly member: Member };
+  readonly origin: Origin;
   readonly command: readonly string[];
   readonly input: (typeof INPUTS)[number];
   readonly rules: WorkRules;
@@ -66,7 +68,7 @@ export class CommandRun implements Run {
       stdin: stdinOf(post, input),
       variables: {
         ...variablesOf(post, attempt, rules.maxHops),
-        ...jobVariable(post, setting.agent.member),
+        ...jobVariable(post, setting.agent.member, setting.origin),
         COTAL_ASK_LOG: this.#askLog,
       },
       stdout: replies ? { most: REPLY_BYTES } : output,

@@ -65,7 +65,7 @@ beforeAll(async () => {
   island = await startIsland();
   model = serveModel(island.listener);
   const mesh = succeed(`cotal up --detach --durability relaxed
-    for name in alice bob; do cotal agent add $name --read 'team.>' --post 'team.>'; done
+    for name in alice bob carol; do cotal agent add $name --direct --read 'team.>' --post 'team.>'; done
     cotal join team.plan --as bob`);
   await Promise.all([installing, mesh]);
 });
@@ -118,6 +118,27 @@ describe.each(applications)('$name', (application) => {
     ]);
     expect(await asked).toBe('yes\n');
     await untilNothingPending();
+  });
+
+  it(`${name} under cotal work delegates through MCP to a child, which ends with its job`, async () => {
+    configure(application, true);
+    await succeed(`cotal post --to bob 'plan it' --as alice --id plan-${name}`);
+    let tree = '';
+    const seen = model.play(
+      application,
+      { tool: 'ask', input: { to: 'carol', text: 'when?', wait_seconds: 0 } },
+      async () => {
+        tree = await succeed(`cotal job plan-${name}; cotal job plan-${name} --cancel`);
+        return { text: 'too late' };
+      },
+    );
+    await succeed(`cotal work --as bob --reply --limit 1 -- ${turn}`);
+    await until(
+      () => tree,
+      () => seen,
+    );
+    expect(tree).toContain(`└─ carol (id ${answersOf(seen)[0].id}, `);
+    expect(await succeed('cotal inbox --as carol')).toBe('no new posts\n');
   });
 
   it(`${name} under cotal work answers a waiting question once, although its first run fails and the daemon is killed`, async () => {

@@ -227,7 +227,7 @@ it('MCP answers with the id at its deadline while the daemon hangs, and that id 
   const [vic, wes] = await all('vic', 'wes');
   const pid = mesh.ws.recorded('delivery') ?? expect.fail('no daemon is recorded');
   const [callMs, { signal }] = [200, new AbortController()];
-  const questions = new McpAsk((work) => work(vic), callMs);
+  const questions = new McpAsk((work) => work(vic), { callMs });
   onTestFinished(() => void process.kill(pid, 'SIGCONT'));
   process.kill(pid, 'SIGSTOP');
   const first = await questions.ask({ to: 'wes', text: 'well?', wait_seconds: 40 }, signal);

@@ -23,13 +23,14 @@ interface Options {
   readonly root?: string;
   readonly home?: string;
   readonly confirm?: string;
+  readonly flags?: string[];
   readonly mode?: 'legacy' | 'auto';
 }
 
 export function applicationsOf(mesh: RunningMesh) {
-  const serverOf = (name: string, { root = mesh.ws.root, home = mesh.ws.home, confirm, env }: Options) => ({
+  const serverOf = (name: string, { root = mesh.ws.root, home = mesh.ws.home, confirm, env, flags = [] }: Options) => ({
     command: COTAL,
-    args: ['mcp', '--as', name, '--root', root, ...(confirm ? ['--confirm', confirm] : [])],
+    args: ['mcp', '--as', name, '--root', root, ...(confirm ? ['--confirm', confirm] : []), ...flags],
     env: { PATH: process.env.PATH ?? '', COTAL_HOME: home, ...env },
   });
 

@@ -1,17 +1,60 @@
 /** `cotal ask --child`: asks for a child of the job that a worker's command is run for. */
 
-import type { Agent, ChildOptions, DirectRequest, Message } from '../../client/client.ts';
-import { type Parent, parentSchema } from '../../client/working/parent.ts';
+import { setTimeout as pause } from 'node:timers/promises';
+import type { Agent, AgentOptions, ChildOptions, DirectRequest, Message } from '../../client/client.ts';
+import type { Parent } from '../../client/working/parent.ts';
+import { agentNamed, isNamed } from '../../domain/client/thread.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { memberKey } from '../../domain/names.ts';
 import { readChildId } from '../../domain/wire/link.ts';
-import { readJson, shaped } from '../../domain/wire/message.ts';
+import { jobInRun, type RunJob } from '../../work/job-variable.ts';
+import { asAgent, isAgentFile } from '../shared/as-agent.ts';
+import type { Call } from '../shared/frame.ts';
+import { workspaceOf } from '../shared/workspace.ts';
+
+const CONNECT_AGAIN_MS = 1_000;
+/** A mesh that is stopped has no address, and one that has crashed does not answer. */
+const MESH_AWAY: readonly string[] = ['place.no-broker', 'broker.unreachable'];
 
 /** @throws Plane3Error `child.no-run`. */
-export function parentInRun(env: NodeJS.ProcessEnv): Parent {
-  const parent = shaped(parentSchema, readJson(new TextEncoder().encode(env.COTAL_JOB)));
+export function parentInRun(env: NodeJS.ProcessEnv): RunJob {
+  const parent = jobInRun(env);
   if (parent !== undefined) return parent;
   throw new Plane3Error('child.no-run', { reason: 'this is no run of "cotal work" of 0.8.0 or later' });
+}
+
+/** The worker's mesh, unless the command names another. The run may have changed its folder. */
+function placeOf(call: Call, { origin, link }: RunJob, as: string): [call: Call, as: string] {
+  if (origin === undefined) return [call, as];
+  const { root, space } = call.shared;
+  if ('file' in origin) {
+    const isWorker = as === origin.as || (!isAgentFile(as) && isNamed(link.above.at(-1) ?? '', agentNamed(as)));
+    return [call, isWorker && root === undefined ? origin.file : as];
+  }
+  return [{ ...call, workspace: () => workspaceOf({ root: root ?? origin.root, space: space ?? origin.space }) }, as];
+}
+
+/**
+ * As `asAgent`, in the worker's mesh. Like `job.ask`, it waits for a mesh that is away.
+ * @param waitMs Default: for as long as the run lasts.
+ */
+export async function asWorker<T>(
+  call: Call,
+  { job, as, waitMs = Number.POSITIVE_INFINITY }: { job: RunJob; as: string; waitMs: number | undefined },
+  work: (agent: Agent) => Promise<T>,
+  more?: Partial<AgentOptions>,
+): Promise<T> {
+  const until = performance.now() + waitMs;
+  for (let attempt = 1; ; attempt++) {
+    try {
+      return await asAgent(...placeOf(call, job, as), work, more);
+    } catch (error) {
+      const isAway = error instanceof Plane3Error && MESH_AWAY.includes(error.code);
+      if (!isAway || performance.now() >= until) throw error;
+      if (attempt === 1) call.out.remark(`! ${error.message}; still waiting`);
+    }
+    await pause(CONNECT_AGAIN_MS);
+  }
 }
 
 /** A job that is a child itself may name its steps after its own id. */

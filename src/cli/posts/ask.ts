@@ -12,7 +12,7 @@ import { asAgent, inheritedTrace, warningsBesidesDaemon } from '../shared/as-age
 import { duration } from '../shared/flags.ts';
 import { type Define, examples } from '../shared/frame.ts';
 import type { Output } from '../shared/output.ts';
-import { askChild, mayBeChildOf, parentInRun } from './ask-child.ts';
+import { askChild, asWorker, mayBeChildOf, parentInRun } from './ask-child.ts';
 import { type PostArguments, type PostOptions, requestOf, withPostOptions } from './post.ts';
 import { beforeInterrupt, printWaysOn, showsNotes } from './ways-on.ts';
 
@@ -33,7 +33,7 @@ be left out, and "cotal job" shows or cancels the question.
 With --child, a repeated run that asks the same gets the same child; --id tells
 equal questions apart, or is a child's own id, to wait for it again. It waits for
 as long as the run lasts, and exits 65 if the child is parked. The child is
-removed once the job has ended.`;
+removed once the job has ended. It uses its worker's mesh.`;
 
 const AWAY = {
   broker: '! the mesh does not answer; still waiting',
@@ -66,7 +66,12 @@ export const define: Define = (command, frame) => {
         const isOnlyWaiting =
           Boolean(options.to && options.id && (!parent || mayBeChildOf(parent, options.id))) &&
           (first ?? options.file) === undefined;
-        const request = await requestOf(call, 'cotal ask', [isOnlyWaiting ? '' : first, second], options);
+        const more = { journal: warningsBesidesDaemon(out), ...inheritedTrace() };
+        const withAgent = <T>(work: (agent: Agent) => Promise<T>): Promise<T> =>
+          parent
+            ? asWorker(call, { job: parent, as: options.as, waitMs: hasWait ? waitMs : undefined }, work, more)
+            : asAgent(call, options.as, work, more);
+        const request = await requestOf(call, 'cotal ask', [isOnlyWaiting ? '' : first, second], options, withAgent);
         const noteFailure = noteAsk(process.env);
         const ask = (agent: Agent) => {
           let waysOn: (() => Promise<void>) | undefined;
@@ -101,10 +106,7 @@ export const define: Define = (command, frame) => {
             throw new Plane3Error('cli.usage', { reason, command: 'cotal ask' });
           });
         };
-        const reply = await asAgent(call, options.as, ask, {
-          journal: warningsBesidesDaemon(out),
-          ...inheritedTrace(),
-        }).catch((error: unknown) => {
+        const reply = await withAgent(ask).catch((error: unknown) => {
           noteFailure(parent && silentChildOf(error));
           throw error;
         });

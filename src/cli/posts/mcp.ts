@@ -2,6 +2,7 @@
 import type { WithAgent } from '../../mcp/connection.ts';
 import { JoinedChannels } from '../../services/local/joined-channels.ts';
 import { version } from '../../services/local/version.ts';
+import { jobInRun } from '../../work/job-variable.ts';
 import { asAgent } from '../shared/as-agent.ts';
 import { oneOf } from '../shared/flags.ts';
 import { type Define, examples } from '../shared/frame.ts';
@@ -19,8 +20,12 @@ export const define: Define = (command, frame) => {
       oneOf('--confirm', ['explicit', 'shown']),
       'shown',
     )
+    .option(
+      '--child',
+      'in a run of "cotal work", a direct question is a child of its job; the application has to pass COTAL_JOB on',
+    )
     .action(
-      frame.action<[options: { as: string; confirm: string }]>(async (call, { as, confirm }) => {
+      frame.action<[options: { as: string; confirm: string; child?: true }]>(async (call, { as, confirm, child }) => {
         const { serveMcp } = await import('../../mcp/server.ts');
         const more = { timeoutMs: TIMEOUT_MS };
         const withAgent: WithAgent = (work) =>
@@ -37,7 +42,13 @@ export const define: Define = (command, frame) => {
           );
         if (process.stdin.isTTY) call.out.remark('• waiting for MCP on stdin; see "cotal mcp --help". Ctrl-C stops it');
         await serveMcp(
-          { withAgent, version: version(), isExplicit: confirm === 'explicit', warn: frame.warn },
+          {
+            withAgent,
+            version: version(),
+            isExplicit: confirm === 'explicit',
+            parent: child && jobInRun(process.env),
+            warn: frame.warn,
+          },
           call.stopped(),
         );
         return 0;

@@ -46,6 +46,7 @@ export async function requestOf(
   command: string,
   [first, second]: PostArguments,
   { as, to, mention = [], file, id, replyTo, contextId, onlyFailures }: PostOptions,
+  withAgent = <T>(work: (agent: Agent) => Promise<T>): Promise<T> => asAgent(call, as, work),
 ): Promise<PostRequest | DirectRequest> {
   const refuse = (reason: string): never => {
     throw new Plane3Error('cli.usage', { reason, command });
@@ -57,7 +58,7 @@ export async function requestOf(
       ? { channel: typedChannel(first ?? refuse("missing required argument 'channel', or --to")) }
       : { to, ...(onlyFailures && { onlyFailures }) };
   const typed = to === undefined ? second : first;
-  const maxPayload = (): Promise<number> => asAgent(call, as, async (agent) => agent.maxPayload);
+  const maxPayload = (): Promise<number> => withAgent(async (agent) => agent.maxPayload);
   const text = await textToPost({ command, typed, file, maxPayload });
   const mentions = [...mention, ...mentionsIn(text)];
   return {

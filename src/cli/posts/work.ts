@@ -1,4 +1,6 @@
 /** `cotal work`: runs a command for each post of an agent. */
+
+import { resolve } from 'node:path';
 import type { Agent, WorkOutcome } from '../../client/client.ts';
 import { LONGEST_MS, MAX_CONCURRENCY, type WorkRules, withDefaults } from '../../client/working/rules.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
@@ -9,7 +11,7 @@ import { INPUTS } from '../../work/command-input.ts';
 import { EXIT_LATER, EXIT_PARK } from '../../work/command-run.ts';
 import { mustBeRunnable } from '../../work/runnable.ts';
 import { work } from '../../work/worker.ts';
-import { asAgent, warningsBesidesDaemon } from '../shared/as-agent.ts';
+import { asAgent, isAgentFile, warningsBesidesDaemon } from '../shared/as-agent.ts';
 import { duration, integerIn, oneOf } from '../shared/flags.ts';
 import { type Call, type Define, examples } from '../shared/frame.ts';
 import type { Output } from '../shared/output.ts';
@@ -126,12 +128,15 @@ async function checkRights(out: Output, agent: Agent, { reply }: Options): Promi
   }
 }
 
-function workAs({ out }: Call, agent: Agent, command: string[], options: Options, stops: Stops) {
+function workAs(call: Call, agent: Agent, command: string[], options: Options, stops: Stops) {
+  const { out } = call;
+  const { as } = options;
   const { stdout, stderr, say } = stops;
   say(`• working as ${agent.principal}; Ctrl-C stops it`);
   return work({
     agent,
     command,
+    origin: isAgentFile(as) ? { as, file: resolve(as) } : call.workspace(),
     ...stops,
     input: options.input ?? 'text',
     replies: options.reply === true,

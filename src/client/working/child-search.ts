@@ -19,6 +19,7 @@ export type Question = DirectRequest & { readonly id: string };
 
 /** A worker ends the run of a withdrawn job well within this time. */
 const WITHDRAWAL_MS = 10_000;
+const WATCH_MS = 5_000;
 
 export const isUnanswered = (
   error: unknown,
@@ -68,6 +69,15 @@ export class ChildSearch {
     const { stem } = readChildId(question.id) as ChildId;
     const child = { ...question, id: childId({ stem, number: admission.number }) };
     return this.#await(child, await this.#look(child, admission.seq, options), options);
+  }
+
+  /** Rejects some time after the parent has ended, or at the signal. */
+  async watchParent(signal: AbortSignal): Promise<never> {
+    for (;;) {
+      await pause(WATCH_MS, undefined, { signal, ref: false });
+      const standing = await this.#client.lookups.standing(this.#parent, signal).catch(() => 'unknown');
+      if (standing === 'unwanted') return this.#awaitWithdrawal({ signal });
+    }
   }
 
   /** Undefined with a daemon of 0.8.0, which keeps nothing of a child. */

@@ -93,7 +93,7 @@ export class Children {
   /** By the ids that the run has derived. The daemon may not have heard of them. */
   readonly #recipients = new Map<string, string>();
 
-  /** @param run Aborts when the run is over. */
+  /** @param run Aborts when the run is over. Without it, as in another process, the daemon is asked whether the job has ended. */
   constructor(client: Assembly, parent: Parent, run?: AbortSignal) {
     this.#client = client;
     this.#parent = parent;
@@ -109,11 +109,14 @@ export class Children {
     const listeners = [this.#run, options.signal].map((each) => onAbort(each, () => call.abort(each?.reason)));
     const { signal } = call;
     const how = { ...plainCopy(options), waitMs: options.waitMs ?? LONGEST_TIMER_MS, signal };
+    const watch = this.#run === undefined ? new AbortController() : undefined;
+    if (watch !== undefined) this.#search.watchParent(watch.signal).catch((error: unknown) => call.abort(error));
     try {
       return await this.#client.patience.repeat(() => this.#answerTo(meanings, how), how, isOutage);
     } catch (error) {
       throw isOutage(error) ? this.#timedOut(meanings, how.waitMs, error) : error;
     } finally {
+      watch?.abort();
       for (const stopListening of listeners) stopListening();
     }
   }
