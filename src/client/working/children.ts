@@ -108,7 +108,11 @@ export class Children {
     const call = new AbortController();
     const listeners = [this.#run, options.signal].map((each) => onAbort(each, () => call.abort(each?.reason)));
     const { signal } = call;
-    const how = { ...plainCopy(options), waitMs: options.waitMs ?? LONGEST_TIMER_MS, signal };
+    const how = {
+      ...plainCopy(options, Object.keys(CHILD_OPTIONS)),
+      waitMs: options.waitMs ?? LONGEST_TIMER_MS,
+      signal,
+    };
     const watch = this.#run === undefined ? new AbortController() : undefined;
     if (watch !== undefined) this.#search.watchParent(watch.signal).catch((error: unknown) => call.abort(error));
     try {
@@ -132,14 +136,15 @@ export class Children {
   #meaningsOf(request: ChildRequest): Meanings {
     checkArgument('the request', request, anObject);
     checkArgument('to', request.to, aString);
-    checkOptions(request, REQUEST_FIELDS);
+    const fields = plainCopy(request, Object.keys(REQUEST_FIELDS));
+    checkOptions(fields, REQUEST_FIELDS);
     refuseUnknown(request, REQUEST_FIELDS);
     const { member, seed, link } = this.#parent;
-    const { id: label, ...rest } = plainCopy(request);
+    const { id: label, ...rest } = fields;
     const to = agentNamed(request.to);
     mustBeBelow(link, to);
     const child = label && readChildId(label) ? { to, id: label } : undefined;
-    if (child !== undefined && !request.text && !request.parts?.length) return { child, step: undefined };
+    if (child !== undefined && !fields.text && !fields.parts?.length) return { child, step: undefined };
 
     const { parts, mentions = [], contextId = this.#parent.contextId } = this.#client.direct.compose(rest);
     const content = digestOf(nameOf(to), parts, mentions, contextId);

@@ -110,13 +110,21 @@ it('a request is sent although methods of its class have the names of fields', a
     contextId() {}
   }
   const letter = (address) => Object.assign(new Letter(), address);
-  const [ann, bob] = [await newAgent(), await newAgent()];
+  const [ann, bob, cy] = [await newAgent(), await newAgent(), await newAgent()];
   expect(await endOf(ann.post(letter({ channel: 'team.letters' })))).toBe('done');
   const asking = ann.ask(letter({ to: bob.name }));
   const { posts } = await bob.take({ limit: 1, waitMs: 60_000 });
   await bob.reply(posts[0].message, new Letter());
   expect(textOf(await asking)).toBe('letter');
-  expect(await endOf(ann.post(letter({ to: bob.name })))).toBe('done');
+  await bob.post(letter({ to: ann.name }));
+  let child = 'not asked';
+  const ask = async (job) => {
+    child = await endOf(job.ask(letter({ to: cy.name })));
+  };
+  const answering = cy.work(() => 'answer');
+  await ann.work(ask, { limit: 1 });
+  await Promise.all([cy.close(), answering]);
+  expect(child).toBe('done');
 });
 
 it('options and requests count behind a Proxy that lists no fields', async () => {
