@@ -23,6 +23,7 @@ const internalsPattern = /(?<=['"])@nats-io\/[\w-]+\/[^'"]+|\b(?:_rdata|_msg|mux
 const ACCESS = 'src/services/reader/access/';
 const accessPattern = /(?<=\/)disposition\.ts(?=['"])|\bas (?:Released\w*|Answer(?=<))/;
 const PIECES = ['writer', 'reader', 'registry', 'children'].map((piece) => `src/services/${piece}/`);
+const WORKSPACE_FS = 'src/services/local/workspace-fs.ts';
 const HELPERS = ['src/services/tally.ts', 'src/services/short-id.ts'];
 const ON_PORTS = ['src/domain/', 'src/services/ports.ts', ...HELPERS, ...PIECES];
 
@@ -32,12 +33,12 @@ export const RULES: readonly Rule[] = [
   { from: 'src/services/ports.ts', to: ['src/domain/'], packages: [] },
   {
     from: 'src/services/log.ts',
-    to: ['src/domain/', 'src/services/ports.ts', 'src/services/log/'],
+    to: ['src/domain/', 'src/services/ports.ts', 'src/services/log/', WORKSPACE_FS],
     packages: ['node:'],
   },
   {
     from: 'src/services/log/',
-    to: ['src/domain/', 'src/services/ports.ts'],
+    to: ['src/domain/', 'src/services/ports.ts', WORKSPACE_FS],
     packages: ['pino', 'pino-pretty', 'node:'],
   },
   { from: 'src/services/bind-effects.ts', to: ['src/domain/', 'src/services/ports.ts'], packages: ['xstate'] },

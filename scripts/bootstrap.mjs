@@ -67,6 +67,15 @@ function isInstalling() {
   }
 }
 
+function refuseUnwritable(code) {
+  const uid = process.geteuid();
+  process.stderr.write(
+    `✗ plane3: its dependencies have to be installed in ${root}, where uid ${uid} may not write (${code}).\n` +
+      `  Nothing was started. Run "node scripts/bootstrap.mjs${asksForTools ? ' --tools' : ''}" there once as its owner, or have root run "chown -R ${uid}" on it.\n`,
+  );
+  process.exit(1);
+}
+
 /**
  * Allows only one installer at a time. A second one waits for the first, or takes over if that one died. The lock is a
  * symbolic link whose target names its holder, because a power cut may leave an empty file.
@@ -77,6 +86,7 @@ function withInstallLock(work) {
       symlinkSync(processOf(process.pid), installing);
       break;
     } catch (error) {
+      if (['EACCES', 'EPERM', 'EROFS'].includes(error.code)) refuseUnwritable(error.code);
       if (error.code !== 'EEXIST') throw error;
       if (isInstalling()) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 250);
       else rmSync(installing, { recursive: true, force: true });

@@ -2,7 +2,6 @@
  * The address of a process's inspector, in `<root>/.cotal/inspect.<what>.<key>.json`. Only its owner can read the file,
  * because it contains the token. Readers check that the process still runs before they use it.
  */
-import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { z } from 'zod';
 import { isSame } from '../domain/launcher/process-record.ts';
@@ -10,6 +9,7 @@ import { spaceKey } from '../domain/names.ts';
 import { readJsonFile, SECRET_FILE, writeAtomic } from '../services/local/files.ts';
 import { inspectProcess, startOf } from '../services/local/processes.ts';
 import { cotalFolder } from '../services/local/workspace.ts';
+import { rmSync } from '../services/local/workspace-fs.ts';
 
 /** The processes that can be inspected. */
 export const inspected = ['delivery', 'manager', 'up', 'provider', 'hosted'] as const;

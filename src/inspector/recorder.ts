@@ -2,11 +2,12 @@
  * `--record FILE`: writes every step of every state machine to a new file, one per line. It never slows the process
  * down: if the disk is too slow, the recording ends and the process continues.
  */
-import { createWriteStream, openSync } from 'node:fs';
+import { createWriteStream } from 'node:fs';
 import { Plane3Error } from '../domain/errors/catalogue.ts';
 import { RECORDING_FORM, type RecordedStep, type RecordingHead } from '../domain/inspector/recording.ts';
 import { shownEvent, shownName, whole } from '../domain/inspector/show.ts';
 import { SECRET_FILE } from '../services/local/files.ts';
+import { openSync } from '../services/local/workspace-fs.ts';
 import type { Journal, Stoppable } from '../services/ports.ts';
 import { leavesOf } from './ring.ts';
 import type { Step, Tap } from './tap.ts';

@@ -7,7 +7,7 @@
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
-import { closeSync, readFileSync, statSync } from 'node:fs';
+import { closeSync, statSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import type { Numbers } from '../domain/daemon/numbers.ts';
 import { isSame, optionOf } from '../domain/launcher/process-record.ts';
@@ -17,6 +17,7 @@ import type { ChildName, ExitFact } from '../machines/launcher/child.machine.ts'
 import { openLog } from '../services/local/files.ts';
 import { isStopped, logPath, type ProcessName, readProcess, recordStarting } from '../services/local/process-record.ts';
 import { inspectProcess, startOf } from '../services/local/processes.ts';
+import { readFileSync } from '../services/local/workspace-fs.ts';
 import { type Plane, servesAs } from '../services/nats/rails/serving-probe.ts';
 import type { Journal } from '../services/ports.ts';
 import type { ChildServices } from './bind-launcher.ts';

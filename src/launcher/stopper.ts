@@ -2,7 +2,6 @@
  * Implements the stop machine's services on this machine: process records, stop marks, signals, and removing
  * credentials after a confirmed exit.
  */
-import { rmSync } from 'node:fs';
 import { type Actor, createActor } from 'xstate';
 import type { Numbers } from '../domain/daemon/numbers.ts';
 import { isSame, type RecordedIdentity, type RecordedProcess } from '../domain/launcher/process-record.ts';
@@ -23,6 +22,7 @@ import { searchRuns } from '../services/local/process-search.ts';
 import { inspectProcess } from '../services/local/processes.ts';
 import { holderNow, type Reservation, reserve } from '../services/local/reservation.ts';
 import { isStandby } from '../services/local/saved-settings.ts';
+import { rmSync } from '../services/local/workspace-fs.ts';
 import type { Journal } from '../services/ports.ts';
 import { bindStop, type StopServices } from './bind-launcher.ts';
 import { brokerOfRoot } from './broker-of-root.ts';

@@ -3,7 +3,6 @@
  * present rights. Any other agent gets a second key, because the seed of its own may be only in its exported file.
  * Whatever narrows, rotates or retires the agent later revokes both.
  */
-import { rmSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { allows } from '../domain/auth/permissions.ts';
 import { readGrant, readIdentity } from '../domain/client/agent-identity.ts';
@@ -16,6 +15,7 @@ import { agentFile } from '../services/local/agent-files.ts';
 import { admits } from '../services/local/auth-store.ts';
 import { namesIn } from '../services/local/files.ts';
 import { agentCredsPath, keepCreds, mint } from '../services/local/mint.ts';
+import { rmSync } from '../services/local/workspace-fs.ts';
 import { eachOf, isTrouble, type ReadAs } from './auth-rows.ts';
 import { activeRow, type KeptRow } from './bind-family.ts';
 import { listAgents } from './roster.ts';

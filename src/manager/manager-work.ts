@@ -1,6 +1,5 @@
 /** The operations of the manager's rail: agents, attached sessions, and the gate. */
 
-import { rmSync } from 'node:fs';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { NatsConnection } from '@nats-io/nats-core';
 import { Plane3Error } from '../domain/errors/catalogue.ts';
@@ -8,6 +7,7 @@ import type { ManagerArgs } from '../domain/manager/manager-rail.ts';
 import type { RetirementInput, RetirementOutcome } from '../machines/manager/retirement.machine.ts';
 import { forgetAgentFile } from '../services/local/agent-files.ts';
 import { agentCredsPath, credsPath, keepCreds } from '../services/local/mint.ts';
+import { rmSync } from '../services/local/workspace-fs.ts';
 import type { Journal } from '../services/ports.ts';
 import { addAgent, checked, grantAgent, listAgents } from './agents.ts';
 import { clearingBounds, railBounds } from './handshakes.ts';

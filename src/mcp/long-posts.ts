@@ -5,13 +5,13 @@
  *   <COTAL_HOME>/mcp/<owner>.<actor>.<uid>/<time>.<hash of channel and id>.json     (0600)
  */
 import { createHash } from 'node:crypto';
-import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { messageOf } from '../domain/errors/catalogue.ts';
 import { type Member, memberKey } from '../domain/names.ts';
 import { namesIn, readJsonFile, SECRET_FILE, SECRET_FOLDER, writeAtomic } from '../services/local/files.ts';
 import { cotalHome } from '../services/local/nats-binary.ts';
+import { rmSync } from '../services/local/workspace-fs.ts';
 import { type Shown, shownSchema } from './shown.ts';
 
 const KEPT = 1_000;

@@ -5,12 +5,13 @@
  * Everything is written synchronously, so that nothing is lost if the process exits immediately afterwards. If the log
  * file cannot be written, the work continues; each new reason is reported once on stderr.
  */
-import { appendFileSync, fstatSync, statSync, writeSync } from 'node:fs';
+import { fstatSync, statSync, writeSync } from 'node:fs';
 import { Writable } from 'node:stream';
 import { messageOf } from '../domain/errors/catalogue.ts';
 import { type LogName, logCatalogue, operatorLine } from '../domain/log-events/catalogue.ts';
 import type { Level, LogEntry } from '../domain/log-events/define.ts';
 import { terminalText } from '../domain/terminal-text.ts';
+import { appendFileSync } from './local/workspace-fs.ts';
 import { loadPino } from './log/load-pino.cjs';
 import { recordLine } from './log/record-line.ts';
 import { summingRepeats } from './log/repeats.ts';

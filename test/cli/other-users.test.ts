@@ -4,12 +4,17 @@ import {
   chmodSync,
   chownSync,
   copyFileSync,
+  cpSync,
+  existsSync,
+  lchownSync,
+  linkSync,
   lstatSync,
   mkdirSync,
   readdirSync,
   readFileSync,
   renameSync,
   rmSync,
+  statSync,
   symlinkSync,
   writeFileSync,
 } from 'node:fs';
@@ -127,6 +132,62 @@ it('root follows a link to a folder of the service, but gives it nothing in anot
     expect(readdirSync(outside)).toEqual([]);
   }
   rmSync(ws.file('linked'));
+});
+
+/** Puts a link of the service in the place of a file or folder while `work` runs. */
+async function withLink(path: string, target: string, work: () => Promise<unknown>) {
+  renameSync(path, `${path}.aside`);
+  symlinkSync(target, path);
+  lchownSync(path, SERVICE, SERVICE);
+  try {
+    await work();
+  } finally {
+    rmSync(path);
+    renameSync(`${path}.aside`, path);
+  }
+}
+
+it('root neither empties, copies nor creates a file of its own through a link of the service', LONG, async () => {
+  const [log, secret, bytes] = [ws.file('delivery.KEY.log'), at('private/large'), 9_000_000];
+  writeFileSync(secret, Buffer.alloc(bytes), { mode: 0o600 });
+  linkSync(secret, ws.file('broker.00.log'));
+  await withLink(log, secret, () => withLink(ws.file('.gitignore'), at('private/new'), () => ran(0, root, 'down')));
+  rmSync(ws.file('broker.00.log'));
+  expect(statSync(secret).size).toBe(bytes);
+  expect([`${log}.1`, ws.file('broker.00.log.1'), at('private/new')].filter(existsSync)).toEqual([]);
+
+  // The service's own log may lie anywhere.
+  chownSync(secret, SERVICE, SERVICE);
+  await withLink(log, secret, () => ran(0, root, 'down'));
+  expect(statSync(`${log}.1`)).toMatchObject({ size: bytes, uid: SERVICE });
+  await ran(0, service, 'up', '--detach');
+});
+
+it('root reads nothing of its own through a link of the service, be it a file, a folder or .cotal', LONG, async () => {
+  for (const [n, name] of ['space.KEY/agents/local.bob.creds', 'space.KEY/agents', ''].entries()) {
+    const copy = at(`private/copy${n}`);
+    execFileSync('cp', ['-r', ws.file(name), copy]);
+    await withLink(ws.file(name), copy, async () => {
+      for (const words of [
+        ['agent', 'export', 'bob'],
+        ['work', '--root', ws.root, '--as', 'bob', '--', 'cat'],
+      ]) {
+        expect((await ran(1, root, ...words)).stderr).toContain(`a link leads to ${copy}`);
+      }
+    });
+  }
+});
+
+it('in a mounted folder or a clone that root owns, the error has the uid and the remedy', LONG, async () => {
+  const { stderr } = await ran(1, service, 'up', '--standby', '--port', '0', '--root', at('read-only'));
+  expect(stderr).toContain(`chown ${SERVICE} ${at('read-only')}`);
+  const exported = await ran(1, service, 'agent', 'export', 'bob', '--out', at('read-only/bob.creds'));
+  expect(exported.stderr).toContain(`chown ${SERVICE} ${at('read-only')}`);
+
+  cpSync('scripts/bootstrap.mjs', at('clone/scripts/bootstrap.mjs'));
+  const asService = `process.setuid(${SERVICE}); import('${at('clone/scripts/bootstrap.mjs')}')`;
+  const started = spawnSync(process.execPath, ['-e', asService], { encoding: 'utf8' });
+  expect(started).toMatchObject({ status: 1, stderr: expect.stringContaining(`chown -R ${SERVICE}`) });
 });
 
 it('a lock does not overwrite the file that a link in its place leads to', () => {

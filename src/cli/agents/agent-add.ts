@@ -4,7 +4,7 @@ import { withDirect } from '../../domain/client/direct.ts';
 import { parseToken } from '../../domain/names.ts';
 import { SECRET_FOLDER } from '../../services/local/files.ts';
 import { agentCredsPath } from '../../services/local/mint.ts';
-import { makeFolder } from '../../services/local/ownership.ts';
+import { makeFolder } from '../../services/local/workspace-fs.ts';
 import { askManager } from '../shared/ask-manager.ts';
 import { patterns } from '../shared/flags.ts';
 import { type Define, examples } from '../shared/frame.ts';

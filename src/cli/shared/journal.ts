@@ -4,7 +4,6 @@
  */
 import { dirname, join } from 'node:path';
 import { namesIn } from '../../services/local/files.ts';
-import { makeFile } from '../../services/local/ownership.ts';
 import { keepBounded } from '../../services/log/rotation.ts';
 import { openJournal } from '../../services/log.ts';
 import type { Journal } from '../../services/ports.ts';
@@ -14,16 +13,7 @@ import { logFormat, logLevel } from './log-settings.ts';
 export function journalOf(name: string, file?: string): Journal {
   const settings = { level: logLevel(), format: logFormat() };
   if (file !== undefined) keepBounded(() => brokerLogsIn(dirname(file)));
-  if (file !== undefined) createLog(file);
   return openJournal({ process: name, ...settings, ...(file === undefined ? {} : { file }) });
-}
-
-function createLog(file: string): void {
-  try {
-    makeFile(file, 0o644);
-  } catch {
-    // The journal reports a log that it cannot write.
-  }
 }
 
 const brokerLogsIn = (folder: string): string[] =>

@@ -1,11 +1,10 @@
 /** `cotal inspect`: opens the inspector of a process that runs with `--inspect`, or prints its address. */
 import { spawn } from 'node:child_process';
-import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { type Address, type Inspected, inspected, readAddress, urlOf } from '../../inspector/address.ts';
 import { STATELY } from '../../inspector/inspector.ts';
-import { SECRET_FILE } from '../../services/local/files.ts';
+import { SECRET_FILE, writeAtomic } from '../../services/local/files.ts';
 import { cotalFolder } from '../../services/local/workspace.ts';
 import type { ExitCode } from '../shared/failure.ts';
 import { oneOf } from '../shared/flags.ts';
@@ -99,8 +98,7 @@ function openPage({ root }: Workspace, url: string): boolean {
   const hasDesktop = isMac || process.env.DISPLAY !== undefined || process.env.WAYLAND_DISPLAY !== undefined;
   if (process.stdout.isTTY !== true || !hasDesktop) return false;
   const page = join(cotalFolder(root), 'inspect.html');
-  rmSync(page, { force: true });
-  writeFileSync(page, `<!doctype html><meta http-equiv="refresh" content="0; url=${url}" />\n`, { mode: SECRET_FILE });
+  writeAtomic(page, `<!doctype html><meta http-equiv="refresh" content="0; url=${url}" />\n`, SECRET_FILE);
   const browser = spawn(isMac ? 'open' : 'xdg-open', [page], { stdio: 'ignore', detached: true });
   browser.on('error', () => {});
   browser.unref();

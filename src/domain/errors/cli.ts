@@ -49,7 +49,7 @@ export const cliErrors = defineErrors({
   'place.other-user': {
     kind: 'refuse',
     template: 'the workspace {root} belongs to {owner}, who could not use what a broker of this user writes',
-    help: 'Nothing was started. Run the command as {owner}, or have root give the workspace to this user: {chown}',
+    help: 'Nothing was started. Run the command as {owner}, or have root give the workspace to this user (uid {uid}): {chown}',
   },
   'place.no-broker': {
     kind: 'refuse',

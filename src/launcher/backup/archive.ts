@@ -1,16 +1,6 @@
 /** A backup file: a first line, the snapshots, the manifest as JSON, its offset (8 bytes), and the SHA-256 of all that. */
 import { createHash } from 'node:crypto';
-import {
-  closeSync,
-  existsSync,
-  fsyncSync,
-  openSync,
-  readSync,
-  renameSync,
-  rmSync,
-  statSync,
-  writeFileSync,
-} from 'node:fs';
+import { closeSync, existsSync, fsyncSync, readSync, statSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { z } from 'zod';
 import { messageOf, Plane3Error } from '../../domain/errors/catalogue.ts';
@@ -18,6 +8,7 @@ import { settingsSchema } from '../../domain/launcher/mesh-settings.ts';
 import { readJson, shaped } from '../../domain/wire/message.ts';
 import { floorRowSchema } from '../../domain/wire/rows.ts';
 import { SECRET_FILE, syncFolders, targetOf } from '../../services/local/files.ts';
+import { openSync, renameSync, rmSync } from '../../services/local/workspace-fs.ts';
 import { snapshotSchema } from '../../services/nats/streams/snapshots.ts';
 
 const FIRST_LINE = Buffer.from('plane3 backup\n');

@@ -1,6 +1,6 @@
 /** What a backup takes from a workspace, and how `cotal restore` makes a workspace of it. */
 import { randomUUID } from 'node:crypto';
-import { chmodSync, constants, copyFileSync, existsSync, rmSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { z } from 'zod';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
@@ -16,10 +16,10 @@ import {
   syncFolders,
   writeAtomic,
 } from '../../services/local/files.ts';
-import { handOverPath, makeFolder } from '../../services/local/ownership.ts';
 import { readSettings, saveSettings } from '../../services/local/saved-settings.ts';
 import { RESIGNING } from '../../services/local/unfinished.ts';
 import { cotalFolder, hideFromGit } from '../../services/local/workspace.ts';
+import { copyFile, makeFolder, rmSync } from '../../services/local/workspace-fs.ts';
 import type { Manifest } from './archive.ts';
 
 type Workspace = { root: string; space: string };
@@ -94,9 +94,7 @@ export async function unpack(root: string, path: string, manifest: Manifest): Pr
     const copy = restorePath(workspace, 'backup');
     makeFolder(dirname(copy), SECRET_FOLDER);
     hideFromGit(root);
-    copyFileSync(path, copy, constants.COPYFILE_FICLONE);
-    handOverPath(copy);
-    chmodSync(copy, SECRET_FILE);
+    copyFile(path, copy, SECRET_FILE);
     syncFolders(copy, root);
     keepRestoring(workspace, { version: 1, id: randomUUID(), loaded: [], startedAt: manifest.startedAt });
     writeFiles(root, manifest, readSettings(root) ?? manifest.settings);

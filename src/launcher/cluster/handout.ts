@@ -1,5 +1,5 @@
 /** What agents and standby daemons on other machines are given. None of it can sign a credential. */
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { standingProfiles } from '../../domain/auth/credential-plan.ts';
 import { type AgentBroker, certificatesIn } from '../../domain/client/agent-file.ts';
@@ -16,6 +16,7 @@ import { credsPath, keepCreds, mint, openCreds } from '../../services/local/mint
 import { brokerUrl, readSettings, saveSettings, trustOf } from '../../services/local/saved-settings.ts';
 import { RotationNote } from '../../services/local/unfinished.ts';
 import { authFolder, hideFromGit } from '../../services/local/workspace.ts';
+import { readFileSync } from '../../services/local/workspace-fs.ts';
 import { connectOnce } from '../../services/nats/connection/connect.ts';
 import { dialError } from '../../services/nats/connection/dial-error.ts';
 
@@ -40,7 +41,7 @@ export function brokerFromOutside(of: HandoutOptions): AgentBroker {
   const url = parseServers(of.server ?? brokerUrl({ ...settings, host, ...advertisedAddresses(of.root)[0] })).join();
   const trust = trustOf(of.root, settings);
   if (trust === undefined) return { url };
-  return { url, tls: trust.caFile === undefined ? {} : { ca: certificatesIn(readFileSync(trust.caFile, 'utf8')) } };
+  return { url, tls: trust.caFile === undefined ? {} : { ca: certificatesIn(readFileSync(trust.caFile).toString()) } };
 }
 
 /** A warning if the broker's certificate lacks a host of `url`. The certificates of a cluster's nodes are not known here. */

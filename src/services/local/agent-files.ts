@@ -1,5 +1,4 @@
 /** The credential files of a workspace's agents. */
-import { rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import type { UserClaims } from '../../domain/auth/claims.ts';
 import { newestKey } from '../../domain/auth/revocations.ts';
@@ -11,6 +10,7 @@ import { withFileLock } from './file-lock.ts';
 import { isDenied, namesIn, readIfThere } from './files.ts';
 import { agentCredsPath, keepCreds, openCreds, signedAgain } from './mint.ts';
 import { admits, type SpaceKeys, signingPair } from './space-keys.ts';
+import { rmSync } from './workspace-fs.ts';
 
 export interface AgentFile {
   readonly path: string;

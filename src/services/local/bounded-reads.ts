@@ -1,5 +1,6 @@
 /** Reads files that a user names. Such a file may be huge or, like a device or a pipe, have no end. */
-import { closeSync, openSync, readSync } from 'node:fs';
+import { closeSync, readSync } from 'node:fs';
+import { openSync } from './workspace-fs.ts';
 
 const CHUNK_BYTES = 65_536;
 /** Most files are far smaller than a chunk, so all reads share one buffer. */

@@ -1,28 +1,36 @@
 /** A broker writes its store by itself, and takes files that it cannot open for damaged. So only their owner starts one. */
-import { closeSync, constants, type Dirent, fstatSync, openSync, readdirSync, rmSync } from 'node:fs';
+import { closeSync, constants, type Dirent, existsSync, fstatSync, openSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { SECRET_FILE } from './files.ts';
 import { chownCommand, mayUse, ownerAdvice, ownerOf, userName } from './ownership.ts';
 import { brokerFolder, cotalFolder } from './workspace.ts';
+import { atEntry, rmSync } from './workspace-fs.ts';
 
 const { R_OK, W_OK, X_OK } = constants;
 
 /**
  * @throws Plane3Error `place.other-user` if the workspace is another user's, `file.unwritable` for a file of the broker
- *   that another user has left.
+ *   that another user has left, or a folder in which this user cannot begin a workspace.
  */
 export function refuseOtherOwner(root: string): void {
   const folder = cotalFolder(root);
   const owner = ownerOf(folder);
-  if (owner === undefined) return;
+  if (owner === undefined) return refuseIfOthers(existsSync(folder) ? brokerFolder(root) : folder);
   if (owner.uid !== process.geteuid?.() && ownerOfNewFiles(folder) !== owner.uid) {
-    throw new Plane3Error('place.other-user', { root, owner: userName(owner.uid), chown: chownCommand(folder) });
+    throw new Plane3Error('place.other-user', {
+      root,
+      owner: userName(owner.uid),
+      chown: chownCommand(folder),
+      uid: String(process.geteuid?.()),
+    });
   }
-  for (const path of unusableIn(brokerFolder(root), R_OK)) {
-    const advice = ownerAdvice(path);
-    if (advice !== undefined) throw new Plane3Error('file.unwritable', { path, reason: `EACCES; ${advice}` });
-  }
+  for (const path of unusableIn(brokerFolder(root), R_OK)) refuseIfOthers(path);
+}
+
+function refuseIfOthers(path: string): void {
+  const advice = ownerAdvice(path);
+  if (advice !== undefined) throw new Plane3Error('file.unwritable', { path, reason: `EACCES; ${advice}` });
 }
 
 /** Some file systems, such as a network share, give all files to one user. Undefined if no file can be created. */
@@ -30,7 +38,7 @@ function ownerOfNewFiles(folder: string): number | undefined {
   const path = join(folder, `owner.${process.pid}.new`);
   let descriptor: number;
   try {
-    descriptor = openSync(path, 'wx', SECRET_FILE);
+    descriptor = atEntry(path, (entry) => openSync(entry, 'wx', SECRET_FILE));
   } catch {
     return undefined;
   }

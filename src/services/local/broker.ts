@@ -4,7 +4,7 @@
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { closeSync, mkdirSync, openSync, readSync, rmSync, statSync } from 'node:fs';
+import { closeSync, readSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { z } from 'zod';
@@ -17,6 +17,7 @@ import { takeLock } from './kernel-lock.ts';
 import { storeLockPath } from './mesh-locks.ts';
 import type { NatsServer } from './nats-binary.ts';
 import { brokerFolder, configPath, cotalFolder } from './workspace.ts';
+import { makeFolder, openSync, rmSync } from './workspace-fs.ts';
 
 export interface BrokerStart extends BrokerSettings {
   readonly binary: NatsServer;
@@ -92,7 +93,7 @@ export async function startBroker(start: BrokerStart): Promise<BrokerOutcome> {
 /** The server inherits the lock, and this process keeps no descriptor of it. So it lasts exactly as long as the server. */
 function spawnWithLock(start: BrokerStart): ChildProcess {
   const { binary, root, log, config } = start;
-  mkdirSync(brokerFolder(root), { recursive: true, mode: SECRET_FOLDER });
+  makeFolder(brokerFolder(root), SECRET_FOLDER);
   const lock = takeLock(storeLockPath(root));
   if (lock.kind === 'held') throw new Plane3Error('up.elsewhere', { host: lock.host });
   const inherited = lock.kind === 'taken' ? [lock.descriptor] : [];

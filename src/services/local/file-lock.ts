@@ -3,8 +3,8 @@ import { dirname } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { SECRET_FOLDER } from './files.ts';
-import { makeFolder } from './ownership.ts';
 import { reserve } from './reservation.ts';
+import { makeFolder } from './workspace-fs.ts';
 
 const RETRY_MS = 20;
 

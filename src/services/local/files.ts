@@ -1,23 +1,12 @@
 /** Writes files atomically, and reads JSON files through a schema. */
 import { randomBytes } from 'node:crypto';
-import {
-  closeSync,
-  fsyncSync,
-  lstatSync,
-  openSync,
-  readdirSync,
-  readlinkSync,
-  realpathSync,
-  renameSync,
-  rmSync,
-  statSync,
-  writeFileSync,
-} from 'node:fs';
+import { closeSync, fsyncSync, lstatSync, readlinkSync, realpathSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
 import type { z } from 'zod';
 import { messageOf, Plane3Error } from '../../domain/errors/catalogue.ts';
 import { encodingOf, readUpTo } from './bounded-reads.ts';
-import { handOver, makeFolder, withOwnerAdvice } from './ownership.ts';
+import { boundsOf, withOwnerAdvice } from './ownership.ts';
+import { makeFolder, openSync, readdirSync, renameSync, rmSync } from './workspace-fs.ts';
 
 export const SECRET_FILE = 0o600;
 export const SECRET_FOLDER = 0o700;
@@ -40,7 +29,6 @@ export function writeAtomic(
     const made = makeFolder(folder, folderMode);
     const file = openSync(fresh, 'wx', mode);
     try {
-      handOver(fresh, file);
       writeFileSync(file, data);
       fsyncSync(file);
     } finally {
@@ -69,8 +57,9 @@ export function openLog(path: string): number {
   }
 }
 
-/** The file that a path leads to. It need not exist yet. */
+/** The file that a path leads to. It need not exist yet. In another user's `.cotal`, root gets the path itself. */
 export function targetOf(path: string): string {
+  if (boundsOf(path) !== undefined) return path;
   // Unlike `existsSync`, this throws for links that form a loop.
   if (statSync(path, { throwIfNoEntry: false })) return realpathSync(path);
   const isLink = lstatSync(path, { throwIfNoEntry: false }) !== undefined;

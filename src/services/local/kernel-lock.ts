@@ -4,9 +4,10 @@
  * Node.js has no call for it, so the program `flock` locks a descriptor of ours. The file names its holder's host.
  */
 import { spawnSync } from 'node:child_process';
-import { closeSync, constants, fstatSync, ftruncateSync, lstatSync, openSync, readSync, writeSync } from 'node:fs';
+import { closeSync, constants, fstatSync, ftruncateSync, lstatSync, readSync, writeSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { messageOf } from '../../domain/errors/catalogue.ts';
+import { openSync } from './workspace-fs.ts';
 
 type Held = { readonly kind: 'held'; readonly host: string };
 /** The system lacks `flock`, or the file system has no locks. */
@@ -108,6 +109,11 @@ function writeHost(descriptor: number): void {
 
 function hostIn(descriptor: number): string {
   const bytes = Buffer.alloc(256);
-  const text = bytes.toString('utf8', 0, readSync(descriptor, bytes, 0, bytes.length, 0));
-  return /^([\w.-]+)\n/.exec(text)?.[1] ?? 'unknown';
+  try {
+    const text = bytes.toString('utf8', 0, readSync(descriptor, bytes, 0, bytes.length, 0));
+    return /^([\w.-]+)\n/.exec(text)?.[1] ?? 'unknown';
+  } catch {
+    // On SMB, only its holder can read a locked file.
+    return 'unknown';
+  }
 }

@@ -2,13 +2,14 @@
  * What each provider link of a workspace notes of its state for `cotal doctor`: a file in `links/` of the space's folder.
  * A running link also holds a kernel lock beside its note, because its pid means nothing in another container.
  */
-import { closeSync, rmSync } from 'node:fs';
+import { closeSync } from 'node:fs';
 import { z } from 'zod';
 import { isSame } from '../../domain/launcher/process-record.ts';
 import { namesIn, readJsonFile, SECRET_FILE, SECRET_FOLDER, writeAtomic } from './files.ts';
 import { type KernelLock, lockState, takeLock } from './kernel-lock.ts';
 import { inspectProcess, startOf } from './processes.ts';
 import { spaceFile } from './workspace.ts';
+import { rmSync } from './workspace-fs.ts';
 
 type Workspace = { readonly root: string; readonly space: string };
 

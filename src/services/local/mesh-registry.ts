@@ -4,7 +4,7 @@
  * that space that was started last. Those of other workspaces are beside it, as `space.<key>.<hash of root>.json`.
  */
 import { createHash } from 'node:crypto';
-import { accessSync, constants, rmSync } from 'node:fs';
+import { accessSync, constants } from 'node:fs';
 import { isAbsolute, join } from 'node:path';
 import { z } from 'zod';
 import { messageOf, Plane3Error } from '../../domain/errors/catalogue.ts';
@@ -15,6 +15,7 @@ import { namesIn, readJsonFile, SECRET_FILE, SECRET_FOLDER, writeAtomic } from '
 import { cotalHome } from './nats-binary.ts';
 import { realFolder } from './processes.ts';
 import { type NamedServers, readSettings } from './saved-settings.ts';
+import { rmSync } from './workspace-fs.ts';
 
 const recordSchema = z.object({
   version: z.literal(1),

@@ -1,26 +1,18 @@
-/**
- * Everything in a `.cotal` belongs to the owner of that folder. What root writes there for a service user is handed over, or
- * the service could not read it at its next start.
- */
+/** Everything in a `.cotal` belongs to the owner of that folder. This finds that user, and words what to do about a denial. */
 import { spawnSync } from 'node:child_process';
 import {
   accessSync,
-  closeSync,
   constants,
-  fchownSync,
-  fstatSync,
+  existsSync,
   lstatSync,
-  mkdirSync,
-  openSync,
+  readdirSync,
   readlinkSync,
   realpathSync,
-  rmdirSync,
-  rmSync,
   type Stats,
   statSync,
 } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
-import { Plane3Error } from '../../domain/errors/catalogue.ts';
+import { terminalText } from '../../domain/terminal-text.ts';
 
 interface Owner {
   /** The `.cotal` that the path is in. */
@@ -30,17 +22,30 @@ interface Owner {
 }
 
 const WRITABLE_BY_OTHERS = 0o022;
+/** As in Linux. */
+export const MAX_LINKS = 40;
 
 const ownUid = (): number => process.geteuid?.() ?? 0;
 
-/** Undefined for a path outside of a `.cotal`, and before that folder exists. */
-export function ownerOf(path: string): Owner | undefined {
+function cotalFolderOf(path: string): string | undefined {
   for (let folder = resolve(path); dirname(folder) !== folder; folder = dirname(folder)) {
-    if (basename(folder) !== '.cotal') continue;
-    const stats = ownerStats(folder);
-    return stats && { folder, uid: stats.uid, gid: stats.gid };
+    if (basename(folder) === '.cotal') return folder;
   }
   return undefined;
+}
+
+/** Undefined for a path outside of a `.cotal`, and before that folder exists. */
+export function ownerOf(path: string): Owner | undefined {
+  const folder = cotalFolderOf(path);
+  if (folder === undefined) return undefined;
+  const stats = ownerStats(folder);
+  return stats && { folder, uid: stats.uid, gid: stats.gid };
+}
+
+/** Undefined also if the owner is the user of this process. */
+export function otherOwnerOf(path: string): Owner | undefined {
+  const owner = ownerOf(path);
+  return owner?.uid === ownUid() ? undefined : owner;
 }
 
 /** A `.cotal` that root has opened to others, such as a mounted volume, belongs to the user who has started its mesh. */
@@ -52,81 +57,49 @@ function ownerStats(folder: string): Stats | undefined {
 
 function statsOf(path: string): Stats | undefined {
   try {
-    return statSync(path);
+    return ownUid() === 0 ? lstatSync(behindRootsLinks(path)) : statSync(path);
   } catch {
     return undefined;
   }
 }
 
-/**
- * Gives a new file to the owner. It goes by the file, because some file systems give all files to one user.
- * @throws EPERM for a user who is neither the owner nor root.
- * @throws Plane3Error `file.unwritable` if a link has led out of the owner's folders. With such a link, the owner could
- *   otherwise get a file anywhere in the system.
- */
-export function handOver(path: string, descriptor: number): void {
-  const owner = ownerOf(path);
-  if (owner === undefined || fstatSync(descriptor).uid === owner.uid) return;
-  const folder = dirname(realPathOf(path, descriptor));
-  if (ownerOf(folder)?.uid !== owner.uid && !isWithinFolderOf(owner.uid, folder)) {
-    const reason = `a link leads to ${folder}, which does not belong to ${userName(owner.uid)}`;
-    throw new Plane3Error('file.unwritable', { path, reason });
-  }
-  fchownSync(descriptor, owner.uid, owner.gid);
+/** Follows only the links that root has made. With any other, a user could pass for whoever has its target. */
+function behindRootsLinks(path: string, links = 0): string {
+  const stats = lstatSync(path);
+  if (!stats.isSymbolicLink() || stats.uid !== 0 || links === MAX_LINKS) return path;
+  return behindRootsLinks(resolve(realpathSync(dirname(path)), readlinkSync(path)), links + 1);
 }
 
-/** Where the system can tell, this goes by the descriptor: a link may have changed since the file was opened. */
-function realPathOf(path: string, descriptor: number): string {
-  try {
-    return readlinkSync(`/proc/self/fd/${descriptor}`);
-  } catch {
-    return realpathSync(path);
-  }
+/** Where a path in a `.cotal` may lead root: into that folder, given by its real path, and to what its owner has. */
+export interface Bounds {
+  readonly folder: string;
+  /** Undefined while the folder has no owner. */
+  readonly uid: number | undefined;
 }
 
-const isWithinFolderOf = (uid: number, folder: string): boolean =>
-  statsOf(folder)?.uid === uid || (dirname(folder) !== folder && isWithinFolderOf(uid, dirname(folder)));
-
-/** The same for a path that is no link. */
-export function handOverPath(path: string): void {
-  const owner = ownerOf(path);
-  if (owner === undefined || lstatSync(path).uid === owner.uid) return;
-  const descriptor = openSync(path, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK);
-  try {
-    handOver(path, descriptor);
-  } finally {
-    closeSync(descriptor);
-  }
+/** Undefined if the path needs none: this process is not root's, or the path is in no `.cotal`, or in root's own. */
+export function boundsOf(path: string): Bounds | undefined {
+  const folder = ownUid() === 0 ? cotalFolderOf(path) : undefined;
+  if (folder === undefined) return undefined;
+  const uid = ownerStats(folder)?.uid;
+  if (uid === 0) return undefined;
+  if (!existsSync(folder)) return { folder, uid };
+  const target = behindRootsLinks(folder);
+  return { folder: join(realpathSync(dirname(target)), basename(target)), uid };
 }
 
-/** Creates a folder and its missing parents for the owner, or else none. Returns the first one that it has created. */
-export function makeFolder(path: string, mode: number): string | undefined {
-  const folder = resolve(path);
-  const first = mkdirSync(folder, { recursive: true, mode });
-  if (first === undefined) return first;
-  const made: string[] = [];
-  for (let each = folder; each !== dirname(first); each = dirname(each)) made.push(each);
-  try {
-    for (const each of made.toReversed()) handOverPath(each);
-  } catch (error) {
-    for (const each of made) rmdirSync(each);
-    throw error;
-  }
-  return first;
-}
+/** A link leads out of the bounds. It has the fields of the system's own denial, so that no caller takes the file for missing. */
+export class ForeignLinkError extends Error {
+  readonly code = 'EACCES';
+  readonly syscall = 'open';
+  readonly path: string;
 
-/** Before another user writes a file in place, creates it for the owner unless it exists. */
-export function makeFile(path: string, mode: number): void {
-  const isOwner = (ownerOf(path)?.uid ?? ownUid()) === ownUid();
-  if (isOwner || lstatSync(path, { throwIfNoEntry: false }) !== undefined) return;
-  const descriptor = openSync(path, 'wx', mode);
-  try {
-    handOver(path, descriptor);
-  } catch (error) {
-    rmSync(path);
-    throw error;
-  } finally {
-    closeSync(descriptor);
+  constructor(path: string, target: string, uid: number | undefined) {
+    const owner = uid === undefined ? 'the workspace' : userName(uid);
+    super(
+      `a link leads to ${terminalText(target)}, which does not belong to ${owner}; remove the link, or do not run this as root`,
+    );
+    this.path = path;
   }
 }
 
@@ -152,10 +125,10 @@ export const chownCommand = (folder: string): string => `chown -R ${userName(own
 /** Whose a path is that this process may not use, and what to do. Undefined if its owner is not the obstacle. */
 export function ownerAdvice(path: string): string | undefined {
   const owner = ownerOf(path);
-  if (owner === undefined) return undefined;
+  if (owner === undefined) return folderAdvice(path);
   const chown = chownCommand(owner.folder);
   if (owner.uid !== ownUid()) {
-    return `the workspace belongs to ${userName(owner.uid)}: run the command as that user, or have root run "${chown}"`;
+    return `the workspace belongs to ${userName(owner.uid)}: run the command as that user, or have root run "${chown}" (uid ${ownUid()})`;
   }
   for (let part = resolve(path); part !== owner.folder; part = dirname(part)) {
     const uid = statsOf(part)?.uid ?? owner.uid;
@@ -164,8 +137,22 @@ export function ownerAdvice(path: string): string | undefined {
   return undefined;
 }
 
+/** For a new file in another user's folder. It has the uid, because the host of a container does not know the user's name. */
+function folderAdvice(path: string): string | undefined {
+  if (path === '' || existsSync(path)) return undefined;
+  let folder = dirname(resolve(path));
+  while (!existsSync(folder)) folder = dirname(folder);
+  const { uid } = statSync(folder);
+  if (ownUid() === 0 || uid === ownUid() || mayUse(folder)) return undefined;
+  // A folder with content may be one of the system.
+  const isEmpty = mayUse(folder, constants.R_OK) && readdirSync(folder).every((name) => name === 'lost+found');
+  const remedy = isEmpty ? `run "chown ${ownUid()} ${quoted(folder)}"` : 'give this uid access';
+  return `${folder} belongs to ${userName(uid)}, and this is uid ${ownUid()}: use another folder, or have root ${remedy} (for a bind mount, on the host's folder)`;
+}
+
 /** The reason of a failed call on a path: `text`, and after a denial the advice. */
 export function withOwnerAdvice(text: string, error: unknown, path: string): string {
+  if (error instanceof ForeignLinkError) return error.message;
   const { code = '' } = error as NodeJS.ErrnoException;
   const advice = ['EACCES', 'EPERM'].includes(code) ? ownerAdvice(path) : undefined;
   return advice === undefined ? text : `${text}; ${advice}`;

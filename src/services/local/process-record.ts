@@ -8,7 +8,7 @@
  *   <what>.<key>.pid.stopping    the reservation of whoever is stopping the process
  *   <what>.<key>.stopped         the process is meant to stay stopped; checked before it is started again
  */
-import { readdirSync, renameSync, rmSync, statSync } from 'node:fs';
+import { statSync } from 'node:fs';
 import { join } from 'node:path';
 import {
   judgeRecord,
@@ -28,6 +28,7 @@ import { otherHost } from './mesh-locks.ts';
 import { searchRuns } from './process-search.ts';
 import { inspectProcess, isCommandOf, startOf } from './processes.ts';
 import { cotalFolder } from './workspace.ts';
+import { readdirSync, renameSync, rmSync } from './workspace-fs.ts';
 
 /** Identifies a process by workspace root, kind and space. */
 export interface ProcessName {

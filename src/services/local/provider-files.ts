@@ -9,7 +9,7 @@
  * that first line, in `<hash>.json`.
  */
 import { createHash } from 'node:crypto';
-import { closeSync, constants, fdatasyncSync, openSync, rmSync, writeFileSync } from 'node:fs';
+import { closeSync, constants, fdatasyncSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { z } from 'zod';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
@@ -20,6 +20,7 @@ import { withFileLock } from './file-lock.ts';
 import { readIfThere, readJsonFile, SECRET_FILE, SECRET_FOLDER, writeAtomic } from './files.ts';
 import { cotalHome } from './nats-binary.ts';
 import { cotalFolder } from './workspace.ts';
+import { openSync, rmSync } from './workspace-fs.ts';
 
 const tokensSchema = z.object({ version: z.literal(1), tokens: z.record(z.string(), z.string()) });
 

@@ -7,11 +7,12 @@
  * In another container, that pid means nothing. So for as long as its link exists, a holder keeps a kernel lock on a file
  * of its own, its *guard*: `<path>.<pid>-<start ticks>`. Without such locks, and up to 0.7.0, only the pid counts.
  */
-import { closeSync, lstatSync, mkdirSync, readlinkSync, rmSync, symlinkSync, unlinkSync } from 'node:fs';
+import { closeSync, lstatSync, readlinkSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { isSame, type RecordedIdentity } from '../../domain/launcher/process-record.ts';
 import { lockState, takeLock } from './kernel-lock.ts';
 import { inspectProcess, startOf } from './processes.ts';
+import { makeFolder, rmSync, symlinkSync, unlinkSync } from './workspace-fs.ts';
 
 export interface Holder {
   readonly pid: number;
@@ -23,7 +24,7 @@ export type Reservation = { kind: 'taken'; release: () => void } | ({ kind: 'hel
 
 /** Reserves the name for this process, or returns the current holder. */
 export function reserve(path: string): Reservation {
-  mkdirSync(dirname(path), { recursive: true });
+  makeFolder(dirname(path));
   for (;;) {
     const holder = holderOf(path);
     if (holder !== undefined) return { kind: 'held', ...holder };

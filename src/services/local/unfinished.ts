@@ -1,5 +1,4 @@
 /** Notes of changes to credentials that were begun in this workspace and are not complete, for `cotal doctor`. */
-import { rmSync } from 'node:fs';
 import { z } from 'zod';
 import { readIdentity } from '../../domain/client/agent-identity.ts';
 import type { Credential } from '../credential.ts';
@@ -8,6 +7,7 @@ import { namesIn, readJsonFile, SECRET_FILE, SECRET_FOLDER, writeAtomic } from '
 import { holderNow } from './reservation.ts';
 import type { SpaceKeys } from './space-keys.ts';
 import { spaceFile } from './workspace.ts';
+import { rmSync } from './workspace-fs.ts';
 
 type Workspace = { readonly root: string; readonly space: string };
 

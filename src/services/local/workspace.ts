@@ -2,11 +2,12 @@
  * The folders of a workspace, and its root: the named folder, or the nearest one with a `.cotal`, from the current
  * directory upwards.
  */
-import { readdirSync, statSync, writeFileSync } from 'node:fs';
+import { constants, readdirSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { spaceKey } from '../../domain/names.ts';
-import { makeFile, mayUse } from './ownership.ts';
+import { mayUse } from './ownership.ts';
+import { openSync, withOpen } from './workspace-fs.ts';
 
 export const cotalFolder = (root: string): string => join(root, '.cotal');
 export const authFolder = (root: string): string => join(cotalFolder(root), 'auth');
@@ -23,8 +24,7 @@ export function hideFromGit(root: string): void {
   const path = join(cotalFolder(root), '.gitignore');
   try {
     if (statSync(path, { throwIfNoEntry: false })?.size) return;
-    makeFile(path, 0o644);
-    writeFileSync(path, '*\n');
+    withOpen(openSync(path, constants.O_WRONLY | constants.O_CREAT, 0o644), (file) => writeFileSync(file, '*\n'));
   } catch {
     // A workspace that is read-only or on a full disk can still be used and stopped.
   }

@@ -2,7 +2,8 @@
  * Bounds log files. Several processes append to one, some through descriptors that they cannot reopen. So a full log is
  * copied to `NAME.1` and then emptied in place; a line that is written between the two steps is lost.
  */
-import { copyFileSync, renameSync, rmSync, statSync, truncateSync } from 'node:fs';
+import { statSync } from 'node:fs';
+import { copyFile, renameSync, rmSync, truncateSync } from '../local/workspace-fs.ts';
 
 export const LOG_BYTES: number = 8 * 1024 * 1024;
 const CHECK_EVERY_MS = 10_000;
@@ -26,7 +27,7 @@ function rotateIfFull(log: string): void {
   if (!isFull(log)) return;
   const copy = `${log}.${process.pid}.new`;
   try {
-    copyFileSync(log, copy);
+    copyFile(log, copy);
     // Another process may have emptied the log just now.
     if (isFull(copy)) renameSync(copy, `${log}.1`);
   } finally {
