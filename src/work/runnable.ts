@@ -2,12 +2,17 @@
 import { accessSync, closeSync, constants, openSync, readSync, statSync } from 'node:fs';
 import { basename, delimiter, resolve } from 'node:path';
 import { Plane3Error } from '../domain/errors/catalogue.ts';
+import { encodingOf } from '../services/local/bounded-reads.ts';
 
 /** Enough for a `#!` line, and for the headers of a binary with the name of its loader. */
 const HEAD_BYTES = 4_096;
 /** Linux follows this many scripts that are the interpreter of another. */
 const MAX_DEPTH = 4;
 const SHELL = /^(ba|da|a|k|z)?sh$/;
+/** Unlike Perl and Ruby, these do not split an argument that has several options. */
+const STRICT = /^(node(js)?|python[\d.]*)$/;
+const IS_LINUX = process.platform === 'linux';
+const LINE_BYTES = 255;
 const CRLF = 'the file has Windows line ends (CRLF); save it with LF';
 
 /** @throws Plane3Error `work.command` unless the system would find a program of this name, and its interpreter. */
@@ -37,28 +42,57 @@ function whyUnrunnable(path: string, depth: number): string | undefined {
   const loader = loaderOf(head);
   if (loader !== undefined)
     return isProgram(loader) ? undefined : `it was built for a system with the loader ${loader}`;
-  const line = /^(\uFEFF?)#![ \t]*([^ \t\n]+)[ \t]*([^\n]*?)[ \t]*(?:\n|$)/.exec(head.toString('utf8'));
+  if (head.toString('latin1', 0, 2) !== '#!') return whyHidden(head);
+  // Linux ends the line at a NUL too, and takes all that follows the interpreter for one argument.
+  const line = /^#![ \t]*([^ \t\n\0]+)[ \t]*([^\n\0]*?)[ \t]*(?=[\n\0]|$)/.exec(head.toString('utf8'));
   if (line === null) return undefined;
-  const [, mark, interpreter = '', argument = ''] = line;
-  const wanted = basename(interpreter) === 'env' ? programOfEnv(argument) : undefined;
-  const named = wanted ?? interpreter;
-  const isShell = SHELL.test(basename(named));
-  // The system sees no "#!" then, and gives the file to sh.
-  if (mark !== '') return isShell ? undefined : `a byte order mark hides its interpreter ${JSON.stringify(named)}`;
+  const [whole, interpreter = '', argument = ''] = line;
+  if (IS_LINUX && Buffer.byteLength(whole.trimEnd()) > LINE_BYTES)
+    return `Linux reads only ${LINE_BYTES} bytes of its "#!" line`;
   if (!isProgram(interpreter)) return lacks(interpreter, 'is no executable file');
-  if (wanted !== undefined && programsNamed(wanted).length === 0) return lacks(wanted, 'is not on PATH');
-  if (isShell && argument.endsWith('\r')) return `its interpreter ${JSON.stringify(named)} cannot read it: ${CRLF}`;
-  return depth < MAX_DEPTH ? whyUnrunnable(interpreter, depth + 1) : 'its interpreters are scripts without end';
+  if (depth > MAX_DEPTH) return 'its interpreters are scripts without end';
+  const reason =
+    basename(interpreter) === 'env' ? whyEnvFails(argument, depth) : whyArgumentFails(interpreter, argument);
+  return reason ?? whyUnrunnable(interpreter, depth + 1);
+}
+
+/** The system gives a file that does not begin with "#!" to sh. */
+function whyHidden(head: Buffer): string | undefined {
+  if (encodingOf(head) !== 'utf-8') return 'the file is saved as UTF-16; save it as UTF-8';
+  const [, before, named] = /^(\s+)#![ \t]*(?:\S*\/env[ \t]+(?:-S[ \t]*)?)?(\S+)/.exec(head.toString('utf8')) ?? [];
+  if (named === undefined || SHELL.test(basename(named))) return undefined;
+  return `${before === '\uFEFF' ? 'a byte order mark' : 'white space before "#!"'} hides its interpreter ${JSON.stringify(named)}`;
+}
+
+function whyArgumentFails(interpreter: string, argument: string): string | undefined {
+  const name = basename(interpreter);
+  if (SHELL.test(name) && argument.endsWith('\r')) return cannotRead(interpreter);
+  const fails = SHELL.test(name) ? /[ \t]/.test(argument) : STRICT.test(name) && /^-[\w-]+[ \t]+-/.test(argument);
+  return IS_LINUX && fails ? unsplit(argument, `${interpreter} ${argument}`) : undefined;
+}
+
+/** Undefined also if options, quotes or a PATH of its own make it uncertain what `env` runs. */
+function whyEnvFails(argument: string, depth: number): string | undefined {
+  const split = /^(?:-v*S|--split-string=)(.*)$/s.exec(argument)?.[1] ?? (IS_LINUX ? undefined : argument);
+  if (split === undefined && /^(-\w*S|--s)/.test(argument)) return undefined;
+  if (split === undefined && /[ \t]/.test(argument) && !isProgram(argument)) return unsplit(argument, argument);
+  const words = split?.trim().split(/\s+/) ?? [argument];
+  const program = words.find((word) => !/^(?!PATH=)\w+=[^'"\\]*$/.test(word));
+  if (!program) return 'its "#!" line gives env no program';
+  if (split !== undefined && /^-|['"\\$=]/.test(program)) return undefined;
+  const reasons = programsNamed(program).map((path) => whyUnrunnable(path, depth + 1));
+  if (reasons.length === 0) return lacks(program, program.includes('/') ? 'is no executable file' : 'is not on PATH');
+  if (SHELL.test(basename(program)) && argument.endsWith('\r')) return cannotRead(program);
+  return reasons.includes(undefined) ? undefined : reasons[0];
 }
 
 const lacks = (interpreter: string, why: string): string =>
   `its interpreter ${JSON.stringify(interpreter)} ${why}${interpreter.endsWith('\r') ? `: ${CRLF}` : ''}`;
 
-/** The program that `env` looks for on PATH. Undefined if options, variables or quotes make that uncertain. */
-function programOfEnv(argument: string): string | undefined {
-  const [, program] = /^(?:-S[ \t]*)?(\w[\w.+-]*\r?)(?:[ \t]|$)/.exec(argument) ?? [];
-  return argument.startsWith('-S') ? program?.trimEnd() : program;
-}
+const cannotRead = (shell: string): string => `its interpreter ${JSON.stringify(shell)} cannot read it: ${CRLF}`;
+
+const unsplit = (argument: string, command: string): string =>
+  `Linux passes ${JSON.stringify(argument)} as one argument; begin it with ${JSON.stringify(`#!/usr/bin/env -S ${command.trimEnd()}`)}`;
 
 /** Empty for a program that may be run, but not read. */
 function headOf(path: string): Buffer {
