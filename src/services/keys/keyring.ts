@@ -11,7 +11,7 @@ import { COMMAND_LIFE_S, type Profile } from '../../domain/auth/profiles.ts';
 import { AccountScan, type ScanResult, sweepNumbers } from '../../domain/daemon/sweep.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { type AccountJwt, readAccountJwt } from '../local/account-jwt.ts';
-import { accountsOf, changeSpace, type MeshKeys, meshKeys, type SpaceKeys } from '../local/auth-store.ts';
+import { accountsOf, changeSpace, isSettled, type MeshKeys, meshKeys, type SpaceKeys } from '../local/auth-store.ts';
 import { mint } from '../local/mint.ts';
 import { connectOnce, type Dial } from '../nats/connection/connect.ts';
 import { describeFailure, whyOf } from '../nats/connection/driver-errors.ts';
@@ -47,6 +47,14 @@ export interface Keyring {
 export const heldJwts = async (connection: NatsConnection, keys: SpaceKeys): Promise<string[]> =>
   (await Promise.all(eachAccount(accountsOf(keys)).map((account) => lookUpAccount(connection, account)))).flat();
 
+const unchanged = (keys: SpaceKeys): SpaceKeys => keys;
+
+/** Whether the servers have the JWTs of these keys, and no others. */
+function areHeld({ accountJwt, plane }: SpaceKeys, held: readonly string[]): boolean {
+  const own = [accountJwt, plane?.accountJwt ?? accountJwt];
+  return own.every((jwt) => held.includes(jwt)) && held.every((jwt) => own.includes(jwt));
+}
+
 export function keyring({ root, space, dial }: KeyringOptions): Keyring {
   const keys = (): Promise<MeshKeys> => meshKeys({ root, space, create: false });
   const unsent = (reason: string, cause?: unknown) => new Plane3Error('keys.unsent', { space, reason }, { cause });
@@ -69,11 +77,13 @@ export function keyring({ root, space, dial }: KeyringOptions): Keyring {
   const change: Keyring['change'] = (how) =>
     asking('claims', async (connection, now) => {
       const held = await lookUp(connection, now);
-      const push = async (next: SpaceKeys) => {
-        const own = [next.accountJwt, next.plane?.accountJwt ?? next.accountJwt];
-        const isThere = own.every((jwt) => held.includes(jwt)) && held.every((jwt) => own.includes(jwt));
-        return isThere ? ({ kind: 'accepted' } as const) : pushAccounts(connection, next);
-      };
+      if (how === unchanged) {
+        // The lock of the keys costs a fork, during which a large process stands still.
+        const current = await keys();
+        if (areHeld(current.space, held) && isSettled(current)) return current.space;
+      }
+      const push = async (next: SpaceKeys) =>
+        areHeld(next, held) ? ({ kind: 'accepted' } as const) : pushAccounts(connection, next);
       const { keys: changed, answer } = await changeSpace({ root, space, held, change: how, push });
       if (answer.kind === 'accepted') return changed;
       throw unsent(answer.kind === 'failed' ? describeFailure(answer.failure) : answer.message);
@@ -84,7 +94,7 @@ export function keyring({ root, space, dial }: KeyringOptions): Keyring {
     keys,
     change,
     sync: () => {
-      syncing ??= change((same) => same).finally(() => {
+      syncing ??= change(unchanged).finally(() => {
         syncing = undefined;
       });
       return syncing;

@@ -1,4 +1,6 @@
 /** The credential files of a workspace's agents. */
+
+import { existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import type { UserClaims } from '../../domain/auth/claims.ts';
 import { newestKey } from '../../domain/auth/revocations.ts';
@@ -104,9 +106,11 @@ export function resignFile({ path, credential }: AgentFile, keys: SpaceKeys): vo
   keepCreds(path, signedAgain(credential, signingPair(keys, newestKey(keys))));
 }
 
-/** Writes the file of a new agent. Another process may be removing that of its predecessor. */
-export const keepAgentFile = (path: string, credential: Credential): Promise<void> =>
-  withFileLock({ path: dirname(path), work: async () => keepCreds(path, credential) });
+/** Writes the file of a new agent. If that of its predecessor is still there, another process may be removing it. */
+export async function keepAgentFile(path: string, credential: Credential): Promise<void> {
+  const work = async (): Promise<void> => keepCreds(path, credential);
+  await (existsSync(path) ? withFileLock({ path: dirname(path), work }) : work());
+}
 
 /** Removes the file of a retired agent. One of another lifecycle stays, as does a damaged one. */
 export async function forgetAgentFile(path: string, uid: string): Promise<void> {

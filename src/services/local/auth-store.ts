@@ -235,18 +235,25 @@ export async function withSpace<T>(
         .filter((jwt) => jwt !== stored.accountJwt && jwt !== stored.plane?.accountJwt)
         .flatMap((jwt) => readAccountJwt(jwt, operator) ?? []);
       const merged = others.reduce(mergedWith, stored);
-      const isDue = merged.plane !== undefined && needsNewKey(merged);
-      return work(isDue ? withNewKey(merged) : merged, {
+      return work(isKeyDue(merged) ? withNewKey(merged) : merged, {
         sign: (keys) => signSpace(keys, operator, others),
         save: (keys) => {
-          const isSame = keys.accountJwt === stored.accountJwt && keys.plane?.accountJwt === stored.plane?.accountJwt;
-          stored = isSame ? keys : keepSpace(path, keys);
+          stored = haveSameJwts(keys, stored) ? keys : keepSpace(path, keys);
           return keys;
         },
       });
     },
   });
 }
+
+const isKeyDue = (keys: SpaceKeys): boolean => keys.plane !== undefined && needsNewKey(keys);
+
+const haveSameJwts = (a: SpaceKeys, b: SpaceKeys): boolean =>
+  a.accountJwt === b.accountJwt && a.plane?.accountJwt === b.plane?.accountJwt;
+
+/** Whether `changeSpace` would neither write nor refuse these keys, given no change and no other JWTs. */
+export const isSettled = ({ operator, space }: MeshKeys): boolean =>
+  !isKeyDue(space) && roomIn(space) >= 0 && haveSameJwts(signSpace(space, operator.operator), space);
 
 export const withNewKey = (keys: SpaceKeys): SpaceKeys => ({ ...keys, ...addKey(keys, Math.floor(Date.now() / 1000)) });
 

@@ -1,5 +1,5 @@
 /** Changes to credentials that end half-way, and those that take two steps on purpose. */
-import { cpSync, readFileSync } from 'node:fs';
+import { cpSync, existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, expect, it, onTestFinished, vi } from 'vitest';
 import { finishRotations } from '../../../src/cli/agents/finish-rotations.ts';
@@ -153,4 +153,17 @@ it('cotal agent resign in two steps cuts nobody off, and doctor shows a forgotte
   expect(await resignAgents(station, { step: 'drop' })).toMatchObject({ droppedKeys: 0 });
   expect(await getIn(alice, exported, bob)).toEqual([false, true, false]);
   expect(await resigned()).toMatchObject({ ok: true, value: null });
+});
+
+it('adding an agent starts no process, which would hold up a large host', async () => {
+  const station = await open();
+  await add(station, 'first');
+  const { root } = station;
+  writeFileSync(join(root, 'flock'), `#!/bin/sh\n: > '${root}/forked'\n`, { mode: 0o755 });
+  vi.stubEnv('PATH', `${root}:${process.env.PATH}`);
+  onTestFinished(() => void vi.unstubAllEnvs());
+  const { principal } = await add(station, 'second');
+  expect(existsSync(join(root, 'forked'))).toBe(false);
+  await rotateAgent(station, { principal });
+  expect(existsSync(join(root, 'forked'))).toBe(true);
 });
