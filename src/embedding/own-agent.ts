@@ -10,6 +10,7 @@ import { plainCopy } from '../domain/plain-copy.ts';
 import { checked, fieldsOf, type Patterns } from '../manager/agents.ts';
 import type { AgentWork } from '../manager/manager-work.ts';
 import { readCreds } from '../services/credential.ts';
+import { AddNotes } from '../services/local/add-notes.ts';
 import { type AgentFile, agentFile } from '../services/local/agent-files.ts';
 import { readIfThere } from '../services/local/files.ts';
 import { agentCredsPath } from '../services/local/mint.ts';
@@ -35,7 +36,8 @@ export async function ownAgent(
   const wanted = checked('provision', { ...fieldsOf(grant), name });
   const principal = `${wanted.owner ?? 'local'}.${name}`;
   const path = agentCredsPath(setting, principal);
-  const look = () => callManager(host, (agents) => findOrAdd(agents, { wanted, principal, path }), options);
+  const notes = new AddNotes(setting);
+  const look = () => callManager(host, (agents) => findOrAdd(agents, { wanted, principal, path, notes }), options);
   let found = await look();
   for (let looks = 1; found instanceof Plane3Error; looks++) {
     if (looks === MOST_LOOKS) throw found;
@@ -73,12 +75,14 @@ export function keptCreds(workspace: { root: string; space: string }, principal:
 /** @returns An error for what may pass in a moment. */
 async function findOrAdd(
   agents: AgentWork,
-  { wanted, principal, path }: { wanted: Wanted; principal: string; path: string },
+  { wanted, principal, path, notes }: { wanted: Wanted; principal: string; path: string; notes: AddNotes },
 ): Promise<AgentFile | 'added' | Plane3Error> {
   const listed = await agents.readAgent(principal);
   if (listed?.state === 'active' || listed?.state === 'incomplete') {
     const file = agentFile(path);
-    return file?.member.uid === listed.lifecycleUid ? file : new Plane3Error('manager.no-keys', { principal, path });
+    if (file?.member.uid === listed.lifecycleUid) return file;
+    const isInterrupted = notes.abandoned(principal).some(({ lifecycleUid }) => lifecycleUid === listed.lifecycleUid);
+    if (!isInterrupted) return new Plane3Error('manager.no-keys', { principal, path });
   }
   if (listed?.state === 'unreadable') throw new Plane3Error('agent.exists', { principal, state: listed.state });
   if (listed?.state === 'retiring' && listed.lifecycleUid !== null) {

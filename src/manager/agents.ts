@@ -1,13 +1,17 @@
 /** The `cotal agent` commands for `plane3/manager`. Credentials are kept in the workspace. */
 import { accessSync, constants } from 'node:fs';
 import { dirname } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
 import type { UserClaims } from '../domain/auth/claims.ts';
 import { newestKey } from '../domain/auth/revocations.ts';
+import { withDirect } from '../domain/client/direct.ts';
 import { messageOf, Plane3Error } from '../domain/errors/catalogue.ts';
 import { type ManagerArgs, readManagerRequest } from '../domain/manager/manager-rail.ts';
 import { type Credential, credsText } from '../services/credential.ts';
+import { interruptedAdds } from '../services/keys/interrupted-adds.ts';
 import { keyring as openKeyring } from '../services/keys/keyring.ts';
 import { connectedAs, revokeAndDisconnect, unknownAmong } from '../services/keys/unknown-credentials.ts';
+import { AddNotes } from '../services/local/add-notes.ts';
 import { agentFile, keepAgentFile } from '../services/local/agent-files.ts';
 import type { MeshKeys } from '../services/local/auth-store.ts';
 import { SECRET_FOLDER } from '../services/local/files.ts';
@@ -17,7 +21,7 @@ import { numberOfKey } from '../services/local/space-keys.ts';
 import { type Rotation, RotationNote } from '../services/local/unfinished.ts';
 import { makeFolder } from '../services/local/workspace-fs.ts';
 import { grantAgent as changeGrant, type Granted, type GrantRequest } from './grant.ts';
-import { type AgentRequest, addAgent as beginLifecycle } from './lifecycle.ts';
+import { type AgentRequest, addAgent as beginLifecycle, newUid } from './lifecycle.ts';
 import { type Resigned, type ResignRequest, resignAll } from './resign.ts';
 import { currentLifecycle, keepKeys } from './retire.ts';
 import { type ListedAgent, type Listing, listAgents as readRoster } from './roster.ts';
@@ -44,6 +48,7 @@ export interface IssuedAgent {
 }
 
 /**
+ * Adds an agent, or finishes an add of it that was interrupted in this workspace.
  * @param by Recorded with the agent. Default: the manager of the workspace.
  * @throws Plane3Error `rail.bad-args` naming the field, `agent.exists`, `direct.taken`, `agent.step`.
  */
@@ -53,23 +58,47 @@ export async function addAgent(
   by?: AgentRequest['by'],
 ): Promise<IssuedAgent> {
   const { root, ports, connection } = station;
-  const { owner = 'local', ...request } = checked('provision', {
+  const {
+    owner = 'local',
+    name,
+    read,
+    post,
+    direct = false,
+  } = checked('provision', {
     ...fieldsOf(asked),
     name: asked.name,
     owner: asked.owner,
   });
   const workspace = { root, space: ports.space };
   by ??= { managerInstance: (await managerIdentity(workspace)).instance, processEpoch: 0 };
-  const credsPath = writable(agentCredsPath(workspace, `${owner}.${request.name}`));
+  const principal = `${owner}.${name}`;
+  const credsPath = writable(agentCredsPath(workspace, principal));
   const keys = await currentKeys(station);
-  const { principal, member, credential } = await beginLifecycle({ ...request, owner, connection, keys, by });
+  const notes = new AddNotes(workspace);
+  const wanted = { ...withDirect({ read, post }, name, direct || undefined), direct };
+  const [interrupted] = await interruptedAdds(root, { space: ports.space, connection: () => connection }, principal);
+  const begun = interrupted && notes.takeOver(interrupted);
+  const add = begun ?? { principal, lifecycleUid: newUid(), grant: wanted };
+  const { lifecycleUid, grant } = add;
+  let credential: Credential;
   try {
-    await keepAgentFile(credsPath, credential);
+    const begin = (): void => notes.begin(add);
+    ({ credential } = await beginLifecycle({ ...grant, name, owner, uid: lifecycleUid, connection, keys, by, begin }));
+    await keepAgentFile(credsPath, credential).catch((error: unknown) => {
+      const reason = messageOf(error);
+      throw new Plane3Error('agent.step', { principal, step: 'writing its credential', reason }, { cause: error });
+    });
   } catch (error) {
-    const reason = messageOf(error);
-    throw new Plane3Error('agent.step', { principal, step: 'writing its credential', reason }, { cause: error });
+    if (error instanceof Plane3Error && error.is('agent.exists')) notes.remove(add);
+    else notes.giveUp(add);
+    throw error;
   }
-  return { principal, lifecycleUid: member.uid, creds: await withNewestKey(station, credsPath, credential), credsPath };
+  for (const each of [add, ...notes.abandoned(principal)]) notes.remove(each);
+  let creds = await withNewestKey(station, credsPath, credential);
+  if (!isDeepStrictEqual(grant, wanted)) {
+    ({ creds } = await grantAgent(station, { principal, read, post, ...(direct !== grant.direct && { direct }) }));
+  }
+  return { principal, lifecycleUid, creds, credsPath };
 }
 
 /** @throws the system's error if a credential could not be written there. Call it before anything is changed. */

@@ -1,7 +1,8 @@
 /**
  * Adds agents. Each step is a create or a compare-and-set, and the order makes it safe to stop anywhere: the uid is
  * reserved first, and the credential is handed out last. A retirement may begin in the meantime; it freezes the gate
- * before anything else, so the gate is checked again at the end.
+ * before anything else, so the gate is checked again at the end. An add that has stopped after its head is resumed
+ * with the same uid and a new key.
  */
 
 import { randomInt } from 'node:crypto';
@@ -12,16 +13,17 @@ import { Plane3Error } from '../domain/errors/catalogue.ts';
 import {
   type Gate,
   gateKey,
+  gateSchema,
   headKey,
   headSchema,
   type LifecycleHead,
   ledgerKey,
   uidKey,
 } from '../domain/manager/auth-rows.ts';
-import { type Member, memberKey, mentionName, parsePattern, parseToken } from '../domain/names.ts';
+import { type Member, memberKey, mentionName, parsePattern, parseToken, principalOf } from '../domain/names.ts';
 import { memberConsumer } from '../domain/wire/layout.ts';
-import { readJson } from '../domain/wire/message.ts';
-import type { AclGrant } from '../domain/wire/rows.ts';
+import { readJson, shaped } from '../domain/wire/message.ts';
+import { type AclGrant, aclRowSchema } from '../domain/wire/rows.ts';
 import { buckets, deliveryConsumer, streams } from '../domain/wire/subjects.ts';
 import { type Credential, newPair } from '../services/credential.ts';
 import type { MeshKeys } from '../services/local/auth-store.ts';
@@ -29,7 +31,7 @@ import { mint } from '../services/local/mint.ts';
 import { CONSUMER_NOT_FOUND, describeFailure, parseDriverError } from '../services/nats/connection/driver-errors.ts';
 import { patient } from '../services/nats/connection/patient.ts';
 import { namesakes } from '../services/nats/rows/heads.ts';
-import { type RowWrite, readGuardedRow, writeRow } from '../services/nats/rows/rows.ts';
+import { type RowWrite, readGuardedRow, readRow, writeRow } from '../services/nats/rows/rows.ts';
 import { activeRow } from './bind-family.ts';
 import { OwnChannel } from './direct.ts';
 
@@ -47,6 +49,10 @@ export interface AgentRequest {
   readonly direct?: boolean | undefined;
   /** Who adds the agent; recorded in the head row. */
   readonly by: { readonly managerInstance: string; readonly processEpoch: number };
+  /** Default: a new one. If the head has this uid already, that add is resumed; it must have had the same grant. */
+  readonly uid?: string;
+  /** Called before the first write. */
+  begin?(): void;
 }
 
 export interface AddedAgent {
@@ -87,14 +93,14 @@ export async function addAgent(asked: AgentRequest): Promise<AddedAgent> {
   const { read, post } = withDirect(given, actor, direct || undefined);
   const principal = `${owner}.${actor}`;
   if (OWN_PRINCIPAL.test(principal)) throw new Plane3Error('agent.own-name', { principal });
-  const member: Member = { owner, actor, uid: newUid() };
+  const member: Member = { owner, actor, uid: asked.uid ?? newUid() };
   const steps = stepsOf(principal);
   const at = Date.now();
   const pair = newPair('user');
   const profile = { profile: 'agent', space, member, read, post, direct } as const;
   const credential = await mint(keys, { profile, name: principal, pair, lifeS: null });
 
-  const before = await nameIsFree({ connection: asked.connection, space, principal });
+  const before = await nameIsFree({ connection: asked.connection, space, principal, mine: member.uid });
   const own = direct ? new OwnChannel(asked.connection, space, member) : undefined;
   await own?.mustBeFree();
   const api = await jetstreamManager(connection, { checkAPI: false });
@@ -102,20 +108,31 @@ export async function addAgent(asked: AgentRequest): Promise<AddedAgent> {
   const write = (key: string, value: object, expect: number) =>
     writeRow({ connection, bucket: bucket.auth, key, value, expect });
 
-  steps.stored('reserving the uid', await write(uidKey(member.uid), { principal, reservedAt: at }, 0));
+  const hasAcl = before.isMine && (await hasFirstAcl({ connection, space, member }));
+  asked.begin?.();
   const head: LifecycleHead = { owner, actor, lifecycleUid: member.uid, ...by, state: 'active' };
-  const written = await write(headKey(principal), head, before.revision);
-  if (written.kind === 'conflict') throw new Plane3Error('agent.exists', { principal, state: 'added meanwhile' });
-  const headRevision = steps.stored('writing the head', written);
+  let headRevision = before.revision;
+  if (!before.isMine) {
+    steps.stored('reserving the uid', await write(uidKey(member.uid), { principal, reservedAt: at }, 0));
+    const written = await write(headKey(principal), head, before.revision);
+    if (written.kind === 'conflict') throw new Plane3Error('agent.exists', { principal, state: 'added meanwhile' });
+    headRevision = steps.stored('writing the head', written);
+  }
   try {
     await nameIsFree({ connection: asked.connection, space, principal, mine: member.uid });
   } catch (error) {
-    await write(headKey(principal), { ...head, state: 'retired' }, headRevision);
+    // An agent that has further rows takes a whole retirement.
+    if (!hasAcl) await write(headKey(principal), { ...head, state: 'retired' }, headRevision);
     throw error;
   }
 
   const gate: Gate = { state: 'open', generation: 1, principal };
-  const gateRevision = steps.stored('writing the gate', await write(gateKey(member.uid), gate, 0));
+  const readGate = () => readGuardedRow({ connection, bucket: bucket.auth, key: gateKey(member.uid) });
+  const earlier = before.isMine ? await readGate() : undefined;
+  const gateRevision =
+    earlier?.kind === 'found' && shaped(gateSchema, readJson(earlier.data))?.state === 'open'
+      ? earlier.revision
+      : steps.stored('writing the gate', await write(gateKey(member.uid), gate, 0));
   const ledger = activeRow(credential, { holderPrincipal: principal, lifecycleUid: member.uid, post });
   const ledgerRow = ledgerKey(member.uid, pair.publicKey);
   const acl: AclGrant = {
@@ -128,10 +145,9 @@ export async function addAgent(asked: AgentRequest): Promise<AddedAgent> {
     updatedAt: at,
   };
   const aclRow = { connection, bucket: bucket.acl, key: memberKey(member), value: acl, expect: 0 };
-  const readGate = () => readGuardedRow({ connection, bucket: bucket.auth, key: gateKey(member.uid) });
   try {
     steps.stored('writing the ledger row', await write(ledgerRow, ledger, 0));
-    steps.stored('writing the ACL row', await writeRow(aclRow));
+    if (!hasAcl) steps.stored('writing the ACL row', await writeRow(aclRow));
     await own?.join();
     await steps.done('making the delivery durable', () => makeDeliveryDurable({ connection, space, member }));
     const still = await readGate();
@@ -153,6 +169,20 @@ export async function addAgent(asked: AgentRequest): Promise<AddedAgent> {
     return steps.fail(step, { kind: 'it was retired meanwhile' });
   }
   return { member, principal, credential };
+}
+
+/**
+ * Whether an interrupted add has written its ACL row.
+ * @throws Plane3Error `agent.exists` if a grant or rotation has changed that row: somebody has a credential then.
+ */
+async function hasFirstAcl(asked: { connection: NatsConnection; space: string; member: Member }): Promise<boolean> {
+  const { connection, space, member } = asked;
+  const principal = principalOf(member);
+  const row = await readRow({ connection, bucket: buckets(space).acl, key: memberKey(member) });
+  if (row.kind === 'failed') return stepsOf(principal).fail('reading the ACL row', row.failure);
+  if (row.kind === 'absent') return false;
+  if (shaped(aclRowSchema, readJson(row.data))?.revision === 1) return true;
+  throw new Plane3Error('agent.exists', { principal, state: 'active' });
 }
 
 /** Creates the member's durable consumer on DLV. Does nothing if it exists with the same configuration. */
@@ -179,14 +209,14 @@ async function removeDeliveryDurable(asked: { connection: NatsConnection; space:
 
 /**
  * Checks that no agent has this name, or one that differs only in case; retired agents do not count. Returns the
- * revision that the new head row must replace. `mine` is a uid to ignore.
+ * revision that the new head row must replace. `mine` is a uid to ignore; `isMine` says that its head is active.
  */
 async function nameIsFree(asked: {
   connection: NatsConnection;
   space: string;
   principal: string;
-  mine?: string;
-}): Promise<{ revision: number }> {
+  mine: string;
+}): Promise<{ revision: number; isMine: boolean }> {
   const { principal, mine } = asked;
   const [connection, bucket] = [patient(asked.connection), buckets(asked.space).auth];
   const steps = stepsOf(principal);
@@ -194,6 +224,7 @@ async function nameIsFree(asked: {
   if (listed.kind === 'failed') return steps.fail('listing the agents', listed.failure);
   const wanted = headKey(principal);
   let revision = 0;
+  let isMine = false;
   for (const key of listed.principals.map(headKey).filter((each) => each.toLowerCase() === wanted.toLowerCase())) {
     const row = await readGuardedRow({ connection, bucket, key });
     if (row.kind === 'failed') return steps.fail(`reading ${key}`, row.failure);
@@ -201,10 +232,11 @@ async function nameIsFree(asked: {
     if (row.kind === 'absent') continue;
     const head = headSchema.safeParse(readJson(row.data));
     const state = head.success ? head.data.state : 'its row cannot be read';
+    isMine ||= state === 'active' && head.data?.lifecycleUid === mine;
     if (head.success && (head.data.state === 'retired' || head.data.lifecycleUid === mine)) continue;
     throw new Plane3Error('agent.exists', { principal: key.slice(headKey('').length), state });
   }
-  return { revision };
+  return { revision, isMine };
 }
 
 /** Turns the failure of a step into `agent.step` with the step's name. */

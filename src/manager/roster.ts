@@ -21,8 +21,8 @@ export interface ListedAgent {
   readonly principal: string;
   /**
    * `incomplete` means that the agent has no delivery consumer, which is the last thing created for a new agent. Either
-   * it is being added right now, or that was interrupted. In that case nobody has its credential, and retiring it makes
-   * the name available again.
+   * it is being added right now, or that was interrupted. In that case nobody has its credential: add it again in the
+   * same workspace, or retire it.
    */
   readonly state: 'active' | 'incomplete' | 'retiring' | 'retired' | 'unreadable';
   /** Null if the head row cannot be read. */

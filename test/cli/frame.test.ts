@@ -1,4 +1,4 @@
-import { mkdirSync, mkdtempSync, rmSync, statSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, rmdirSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -156,7 +156,9 @@ describe('agents', () => {
     const added = await cotal.run('agent', 'add', 'zoe', '--json');
     expect([added.code, errorOf(added).code]).toEqual([1, 'agent.step']);
     expect(added.stderr).toContain(`cannot write ${folder}/local.zoe.creds: EISDIR`);
-    expect(added.stderr).toContain('retire it first with "cotal agent retire local.zoe"');
+    expect(added.stderr).toContain('Run the command again');
+    rmdirSync(join(folder, 'local.zoe.creds'));
+    expect((await cotal.run('agent', 'add', 'zoe')).code).toBe(0);
   });
 
   it('cotal agent list says that the broker is unreachable, and at which address', async () => {

@@ -31,7 +31,7 @@ export const define: Define = (command, frame) => {
               : ''
             : `may read ${listText(agent.read)}${agent.direct ? '; takes direct posts' : ''}`,
           agent.state === 'incomplete'
-            ? '(if nobody is adding it now, retire it and add it again)'
+            ? '(if nobody is adding it now, add it again; if that is refused, retire it first)'
             : isActive && creds === null
               ? '(its credential is not in this workspace)'
               : '',

@@ -5,6 +5,7 @@
 import { adviceFor } from '../../launcher/doctor/advice.ts';
 import { factsOf } from '../../launcher/doctor/facts.ts';
 import { repair } from '../../launcher/doctor/repair.ts';
+import { finishAdds } from '../agents/finish-adds.ts';
 import { finishRotations } from '../agents/finish-rotations.ts';
 import { type Define, examples } from '../shared/frame.ts';
 import { factOptionsOf, printFacts } from './status.ts';
@@ -12,12 +13,12 @@ import { factOptionsOf, printFacts } from './status.ts';
 export const define: Define = (command, frame) => {
   command.option(
     '--fix',
-    'repair what can be repaired automatically: stale process records, missing or expiring credentials, an expiring certificate authority, revocations that the broker lacks, and interrupted rotations',
+    'repair what can be repaired automatically: stale process records, missing or expiring credentials, an expiring certificate authority, revocations that the broker lacks, and interrupted adds and rotations',
   );
   command.action(
     frame.action(async (call, { fix }: { fix?: boolean }) => {
       const workspace = call.workspace();
-      for (const mend of fix === true ? [repair, finishRotations] : []) {
+      for (const mend of fix === true ? [repair, finishAdds, finishRotations] : []) {
         for (const done of await mend(workspace)) call.out.remark(`• ${done}`);
       }
       const asked = factOptionsOf(workspace);

@@ -20,7 +20,7 @@ export const agentErrors = defineErrors({
   'agent.step': {
     kind: 'retry',
     template: 'agent {principal}: {step} failed: {reason}',
-    help: 'No credential was issued. Run the command again. If the agent already exists by then, retire it first with "cotal agent retire {principal}": nobody has its credential.',
+    help: 'No credential was issued. Run the command again in this workspace: it finishes what it has begun.',
   },
   'agent.unknown': {
     kind: 'refuse',
