@@ -22,6 +22,11 @@ RUN PATH="$PWD/node_modules/.bin:$PATH" node scripts/build.mjs \
  && npm prune --omit=dev --ignore-scripts \
  && mkdir /opt/plane3 \
  && mv package.json node_modules dist bin deploy diagrams docs /opt/plane3/
+# A clone may have been made with a strict umask, or with CRLF.
+RUN cd /opt/plane3 \
+ && sed -i 's/\r$//' bin/cotal deploy/*.sh \
+ && chmod 755 bin/cotal deploy/*.sh \
+ && chmod -R a+rX package.json dist bin deploy diagrams docs
 # The same search and download as that of the first "cotal up".
 RUN node --input-type=module -e " \
       import { copyFileSync } from 'node:fs'; \
@@ -32,11 +37,11 @@ FROM system
 COPY --from=build /build/nats-server /usr/local/bin/
 COPY --from=build /opt/plane3 /opt/plane3
 RUN ln -s /opt/plane3/bin/cotal /usr/local/bin/cotal
-ENV COTAL_ROOT=/data COTAL_HOME=/data/.home
+ENV COTAL_ROOT=/data COTAL_HOME=/data/.home COTAL_HTTP=9463
 USER 10001:10001
 WORKDIR /data
 VOLUME /data
 EXPOSE 4222
 # After a crash, the mesh waits for the old lease, and for the broker to read its store.
-HEALTHCHECK --interval=30s --timeout=20s --start-period=2m CMD cotal status | grep -q '^✓ delivery '
+HEALTHCHECK --interval=30s --timeout=20s --start-period=2m CMD /opt/plane3/deploy/healthcheck.sh
 ENTRYPOINT ["tini", "-s", "--", "/opt/plane3/deploy/entrypoint.sh"]

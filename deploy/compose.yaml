@@ -12,8 +12,11 @@ services:
     build:
       context: ..
       dockerfile: deploy/Dockerfile
-    # Options of "cotal up". For agents on other machines, add this machine's name after a comma, and publish port 4222.
-    command: [--advertise, mesh]
+    # Options of "cotal up". For an agent on another machine, write "mesh,HOST" with this machine's name, add
+    # ports: ["4222:4222"], and run "docker compose up --wait mesh". Then export the agent's file for that name:
+    #   docker compose exec -T mesh cotal agent export bob --server HOST:4222 --out /data/bob.creds
+    #   docker compose cp mesh:/data/bob.creds .
+    command: [--advertise, "mesh"]
     volumes:
       - data:/data
       - agents:/agents
@@ -24,7 +27,7 @@ services:
     image: plane3
     pull_policy: never
     # Put your own command after the "--", and build an image that has it: FROM plane3
-    command: [cotal, work, --as, /agents/bob.creds, --reply, --drain, 60s, --max-deliveries, "5", --, tr, a-z, A-Z]
+    command: [cotal, work, --as, /agents/bob.creds, --wait, --reply, --drain, 60s, --max-deliveries, "5", --, tr, a-z, A-Z]
     volumes:
       - agents:/agents:ro
     depends_on:

@@ -60,6 +60,8 @@ it('a worker in a second container answers every acknowledged question across an
   const script = [...steps, ...steps.map((step) => step.replaceAll('bob', 'alice'))].join('\n');
   await (await engine.exec(first, 'sh', '-ec', script)).succeeded();
   expect(await engine.isHealthy(first)).toBe(true);
+  // The check needs no Node.js.
+  await (await engine.exec(first, 'sh', '-c', `PATH=/usr/bin; ${image.config.Healthcheck.Test[1]}`)).succeeded();
 
   const worker = await engine.start('worker', services.worker);
   writeFileSync(join(engine.volume('agents', '/agents'), 'asker.mjs'), ASKER);

@@ -49,18 +49,30 @@ async function buildBase() {
   await buildah('commit', '--rm', '--format', 'docker', container, BASE);
 }
 
+/** The checkout as a clone with umask 027 and CRLF in its scripts would be. */
+async function awkwardClone() {
+  const clone = join(CACHE, 'clone');
+  rmSync(clone, { recursive: true, force: true });
+  const names = readFileSync('.dockerignore', 'utf8').match(/(?<=^!).*/gm);
+  for (const name of ['.dockerignore', ...names]) cpSync(name, join(clone, name), { recursive: true });
+  await run('sed', '-i', 's/$/\\r/', join(clone, 'bin/cotal'), ...globSync(join(clone, 'deploy/*.sh')));
+  await run('chmod', '-R', 'o=', clone);
+  return clone;
+}
+
 /** The files of the image, and its settings in Docker's format. */
 export async function buildImage() {
   mkdirSync(CACHE, { recursive: true });
   await buildah('rm', '--all');
   if (!(await buildah('images', '--format', '{{.Name}}:{{.Tag}}')).includes(BASE)) await buildBase();
+  const clone = await awkwardClone();
   const build = [
     ...['bud', '--isolation', 'chroot', '--format', 'docker', '--layers', '--pull-never'],
     ...['--build-arg', `BASE=${BASE}`, '--file', 'deploy/Dockerfile'],
   ];
   // With a name, the layers of this stage outlast the removal of those from earlier runs.
-  await buildah(...build, '--target', 'build', '--tag', `${IMAGE}-build`, '.');
-  await buildah(...build, '--tag', IMAGE, '.');
+  await buildah(...build, '--target', 'build', '--tag', `${IMAGE}-build`, clone);
+  await buildah(...build, '--tag', IMAGE, clone);
   await buildah('rmi', '--prune');
   const container = await buildah('from', '--pull-never', IMAGE);
   return {

@@ -7,10 +7,12 @@ import { resolve } from 'node:path';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import type { AskedSettings, MeshSettings } from '../../domain/launcher/mesh-settings.ts';
 import { type AdvertisedAddress, parseAdvertised, parseServers } from '../../domain/servers.ts';
+import { containerHelp } from '../../launcher/container.ts';
 import { createUp, type UpReport } from '../../launcher/up.ts';
 import { refuseOtherOwner } from '../../services/local/broker-owner.ts';
 import { type AskedHttp, httpAddresses } from '../../services/local/http-addresses.ts';
 import { logPath } from '../../services/local/process-record.ts';
+import { settingsIfReadable } from '../../services/local/saved-settings.ts';
 import type { Journal } from '../../services/ports.ts';
 import type { ExitCode } from '../shared/failure.ts';
 import { integerIn, list, nonEmpty, oneOf, portOf, urls } from '../shared/flags.ts';
@@ -55,6 +57,10 @@ function advertised(text: string, before: readonly AdvertisedAddress[] = []): Ad
 
 /** `bin/cotal` sets the variable when it stays as the init of a container. */
 const isOnlyProcess = (): boolean => process.ppid === 1 && process.env.COTAL_INIT === '1';
+
+/** COTAL_TLS is a variable of `deploy/entrypoint.sh`. */
+const TLS_STAYS =
+  '! COTAL_TLS=off has no effect: this mesh has TLS, which its exported files require; only a new workspace can do without';
 
 export const define: Define = (command, frame) => {
   command
@@ -129,6 +135,7 @@ export const define: Define = (command, frame) => {
         throw new Plane3Error('cli.usage', { reason, command: 'cotal up' });
       }
       refuseOtherOwner(root);
+      if (process.env.COTAL_TLS === 'off' && settingsIfReadable(root)?.tls) call.out.remark(TLS_STAYS);
       const port = inspectPort(flags.inspect);
       const askedHttp = { delivery: flags.http, manager: flags.managerHttp };
       const http = httpAddresses({ root, space }, askedHttp);
@@ -174,7 +181,8 @@ export const define: Define = (command, frame) => {
       await watch?.close();
       progress.stop();
       if (ended.code !== 0 && ended.end !== 'unbound') {
-        if (ended.help !== '') call.out.remark(`  ${ended.help}`);
+        const help = (ended.end === 'refused' && containerHelp(root)) || ended.help;
+        if (help !== '') call.out.remark(`  ${help}`);
         if (call.out.json) call.out.answer({ healthy: false, end: ended.end, reason: ended.message }, '');
       }
       return ended.code;

@@ -15,6 +15,7 @@ import { asAgent, isAgentFile, warningsBesidesDaemon } from '../shared/as-agent.
 import { duration, integerIn, oneOf } from '../shared/flags.ts';
 import { type Call, type Define, examples } from '../shared/frame.ts';
 import type { Output } from '../shared/output.ts';
+import { awaitBroker } from './await-broker.ts';
 import { establish } from './rejoin.ts';
 import { type Stops, stopsOf } from './work-stops.ts';
 
@@ -33,6 +34,7 @@ interface Options {
   readonly concurrency?: number;
   readonly drain?: number;
   readonly limit?: number;
+  readonly wait?: true;
 }
 
 const RULES = `
@@ -76,6 +78,7 @@ export const define: Define = (command, frame) => {
       time('--drain'),
     )
     .option('--limit <n>', 'stop after this many posts', integerIn('--limit', 1))
+    .option('--wait', 'at the start, wait for a broker that cannot be reached yet')
     .action(
       frame.action<[words: string[], options: Options]>(async (call, words, options) => {
         // Without it, an option of the command could be taken for one of ours.
@@ -84,6 +87,7 @@ export const define: Define = (command, frame) => {
         }
         mustBeRunnable(words[0] ?? '');
         const stops = stopsOf(call, options.drain);
+        if (options.wait) await awaitBroker(call, options.as, stops.say);
         const journal = warningsBesidesDaemon({ remark: stops.say });
         // This completes joins that were made without a daemon. A connection that has joined also gets posts live,
         // which nothing keeps if their run fails.

@@ -12,6 +12,11 @@ export const clientErrors = defineErrors({
     template: 'cannot connect to the broker at {url}: {reason}',
     help: 'Nothing was sent. Start the mesh with "cotal up", or find the problem with "cotal doctor".',
   },
+  'broker.full': {
+    kind: 'retry',
+    template: 'the broker at {url} takes no further agent: this space is at its limit of connections',
+    help: 'Nothing was sent. "cotal doctor" names the agent that has the most. A program should connect once, or close() each client.',
+  },
   'client.no-durable': {
     kind: 'refuse',
     template: 'cannot use the consumer {durable} of this agent in space {space}: {reason}',

@@ -35,7 +35,7 @@ export const launcherErrors = defineErrors({
   'up.store-stopped': {
     kind: 'refuse',
     template: 'the broker (process {pid}) no longer accepts writes to {stopped}',
-    help: 'Nothing was changed. Free some space on the disk of .cotal/broker/store, then run "cotal down" and "cotal up": a stopped stream accepts writes again only after the broker is restarted.',
+    help: 'Nothing was changed. Free some space on the disk of .cotal/broker/store (after "too many open files", raise that limit), then run "cotal down" and "cotal up": a stopped stream accepts writes again only after the broker is restarted.',
   },
   'up.store-in-use': {
     kind: 'refuse',

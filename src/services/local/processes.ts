@@ -86,6 +86,15 @@ export function realFolder(path: string): string {
   }
 }
 
+/** The variables that a process was started with, as `NAME=value`; none if the system does not tell. */
+export const environmentOf = (pid: number): string[] => readOr(`${PROC}/${pid}/environ`)?.split('\0') ?? [];
+
+/** The hard limit of open files, to which nats-server raises its own; undefined if the system does not tell. */
+export function descriptorLimitOf(pid: number | 'self'): number | undefined {
+  const [, hard] = /^Max open files +\w+ +(\d+)/m.exec(readOr(`${PROC}/${pid}/limits`) ?? '') ?? [];
+  return hard === undefined ? undefined : Number(hard);
+}
+
 function readOr(path: string): string | undefined {
   try {
     return readFileSync(path, 'utf8');
