@@ -69,7 +69,7 @@ export class AgentConnection {
     renewalWait?.follow(connection);
   }
 
-  /** @throws Plane3Error `broker.unreachable`, `credential.refused` or `tls.untrusted`, with the URL and the reason. */
+  /** @throws Plane3Error `broker.unreachable`, `broker.full`, `credential.refused` or `tls.untrusted`, with the URL and the reason. */
   static async open(options: AgentConnectionOptions): Promise<AgentConnection> {
     const { credential } = options;
     const credentials = credential && new Credentials(credential, options);
@@ -160,7 +160,10 @@ export class AgentConnection {
 
   /** Why the connection is down or closed, if more is known than this. */
   causeOf(reason: string): string {
-    return watchOf(this.connection).isRefused() ? REFUSED : (this.#renewalWait?.refusal?.message ?? reason);
+    const watch = watchOf(this.connection);
+    if (watch.isRefused()) return REFUSED;
+    if (watch.isFull()) return `${reason}: this space is at its limit of connections`;
+    return this.#renewalWait?.refusal?.message ?? reason;
   }
 
   isUp(): boolean {

@@ -117,7 +117,7 @@ export interface PageOptions extends Abortable {
 /**
  * Connects as an agent and looks up its durable consumer by name. If no delivery daemon is ready, this only logs a
  * warning (`client.plane-not-ready`): a daemon that starts later delivers through the same consumer.
- * @throws Plane3Error `client.credential` if the text is not an agent's credential, `broker.unreachable`,
+ * @throws Plane3Error `client.credential` if the text is not an agent's credential, `broker.unreachable`, `broker.full`,
  *   `credential.refused`, `tls.untrusted`, `client.no-durable`.
  */
 export async function connectAgent(options: AgentOptions): Promise<Agent> {

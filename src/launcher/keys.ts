@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { eachAccount } from '../domain/auth/accounts.ts';
 import { dropKeys, FOR_GOOD } from '../domain/auth/revocations.ts';
 import { Plane3Error } from '../domain/errors/catalogue.ts';
+import { connectionLimit as limitFor, NO_LIMIT } from '../domain/launcher/connection-limit.ts';
 import { type KeyringOptions, keyring } from '../services/keys/keyring.ts';
 import { roomIn } from '../services/local/account-jwt.ts';
 import { resignFile, validAgentFiles } from '../services/local/agent-files.ts';
@@ -16,6 +17,7 @@ import {
 } from '../services/local/auth-store.ts';
 import { readIfThere } from '../services/local/files.ts';
 import { credsPath } from '../services/local/mint.ts';
+import { descriptorLimitOf } from '../services/local/processes.ts';
 import { brokerFolder } from '../services/local/workspace.ts';
 import type { Journal } from '../services/ports.ts';
 import { findCredential } from './credentials.ts';
@@ -31,8 +33,13 @@ interface Workspace {
  * the workspace get a new signing key, and all others are dropped. The next call completes an interrupted one.
  * @throws Plane3Error `keys.one-account`
  */
-const signAccounts = ({ root, space, journal }: Workspace, held: readonly string[]): Promise<SpaceKeys> =>
-  withSpace({ root, space, held }, async (now, { sign, save }) => {
+const signAccounts = (
+  { root, space, journal }: Workspace,
+  held: readonly string[],
+  connectionLimit: number | undefined,
+): Promise<SpaceKeys> =>
+  withSpace({ root, space, held }, async (stored, { sign, save }) => {
+    const now = { ...stored, connectionLimit };
     const signed = sign(now);
     if (roomIn(signed) >= 0) return save(signed);
     if (now.plane === undefined) throw new Plane3Error('keys.one-account', { space });
@@ -45,25 +52,41 @@ const signAccounts = ({ root, space, journal }: Workspace, held: readonly string
     return save(sign({ ...now, ...dropKeys(keys, keys.signingKeys) }));
   });
 
-/** For the workspace's own broker, before it starts. Its folder has the JWTs that it ran with last. */
+/** The JWT that the workspace's own broker has of an account, or had when it last ran. */
+const storedJwt = (root: string, account: string): string | undefined =>
+  readIfThere(join(brokerFolder(root), 'accounts', `${account}.jwt`));
+
+const limitOfSpace = (root: string, pid: number | 'self'): number =>
+  limitFor(descriptorLimitOf(pid), spacesOf(root).length);
+
+/** For the workspace's own broker, before it starts with the limits of this process. */
 export async function keysForBroker({ root, journal }: Omit<Workspace, 'space'>, keys: SpaceKeys): Promise<SpaceKeys> {
-  const stored = (account: string) => readIfThere(join(brokerFolder(root), 'accounts', `${account}.jwt`)) ?? [];
-  const held = eachAccount(accountsOf(keys)).flatMap(stored);
+  const held = eachAccount(accountsOf(keys)).flatMap((account) => storedJwt(root, account) ?? []);
   // A space that could not be moved to two accounts is in use, and stays as it is.
   if (keys.plane === undefined && held.every((jwt) => jwt === keys.accountJwt)) return keys;
-  return signAccounts({ root, space: keys.space, journal }, held);
+  return signAccounts({ root, space: keys.space, journal }, held, limitOfSpace(root, 'self'));
+}
+
+/**
+ * The limit of connections that a space gets on servers that run. Undefined if it keeps the one that it has there.
+ * @param pid Of the workspace's own broker. Other servers get no limit.
+ */
+export function limitOnRunning(root: string, keys: SpaceKeys, pid: number | undefined): number | undefined {
+  if (pid === undefined) return NO_LIMIT;
+  return storedJwt(root, keys.account.publicKey) === undefined ? limitOfSpace(root, pid) : undefined;
 }
 
 /** For servers that run: they and the workspace get the revocations and signing keys of both. */
-export async function shareKeys(workspace: Workspace & KeyringOptions): Promise<SpaceKeys> {
+export async function shareKeys(workspace: Workspace & KeyringOptions, connectionLimit?: number): Promise<SpaceKeys> {
   const ring = keyring(workspace);
   try {
-    return await ring.sync();
+    return await ring.change((keys) => ({ ...keys, connectionLimit }));
   } catch (error) {
     if (!(error instanceof Plane3Error && error.is('keys.full'))) throw error;
     await signAccounts(
       workspace,
       (await ring.held()).map(({ jwt }) => jwt),
+      connectionLimit,
     );
     return ring.sync();
   }

@@ -56,7 +56,7 @@ import { forCommand } from './cluster/command-connection.ts';
 import { confirmLoss, unready } from './cluster/leaders.ts';
 import { keepCredentials } from './credentials.ts';
 import { describeStopped } from './doctor/store-facts.ts';
-import { checkClock, keysForBroker, shareKeys } from './keys.ts';
+import { checkClock, keysForBroker, limitOnRunning, shareKeys } from './keys.ts';
 import { limitStore } from './limit-store.ts';
 import { createOrRebuild } from './rebuild/rebuild.ts';
 import type { StoreAccess } from './rebuild/store.ts';
@@ -164,7 +164,7 @@ export class Mesh {
     // Without a manager, its certificate may have expired. The broker also loads a new one here.
     (await keepCertificateValid({ root, url: this.#url, journal }))?.stop();
     try {
-      await this.#introduce();
+      await this.#introduce(running.pid);
       await this.#answered();
     } catch (error) {
       // A killed broker closes its port a moment before it is gone.
@@ -393,12 +393,13 @@ export class Mesh {
     throw new Plane3Error('up.store-stopped', { pid, stopped: describeStopped(health.stopped) });
   }
 
-  /** Gives a running broker the accounts of the space, merged with those that it has. */
-  async #introduce(): Promise<void> {
+  /** Gives a running broker the accounts of the space, merged with those that it has. @param pid If it is the workspace's own. */
+  async #introduce(pid?: number): Promise<void> {
     const { root, journal, numbers } = this.#options;
     if (this.#keys === undefined) return;
     const dial = { url: this.#url, timeoutMs: numbers.effectTimeoutMs, ...(this.#tls && { tls: this.#tls }) };
-    this.#keys = { ...this.#keys, space: await shareKeys({ root, space: this.#space, journal, dial }) };
+    const limit = limitOnRunning(root, this.#keys.space, pid);
+    this.#keys = { ...this.#keys, space: await shareKeys({ root, space: this.#space, journal, dial }, limit) };
   }
 
   /** The accounts for a broker that is about to start. This is the moment to move spaces that have only one. */

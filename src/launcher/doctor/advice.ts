@@ -2,6 +2,7 @@
 import { brokerLog } from '../../services/local/broker.ts';
 import { logPath } from '../../services/local/process-record.ts';
 import { isStandby } from '../../services/local/saved-settings.ts';
+import { forContainer, isContainerCommand } from '../container.ts';
 import { lossesPath } from '../rebuild/losses.ts';
 import { type Fact, type FactOptions, hostIn } from './fact.ts';
 import { roomAdvice } from './room-fact.ts';
@@ -30,6 +31,8 @@ const NODES_OFF =
 const NODES_OVER =
   'restart no further node; give those that cannot write more room, and restart them: docs/repairing.md#a-nodes-disk-is-full';
 
+const MORE_FILES = 'raise the hard limit of open files (ulimit -n, LimitNOFILE)';
+
 const CLOCK = 'set the clock that is wrong, and check again: the machines of a mesh may differ by five minutes';
 
 const FOR_STANDBY: readonly Advice[] = [
@@ -44,6 +47,7 @@ const FOR_STANDBY: readonly Advice[] = [
 
 const adviceAt = ({ root, space }: FactOptions, facts: readonly Fact[]): readonly Advice[] => {
   const log = (what: 'delivery' | 'manager') => logPath({ root, what, space });
+  const lacksFiles = facts.some(({ name, words }) => name === 'store.writes' && words.includes('too many open files'));
   return [
     { about: /^broker\.process$/, say: 'start the mesh with "cotal up"' },
     {
@@ -75,7 +79,7 @@ const adviceAt = ({ root, space }: FactOptions, facts: readonly Fact[]): readonl
     },
     {
       about: /^space\.accounts$/,
-      say: 'move the space to two accounts: stop its broker, daemon and manager ("cotal down", for every space of this workspace), then "cotal up"; for a broker that "cotal up" does not start, see docs/reference/upgrades.md#to-020',
+      say: 'move the space to two accounts: stop its broker, daemon and manager ("cotal down", for every space of this workspace), then "cotal up"; for a broker that you start yourself, see docs/reference/upgrades.md#to-020',
     },
     {
       about: /^store\.space$/,
@@ -103,6 +107,17 @@ const adviceAt = ({ root, space }: FactOptions, facts: readonly Fact[]): readonl
       after: /^(broker\.|cluster\.|store\.(layout|content))/,
       say: 'a manager finishes retirements while a daemon serves; "cotal agent retire NAME" does it now, or says why it cannot',
     },
+    {
+      about: /^agents\.connections$/,
+      after: /^(broker|cluster)\./,
+      say: `at the limit, no further agent can connect: restart the program that leaks connections, or shut it out with "cotal agent retire NAME"; if all are needed, ${MORE_FILES}, and restart the mesh with "cotal down" and "cotal up"`,
+      ifUnknown: 'it is unknown how many connections the agents have: check again',
+    },
+    {
+      about: /^agents\.added$/,
+      after: /^(broker\.|cluster\.|store\.(layout|content))/,
+      say: 'repeat that "cotal agent add", or finish it with "cotal doctor --fix"',
+    },
     { about: /^agents\.rotated$/, after: /^(broker|cluster)\./, say: 'finish the rotation with "cotal doctor --fix"' },
     {
       about: /^agents\.accepted$/,
@@ -116,7 +131,7 @@ const adviceAt = ({ root, space }: FactOptions, facts: readonly Fact[]): readonl
     },
     {
       about: /^store\.writes$/,
-      say: 'once there is free space on the disk, restart the mesh with "cotal down" and "cotal up --detach" (in a cluster, that node): a stopped stream accepts writes again only after that',
+      say: `${lacksFiles ? `${MORE_FILES} or close connections, then` : 'once there is free space on the disk,'} restart the mesh with "cotal down" and "cotal up --detach" (in a cluster, that node): a stopped stream accepts writes again only after that`,
       ifUnknown:
         'it is unknown whether the streams accept writes: check again, or look for write errors in the log of the broker',
     },
@@ -212,5 +227,7 @@ export function adviceFor(facts: readonly Fact[], workspace: FactOptions): strin
   const others = (isStandby(workspace.root) ? FOR_STANDBY : adviceAt(workspace, facts))
     .filter((each) => concerns(each.about) && !concerns(each.after) && (each !== NODES || first.length === 0))
     .map(({ say, ifUnknown = say }) => (isFalse ? say : ifUnknown));
-  return [...new Set([...first, ...others])];
+  const up = facts.find(({ name }) => name === 'up.process')?.value as { pid: number } | undefined;
+  const advice = [...new Set([...first, ...others])];
+  return up !== undefined && isContainerCommand(up.pid) ? advice.map(forContainer) : advice;
 }

@@ -10,6 +10,7 @@ import { messageOf } from '../../domain/errors/catalogue.ts';
 import { headKey, headSchema } from '../../domain/manager/auth-rows.ts';
 import { readJson, shaped } from '../../domain/wire/message.ts';
 import { buckets } from '../../domain/wire/subjects.ts';
+import { interruptedAdds } from '../../services/keys/interrupted-adds.ts';
 import { type Keyring, type KeyringOptions, keyring } from '../../services/keys/keyring.ts';
 import { type Ledger, unknownAmong } from '../../services/keys/unknown-credentials.ts';
 import { ACCOUNT_JWT_LIMIT, roomIn } from '../../services/local/account-jwt.ts';
@@ -19,7 +20,10 @@ import { interruptedRotations, RotationNote, resigning } from '../../services/lo
 import { describeFailure } from '../../services/nats/connection/driver-errors.ts';
 import { livingHeads, retiringAmong } from '../../services/nats/rows/heads.ts';
 import { readGuardedRow } from '../../services/nats/rows/rows.ts';
+import { connectionsFact } from './connections-fact.ts';
 import { type Fact, fact } from './fact.ts';
+
+type Scanning = ReturnType<Keyring['connected']>;
 
 /** Beyond this share of the limit, it is time to make room. */
 const WARN_SHARE = 0.8;
@@ -36,10 +40,19 @@ export function keyFacts(
   asked: (KeyringOptions & { connection: NatsConnection }) | undefined,
   fileClaims?: () => ClaimsByPath,
 ): Promise<Fact[]> {
+  const verdicts = new Map<string, Promise<boolean>>();
+  let scanning: Scanning | undefined;
+  // The ledger is read while the scan waits for further servers. A failed read is reported by the call after the scan.
+  const scan = (ring: Keyring, ledger: Ledger): Scanning =>
+    (scanning ??= ring.connected((seen) => void unknownAmong(ledger, seen, verdicts).catch(() => {})));
   const checks = {
     'revocations.room': roomFact,
     'revocations.sent': sentFact,
-    'agents.known': knownFact,
+    'agents.known': (name: string, ring: Keyring, ledger: Ledger) =>
+      knownFact(name, scan(ring, ledger), ledger, verdicts),
+    'agents.connections': (name: string, ring: Keyring, ledger: Ledger) =>
+      connectionsFact(name, ring, scan(ring, ledger)),
+    'agents.added': addedFact,
     'agents.rotated': rotatedFact,
     'agents.retired': retiredFact,
     'agents.accepted': (name: string, ring: Keyring, ledger: Ledger) => acceptedFact(name, ring, ledger, fileClaims),
@@ -86,10 +99,13 @@ async function sentFact(name: string, ring: Keyring): Promise<Fact> {
   return fact(name, missing === 0, { missing }, words);
 }
 
-async function knownFact(name: string, ring: Keyring, ledger: Ledger): Promise<Fact> {
-  const verdicts = new Map<string, Promise<boolean>>();
-  // The ledger is read while the scan waits for further servers. A failed read is reported by the call after the scan.
-  const scan = await ring.connected((seen) => void unknownAmong(ledger, seen, verdicts).catch(() => {}));
+async function knownFact(
+  name: string,
+  scanning: Scanning,
+  ledger: Ledger,
+  verdicts: Map<string, Promise<boolean>>,
+): Promise<Fact> {
+  const scan = await scanning;
   const unknown = await unknownAmong(ledger, scan.connections, verdicts);
   const strays = [...new Set(unknown.map((claims) => claims.name))].sort();
   if (strays.length > 0) {
@@ -97,6 +113,12 @@ async function knownFact(name: string, ring: Keyring, ledger: Ledger): Promise<F
   }
   if (scan.kind === 'incomplete') return fact(name, null, null, `unknown: ${scan.why}`);
   return fact(name, true, { strays }, 'the ledger has every agent that is connected');
+}
+
+async function addedFact(name: string, { root }: Keyring, ledger: Ledger): Promise<Fact> {
+  const interrupted = (await interruptedAdds(root, ledger)).map(({ principal }) => principal).sort();
+  const words = interrupted.length > 0 ? `interrupted: ${interrupted.join(', ')}` : 'no add is unfinished';
+  return fact(name, interrupted.length === 0, { interrupted }, words);
 }
 
 async function rotatedFact(name: string, { root }: Keyring, { space }: Ledger): Promise<Fact> {

@@ -15,6 +15,7 @@ import {
   SIGNER,
   withList,
 } from '../../domain/auth/revocations.ts';
+import { NO_LIMIT } from '../../domain/launcher/connection-limit.ts';
 import { readJson, shaped } from '../../domain/wire/message.ts';
 import { type SigningPair, signJwt } from '../credential.ts';
 import { type SpaceKeys, signingPair } from './space-keys.ts';
@@ -37,6 +38,7 @@ const STORE_LIMITS = { ...LIMITS, mem_storage: -1, disk_storage: -1, streams: -1
 
 /** So many of the revocations, in their order, have this signer and this end. The rest have `FIRST_SIGNER` and no end. */
 const runSchema = z.tuple([z.int().min(1), z.string().regex(SIGNER), z.int().nullable()]);
+const limitSchema = z.object({ nats: z.object({ limits: z.object({ conn: z.int() }) }) });
 const claimsSchema = z.object({
   iat: z.number(),
   sub: z.string(),
@@ -56,23 +58,34 @@ export interface AccountJwt {
   /** The account that it imports from. */
   readonly plane: string | undefined;
   readonly revocations: Revocations;
+  readonly connectionLimit: number;
 }
 
 const bodyOf = (jwt: string): unknown => readJson(Buffer.from(jwt.split('.')[1] ?? '', 'base64url'));
+
+const connectionLimitIn = (body: unknown): number => shaped(limitSchema, body)?.nats.limits.conn ?? NO_LIMIT;
 
 /** Undefined unless this operator signed it: the broker stores whatever it is sent. */
 export function readAccountJwt(jwt: string, operator: SigningPair): AccountJwt | undefined {
   const dot = jwt.lastIndexOf('.');
   const signature = Buffer.from(jwt.slice(dot + 1), 'base64url');
   if (!operator.verify(Buffer.from(jwt.slice(0, dot)), signature)) return undefined;
-  const claims = shaped(claimsSchema, bodyOf(jwt));
+  const body = bodyOf(jwt);
+  const claims = shaped(claimsSchema, body);
   if (claims === undefined) return undefined;
   const { iat, sub, nats, plane3 } = claims;
   const facts = plane3.runs.flatMap(([count, signer, end]) => Array(count).fill({ signer, end: end ?? undefined }));
   const list = Object.entries(nats.revocations)
     .filter(([user]) => user.startsWith('U'))
     .map(([user, at], nth): Listed => [user, { at, signer: FIRST_SIGNER, ...facts[nth] }]);
-  return { jwt, account: sub, issuedAt: iat, plane: nats.imports[0]?.account, revocations: withList(plane3, list) };
+  return {
+    jwt,
+    account: sub,
+    issuedAt: iat,
+    plane: nats.imports[0]?.account,
+    revocations: withList(plane3, list),
+    connectionLimit: connectionLimitIn(body),
+  };
 }
 
 interface Content {
@@ -135,7 +148,10 @@ export function signSpace(keys: SpaceKeys, operator: SigningPair, held: readonly
     account: plane.account.publicKey,
     ...(importedAs === undefined ? {} : { local_subject: importedAs }),
   })) as NonNullable<Account['imports']>;
-  const ofAgents = contentOf({ limits: LIMITS, imports, signing_keys }, listFor('agents', keys), keys);
+  // Every signer keeps the limit that the broker has: a lower one would disconnect agents.
+  const inForce = held.find(({ account }) => account === keys.account.publicKey)?.connectionLimit;
+  const conn = keys.connectionLimit ?? inForce ?? connectionLimitIn(bodyOf(keys.accountJwt));
+  const ofAgents = contentOf({ limits: { ...LIMITS, conn }, imports, signing_keys }, listFor('agents', keys), keys);
   const ofPlane = contentOf(
     { limits: STORE_LIMITS, exports, signing_keys: [plane.signing.publicKey] },
     listFor('plane', keys),

@@ -15,6 +15,8 @@ export interface SpaceKeys extends AccountKeys, Revocations {
   readonly space: string;
   /** The account of streams, daemon and manager. Absent in a space that has not been moved to two accounts yet. */
   readonly plane?: AccountKeys;
+  /** A new limit of the agents' connections, for the next signing. Only the JWT keeps it. */
+  readonly connectionLimit?: number | undefined;
 }
 
 const derived = new WeakMap<SigningPair, Map<number, SigningPair>>();

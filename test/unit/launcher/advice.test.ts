@@ -1,4 +1,5 @@
-import { expect, it } from 'vitest';
+import { spawn } from 'node:child_process';
+import { expect, it, onTestFinished } from 'vitest';
 import { readNumbers } from '../../../src/domain/config.ts';
 import { adviceFor } from '../../../src/launcher/doctor/advice.ts';
 import { fact } from '../../../src/launcher/doctor/fact.ts';
@@ -28,4 +29,21 @@ it('cotal doctor points to the manager’s log, once, when several checks of the
 it('cotal doctor advises restarting the mesh when a stream has stopped accepting writes', () => {
   expect(advice('store.writes')).toEqual([expect.stringContaining('restart the mesh')]);
   expect(adviceFor([fact('store.writes', null, null, '')], place)).toEqual([expect.stringContaining('check again')]);
+});
+
+it('cotal doctor does not blame the disk for a stream that ran out of file descriptors', () => {
+  const [line] = adviceFor([fact('store.writes', false, null, 'stopped: CHAT (too many open files)')], place);
+  expect(line).toMatch(/^raise the hard limit of open files/);
+});
+
+it('beside the "cotal up" of a container, doctor advises neither a second one nor "cotal down"', () => {
+  const up = spawn('sleep', ['600'], { env: { ...process.env, COTAL_ENTRYPOINT: '1' } });
+  onTestFinished(() => void up.kill());
+  const names = `broker.answers certificate.server timers.firing space.accounts store.history store.writes store.layout
+    agents.connections delivery.process manager.process delivery.shortfall delivery.discarded`;
+  for (const name of names.split(/\s+/)) {
+    const [line] = adviceFor([fact('up.process', true, { pid: up.pid }, ''), fact(name, false, null, '')], place);
+    expect(line).toMatch(/docker restart|the container's command/);
+    expect(line).not.toMatch(/cotal (up|down)/);
+  }
 });

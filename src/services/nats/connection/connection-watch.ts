@@ -1,5 +1,6 @@
 /** Follows the events of a connection, once for all who need them: whether it is up, and which publishes were denied. */
 import type { NatsConnection } from '@nats-io/nats-core';
+import { isAccountFull } from '../internals/refused-dials.ts';
 import { parseDriverError } from './driver-errors.ts';
 
 export interface ConnectionListener {
@@ -28,6 +29,7 @@ export class ConnectionWatch {
   readonly #denied: string[] = [];
   #isLost = false;
   #isRefused = false;
+  #isFull = false;
 
   constructor(connection: NatsConnection) {
     this.#connection = connection;
@@ -41,6 +43,11 @@ export class ConnectionWatch {
   /** Whether the broker has refused the credential since the connection was last up. */
   isRefused(): boolean {
     return this.#isRefused;
+  }
+
+  /** Whether the broker has refused a reconnect at its limit of connections since the connection was last up. */
+  isFull(): boolean {
+    return this.#isFull;
   }
 
   /** @returns A function that removes the listener. */
@@ -67,11 +74,13 @@ export class ConnectionWatch {
       if (status.type === 'disconnect' || status.type === 'reconnect') {
         this.#isLost = status.type === 'disconnect';
         this.#isRefused &&= this.#isLost;
+        this.#isFull &&= this.#isLost;
         tell(({ lost, reconnected }) => (this.#isLost ? lost : reconnected)?.());
       } else if (status.type === 'error') {
         const { error } = status;
         const failure = parseDriverError(error);
         this.#isRefused ||= failure.kind === 'unauthorized' || /authentication revoked/i.test(error.message);
+        this.#isFull ||= isAccountFull(error);
         if (failure.kind === 'denied' && failure.operation === 'publish') this.#denied.push(failure.subject);
         if (this.#denied.length > DENIALS_KEPT) this.#denied.shift();
         tell((listener) => listener.error?.(error));

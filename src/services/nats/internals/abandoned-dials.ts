@@ -7,7 +7,7 @@ import type { NodeConnectionOptions } from '@nats-io/transport-node';
 import { NodeTransport } from '@nats-io/transport-node/lib/node_transport.js';
 
 /** The option that marks our dials. The client passes on options that it does not know, but no symbols. */
-const MARK = 'plane3';
+export const MARK = 'plane3';
 
 const { close } = NodeTransport.prototype;
 
