@@ -27,7 +27,8 @@ services:
     image: plane3
     pull_policy: never
     # Put your own command after the "--", and build an image that has it: FROM plane3
-    command: [cotal, work, --as, /agents/bob.creds, --wait, --reply, --drain, 60s, --max-deliveries, "5", --, tr, a-z, A-Z]
+    command:
+      [cotal, work, --as, /agents/bob.creds, --wait, --reply, --drain, 60s, --max-deliveries, "5", --, tr, a-z, A-Z]
     volumes:
       - agents:/agents:ro
     depends_on:

@@ -35,7 +35,7 @@ it('the workers of the unit and of the Compose file wait for the mesh, and a pla
   await sh('cotal work --as bob -- cat', 1);
   await sh('cotal work --wait --as ./missing.creds -- cat', 1);
   await sh(HEALTH, 1);
-  const words = /command: \[(cotal, work.*)\]/.exec(COMPOSE)[1].replaceAll(',', '');
+  const words = /\[(cotal, work.*)\]/.exec(COMPOSE)[1].replaceAll(',', '');
   const ofCompose = start(`exec ${words.replace('/agents/bob', './ann')}`);
   const ofUnit = start(scriptOf('cotal-worker@.service', ws.folder, 'bob'));
   for (const each of [ofCompose, ofUnit]) await ws.said(each, 'waiting for the mesh');
