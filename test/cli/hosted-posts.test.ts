@@ -130,6 +130,7 @@ it('the cancel of a hosted request prints the purge that ends it', async () => {
   const { purge } = (await ws.run(['job', id, '--cancel', '--json'])).json();
   const named = await ws.run(['job', id, '--cancel', '--to', 'hal', '--as', 'hosted.workspace']);
   expect(named).toMatchObject({ code: 1, stdout: expect.stringContaining(purge) });
+  expect(named.stderr).toContain('another agent of the node');
   expect(await ws.shell(purge)).toMatchObject({ code: 0 });
   expect(await pending()).toEqual(['wanted']);
 });

@@ -7,6 +7,9 @@ import type { Output } from '../shared/output.ts';
 const purgeOf = ({ channel, from, seq }: TreeJob): string =>
   `cotal purge --channel ${channel} --sender ${from} --post ${seq} --yes`;
 
+const SHARED_NUMBER =
+  '! each hosted agent numbers its own messages, so this may match one for another agent of the node; without --yes, it only counts what it would erase';
+
 /** @returns Whether any of the jobs is such a request. */
 export function advisePurge(out: Output, jobs: readonly TreeJob[]): boolean {
   const posts = new Map(jobs.filter(({ channel }) => channel !== undefined).map((job) => [purgeOf(job), job]));
@@ -17,6 +20,7 @@ export function advisePurge(out: Output, jobs: readonly TreeJob[]): boolean {
       `${why} This erases it for every member, and ends its child jobs:\n  ${purge}`,
     );
   }
+  if (jobs.some(({ channel }) => channel?.startsWith('hosted.'))) out.remark(SHARED_NUMBER);
   if (posts.size > 0) out.remark('! nothing was cancelled');
   return posts.size > 0;
 }
