@@ -99,6 +99,13 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
     original: ' && !access.mustTakeBack(group)',
     mutated: '',
   },
+  'kept-outcome': {
+    what: "only a leave takes a child's outcome back",
+    ...TAKEN_BACK,
+    file: 'src/services/children/withdraw-outcomes.ts',
+    original: ' || access.mustTakeBack(entry)',
+    mutated: '',
+  },
   unreadable: {
     what: 'a membership that cannot be read counts as open',
     ...WAY_OUT,
@@ -118,7 +125,7 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
     what: 'a copy that was passed over is replaced unchecked',
     ...WAY_OUT,
     file: 'src/services/reader/recovery/passed-over.ts',
-    original: 'access.release(each) ?? []',
+    original: 'access.releaseAgain(each, passed) ?? []',
     mutated: 'each',
   },
   retry: {
@@ -148,6 +155,13 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
     file: 'src/services/daemon/history/thread.ts',
     original: 'access.release(each)',
     mutated: 'each',
+  },
+  outcome: {
+    what: "a search gives out a child's kept outcome unchecked",
+    ...WAY_OUT,
+    file: 'src/services/daemon/history/thread.ts',
+    original: 'access.release(each)',
+    mutated: 'keptAt.has(each.entry.seq) ? each : access.release(each)',
   },
   thread: {
     what: 'a search of the history needs no grant',

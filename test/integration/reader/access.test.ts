@@ -6,19 +6,20 @@ import { afterAll, beforeAll, expect, it } from 'vitest';
 import { adminOps, deliveryOps } from '../../../src/domain/wire/rail.ts';
 import { buckets, memberRowKey } from '../../../src/domain/wire/subjects.ts';
 import { deleteRow } from '../../../src/services/nats/rows/rows.ts';
-import { contentOf, POSTS, startScenes } from '../../support/delivery/access-scene.ts';
+import { CHILD, contentOf, POSTS, startScenes } from '../../support/delivery/access-scene.ts';
 import { breakMembership, changeAcl, retire } from '../../support/delivery/store.ts';
 import { until } from '../../support/until.ts';
 
 /** Each returns once the daemon has seen the row. `answered`: the request of the change. `mend`: makes the row readable again. */
 const changes = {
   'a narrowed grant': async ({ mesh, member, index }) => {
-    await changeAcl(mesh, member, (row) => ({ ...row, allowSubscribe: ['other'], revision: 2 }));
+    await changeAcl(mesh, member, (row) => ({ ...row, allowSubscribe: ['other.>'], revision: 2 }));
     await until(() => index.acl(member).allow.length === 1, 'the grant is narrowed');
   },
-  'a leave': async ({ agent, member, channel, index }) => {
-    const answered = agent.leave(channel);
-    await until(() => index.membership(channel, member).state === 'left', 'the member has left');
+  'a leave': async ({ agent, member, channel, ownChannel, index }) => {
+    const channels = [channel, ownChannel];
+    const answered = Promise.all(channels.map((each) => agent.leave(each)));
+    await until(() => channels.every((each) => index.membership(each, member).state === 'left'), 'the member has left');
     return { answered };
   },
   'a retirement': async ({ mesh, member, index }) => {
@@ -34,20 +35,28 @@ const changes = {
     await until(() => index.acl(member).kind === 'unknown', 'the grant is unreadable');
     return { mend: () => changeAcl(mesh, member, () => before) };
   },
-  'an unreadable membership': async ({ mesh, member, key, channel, index }) => {
-    const mend = await breakMembership(mesh, channel, member);
-    // The writer forgets the last readable row, as after a restart.
-    const connection = await mesh.connect('delivery');
-    await deleteRow({ connection, bucket: buckets(mesh.space).members, key: memberRowKey(channel, member) });
-    await until(() => index.membership(channel, member) === undefined, 'the membership is forgotten');
-    await breakMembership(mesh, channel, member);
-    await until(() => index.unreadableOf(key).length > 0, 'the membership is unreadable');
-    return { mend };
+  'an unreadable membership': async (scene) => {
+    const mendOwn = await makeUnreadable(scene, scene.ownChannel);
+    const mendOther = await makeUnreadable(scene, scene.channel);
+    return { mend: () => mendOwn().then(mendOther) };
   },
 };
 
+async function makeUnreadable({ mesh, member, key, index }, channel: string) {
+  const mend = await breakMembership(mesh, channel, member);
+  // The writer forgets the last readable row, as after a restart.
+  const connection = await mesh.connect('delivery');
+  await deleteRow({ connection, bucket: buckets(mesh.space).members, key: memberRowKey(channel, member) });
+  await until(() => index.membership(channel, member) === undefined, 'the membership is forgotten');
+  await breakMembership(mesh, channel, member);
+  await until(() => index.unreadableOf(key).includes(channel), 'the membership is unreadable');
+  return mend;
+}
+
 const [GIVEN, NONE, DENIED, NO_AGENT] = ['given', 'not given', 'rail.not-readable', 'rail.no-lifecycle'];
-/** A copy that was made before a row became unreadable is not taken back. */
+/** An answer without the outcome would have the child run again. */
+const UNKNOWN = 'agent.list';
+/** A copy that was made before a row became unreadable is not taken back, and is still repaired. */
 const IF_COPIED = { before: NONE, after: GIVEN };
 
 // biome-ignore format: a table
@@ -57,24 +66,27 @@ const cells = {
   earlierCopy: [NONE,     NONE,  NONE,       IF_COPIED,        IF_COPIED],
   list:        [NONE,     NONE,  NO_AGENT,   NO_AGENT,         NONE],
   search:      [DENIED,   NONE,  NO_AGENT,   NO_AGENT,         NONE],
+  outcome:     [NONE,     NONE,  NO_AGENT,   NO_AGENT,         UNKNOWN],
   history:     [DENIED,   GIVEN, NO_AGENT,   NO_AGENT,         GIVEN],
 };
 
-const pendingThread = (channel, id) => ({ channel, ids: [id], pending: true });
+const pendingThread = ({ channel }, id) => ({ channel, ids: [id], pending: true });
+const childThread = ({ ownChannel }) => pendingThread({ channel: ownChannel }, CHILD);
 
-/** `post`: the one of `POSTS` that would come this way. A row with `args` is an answer, and begins with its operation. */
+/** `post`: the id of the post that would come this way. A row with `args` is an answer, and begins with its operation. */
 const table = {
   'a hand-off': { post: 'entered', cells: cells.newCopy },
   'a copy that is ready': { post: 'copied', cells: cells.earlierCopy },
-  'the repair of a copy': { post: 'passed-over', cells: cells.newCopy },
+  'the repair of a copy': { post: 'passed-over', cells: cells.earlierCopy },
   'the retry of a parked post': { post: 'retried', cells: cells.newCopy },
   peekPending: { post: 'entered', cells: cells.list, args: () => ({}) },
   listParked: { post: 'parked', cells: cells.list, args: () => ({}) },
   'readThreads of a pending post': { post: 'entered', cells: cells.search, args: pendingThread },
   'readThreads of a parked post': { post: 'parked', cells: cells.search, args: pendingThread },
-  readThreads: { post: 'entered', cells: cells.history, args: (channel, id) => ({ channel, ids: [id] }) },
-  readThread: { post: 'entered', cells: cells.history, args: (channel, id) => ({ channel, id }) },
-  readHistory: { post: 'entered', cells: cells.history, args: (channel) => ({ channel }) },
+  'readThreads of a kept outcome': { post: 'outcome', cells: cells.outcome, args: childThread },
+  readThreads: { post: 'entered', cells: cells.history, args: ({ channel }, id) => ({ channel, ids: [id] }) },
+  readThread: { post: 'entered', cells: cells.history, args: ({ channel }, id) => ({ channel, id }) },
+  readHistory: { post: 'entered', cells: cells.history, args: ({ channel }) => ({ channel }) },
 };
 
 /** Their answers have no content of any post. `findJobs` gives the operator posts without their parts. */
@@ -91,11 +103,11 @@ const columnOf = (rows, cellOf) => Object.fromEntries(rows.map(([name, row]) => 
 const outcome = (got: unknown, post: string) => (JSON.stringify(got).includes(contentOf(post)) ? GIVEN : NONE);
 const copiesAmong = (texts: string[]) => columnOf(copies, ({ post }) => outcome(texts, post));
 
-async function askAll({ agent, channel }) {
+async function askAll(scene) {
   const column = {};
   for (const [name, { post, args }] of answers) {
     const reply = await until(async () => {
-      const reply = await agent.ask(opOf(name), args(channel, post));
+      const reply = await scene.agent.ask(opOf(name), args(scene, post));
       return !reply.data?.more && reply;
     }, `a complete answer to ${name}`);
     column[name] = reply.error?.code ?? outcome(reply, post);
@@ -135,20 +147,29 @@ it.each(columns)('%s %s the post: every way gives what its cell says', async (ch
   await scene.whileQueued(async () => {
     if (when === 'after') await scene.post('entered');
     changed = await changes[change](scene);
-    if (when === 'before') for (const id of POSTS) await scene.post(id);
+    if (when === 'before') {
+      await scene.postOutcome();
+      for (const id of POSTS) await scene.post(id);
+    }
     expect(await askAll(scene), 'before the review').toEqual(columnOf(answers, cell));
   });
   await changed?.answered;
   await scene.atRest();
   expect(await askAll(scene), 'after the review').toEqual(columnOf(answers, cell));
   if (changed?.mend === undefined) expect(await scene.stored(), 'taken back').toMatchObject({ copies: 0, parked: 0 });
+  if (changed?.answered) expect(await scene.keptOutcomes(), 'taken back before the answer').toBe(0);
   const read = await scene.readCopies();
   expect(copiesAmong(read)).toEqual(columnOf(copies, cell));
-  if (changed?.mend === undefined) return;
+  if (changed?.mend === undefined) {
+    // The surveys of `readCopies` have started a sweep, which covers a change that no request has announced.
+    await until(async () => (await scene.keptOutcomes()) === 0, 'the outcome is taken back');
+    return;
+  }
+  expect(await scene.keptOutcomes(), 'still kept').toBe(1);
 
   // An unreadable row has lost nothing. A post that was never handed off could not be parked.
   await changed.mend();
-  await until(async () => (await scene.stored()).copies > 1, 'the posts that waited are handed off');
+  await until(scene.hasCopies, 'the posts that waited are handed off');
   const mended = { ...columnOf(answers, () => GIVEN), ...(when === 'before' && { listParked: NONE }) };
   expect(await askAll(scene), 'with the row mended').toEqual(mended);
   expect(copiesAmong([...read, ...(await scene.readCopies())])).toEqual(columnOf(copies, () => GIVEN));

@@ -11,6 +11,8 @@ import { owedTo, passOver } from './store.ts';
 /** The ids of a scene's posts. `entered`: it has an entry, but no copy yet. */
 export const POSTS = ['parked', 'retried', 'passed-over', 'copied', 'entered'];
 export const contentOf = (id: string) => `the content of ${id}`;
+/** The id of the child job that the member has asked. The post `outcome` is its reply. */
+export const CHILD = `child-${'0'.repeat(24)}`;
 
 /** One mesh and daemon for all scenes, which follow each other. */
 export async function startScenes() {
@@ -21,7 +23,7 @@ export async function startScenes() {
   const [period] = opening.mock.contexts;
   opening.mockRestore();
   const [sender, manager, delivery] = await Promise.all([
-    Agent.add(mesh, 'sender'),
+    Agent.add(mesh, 'sender', { direct: true }),
     mesh.connect('manager'),
     mesh.connect('delivery'),
   ]);
@@ -34,32 +36,45 @@ export async function startScenes() {
 
 async function startScene({ mesh, running, period, sender, manager, delivery }, name: string) {
   const { members, ports } = period;
-  const agent = await Agent.add(mesh, name, { read: ['team.>', 'other'] });
+  const agent = await Agent.add(mesh, name, { read: ['team.>', 'other.>'], direct: true });
   const { member } = agent;
-  const [key, channel] = [memberKey(member), `team.${name}`];
+  const [key, channel, ownChannel] = [memberKey(member), `team.${name}`, `to.${name}`];
   await agent.join(channel);
 
-  const post = async (id: string) => {
-    const seq = await sender.post(channel, { id, text: contentOf(id) });
+  const post = async (id: string, { from = sender, to = channel, ...fields } = {}) => {
+    const seq = await from.post(to, { id, text: contentOf(id), fields });
     await until(() => period.fanout.isSettled(seq), running.state);
+    return seq;
   };
-  const postAndTake = async (id: string) => {
-    await post(id);
+  const postAndTake = async (id: string, to = channel) => {
+    await post(id, { to });
     return (await agent.take(1, 30_000))[0];
   };
+  const postAndPark = async (id: string, to = channel) => {
+    const { seq, message } = await postAndTake(id, to);
+    await agent.asked('parkPost', { seq, copySeq: message.seq, reason: id });
+    return { channel: to, seq, id };
+  };
+  const postOutcome = () =>
+    post('outcome', { to: ownChannel, replyTo: CHILD, direct: { uid: sender.member.uid, reply: true } });
   const atRest = () => until(() => ['unknown', 'idle'].includes(members.find(key)?.phase ?? 'unknown'), running.state);
-  const parked = async () => (await ports.parked.page({ member, after: 0, limit: POSTS.length })).posts;
+  const range = { member, after: 0, limit: POSTS.length };
+  const parked = async () => (await ports.parked.page(range)).posts.filter(({ entry }) => entry.channel === channel);
+
+  // The child's parent is on a channel that stays readable, since its end would remove the outcome too.
+  await agent.join(`other.${name}`);
+  const parent = { ...(await postAndPark('parent', `other.${name}`)), above: [agent.principal], request: 'parent' };
+  await post(CHILD, { from: agent, to: 'to.sender', parent, direct: { uid: member.uid } });
+  await atRest();
 
   return {
-    ...{ mesh, agent, member, key, channel, post, atRest },
+    ...{ mesh, agent, member, key, channel, ownChannel, post, postOutcome, atRest },
     index: period.index,
 
     /** Makes all posts but `entered`, and brings each to its place. */
     async placePosts() {
-      for (const id of ['parked', 'retried']) {
-        const { seq, message } = await postAndTake(id);
-        await agent.asked('parkPost', { seq, copySeq: message.seq, reason: id });
-      }
+      await agent.asked('confirmPost', { seq: await postOutcome() });
+      for (const id of ['parked', 'retried']) await postAndPark(id);
       const replies = [(await postAndTake('passed-over')).message.reply];
       await passOver({ space: mesh.space, member, manager, agent: agent.connection, replies });
       await post('copied');
@@ -92,5 +107,7 @@ async function startScene({ mesh, running, period, sender, manager, delivery }, 
 
     /** How many messages the stores have for the member. */
     stored: async () => ({ ...(await owedTo(mesh, delivery, member)), parked: (await parked()).length }),
+    hasCopies: async () => (await ports.copies.held({ member })).copies.some((copy) => copy.channel === channel),
+    keptOutcomes: async () => (await ports.kept.outcomes(range)).items.length,
   };
 }

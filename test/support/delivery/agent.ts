@@ -21,6 +21,8 @@ export interface Post {
   readonly id?: string;
   readonly text?: string;
   readonly mentions?: readonly string[];
+  /** Further fields of the message. */
+  readonly fields?: object;
 }
 
 export class Agent {
@@ -87,7 +89,7 @@ export class Agent {
   }
 
   /** Publishes a post and answers its sequence. */
-  async post(channel: string, { id = nuid.next(), text = id, mentions }: Post = {}): Promise<number> {
+  async post(channel: string, { id = nuid.next(), text = id, mentions, fields }: Post = {}): Promise<number> {
     const body = {
       id,
       ts: Date.now(),
@@ -96,6 +98,7 @@ export class Agent {
       channel,
       parts: [{ kind: 'text', text }],
       ...(mentions === undefined ? {} : { mentions }),
+      ...fields,
     };
     const ack = await jetstream(this.connection).publish(
       chatSubject(this.#mesh.space, this.principal, channel),

@@ -1,5 +1,6 @@
 import { expect, it, vi } from 'vitest';
 import { memberKey } from '../../../src/domain/names.ts';
+import { Access } from '../../../src/services/reader/access/access.ts';
 import { ann, handedOff } from '../../support/reader.ts';
 
 const key = memberKey(ann);
@@ -33,14 +34,39 @@ it('copies that the member’s consumer skipped are replaced, so the member stil
   expect([entries(), seqs(), await surveys()]).toEqual([[], [], [false, false]]);
 });
 
-it('a skipped copy is neither replaced nor removed while the member’s grant cannot be read', async () => {
-  const { surveys, run, seqs, deleteAcl, grant } = await passedOver(2);
+it('a skipped copy is replaced even while the grant cannot be read, because the broker may remove it', async () => {
+  const { broker, surveys, state, run, remove, seqs, entries, deleteAcl, grant } = await passedOver(2);
   deleteAcl();
   await surveys().then(run);
-  expect(seqs()).toEqual([1, 2]);
+  for (const seq of [1, 2]) broker.dlv.remove(seq);
   grant(ann);
-  await surveys().then(run);
-  expect(seqs()).toEqual([3, 4]);
+  state().doubt();
+  await run();
+  await remove();
+  expect([entries().length, seqs()]).toEqual([2, [3, 4]]);
+});
+
+it('a skipped copy is not replaced if the grant is narrowed during the repair', async () => {
+  const { serving, surveys, run, journal, grant } = await passedOver(2);
+  await surveys();
+  const { page } = serving.ports.entries;
+  vi.spyOn(serving.ports.entries, 'page').mockImplementationOnce((of) => {
+    grant(ann, ['other']);
+    return page(of);
+  });
+  await run();
+  expect(journal.told('copies.passed-over')).toEqual([]);
+});
+
+it('while the grant cannot be read, a copy releases its own post again, but no other with its entry’s sequence', async () => {
+  const { serving, deleteAcl } = await passedOver(1);
+  const { rows, entries, copies } = serving.ports;
+  const [own] = (await entries.page({ member: ann, after: 0, limit: 1 })).entries;
+  const held = (await copies.held({ member: ann })).copies;
+  deleteAcl();
+  const access = await Access.read(rows, ann, [own.entry]);
+  const others = [{ seq: 99 }, { channel: 'other' }].map((change) => ({ ...own, entry: { ...own.entry, ...change } }));
+  expect([own, ...others].map((each) => access.releaseAgain(each, held))).toEqual([own, undefined, undefined]);
 });
 
 it('the survey starts no repair for a skipped copy that is gone by the next survey', async () => {

@@ -1,18 +1,21 @@
 /**
- * Nobody reads what they may not. `Access` answers two questions about a member's pending and parked posts: what may be
- * released, and what must be taken back. While a row cannot be read, a post is neither, and waits. `history-view.ts` answers
- * the first question for the history. Copies and answers are built only from what is `Released` (`released.ts`).
+ * Nobody reads what they may not. `Access` answers two questions about a member's pending and parked posts and kept outcomes:
+ * what may be released, and what must be taken back. While a row cannot be read, a post is neither, and waits.
+ * `history-view.ts` answers the first question for the history.
+ * Copies and answers are built only from what is `Released` (`released.ts`).
  *
  * An `Access` is as old as its rows, so read it after the posts are chosen, and do not keep it. Each read goes to the broker,
  * never to the writer's index. Rows are cached below the port: if many are read at once, the broker may be asked only for
  * their bucket's version, and the cached rows are used if that is unchanged (`src/services/nats/streams/kept-lasts.ts`).
+ *
+ * `test/integration/reader/access.test.ts` has the table of all ways out, and `npm run probe -- promises` plants a fault in each.
  */
 import type { Member } from '../../../domain/names.ts';
 import { type Disposition, disposition, type MembershipState } from '../../../domain/reader/disposition.ts';
 import { ANY_GENERATION, type Entry, isMention } from '../../../domain/wire/entry.ts';
 import type { AclState } from '../../../domain/wire/rows.ts';
-import type { HeldCopy, Rows } from '../../ports.ts';
-import type { Released } from './released.ts';
+import type { HeldCopy, HeldEntry, Rows } from '../../ports.ts';
+import type { Released, ReleasedEntry } from './released.ts';
 
 /** What the access to a post depends on. */
 type PostRef = Pick<Entry, 'channel' | 'seq' | 'generation'>;
@@ -51,6 +54,18 @@ export class Access {
     const entry = stored.entry && this.#withGeneration(stored.entry);
     if (entry === undefined || this.#verdict(entry) !== 'release') return undefined;
     return (entry === stored.entry ? stored : { ...stored, entry }) as Released<T & { entry: Entry }>;
+  }
+
+  /**
+   * The stored post, for a copy that is to replace one of these. A post that has a copy was released before, and stays so
+   * until it must be taken back. Any other is judged anew: the sequence of a lost entry may have gone to another post.
+   */
+  releaseAgain(stored: HeldEntry, copies: readonly HeldCopy[]): ReleasedEntry | undefined {
+    const { seq, entry } = stored;
+    const copy = copies.find(({ entrySeq }) => entrySeq === seq);
+    if (entry === undefined || copy?.post !== entry.seq || copy.channel !== entry.channel) return this.release(stored);
+    const copied = { ...entry, generation: copy.generation };
+    return this.mustTakeBack(copied) ? undefined : ({ ...stored, entry: copied } as ReleasedEntry);
   }
 
   /** Whether the rows prove that the member may no longer read the post. */

@@ -4,7 +4,8 @@
  * again. Copies that it would deliver far too late are repaired in the same way (`postdated-copies.ts`).
  *
  * The entry is still pending, so it is handed off again before the old copy is removed. A crash in between leaves
- * two copies of one post, which the receiver treats as one.
+ * two copies of one post, which the receiver treats as one. The repair does not wait for a row that cannot be read: the broker
+ * may remove a copy that it counts as settled, which would look like a confirmation.
  */
 import { type Member, memberOf } from '../../../domain/names.ts';
 import type { Entries, HeldCopy, HeldEntry, Journal, MemberConsumerInfo, Rows, StoreOutcome } from '../../ports.ts';
@@ -113,8 +114,8 @@ export async function handOffAgain(
   // Confirmations arrive during the reads too.
   const settled = new Set(state.settled.seqs);
   const pending = loaded.filter(({ seq, entry }) => entry !== undefined && !settled.has(seq));
-  const again = pending.flatMap((each) => access.release(each) ?? []).map(toCopy);
-  const waiting = new Set(pending.filter((each) => !access.release(each)).map(({ seq }) => seq));
+  const again = pending.flatMap((each) => access.releaseAgain(each, passed) ?? []).map(toCopy);
+  const waiting = new Set(pending.filter((each) => !access.releaseAgain(each, passed)).map(({ seq }) => seq));
   const replaced = passed.filter(({ entrySeq }) => !waiting.has(entrySeq));
   const stored: StoreOutcome =
     again.length === 0
