@@ -92,6 +92,8 @@ export class Children {
   readonly #counts = new Map<string, number>();
   /** By the ids that the run has derived. The daemon may not have heard of them. */
   readonly #recipients = new Map<string, string>();
+  /** By their ids, the questions whose wait has ended in an outage. They may still have to be sent. */
+  readonly #unsent = new Map<string, Question>();
 
   /** @param run Aborts when the run is over. Without it, as in another process, the daemon is asked whether the job has ended. */
   constructor(client: Assembly, parent: Parent, run?: AbortSignal) {
@@ -128,6 +130,7 @@ export class Children {
   /** The child may have been asked, so the caller needs its id to ask again. */
   #timedOut({ child, step }: Meanings, waitMs: number, cause: unknown): Error {
     const { id } = child ?? (step as Question);
+    if (step !== undefined) this.#unsent.set(id, step);
     const facts = { id, channel: directChannel(this.#client.principal), seconds: waitMs / 1_000 };
     return new Plane3Error('ask.timeout', { ...facts, doubt: `; ${messageOf(cause)}` }, { cause });
   }
@@ -144,12 +147,18 @@ export class Children {
     const to = agentNamed(request.to);
     mustBeBelow(link, to);
     const child = label && readChildId(label) ? { to, id: label } : undefined;
-    if (child !== undefined && !fields.text && !fields.parts?.length) return { child, step: undefined };
+    if (child !== undefined && !fields.text && !fields.parts?.length) {
+      const unsent = this.#unsent.get(child.id);
+      if (unsent === undefined || nameOf(unsent.to) !== nameOf(to)) return { child, step: undefined };
+      return { child: { ...unsent, ...child }, step: unsent };
+    }
 
     const { parts, mentions = [], contextId = this.#parent.contextId } = this.#client.direct.compose(rest);
     const content = digestOf(nameOf(to), parts, mentions, contextId);
-    const isOwn = label !== undefined && this.#recipients.get(label) === nameOf(to);
-    const id = isOwn ? label : `child-${digestOf(member, seed, content, label ?? this.#count(content))}`;
+    const idOf = (name: string | number): string => `child-${digestOf(member, seed, content, name)}`;
+    // A command has no memory of its earlier questions, but those without `--id` have the empty name.
+    const isOwn = label !== undefined && (this.#recipients.get(label) === nameOf(to) || label === idOf(''));
+    const id = isOwn ? label : idOf(label ?? this.#count(content));
     this.#recipients.set(id, nameOf(to));
     const step = { to, id, parts, mentions, ...(contextId !== undefined && { contextId }) };
     return { child: child && { ...step, ...child }, step };
