@@ -21,6 +21,8 @@ export interface ParentJob {
   lastPost: number;
   /** An earlier period may have stored outcomes that no `Child` knows of. */
   isInherited: boolean;
+  /** The sweep is removing its rows. An outcome that is stored now would outlast them, and no later period would find it. */
+  hasEnded?: boolean;
 }
 
 /** The latest child with one stem. */

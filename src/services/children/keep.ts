@@ -51,7 +51,7 @@ function rowOf({ index, children }: KeepPorts, post: RoutedPost, owners: readonl
 function outcomeOf({ children }: KeepPorts, post: RoutedPost, asker: Target): KeptToStore | undefined {
   const { seq, message, data } = post;
   const child = children.child(asker.member, message.replyTo);
-  if (child?.to !== message.from.id) return undefined;
+  if (child?.to !== message.from.id || child.parent.hasEnded) return undefined;
   // A reply may still follow a notice.
   if (isAnswer(message)) child.reply ??= seq;
   else if (markOf(message)?.outcome === 'no-reply') child.notice ??= seq;

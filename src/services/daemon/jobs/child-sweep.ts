@@ -69,7 +69,8 @@ export class ChildSweep {
     // A job is forgotten only if the purge covers all that the writer stores for it.
     const ended = new Map<ParentJob, number>();
     for (const [position, parent] of parents.entries()) {
-      if (!gone[position]) this.#seenOpen.set(parent, this.#sweeps);
+      parent.hasEnded = gone[position] === true;
+      if (!parent.hasEnded) this.#seenOpen.set(parent, this.#sweeps);
       else if (isRouted(parent.lastPost)) ended.set(parent, parent.lastPost);
     }
     if (ended.size === 0) return true;

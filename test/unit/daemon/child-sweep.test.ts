@@ -1,0 +1,35 @@
+import { expect, it } from 'vitest';
+import { ChildIndex } from '../../../src/services/children/child-index.ts';
+import { keptOf } from '../../../src/services/children/keep.ts';
+import { ChildSweep } from '../../../src/services/daemon/jobs/child-sweep.ts';
+
+it('a reply that comes while its rows are swept is not kept, since no later daemon would find it', async () => {
+  const member = { owner: 'local', actor: 'planner', uid: 'a'.repeat(26) };
+  const [channel, id, to] = ['to.planner', `child-${'0'.repeat(24)}`, 'local.payer'];
+  const children = new ChildIndex();
+  children.add(member, { parent: { channel, seq: 1, id: 'top' }, id, seq: 2, to });
+  const message = { channel, from: { id: to }, replyTo: id };
+  const targets = [{ member, reason: 'durable-channel', generation: 1 }];
+  const route = () => keptOf({ children }, { seq: 3, message, data: Buffer.from('{}'), targets }).length;
+  const routed = [route()];
+  const empty = async () => ({ kind: 'read', items: [], copies: [], seq: 3, lastSeq: 3 });
+  const purge = async () => {
+    routed.push(route());
+    return { kind: 'removed' };
+  };
+  await new ChildSweep({
+    children,
+    isRouted: () => true,
+    moving: (_, work) => work(),
+    members: { known: () => undefined },
+    record: { find: async () => [] },
+    rows: { acl: empty },
+    posts: { frontier: empty },
+    copies: { counts: empty, held: empty },
+    entries: { counts: empty },
+    kept: { outcomes: empty, purge },
+    journal: { tell: (_, { stack }) => expect.fail(stack) },
+  }).run();
+  expect(routed).toEqual([1, 0]);
+  expect(children.has(member)).toBe(false);
+});
