@@ -10,7 +10,10 @@ import { streams } from '../../domain/wire/subjects.ts';
 import { type Fact, fact } from './fact.ts';
 
 const NAME = 'delivery.parked';
-const infoSchema = z.object({ state: z.object({ subjects: z.record(z.string(), z.number()).default({}) }) });
+const infoSchema = z.object({
+  total: z.number().default(0),
+  state: z.object({ subjects: z.record(z.string(), z.number()).default({}) }),
+});
 
 /** `total` also counts what is kept for child jobs, since that is not pending either. It is 0 if it is unknown. */
 export async function parkedFact(
@@ -20,11 +23,16 @@ export async function parkedFact(
 ): Promise<{ fact: Fact; total: number }> {
   const unknown = (why: string) => ({ fact: fact(NAME, null, null, `unknown: ${why}`), total: 0 });
   try {
-    const query = JSON.stringify({ subjects_filter: keptSubject(space, {}) });
-    const reply = await connection.request(`$JS.API.STREAM.INFO.${streams(space).inbox}`, query, { timeout });
-    const info = shaped(infoSchema, readJson(reply.data));
-    if (info === undefined) return unknown('the store does not say');
-    const subjects = Object.entries(info.state.subjects);
+    const subjects: [string, number][] = [];
+    for (let more = true; more; ) {
+      const query = JSON.stringify({ subjects_filter: keptSubject(space, {}), offset: subjects.length });
+      const reply = await connection.request(`$JS.API.STREAM.INFO.${streams(space).inbox}`, query, { timeout });
+      const info = shaped(infoSchema, readJson(reply.data));
+      if (info === undefined) return unknown('the store does not say');
+      const page = Object.entries(info.state.subjects);
+      for (const subject of page) subjects.push(subject);
+      more = page.length > 0 && subjects.length < info.total;
+    }
     const { parked = [] } = parkedByMember(subjects);
     const value = [...parked].map(([key, count]) => ({ member: key.slice(0, key.lastIndexOf('.')), count }));
     const each = value.map(({ member, count }) => `${count} of ${member}`).join(', ');
