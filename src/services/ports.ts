@@ -419,7 +419,7 @@ export interface RailRequest {
   readonly rail: RailName;
   /** The principal that the subject names. */
   readonly principal: string;
-  /** The parsed body; undefined if it was not JSON. */
+  /** The body, parsed at each use; undefined if it is not JSON. Keep it across no wait: it can take twenty times its bytes. */
   readonly body: unknown;
   /** Sends the reply if the fence holds. A reply that is too large is replaced by a refusal that gives its size. */
   reply(op: string, reply: RailReply): void;

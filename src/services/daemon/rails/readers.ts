@@ -50,15 +50,22 @@ export async function trackClient(
   request: RailRequest,
   answer: (request: RailRequest) => Promise<void>,
 ): Promise<void> {
-  const { rail, principal, body } = request;
-  const client = rail === 'delivery' ? clientOf(body) : undefined;
+  const { rail, principal } = request;
+  const client = rail === 'delivery' ? clientOf(request.body) : undefined;
   if (client === undefined) return answer(request);
   const isOpening = client === 'other' && demand.isBounded(principal);
   const isChanged = demand.noteClient(principal, client === 'announcing');
   if (isOpening) {
     const keys = [...new Set(demand.membersOf(principal).map(memberKey))];
     const replies: Parameters<RailRequest['reply']>[] = [];
-    await answer({ ...request, reply: (...reply) => void replies.push(reply) });
+    await answer({
+      rail,
+      principal,
+      get body() {
+        return request.body;
+      },
+      reply: (...reply) => void replies.push(reply),
+    });
     for (let poll = 0; poll < MAX_POLLS && keys.filter((key) => requestHandOff(key)).length > 0; poll++)
       await pause(POLL_MS);
     for (const reply of replies) request.reply(...reply);

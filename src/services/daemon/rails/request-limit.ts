@@ -5,13 +5,18 @@
  * and the sender may repeat them. A read is dropped if its turn comes after its sender has stopped waiting.
  */
 import { describeError, Plane3Error } from '../../../domain/errors/catalogue.ts';
-import { storeReadOf } from '../../../domain/wire/rail.ts';
+import { type DeliveryOp, storeReadOf } from '../../../domain/wire/rail.ts';
 import type { Clock, RailRequest } from '../../ports.ts';
 import type { Tally } from '../../tally.ts';
 import { type Aside, ReadTurns } from './read-turns.ts';
 
 /** Per principal and rail. This is more than a client with very many channels asks at once. */
 export const IN_FLIGHT_MAX = 1_024;
+
+function outlineOf({ body }: RailRequest): { read: DeliveryOp | undefined; waitsMs: number } {
+  const { waitsMs } = Object(body);
+  return { read: storeReadOf(body), waitsMs: typeof waitsMs === 'number' ? waitsMs : Number.POSITIVE_INFINITY };
+}
 
 export class RequestLimit {
   readonly #tally: Tally;
@@ -26,9 +31,10 @@ export class RequestLimit {
   }
 
   /** Does the work for this request, unless its sender has too many in progress. */
-  async take({ rail, principal, body, reply }: RailRequest, work: (aside: Aside) => Promise<void>): Promise<void> {
+  async take(request: RailRequest, work: (aside: Aside) => Promise<void>): Promise<void> {
+    const { rail, principal, reply } = request;
     this.#turns.noteRequest(principal);
-    const read = storeReadOf(body);
+    const { read, waitsMs } = outlineOf(request);
     const key = `${rail} ${principal} ${read === undefined ? 'other' : 'read'}`;
     const count = this.#counts.get(key) ?? 0;
     if (count >= IN_FLIGHT_MAX) {
@@ -38,8 +44,7 @@ export class RequestLimit {
       return reply(read, { ok: false, error: describeError(error) });
     }
     this.#counts.set(key, count + 1);
-    const { waitsMs } = Object(body);
-    const until = this.#clock.now().monotonicMs + (typeof waitsMs === 'number' ? waitsMs : Number.POSITIVE_INFINITY);
+    const until = this.#clock.now().monotonicMs + waitsMs;
     const ifAwaited = async (aside: Aside): Promise<void> =>
       this.#clock.now().monotonicMs > until ? this.#tally.add('requests.not-taken', rail) : work(aside);
     try {

@@ -33,11 +33,15 @@ export function natsRails(of: { broker: GatedBroker; space: string; journal: Jou
           broker.publish(reply, encodeReply('request', { ok: false, error }, broker.maxPayload));
           return;
         }
+        // A view would keep the whole network buffer in memory.
+        const data = new Uint8Array(message.data);
         let answered = false;
         listener.request({
           rail,
           principal,
-          body: readJson(message.data),
+          get body() {
+            return readJson(data);
+          },
           reply: (op, answer) => {
             if (answered) throw new Error('a request is answered once');
             answered = true;

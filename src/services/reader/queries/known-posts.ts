@@ -11,6 +11,8 @@ import type { Listed } from './listed-posts.ts';
 const KEPT_MS = 600_000;
 /** For the posts of all members. */
 const MOST_BYTES = 32 * 2 ** 20;
+/** A member without posts counts too, because a child's sender can make up the lifecycle that is searched. */
+const MEMBER_BYTES = 500;
 
 /** Senders choose the channels. All other fields are short. */
 const bytesOf = ({ channel, parent }: Listed): number => 800 + channel.length + (parent?.channel.length ?? 0);
@@ -33,6 +35,7 @@ export class KnownPosts {
   /** Call it before a read, and give the result the posts. They are not kept if a review has ended meanwhile. */
   beginRead(key: string): (posts: readonly Listed[]) => void {
     this.#clearIfDue();
+    if (!this.#members.has(key)) this.#addedBytes += MEMBER_BYTES;
     const member = this.#members.get(key) ?? { posts: new Map(), reviews: 0 };
     const { reviews } = member;
     this.#members.set(key, member);

@@ -1,0 +1,45 @@
+/** What the daemon keeps for an agent's requests stays within its bound in bytes, whatever the agent sends. */
+import { expect, it } from 'vitest';
+import { replyPrefix } from '../../../src/domain/wire/subjects.ts';
+import { trackClient } from '../../../src/services/daemon/rails/readers.ts';
+import { RequestLimit } from '../../../src/services/daemon/rails/request-limit.ts';
+import { natsRails } from '../../../src/services/nats/rails/rails.ts';
+import { KnownPosts } from '../../../src/services/reader/queries/known-posts.ts';
+import { Tally } from '../../../src/services/tally.ts';
+import { collectGarbage } from '../../support/garbage.ts';
+import { ManualClock } from '../../support/memory/clock.ts';
+
+function heapBytes() {
+  collectGarbage();
+  return process.memoryUsage().heapUsed;
+}
+
+it.each(['readThreads', 'durableJoin'])('a waiting %s is not kept as the many objects of its JSON', async (op) => {
+  const [tally, callbacks, taken, end] = [new Tally(), [], [], Promise.withResolvers()];
+  const subscribe = (_, { callback }) => {
+    callbacks.push(callback);
+    return { closed: end.promise };
+  };
+  const broker = { connection: { subscribe, flush: async () => {} } };
+  const limit = new RequestLimit({ tally, clock: new ManualClock() });
+  const demand = { isBounded: () => false, noteClient: () => false };
+  natsRails({ broker, space: 'main', tally }).serve({
+    bound: () => {},
+    request: (request) => taken.push(limit.take(request, () => trackClient({ demand }, request, () => end.promise))),
+  });
+  const [count, subject] = [50, 'cotal.main.ctl.delivery.local.eve'];
+  const data = Buffer.from(JSON.stringify({ op, more: Array(21_000).fill({}) }));
+  const before = heapBytes();
+  for (let n = 0; n < count; n++) callbacks[0](null, { subject, reply: `${replyPrefix(subject)}${n}`, data });
+  expect(heapBytes() - before).toBeLessThan(2 * count * data.length);
+  end.resolve();
+  expect(await Promise.all(taken)).toHaveLength(count);
+});
+
+it('lifecycles that a sender makes up count against the bound of the known posts', () => {
+  const known = new KnownPosts(new ManualClock());
+  known.beginRead('first')([{ at: 1, channel: 'to.bob' }]);
+  expect(known.get('first', 1)).toBeDefined();
+  for (let n = 0; n < 100_000; n++) known.beginRead(`local.eve.${n}`);
+  expect(known.get('first', 1)).toBeUndefined();
+});
