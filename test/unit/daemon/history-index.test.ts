@@ -110,3 +110,11 @@ it('whatever is added, removed and evicted, a search finds exactly the posts tha
   );
   await fc.assert(holds, { seed: 77, numRuns: 100 });
 });
+
+it('the long name of a channel counts against the limit of the index', async () => {
+  const { add, search } = historyOf(100);
+  add('post');
+  await search('post');
+  for (const letter of 'abc') await search('never', { floor: 1, channel: letter.repeat(3_000) });
+  expect(await search('never')).toEqual({ seqs: [], read: 1 });
+});

@@ -7,14 +7,12 @@ import { linkOf } from '../../../domain/client/child.ts';
 import { type Message, readPost } from '../../../domain/wire/message.ts';
 import type { Posts, StoredPost } from '../../ports.ts';
 import type { View } from '../../reader/access/history-view.ts';
-import { firstPage, type Indexed, PostList } from '../../reader/queries/post-list.ts';
+import { firstPage, type Indexed, PostList, weightOf } from '../../reader/queries/post-list.ts';
 import { pageOf, readAt } from '../../reader/queries/read-at.ts';
 import { shortId } from '../../short-id.ts';
 
 /** In all lists together. */
 const MOST_INDEXED = 500_000;
-/** An empty list takes the memory of so many posts. */
-const LIST_WEIGHT = 10;
 /** A shorter tail is cheap to read again, and most searches for a recent reply have one. */
 const LEAST_TAIL = 16;
 /** A gap of fewer sequences needs no whole page. */
@@ -135,7 +133,7 @@ export class HistoryIndex {
     const most = this.#ports.mostIndexed ?? MOST_INDEXED;
     this.#drop(key);
     if (list.size > most / 2) return;
-    const weight = list.size + LIST_WEIGHT;
+    const weight = weightOf(list, key);
     this.#lists.set(key, { list, weight });
     this.#weight += weight;
     for (const oldest of this.#lists.keys()) {
