@@ -59,6 +59,20 @@ it.each(['--root', 'an exported file'])(
   },
 );
 
+it("a script that cannot see its worker's paths, as in a container, asks in its own workspace", async () => {
+  const { planner, expert, env } = await running('contained');
+  expert.serve(echo);
+  const hidden = join(ws.folder, 'hidden');
+  for (const origin of [
+    { root: hidden, space: 'main' },
+    { as: './p.creds', file: join(hidden, 'p.creds') },
+  ]) {
+    const COTAL_JOB = JSON.stringify({ ...JSON.parse(env.COTAL_JOB), origin });
+    const words = ['ask', '--child', '--to', expert.name, 'one', '--as', planner.name];
+    expect(await ws.run(words, { cwd: ws.root, env: { COTAL_JOB } })).toMatchObject({ code: 0, stdout: 're one\n' });
+  }
+});
+
 it("a model's questions are children: a repeated run finds them, the tree shows them, and a cancel ends them", async () => {
   const { planner, expert, env, cancel } = await running('delegated');
   expert.serve((job) => (textOf(job.message) === 'slow' ? endless([])(job) : `opinion ${expert.runs.length}`));

@@ -1,5 +1,6 @@
 /** `cotal ask --child`: asks for a child of the job that a worker's command is run for. */
 
+import { existsSync } from 'node:fs';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Agent, AgentOptions, ChildOptions, DirectRequest, Message } from '../../client/client.ts';
 import type { Parent } from '../../client/working/parent.ts';
@@ -7,7 +8,8 @@ import { agentNamed, isNamed } from '../../domain/client/thread.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { memberKey } from '../../domain/names.ts';
 import { readChildId } from '../../domain/wire/link.ts';
-import { jobInRun, type RunJob } from '../../work/job-variable.ts';
+import { nearestRoot } from '../../services/local/workspace.ts';
+import { jobInRun, type Origin, type RunJob } from '../../work/job-variable.ts';
 import { asAgent, isAgentFile } from '../shared/as-agent.ts';
 import type { Call } from '../shared/frame.ts';
 import { workspaceOf } from '../shared/workspace.ts';
@@ -23,9 +25,13 @@ export function parentInRun(env: NodeJS.ProcessEnv): RunJob {
   throw new Plane3Error('child.no-run', { reason: 'this is no run of "cotal work" of 0.8.0 or later' });
 }
 
+/** A run in a container, or on another machine, has other paths than its worker. */
+const isVisible = (origin: Origin): boolean =>
+  'file' in origin ? existsSync(origin.file) : nearestRoot(origin.root) === origin.root;
+
 /** The worker's mesh, unless the command names another. The run may have changed its folder. */
 function placeOf(call: Call, { origin, link }: RunJob, as: string): [call: Call, as: string] {
-  if (origin === undefined) return [call, as];
+  if (origin === undefined || !isVisible(origin)) return [call, as];
   const { root, space } = call.shared;
   if ('file' in origin) {
     const isWorker = as === origin.as || (!isAgentFile(as) && isNamed(link.above.at(-1) ?? '', agentNamed(as)));
