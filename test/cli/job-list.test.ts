@@ -84,13 +84,15 @@ it('the cancel of a request on a channel prints the purge that ends it and its c
   const { seq } = await user.post({ channel: 'team.plan', id: 'for-all', text: 'go' });
   await until(() => expert.runs.length === 1, 'the expert has not begun');
   expect((await tree()).text).toMatch(/id for-all .* 1 open job below; on team.plan\n/);
-  const purge = `cotal purge --channel team.plan --sender ${user.principal} --post ${seq} --yes`;
+  const purge = `cotal purge --channel team.plan --sender ${user.principal} --post ${seq} --yes --root ${ws.root}`;
   for (const flags of [[], ['--to', planner.name], ['--to', planner.name, '--as', user.name]]) {
     expect(await tree('for-all', '--cancel', ...flags)).toEqual({
       code: 1,
       text: expect.stringContaining(`\n  ${purge}\n`),
     });
   }
-  expect(await ws.run(purge.split(' ').slice(1))).toMatchObject({ code: 0 });
+  const fromAfar = (await ws.run(['job', 'for-all', '--cancel', '--json', '--space', 'main'])).json().purge;
+  expect(fromAfar).toBe(`${purge} --space main`);
+  expect(await ws.shell(`cd / && ${fromAfar}`)).toMatchObject({ code: 0 });
   await Promise.all([hasOutcome(planner, 'withdrawn'), hasOutcome(expert, 'withdrawn')]);
 });

@@ -1,18 +1,21 @@
 /** `cotal job --cancel` for a request that came on a channel or from the hosted server. Only a purge ends it. */
 import type { TreeJob } from '../../domain/client/job-tree.ts';
 import { idText } from '../../domain/terminal-text.ts';
-import type { Output } from '../shared/output.ts';
+import { optionWords } from '../shared/command-text.ts';
+import type { Call } from '../shared/frame.ts';
 
-/** A hosted post has a sequence of its own, so the command names its channel and sender too. */
-const purgeOf = ({ channel, from, seq }: TreeJob): string =>
-  `cotal purge --channel ${channel} --sender ${from} --post ${seq} --yes`;
+/** Each space numbers its own posts, as does the hosted server, so the command names more than the sequence. */
+function purgeOf({ channel, from, seq }: TreeJob, { root, space }: Call['shared']): string {
+  const post = optionWords({ channel, sender: from, post: String(seq) });
+  return ['cotal purge', ...post, '--yes', ...optionWords({ root, space })].join(' ');
+}
 
 const SHARED_NUMBER =
   '! each hosted agent numbers its own messages, so this may match one for another agent of the node; without --yes, it only counts what it would erase';
 
 /** @returns Whether any of the jobs is such a request. */
-export function advisePurge(out: Output, jobs: readonly TreeJob[]): boolean {
-  const posts = new Map(jobs.filter(({ channel }) => channel !== undefined).map((job) => [purgeOf(job), job]));
+export function advisePurge({ out, shared }: Call, jobs: readonly TreeJob[]): boolean {
+  const posts = new Map(jobs.filter(({ channel }) => channel !== undefined).map((job) => [purgeOf(job, shared), job]));
   for (const [purge, { id, from, to, channel, seq, state }] of posts) {
     const why = `${idText(id)} of ${from} came on ${channel}, and only a direct post can be taken back.`;
     out.answer(

@@ -86,7 +86,7 @@ async function hasAdvisedPurge(call: Call, id: string, options: Options): Promis
   const sender = options.as && agentNamed(options.as);
   const jobs = await findOnChannels(call, id).catch(() => []);
   return advisePurge(
-    call.out,
+    call,
     jobs.filter(({ from }) => isNamed(from, sender || from)),
   );
 }
@@ -112,7 +112,7 @@ async function asOperator(call: Call, id: string, options: Options): Promise<Exi
     for (const tree of trees) printTree(out, tree);
     return trees.some(({ state }) => state === 'unknown') ? 1 : 0;
   }
-  if (cancel && trees.every(({ channel }) => channel !== undefined) && advisePurge(out, trees)) return 1;
+  if (cancel && trees.every(({ channel }) => channel !== undefined) && advisePurge(call, trees)) return 1;
   const meant = trees.filter((tree) => cancel || toRetry([tree]).length > 0);
   const names = new Set(meant.map((job) => (cancel ? `of ${job.from} to ${nameOf(job.to)}` : `of ${job.from}`)));
   if (names.size > 1)

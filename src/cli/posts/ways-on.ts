@@ -2,13 +2,12 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Agent } from '../../client/client.ts';
 import { jobText, jobTextWithNote } from '../../domain/client/job.ts';
-import { idText, quoted, terminalText } from '../../domain/terminal-text.ts';
+import { idText } from '../../domain/terminal-text.ts';
+import { optionWords, word } from '../shared/command-text.ts';
 import type { Call } from '../shared/frame.ts';
 
 /** Whoever has stopped waiting does not want to wait for a daemon that hangs. */
 const LOOK_MS = 3_000;
-
-const word = (text: string): string => (/^[\w.:@/=-]+$/.test(text) ? text : quoted(terminalText(text)));
 
 /** The stderr of a run goes into its worker's log and into a parked post, where no note may be. */
 export const showsNotes = (): boolean => process.env.COTAL_ID === undefined;
@@ -21,9 +20,7 @@ export async function printWaysOn(
 ): Promise<void> {
   const looking = agent.job({ to, id }).catch(() => undefined);
   const job = await Promise.race([looking, pause(LOOK_MS, undefined, { ref: false })]);
-  const where = Object.entries({ to, as, root, space })
-    .flatMap(([name, value]) => (value === undefined ? [] : [`--${name} ${word(value)}`]))
-    .join(' ');
+  const where = optionWords({ to, as, root, space }).join(' ');
   const [named, isDashed] = [word(id), id.startsWith('-')];
   const stateText = showsNotes() ? jobTextWithNote : jobText;
   out.remark(`• ${idText(id)} is ${stateText(job ?? { state: 'unknown', why: 'daemon' }, Date.now())}`);

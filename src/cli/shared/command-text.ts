@@ -1,0 +1,8 @@
+/** The parts of a command that is printed for the user to run. */
+import { quoted, terminalText } from '../../domain/terminal-text.ts';
+
+export const word = (text: string): string => (/^[\w.:@/=-]+$/.test(text) ? text : quoted(terminalText(text)));
+
+/** Each option that has a value, such as `--as bob`. */
+export const optionWords = (options: Record<string, string | undefined>): string[] =>
+  Object.entries(options).flatMap(([name, value]) => (value === undefined ? [] : [`--${name} ${word(value)}`]));
