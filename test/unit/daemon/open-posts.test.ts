@@ -6,7 +6,7 @@ import { OpenPosts } from '../../../src/services/daemon/jobs/open-posts.ts';
 
 const [ANN, BOB, CY] = ['ann', 'bob', 'cy'].map((name) => `local.${name}.${'u'.repeat(26)}`);
 
-function storeOf(mostBytes?: number) {
+function storeOf(mostBytes?: number, waitMs?: number) {
   const store = { stored: [], direct: new Set([ANN, BOB]), lastSeq: 0, read: 0 };
   const page = (place, { member, after }) => {
     const rest = store.stored.filter(
@@ -25,7 +25,10 @@ function storeOf(mostBytes?: number) {
     );
     return new Map([...groups].map(([key, { length }]) => [key, length]));
   };
-  const pending = async (range) => page('pending', range);
+  const pending = async (range) => {
+    if (range.member) await store.beforeSearch?.();
+    return page('pending', range);
+  };
   const counts = async () => ({
     kind: 'read',
     counts: countsIn('pending'),
@@ -37,6 +40,7 @@ function storeOf(mostBytes?: number) {
     parked: { page: async (range) => page('parked', range) },
     index: { acl: (member) => ({ direct: store.direct.has(memberKey(member)) }) },
     mostBytes,
+    waitMs,
   });
   const add = (key: string, place = 'pending', channel = 'team.a') => {
     const seq = ++store.lastSeq;
@@ -44,7 +48,7 @@ function storeOf(mostBytes?: number) {
     store.stored.push({ key, place, seq, entry: { seq }, post });
   };
   const listed = async () => {
-    const { kind, shelves } = await open.inventory('dropped');
+    const { kind = 'unknown', shelves } = await open.inventory('dropped');
     return shelves?.flatMap(({ posts }) => [...posts.keys()]).sort((a, b) => a - b) ?? kind;
   };
   return { store, add, listed };
@@ -83,4 +87,33 @@ it('posts beyond its bytes are refused, without another read, until some have go
   expect([await listed(), await listed(), store.read]).toEqual(['too-many', 'too-many', 3]);
   store.stored.shift();
   expect(await listed()).toEqual([2, 3]);
+});
+
+it('a post that leaves the end of a long backlog, as a reply does, is missed without a read of the middle', async () => {
+  const { store, add, listed } = storeOf();
+  for (let n = 0; n < 3_000; n++) add(ANN);
+  await listed();
+  store.read = 0;
+  store.stored.pop();
+  expect(await listed()).toHaveLength(2_999);
+  expect(store.read).toBeLessThan(2_100);
+  for (const position of [2_500, 1_500, 0]) store.stored.splice(position, 1);
+  expect(await listed()).toEqual(store.stored.map(({ seq }) => seq));
+});
+
+it('a list ends although posts keep leaving, and each search for them outlasts its caller', async () => {
+  const { store, add, listed } = storeOf(undefined, 1);
+  for (let n = 0; n < 9; n++) add(ANN);
+  await listed();
+  const searches = [];
+  store.beforeSearch = () => new Promise((resolve) => searches.push(resolve));
+  store.stored.shift();
+  expect(await listed()).toBe('unknown');
+  store.stored.pop();
+  add(BOB);
+  const again = listed();
+  searches[0]();
+  expect(await again).toEqual([2, 3, 4, 5, 6, 7, 8, 9, 10]);
+  store.beforeSearch = undefined;
+  expect(await listed()).not.toContain(9);
 });

@@ -13,6 +13,7 @@ import { type OpenPost, openPostsOf, PAGE, type Place, readPage } from './open-p
 export interface OpenPostsPorts extends ListingPorts {
   readonly index: Pick<RoutingIndex, 'acl'>;
   readonly mostBytes?: number;
+  readonly waitMs?: number;
 }
 
 /** One member's messages in one place, in the order of INBOX. */
@@ -58,6 +59,8 @@ export class OpenPosts {
   /** So many posts have not fitted, or cannot. */
   #tooMany: number;
   #updating: Promise<unknown> = Promise.resolve();
+  /** Whether a search for removed posts has outlasted its caller, and still goes on. */
+  #isOverdue = false;
 
   constructor(ports: OpenPostsPorts) {
     this.#ports = ports;
@@ -70,9 +73,19 @@ export class OpenPosts {
    * @param removed `dropped` costs a read for each member that has lost a post.
    */
   async inventory(removed: 'dropped' | 'tolerated'): Promise<Inventory | 'unknown' | 'silent'> {
-    const updated = this.#updating.then(() => this.#update(removed));
-    this.#updating = updated.catch(() => {});
-    return ((await briefly(updated, WAIT_MS)) as Awaited<typeof updated> | undefined) ?? 'unknown';
+    // The caller of an overdue search asks again. If each call began a search of its own, none might get an answer.
+    const how = this.#isOverdue ? 'tolerated' : removed;
+    const updated = this.#updating.then(() => this.#update(how));
+    const ended = updated.catch(() => {});
+    this.#updating = ended;
+    if ((await briefly(updated, this.#ports.waitMs ?? WAIT_MS)) !== undefined) return updated;
+    if (how === 'dropped') {
+      this.#isOverdue = true;
+      void ended.then(() => {
+        this.#isOverdue = false;
+      });
+    }
+    return 'unknown';
   }
 
   readonly #isDirect = (key: string): boolean => Object(this.#ports.index.acl(memberOf(key))).direct === true;
@@ -171,16 +184,23 @@ export class OpenPosts {
     return 'read';
   }
 
-  /** Reads until so many of the known messages were missed. Most removals are at the front, where the member works. */
+  /**
+   * Reads until so many of the known messages were missed. Most removals are at the front, where the member works, or at
+   * the end, where it takes the replies to its questions.
+   */
   async #findRemoved({ member, place }: Shelf, known: readonly number[], count: number): Promise<number[] | 'silent'> {
+    const [front, rest] = [known.slice(0, PAGE), known.slice(PAGE)];
     let gone: number[] = [];
-    for (let after = 0; gone.length < count && Number.isFinite(after); ) {
-      const page = await readPage(this.#ports, place, after, member);
-      if (page === 'silent') return page;
-      const there = new Set(page.stored.map(({ held }) => held.seq));
-      const upTo = page.more && page.upTo > after ? page.upTo : Number.POSITIVE_INFINITY;
-      gone = gone.concat(known.filter((at) => at > after && at <= upTo && !there.has(at)));
-      after = upTo;
+    for (let unread of [front, rest.slice(-PAGE), rest.slice(0, -PAGE)]) {
+      while (gone.length < count && unread[0] !== undefined) {
+        const after = unread[0] - 1;
+        const page = await readPage(this.#ports, place, after, member);
+        if (page === 'silent') return page;
+        const there = new Set(page.stored.map(({ held }) => held.seq));
+        const upTo = page.more && page.upTo > after ? page.upTo : Number.POSITIVE_INFINITY;
+        gone = gone.concat(unread.filter((at) => at > after && at <= upTo && !there.has(at)));
+        unread = unread.filter((at) => at > upTo);
+      }
     }
     return gone;
   }
