@@ -11,7 +11,7 @@ import {
   type Surfaced,
   type TakeOptions,
 } from '../client/client.ts';
-import { mayBeOrphan } from '../client/reading/orphans.ts';
+import { standingOf } from '../client/reading/orphans.ts';
 import { isSameMember } from '../domain/names.ts';
 import type { Outcome } from '../machines/mcp/inbox-call.machine.ts';
 import { type Connection, connect, type WithAgent } from './connection.ts';
@@ -106,7 +106,9 @@ export class ConfirmExplicit implements Keeper {
   }
 
   async withdrawOrphans(): Promise<void> {
-    const checks = [...this.#held].map(async ([receipt, { post }]) => ((await mayBeOrphan(post)) ? [receipt] : []));
+    const checks = [...this.#held].map(async ([receipt, { post }]) =>
+      (await standingOf(post)) === 'unwanted' ? [receipt] : [],
+    );
     this.withdraw((await Promise.all(checks)).flat());
   }
 

@@ -1,7 +1,7 @@
 /** What keeps the posts that `inbox` takes. There is one for each rule of confirmation. */
 import { createHash } from 'node:crypto';
 import type { Agent, Message, Surfaced, TakeOptions } from '../client/client.ts';
-import { skipIfOrphan } from '../client/reading/orphans.ts';
+import { OrphanFilter } from '../client/reading/orphans.ts';
 import type { Member } from '../domain/names.ts';
 import type { Outcome } from '../machines/mcp/inbox-call.machine.ts';
 import type { Shown } from './shown.ts';
@@ -43,9 +43,10 @@ export async function takeWanted(
   take: (waitMs: number) => Promise<readonly Surfaced[]>,
 ): Promise<Surfaced[]> {
   const until = performance.now() + waitMs;
+  const filter = new OrphanFilter();
   for (;;) {
     const posts = await take(Math.max(0, until - performance.now()));
-    const skipped = await Promise.all(posts.map(skipIfOrphan));
+    const skipped = await Promise.all(posts.map((post) => filter.skips(post)));
     const wanted = posts.filter((_, at) => !skipped[at]);
     if (wanted.length > 0 || posts.length === 0 || performance.now() > until + ORPHANS_MS) return wanted;
   }

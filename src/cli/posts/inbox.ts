@@ -5,7 +5,7 @@
 import { fstatSync } from 'node:fs';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Agent, Surfaced } from '../../client/client.ts';
-import { skipIfOrphan } from '../../client/reading/orphans.ts';
+import { OrphanFilter } from '../../client/reading/orphans.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { heldNotice, isAllHeld, WINDOW } from '../../notices/held-notice.ts';
 import { JoinedChannels } from '../../services/local/joined-channels.ts';
@@ -94,6 +94,7 @@ class Reader {
   readonly #stop: AbortSignal;
   readonly #confirming = new Set<Promise<void>>();
   readonly #isPipe = fstatSync(process.stdout.fd).isFIFO();
+  readonly #filter = new OrphanFilter();
   #printed = 0;
   #orphans = 0;
   #unanswered = 0;
@@ -171,7 +172,7 @@ class Reader {
   async #readOnce({ first = false, ...options }: Reading): Promise<void> {
     const limit = first && !this.#options.confirm ? this.#left : first ? 1 : this.#left;
     for await (const post of this.#agent.read({ ...options, limit, signal: this.#stop })) {
-      if (await skipIfOrphan(post)) {
+      if (await this.#filter.skips(post)) {
         this.#orphans++;
         continue;
       }
