@@ -7,16 +7,23 @@ import { OpenPosts } from '../../../src/services/daemon/jobs/open-posts.ts';
 const [ANN, BOB, CY] = ['ann', 'bob', 'cy'].map((name) => `local.${name}.${'u'.repeat(26)}`);
 
 function storeOf(mostBytes?: number, waitMs?: number) {
-  const store = { stored: [], direct: new Set([ANN, BOB]), lastSeq: 0, read: 0 };
+  const store = { stored: [], direct: new Set([ANN, BOB]), lastSeq: 0, read: 0, pageSize: 3 };
   const page = (place, { member, after }) => {
     const rest = store.stored.filter(
       (each) => each.place === place && each.seq > after && (!member || each.key === memberKey(member)),
     );
-    const entries = rest.slice(0, 3);
+    const entries = rest.slice(0, store.pageSize);
     store.read += entries.length;
     const held = entries.map((each) => ({ key: each.key, held: each }));
     const posts = entries.map((each) => ({ ...each, key: each.seq, member: memberOf(each.key), note: {} }));
-    return { kind: 'read', entries, held, posts, upTo: entries.at(-1)?.seq ?? after, more: rest.length > 3 };
+    return {
+      kind: 'read',
+      entries,
+      held,
+      posts,
+      upTo: entries.at(-1)?.seq ?? after,
+      more: rest.length > entries.length,
+    };
   };
   const countsIn = (place) => {
     const groups = Map.groupBy(
@@ -91,6 +98,7 @@ it('posts beyond its bytes are refused, without another read, until some have go
 
 it('a post that leaves the end of a long backlog, as a reply does, is missed without a read of the middle', async () => {
   const { store, add, listed } = storeOf();
+  store.pageSize = 250;
   for (let n = 0; n < 3_000; n++) add(ANN);
   await listed();
   store.read = 0;
