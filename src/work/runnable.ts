@@ -11,6 +11,8 @@ const MAX_DEPTH = 4;
 const SHELL = /^(ba|da|a|k|z)?sh$/;
 /** Unlike Perl and Ruby, these do not split an argument that has several options. */
 const STRICT = /^(node(js)?|python[\d.]*)$/;
+/** Python takes all that follows -W or -X for their value, and ignores one that it does not know. */
+const SEVERAL_OPTIONS = /^-(?!\w*[WX])[\w-]+[ \t]+-/;
 const IS_LINUX = process.platform === 'linux';
 const LINE_BYTES = 255;
 const CRLF = 'the file has Windows line ends (CRLF); save it with LF';
@@ -67,7 +69,7 @@ function whyHidden(head: Buffer): string | undefined {
 function whyArgumentFails(interpreter: string, argument: string): string | undefined {
   const name = basename(interpreter);
   if (SHELL.test(name) && argument.endsWith('\r')) return cannotRead(interpreter);
-  const fails = SHELL.test(name) ? /[ \t]/.test(argument) : STRICT.test(name) && /^-[\w-]+[ \t]+-/.test(argument);
+  const fails = SHELL.test(name) ? /[ \t]/.test(argument) : STRICT.test(name) && SEVERAL_OPTIONS.test(argument);
   return IS_LINUX && fails ? unsplit(argument, `${interpreter} ${argument}`) : undefined;
 }
 

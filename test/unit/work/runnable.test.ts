@@ -54,6 +54,13 @@ it.each([
   expect(() => mustBeRunnable(programWith(text))).not.toThrow();
 });
 
+it('Python takes the rest of the line for the value of -W or -X, and runs', () => {
+  const python = join(folder, 'python3');
+  writeFileSync(python, '', { mode: 0o755 });
+  expect(() => mustBeRunnable(programWith(`#!${python} -Wignore -u\n`))).not.toThrow();
+  expect(() => mustBeRunnable(programWith(`#!${python} -u -Wignore\n`))).toThrow('one argument');
+});
+
 it('a binary of this system is accepted', () => {
   expect(() => mustBeRunnable(process.execPath)).not.toThrow();
 });
