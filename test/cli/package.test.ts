@@ -307,14 +307,17 @@ it('a test that calls its handler with an item of 0.7.0 compiles, and so does a 
   expect([tsc.status, tsc.stdout]).toEqual([0, '']);
 });
 
-it('a double of work() as the upgrade steps advise compiles, and so do both names of a guard and an action', () => {
+it('a double of work() as the upgrade steps advise compiles, as do one of a keyring and the former names in machines', () => {
   const [job] = /\{ \.\.\.item, [^`]*/.exec(readFileSync(join(installed, 'docs/reference/upgrades.md'), 'utf8'));
   const program = `
     import type { Agent, Message, WorkItem } from 'plane3/client';
-    import { evictionMachine, railWaitMachine } from 'plane3/manager';
+    import { evictionMachine, type ManagerPortsOptions, railWaitMachine } from 'plane3/manager';
     import { assign, createActor } from 'xstate';
     declare const item: WorkItem, reply: Message, input: never;
     export const work: Agent['work'] = async (handler) => void (await handler(${job}));
+    export const held: NonNullable<ManagerPortsOptions['keyring']>['held'] = async () => [
+      { jwt: '', account: '', issuedAt: 0, plane: undefined, revocations: input },
+    ];
     const machine = railWaitMachine
       .provide({ guards: { hasTimeForRetry: ({ context }, { leftMs }) => leftMs > context.attempts } })
       .provide({ guards: { hasRoom: ({ context }, { leftMs }) => leftMs > context.attempts } })

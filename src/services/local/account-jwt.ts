@@ -58,7 +58,7 @@ export interface AccountJwt {
   /** The account that it imports from. */
   readonly plane: string | undefined;
   readonly revocations: Revocations;
-  readonly connectionLimit: number;
+  readonly connectionLimit?: number;
 }
 
 const bodyOf = (jwt: string): unknown => readJson(Buffer.from(jwt.split('.')[1] ?? '', 'base64url'));
