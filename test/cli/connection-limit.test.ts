@@ -1,7 +1,9 @@
 /** A broker with 128 file descriptors, and an agent that leaks connections. */
 
+import { writeFileSync } from 'node:fs';
+import { join, resolve } from 'node:path';
 import { connect as connectDriver, credsAuthenticator } from '@nats-io/transport-node';
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { connectAgent } from '../../src/client/client.ts';
 import { reuseProcess } from '../support/reused-process.ts';
 import { Workstation } from '../support/workstation.ts';
@@ -62,6 +64,23 @@ it('a leak is named and then refused, while connected agents and the commands of
   expect((await ran('doctor', 1)).stdout.match(/^[✗?] \S+/gm)).toEqual(['✗ agents.connections']);
   await ran('agent retire leaky');
   await ran('doctor');
+});
+
+it('the question of a running job waits at the limit, and does not fail its run', async () => {
+  await ran('agent add planner --direct');
+  await ran('post --to planner plan --as alice');
+  const script = 'echo begun; until [ -e full ]; do sleep 0.1; done; "$0" ask --child --to bob well --as planner';
+  const command = ['sh', '-c', script, resolve('bin/cotal')];
+  const worker = ws.start(['work', '--root', ws.root, '--as', 'planner', '--limit', '1', '--', ...command]);
+  onTestFinished(() => worker.kill('SIGKILL'));
+  await ws.said(worker, 'begun');
+  const before = clients.length;
+  await leak('alice');
+  writeFileSync(join(ws.folder, 'full'), '');
+  await ws.said(worker, 'limit of connections');
+  expect(worker.stderr()).toContain('limit of connections; still waiting');
+  await Promise.all(clients.splice(before).map((each) => each.close()));
+  expect([(await worker.ended).code, worker.stdout()]).toEqual([0, expect.stringContaining('here')]);
 });
 
 it('signers with more descriptors keep the limit, down works at it, and the next start shares it among the spaces', async () => {

@@ -15,8 +15,8 @@ import type { Call } from '../shared/frame.ts';
 import { workspaceOf } from '../shared/workspace.ts';
 
 const CONNECT_AGAIN_MS = 1_000;
-/** A mesh that is stopped has no address, and one that has crashed does not answer. */
-const MESH_AWAY: readonly string[] = ['place.no-broker', 'broker.unreachable'];
+/** A mesh that is stopped has no address, one that has crashed does not answer, and a full one lets nobody in. */
+const MESH_AWAY: readonly string[] = ['place.no-broker', 'broker.unreachable', 'broker.full'];
 
 /** @throws Plane3Error `child.no-run`. */
 export function parentInRun(env: NodeJS.ProcessEnv): RunJob {
