@@ -178,6 +178,26 @@ it('root reads nothing of its own through a link of the service, be it a file, a
   }
 });
 
+it("root follows a link to a volume that the service's group may write, but not to its own files", LONG, async () => {
+  const volume = at('volume');
+  execFileSync('cp', ['-a', ws.file('space.KEY/agents'), volume]);
+  chownSync(volume, 0, SERVICE);
+  chmodSync(volume, 0o2770);
+  await withLink(ws.file('space.KEY/agents'), volume, async () => {
+    await ran(0, root, 'agent', 'add', 'visitor');
+    expect(statSync(join(volume, 'local.visitor.creds')).uid).toBe(SERVICE);
+    await ran(0, root, 'agent', 'retire', 'visitor');
+    await ran(0, root, 'agent', 'export', 'alice', '--out', ws.file('space.KEY/agents/exported'));
+    chownSync(join(volume, 'local.bob.creds'), 0, 0);
+    expect((await ran(1, root, 'agent', 'export', 'bob')).stderr).toContain(`a link leads to ${volume}`);
+    for (const mode of [0o2750, 0o3770]) {
+      chmodSync(volume, mode);
+      const { stderr } = await ran(1, root, 'agent', 'export', 'alice', '--out', ws.file('space.KEY/agents/out'));
+      expect(stderr).toContain(`a link leads to ${volume}`);
+    }
+  });
+});
+
 it('in a mounted folder or a clone that root owns, the error has the uid and the remedy', LONG, async () => {
   const { stderr } = await ran(1, service, 'up', '--standby', '--port', '0', '--root', at('read-only'));
   expect(stderr).toContain(`chown ${SERVICE} ${at('read-only')}`);

@@ -88,6 +88,28 @@ export function boundsOf(path: string): Bounds | undefined {
   return { folder: join(realpathSync(dirname(target)), basename(target)), uid };
 }
 
+const ALL_FOR_GROUP = 0o070;
+const STICKY = 0o1000;
+const groupsByUid = new Map<number, readonly number[]>();
+
+/** Whether a user may create, replace and remove every entry of a folder through its group, as on a shared volume. */
+export function isSharedWith(uid: number | undefined, folder: Stats): boolean {
+  if (uid === undefined || !folder.isDirectory()) return false;
+  return (folder.mode & (ALL_FOR_GROUP | STICKY)) === ALL_FOR_GROUP && groupsOf(uid).includes(folder.gid);
+}
+
+/** None for a user whom the system does not know. The group of a user's file proves nothing, as it may be inherited. */
+function groupsOf(uid: number): readonly number[] {
+  let groups = groupsByUid.get(uid);
+  if (groups === undefined) {
+    const { status, stdout } = spawnSync('id', ['-G', String(uid)], { encoding: 'utf8' });
+    if (status !== 0) return [];
+    groups = stdout.trim().split(' ').map(Number);
+    groupsByUid.set(uid, groups);
+  }
+  return groups;
+}
+
 /** A link leads out of the bounds. It has the fields of the system's own denial, so that no caller takes the file for missing. */
 export class ForeignLinkError extends Error {
   readonly code = 'EACCES';

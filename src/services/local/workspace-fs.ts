@@ -2,13 +2,14 @@
  * The calls of `node:fs` for paths that may lie in another user's `.cotal`. For any other path they are the usual ones.
  *
  *   W1  What they create there belongs to the owner, who could not use it otherwise.
- *   W2  Root follows a link there only to a file or folder of the owner.
+ *   W2  Root follows a link there only to a file or folder of the owner, or to a folder that is shared with the owner.
+ *       In a shared folder, it opens only the owner's files.
  *   W3  A link that changes during a call gains nothing: the folder is opened, checked, and then used through its
  *       descriptor. That takes `/proc`; without it, the folder's real path stands in.
  */
 import * as fs from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
-import { type Bounds, boundsOf, ForeignLinkError, MAX_LINKS, otherOwnerOf } from './ownership.ts';
+import { type Bounds, boundsOf, ForeignLinkError, isSharedWith, MAX_LINKS, otherOwnerOf } from './ownership.ts';
 
 const { O_APPEND, O_CREAT, O_DIRECTORY, O_EXCL, O_NOFOLLOW, O_RDONLY, O_WRONLY } = fs.constants;
 /** None of them truncates, which would come before the check of the open file. */
@@ -43,10 +44,13 @@ function withPinned<T>(folder: string, use: (fixed: string) => T): T {
   });
 }
 
-function mustBeWithin({ folder, uid }: Bounds, fixed: string, path: string): void {
-  if (fs.statSync(fixed).uid === uid) return;
+/** @param use A shared folder lets the owner change its `entries`, but gives no right to the `content` of others' files. */
+function mustBeWithin({ folder, uid }: Bounds, fixed: string, path: string, use: 'entries' | 'content'): void {
+  const stats = fs.statSync(fixed);
+  if (stats.uid === uid) return;
   const real = fs.realpathSync.native(fixed);
-  if (!`${real}/`.startsWith(`${folder}/`)) throw new ForeignLinkError(path, real, uid);
+  if (`${real}/`.startsWith(`${folder}/`) || (use === 'entries' && isSharedWith(uid, stats))) return;
+  throw new ForeignLinkError(path, real, uid);
 }
 
 /** For a call that does not follow a link in the last part of its path. */
@@ -54,7 +58,7 @@ export function atEntry<T>(path: string, use: (entry: string) => T): T {
   const bounds = boundsOf(dirname(path));
   if (bounds === undefined) return use(path);
   return withPinned(dirname(path), (fixed) => {
-    mustBeWithin(bounds, fixed, path);
+    mustBeWithin(bounds, fixed, path, 'entries');
     return use(join(fixed, basename(path)));
   });
 }
@@ -99,10 +103,10 @@ export function openSync(path: string, how: keyof typeof FLAGS | number, mode?: 
         return follow(resolve(fs.realpathSync.native(fixed), fs.readlinkSync(entry)), links + 1);
       }
       const check = (stats: fs.Stats | undefined): void => {
-        if (stats !== undefined && stats.uid === bounds.uid) return;
+        if (stats !== undefined && (stats.uid === bounds.uid || isSharedWith(bounds.uid, stats))) return;
         const isLinked = stats !== undefined && (links > 0 || (stats.isFile() && stats.nlink > 1));
         if (isLinked) throw new ForeignLinkError(path, target, bounds.uid);
-        mustBeWithin(bounds, fixed, path);
+        mustBeWithin(bounds, fixed, path, stats === undefined ? 'entries' : 'content');
       };
       check(found);
       const descriptor = openEntry(path, entry, flags | O_NOFOLLOW, mode);
