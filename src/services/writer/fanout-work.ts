@@ -40,6 +40,8 @@ export interface FanoutPorts extends RoutingPorts, KeepPorts {
   readonly grantsIndexed: () => Promise<{ kind: 'told' } | Silent>;
 }
 
+/** So many child jobs, or replies to them, are likely to be of one request, which waits for them all. No more would come. */
+const FEW_CHILDREN = 5;
 const AUDIT_EVERY_MS = 5_000;
 /** How many bytes of posts the writer prefetches: enough for the round that is being stored, and the next one. */
 const BUFFER_BYTES = 2 * BATCH_BYTES;
@@ -408,7 +410,7 @@ export class FanoutWork {
 
   /** Acknowledges the round's posts. */
   async settle(): Promise<{ type: 'posts.settled'; posts: number }> {
-    const { posts, entries, reports } = this.#round;
+    const { posts, kept, entries, reports } = this.#round;
     for (const report of reports) report.emit();
     // The round's posts need not be first in the buffer: earlier posts whose delivery was lost may have been fetched
     // while the round was stored.
@@ -419,7 +421,8 @@ export class FanoutWork {
     const isSmall = Math.max(entries.length, (waiting * entries.length) / posts.length) < this.#ports.batchSize / 2;
     // Two posts with one recipient each are not worth gathering. They are often a reply and the next question, and the
     // wait would delay both senders to save one write.
-    const isCrowded = posts.length + waiting > (entries.length > posts.length ? 1 : 2);
+    const few = kept.length > 0 ? FEW_CHILDREN : 2;
+    const isCrowded = posts.length + waiting > (entries.length > posts.length ? 1 : few);
     this.#shouldLinger = entries.length > 0 && isCrowded && isSmall && this.#freeCapacity() > 0;
     this.#round = EMPTY_ROUND;
     this.#attempts = 0;

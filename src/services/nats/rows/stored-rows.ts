@@ -43,6 +43,8 @@ export function natsRows({ broker, space }: { broker: GatedBroker; space: string
   const members = new StreamStore(broker, bucketStream(bucket.members), { keepsLasts: true });
   const lanes = new StreamStore(broker, bucketStream(bucket.lanes));
   const [aclOnce, membershipOnce] = [onceEach(aclIn), onceEach(membershipIn)];
+  /** The live lifecycles that were read since the bucket was first seen at this version. */
+  let granted = { version: '', byPrincipal: new Map<string, { member: Member; acl: Grant }[]>() };
   const lanePress = new WriteBatcher(broker);
   const laneKey = (key: string) => keySubject(bucket.lanes, key);
 
@@ -73,6 +75,10 @@ export function natsRows({ broker, space }: { broker: GatedBroker; space: string
       const head = keySubject(bucket.acl, '');
       const listed = await acls.subjects(`${head}${principal}.*`);
       if (listed.kind !== 'read') return silence(listed);
+      if (granted.version !== listed.version) granted = { version: listed.version, byPrincipal: new Map() };
+      const { byPrincipal } = granted;
+      const known = byPrincipal.get(principal);
+      if (known !== undefined) return { kind: 'read', members: known };
       const found: { member: Member; acl: Grant }[] = [];
       const named = [...listed.subjects.keys()].flatMap((subject) => readMember(subject.slice(head.length)) ?? []);
       // Together, so that the retired lifecycles of a name take no requests of their own.
@@ -81,6 +87,7 @@ export function natsRows({ broker, space }: { broker: GatedBroker; space: string
         if (read.kind === 'silent') return read;
         if (read.acl.kind === 'grant') found.push({ member, acl: read.acl });
       }
+      if (found.length > 0) byPrincipal.set(principal, found);
       return { kind: 'read', members: found };
     },
 

@@ -60,6 +60,10 @@ const infoSchema = z.object({
     metadata: z.record(z.string(), z.string()).default({}),
   }),
 });
+/** Differs after every write, removal or restore. */
+const versionOf = ({ created, state }: z.infer<typeof infoSchema>): string =>
+  `${created} ${state.last_seq} ${state.last_ts} ${state.messages}`;
+
 const doneSchema = z.looseObject({ success: z.literal(true), purged: z.number().optional() });
 
 /** `damaged`: there are further messages, but the broker can read none of them. */
@@ -111,7 +115,10 @@ export class StreamStore {
   async subjects(
     filter: string,
   ): Promise<
-    { kind: 'read'; subjects: Map<string, number>; lastSeq: number; perSubject: number } | Refused | Denied | Silent
+    | { kind: 'read'; subjects: Map<string, number>; lastSeq: number; perSubject: number; version: string }
+    | Refused
+    | Denied
+    | Silent
   > {
     const subjects = new Map<string, number>();
     for (let offset = 0; ; ) {
@@ -124,7 +131,13 @@ export class StreamStore {
       // Subjects that are no UTF-8 can share one key of the JSON, so a full page may have fewer keys than the limit.
       offset += Math.max(limit, page.length);
       if (page.length === 0 || offset >= total) {
-        return { kind: 'read', subjects, lastSeq: state.last_seq, perSubject: historyIn(config) };
+        return {
+          kind: 'read',
+          subjects,
+          lastSeq: state.last_seq,
+          perSubject: historyIn(config),
+          version: versionOf(reply.value),
+        };
       }
     }
   }
@@ -217,12 +230,10 @@ export class StreamStore {
     return message?.seq === seq ? { kind: 'found', message } : read;
   }
 
-  /** Differs after every write, removal or restore. */
   async #version(): Promise<string | Silent> {
     const info = await this.info();
     if (info.kind !== 'reply') return silence(info);
-    const { created, state } = info.value;
-    return `${created} ${state.last_seq} ${state.last_ts} ${state.messages}`;
+    return versionOf(info.value);
   }
 
   async #replicated(): Promise<boolean | Silent> {

@@ -7,6 +7,7 @@
  * An `Access` is as old as its rows, so read it after the posts are chosen, and do not keep it. Each read goes to the broker,
  * never to the writer's index. Rows are cached below the port: if many are read at once, the broker may be asked only for
  * their bucket's version, and the cached rows are used if that is unchanged (`src/services/nats/streams/kept-lasts.ts`).
+ * A caller's lifecycle, whose grant opens the history, is cached and validated in the same way.
  *
  * `test/integration/reader/access.test.ts` has the table of all ways out, and `npm run probe -- promises` plants a fault in each.
  */
