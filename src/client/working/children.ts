@@ -75,12 +75,14 @@ export const silentChildOf = (error: unknown): SilentChild | undefined =>
 const isOutage = (error: unknown): boolean =>
   isMeshAway(error) || (error instanceof Plane3Error && error.is('ask.deaf'));
 
-/** What a request may mean. At least one is defined. */
+/** What a request may mean. It has a `child`, a `step`, or both. */
 interface Meanings {
   /** If its id has the form of a child's. It may still be the name of a step, as when a job passes its own id on. */
   readonly child: Question | undefined;
   /** If it has content. */
   readonly step: Question | undefined;
+  /** The name of that step. */
+  readonly label?: string | undefined;
 }
 
 export class Children {
@@ -128,8 +130,9 @@ export class Children {
   }
 
   /** The child may have been asked, so the caller needs its id to ask again. */
-  #timedOut({ child, step }: Meanings, waitMs: number, cause: unknown): Error {
-    const { id } = child ?? (step as Question);
+  #timedOut({ child, step, label }: Meanings, waitMs: number, cause: unknown): Error {
+    // The next command knows nothing of this one, and the daemon may not either. It can derive the id from the step's name.
+    const id = this.#run === undefined && label ? label : (child ?? (step as Question)).id;
     if (step !== undefined) this.#unsent.set(id, step);
     const facts = { id, channel: directChannel(this.#client.principal), seconds: waitMs / 1_000 };
     return new Plane3Error('ask.timeout', { ...facts, doubt: `; ${messageOf(cause)}` }, { cause });
@@ -161,7 +164,7 @@ export class Children {
     const id = isOwn ? label : idOf(label ?? this.#count(content));
     this.#recipients.set(id, nameOf(to));
     const step = { to, id, parts, mentions, ...(contextId !== undefined && { contextId }) };
-    return { child: child && { ...step, ...child }, step };
+    return { child: child && { ...step, ...child }, step, label };
   }
 
   /** Counts a question, and returns how many equal ones came before it. */
