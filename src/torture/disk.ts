@@ -8,7 +8,7 @@
  * not dropped; nats-server flushes that with the same sync.
  */
 import { execFileSync } from 'node:child_process';
-import { existsSync, mkdirSync, mkdtempSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { messageOf } from '../domain/errors/catalogue.ts';
@@ -87,6 +87,9 @@ export class Disk {
   /** Mounts the disk again, in the state after the cut. */
   powerUp(): void {
     run('umount', this.#folder);
+    // Another mount namespace may still hold the dead file system, and `mount` would then reuse it for the same file.
+    run('cp', '--sparse=always', this.#image, `${this.#image}.new`);
+    renameSync(`${this.#image}.new`, this.#image);
     this.#attach();
   }
 
