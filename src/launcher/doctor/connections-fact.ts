@@ -19,7 +19,8 @@ export async function connectionsFact(
   const connections = scan.connections.length;
   const most = mostConnected(scan.connections);
   const count = limit === null ? `${connections} open` : `${connections} open, of at most ${limit}`;
-  const words = most === null ? count : `${count}; ${most.principal} has the most (${most.connections})`;
+  const words =
+    most === null || most.connections === 1 ? count : `${count}; ${most.principal} has the most (${most.connections})`;
   return fact(name, limit === null || connections < limit * WARN_SHARE, { connections, limit, most }, words);
 }
 
