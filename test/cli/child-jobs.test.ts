@@ -277,6 +277,7 @@ it('each member that works on a post of a channel has children of its own', asyn
   await one.leave('team.tasks');
   expert.serve(({ message }) => message.from.id);
   await hasPending(expert, 0);
+  await until(() => expert.outcomes.length >= 2, 'the worker has not told both outcomes');
   expect(expert.outcomes.toSorted()).toEqual(['confirmed', 'withdrawn']);
   expect((await two.peek()).items.map(({ msg }) => textOf(msg))).toContain(two.principal);
 });
