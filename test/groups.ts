@@ -41,6 +41,7 @@ export const groups: readonly Group[] = [
       'integration/launcher/disks',
       'integration/nats/small-disk',
       'scripts/bootstrap',
+      'torture/disk',
     ],
   },
   {
