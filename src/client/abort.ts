@@ -67,3 +67,12 @@ export async function abortably<T>(signal: AbortSignal | undefined, begin: () =>
   mustNotBeAborted(signal);
   return orAborted(begin(), signal);
 }
+
+/** A pause that usually ends by its signal. It rejects with the signal's reason, where Node's would make another error. */
+export function pauseUnlessAborted(ms: number, signal: AbortSignal): Promise<void> {
+  let timer: NodeJS.Timeout | undefined;
+  const elapsed = new Promise<void>((resolve) => {
+    timer = setTimeout(resolve, ms);
+  });
+  return orAborted(elapsed, signal).finally(() => clearTimeout(timer));
+}

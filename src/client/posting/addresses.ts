@@ -11,6 +11,8 @@ import type { Lookups } from '../lookups.ts';
 /** A recipient. Only `channel` and `name` are known while no daemon answers. */
 export type Address = { readonly channel: string; readonly name: string } & Partial<DataOf<'directAddress'>['agent']>;
 
+export type FindAsker = (signal?: AbortSignal) => Promise<DataOf<'directAddress'>>;
+
 export interface AddressesSetting {
   readonly link: AgentConnection;
   readonly principal: string;
@@ -19,6 +21,8 @@ export interface AddressesSetting {
 
 /** For how long questions use an address again. If its agent is retired meanwhile, those questions end as `gone`. */
 const CACHED_MS = 1_000;
+/** A reply must not reach a later agent of its asker's name, so a lookup that began earlier than this is repeated. */
+const AHEAD_MS = 100;
 
 export class Addresses {
   readonly #setting: AddressesSetting;
@@ -53,6 +57,16 @@ export class Addresses {
     if (!isNamed(agent.principal, name)) throw unknown(`${channel} is the channel of ${agent.principal}`);
     if (agent.joinCursor === undefined) throw unknown(`it has left ${channel}`);
     return { channel, name, ...agent };
+  }
+
+  /** Begins the lookup that a reply will need, so that it runs beside the last check of the job. */
+  lookAhead(asker: string): FindAsker {
+    const lookUp: FindAsker = (signal) => this.#setting.lookups.address(nameOf(asker), signal);
+    const began = performance.now();
+    const early = lookUp();
+    // A job that is withdrawn never asks for the answer.
+    early.catch(() => {});
+    return (signal) => (performance.now() - began <= AHEAD_MS ? orAborted(early, signal) : lookUp(signal));
   }
 
   /** As `find`, but an address that the daemon has just confirmed is used again. */

@@ -11,7 +11,7 @@ import type { Abortable } from '../abort.ts';
 import type { Lookups } from '../lookups.ts';
 import { isDaemonAway, type Patience } from '../patience.ts';
 import type { Tracing } from '../tracing/tracing.ts';
-import type { Address, Addresses } from './addresses.ts';
+import type { Address, Addresses, FindAsker } from './addresses.ts';
 import { compose, POST_FIELDS } from './compose.ts';
 import type { Entrance } from './entrance.ts';
 import {
@@ -157,14 +157,14 @@ export class Direct {
   }
 
   /** @throws Plane3Error `direct.unknown` if the sender of a direct post is gone; `rail.silent` while that is unknown. */
-  async sendReply({ message, asker }: Reply, options: SendOptions): Promise<Posted> {
+  async sendReply({ message, asker }: Reply, options: SendOptions, findAsker?: FindAsker): Promise<Posted> {
     const { addresses, lookups } = this.#setting;
     if (asker === undefined) return post(this.#setting, message, options);
     if (!(await addresses.isDirectAgent()))
       return post(this.#setting, { ...message, channel: this.#ownChannel }, options);
 
     const { principal: name, mark } = asker;
-    const { agent } = await lookups.address(nameOf(name), options.signal);
+    const { agent } = await (findAsker?.(options.signal) ?? lookups.address(nameOf(name), options.signal));
     const isAsker = agent?.principal === name && agent.lifecycleUid === mark.uid;
     if (!isAsker) throw new Plane3Error('direct.unknown', { name, reason: ASKER_GONE });
     const address = { channel: message.channel, name, ...agent };

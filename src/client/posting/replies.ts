@@ -9,7 +9,7 @@ import type { Lookups } from '../lookups.ts';
 import { checkedWait, isDaemonAway, type Patience, type WaitOptions } from '../patience.ts';
 import type { Surfaced } from '../reading/receiver.ts';
 import type { Tracing } from '../tracing/tracing.ts';
-import type { Addresses } from './addresses.ts';
+import type { Addresses, FindAsker } from './addresses.ts';
 import type { Direct, Reply, ReplyRequest } from './direct.ts';
 import type { Entrance } from './entrance.ts';
 import type { Posted, PostOptions } from './posting.ts';
@@ -54,7 +54,7 @@ export class Replies {
     message: Message,
     request: ReplyRequest,
     options: WaitOptions,
-    run?: { readonly trace?: Trace | undefined },
+    run?: { readonly trace?: Trace | undefined; readonly findAsker?: FindAsker | undefined },
   ): Promise<Posted> {
     const { direct, tracing } = this.#setting;
     const { id } = request;
@@ -69,7 +69,7 @@ export class Replies {
     return tracing.sending(sending, async (trace) => {
       const reply = { ...composed, message: withTrace(composed.message, trace) };
       const posted = await this.#enter(reply, options, (attempt) =>
-        direct.sendReply(reply, { ...attempt, skipsTier: run !== undefined }),
+        direct.sendReply(reply, { ...attempt, skipsTier: run !== undefined }, run?.findAsker),
       );
       // Only an earlier attempt of this call can have used a random id.
       return id === undefined ? { ...posted, duplicate: false } : posted;

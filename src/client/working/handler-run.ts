@@ -1,10 +1,10 @@
 /** One call of a handler. A function cannot be killed, so one that ignores its signal is waited for until the worker stops. */
-import { setTimeout as pause } from 'node:timers/promises';
 import type { Trace } from '../../domain/client/trace.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { type SilentChild, STDERR_CHARS } from '../../domain/wire/parked.ts';
 import type { EndCause } from '../../machines/work/worker.machine.ts';
 import type { Journal } from '../../services/ports.ts';
+import { pauseUnlessAborted } from '../abort.ts';
 import type { Assembly } from '../assembly.ts';
 import type { Ignored } from '../ignored.ts';
 import type { Surfaced } from '../reading/receiver.ts';
@@ -123,7 +123,7 @@ export class HandlerRun implements Run {
 
   async overdue(signal: AbortSignal): Promise<string> {
     const { timeoutMs } = this.#setting;
-    await pause(timeoutMs, undefined, { signal });
+    await pauseUnlessAborted(timeoutMs, signal);
     return `no result within ${timeoutMs} ms`;
   }
 

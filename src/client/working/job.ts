@@ -1,5 +1,4 @@
 /** The work on one post. Each public method is an effect or an action of the machine `worker`. */
-import { setTimeout as pause } from 'node:timers/promises';
 import { linkOf } from '../../domain/client/child.ts';
 import { markOf, whyNoRun } from '../../domain/client/direct.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
@@ -15,10 +14,11 @@ import type {
   Stalled,
   Withdrawn,
 } from '../../machines/work/worker.machine.ts';
-import { orAborted } from '../abort.ts';
+import { orAborted, pauseUnlessAborted } from '../abort.ts';
 import type { Assembly } from '../assembly.ts';
 import { isRefusal } from '../daemon.ts';
 import { isDaemonAway, type WaitOptions } from '../patience.ts';
+import type { FindAsker } from '../posting/addresses.ts';
 import type { PostRequest } from '../posting/posting.ts';
 import type { Surfaced } from '../reading/receiver.ts';
 import type { Chain } from './chains.ts';
@@ -148,7 +148,7 @@ export class Job {
 
   /** Resolves when the post is no longer pending. */
   async watch(signal: AbortSignal): Promise<Withdrawn> {
-    do await pause(WATCH_MS, undefined, { signal });
+    do await pauseUnlessAborted(WATCH_MS, signal);
     while (!(await this.#isWithdrawn('go on')));
     signal.throwIfAborted();
     return this.#withdrawn();
@@ -221,9 +221,10 @@ export class Job {
 
   reply(): Promise<ReplyFact> {
     const { message } = this.#post;
+    const { direct, addresses } = this.#setting.client;
     const reply = this.#replyOfRun();
     return this.#unlessStalled(async () => {
-      const channel = await this.#setting.client.direct.replyChannel(message);
+      const channel = await direct.replyChannel(message);
       const isDirect = channel !== this.#post.channel;
       if (reply === undefined && !isDirect) return REPLY_SETTLED;
       if (isDirect && markOf(message)?.onlyFailures) {
@@ -231,9 +232,10 @@ export class Job {
         return REPLY_SETTLED;
       }
       if (reply !== undefined && 'unfit' in reply) return this.#unfit(reply.unfit);
+      const findAsker = isDirect && reply ? addresses.lookAhead(message.from.id) : undefined;
       if (await this.#isWithdrawn('go on')) return this.#withdrawn();
       this.#attempt.run.judged?.('succeeded');
-      return reply === undefined ? this.#postNoReply() : this.#postReply(reply, channel);
+      return reply === undefined ? this.#postNoReply() : this.#postReply(reply, channel, findAsker);
     });
   }
 
@@ -252,10 +254,11 @@ export class Job {
     return REPLY_SETTLED;
   }
 
-  async #postReply(reply: PostRequest, channel: string): Promise<ReplyFact> {
+  async #postReply(reply: PostRequest, channel: string, findAsker: FindAsker | undefined): Promise<ReplyFact> {
     const { client } = this.#setting;
+    const { trace } = this.#attempt.run;
     try {
-      const { seq } = await client.replies.reply(this.#post.message, reply, this.#oneTry, this.#attempt.run);
+      const { seq } = await client.replies.reply(this.#post.message, reply, this.#oneTry, { trace, findAsker });
       this.#details = { replySeq: seq };
       this.#chain.replies++;
     } catch (error) {

@@ -24,7 +24,9 @@ export interface HistoryConfig {
 }
 
 function noteIn({ metadata, max_msgs_per_subject }: HistoryConfig): Note | undefined {
-  const note = shaped(noteSchema, readJson(new TextEncoder().encode(metadata?.[HISTORY_METADATA] ?? '')));
+  const text = metadata?.[HISTORY_METADATA];
+  if (text === undefined) return undefined;
+  const note = shaped(noteSchema, readJson(new TextEncoder().encode(text)));
   return note?.limit === max_msgs_per_subject ? note : undefined;
 }
 
