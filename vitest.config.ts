@@ -1,10 +1,12 @@
 import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { defineConfig } from 'vitest/config';
 import { BaseSequencer, type TestSpecification } from 'vitest/node';
 import { groups, patternsOf } from './test/groups.ts';
 
 const TIMEOUT_MS = 240_000;
 const NODE = ['--conditions=plane3-source', '--preserve-symlinks', '--disable-warning=ExperimentalWarning'];
+const FROM_BUNDLE = `--require ${JSON.stringify(join(import.meta.dirname, 'test/support/from-bundle.cjs'))}`;
 
 const projects = groups
   .filter(({ files }) => files !== undefined)
@@ -25,7 +27,8 @@ const projects = groups
         : {
             execArgv: NODE,
             setupFiles: ['test/support/resolve-once.ts'],
-            globalSetup: ['test/support/nats-server.ts'],
+            globalSetup: ['test/support/nats-server.ts', ...(group.bundled ? ['test/support/bundles.ts'] : [])],
+            env: group.bundled ? { NODE_OPTIONS: `${process.env.NODE_OPTIONS ?? ''} ${FROM_BUNDLE}` } : {},
           }),
     },
   }));
@@ -50,7 +53,7 @@ export default defineConfig({
     sequence: { sequencer: LongestFirst },
     globalSetup: ['test/support/home.ts'],
     // Also on two cores: most of a test's time is waiting for a process or for the disk.
-    maxWorkers: 4,
+    maxWorkers: 5,
     projects,
   },
 });

@@ -23,6 +23,8 @@ export interface Group {
   readonly files?: readonly string[];
   /** Its files need no broker and change no global state, so they share a process. */
   readonly pure?: boolean;
+  /** Its launchers, daemons, managers and workers start from a bundle of the same source. */
+  readonly bundled?: boolean;
   /** Command lines. Each counts as one test. */
   readonly commands?: readonly string[];
   /** Its commands depend on the day, not on the commit. What they find is printed and fails nothing. */
@@ -35,6 +37,7 @@ export const groups: readonly Group[] = [
   {
     name: 'mounts',
     long: true,
+    bundled: true,
     needs: [disks],
     files: [
       'cli/{flood,full-disk,full-node,full-output,power-cut}',
@@ -47,6 +50,7 @@ export const groups: readonly Group[] = [
   {
     name: 'clusters',
     long: true,
+    bundled: true,
     needs: [programs('git')],
     files: [
       '**/cluster',
@@ -69,10 +73,10 @@ export const groups: readonly Group[] = [
     files: ['containers/image'],
   },
   { name: 'users', long: true, needs: [otherUsers, containers, disks], files: ['cli/other-users'] },
-  { name: 'torture', long: true, needs: [disks], files: ['torture/{plants,scripts}'] },
-  { name: 'clocks', long: true, needs: [programs('cc')], files: ['clocks/**/*'] },
-  { name: 'browser', long: true, needs: [chromium], files: ['browser/**/*'] },
-  { name: 'relay', long: true, needs: [relayBrokers], files: ['provider/relay/**/*'] },
+  { name: 'torture', long: true, bundled: true, needs: [disks], files: ['torture/{plants,scripts}'] },
+  { name: 'clocks', long: true, bundled: true, needs: [programs('cc')], files: ['clocks/**/*'] },
+  { name: 'browser', long: true, bundled: true, needs: [chromium], files: ['browser/**/*'] },
+  { name: 'relay', long: true, bundled: true, needs: [relayBrokers], files: ['provider/relay/**/*'] },
   { name: 'portable', long: true, needs: [programs('ps', 'lsof')], files: ['cli/portable'] },
   {
     name: 'installs',
@@ -114,10 +118,22 @@ export const groups: readonly Group[] = [
     ],
   },
 
-  { name: 'integration', long: true, needs: [programs('git', 'openssl', 'prlimit')], files: ['integration/**/*'] },
-  { name: 'cli', long: true, needs: [programs('git', 'openssl', 'prlimit', 'script')], files: ['{cli,released}/**/*'] },
-  { name: 'model', long: true, files: ['{model,torture}/**/*'] },
-  { name: 'provider', long: true, files: ['provider/**/*'] },
+  {
+    name: 'integration',
+    long: true,
+    bundled: true,
+    needs: [programs('git', 'openssl', 'prlimit')],
+    files: ['integration/**/*'],
+  },
+  {
+    name: 'cli',
+    long: true,
+    bundled: true,
+    needs: [programs('git', 'openssl', 'prlimit', 'script')],
+    files: ['{cli,released}/**/*'],
+  },
+  { name: 'model', long: true, bundled: true, files: ['{model,torture}/**/*'] },
+  { name: 'provider', long: true, bundled: true, files: ['provider/**/*'] },
 ];
 
 export const patternsOf = ({ files = [] }: Group): string[] => files.map((pattern) => `test/${pattern}.test.ts`);

@@ -12,9 +12,12 @@ import { readSettings } from '../../src/services/local/saved-settings.ts';
 import { freeNodePorts } from '../../src/torture/brokers.ts';
 import { joinDurably } from '../support/agents.ts';
 import { startNodes, type TestNode } from '../support/nodes.ts';
+import { reuseProcess } from '../support/reused-process.ts';
 import { Runbook } from '../support/runbook.ts';
 import { until } from '../support/until.ts';
 import { type Ran, type Running, Workstation } from '../support/workstation.ts';
+
+reuseProcess();
 
 const LONG = { timeout: 400_000 };
 const LEASE = {

@@ -12,8 +12,11 @@ import { findMesh } from '../../src/services/local/mesh-registry.ts';
 import { agentCredsPath, credsPath, mint } from '../../src/services/local/mint.ts';
 import { connectOnce } from '../../src/services/nats/connection/connect.ts';
 import { startNodes } from '../support/nodes.ts';
+import { reuseProcess } from '../support/reused-process.ts';
 import { until } from '../support/until.ts';
 import { type Ran, Workstation } from '../support/workstation.ts';
+
+reuseProcess();
 
 const ws = new Workstation({}, { scaled: false, manager: true });
 const at = (name: string): string => join(ws.folder, name);

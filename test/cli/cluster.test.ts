@@ -9,9 +9,12 @@ import { nodeCertificate } from '../../src/services/local/certificates.ts';
 import { readSettings } from '../../src/services/local/saved-settings.ts';
 import { freeNodePorts } from '../../src/torture/brokers.ts';
 import { nodeAt, startNodes, type TestNode } from '../support/nodes.ts';
+import { reuseProcess } from '../support/reused-process.ts';
 import { Runbook } from '../support/runbook.ts';
 import { until } from '../support/until.ts';
 import { type Ran, Workstation } from '../support/workstation.ts';
+
+reuseProcess();
 
 const LONG_MS = 400_000;
 const station = new Workstation({ COTAL_LOG_LEVEL: 'info' }, { manager: true, scaled: false });

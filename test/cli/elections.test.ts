@@ -2,7 +2,10 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { startElecting } from '../support/electing.ts';
 import { startNodes } from '../support/nodes.ts';
+import { reuseProcess } from '../support/reused-process.ts';
 import { Workstation } from '../support/workstation.ts';
+
+reuseProcess();
 
 const LONG = { timeout: 300_000 };
 const ws = new Workstation({}, { scaled: false });

@@ -10,7 +10,10 @@ import { findNatsServer } from '../../src/services/local/nats-binary.ts';
 import { freeNodePorts } from '../../src/torture/brokers.ts';
 import { selfSigned } from '../support/certificate.ts';
 import { startNodes } from '../support/nodes.ts';
+import { reuseProcess } from '../support/reused-process.ts';
 import { type Ran, Workstation } from '../support/workstation.ts';
+
+reuseProcess();
 
 const LONG = { timeout: 240_000 };
 let station: Workstation;

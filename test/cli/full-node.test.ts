@@ -7,9 +7,12 @@ import { afterAll, expect, it } from 'vitest';
 import { connectAgent, textOf } from '../../src/client/client.ts';
 import { freeNodePorts } from '../../src/torture/brokers.ts';
 import { nodeAt } from '../support/nodes.ts';
+import { reuseProcess } from '../support/reused-process.ts';
 import { Runbook } from '../support/runbook.ts';
 import { until } from '../support/until.ts';
 import { Workstation } from '../support/workstation.ts';
+
+reuseProcess();
 
 const ws = new Workstation({}, { manager: true, scaled: false });
 const disks = [];

@@ -12,10 +12,13 @@ import { randomId } from '../../src/provider/engine/engine.ts';
 import { addHostedWorkspace } from '../../src/provider/server/serve.ts';
 import { joinDurably } from '../support/agents.ts';
 import { applicationsOf } from '../support/mcp.ts';
+import { reuseProcess } from '../support/reused-process.ts';
 import { Runbook } from '../support/runbook.ts';
 import { RunningMesh } from '../support/running-mesh.ts';
 import { until } from '../support/until.ts';
 import type { Running } from '../support/workstation.ts';
+
+reuseProcess();
 
 const mesh = new RunningMesh();
 const { ws } = mesh;

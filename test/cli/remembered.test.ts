@@ -6,8 +6,11 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { recordMesh } from '../../src/services/local/mesh-registry.ts';
 import { freeNodePorts } from '../../src/torture/brokers.ts';
+import { reuseProcess } from '../support/reused-process.ts';
 import { until } from '../support/until.ts';
 import { Workstation } from '../support/workstation.ts';
+
+reuseProcess();
 
 const LONG = { timeout: 300_000 };
 const ws = new Workstation({}, { manager: true, scaled: false });

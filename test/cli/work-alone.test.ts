@@ -7,9 +7,12 @@ import { addAgent, keepStoreLimit } from '../../src/manager/embed.ts';
 import { joinDurably, untilHandedOff } from '../support/agents.ts';
 import { COTAL } from '../support/cli.ts';
 import { flood } from '../support/flood.ts';
+import { reuseProcess } from '../support/reused-process.ts';
 import { RunningMesh } from '../support/running-mesh.ts';
 import { until } from '../support/until.ts';
 import { runs } from '../support/workstation.ts';
+
+reuseProcess();
 
 const mesh = new RunningMesh();
 const { ws } = mesh;

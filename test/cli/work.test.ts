@@ -5,9 +5,12 @@ import { expect, it } from 'vitest';
 import { textOf } from '../../src/client/client.ts';
 import { replyOf } from '../../src/client/working/reply.ts';
 import { untilHandedOff } from '../support/agents.ts';
+import { reuseProcess } from '../support/reused-process.ts';
 import { RunningMesh } from '../support/running-mesh.ts';
 import { until } from '../support/until.ts';
 import { runs } from '../support/workstation.ts';
+
+reuseProcess();
 
 const mesh = new RunningMesh();
 const { ws } = mesh;

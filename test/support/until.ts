@@ -1,6 +1,6 @@
 import { setTimeout as pause } from 'node:timers/promises';
 
-const ASK_AGAIN_MS = { least: 10, most: 100, afterSlowAnswer: 1_000 };
+const ASK_AGAIN_MS = { least: 10, most: 100, afterSlowAnswer: 1_000, inLongWait: 3_000 };
 
 /** Asking takes processor time from what is awaited: a long wait, and a condition that starts a process, ask less often. */
 const pauseAfter = (waitedMs: number, askedMs: number): number =>
@@ -8,6 +8,7 @@ const pauseAfter = (waitedMs: number, askedMs: number): number =>
     ASK_AGAIN_MS.least,
     Math.min(waitedMs / 10, ASK_AGAIN_MS.most),
     Math.min(askedMs, ASK_AGAIN_MS.afterSlowAnswer),
+    Math.min(5 * askedMs, waitedMs / 4, ASK_AGAIN_MS.inLongWait),
   );
 
 /**

@@ -1,0 +1,25 @@
+// A preload. Half of what a test's launcher, daemon, manager or worker costs is the loading of its modules, so this starts
+// them as `bin/short.cjs` starts a short command. Their command lines stay as they are.
+const { registerHooks } = require('node:module');
+const { join } = require('node:path');
+const { pathToFileURL } = require('node:url');
+
+const COMMANDS = ['up', 'deliver', 'manager', 'work'];
+const ENTRY = join(__dirname, '../../src/cli/cotal.ts');
+const SHORT = join(__dirname, '../../bin/short.cjs');
+
+const [, main, command] = process.argv;
+// Another preload may change a module, which a bundle would not see.
+const preloads = `${process.env.NODE_OPTIONS} ${process.execArgv.join(' ')}`.match(/(^| )(-r|--require|--import)\b/g);
+
+if (main === ENTRY && COMMANDS.includes(command) && preloads?.length === 1) {
+  process.argv.splice(2, 0, command);
+  const hooks = registerHooks({
+    resolve() {
+      hooks.deregister();
+      return { url: pathToFileURL(SHORT).href, shortCircuit: true };
+    },
+  });
+}
+
+module.exports = { COMMANDS };
