@@ -37,8 +37,10 @@ it('a request with three children takes a bounded number of messages', async () 
     daemon.push(requests);
     clients.push(sent() - before - requests);
   }
-  expect(Math.min(...clients), 'of the clients').toBeLessThanOrEqual(50);
-  expect(Math.min(...daemon), 'of the daemon').toBeLessThanOrEqual(120);
+  // A request that is under way at the next test's restart would wait for its timeout.
+  await Promise.all([web, planner, specialist].map((client) => client.close()));
+  expect(Math.min(...clients), 'of the clients').toBeLessThanOrEqual(46);
+  expect(Math.min(...daemon), 'of the daemon').toBeLessThanOrEqual(105);
 });
 
 it('repeated looks at 300 queued children read none of their bodies, also after a restart', async () => {
