@@ -5,6 +5,7 @@ import { validSpelling } from '../../domain/names.ts';
 import { terminalText } from '../../domain/terminal-text.ts';
 import { withOwnerAdvice } from '../../services/local/ownership.ts';
 import { DASH_HINT } from './ambiguous-arguments.ts';
+import { word } from './command-text.ts';
 import type { Output } from './output.ts';
 
 /** 0: done, or asked to stop. 1: refused or failed. 2: a repair was refused. 64: wrong usage. */
@@ -49,6 +50,8 @@ export function printFailure(error: unknown, out: Output, command: string): numb
 }
 
 function helpOf(error: Plane3Error): string {
+  // This advice is pasted into a shell, and an id may be any text.
+  if (error.is('ask.timeout')) return new Plane3Error('ask.timeout', { ...error.facts, id: word(error.facts.id) }).help;
   const spelling = validSpelling(error);
   return spelling === undefined ? error.help : `Did you mean ${spelling}? ${error.help}`;
 }

@@ -1,3 +1,4 @@
+import { execSync } from 'node:child_process';
 import { expect, it } from 'vitest';
 import { printFailure } from '../../../src/cli/shared/failure.ts';
 import { Plane3Error } from '../../../src/domain/errors/catalogue.ts';
@@ -7,6 +8,14 @@ it('a command’s error shows a user’s text without its escape sequences, and 
   const [remarks, answers] = [[], []];
   const out = { json: true, remark: (line) => remarks.push(line), answer: (record) => answers.push(record) };
   printFailure(new Plane3Error('ask.timeout', { id, channel: 'team', seconds: 1, doubt: '' }), out, 'cotal ask');
-  expect(remarks).toEqual(['✗ no reply to abc came on team within 1 s', expect.stringMatching(/--id abc$/)]);
+  expect(remarks).toEqual(['✗ no reply to abc came on team within 1 s', expect.stringMatching(/--id 'abc'$/)]);
   expect(answers[0].error.message).toContain(id);
+});
+
+it.each(['step 2', "bob's $share"])('a shell reads the id that a timeout advises as one word: %s', (id) => {
+  const remarks = [];
+  const out = { remark: (line) => remarks.push(line) };
+  printFailure(new Plane3Error('ask.timeout', { id, channel: 'team', seconds: 1, doubt: '' }), out, 'cotal ask');
+  const [, advised] = remarks[1].split('--id ');
+  expect(execSync(`printf '[%s]' ${advised}`, { encoding: 'utf8' })).toBe(`[${id}]`);
 });
