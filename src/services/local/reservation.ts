@@ -8,7 +8,7 @@
  * of its own, its *guard*: `<path>.<pid>-<start ticks>`. Without such locks, and up to 0.7.0, only the pid counts.
  */
 import { closeSync, lstatSync, readlinkSync } from 'node:fs';
-import { dirname } from 'node:path';
+import { dirname, resolve } from 'node:path';
 import { isSame, type RecordedIdentity } from '../../domain/launcher/process-record.ts';
 import { lockState, takeLock } from './kernel-lock.ts';
 import { inspectProcess, startOf } from './processes.ts';
@@ -21,6 +21,9 @@ export interface Holder {
 }
 
 export type Reservation = { kind: 'taken'; release: () => void } | ({ kind: 'held' } & Holder);
+
+/** The names that this process holds. Containers that start together can give their processes the same pid and start time. */
+const own = new Set<string>();
 
 /** Reserves the name for this process, or returns the current holder. */
 export function reserve(path: string): Reservation {
@@ -39,8 +42,10 @@ export function holderOf(path: string): Holder | undefined {
   const named = namedBy(path);
   if (named === undefined) return undefined;
   const { pid } = named;
-  if (isSame(named, inspectProcess(pid))) return { pid };
+  const isVisible = isSame(named, inspectProcess(pid));
+  if (isVisible && (pid !== process.pid || own.has(resolve(path)))) return { pid };
   const guard = lockState(guardOf(path, named));
+  if (isVisible && guard.kind === 'unavailable') return { pid };
   return guard.kind === 'held' ? { pid, host: guard.host } : undefined;
 }
 
@@ -55,12 +60,14 @@ function create(path: string): Reservation | undefined {
   const text = `${pid} ${start}`;
   const guardPath = guardOf(path, { pid, start });
   const guard = takeLock(guardPath);
-  // Two containers that start together can give their processes the same pid and start time.
+  // Another container's process has this pid and start time.
   if (guard.kind === 'held') return { kind: 'held', pid, host: guard.host };
+  const name = resolve(path);
   let isReleased = false;
   const release = (): void => {
     if (isReleased) return;
     isReleased = true;
+    own.delete(name);
     try {
       if (textOf(path) === text) unlinkSync(path);
       rmSync(guardPath, { force: true });
@@ -71,6 +78,7 @@ function create(path: string): Reservation | undefined {
   let isLinked = false;
   try {
     isLinked = link(text, path);
+    if (isLinked) own.add(name);
   } finally {
     if (!isLinked) release();
   }

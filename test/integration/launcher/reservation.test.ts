@@ -1,8 +1,9 @@
 import { spawn, spawnSync } from 'node:child_process';
-import { mkdtempSync, readdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { closeSync, mkdtempSync, readdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { takeLock } from '../../../src/services/local/kernel-lock.ts';
 import { inspectProcess, startOf } from '../../../src/services/local/processes.ts';
 import { holderNow, reserve } from '../../../src/services/local/reservation.ts';
 
@@ -41,6 +42,18 @@ describe('lock files', () => {
     expect(reserve(path).kind).toBe('taken');
     expect(holderNow(path)).toBe(process.pid);
     expect(readdirSync(folder)).toEqual(['lock', expect.stringMatching(`^lock.${process.pid}-`)]);
+  });
+
+  it('a holder in another container with this pid and start time is elsewhere, and is taken over when it has died', () => {
+    const [path, start] = [join(folder, 'lock'), startOf(process.pid)];
+    const guard = `${path}.${process.pid}-${start.split(' ').at(-1)}`;
+    const { descriptor } = takeLock(guard);
+    writeFileSync(guard, 'twin\n');
+    symlinkSync(`${process.pid} ${start}`, path);
+    expect(reserve(path)).toEqual({ kind: 'held', pid: process.pid, host: 'twin' });
+    closeSync(descriptor);
+    expect(reserve(path).kind).toBe('taken');
+    expect(reserve(path)).toEqual({ kind: 'held', pid: process.pid });
   });
 
   it('exactly one of several competing processes takes over the lock file of a dead process', async () => {
