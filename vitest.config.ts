@@ -7,6 +7,11 @@ import { groups, patternsOf } from './test/groups.ts';
 const TIMEOUT_MS = 240_000;
 const NODE = ['--conditions=plane3-source', '--preserve-symlinks', '--disable-warning=ExperimentalWarning'];
 const FROM_BUNDLE = `--require ${JSON.stringify(join(import.meta.dirname, 'test/support/from-bundle.cjs'))}`;
+/** These tests stay on loopback, so no start has to read the machine's extra certificates. No core is free for V8's four threads. */
+const CHEAP_STARTS = {
+  NODE_OPTIONS: `${process.env.NODE_OPTIONS ?? ''} ${FROM_BUNDLE} --v8-pool-size=1`,
+  NODE_EXTRA_CA_CERTS: '',
+};
 
 const projects = groups
   .filter(({ files }) => files !== undefined)
@@ -28,7 +33,7 @@ const projects = groups
             execArgv: NODE,
             setupFiles: ['test/support/resolve-once.ts'],
             globalSetup: ['test/support/nats-server.ts', ...(group.bundled ? ['test/support/bundles.ts'] : [])],
-            env: group.bundled ? { NODE_OPTIONS: `${process.env.NODE_OPTIONS ?? ''} ${FROM_BUNDLE}` } : {},
+            env: group.bundled ? CHEAP_STARTS : {},
           }),
     },
   }));

@@ -23,7 +23,7 @@ export interface Group {
   readonly files?: readonly string[];
   /** Its files need no broker and change no global state, so they share a process. */
   readonly pure?: boolean;
-  /** Its launchers, daemons, managers and workers start from a bundle of the same source. */
+  /** The commands of `support/from-bundle.cjs` start from a bundle of the same source. */
   readonly bundled?: boolean;
   /** Command lines. Each counts as one test. */
   readonly commands?: readonly string[];

@@ -1,10 +1,10 @@
-// A preload. Half of what a test's launcher, daemon, manager or worker costs is the loading of its modules, so this starts
+// A preload. In a test, half of what these commands cost is the loading of their modules, so this starts
 // them as `bin/short.cjs` starts a short command. Their command lines stay as they are.
 const { registerHooks } = require('node:module');
 const { join } = require('node:path');
 const { pathToFileURL } = require('node:url');
 
-const COMMANDS = ['up', 'deliver', 'manager', 'work'];
+const COMMANDS = ['up', 'deliver', 'manager', 'work', 'mcp', 'provider', 'timer', 'backup', 'cluster'];
 const ENTRY = join(__dirname, '../../src/cli/cotal.ts');
 const SHORT = join(__dirname, '../../bin/short.cjs');
 

@@ -1,4 +1,5 @@
 import { spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { expect, it, onTestFinished } from 'vitest';
 import { readNumbers } from '../../../src/domain/config.ts';
 import { adviceFor } from '../../../src/launcher/doctor/advice.ts';
@@ -36,9 +37,12 @@ it('cotal doctor does not blame the disk for a stream that ran out of file descr
   expect(line).toMatch(/^raise the hard limit of open files/);
 });
 
-it('beside the "cotal up" of a container, doctor advises neither a second one nor "cotal down"', () => {
-  const up = spawn('sleep', ['600'], { env: { ...process.env, COTAL_ENTRYPOINT: '1' } });
+it('beside the "cotal up" of a container, doctor advises neither a second one nor "cotal down"', async () => {
+  const up = spawn('cat', [], { env: { ...process.env, COTAL_ENTRYPOINT: '1' } });
   onTestFinished(() => void up.kill());
+  // A process shows no environment until its program runs.
+  up.stdin.write('\n');
+  await once(up.stdout, 'data');
   const names = `broker.answers certificate.server timers.firing space.accounts store.history store.writes store.layout
     agents.connections delivery.process manager.process delivery.shortfall delivery.discarded`;
   for (const name of names.split(/\s+/)) {
