@@ -173,6 +173,10 @@ it('concurrent reads of large posts request less data at once than the broker’
   const sent = connection.stats().outMsgs;
   const reading = Array.from({ length: 32 }, () => store.page({ filter: 'cotal.main.chat.>', after: 0, limit: 256 }));
   const pagesInFlight = connection.stats().outMsgs - sent;
+  // A busy reader: the broker gathers its answers into one write, and the next requests come before that has ended.
+  const beBusy = (ms) => setImmediate(() => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms));
+  beBusy(1_000);
+  for (const page of reading.slice(0, 12)) void page.then(() => beBusy(150));
   let pulled = 0;
   const end = await new Promise((end) =>
     startPull({

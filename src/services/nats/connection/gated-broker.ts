@@ -23,8 +23,11 @@ import { request } from './request.ts';
 
 const errorSchema = z.looseObject({ error: z.looseObject({ err_code: z.number(), description: z.string() }) });
 
-/** Bytes of answers that may be on their way. The broker cuts a connection on which 64 MiB are pending. */
-const IN_FLIGHT_BYTES = 32 * 1024 * 1024;
+/**
+ * Bytes of answers that may be on their way. The broker cuts a connection on which 64 MiB are pending, and counts all of a
+ * write until its end, also the answers that have arrived. So twice this and a pull must fit.
+ */
+const IN_FLIGHT_BYTES = 22 * 1024 * 1024;
 /** Requests in flight at a time. More would only wait in the broker until they time out. */
 const CONCURRENCY = 32;
 
