@@ -129,6 +129,25 @@ it('a new agent of the same name gets nothing of the old one, not even a late re
   expect(seen.map(texts)).toEqual([['new'], [], []]);
 });
 
+it('a worker does not reply to a new agent that got its asker’s name during the run', async () => {
+  const [old, clerk] = await all('tenant', 'clerk');
+  await old.post({ to: 'clerk', text: 'old question' });
+  await old.close();
+  const [started, result, outcome] = [Promise.withResolvers(), Promise.withResolvers(), Promise.withResolvers()];
+  const handler = () => {
+    started.resolve();
+    return result.promise;
+  };
+  void clerk.work(handler, { onOutcome: outcome.resolve });
+  await started.promise;
+  await retire(mesh.station.ports, { principal: 'local.tenant' });
+  const tenant = await direct('tenant');
+  result.resolve('late');
+  expect(await outcome.promise).toMatchObject({ reason: 'done, but not answered: its asker is gone' });
+  await clerk.post({ to: 'tenant', text: 'new' });
+  expect(textOf(await next(tenant))).toBe('new');
+});
+
 it('grants and a new key keep direct posts, until they are taken away', async () => {
   const [kim, principal] = [await direct('kim'), 'local.lee'];
   const added = await mesh.add('lee');
