@@ -150,8 +150,8 @@ it('at 1280 × 800, the inspector’s overview breaks no heading, usual name or 
   await page.route('**/members?*', (route) => route.fulfill({ json: { kind: 'read', members } }));
   await page.setViewportSize({ width: 1280, height: 800 });
   await shows('#members', /^researcher.*1 parked/s);
-  const broken = await page.locator('.card :is(th, td)').evaluateAll((cells) =>
-    cells.flatMap((cell) => {
+  const broken = await page.evaluate(() =>
+    [...document.querySelectorAll('.card :is(th, td)')].flatMap((cell) => {
       const range = document.createRange();
       range.selectNodeContents(cell.firstElementChild ?? cell);
       return range.getClientRects().length > 1 ? cell.textContent : [];

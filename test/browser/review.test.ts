@@ -114,8 +114,10 @@ it.each([
 
 it('the eviction shows the size of each batch without scrolling', async () => {
   await openAtEnd('eviction');
-  const inView = await page.$$eval('#steps td', (cells) =>
-    cells.filter((cell) => cell.getBoundingClientRect().bottom <= innerHeight).map((cell) => cell.textContent),
+  const inView = await page.evaluate(() =>
+    [...document.querySelectorAll('#steps td')]
+      .filter((cell) => cell.getBoundingClientRect().bottom <= innerHeight)
+      .map((cell) => cell.textContent),
   );
   expect(inView.join().match(/(?<=verified \+)\d+/g)).toEqual(['88', '256', '256']);
 });
@@ -126,7 +128,10 @@ it('the marks of the wait’s steps are as far apart as their times', async () =
     .reverse()
     .slice(1)
     .map(Number.parseFloat);
-  const places = await page.$$eval('#marks i', (marks) => marks.map((mark) => mark.getBoundingClientRect().left));
+  // Each redraw replaces the marks, so one call finds and measures them. `$$eval` makes two.
+  const places = await page.evaluate(() =>
+    [...document.querySelectorAll('#marks i')].map((mark) => mark.getBoundingClientRect().left),
+  );
   const secondsPerPixel = gaps.reduce((sum, gap) => sum + gap) / (places.at(-1) - places[0]);
   const drawn = places.slice(1).map((place, n) => (place - places[n]) * secondsPerPixel);
   expect(drawn).toEqual(gaps.map((gap) => expect.closeTo(gap, 1)));
