@@ -75,8 +75,16 @@ export class TakenReplies {
    */
   has(message: Message, isCopy: boolean): boolean {
     if (this.#taken.size === 0) return false;
-    if (isCopy) this.#due.delete(keyOf(message));
-    return this.#taken.has(keyOf(message));
+    const key = keyOf(message);
+    if (isCopy) this.#leaveToReader(key);
+    return this.#taken.has(key);
+  }
+
+  /** While the reader confirms the oldest reply each time, it will reach the others too, and a batch would only race it. */
+  #leaveToReader(key: string): void {
+    const [oldest] = this.#due.keys();
+    if (key === oldest) this.#timer?.refresh();
+    this.#due.delete(key);
   }
 
   /** Resolves when all replies that were taken so far are confirmed, or the daemon has failed to do that. */

@@ -1,5 +1,5 @@
 /** What a client asks of its daemon for many questions, and of one that lacks the operations for that. */
-import { expect, it } from 'vitest';
+import { expect, it, onTestFinished, vi } from 'vitest';
 import { TakenReplies } from '../../../src/client/asking/taken-replies.ts';
 import { Lookups } from '../../../src/client/lookups.ts';
 import { Plane3Error } from '../../../src/domain/errors/catalogue.ts';
@@ -38,6 +38,24 @@ it('replies are confirmed together, without a read of the history', async () => 
   for (const id of ids.slice(0, 100)) taken.add(replyTo(id), { seq: undefined, asked: 1 });
   await taken.close();
   expect(asked).toEqual(['settlePosts']);
+});
+
+it.each([
+  ['in order, the daemon is not asked', 0, 0],
+  ['but not the oldest, the daemon is still asked', 1, 1],
+])('while the reader confirms the replies %s', (_, first, batches) => {
+  vi.useFakeTimers();
+  onTestFinished(() => vi.useRealTimers());
+  const taken = new TakenReplies(daemon({}).ask, 'to.ann', { tell: expect.fail });
+  const confirm = vi.spyOn(taken, 'confirm').mockResolvedValue();
+  for (const id of ids.slice(0, 10)) taken.add(replyTo(id), { seq: undefined, asked: 1 });
+  for (const id of ids.slice(first, 9)) {
+    vi.advanceTimersByTime(150);
+    expect(taken.has(replyTo(id), true)).toBe(true);
+  }
+  expect(confirm).toHaveBeenCalledTimes(batches);
+  vi.advanceTimersByTime(200);
+  expect(confirm, 'once the reader has stopped').toHaveBeenCalledOnce();
 });
 
 it('a client that closes says how many replies its daemon has not confirmed', async () => {
