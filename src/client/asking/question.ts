@@ -20,6 +20,13 @@ import type { Asker, Call } from './call.ts';
 import { Progress } from './progress.ts';
 import { ReplySearch } from './reply-search.ts';
 
+/**
+ * The more children a job asks, the longer each waits, so their looks grow with the square of their number. Among more than
+ * so many open questions, a child rests for as long as the 10 s of a cancel allow.
+ */
+const MANY_OPEN = 500;
+const LONG_REST_MS = 8_000;
+
 /** An effect finds its question by the actor that invoked it. As an input, the question would be shown to the inspector. */
 const questions = new WeakMap<object, Question>();
 const questionOf = (input: Traced): Question => questions.get(invokerOf(input)) as Question;
@@ -44,8 +51,8 @@ const machine = questionMachine.provide({
     findReply: effectOf((question, signal) => question.look(signal)),
     timeWait: fromCallback(({ input, sendBack }) => after(input.waitMs, () => sendBack({ type: 'wait.ended' }))),
     // Each rest ends at a whole second, so that the looks of many questions share their requests.
-    timeRest: fromCallback(({ sendBack }) =>
-      after(LOOK_MS - (performance.now() % 1_000), () => sendBack({ type: 'rest.ended' })),
+    timeRest: fromCallback(({ input, sendBack }) =>
+      after(questionOf(input).restMs - (performance.now() % 1_000), () => sendBack({ type: 'rest.ended' })),
     ),
   },
 });
@@ -80,6 +87,13 @@ export class Question {
 
     this.#actor = createActor(machine, { id: 'question', input: { named, waitMs }, parent });
     questions.set(this.#actor, this);
+  }
+
+  /** The time until the next look. Replies are heard live, but notes of progress come only with a look. */
+  get restMs(): number {
+    const { message, channel, options } = this.#call;
+    if (message?.parent === undefined || options.onProgress !== undefined) return LOOK_MS;
+    return this.#asker.listeners.openCount(channel) > MANY_OPEN ? LONG_REST_MS : LOOK_MS;
   }
 
   /** Runs the machine, and resolves with its final snapshot. */

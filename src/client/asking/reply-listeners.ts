@@ -66,6 +66,11 @@ export class ReplyListeners {
     };
   }
 
+  /** How many questions wait for a reply on this channel. */
+  openCount(channel: string): number {
+    return this.#byChannel.get(channel)?.byId.size ?? 0;
+  }
+
   /** Shows a post to the questions that it belongs to. The client's reader does so too, before it surfaces a reply. */
   offer(message: Message, seq?: number): void {
     const { channel, id, replyTo = id } = message;

@@ -59,7 +59,7 @@ const question = setup({
     postQuestion: promiseEffect<AskedFact, Traced>('postQuestion'),
     findReply: promiseEffect<LookFact, Traced>('findReply'),
     timeWait: callbackEffect<TimeFact, { waitMs: number }>('timeWait'),
-    timeRest: callbackEffect<TimeFact, undefined>('timeRest'),
+    timeRest: callbackEffect<TimeFact, Traced>('timeRest'),
   },
   actions: { keepOutcome: assign((_, { outcome }: Found) => ({ outcome })) },
   guards: {
@@ -122,7 +122,7 @@ export const questionMachine = question.createMachine({
           initial: 'Looking',
           states: {
             Looking: { invoke: effect('findReply', traced()), on: { 'outcome.missing': 'Resting' } },
-            Resting: { invoke: ongoing('timeRest'), on: { 'rest.ended': 'Looking' } },
+            Resting: { invoke: ongoing('timeRest', traced()), on: { 'rest.ended': 'Looking' } },
           },
           on: { 'wait.ended': 'Overdue', 'outcome.found': { target: DECIDED, actions: keepOutcome } },
         },
