@@ -58,6 +58,19 @@ it.each([
   expect(confirm, 'once the reader has stopped').toHaveBeenCalledOnce();
 });
 
+it('a reader that falls behind does not put off the batch until taken replies are forgotten', () => {
+  vi.useFakeTimers();
+  onTestFinished(() => vi.useRealTimers());
+  const taken = new TakenReplies(daemon({}).ask, 'to.ann', { tell: expect.fail });
+  const confirm = vi.spyOn(taken, 'confirm').mockResolvedValue();
+  for (let read = 0; read < 200 && confirm.mock.calls.length === 0; read++) {
+    for (let n = 0; n < 100; n++) taken.add(replyTo(`${100 * read + n}`), { seq: undefined, asked: 1 });
+    vi.advanceTimersByTime(150);
+    expect(taken.has(replyTo(`${read}`), true), `reply ${read} is known as taken`).toBe(true);
+  }
+  expect(confirm).toHaveBeenCalledOnce();
+});
+
 it('a client that closes says how many replies its daemon has not confirmed', async () => {
   const told: unknown[] = [];
   const taken = new TakenReplies(daemon({}).ask, 'to.ann', { tell: (...event) => told.push(event) });
