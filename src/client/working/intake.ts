@@ -10,17 +10,27 @@ interface FreeSlot {
   fail(error: unknown): void;
 }
 
+/** The longest that a free slot waits for others. */
+const GATHER_MS = 50;
+
 export class Intake {
   readonly #read: SlotRead;
   /** In the order in which they became free. */
   readonly #freeSlots = new Set<FreeSlot>();
+  readonly #countFinishing: () => number;
   #remaining: number;
   #isFilling = false;
+  /** While the next pull waits for so many free slots. */
+  #gathering: { readonly slots: number; end(): void } | undefined;
 
-  /** @param limit How many posts to take in all. */
-  constructor(read: SlotRead, limit: number) {
+  /**
+   * @param limit How many posts to take in all.
+   * @param countFinishing How many slots are about to be free.
+   */
+  constructor(read: SlotRead, limit: number, countFinishing: () => number) {
     this.#read = read;
     this.#remaining = limit;
+    this.#countFinishing = countFinishing;
   }
 
   /**
@@ -38,6 +48,7 @@ export class Intake {
       });
     });
     if (!this.#isFilling) void this.#fillSlots();
+    if (this.#freeSlots.size === this.#gathering?.slots) this.#gathering.end();
     return taken;
   }
 
@@ -51,6 +62,8 @@ export class Intake {
   async #fillSlots(): Promise<void> {
     const wanted = (): number => Math.min(this.#freeSlots.size, this.#remaining);
     this.#isFilling = true;
+    const slots = Math.min(this.#freeSlots.size + this.#countFinishing(), this.#remaining);
+    if (this.#freeSlots.size < slots) await this.#gather(slots);
     try {
       while (wanted() > 0) {
         const post = await this.#read.next(wanted);
@@ -63,6 +76,20 @@ export class Intake {
     }
     this.#freeSlots.clear();
     this.#isFilling = false;
+  }
+
+  /**
+   * Jobs that begin together share their pull, their checks and the writer's round. But the broker confirms them one by one,
+   * so their slots would drift apart without this wait.
+   */
+  async #gather(slots: number): Promise<void> {
+    let timer: NodeJS.Timeout | undefined;
+    await new Promise<void>((end) => {
+      this.#gathering = { slots, end };
+      timer = setTimeout(end, GATHER_MS);
+    });
+    clearTimeout(timer);
+    this.#gathering = undefined;
   }
 
   #handOut(post: Surfaced): void {

@@ -88,6 +88,11 @@ export class Job {
     return this.#post.message;
   }
 
+  /** The run has succeeded, so only the reply and the confirmation are left. */
+  get isFinishing(): boolean {
+    return this.#lastAttempt?.end?.type === 'run.succeeded';
+  }
+
   /** The machine repeats what the mesh does not answer, so the client is not to do that too. */
   get #oneTry(): WaitOptions {
     return { waitMs: 0, signal: this.#setting.deadline };

@@ -55,7 +55,7 @@ class Pool {
     this.#setting = setting;
     this.#outages = new Outages(client.daemon.ask);
     this.#read = client.inbox.openForSlots();
-    this.#intake = new Intake(this.#read, rules.limit);
+    this.#intake = new Intake(this.#read, rules.limit, () => this.#countFinishing());
     const listener = { ...setting.listener, outcome: (outcome: WorkOutcome) => void this.#tellOutcome(outcome) };
     this.#jobSetting = { client, runner, rules, listener, outages: this.#outages, deadline: this.#deadline.signal };
 
@@ -171,6 +171,10 @@ class Pool {
     if (post === undefined) return { type: 'limit.reached' };
     this.#jobs.set(worker, new Job(this.#jobSetting, post, this.#chains.of(post)));
     return { type: 'post.taken', isSibling: this.#streaks.hasSibling(worker.id, post.message) };
+  }
+
+  #countFinishing(): number {
+    return [...this.#jobs.values()].filter((job) => job.isFinishing).length;
   }
 
   #countTaken(): void {
