@@ -57,6 +57,7 @@ export class Intake {
     slot.fill(undefined);
     // Slots are given up only in a drain or at the limit, so no slot will ask for a post again.
     this.#read.stopPulling();
+    this.#gathering?.end();
   }
 
   async #fillSlots(): Promise<void> {
@@ -79,7 +80,7 @@ export class Intake {
   }
 
   /**
-   * Jobs that begin together share their pull, their checks and the writer's round. But the broker confirms them one by one,
+   * Jobs that begin together share one pull, and one request for each check. But the broker confirms them one by one,
    * so their slots would drift apart without this wait.
    */
   async #gather(slots: number): Promise<void> {

@@ -1,6 +1,7 @@
 /** For how many slots a worker pulls at once, by a clock that the test moves. */
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { Intake } from '../../../src/client/working/intake.ts';
+import { Job } from '../../../src/client/working/job.ts';
 
 beforeEach(() => vi.useFakeTimers());
 afterEach(() => vi.useRealTimers());
@@ -47,6 +48,19 @@ it('a slot that is given up in that wait ends at once, and nothing is pulled for
   const taken = take(drain.signal);
   drain.abort();
   expect(await taken).toBeUndefined();
-  await vi.runAllTimersAsync();
-  expect(asked).toEqual([]);
+  await vi.advanceTimersByTimeAsync(0);
+  expect([asked, vi.getTimerCount()]).toEqual([[], 0]);
+});
+
+it.each([
+  ['run.succeeded', [false, true, false]],
+  ['run.failed', [false, false, false]],
+])('a job that is stuck after %s is not waited for again and again', async (type, expected) => {
+  const client = { member: { actor: 'ann' } };
+  const job = new Job({ client, runner: { start: () => ({ ended: { type } }) } }, { channel: 'jobs', message: {} }, {});
+  const before = job.isFinishing;
+  await job.run(1, new AbortController().signal);
+  const after = job.isFinishing;
+  vi.advanceTimersByTime(250);
+  expect([before, after, job.isFinishing]).toEqual(expected);
 });
