@@ -69,7 +69,8 @@ async function read(agent, limit: number) {
 /** Whether a link has written a mark for the message. Its entry is pending before that. */
 function isMarked(text: unknown) {
   const [{ id }] = plane.rows(`SELECT id FROM messages WHERE data ->> 'text' = '${text}'`);
-  return globSync(ws.file('space.KEY/provider/*.jsonl')).some((file) => readFileSync(file, 'utf8').includes(`"${id}"`));
+  const mark = new RegExp(`"${id}"[:,]\\{`);
+  return globSync(ws.file('space.KEY/provider/*.jsonl')).some((file) => mark.test(readFileSync(file, 'utf8')));
 }
 
 it('a new database is readable only by its owner', () => {

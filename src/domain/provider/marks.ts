@@ -20,9 +20,12 @@ export interface BridgeMarks {
   readonly held: Readonly<Record<string, Held>>;
   /** Messages that are settled and may still be repeated, oldest first. */
   readonly settled: readonly string[];
+  /** The delivery numbers of messages that may have an entry: the broker's answer to their store is not known. */
+  readonly storing?: Readonly<Record<string, number>> | undefined;
 }
 
-export type MarkChange = readonly [msgId: string, mark: Held | 'settled' | 'released'];
+/** A number is that of a delivery which is about to be stored. */
+export type MarkChange = readonly [msgId: string, mark: number | Held | 'settled' | 'released'];
 
 /** What was written is on disk when the call returns. */
 export interface MarkStore {
@@ -38,13 +41,17 @@ export const REMEMBERED = 4_000;
 export class Marks {
   readonly held: Map<string, Held>;
   readonly settled: Set<string>;
+  readonly storing: Map<string, number>;
 
   constructor(stored?: BridgeMarks) {
     this.held = new Map(Object.entries(stored?.held ?? {}));
     this.settled = new Set(stored?.settled);
+    this.storing = new Map(Object.entries(stored?.storing ?? {}));
   }
 
   apply([msgId, mark]: MarkChange): void {
+    if (typeof mark === 'number') this.storing.set(msgId, mark);
+    else this.storing.delete(msgId);
     if (typeof mark === 'object') this.held.set(msgId, mark);
     else this.held.delete(msgId);
     if (mark === 'settled') this.settled.add(msgId);
@@ -55,6 +62,7 @@ export class Marks {
   }
 
   whole(): BridgeMarks {
-    return { held: Object.fromEntries(this.held), settled: [...this.settled] };
+    const storing = this.storing.size > 0 ? Object.fromEntries(this.storing) : undefined;
+    return { held: Object.fromEntries(this.held), settled: [...this.settled], storing };
   }
 }

@@ -17,7 +17,8 @@
  *   G6  An entry that was lost with INBOX or with its end is not settled (`witnesses.ts`). Unless a rebuild has brought
  *       it back, it is stored again.
  *   G7  If the server's cursor has passed a delivery that the member has not confirmed, its entry is withdrawn. That
- *       does not settle the message: the server may send it again under a new number.
+ *       does not settle the message: the server may send it again under a new number. A delivery's number is on disk
+ *       before its entry is stored, so that this also holds after a crash between the store and the mark.
  *   G8  Agents of one member share the entry of a message, by its id in INBOX. If it is withdrawn for one of them, it is not
  *       settled for the others, and they store it again (`withdrawals.ts`).
  *

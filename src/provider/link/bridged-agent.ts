@@ -143,7 +143,7 @@ export class BridgedAgent {
   /** If a restored server has given a mark's number to another message, its cursor says nothing about that mark (G7). */
   #releaseForgotten(): void {
     const numbers = new Set([...this.#due.values()].map(({ seq }) => seq));
-    for (const [msgId, { seq = 0 }] of this.#marks.held)
+    for (const [msgId, seq] of this.#marks.numbers)
       if (numbers.has(seq) && !this.#due.has(msgId) && !this.#waiting.has(msgId)) this.#marks.set(msgId, 'released');
   }
 

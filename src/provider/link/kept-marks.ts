@@ -1,7 +1,7 @@
 /** One hosted agent's marks in memory, and when they go to disk: mostly as changes, and now and then whole. */
 import { type Held, type MarkChange, type MarkStore, Marks, REMEMBERED } from '../../domain/provider/marks.ts';
 
-/** A message takes two changes, so writing the whole marks after so many adds about one id to each message's cost. */
+/** A message takes three changes, so writing the whole marks after so many adds one or two ids to each message's cost. */
 const MOST_APPENDED = 2 * REMEMBERED;
 
 /** Every member throws if the disk fails, and its next use tries again. */
@@ -25,6 +25,19 @@ export class KeptMarks {
 
   get held(): ReadonlyMap<string, Held> {
     return this.#marks.held;
+  }
+
+  /** By message id, the numbers of the deliveries that have an entry or may have one. */
+  get numbers(): ReadonlyMap<string, number> {
+    const numbers = new Map(this.#marks.storing);
+    for (const [msgId, { seq }] of this.held) if (seq !== undefined) numbers.set(msgId, seq);
+    return numbers;
+  }
+
+  /** Writes that these messages are about to be stored. A repeated attempt writes nothing. */
+  keepStoring(posts: readonly { msgId: string; seq: number }[]): void {
+    for (const { msgId, seq } of posts) if (this.#marks.storing.get(msgId) !== seq) this.set(msgId, seq);
+    this.keep();
   }
 
   isSettled(msgId: string): boolean {

@@ -109,6 +109,7 @@ export class MarkedEntries {
   /** Stores entries for the first posts, and marks them. */
   async store(posts: readonly HostedPost[], to: Destination): Promise<StoreAnswer> {
     const { inbox, tally, withdrawals } = this.#services;
+    this.#marks.keepStoring(posts);
     const [member, before] = [memberKey(to.member), withdrawals.read()];
     const witness = this.#witnesses.make();
     const counted = posts.map((post) => ({ ...post, withdrawn: before.entrySeqsOf(member, post.msgId).length }));
@@ -131,7 +132,7 @@ export class MarkedEntries {
   /** G7. */
   async withdraw(cursor: number, { member }: Destination): Promise<void> {
     const { inbox, daemon, journal } = this.#services;
-    const passed = [...this.#marks.held].filter(([, { seq }]) => seq !== undefined && seq <= cursor);
+    const passed = [...this.#marks.numbers].filter(([, seq]) => seq <= cursor);
     if (passed.length === 0) return;
     const found = answered(await inbox.list({ member })).entries;
     const entries = passed.flatMap(([msgId]) => {
@@ -141,7 +142,10 @@ export class MarkedEntries {
     await this.#noteWithdrawals(entries.map(({ msgId, entrySeq }) => ({ member: memberKey(member), msgId, entrySeq })));
     answered(await daemon.withdraw(member, entries));
     if (entries.length > 0) journal.tell('link.bridge-withdrawn', { agent: this.#name, count: entries.length });
-    for (const [msgId] of passed) this.#marks.set(msgId, 'released');
+    for (const [msgId] of passed) {
+      this.#marks.set(msgId, 'released');
+      this.#unmarked.delete(msgId);
+    }
   }
 
   /** G8: this has to be on disk before the entries go. */

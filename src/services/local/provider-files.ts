@@ -64,9 +64,10 @@ const marksSchema = z.object({
   version: z.literal([2, MARKS_VERSION]),
   held: z.record(z.string(), heldSchema),
   settled: z.array(z.string()),
+  storing: z.record(z.string(), z.int()).optional(),
 });
 const laterSchema = z.object({ version: z.int().gt(MARKS_VERSION) });
-const changesSchema = z.array(z.tuple([z.string(), z.union([heldSchema, z.enum(['settled', 'released'])])]));
+const changesSchema = z.array(z.tuple([z.string(), z.union([z.int(), heldSchema, z.enum(['settled', 'released'])])]));
 
 /** The bridge's marks, in one file for each agent. `origin` and `nodeId` say where the agents are hosted. */
 export function bridgeMarks(of: { root: string; space: string; origin: string; nodeId: string }): MarkStore {
@@ -112,7 +113,10 @@ function readMarks(path: string): BridgeMarks | undefined {
   // What follows the last line break is a write that was cut off, and never acted upon.
   for (const line of later.slice(0, -1)) {
     const changes = shaped(changesSchema, line);
-    if (changes === undefined) marks.held.clear();
+    if (changes === undefined) {
+      marks.held.clear();
+      marks.storing.clear();
+    }
     for (const change of changes ?? []) marks.apply(change);
   }
   return marks.whole();

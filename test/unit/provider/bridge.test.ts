@@ -1,5 +1,5 @@
 /** The bridge over a space and a disk of the test's own. Longer than 300 lines: one set-up of both serves all of it. */
-import { afterEach, describe, expect, it } from 'vitest';
+import { afterEach, describe, expect, it, vi } from 'vitest';
 import type { Member } from '../../../src/domain/names.ts';
 import { bridgedChannel, bridgedPost, coverBridged, parseMap, segment } from '../../../src/domain/provider/bridge.ts';
 import type { HostedInbox } from '../../../src/domain/provider/hosted-inbox.ts';
@@ -448,6 +448,56 @@ describe('the bridge that stores provider plane messages as entries for local me
     second.certified({ agentId: 'a1', agent: 'Ann', cursor: 2 });
     await until(() => !space.for(member).includes('new2'), 'it is withdrawn');
     expect(space.for(member)).toEqual(['m2']);
+  });
+
+  /** The broker stored a message, but its answer was lost. `next`: the bridge that goes on. */
+  async function afterUnansweredStore({ restarts }: { restarts: boolean }) {
+    const [space, disk, connection] = [new Space(), new Disk(), new AbortController()];
+    vi.spyOn(space, 'store').mockImplementationOnce(async () => {
+      space.put('m1');
+      connection.abort();
+      // Like a killed link, it writes nothing more.
+      if (restarts) disk.fails.write = Array(1_000).fill('EIO');
+      return { kind: 'silent', why: 'timeout' };
+    });
+    const first = bridgeTo(space, disk);
+    first.take(deliver(1, connection));
+    await until(() => space.entries.size === 1, 'it is stored');
+    if (!restarts) return { space, disk, next: first };
+    await first.stop();
+    disk.fails.write = [];
+    return { space, disk, next: bridgeTo(space, disk) };
+  }
+
+  it.each([true, false])(
+    'it withdraws a skipped message that was stored without an answer (after a restart: %s)',
+    async (restarts) => {
+      const { space, disk, next } = await afterUnansweredStore({ restarts });
+      space.put('of another link');
+      next.certified({ agentId: 'a1', agent: 'Ann', cursor: 1 });
+      next.take(deliver(2));
+      await until(() => next.owed === 1, 'the next one is stored');
+      expect(space.for(member)).toEqual(['of another link', 'm2']);
+      expect(JSON.stringify(disk.kept.get('a1'))).not.toContain('"m1"');
+    },
+  );
+
+  it('it keeps the order of a renumbered message that was stored without an answer', async () => {
+    const { space, next } = await afterUnansweredStore({ restarts: true });
+    next.certified({ agentId: 'a1', agent: 'Ann', cursor: 1 });
+    next.take({ ...deliver(2), msgId: 'm1' });
+    next.take(deliver(3));
+    await until(() => next.owed === 2, 'both are stored');
+    expect([space.for(member), confirmed]).toEqual([['m1', 'm3'], []]);
+  });
+
+  it('it keeps a message that was stored without an answer, if a restored server skips another of its number', async () => {
+    const { space, next } = await afterUnansweredStore({ restarts: true });
+    next.take({ ...deliver(1), msgId: 'new1' });
+    await until(() => next.owed === 1, 'it is stored');
+    next.certified({ agentId: 'a1', agent: 'Ann', cursor: 1 });
+    await until(() => !space.for(member).includes('new1'), 'it is withdrawn');
+    expect(space.for(member)).toEqual(['m1']);
   });
 
   /** Two messages were stored and the first one was confirmed. Then the bridge ended, and another one took its place. */

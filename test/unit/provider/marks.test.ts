@@ -36,7 +36,7 @@ it('a link writes less than 400 bytes of marks for a message, also beyond the 4,
   };
   const marks = new KeptMarks('a1', { read: () => undefined, write, append });
   for (let seq = 1; seq <= 13_000; seq++) {
-    for (const mark of [{ ...held, seq, revision: 1, witness: 'w'.repeat(36) }, 'settled']) {
+    for (const mark of [seq, { ...held, seq, revision: 1, witness: 'w'.repeat(36) }, 'settled']) {
       marks.set(`msg_${String(seq).padStart(28, '0')}`, mark);
       marks.keep();
     }
@@ -62,6 +62,18 @@ it.each([
   appendFileSync(file, text);
   settle('m3', 'm4');
   expect(store.read('a1')).toEqual({ held: left, settled: ['m1', 'm3', 'm4'] });
+});
+
+it('a link that starts again knows the numbers of the messages that it was storing, unless a later line is damaged', () => {
+  const { store, file } = onDisk();
+  const numbers = () => Object.fromEntries(new KeptMarks('a1', store).numbers);
+  const marks = new KeptMarks('a1', store);
+  for (const seq of [3, 4]) marks.keepStoring([{ msgId: `m${seq}`, seq }]);
+  const { size } = statSync(file);
+  marks.keepStoring([{ msgId: 'm4', seq: 4 }]);
+  expect([numbers(), statSync(file).size]).toEqual([{ m3: 3, m4: 4 }, size]);
+  appendFileSync(file, '\0\n');
+  expect(numbers()).toEqual({});
 });
 
 it('the marks of a later release are refused', () => {
