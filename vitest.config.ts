@@ -11,6 +11,8 @@ const FROM_BUNDLE = `--require ${JSON.stringify(join(import.meta.dirname, 'test/
 const CHEAP_STARTS = {
   NODE_OPTIONS: `${process.env.NODE_OPTIONS ?? ''} ${FROM_BUNDLE} --v8-pool-size=1`,
   NODE_EXTRA_CA_CERTS: '',
+  // The broker's default of 50 saves memory, but these tests are short of processor time.
+  GOGC: '300',
 };
 
 const projects = groups
@@ -24,7 +26,7 @@ const projects = groups
       hookTimeout: TIMEOUT_MS,
       pool: 'forks' as const,
       // Node.js loads the modules itself, from the code that it has compiled for `bin/cotal`.
-      experimental: { viteModuleRunner: false },
+      experimental: { viteModuleRunner: false, nodeLoader: group.mocks === true },
       // Pure tests share a process: to load the same modules for each file anew costs more than most of them. Their garbage
       // is many small objects of a short life, for which the usual young generation is too small.
       ...(group.pure === true

@@ -25,6 +25,8 @@ export interface Group {
   readonly pure?: boolean;
   /** The commands of `support/from-bundle.cjs` start from a bundle of the same source. */
   readonly bundled?: boolean;
+  /** Its files use `vi.mock`. That needs Vitest's loader, which reports every import to the main process. */
+  readonly mocks?: boolean;
   /** Command lines. Each counts as one test. */
   readonly commands?: readonly string[];
   /** Its commands depend on the day, not on the commit. What they find is printed and fails nothing. */
@@ -93,7 +95,7 @@ export const groups: readonly Group[] = [
   { name: 'lint', commands: ['biome check --error-on-warnings .', script('arrows.ts'), script('plots.ts --check')] },
   {
     name: 'types',
-    commands: ['tsc --checkers 1', 'tsc -p src/provider/cloudflare', 'tsc -p src/inspector/page'],
+    commands: ['.', 'src/provider/cloudflare', 'src/inspector/page'].map((path) => `tsc -p ${path} --checkers 1`),
   },
   { name: 'unit', pure: true, files: ['{unit,contract,scripts}/**/*'] },
   { name: 'paths', pure: true, files: ['paths/**/*'] },
@@ -118,6 +120,16 @@ export const groups: readonly Group[] = [
     ],
   },
 
+  {
+    name: 'mocks',
+    long: true,
+    bundled: true,
+    mocks: true,
+    files: [
+      'cli/{ask-retirement,kept-posts,torture-flags}',
+      'integration/{daemon/stop-handover,provider/link-settings}',
+    ],
+  },
   {
     name: 'integration',
     long: true,

@@ -31,7 +31,7 @@ export function applicationsOf(mesh: RunningMesh) {
   const serverOf = (name: string, { root = mesh.ws.root, home = mesh.ws.home, confirm, env, flags = [] }: Options) => ({
     command: COTAL,
     args: ['mcp', '--as', name, '--root', root, ...(confirm ? ['--confirm', confirm] : []), ...flags],
-    env: { PATH: process.env.PATH ?? '', COTAL_HOME: home, ...env },
+    env: { PATH: process.env.PATH ?? '', NODE_OPTIONS: process.env.NODE_OPTIONS ?? '', COTAL_HOME: home, ...env },
   });
 
   async function application(name: string, options: Options = {}) {

@@ -1,6 +1,6 @@
 /**
- * Resolves each module once for a test file. Node.js resolves every import statement anew, and Vitest reports each to its
- * main process; together that costs more than to load the modules. The first import still passes Vitest, and so its mocks.
+ * Resolves each module once for a test file. Node.js resolves every import statement anew, which slows every
+ * start. The first import still passes Vitest's loader where a group has it, and so its mocks.
  */
 import { registerHooks } from 'node:module';
 

@@ -52,7 +52,8 @@ export class RunningMesh {
 
   /** Runs a line of shell in the workspace; `output` has stdout and stderr. */
   shell(line: string): Promise<{ code: unknown; output: string }> {
-    const env = { PATH: `${dirname(COTAL)}:${process.env.PATH}`, COTAL_HOME: this.ws.home };
+    const { PATH, NODE_OPTIONS } = process.env;
+    const env = { PATH: `${dirname(COTAL)}:${PATH}`, NODE_OPTIONS, COTAL_HOME: this.ws.home };
     return new Promise((resolve) => {
       execFile('sh', ['-c', `exec 2>&1 </dev/null; ${line}`], { cwd: this.ws.root, env }, (error, output) =>
         resolve({ code: error === null ? 0 : error.code, output }),
