@@ -59,7 +59,7 @@ export class MarkedEntries {
     for (const [msgId, { member }] of this.#marks.held) if (member !== memberKey(to.member)) this.#release(msgId);
     const marks = new Map(this.#marks.held);
     // No daemon runs during a rebuild, so its answer shows that INBOX has all that will come back.
-    if (marks.size > 0) answered(await daemon.handOff(to.member));
+    if (marks.size > 0 || this.#marks.numbers.size > 0) answered(await daemon.handOff(to.member));
     const found = answered(await inbox.list(to)).entries;
     const lost = await this.#witnesses.lostOf([...marks.values()]);
     const hasMoved = (msgId: string, { entrySeq }: Held) => (found.get(msgId)?.entrySeq ?? entrySeq) !== entrySeq;

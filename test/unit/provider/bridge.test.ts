@@ -482,6 +482,18 @@ describe('the bridge that stores provider plane messages as entries for local me
     },
   );
 
+  it('it withdraws a skipped message that was stored without an answer, and that a rebuild brings back', async () => {
+    const { space, next } = await afterUnansweredStore({ restarts: true });
+    Object.assign(space, { life: 'second', hasDaemon: false }).lose(1);
+    next.certified({ agentId: 'a1', agent: 'Ann', cursor: 1 });
+    next.take(deliver(2));
+    await heldUpBy('no daemon');
+    space.put('m1');
+    space.hasDaemon = true;
+    await until(() => next.owed === 1, 'the next one is stored');
+    expect(space.for(member)).toEqual(['m2']);
+  });
+
   it('it keeps the order of a renumbered message that was stored without an answer', async () => {
     const { space, next } = await afterUnansweredStore({ restarts: true });
     next.certified({ agentId: 'a1', agent: 'Ann', cursor: 1 });
