@@ -2,6 +2,7 @@
  * Three replicas. One that is cut off from the others, and still reachable by the daemon, answers direct gets with the stream
  * as it was: nobody's permission, and no end of anybody's entries, is believed from there.
  */
+import { randomUUID } from 'node:crypto';
 import type { NatsConnection } from '@nats-io/nats-core';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { type Member, memberKey } from '../../../src/domain/names.ts';
@@ -38,16 +39,27 @@ afterAll(async () => {
 /** A hand that stores by a stream's leader, and the daemon's ports on a server that follows in it. */
 async function leaderAndFollower(stream: string, { timeoutMs }: { timeoutMs: number }) {
   const asking = await anybodyOn('broker.1');
+  await until(() => isSettled(asking, stream), `${stream} lacks a follower`, 90_000);
   const leader = await until(() => cluster.leaderOf(asking, stream), `${stream} has no leader`);
   const hand = await anybodyOn(leader);
   const follower = SERVERS.find((name) => name !== leader) ?? leader;
   const broker = await cluster.delivery(follower, { timeoutMs });
-  const store = async (message: Outgoing): Promise<number> => {
-    const outcome = await publishOne({ connection: hand, message, timeoutMs: 10_000 });
-    if (outcome.kind !== 'stored') throw new Error(JSON.stringify(outcome));
-    return outcome.seq;
+  // A write during an election gets no answer. With an id it can be sent again.
+  const store = (outgoing: Outgoing): Promise<number> => {
+    const message = { ...outgoing, msgId: randomUUID() };
+    const once = async () => {
+      const outcome = await publishOne({ connection: hand, message, timeoutMs: 10_000 });
+      if (outcome.kind !== 'stored' && outcome.kind !== 'duplicate') throw new Error(JSON.stringify(outcome));
+      return outcome.seq;
+    };
+    return until(once, `${stream} stores nothing`, 60_000);
   };
   return { follower, store, broker };
+}
+/** Whether the leader has just heard both followers. One that an earlier test cut off may force an election on its return. */
+async function isSettled(asking: NatsConnection, stream: string): Promise<boolean> {
+  const { leader, replicas } = (await asking.request(`$JS.API.STREAM.INFO.${stream}`)).json().cluster;
+  return leader !== undefined && replicas.filter(({ current, active }) => current && active < 1e9).length === 2;
 }
 async function anybodyOn(server: (typeof SERVERS)[number]): Promise<NatsConnection> {
   const connection = await connectAsAnybody({ url: cluster.url(server), keys: cluster.keys });
