@@ -44,8 +44,11 @@ export interface Receipt {
 export interface Arrival {
   /** The same for the live post and its copy. */
   readonly key: string;
-  /** When a post with this id and content first arrived; undefined if this is the first. */
-  readonly firstAt: number | undefined;
+  /**
+   * When it, or an earlier attempt to send it, arrived live; undefined if none has before. A copy, backfill or a retry
+   * can arrive at any time, and so does not tell the post's place among the live ones.
+   */
+  readonly heardAt: number | undefined;
   /** It was sent anew, after one with this id and content. */
   readonly isRetry: boolean;
 }
@@ -64,7 +67,7 @@ export class Receipts {
   readonly #awaiting = new Map<string, Receipt>();
   readonly #others = new Map<string, Receipt>();
   /** The first arrival of each content. `ts` is its sender's, `at` by our monotonic clock. */
-  readonly #arrivals = new Map<string, { readonly ts: number; readonly at: number }>();
+  readonly #arrivals = new Map<string, { readonly ts: number; readonly at: number; readonly isLive: boolean }>();
 
   constructor(setting: ReceiptsSetting) {
     this.#setting = setting;
@@ -75,18 +78,19 @@ export class Receipts {
     return [...this.#awaiting.values()].some(({ state }) => state === 'confirmed');
   }
 
-  arrived(message: Message): Arrival {
+  arrived(message: Message, { isLive }: { isLive: boolean }): Arrival {
     const { from, channel, id, ts } = message;
     const content = `${from.id} ${channel} ${digestOf(message)}`;
     const [key, at] = [`${content} ${ts}`, performance.now()];
     const first = this.#arrivals.get(content);
     if (first !== undefined && at - first.at < RETRY_WINDOW_MS) {
-      return { key, firstAt: first.at, isRetry: id !== '' && first.ts !== ts };
+      const heardAt = first.isLive && first.ts <= ts ? first.at : undefined;
+      return { key, heardAt, isRetry: id !== '' && first.ts !== ts };
     }
     if (first !== undefined) this.#arrivals.delete(content);
-    this.#arrivals.set(content, { ts, at });
+    this.#arrivals.set(content, { ts, at, isLive });
     if (this.#arrivals.size > this.#setting.remembered) this.#arrivals.delete(this.#arrivals.keys().next().value ?? '');
-    return { key, firstAt: undefined, isRetry: false };
+    return { key, heardAt: undefined, isRetry: false };
   }
 
   /** The key of the post with this sequence. The same bytes may have been stored twice. */

@@ -152,7 +152,7 @@ export class Receiver {
   /** Queues a live post or backfill. A live post without an id cannot be matched with its copy, so it is dropped if it expects one. */
   offerUncopied(post: Uncopied, delayMs = 0): void {
     const { message, seq, copy } = post;
-    const arrival = this.#receipts.arrived(message);
+    const arrival = this.#receipts.arrived(message, { isLive: seq === null });
     const isNameless = message.id === '' && seq === null;
     if (isNameless ? copy === 'expected' : seq === null && arrival.isRetry) return;
     const key = isNameless ? `nameless ${++this.#anonymousCount}` : this.#receipts.keyAt(arrival.key, seq);
@@ -170,9 +170,9 @@ export class Receiver {
 
   offerCopy(message: Message, copy: PulledCopy): void {
     const { channel, seq } = copy;
-    const arrival = this.#receipts.arrived(message);
+    const arrival = this.#receipts.arrived(message, { isLive: false });
     const receipt = this.#receipts.open(this.#receipts.keyAt(arrival.key, seq), { seq, awaitsCopy: false });
-    this.#setting.live.copyArrived({ channel, seq, key: receipt.key, heardAt: arrival.firstAt });
+    this.#setting.live.copyArrived({ channel, seq, key: receipt.key, heardAt: arrival.heardAt });
     // A stream that was created anew assigns its sequences again. The confirmation of an older post must not settle this copy.
     for (const other of this.#open) other.copies.delete(copy.copySeq);
     receipt.copies.set(copy.copySeq, copy);

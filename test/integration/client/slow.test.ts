@@ -101,6 +101,19 @@ describe('a durable channel surfaces in order', () => {
     },
   );
 
+  it('a new post does not overtake pending ones whose copies went back while no daemon runs', async () => {
+    const { bob, reader, send } = await joined();
+    await send(1, 3);
+    await untilHandedOff(reader, 3);
+    await reader.close();
+    await fixture.unserve();
+    const back = await fixture.connect(bob);
+    await back.join(channel);
+    await send(4, 4);
+    for await (const unconfirmed of back.read({ limit: 1, idleMs })) expect(textOf(unconfirmed)).toBe('1');
+    expect((await readAll(back, { limit: 4, idleMs })).map(textOf)).toEqual(texts(1, 4));
+  });
+
   it('posts received live before a daemon started surface before the durable copies of later posts', async () => {
     const { send } = await joined();
     await fixture.unserve();

@@ -174,6 +174,22 @@ describe('receiving posts', () => {
     },
   );
 
+  it.each([
+    ['as a copy that went back', (receiver) => receiver.offerCopy(post('old'), copyOf(1))],
+    ['as backfill', (receiver) => receiver.offerUncopied({ message: post('old'), seq: 101, copy: 'possible' })],
+    [
+      'live, as its sender’s retry',
+      (receiver) => receiver.offerUncopied({ message: { ...post('old'), ts: 2 }, seq: null, copy: 'possible' }),
+    ],
+  ])('a live post does not overtake an older pending post that has since arrived %s', async (_, arrive) => {
+    const { receiver } = receiverOf();
+    receiver.offerUncopied({ message: post('new'), seq: null, copy: 'possible' });
+    arrive(receiver);
+    await receiver.giveBack('ahead');
+    receiver.offerCopy(post('old'), copyOf(1));
+    expect(receiver.take('unknown')?.message.id).toBe('old');
+  });
+
   it('the client treats the same id from another sender or channel as another post', () => {
     const { receiver, takeAll } = receiverOf();
     receiver.offerUncopied(uncopied(post('a')));
