@@ -46,7 +46,7 @@ export interface Arrival {
   readonly key: string;
   /**
    * When it, or an earlier attempt to send it, arrived live; undefined if none has before. A copy, backfill or a retry
-   * can arrive at any time, and so does not tell the post's place among the live ones.
+   * can arrive at any time, and so does not tell the post's place among the live ones. A retry is told by its later `ts`.
    */
   readonly heardAt: number | undefined;
   /** It was sent anew, after one with this id and content. */

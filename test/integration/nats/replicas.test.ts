@@ -58,7 +58,8 @@ async function leaderAndFollower(stream: string, { timeoutMs }: { timeoutMs: num
 }
 /** Whether the leader has just heard both followers. One that an earlier test cut off may force an election on its return. */
 async function isSettled(asking: NatsConnection, stream: string): Promise<boolean> {
-  const { leader, replicas } = (await asking.request(`$JS.API.STREAM.INFO.${stream}`)).json().cluster;
+  const info = await asking.request(`$JS.API.STREAM.INFO.${stream}`, '', { timeout: 5_000 });
+  const { leader, replicas } = info.json().cluster;
   return leader !== undefined && replicas.filter(({ current, active }) => current && active < 1e9).length === 2;
 }
 async function anybodyOn(server: (typeof SERVERS)[number]): Promise<NatsConnection> {
