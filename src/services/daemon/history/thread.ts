@@ -3,13 +3,13 @@
 import { directChannel } from '../../../domain/client/direct.ts';
 import { Plane3Error } from '../../../domain/errors/catalogue.ts';
 import type { Member } from '../../../domain/names.ts';
-import type { Message } from '../../../domain/wire/message.ts';
-import { type ArgsOf, REPLY_FRAME } from '../../../domain/wire/rail.ts';
+import type { ArgsOf } from '../../../domain/wire/rail.ts';
 import type { KeptOutcomes } from '../../children/outcomes.ts';
 import type { Rows } from '../../ports.ts';
 import { Access } from '../../reader/access/access.ts';
 import { releaseFrom, type View } from '../../reader/access/history-view.ts';
 import { type Answer, type Released, toMessage } from '../../reader/access/released.ts';
+import { PageFiller } from '../../reader/queries/page-filler.ts';
 import { firstPage } from '../../reader/queries/post-list.ts';
 import type { PostRecord } from '../../reader/queries/record.ts';
 import { shortId } from '../../short-id.ts';
@@ -18,20 +18,7 @@ import { onceListed } from '../rails/short-waits.ts';
 import type { HistoryIndex } from './history-index.ts';
 
 type Page = Answer<'readThreads'>;
-
-/** Fills a page. The function takes each post, or only passes its sequence; it returns false once the page is full. */
-function filling(page: Page, maxPayload: number): (seq: number, msg: Released<Message> | undefined) => boolean {
-  let room = maxPayload - REPLY_FRAME;
-  return (seq, msg) => {
-    const bytes = msg === undefined ? 0 : Buffer.byteLength(JSON.stringify({ seq, msg })) + 1;
-    room -= bytes;
-    if (room < 0 && page.items.length === 0) Object.assign(page, { after: seq, omitted: [{ seq, bytes }] });
-    if (room < 0) page.more = true;
-    else page.after = seq;
-    if (room >= 0 && msg !== undefined) page.items.push({ seq, msg });
-    return room >= 0;
-  };
-}
+type Item = Page['items'][number];
 
 const isAnyOf = (ids: ReadonlySet<string>, { id, replyTo }: { id: string; replyTo?: string | undefined }): boolean =>
   ids.has(id) || (replyTo !== undefined && ids.has(replyTo));
@@ -43,12 +30,13 @@ export async function readThreads(
 ): Promise<Page | 'silent'> {
   const found = await history.search(view, ids.map(shortId), after);
   if (found === 'silent') return found;
-  const page: Page = { items: [], after, more: found.more };
-  const [take, wanted] = [filling(page, maxPayload()), new Set(ids)];
+  const [page, wanted] = [new PageFiller<Item>(maxPayload()), new Set(ids)];
   for (const { stored, message } of found.posts) {
-    if (!take(stored.seq, isAnyOf(wanted, message) ? releaseFrom(view, stored.seq, message) : undefined)) return page;
+    const { seq } = stored;
+    const msg = isAnyOf(wanted, message) ? releaseFrom(view, seq, message) : undefined;
+    if (msg !== undefined && !page.addPost({ seq, msg })) return { ...page.content, after: seq - 1, more: true };
   }
-  return { ...page, after: found.upTo };
+  return { ...page.content, after: found.upTo, more: found.more };
 }
 
 /**
@@ -100,12 +88,15 @@ export async function readPendingThreads(
     throw new Plane3Error('agent.list', { what: `the membership of ${channel}`, reason: 'the row is invalid' });
   }
 
-  const take = filling(page, maxPayload());
+  const filler = new PageFiller<Item>(maxPayload());
   for (const each of posts) {
     const released = access.release(each);
     const post = await released?.read();
     if (post === 'silent') return 'silent';
-    if (!take(each.entry.seq, released && post && toMessage({ ...released, post }))) return page;
+    const { seq } = each.entry;
+    const msg = released && post && toMessage({ ...released, post });
+    if (msg !== undefined && !filler.addPost({ seq, msg })) return { ...page, ...filler.content, more: true };
+    page.after = seq;
   }
-  return page.more ? { ...page, after: Math.max(...seqs) } : page;
+  return { ...page, ...filler.content, ...(page.more && { after: Math.max(...seqs) }) };
 }

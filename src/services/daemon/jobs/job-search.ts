@@ -6,9 +6,10 @@ import { linkOf } from '../../../domain/client/child.ts';
 import { DIRECT_CHANNELS, directChannel, markOf, recipientOf } from '../../../domain/client/direct.ts';
 import { type Member, memberKey, memberOf, principalOf } from '../../../domain/names.ts';
 import { type Message, messageSchema, readJson, shaped } from '../../../domain/wire/message.ts';
-import { type ArgsOf, type DataOf, type PostState, REPLY_FRAME } from '../../../domain/wire/rail.ts';
+import type { ArgsOf, DataOf, PostState } from '../../../domain/wire/rail.ts';
 import type { StoredPost } from '../../ports.ts';
 import { type OwedPorts, owedTo } from '../../reader/queries/owed-answers.ts';
+import { firstThatFit } from '../../reader/queries/page-filler.ts';
 import type { Found, Query } from '../../reader/queries/record.ts';
 import { shortId } from '../../short-id.ts';
 import { printOf } from '../../writer/cancelled-posts.ts';
@@ -45,15 +46,10 @@ function outlineOf(message: Message): Message {
 
 /** As many of the items as fit into an answer. Each is given with its place in the stream that was read. */
 function pageOf(ports: Ports, items: readonly [at: number, Item][], end: Omit<Page, 'items'>): Page {
-  const page: Page = { items: [], after: 0, more: true };
-  let free = ports.maxPayload() - REPLY_FRAME;
-  for (const [at, item] of items) {
-    free -= Buffer.byteLength(JSON.stringify(item)) + 1;
-    if (free < 0 && page.items.length > 0) return page;
-    page.items.push(item);
-    page.after = at;
-  }
-  return { ...page, ...end };
+  const all = items.map(([, item]) => item);
+  const page = firstThatFit(all, ports.maxPayload());
+  if (page.length === all.length) return { items: page, ...end };
+  return { items: page, after: items[page.length - 1]?.[0] ?? 0, more: true };
 }
 
 export function findJobs(

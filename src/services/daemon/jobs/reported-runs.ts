@@ -1,5 +1,7 @@
 /** What the state of a pending post says about its run, from the reports of the recipient's readers. */
-import { type DataOf, type PostState, REPLY_FRAME } from '../../../domain/wire/rail.ts';
+
+import type { DataOf, PostState } from '../../../domain/wire/rail.ts';
+import { PageFiller } from '../../reader/queries/page-filler.ts';
 import type { ReaderReports } from '../../reader/queries/reader-reports.ts';
 
 type States = DataOf<'postStates'>;
@@ -16,19 +18,14 @@ export function reportedRun(
   return { runningMs: run, nextRunMs, ...(text !== undefined && { hasNote: true, ...(withNote && { note: text }) }) };
 }
 
-const bytesOf = (value: unknown): number => Buffer.byteLength(JSON.stringify(value));
-
 /** Leaves out the notes that would make the answer too large. */
 export function withFittingNotes({ states }: States, maxPayload: number): States {
   const bare = states.map(({ note: _, ...state }) => state);
-  let free = maxPayload - REPLY_FRAME - bytesOf(bare);
+  const page = new PageFiller(maxPayload, bare);
   return {
     states: states.map((state) => {
       const { note, ...rest } = state;
-      const size = note === undefined ? 0 : bytesOf({ note });
-      if (size > free) return rest;
-      free -= size;
-      return state;
+      return note === undefined || page.reserve({ note }) ? state : rest;
     }),
   };
 }

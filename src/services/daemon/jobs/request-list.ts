@@ -2,8 +2,9 @@
 import { Plane3Error } from '../../../domain/errors/catalogue.ts';
 import { groupedBy } from '../../../domain/grouped.ts';
 import { memberKey, memberOf, principalOf } from '../../../domain/names.ts';
-import { type ArgsOf, type DataOf, type PostState, REPLY_FRAME } from '../../../domain/wire/rail.ts';
+import type { ArgsOf, DataOf, PostState } from '../../../domain/wire/rail.ts';
 import { collectedOf, type OwedPorts } from '../../reader/queries/owed-answers.ts';
+import { firstThatFit } from '../../reader/queries/page-filler.ts';
 import { stillPending } from '../../reader/queries/peek.ts';
 import type { OpenPost, Place } from './open-post.ts';
 import type { OpenPosts, Shelf } from './open-posts.ts';
@@ -40,11 +41,7 @@ export async function listRequests(ports: Ports, { limit }: ArgsOf<'listRequests
     return record === undefined ? [] : { id, from, to, channel, seq, ts, record, open: countBelow(job, byParent) };
   });
 
-  let free = ports.maxPayload() - REPLY_FRAME;
-  const requests = items.filter((item) => {
-    free -= Buffer.byteLength(JSON.stringify(item)) + 1;
-    return free >= 0;
-  });
+  const requests = firstThatFit(items, ports.maxPayload());
   const omitted = Math.max(0, all.length - limit) + items.length - requests.length;
   return { list: { requests, omitted, others: inventory.others.posts } };
 }

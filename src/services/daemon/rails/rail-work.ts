@@ -15,7 +15,6 @@ import {
   type DeliveryOp,
   HISTORY_DEFAULT,
   OWED_MAX,
-  REPLY_FRAME,
   readRequest,
 } from '../../../domain/wire/rail.ts';
 import { type AclState, type InvalidPost, mayRead } from '../../../domain/wire/rows.ts';
@@ -27,6 +26,7 @@ import type { Answer } from '../../reader/access/released.ts';
 import { type ParkingPorts, parkPost, unparkPost } from '../../reader/parking/parking.ts';
 import { checkCopies, checkCopy } from '../../reader/queries/check-copy.ts';
 import { attendanceOf, type OwedPorts, owedTo, owedToAll } from '../../reader/queries/owed-answers.ts';
+import { firstThatFit } from '../../reader/queries/page-filler.ts';
 import { peekPending } from '../../reader/queries/peek.ts';
 import { readHistory } from '../history/history.ts';
 import type { HistoryIndex } from '../history/history-index.ts';
@@ -165,12 +165,7 @@ export function deliveryHandlers(ports: RailPorts): Handlers {
       const rest = memberships
         .filter(({ channel }) => channel > after)
         .sort((a, b) => (a.channel < b.channel ? -1 : 1));
-      const room = ports.maxPayload() - REPLY_FRAME - JSON.stringify(unreadable).length;
-      let bytes = 0;
-      const page = rest.filter((row, at) => {
-        bytes += Buffer.byteLength(JSON.stringify(row)) + 1;
-        return at === 0 || bytes <= room;
-      });
+      const page = firstThatFit(rest, ports.maxPayload(), unreadable);
       return { memberships: page, unreadable, more: page.length < rest.length };
     },
 

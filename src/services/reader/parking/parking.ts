@@ -8,10 +8,11 @@ import { type Member, memberKey, principalOf } from '../../../domain/names.ts';
 import { postOfCopy, readEnvelope } from '../../../domain/wire/copy.ts';
 import { carriedSize, type Entry, encodeEntry, isMention } from '../../../domain/wire/entry.ts';
 import { type Fit, type Note, PARKED_MAX, RETRIED, totalOf } from '../../../domain/wire/parked.ts';
-import { type ArgsOf, type DataOf, HISTORY_DEFAULT, REPLY_FRAME } from '../../../domain/wire/rail.ts';
+import { type ArgsOf, type DataOf, HISTORY_DEFAULT } from '../../../domain/wire/rail.ts';
 import type { Denied, Entries, EntryToStore, Parked, Refused, Rows, Silent } from '../../ports.ts';
 import { Access } from '../access/access.ts';
 import { type Answer, toMessage } from '../access/released.ts';
+import { PageFiller } from '../queries/page-filler.ts';
 import type { ParkedCopies } from './parked-copies.ts';
 import { withdrawParked } from './withdraw-parked.ts';
 
@@ -112,18 +113,16 @@ export async function listParked(
     read.posts.map(({ entry }) => entry),
   );
   if (access === 'silent') return 'silent';
-  const items: Answer<'listParked'>['items'] = [];
-  let room = ports.maxPayload() - REPLY_FRAME;
+  const page = new PageFiller<Answer<'listParked'>['items'][number]>(ports.maxPayload());
   for (const released of read.posts.flatMap((post) => access.release(post) ?? [])) {
     const { key, parkedAt, entry, note } = released;
     const item = { key, seq: entry.seq, channel: entry.channel, parkedAt, ...note };
     const whole = { ...item, msg: toMessage(released) };
     // The item may yet be marked as an orphan.
-    room -= Buffer.byteLength(JSON.stringify({ ...whole, orphan: true })) + 1;
-    if (room < 0 && items.length > 0) return { items, after: key - 1, more: true };
-    items.push(room < 0 ? item : whole);
+    const isAdded = page.add(whole, { ...whole, orphan: true }) || page.addAlone(item);
+    if (!isAdded) return { items: page.items, after: key - 1, more: true };
   }
-  return { items, after: read.upTo, more: read.more };
+  return { items: page.items, after: read.upTo, more: read.more };
 }
 
 /** A step authorizes a retried post again, like every entry. */

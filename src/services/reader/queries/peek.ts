@@ -4,13 +4,13 @@
  */
 import { type Member, memberKey } from '../../../domain/names.ts';
 import { planLane } from '../../../domain/reader/lane-plan.ts';
-import { REPLY_FRAME } from '../../../domain/wire/rail.ts';
 import type { HeldEntry } from '../../ports.ts';
 import { Access } from '../access/access.ts';
 import { type Answer, toMessage } from '../access/released.ts';
 import { type BodyPorts, postBytes, withPosts } from '../hand-off/bodies.ts';
 import { heldCopies } from './known-copies.ts';
 import { collectedOf, type OwedPorts } from './owed-answers.ts';
+import { PageFiller } from './page-filler.ts';
 
 type Page = Answer<'peekPending'>;
 
@@ -45,22 +45,18 @@ export async function peekPending(
     read.entries.flatMap(({ entry }) => entry ?? []),
   );
   if (access === 'silent') return 'silent';
-  let room = maxPayload - REPLY_FRAME;
+  const filler = new PageFiller<Page['items'][number]>(maxPayload);
   for (const held of whole.entries) {
     const { seq, entry } = held;
     const released = pending.has(seq) ? access.release(held) : undefined;
     const msg = released && toMessage(released);
     if (entry !== undefined && msg !== undefined) {
       const item = { seq: entry.seq, msg, delivered: pending.get(seq) === true };
-      const bytes = Buffer.byteLength(JSON.stringify(item)) + 1;
-      if (page.items.length >= (bytes > room ? 1 : limit)) return { ...page, more: true };
-      if (bytes > room) return { ...page, after: seq, more: true, omitted: [{ seq: entry.seq, bytes }] };
-      page.items.push(item);
-      room -= bytes;
+      if (filler.items.length >= limit || !filler.addPost(item)) return { ...page, ...filler.content, more: true };
     }
     page.after = seq;
   }
-  return page;
+  return { ...page, ...filler.content };
 }
 
 /** The entries that are not confirmed, by sequence, and whether a reader has had each. Confirmed ones stay for a while. */
