@@ -24,7 +24,7 @@ const ACCESS = 'src/services/reader/access/';
 const accessPattern = /(?<=\/)disposition\.ts(?=['"])|\bas (?:Released\w*|Answer(?=<))/;
 const PIECES = ['writer', 'reader', 'registry', 'children'].map((piece) => `src/services/${piece}/`);
 const WORKSPACE_FS = 'src/services/local/workspace-fs.ts';
-const HELPERS = ['src/services/tally.ts', 'src/services/short-id.ts'];
+const HELPERS = ['src/services/tally.ts', 'src/services/short-id.ts', 'src/services/silence.ts'];
 const ON_PORTS = ['src/domain/', 'src/services/ports.ts', ...HELPERS, ...PIECES];
 
 export const RULES: readonly Rule[] = [
@@ -56,6 +56,7 @@ export const RULES: readonly Rule[] = [
   { from: 'src/services/storage/', to: ['src/domain/', 'src/services/'], packages: 'any' },
   { from: 'src/services/keys/', to: ['src/domain/', 'src/machines/', 'src/services/'], packages: 'any' },
   { from: 'src/services/tally.ts', to: [], packages: [] },
+  { from: 'src/services/silence.ts', to: [], packages: [] },
   { from: 'src/services/short-id.ts', to: [], packages: ['node:crypto'] },
   { from: 'src/services/fence.ts', to: ['src/domain/', 'src/services/ports.ts'], packages: [] },
   {

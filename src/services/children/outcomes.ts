@@ -5,6 +5,7 @@ import { type Message, readJson } from '../../domain/wire/message.ts';
 import type { Kept } from '../ports.ts';
 import { type Hint, type Indexed, PostList } from '../reader/queries/post-list.ts';
 import { readAt } from '../reader/queries/read-at.ts';
+import { answered } from '../silence.ts';
 import type { ChildIndex, ParentJob } from './child-index.ts';
 
 const PAGE = 256;
@@ -22,7 +23,7 @@ export class KeptOutcomes {
   }
 
   /** Where the outcomes of the children with these ids may be. `unknown`: ask again. */
-  async hints(member: Member, ids: readonly string[]): Promise<Hint[] | 'unknown' | 'silent'> {
+  async hints(member: Member, ids: readonly string[]): Promise<Hint[] | 'unknown'> {
     const wanted = ids.flatMap((id) => {
       const child = this.#children.child(member, id);
       return child === undefined ? [] : { id, ...child };
@@ -38,21 +39,20 @@ export class KeptOutcomes {
   }
 
   /** Those that have gone meanwhile are left out. */
-  async read(member: Member, hints: readonly Hint[]): Promise<KeptOutcome[] | 'silent'> {
+  async read(member: Member, hints: readonly Hint[]): Promise<KeptOutcome[]> {
     const outcomes: KeptOutcome[] = [];
-    const read = await readAt(
+    await readAt(
       hints.map(({ at }) => at),
       async (range) => {
-        const page = await this.#kept.outcomes({ member, ...range });
-        if (page.kind === 'silent') return 'silent';
+        const page = answered(await this.#kept.outcomes({ member, ...range }));
         return { messages: new Map(page.items.map((outcome) => [outcome.at, outcome])), upTo: page.upTo };
       },
       (outcome) => outcomes.push(outcome),
     );
-    return read === 'silent' ? read : outcomes;
+    return outcomes;
   }
 
-  async #extend(parents: Iterable<ParentJob>): Promise<'listed' | 'unknown' | 'silent'> {
+  async #extend(parents: Iterable<ParentJob>): Promise<'listed' | 'unknown'> {
     let pages = 0;
     for (const parent of parents) {
       const list = this.#lists.get(parent) ?? new PostList();
@@ -60,8 +60,7 @@ export class KeptOutcomes {
       for (let more = true; more; ) {
         if (pages === PAGES_PER_REQUEST) return 'unknown';
         const { member, digest: job } = parent;
-        const page = await this.#kept.outcomes({ member, job, after: list.readTo, limit: PAGE });
-        if (page.kind === 'silent') return 'silent';
+        const page = answered(await this.#kept.outcomes({ member, job, after: list.readTo, limit: PAGE }));
         if (page.items.length > 0) pages++;
         list.addPage(page.items.map(indexed), page.upTo);
         more = page.more;

@@ -29,6 +29,7 @@ import { BodyCollector } from '../reader/removal/body-collector.ts';
 import { PurgedEntries } from '../reader/review/purged-entries.ts';
 import { type ReviewRequest, ReviewRequests } from '../reader/review/review-requests.ts';
 import { MembershipWork } from '../registry/membership-work.ts';
+import { orSilent } from '../silence.ts';
 import { ParkingRoom } from '../storage/parking-room.ts';
 import type { StoreSize } from '../storage/store-size.ts';
 import type { Tally } from '../tally.ts';
@@ -293,9 +294,11 @@ export class ServingPeriod {
   /** The members that are furthest behind. As for `cotal pending`, that is unknown while posts are not copied. */
   async ranking(search: string): Promise<RankingAnswer> {
     if (this.fanout.uncopied !== 0) return { kind: 'unknown', why: 'posts cannot be fanned out' };
-    const ranking = await rankMembers(
-      { ...this.ports, ...this.#setting, index: this.index, members: this.members, reports: this.reports },
-      search,
+    const ranking = await orSilent(
+      rankMembers(
+        { ...this.ports, ...this.#setting, index: this.index, members: this.members, reports: this.reports },
+        search,
+      ),
     );
     return ranking === 'silent' ? { kind: 'unknown', why: 'the broker does not answer' } : ranking;
   }

@@ -10,6 +10,7 @@ import type { View } from '../../reader/access/history-view.ts';
 import { firstPage, type Indexed, PostList, weightOf } from '../../reader/queries/post-list.ts';
 import { pageOf, readAt } from '../../reader/queries/read-at.ts';
 import { shortId } from '../../short-id.ts';
+import { answered } from '../../silence.ts';
 
 /** In all lists together. */
 const MOST_INDEXED = 500_000;
@@ -49,7 +50,7 @@ export class HistoryIndex {
    * @param history Its channel may be a pattern.
    * @param ids As `shortId` makes them.
    */
-  async search(history: View, ids: readonly string[], from: number): Promise<Candidates | 'silent'> {
+  async search(history: View, ids: readonly string[], from: number): Promise<Candidates> {
     const { floor, ...filter } = history;
     const after = Math.max(from, floor);
     const { key, list, isNewTail, tail } = this.#listFor(history, after);
@@ -58,15 +59,13 @@ export class HistoryIndex {
     const hints = list.hints({ ids }).filter(({ seq }) => seq > after);
     const seqs = firstPage(hints, this.#ports.maxPayload());
     const listed = await this.#readAt(filter, seqs);
-    if (listed === 'silent') return listed;
     for (const seq of seqs) if (!listed.has(seq)) list.noteGone(seq);
     const known = this.#valid([...listed.values()]);
     if (seqs.length < hints.length) return { posts: known, upTo: Math.max(...seqs), more: true };
 
     const gapEnd = tail?.list.after ?? Number.POSITIVE_INFINITY;
     const limit = gapEnd - readTo < SHORT_GAP && { limit: Math.max(1, gapEnd - readTo) };
-    const page = await this.#ports.posts.page({ ...filter, after: readTo, ...limit });
-    if (page.kind === 'silent') return 'silent';
+    const page = answered(await this.#ports.posts.page({ ...filter, after: readTo, ...limit }));
     const fresh = this.#valid(page.posts);
     const upTo = page.posts.at(-1)?.seq ?? readTo;
     if (tail !== undefined && (upTo >= gapEnd || !page.more)) {
@@ -77,7 +76,7 @@ export class HistoryIndex {
       this.#keep(tail.key, tail.list);
       const rest = await this.search(history, ids, Math.max(after, gapEnd));
       const inGap = [...known, ...fresh].filter(isInGap);
-      return rest === 'silent' ? rest : { ...rest, posts: [...inGap, ...rest.posts] };
+      return { ...rest, posts: [...inGap, ...rest.posts] };
     }
     const isShortTail = isNewTail && !page.more && page.posts.length < LEAST_TAIL;
     if (!isShortTail) {
@@ -105,17 +104,14 @@ export class HistoryIndex {
     return { key: gapKey, list: isCovered ? gap : new PostList(after), isNewTail: false, tail: { key, list: tail } };
   }
 
-  async #readAt(filter: Omit<View, 'floor'>, seqs: number[]): Promise<Map<number, StoredPost> | 'silent'> {
+  async #readAt(filter: Omit<View, 'floor'>, seqs: number[]): Promise<Map<number, StoredPost>> {
     const posts = new Map<number, StoredPost>();
-    const read = await readAt(
+    await readAt(
       seqs,
-      async (range) => {
-        const page = await this.#ports.posts.page({ ...filter, ...range });
-        return page.kind === 'silent' ? 'silent' : pageOf(page.posts);
-      },
+      async (range) => pageOf(answered(await this.#ports.posts.page({ ...filter, ...range })).posts),
       (post) => posts.set(post.seq, post),
     );
-    return read === 'silent' ? read : posts;
+    return posts;
   }
 
   #valid(posts: readonly StoredPost[]): Candidates['posts'] {

@@ -4,6 +4,7 @@ import type { Posts } from '../../ports.ts';
 import { releaseFrom, type View } from '../../reader/access/history-view.ts';
 import type { Answer, Released } from '../../reader/access/released.ts';
 import { PageFiller } from '../../reader/queries/page-filler.ts';
+import { answered } from '../../silence.ts';
 
 type History = Answer<'readHistory'>;
 
@@ -12,7 +13,7 @@ export async function readHistory(
   { posts, space }: { posts: Posts; space: string },
   view: Released<View>,
   { limit, maxPayload }: { limit: number; maxPayload: number },
-): Promise<History | 'silent'> {
+): Promise<History> {
   const page = new PageFiller<History['items'][number]>(maxPayload);
   let complete = true;
   const read = await posts.newest({ channel: view.channel, limit }, ({ seq, subject, data }) => {
@@ -22,5 +23,6 @@ export async function readHistory(
     complete = msg === undefined || page.addPost({ seq, msg });
     return complete;
   });
-  return read.kind === 'silent' ? 'silent' : { ...page.content, items: page.items.toReversed(), complete };
+  answered(read);
+  return { ...page.content, items: page.items.toReversed(), complete };
 }

@@ -13,6 +13,7 @@ import { PageFiller } from '../../reader/queries/page-filler.ts';
 import { firstPage } from '../../reader/queries/post-list.ts';
 import type { PostRecord } from '../../reader/queries/record.ts';
 import { shortId } from '../../short-id.ts';
+import { answered } from '../../silence.ts';
 import type { Aside } from '../rails/read-turns.ts';
 import { onceListed } from '../rails/short-waits.ts';
 import type { HistoryIndex } from './history-index.ts';
@@ -27,9 +28,8 @@ export async function readThreads(
   { history, maxPayload }: { history: HistoryIndex; maxPayload(): number },
   { ids, after = 0 }: ArgsOf<'readThreads'>,
   view: Released<View>,
-): Promise<Page | 'silent'> {
+): Promise<Page> {
   const found = await history.search(view, ids.map(shortId), after);
-  if (found === 'silent') return found;
   const [page, wanted] = [new PageFiller<Item>(maxPayload()), new Set(ids)];
   for (const { stored, message } of found.posts) {
     const { seq } = stored;
@@ -53,12 +53,10 @@ export async function readPendingThreads(
   member: Member,
   { channel, ids, after = 0 }: ArgsOf<'readThreads'>,
   aside: Aside,
-): Promise<Page | 'silent'> {
+): Promise<Page> {
   const wanted = new Set(ids.map(shortId));
   const hints = await onceListed({ record }, aside, () => record.hints({ member, channel, ids: [...wanted] }));
-  if (hints === 'silent') return hints;
   const keptHints = channel === directChannel(member.actor) ? await outcomes.hints(member, [...wanted]) : [];
-  if (keptHints === 'silent') return keptHints;
   if (hints === 'unknown' || keptHints === 'unknown') return { items: [], after, more: true };
   const keptAt = new Map(keptHints.map((hint) => [hint.seq, hint]));
   const later = [...keptAt.values(), ...hints.filter(({ seq }) => !keptAt.has(seq))].filter(({ seq }) => seq > after);
@@ -72,18 +70,18 @@ export async function readPendingThreads(
     member,
     seqs.flatMap((seq) => keptAt.get(seq) ?? []),
   );
-  if (found === 'silent' || kept === 'silent') return 'silent';
   if (found === 'unknown') return { ...page, more: true };
   const posts = [
     ...found.map((entry) => ({ entry, read: () => record.read(member, entry) })),
     ...kept.map(({ entry, post }) => ({ entry, read: async () => post })),
   ].sort((a, b) => a.entry.seq - b.entry.seq);
-  const access = await Access.read(
-    rows,
-    member,
-    posts.map(({ entry }) => entry),
+  const access = answered(
+    await Access.read(
+      rows,
+      member,
+      posts.map(({ entry }) => entry),
+    ),
   );
-  if (access === 'silent') return 'silent';
   if (kept.some((outcome) => !access.release(outcome) && !access.mustTakeBack(outcome.entry))) {
     throw new Plane3Error('agent.list', { what: `the membership of ${channel}`, reason: 'the row is invalid' });
   }
@@ -92,7 +90,6 @@ export async function readPendingThreads(
   for (const each of posts) {
     const released = access.release(each);
     const post = await released?.read();
-    if (post === 'silent') return 'silent';
     const { seq } = each.entry;
     const msg = released && post && toMessage({ ...released, post });
     if (msg !== undefined && !filler.addPost({ seq, msg })) return { ...page, ...filler.content, more: true };

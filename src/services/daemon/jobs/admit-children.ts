@@ -25,12 +25,11 @@ export async function admitChildren(
   member: Member,
   { children }: ArgsOf<'admitChildren'>,
   aside: Aside,
-): Promise<DataOf<'admitChildren'> | 'silent'> {
+): Promise<DataOf<'admitChildren'>> {
   const jobs = children.map(({ parent }) => parent);
   // The agent's places may be taken by jobs that have ended.
   if (jobs.some((job) => ports.children.boundOf(member, job) === 'agent')) await aside(briefly(ports.sweep.run()));
   const checked = await checkJobs(ports, member, { jobs }, aside);
-  if (checked === 'silent') return checked;
   const admissions = children.map((child, position): Admission => {
     return checked.standings[position] === 'unwanted' ? { state: 'unwanted' } : admit(ports, member, child);
   });
@@ -58,18 +57,16 @@ export async function replaceSilentChildren(
   ports: ListingPorts & Pick<AdmissionPorts, 'children'>,
   member: Member,
   key: number,
-): Promise<'replaced' | 'silent'> {
+): Promise<void> {
   const page = await readListed(ports, { member, state: 'parked' }, { after: key - 1, limit: 1 });
-  if (page === 'silent') return page;
   const parent = page.posts.find(({ at }) => at === key);
-  if (parent === undefined) return 'replaced';
+  if (parent === undefined) return;
   for (const silent of parent.silentChildren ?? []) {
     const { stem, number } = readChildId(silent.id) as ChildId;
     const id = childId({ stem, number: number + 1 });
     const child = ports.children.add(member, { parent, id });
     if (child === undefined) continue;
     const stored = await ports.entries.storeAll({ entries: [childRow(child.parent, { id })] });
-    if (stored.kind !== 'stored' && stored.kind !== 'duplicate') return unstored(stored);
+    if (stored.kind !== 'stored' && stored.kind !== 'duplicate') throw unstored(stored);
   }
-  return 'replaced';
 }

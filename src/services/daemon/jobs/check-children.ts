@@ -12,12 +12,10 @@ export async function checkChildren(
   member: Member,
   { children }: ArgsOf<'checkChildren'>,
   aside: Aside,
-): Promise<DataOf<'checkChildren'> | 'silent'> {
+): Promise<DataOf<'checkChildren'>> {
   const copies = await findCopies(ports, member, children);
-  if (copies === 'silent') return copies;
   const jobs = children.filter((_, at) => copies.pending[at]);
   const checked = await checkJobs(ports, member, { jobs }, aside, ports.record.ofCopies(member, copies.held));
-  if (checked === 'silent') return checked;
   const standings = new Map(jobs.map((job, at) => [job, checked.standings[at] ?? 'unknown']));
   return { standings: children.map((child) => standings.get(child) ?? 'unwanted') };
 }

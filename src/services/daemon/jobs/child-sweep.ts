@@ -8,6 +8,7 @@ import type { Member } from '../../../domain/names.ts';
 import type { ParentJob } from '../../children/child-index.ts';
 import { type OutcomePorts, withdrawOutcomes } from '../../children/withdraw-outcomes.ts';
 import type { Journal } from '../../ports.ts';
+import { orSilent } from '../../silence.ts';
 import { areGone, type OrphanPorts } from './orphans.ts';
 
 type Ports = OrphanPorts & OutcomePorts & { readonly journal: Journal };
@@ -64,7 +65,7 @@ export class ChildSweep {
   async #removeEnded(member: Member, parents: readonly ParentJob[]): Promise<boolean> {
     const { entries, kept, children, isRouted } = this.#ports;
     const jobs = parents.map(({ key }) => ({ ...key, member }));
-    const gone = await areGone(this.#ports, jobs);
+    const gone = await orSilent(areGone(this.#ports, jobs));
     if (gone === 'silent') return false;
     // A job is forgotten only if the purge covers all that the writer stores for it.
     const ended = new Map<ParentJob, number>();

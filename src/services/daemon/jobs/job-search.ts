@@ -52,16 +52,12 @@ function pageOf(ports: Ports, items: readonly [at: number, Item][], end: Omit<Pa
   return { items: page, after: items[page.length - 1]?.[0] ?? 0, more: true };
 }
 
-export function findJobs(
-  ports: Ports,
-  { ids, after = 0, pending, others = false }: ArgsOf<'findJobs'>,
-): Promise<Page | 'silent'> {
+export function findJobs(ports: Ports, { ids, after = 0, pending, others = false }: ArgsOf<'findJobs'>): Promise<Page> {
   return pending ? findInRecord(ports, new Set(ids), after, others) : findInHistory(ports, new Set(ids), after);
 }
 
-async function findInHistory(ports: Ports, ids: ReadonlySet<string>, after: number): Promise<Page | 'silent'> {
+async function findInHistory(ports: Ports, ids: ReadonlySet<string>, after: number): Promise<Page> {
   const found = await ports.history.search({ channel: DIRECT_CHANNELS, floor: 0 }, [...ids], after);
-  if (found === 'silent') return found;
   const items = found.posts.flatMap(({ stored, message }): [number, Item][] => {
     const [to, msg] = [recipientOf(message.channel), outlineOf(message)];
     if (to === undefined || !namesAny(ids, msg.id, msg.replyTo, linkOf(msg)?.id)) return [];
@@ -93,14 +89,8 @@ function scopesOf(inventory: Inventory, ids: ReadonlySet<string>): Pick<Query, '
   return [...scopes.values()];
 }
 
-async function findInRecord(
-  ports: Ports,
-  ids: ReadonlySet<string>,
-  after: number,
-  withOthers: boolean,
-): Promise<Page | 'silent'> {
+async function findInRecord(ports: Ports, ids: ReadonlySet<string>, after: number, withOthers: boolean): Promise<Page> {
   const inventory = await ports.openPosts.inventory('tolerated');
-  if (inventory === 'silent') return inventory;
   if (inventory === 'unknown') return { items: [], after, more: true };
   const found: { member: Member; post: Found }[] = [];
   const scopes = scopesOf(inventory, ids);
@@ -110,31 +100,24 @@ async function findInRecord(
     const isWanted = ({ id, replyTo, parent, at }: Omit<Found, 'state'>): boolean =>
       at > after && namesAny(ids, id, replyTo, parent?.id);
     const posts = await ports.record.find({ member, channel, ids: [...ids] }, isWanted);
-    if (posts === 'silent') return posts;
     if (posts === 'unknown') return briefly(ports.record.listed()).then(() => ({ items: [], after, more: true }));
     found.push(...posts.map((post) => ({ member, post })));
   }
   const first = found.sort((a, b) => a.post.at - b.post.at).slice(0, PENDING_PAGE);
   const items = await describe(ports, first);
-  if (items === 'silent') return items;
   return pageOf(ports, items, { after: first.at(-1)?.post.at ?? after, more: first.length < found.length });
 }
 
-async function describe(
-  ports: Ports,
-  found: readonly { member: Member; post: Found }[],
-): Promise<[number, Item][] | 'silent'> {
+async function describe(ports: Ports, found: readonly { member: Member; post: Found }[]): Promise<[number, Item][]> {
   const orphans = await areOrphans(
     ports,
     found.map(({ member, post: { channel, seq, id } }) => ({ member, channel, seq, id })),
   );
-  if (orphans === 'silent') return orphans;
   const backlogs = new Map<Member, Awaited<ReturnType<typeof owedTo>>>();
   const items: [number, Item][] = [];
   for (const [position, { member, post }] of found.entries()) {
     const backlog = backlogs.get(member) ?? (await owedTo(ports, member));
     const data = await ports.record.read(member, post);
-    if (backlog === 'silent' || data === 'silent') return 'silent';
     backlogs.set(member, backlog);
     const message = data && shaped(messageSchema, readJson(data));
     if (message === undefined) continue;

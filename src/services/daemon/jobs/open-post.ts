@@ -9,6 +9,7 @@ import type { HeldEntry } from '../../ports.ts';
 import { withPosts } from '../../reader/hand-off/bodies.ts';
 import { fitting, type ListingPorts } from '../../reader/queries/listed-posts.ts';
 import { shortId } from '../../short-id.ts';
+import { answered } from '../../silence.ts';
 
 export type Place = 'pending' | 'parked';
 
@@ -44,11 +45,10 @@ export async function readPage(
   place: Place,
   after: number,
   member?: Member,
-): Promise<Page | 'silent'> {
+): Promise<Page> {
   const range = { after, limit: PAGE };
   if (place === 'parked') {
-    const page = await parked.page({ ...range, ...(member && { member }) });
-    if (page.kind === 'silent') return 'silent';
+    const page = answered(await parked.page({ ...range, ...(member && { member }) }));
     const stored = page.posts.map(({ member, key: seq, parkedAt: storedAt, entry, post, note }) => ({
       key: memberKey(member),
       held: { seq, storedAt, entry, post },
@@ -57,11 +57,10 @@ export async function readPage(
     return { stored, upTo: page.upTo, more: page.more };
   }
   if (member === undefined) {
-    const page = await entries.pageOfAll(range);
-    return page.kind === 'silent' ? 'silent' : { stored: page.held, upTo: page.upTo, more: page.more };
+    const page = answered(await entries.pageOfAll(range));
+    return { stored: page.held, upTo: page.upTo, more: page.more };
   }
-  const page = await entries.page({ ...range, member });
-  if (page.kind === 'silent') return 'silent';
+  const page = answered(await entries.page({ ...range, member }));
   const key = memberKey(member);
   return {
     stored: page.entries.map((held) => ({ key, held })),
@@ -75,13 +74,12 @@ export async function openPostsOf(
   ports: ListingPorts,
   key: string,
   stored: readonly Stored[],
-): Promise<Map<number, OpenPost | undefined> | 'silent'> {
+): Promise<Map<number, OpenPost | undefined>> {
   const { actor } = memberOf(key);
   const posts = new Map<number, OpenPost | undefined>();
   while (posts.size < stored.length) {
     const rest = stored.slice(posts.size);
-    const whole = await withPosts(ports, fitting(rest.map(({ held }) => held)));
-    if (whole.kind === 'silent') return 'silent';
+    const whole = answered(await withPosts(ports, fitting(rest.map(({ held }) => held))));
     for (const [n, held] of whole.entries.entries()) posts.set(held.seq, openPostOf(actor, held, rest[n]?.exitCode));
   }
   return posts;

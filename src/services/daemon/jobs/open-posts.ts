@@ -7,6 +7,7 @@ import { groupedBy } from '../../../domain/grouped.ts';
 import { type Member, memberOf } from '../../../domain/names.ts';
 import type { RoutingIndex } from '../../../domain/writer/routing.ts';
 import type { ListingPorts } from '../../reader/queries/listed-posts.ts';
+import { answered } from '../../silence.ts';
 import { briefly } from '../rails/short-waits.ts';
 import { type OpenPost, openPostsOf, PAGE, type Place, readPage } from './open-post.ts';
 
@@ -72,7 +73,7 @@ export class OpenPosts {
    * It has every post that was stored before the call. `unknown`: a long backlog is still being read.
    * @param removed `dropped` costs a read for each member that has lost a post.
    */
-  async inventory(removed: 'dropped' | 'tolerated'): Promise<Inventory | 'unknown' | 'silent'> {
+  async inventory(removed: 'dropped' | 'tolerated'): Promise<Inventory | 'unknown'> {
     // The caller of an overdue search asks again. If each call began a search of its own, none might get an answer.
     const how = this.#isOverdue ? 'tolerated' : removed;
     const updated = this.#updating.then(() => this.#update(how));
@@ -90,9 +91,8 @@ export class OpenPosts {
 
   readonly #isDirect = (key: string): boolean => Object(this.#ports.index.acl(memberOf(key))).direct === true;
 
-  async #update(removed: 'dropped' | 'tolerated'): Promise<Inventory | 'silent'> {
-    const read = await this.#ports.entries.counts({});
-    if (read.kind === 'silent') return 'silent';
+  async #update(removed: 'dropped' | 'tolerated'): Promise<Inventory> {
+    const read = answered(await this.#ports.entries.counts({}));
     const counts: Counts = { pending: read.counts, parked: read.parked ?? new Map() };
     const keys = [...new Set([...counts.pending.keys(), ...counts.parked.keys()])];
     const [direct, other] = [keys.filter(this.#isDirect), keys.filter((key) => !this.#isDirect(key))];
@@ -104,9 +104,9 @@ export class OpenPosts {
       const wasEmpty = this.#bytes === 0;
       // A page for each agent is cheaper than a long backlog of the others.
       const isCrowded = Math.min(others.posts, read.lastSeq - this.#readTo.pending) > PAGE * direct.length;
-      if ((await this.#addNew(read.lastSeq, isCrowded ? direct : undefined)) === 'silent') return 'silent';
+      await this.#addNew(read.lastSeq, isCrowded ? direct : undefined);
       if (this.#bytes <= this.#mostBytes) {
-        if ((await this.#dropRemoved(counts, read.lastSeq, removed)) === 'silent') return 'silent';
+        await this.#dropRemoved(counts, read.lastSeq, removed);
         const shelves = PLACES.flatMap((place) => [...this.#shelves[place].values()]);
         return { kind: 'listed', shelves, others };
       }
@@ -125,32 +125,26 @@ export class OpenPosts {
   }
 
   /** @param oneByOne The keys of the members, if their entries up to `lastSeq` are to be read separately. */
-  async #addNew(lastSeq: number, oneByOne: readonly string[] | undefined): Promise<'read' | 'silent'> {
-    for (const key of oneByOne ?? []) {
-      if ((await this.#addPages('pending', memberOf(key))) === 'silent') return 'silent';
-    }
+  async #addNew(lastSeq: number, oneByOne: readonly string[] | undefined): Promise<void> {
+    for (const key of oneByOne ?? []) await this.#addPages('pending', memberOf(key));
     if (oneByOne !== undefined) this.#readTo.pending = lastSeq;
     // A post moves to its new place before it leaves the old one, so one of three reads finds it.
     for (const place of [...PLACES, 'pending'] as const) {
       const upTo = await this.#addPages(place);
-      if (upTo === 'silent') return upTo;
       this.#readTo[place] = Math.max(upTo, lastSeq);
     }
-    return 'read';
   }
 
   /** @returns The sequence up to which it has read. */
-  async #addPages(place: Place, member?: Member): Promise<number | 'silent'> {
+  async #addPages(place: Place, member?: Member): Promise<number> {
     for (let after = this.#readTo[place]; ; ) {
       const page = await readPage(this.#ports, place, after, member);
-      if (page === 'silent') return page;
       for (const [key, stored] of groupedBy(page.stored, ({ key }) => key)) {
         if (!this.#isDirect(key)) {
           this.#passed.add(key);
           continue;
         }
         const posts = await openPostsOf(this.#ports, key, stored);
-        if (posts === 'silent') return posts;
         this.#add(key, place, posts);
       }
       if (!page.more || page.upTo <= after || this.#bytes > this.#mostBytes) return page.upTo;
@@ -168,34 +162,31 @@ export class OpenPosts {
   }
 
   /** @param counts Of the messages up to `lastSeq`. */
-  async #dropRemoved(counts: Counts, lastSeq: number, removed: 'dropped' | 'tolerated'): Promise<'read' | 'silent'> {
+  async #dropRemoved(counts: Counts, lastSeq: number, removed: 'dropped' | 'tolerated'): Promise<void> {
     for (const [key, shelf] of PLACES.flatMap((place) => [...this.#shelves[place]])) {
       const count = this.#passed.has(key) ? 0 : (counts[shelf.place].get(key) ?? 0);
       const known = [...shelf.posts.keys()].filter((at) => at <= lastSeq);
       if (removed === 'tolerated' && count > 0 && known.length <= 2 * count + PAGE) continue;
       const gone = count === 0 ? known : await this.#findRemoved(shelf, known, known.length - count);
-      if (gone === 'silent') return gone;
       for (const at of gone) {
         this.#bytes -= bytesOf(shelf.posts.get(at));
         shelf.posts.delete(at);
       }
       if (shelf.posts.size === 0) this.#shelves[shelf.place].delete(key);
     }
-    return 'read';
   }
 
   /**
    * Reads until so many of the known messages were missed. Most removals are at the front, where the member works, or at
    * the end, where it takes the replies to its questions.
    */
-  async #findRemoved({ member, place }: Shelf, known: readonly number[], count: number): Promise<number[] | 'silent'> {
+  async #findRemoved({ member, place }: Shelf, known: readonly number[], count: number): Promise<number[]> {
     const [front, rest] = [known.slice(0, PAGE), known.slice(PAGE)];
     let gone: number[] = [];
     for (let unread of [front, rest.slice(-PAGE), rest.slice(0, -PAGE)]) {
       while (gone.length < count && unread[0] !== undefined) {
         const after = unread[0] - 1;
         const page = await readPage(this.#ports, place, after, member);
-        if (page === 'silent') return page;
         const there = new Set(page.stored.map(({ held }) => held.seq));
         const upTo = page.more && page.upTo > after ? page.upTo : Number.POSITIVE_INFINITY;
         gone = gone.concat(unread.filter((at) => at > after && at <= upTo && !there.has(at)));

@@ -13,6 +13,7 @@ import { DEPTH_MAX, type JobKey } from '../../../domain/wire/link.ts';
 import type { ArgsOf, DataOf, JobStanding } from '../../../domain/wire/rail.ts';
 import { type CopiesPorts, heldCopies, knownCopies } from '../../reader/queries/known-copies.ts';
 import type { Found } from '../../reader/queries/record.ts';
+import { allAnswered } from '../../silence.ts';
 import { type ConfirmPorts, settlePending } from '../rails/confirm-posts.ts';
 import type { Aside } from '../rails/read-turns.ts';
 import { briefly } from '../rails/short-waits.ts';
@@ -71,10 +72,9 @@ function parentOf(member: Member, { parent, channel, from, uid }: Found): JobRef
 }
 
 /** Where each job of the group is. */
-async function locate(ports: OrphanPorts, group: Group): Promise<Place[] | 'silent'> {
+async function locate(ports: OrphanPorts, group: Group): Promise<Place[]> {
   const { member, jobs } = group;
   const copies = await knownCopies(ports, member);
-  if (copies === 'silent') return copies;
   if (copies === 'unknown') return search(ports, group);
   const seqs = new Set(jobs.map(({ seq }) => seq));
   const copied = ports.record.ofCopies(
@@ -84,30 +84,27 @@ async function locate(ports: OrphanPorts, group: Group): Promise<Place[] | 'sile
   const places = jobs.map((job) => copied.find((post) => isSame(post, job)));
   const others = jobs.filter((_, at) => places[at] === undefined);
   const searched = others.length === 0 ? [] : await search(ports, { ...group, jobs: others });
-  return searched === 'silent' ? searched : places.map((place) => place ?? searched.shift() ?? 'unknown');
+  return places.map((place) => place ?? searched.shift() ?? 'unknown');
 }
 
-async function search(ports: OrphanPorts, group: Group): Promise<Place[] | 'silent'> {
+async function search(ports: OrphanPorts, group: Group): Promise<Place[]> {
   const { member, channel, jobs } = group;
   const query = { member, channel, seqs: jobs.map(({ seq }) => seq) };
   const pending = await ports.record.find(query, () => true, ['pending']);
-  if (pending === 'silent') return pending;
   if (pending === 'unknown') return jobs.map(() => 'unknown');
   const places = jobs.map((job) => pending.find((post) => isSame(post, job)));
   if (places.every((place) => place !== undefined)) return places;
   return ports.moving(member.actor, () => searchAnywhere(ports, group));
 }
 
-async function searchAnywhere(ports: OrphanPorts, { member, channel, jobs }: Group): Promise<Place[] | 'silent'> {
+async function searchAnywhere(ports: OrphanPorts, { member, channel, jobs }: Group): Promise<Place[]> {
   const seqs = jobs.map(({ seq }) => seq);
   // After a rebuild of INBOX, the writer may still have to store a job's entry again.
   const unrouted = new Set(seqs.filter((seq) => !ports.isRouted(seq)));
   const found = await ports.record.find({ member, channel, seqs }, () => true);
-  if (found === 'silent') return found;
   if (found === 'unknown') return jobs.map(() => 'unknown');
   // The copies are read last. A job that ends meanwhile would otherwise look like a copy whose entry is lost.
-  const [frontier, held] = await Promise.all([ports.posts.frontier(), heldCopies(ports, member)]);
-  if (frontier.kind === 'silent' || held.kind === 'silent') return 'silent';
+  const [frontier, held] = await allAnswered([ports.posts.frontier(), heldCopies(ports, member)]);
   return jobs.map((job) => {
     const post = found.find((each) => isSame(each, job));
     if (post !== undefined) return post;
@@ -118,24 +115,20 @@ async function searchAnywhere(ports: OrphanPorts, { member, channel, jobs }: Gro
   });
 }
 
-async function locateAll(
-  ports: OrphanPorts,
-  jobs: readonly JobRef[],
-): Promise<Map<string, Place | undefined> | 'silent'> {
+async function locateAll(ports: OrphanPorts, jobs: readonly JobRef[]): Promise<Map<string, Place | undefined>> {
   const places = new Map<string, Place | undefined>();
   const distinct = new Map(jobs.map((job) => [keyOf(job), job]));
   for (const group of groupsOf([...distinct.values()])) {
     const located = await locate(ports, group);
-    if (located === 'silent') return located;
     for (const [at, job] of group.jobs.entries()) places.set(keyOf({ ...job, member: group.member }), located[at]);
   }
   return places;
 }
 
 /** For each job, whether it is known to be neither pending nor parked. */
-export async function areGone(ports: OrphanPorts, jobs: readonly JobRef[]): Promise<boolean[] | 'silent'> {
+export async function areGone(ports: OrphanPorts, jobs: readonly JobRef[]): Promise<boolean[]> {
   const places = await locateAll(ports, jobs);
-  return places === 'silent' ? places : jobs.map((job) => places.get(keyOf(job)) === 'unwanted');
+  return jobs.map((job) => places.get(keyOf(job)) === 'unwanted');
 }
 
 /** Walks up from all jobs together, one level at a time. Forged links may form a circle, so a walk is bounded. */
@@ -143,13 +136,12 @@ async function walkUp(
   ports: OrphanPorts,
   jobs: readonly JobRef[],
   proven: readonly (Found & JobRef)[] = [],
-): Promise<Walk[] | 'silent'> {
+): Promise<Walk[]> {
   const walks = jobs.map((next): Walk => ({ passed: [], next, standing: 'wanted' }));
   const places = new Map<string, Place | undefined>(proven.map((job) => [keyOf(job), job]));
   for (let level = 0; level <= DEPTH_MAX; level++) {
     const unread = walks.flatMap(({ next }) => (next === undefined || places.has(keyOf(next)) ? [] : next));
     const located = await locateAll(ports, unread);
-    if (located === 'silent') return located;
     for (const [key, place] of located) places.set(key, place);
     for (const walk of walks) {
       const job = walk.next;
@@ -164,9 +156,9 @@ async function walkUp(
 }
 
 /** For each job, whether it is known to be an orphan. It removes nothing. */
-export async function areOrphans(ports: OrphanPorts, jobs: readonly JobRef[]): Promise<boolean[] | 'silent'> {
+export async function areOrphans(ports: OrphanPorts, jobs: readonly JobRef[]): Promise<boolean[]> {
   const walks = await walkUp(ports, jobs);
-  return walks === 'silent' ? walks : walks.map(({ standing, passed }) => standing === 'unwanted' && passed.length > 0);
+  return walks.map(({ standing, passed }) => standing === 'unwanted' && passed.length > 0);
 }
 
 /**
@@ -179,23 +171,21 @@ export async function checkJobs(
   args: ArgsOf<'checkJobs'>,
   aside: Aside,
   proven: readonly Found[] = [],
-): Promise<DataOf<'checkJobs'> | 'silent'> {
+): Promise<DataOf<'checkJobs'>> {
   const jobs = args.jobs.map((job) => ({ ...job, member }));
   let walks = await walkUp(
     ports,
     jobs,
     proven.map((post) => ({ ...post, member })),
   );
-  if (walks !== 'silent' && walks.some(({ standing }) => standing === 'unknown')) {
+  if (walks.some(({ standing }) => standing === 'unknown')) {
     await aside(briefly(ports.record.listed()));
     walks = await walkUp(ports, jobs);
   }
-  if (walks === 'silent') return walks;
   const orphans = walks.flatMap(({ standing, passed }) => (standing === 'unwanted' ? passed : []));
   for (const group of groupsOf(orphans.filter(({ state }) => state === 'pending'))) {
     const query = { ...group, seqs: group.jobs.map(({ seq }) => seq), isForRemoval: true };
     const found = await ports.record.find(query, (post) => group.jobs.some((job) => isSame(post, job)), ['pending']);
-    if (found === 'silent') return found;
     if (found === 'unknown') continue;
     await settlePending(ports, group.member, found);
     noteCancelled(ports, found);

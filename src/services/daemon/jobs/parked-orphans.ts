@@ -14,24 +14,21 @@ export async function listWithOrphans(
   ports: Ports,
   member: Member,
   args: ArgsOf<'listParked'>,
-): Promise<Answer<'listParked'> | 'silent'> {
+): Promise<Answer<'listParked'>> {
   const page = await listParked(ports, member, args);
-  if (page === 'silent') return page;
   const children = page.items.filter(({ msg }) => msg !== undefined && linkOf(msg) !== undefined);
   const jobs = children.map(({ channel, seq, msg }) => ({ member, channel, seq, id: shortId(msg?.id ?? '') }));
   const orphans = await areOrphans(ports, jobs);
-  if (orphans === 'silent') return orphans;
   const marked = new Set(children.filter((_, position) => orphans[position]));
   return { ...page, items: page.items.map((item) => (marked.has(item) ? { ...item, orphan: true } : item)) };
 }
 
-export async function isParkedOrphan(ports: Ports, member: Member, key: number): Promise<boolean | 'silent'> {
+export async function isParkedOrphan(ports: Ports, member: Member, key: number): Promise<boolean> {
   const page = await readListed(ports, { member, state: 'parked' }, { after: key - 1, limit: 1 });
-  if (page === 'silent') return page;
   const children = page.posts.filter(({ at, parent }) => at === key && parent !== undefined);
   const orphans = await areOrphans(
     ports,
     children.map(({ channel, seq, id }) => ({ member, channel, seq, id })),
   );
-  return orphans === 'silent' ? orphans : orphans.includes(true);
+  return orphans.includes(true);
 }

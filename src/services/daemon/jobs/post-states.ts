@@ -10,6 +10,7 @@ import { pageOf, readAt } from '../../reader/queries/read-at.ts';
 import type { ReaderReports } from '../../reader/queries/reader-reports.ts';
 import type { Found } from '../../reader/queries/record.ts';
 import { shortId } from '../../short-id.ts';
+import { answered, orSilent, Silence } from '../../silence.ts';
 import { type CancelledPosts, type PostPrint, printOf } from '../../writer/cancelled-posts.ts';
 import type { Shortfalls } from '../../writer/shortfalls.ts';
 import { type ConfirmPorts, settlePending } from '../rails/confirm-posts.ts';
@@ -32,7 +33,7 @@ export interface StatePorts extends DirectPorts, ConfirmPorts {
 
 type Sender = { member: Member; acl: AclState };
 type Sent = ArgsOf<'postStates'>;
-type States = DataOf<'postStates'> | 'silent';
+type States = DataOf<'postStates'>;
 
 interface Look {
   /** By sequence. A post that is left out is `unknown`. */
@@ -58,10 +59,9 @@ async function lookAtSent(
   ports: StatePorts,
   sender: Sender,
   { to, seqs, notes, isForRemoval = false }: Sent & { isForRemoval?: boolean },
-): Promise<Look | 'silent'> {
+): Promise<Look> {
   const from = principalOf(sender.member);
   const address = await directAddress(ports, from, to);
-  if (address === 'silent') return address;
   const { principal, lifecycleUid, joinCursor = Number.POSITIVE_INFINITY } = address.agent ?? {};
   const states = new Map<number, PostState>();
   for (const seq of seqs) if (seq <= joinCursor) states.set(seq, { state: 'gone', why: 'recipient' });
@@ -72,13 +72,13 @@ async function lookAtSent(
   const channel = directChannel(to);
   const readers = ports.reports.readerCount(principal);
   const found: Found[] = [];
-  const lookInRecord = async (seqs: number[]): Promise<'read' | 'unknown' | 'silent'> => {
+  const lookInRecord = async (seqs: number[]): Promise<'read' | 'unknown'> => {
     const query = { member: recipient, channel, seqs, isForRemoval, isLook: !isForRemoval };
     const recorded =
       seqs.length === 0
         ? []
         : await ports.record.find(query, (post) => post.from === from && isOwn(post.seq, post.uid));
-    if (typeof recorded === 'string') return recorded;
+    if (recorded === 'unknown') return recorded;
     found.push(...recorded);
     for (const { seq, state, delivered, exitCode } of recorded) {
       // A post that is being parked or retried is in both places, and counts as pending.
@@ -92,10 +92,8 @@ async function lookAtSent(
 
   const routed = new Set(seqs.filter((seq) => seq > joinCursor && ports.isRouted(seq)));
   const recorded = await lookInRecord([...routed]);
-  if (recorded === 'silent') return recorded;
   const rest = new Set(seqs.filter((seq) => !states.has(seq) && !(routed.has(seq) && recorded === 'unknown')));
   const history = await inHistory(ports, sender, recipient, rest);
-  if (history === 'silent') return history;
   const unrouted: PostPrint[] = [];
   for (const seq of rest) {
     const post = history.get(seq);
@@ -110,7 +108,7 @@ async function lookAtSent(
   }
   // A rebuilt CHAT assigns its sequences anew, so the record may have a post that lies beyond its end.
   const beyond = [...rest].filter((seq) => !routed.has(seq) && !history.has(seq));
-  if ((await lookInRecord(beyond)) === 'silent') return 'silent';
+  await lookInRecord(beyond);
   return { states, recipient, found, unrouted };
 }
 
@@ -134,15 +132,8 @@ async function inHistory(ports: StatePorts, sender: Sender, recipient: Member, s
     const isForRecipient = targets.some(({ key }) => key === memberKey(recipient));
     kept.set(post.seq, { print: printOf(post), isForRecipient });
   };
-  const read = await readAt(
-    seqs,
-    async (range) => {
-      const page = await ports.posts.page({ ...of, ...range });
-      return page.kind === 'silent' ? 'silent' : pageOf(page.posts);
-    },
-    keep,
-  );
-  return read === 'silent' ? read : kept;
+  await readAt(seqs, async (range) => pageOf(answered(await ports.posts.page({ ...of, ...range })).posts), keep);
+  return kept;
 }
 
 /** A post may be pending for longer than the history has it. */
@@ -151,11 +142,10 @@ export async function findSent(
   sender: Sender,
   args: ArgsOf<'findSent'>,
   aside: Aside,
-): Promise<DataOf<'findSent'> | 'silent'> {
+): Promise<DataOf<'findSent'>> {
   const from = principalOf(sender.member);
   const ids = args.ids.map(shortId);
   const address = await directAddress(ports, from, args.to);
-  if (address === 'silent') return address;
   if (address.agent === undefined) return { seqs: ids.map(() => null) };
   const isOwn = ownPosts(ports, sender);
   const member = memberOf(`${address.agent.principal}.${address.agent.lifecycleUid}`);
@@ -163,29 +153,27 @@ export async function findSent(
   const found = await onceListed(ports, aside, () =>
     ports.record.find(query, (post) => post.from === from && isOwn(post.seq, post.uid)),
   );
-  if (typeof found === 'string') return found === 'silent' ? found : {};
+  if (found === 'unknown') return {};
   const latest = new Map(found.sort((a, b) => a.seq - b.seq).map(({ id, seq }) => [id, seq]));
   return { seqs: ids.map((id) => latest.get(id) ?? null) };
 }
 
 export async function sentStates(ports: StatePorts, sender: Sender, sent: Sent): Promise<States> {
   const look = await lookAtSent(ports, sender, sent);
-  return look === 'silent' ? look : inOrder(sent.seqs, look.states);
+  return inOrder(sent.seqs, look.states);
 }
 
 /** A post that is answered as `pending` or `parked` is taken back, and stays so if the daemon crashes. */
 export async function takeBack(ports: StatePorts, sender: Sender, sent: Sent): Promise<States> {
   const look = await lookAtSent(ports, sender, { ...sent, isForRemoval: true });
-  if (look === 'silent') return look;
   const { states, recipient, found, unrouted } = look;
   if (recipient === undefined) return inOrder(sent.seqs, states);
-  const passed = await ports.cancelUnrouted(unrouted);
-  if (passed === 'silent') return passed;
+  const passed = answered(await ports.cancelUnrouted(unrouted));
   // The writer is storing the entries of the other posts just now.
   for (const [seq] of unrouted) if (!passed.has(seq)) states.delete(seq);
   await settlePending(ports, recipient, found);
   for (const { at, state } of found) {
-    if (state === 'parked' && (await ports.parked.remove({ key: at })).kind !== 'removed') return 'silent';
+    if (state === 'parked' && (await ports.parked.remove({ key: at })).kind !== 'removed') throw new Silence();
   }
   noteCancelled(ports, found);
   return inOrder(sent.seqs, states);
@@ -204,7 +192,6 @@ export async function askTwice(
   ask: (seqs: number[]) => Promise<States>,
 ): Promise<States> {
   const first = await ask(seqs);
-  if (first === 'silent') return first;
   const unknown = seqs.filter((_, position) => first.states[position]?.state === 'unknown');
   if (unknown.length === 0) return first;
   const frontier = await ports.posts.frontier();
@@ -212,7 +199,7 @@ export async function askTwice(
   // The writer would remember a wait for a sequence that does not exist.
   const last = Math.min(Math.max(...unknown), frontier.seq);
   await aside(briefly(Promise.all([ports.routed(last), ports.record.listed()])));
-  const second = await ask(unknown);
+  const second = await orSilent(ask(unknown));
   if (second === 'silent') return first;
   return { states: first.states.map((each) => (each.state === 'unknown' ? (second.states.shift() ?? each) : each)) };
 }

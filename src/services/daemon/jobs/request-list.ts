@@ -6,6 +6,7 @@ import type { ArgsOf, DataOf, PostState } from '../../../domain/wire/rail.ts';
 import { collectedOf, type OwedPorts } from '../../reader/queries/owed-answers.ts';
 import { firstThatFit } from '../../reader/queries/page-filler.ts';
 import { stillPending } from '../../reader/queries/peek.ts';
+import { allAnswered } from '../../silence.ts';
 import type { OpenPost, Place } from './open-post.ts';
 import type { OpenPosts, Shelf } from './open-posts.ts';
 import { reportedRun } from './reported-runs.ts';
@@ -20,9 +21,8 @@ const nameOf = (key: string, { seq, id }: { seq: number; id: string }): string =
 const parentNameOf = ({ post: { from, parent } }: OpenJob): string | undefined =>
   parent && nameOf(`${from}.${parent.uid}`, parent);
 
-export async function listRequests(ports: Ports, { limit }: ArgsOf<'listRequests'>): Promise<List | 'silent'> {
+export async function listRequests(ports: Ports, { limit }: ArgsOf<'listRequests'>): Promise<List> {
   const inventory = await ports.openPosts.inventory('dropped');
-  if (inventory === 'silent') return inventory;
   if (inventory === 'unknown') return {};
   if (inventory.kind === 'too-many') throw new Plane3Error('job.too-many', {});
 
@@ -34,7 +34,6 @@ export async function listRequests(ports: Ports, { limit }: ArgsOf<'listRequests
   // A post that is being parked or retried is in both places.
   const oldest = [...new Map(all.slice(0, limit).map((job) => [nameOf(job.key, job.post), job])).values()];
   const states = await statesOf(ports, oldest);
-  if (states === 'silent') return states;
   const items = oldest.flatMap((job) => {
     const { shownId: id, from, channel, seq, ts } = job.post;
     const [to, record] = [principalOf(memberOf(job.key)), states.get(job)];
@@ -62,7 +61,7 @@ function countBelow({ key, post }: OpenJob, byParent: ReadonlyMap<string | undef
 }
 
 /** A job that was confirmed meanwhile has none. */
-async function statesOf(ports: Ports, jobs: readonly OpenJob[]): Promise<Map<OpenJob, PostState> | 'silent'> {
+async function statesOf(ports: Ports, jobs: readonly OpenJob[]): Promise<Map<OpenJob, PostState>> {
   const pending = jobs.filter(({ place }) => place === 'pending');
   const parked = jobs.filter(({ place }) => place === 'parked');
   const states = new Map<OpenJob, PostState>(
@@ -77,13 +76,12 @@ async function statesOf(ports: Ports, jobs: readonly OpenJob[]): Promise<Map<Ope
       member,
       entries.sort((a, b) => a.seq - b.seq),
     );
-    if (delivered === 'silent') return delivered;
     const readers = ports.reports.readerCount(principal);
     for (const job of own.filter(({ post }) => delivered.has(post.at))) {
       const run = reportedRun(ports, { ...job.post, principal });
       states.set(job, { state: 'pending', delivered: delivered.get(job.post.at), readers, ...run });
     }
-    return 'read';
   });
-  return (await Promise.all(reads)).includes('silent') ? 'silent' : states;
+  await allAnswered(reads);
+  return states;
 }

@@ -7,6 +7,7 @@ import { attestationText, proofText } from '../../../domain/manager/store-proof.
 import { type Credential, newPair, signText } from '../../credential.ts';
 import type { Sweeper } from '../../nats/system/sweep.ts';
 import type { SecretStore } from '../../ports.ts';
+import { answered } from '../../silence.ts';
 import type { Handlers } from './rail-work.ts';
 
 /**
@@ -48,7 +49,7 @@ export function adminHandlers(of: {
     evictPrincipals: async ({ args: { principals } }) => {
       const reason = refusePrincipals(principals, of.own());
       if (reason !== undefined) throw new Plane3Error('rail.bad-args', { op: 'evictPrincipals', reason });
-      return of.sweeper().evict(principals);
+      return answered(await of.sweeper().evict(principals));
     },
   };
 }

@@ -6,6 +6,7 @@ import { readChatSubject } from '../../../domain/wire/subjects.ts';
 import type { Posts } from '../../ports.ts';
 import type { Found, PostRecord } from '../../reader/queries/record.ts';
 import { shortId } from '../../short-id.ts';
+import { answered } from '../../silence.ts';
 import type { Aside } from './read-turns.ts';
 import { briefly, onceListed } from './short-waits.ts';
 
@@ -30,18 +31,16 @@ export async function confirmReplies(
   member: Member,
   replies: readonly Reply[],
   aside: Aside,
-): Promise<DataOf<'settlePosts'> | 'silent'> {
+): Promise<DataOf<'settlePosts'>> {
   const named = replies.map(({ from, id, replyTo = '' }) => ({ from, id: shortId(id), replyTo: shortId(replyTo) }));
   const wanted = new Set(named.map(keyOf));
-  const frontier = await ports.posts.frontier();
-  if (frontier.kind === 'silent') return 'silent';
+  const frontier = answered(await ports.posts.frontier());
   if (!ports.isRouted(frontier.seq)) await aside(briefly(ports.routed(frontier.seq)));
   const isRouted = ports.isRouted(frontier.seq);
   const query = { member, channel: directChannel(member.actor), ids: named.map(({ id }) => id), isForRemoval: true };
   const found = await onceListed(ports, aside, () =>
     ports.record.find(query, (post) => wanted.has(keyOf(post)), ['pending']),
   );
-  if (found === 'silent') return found;
   if (found === 'unknown') return { states: named.map(() => ({ state: 'unknown' })) };
   await settlePending(ports, member, found);
   const settled = new Set(found.map(keyOf));
@@ -55,14 +54,12 @@ export async function confirmPost(
   member: Member,
   { seq }: ArgsOf<'confirmPost'>,
   aside: Aside,
-): Promise<DataOf<'confirmPost'> | 'silent'> {
+): Promise<DataOf<'confirmPost'>> {
   if (!ports.isRouted(seq)) return { again: true };
-  const history = await ports.posts.between({ after: Math.max(0, seq - 1), upTo: seq });
-  if (history.kind === 'silent') return 'silent';
+  const history = answered(await ports.posts.between({ after: Math.max(0, seq - 1), upTo: seq }));
   const channel = readChatSubject(ports.space, history.posts[0]?.subject ?? '')?.channel;
   const query = { member, channel, seqs: [seq], isForRemoval: true };
   const found = await onceListed(ports, aside, () => ports.record.find(query, () => true, ['pending']));
-  if (found === 'silent') return found;
   if (found !== 'unknown') await settlePending(ports, member, found);
   return { again: found === 'unknown' };
 }

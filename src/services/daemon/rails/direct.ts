@@ -7,6 +7,7 @@ import type { DataOf } from '../../../domain/wire/rail.ts';
 import { mayRead } from '../../../domain/wire/rows.ts';
 import type { RoutingIndex } from '../../../domain/writer/routing.ts';
 import type { Rows, Silent } from '../../ports.ts';
+import { answered } from '../../silence.ts';
 
 export interface DirectPorts {
   readonly index: RoutingIndex;
@@ -20,14 +21,13 @@ export async function directAddress(
   { index, rows, grantsIndexed }: DirectPorts,
   principal: string,
   name: string,
-): Promise<DataOf<'directAddress'> | 'silent'> {
-  if ((await grantsIndexed()).kind === 'silent') return 'silent';
+): Promise<DataOf<'directAddress'>> {
+  answered(await grantsIndexed());
   const [own, channel] = [holders(index, principal), directChannel(name)];
   if (!own.some((each) => principalOf(each) === principal)) throw new Plane3Error('direct.off', { principal });
   const [member, ...others] = holders(index, name);
   if (member === undefined || others.length > 0) return {};
-  const read = await rows.membership({ channel, member });
-  if (read.kind === 'silent') return 'silent';
+  const read = answered(await rows.membership({ channel, member }));
   if (read.kind === 'row') index.applyMember(channel, member, read.row, read.revision);
   const row = index.membership(channel, member);
   const joinCursor = row?.state === 'left' ? undefined : read.kind === 'unreadable' ? 0 : row?.joinCursor;

@@ -1,6 +1,6 @@
 /**
- * The operations of the rails. A handler returns the operation's data, refuses by throwing a `Plane3Error`, or returns
- * `silent` because the broker did not answer. The caller then gets no reply and may ask again.
+ * The operations of the rails. A handler returns the operation's data, refuses by throwing a `Plane3Error`, or throws
+ * `Silence` because the broker did not answer. The caller then gets no reply and may ask again.
  */
 
 import { describeError, Plane3Error } from '../../../domain/errors/catalogue.ts';
@@ -28,6 +28,7 @@ import { checkCopies, checkCopy } from '../../reader/queries/check-copy.ts';
 import { attendanceOf, type OwedPorts, owedTo, owedToAll } from '../../reader/queries/owed-answers.ts';
 import { firstThatFit } from '../../reader/queries/page-filler.ts';
 import { peekPending } from '../../reader/queries/peek.ts';
+import { allAnswered, answered, Silence } from '../../silence.ts';
 import { readHistory } from '../history/history.ts';
 import type { HistoryIndex } from '../history/history-index.ts';
 import { readPendingThreads, readThreads } from '../history/thread.ts';
@@ -46,13 +47,12 @@ import { directAddress } from './direct.ts';
 import { InOrder } from './in-order.ts';
 import type { Aside } from './read-turns.ts';
 
-export type Silence = 'silent';
 type Handler<O extends DeliveryOp | AdminOp> = (asked: {
   principal: string;
   args: ArgsOf<O>;
   /** For waits that must not hold up the agent's other reads. */
   aside: Aside;
-}) => Promise<(O extends DeliveryOp ? Answer<O> : DataOf<O>) | Silence>;
+}) => Promise<O extends DeliveryOp ? Answer<O> : DataOf<O>>;
 export type Handlers = { [O in DeliveryOp | AdminOp]?: Handler<O> };
 
 export interface RailPorts extends OwedPorts, ParkingPorts, StatePorts, Omit<AdmissionPorts, 'members'> {
@@ -88,8 +88,9 @@ export async function answerRequest(handlers: Handlers, request: RailRequest, as
     const handler = handlers[read.op] as Handler<DeliveryOp> | undefined;
     if (handler === undefined) throw new Plane3Error('rail.not-wired', { op, reason: 'it was started without it' });
     const data = await handler({ principal: request.principal, args: read.args, aside });
-    if (data !== 'silent') request.reply(op, { ok: true, data });
+    request.reply(op, { ok: true, data });
   } catch (error) {
+    if (error instanceof Silence) return;
     if (!(error instanceof Plane3Error)) throw error;
     request.reply(op, { ok: false, error: describeError(error) });
   }
@@ -101,9 +102,8 @@ export function deliveryHandlers(ports: RailPorts): Handlers {
   const changes = new InOrder();
 
   /** The only live lifecycle of a principal. Callers can never choose one themselves. */
-  const lifecycleOf = async (principal: string): Promise<{ member: Member; acl: AclState } | Silence> => {
-    const found = await rows.lifecycles({ principal });
-    if (found.kind === 'silent') return 'silent';
+  const lifecycleOf = async (principal: string): Promise<{ member: Member; acl: AclState }> => {
+    const found = answered(await rows.lifecycles({ principal }));
     const [only, ...others] = found.members;
     if (only === undefined) throw new Plane3Error('rail.no-lifecycle', { principal });
     if (others.length > 0) throw new Plane3Error('rail.several-lifecycles', { principal, count: found.members.length });
@@ -113,14 +113,13 @@ export function deliveryHandlers(ports: RailPorts): Handlers {
   /** A handler that works for the caller's lifecycle. */
   const forMember =
     <Args, Data>(work: (ports: RailPorts, member: Member, args: Args, aside: Aside) => Promise<Data>) =>
-    async ({ principal, args, aside }: { principal: string; args: Args; aside: Aside }): Promise<Data | Silence> => {
+    async ({ principal, args, aside }: { principal: string; args: Args; aside: Aside }): Promise<Data> => {
       const lifecycle = await lifecycleOf(principal);
-      return lifecycle === 'silent' ? 'silent' : work(ports, lifecycle.member, args, aside);
+      return work(ports, lifecycle.member, args, aside);
     };
 
   const threads: Handler<'readThreads'> = async ({ principal, args, aside }) => {
     const lifecycle = await lifecycleOf(principal);
-    if (lifecycle === 'silent') return 'silent';
     const view = viewOf(index, lifecycle, args.channel, true);
     return args.pending ? readPendingThreads(ports, lifecycle.member, args, aside) : readThreads(ports, args, view);
   };
@@ -135,9 +134,8 @@ export function deliveryHandlers(ports: RailPorts): Handlers {
     durableJoin: ({ principal, args: { channel } }) =>
       changes.run(principal, channel, async () => {
         const lifecycle = await lifecycleOf(principal);
-        if (lifecycle === 'silent') return 'silent';
         const answer = await ports.ask(memberRowKey(channel, lifecycle.member), { kind: 'join' });
-        if (!('durable' in answer)) return 'silent';
+        if (!('durable' in answer)) throw new Silence();
         const row = index.membership(channel, lifecycle.member);
         return {
           ...answer,
@@ -150,7 +148,8 @@ export function deliveryHandlers(ports: RailPorts): Handlers {
       changes.run(principal, channel, async () => {
         const key = memberRowKey(channel, memberOf(principal, lifecycleUid));
         const answer = await ports.ask(key, { kind: 'leave', generation });
-        return 'left' in answer ? answer : 'silent';
+        if (!('left' in answer)) throw new Silence();
+        return answer;
       }),
 
     listMemberships: async ({ principal, args: { lifecycleUid, after } }) => {
@@ -171,7 +170,6 @@ export function deliveryHandlers(ports: RailPorts): Handlers {
 
     readHistory: async ({ principal, args: { channel, limit = HISTORY_DEFAULT } }) => {
       const lifecycle = await lifecycleOf(principal);
-      if (lifecycle === 'silent') return 'silent';
       return readHistory(ports, viewOf(index, lifecycle, channel), { limit, maxPayload: ports.maxPayload() });
     },
 
@@ -180,19 +178,17 @@ export function deliveryHandlers(ports: RailPorts): Handlers {
 
     postStates: async ({ principal, args, aside }) => {
       const lifecycle = await lifecycleOf(principal);
-      if (lifecycle === 'silent') return 'silent';
       const answer = await askTwice(ports, aside, args.seqs, (seqs) => sentStates(ports, lifecycle, { ...args, seqs }));
-      return answer === 'silent' || !args.notes ? answer : withFittingNotes(answer, ports.maxPayload());
+      return args.notes ? withFittingNotes(answer, ports.maxPayload()) : answer;
     },
 
     findSent: async ({ principal, args, aside }) => {
       const lifecycle = await lifecycleOf(principal);
-      return lifecycle === 'silent' ? 'silent' : findSent(ports, lifecycle, args, aside);
+      return findSent(ports, lifecycle, args, aside);
     },
 
     settlePosts: async ({ principal, args: { to = '', seqs = [], replies }, aside }) => {
       const lifecycle = await lifecycleOf(principal);
-      if (lifecycle === 'silent') return 'silent';
       if (replies !== undefined) return confirmReplies(ports, lifecycle.member, replies, aside);
       return askTwice(ports, aside, seqs, (left) => moving(to, () => takeBack(ports, lifecycle, { to, seqs: left })));
     },
@@ -201,7 +197,7 @@ export function deliveryHandlers(ports: RailPorts): Handlers {
 
     channelMembers: async ({ principal }) => {
       const lifecycle = await lifecycleOf(principal);
-      return lifecycle === 'silent' ? 'silent' : channelMembers(index, lifecycle);
+      return channelMembers(index, lifecycle);
     },
 
     channelRoute: async ({ principal, args: { channel, lifecycleUid } }) => {
@@ -216,8 +212,7 @@ export function deliveryHandlers(ports: RailPorts): Handlers {
     },
 
     postRecipients: async ({ principal, args: { channel, seq }, aside }) => {
-      const page = await posts.page({ channel, sender: principal, after: seq - 1, limit: 1 });
-      if (page.kind === 'silent') return 'silent';
+      const page = answered(await posts.page({ channel, sender: principal, after: seq - 1, limit: 1 }));
       const post = page.posts.find((each) => each.seq === seq);
       const read = post && readPost(space, post.subject, post.data);
       if (read?.kind !== 'post' || read.principal !== principal) {
@@ -237,13 +232,11 @@ export function deliveryHandlers(ports: RailPorts): Handlers {
     pendingCount: async ({ principal }) => {
       mustCopy();
       const lifecycle = await lifecycleOf(principal);
-      if (lifecycle === 'silent') return 'silent';
       return owedTo(ports, lifecycle.member);
     },
 
     peekPending: async ({ principal, args: { after = 0, limit = HISTORY_DEFAULT } }) => {
       const lifecycle = await lifecycleOf(principal);
-      if (lifecycle === 'silent') return 'silent';
       return peekPending(ports, lifecycle.member, { after, limit, maxPayload: ports.maxPayload() });
     },
 
@@ -258,8 +251,7 @@ export function deliveryHandlers(ports: RailPorts): Handlers {
     unparkPost: forMember(async (_, member, { key, retry, anew }: ArgsOf<'unparkPost'>) => {
       // The check takes the turns of the agents above the post, so it must not hold this agent's.
       const isOrphan = retry && (await isParkedOrphan(ports, member, key));
-      if (isOrphan === 'silent') return isOrphan;
-      if (anew && retry && !isOrphan && (await replaceSilentChildren(ports, member, key)) === 'silent') return 'silent';
+      if (anew && retry && !isOrphan) await replaceSilentChildren(ports, member, key);
       return moving(member.actor, () => unparkPost(ports, member, { key, retry: retry && !isOrphan }));
     }),
 
@@ -271,8 +263,7 @@ export function deliveryHandlers(ports: RailPorts): Handlers {
     owed: async ({ args: { principal, after = '', limit = OWED_MAX } }) => {
       mustCopy();
       if (principal === undefined) {
-        const [owed, kept] = await Promise.all([owedToAll(ports, { after, limit }), rows.floor()]);
-        if (owed === 'silent' || kept.kind === 'silent') return 'silent';
+        const [owed, kept] = await allAnswered([owedToAll(ports, { after, limit }), rows.floor()]);
         return {
           ...owed,
           discarded: kept.row?.discarded,
@@ -282,10 +273,8 @@ export function deliveryHandlers(ports: RailPorts): Handlers {
         };
       }
       const lifecycle = await lifecycleOf(principal);
-      if (lifecycle === 'silent') return 'silent';
       const { member } = lifecycle;
-      const [owed, counts] = await Promise.all([owedTo(ports, member), ports.parked.counts({ member })]);
-      if (owed === 'silent' || counts.kind === 'silent') return 'silent';
+      const [owed, counts] = await allAnswered([owedTo(ports, member), ports.parked.counts({ member })]);
       const parked = totalOf(counts.groups);
       const row = { member: memberKey(member), ...owed, ...attendanceOf(ports, member, owed) };
       return { members: [{ ...row, ...(parked > 0 && { parked }) }], more: false };
@@ -296,7 +285,6 @@ export function deliveryHandlers(ports: RailPorts): Handlers {
 
     handOff: async ({ args: { principal } }) => {
       const lifecycle = await lifecycleOf(principal);
-      if (lifecycle === 'silent') return 'silent';
       ports.handOff(memberKey(lifecycle.member));
       return { asked: true };
     },

@@ -10,6 +10,7 @@ import { carriedSize, type Entry, encodeEntry, isMention } from '../../../domain
 import { type Fit, type Note, PARKED_MAX, RETRIED, totalOf } from '../../../domain/wire/parked.ts';
 import { type ArgsOf, type DataOf, HISTORY_DEFAULT } from '../../../domain/wire/rail.ts';
 import type { Denied, Entries, EntryToStore, Parked, Refused, Rows, Silent } from '../../ports.ts';
+import { allAnswered, answered, Silence } from '../../silence.ts';
 import { Access } from '../access/access.ts';
 import { type Answer, toMessage } from '../access/released.ts';
 import { PageFiller } from '../queries/page-filler.ts';
@@ -37,15 +38,14 @@ const FORMAT_OF_PARKED = 2;
 /** The longest note as a header, and a reason that fits beside any post and into a full store. */
 const NOTE_BYTES = 22_528;
 const SHORT_REASON = 80;
-const SILENT: Silent = { kind: 'silent', why: 'the size of the store is unknown' };
 
 const idOf = (...names: unknown[]): string => createHash('sha256').update(names.join('\n')).digest('base64url');
 
-/** @throws Plane3Error `park.refused` unless the broker was silent. */
-export function unstored(outcome: Refused | Denied | Silent): 'silent' {
-  if (outcome.kind === 'silent') return 'silent';
+/** The error for a write that was not acknowledged: `park.refused`, unless the broker was silent. */
+export function unstored(outcome: Refused | Denied | Silent): Silence | Plane3Error {
+  if (outcome.kind === 'silent') return new Silence();
   const reason = outcome.kind === 'refused' ? outcome.message : `the broker denied ${outcome.subject}`;
-  throw new Plane3Error('park.refused', { reason });
+  return new Plane3Error('park.refused', { reason });
 }
 
 /** Keeps the post of a copy, and removes the copy. Its entry is then settled. */
@@ -53,14 +53,13 @@ export async function parkPost(
   ports: ParkingPorts,
   member: Member,
   { copySeq, seq, ...given }: ArgsOf<'parkPost'>,
-): Promise<DataOf<'parkPost'> | 'silent'> {
+): Promise<DataOf<'parkPost'>> {
   const { parked, parkedCopies, space } = ports;
   if (ports.format() < FORMAT_OF_PARKED) {
     throw new Plane3Error('park.refused', { reason: 'the store is of an earlier version; "cotal up" updates it' });
   }
   const address = { member, seq: copySeq };
-  const [found, counts] = await Promise.all([parked.copy(address), parked.counts({ member })]);
-  if (found.kind === 'silent' || counts.kind === 'silent') return 'silent';
+  const [found, counts] = await allAnswered([parked.copy(address), parked.counts({ member })]);
   const { copy } = found;
   const read = copy && readEnvelope(space, copy.subject, copy.header, copy.data);
   if (copy === undefined || read?.kind !== 'copy' || read.envelope.seq !== seq) {
@@ -73,11 +72,10 @@ export async function parkPost(
   const post = postOfCopy(copy.data, entry);
   const bytes = carriedSize(post, entry.channel);
   const stored = await ports.parkingRoom.forPark(bytes + JSON.stringify(given).length, async (fit) => {
-    if (fit.kind === 'silent') return SILENT;
+    if (fit.kind === 'silent') throw new Silence();
     if (fit.refusal !== undefined) {
       // Only a post whose entry carries it gives back the room that it takes.
-      const held = await ports.entries.at({ member, seqs: [read.entrySeq] });
-      if (held.kind === 'silent') return held;
+      const held = answered(await ports.entries.at({ member, seqs: [read.entrySeq] }));
       const [own] = held.kind === 'read' ? held.entries : [];
       if (own === undefined || own.body !== undefined) throw new Plane3Error('park.refused', { reason: fit.refusal });
     }
@@ -91,12 +89,12 @@ export async function parkPost(
         };
     return parked.store({ member, entry, post, note, id: idOf('park', copySeq, copy.storedAt) });
   });
-  if (stored.kind !== 'stored' && stored.kind !== 'duplicate') return unstored(stored);
+  if (stored.kind !== 'stored' && stored.kind !== 'duplicate') throw unstored(stored);
   const removed = await parkedCopies.remove(address, seq);
-  if (removed.kind !== 'removed') return unstored(removed);
+  if (removed.kind !== 'removed') throw unstored(removed);
   // A leave or a narrower grant may have come between the read and the write.
-  const withdrawn = await withdrawParked(ports, member);
-  return withdrawn === undefined ? 'silent' : { parked: true };
+  if ((await withdrawParked(ports, member)) === undefined) throw new Silence();
+  return { parked: true };
 }
 
 /** A page of the parked posts, in the order in which they were parked. It has only what the member may read now. */
@@ -104,15 +102,15 @@ export async function listParked(
   ports: ParkingPorts,
   member: Member,
   { after = 0, limit = HISTORY_DEFAULT }: ArgsOf<'listParked'>,
-): Promise<Answer<'listParked'> | 'silent'> {
-  const read = await ports.parked.page({ member, after, limit });
-  if (read.kind === 'silent') return 'silent';
-  const access = await Access.read(
-    ports.rows,
-    member,
-    read.posts.map(({ entry }) => entry),
+): Promise<Answer<'listParked'>> {
+  const read = answered(await ports.parked.page({ member, after, limit }));
+  const access = answered(
+    await Access.read(
+      ports.rows,
+      member,
+      read.posts.map(({ entry }) => entry),
+    ),
   );
-  if (access === 'silent') return 'silent';
   const page = new PageFiller<Answer<'listParked'>['items'][number]>(ports.maxPayload());
   for (const released of read.posts.flatMap((post) => access.release(post) ?? [])) {
     const { key, parkedAt, entry, note } = released;
@@ -130,21 +128,20 @@ export async function unparkPost(
   ports: ParkingPorts,
   member: Member,
   { key, retry }: ArgsOf<'unparkPost'>,
-): Promise<DataOf<'unparkPost'> | 'silent'> {
-  if ((await withdrawParked(ports, member)) === undefined) return 'silent';
-  const read = await ports.parked.page({ member, after: key - 1, limit: 1 });
-  if (read.kind === 'silent') return 'silent';
+): Promise<DataOf<'unparkPost'>> {
+  if ((await withdrawParked(ports, member)) === undefined) throw new Silence();
+  const read = answered(await ports.parked.page({ member, after: key - 1, limit: 1 }));
   const found = read.posts.find((each) => each.key === key);
   if (found === undefined) return { found: false };
   if (retry) {
     const { entry, post, parkedAt } = found;
-    const fit = await ports.parkingRoom.forRetry(post.length);
-    if (fit.kind === 'silent') return 'silent';
+    const fit = answered(await ports.parkingRoom.forRetry(post.length));
     if (fit.refusal !== undefined) throw new Plane3Error('park.refused', { reason: fit.refusal });
     const [data, id] = [encodeEntry(post, entry), RETRIED + idOf(key, parkedAt)];
     const stored = await ports.enter({ member, key: memberKey(member), channel: entry.channel, data, id, entry, post });
-    if (stored.kind !== 'stored' && stored.kind !== 'duplicate') return unstored(stored);
+    if (stored.kind !== 'stored' && stored.kind !== 'duplicate') throw unstored(stored);
   }
   const removed = await ports.parked.remove({ key });
-  return removed.kind === 'removed' ? { found: true } : unstored(removed);
+  if (removed.kind !== 'removed') throw unstored(removed);
+  return { found: true };
 }

@@ -2,28 +2,25 @@
 import type { Member } from '../../../domain/names.ts';
 import type { ArgsOf, DataOf } from '../../../domain/wire/rail.ts';
 import type { HeldCopy, Rows } from '../../ports.ts';
+import { answered } from '../../silence.ts';
 import { Access, postRefOf } from '../access/access.ts';
 import { type CopiesPorts, knownCopies } from './known-copies.ts';
 import { pageOf, readAt } from './read-at.ts';
 
 type Ports = CopiesPorts & { readonly rows: Rows };
 
-export async function checkCopy(
-  ports: Ports,
-  member: Member,
-  copy: ArgsOf<'checkCopy'>,
-): Promise<DataOf<'checkCopy'> | 'silent'> {
+export async function checkCopy(ports: Ports, member: Member, copy: ArgsOf<'checkCopy'>): Promise<DataOf<'checkCopy'>> {
   const checked = await checkCopies(ports, member, { copies: [copy] });
-  return checked === 'silent' ? checked : { pending: checked.pending[0] === true };
+  return { pending: checked.pending[0] === true };
 }
 
 export async function checkCopies(
   ports: Ports,
   member: Member,
   { copies }: ArgsOf<'checkCopies'>,
-): Promise<DataOf<'checkCopies'> | 'silent'> {
+): Promise<DataOf<'checkCopies'>> {
   const found = await findCopies(ports, member, copies);
-  return found === 'silent' ? found : { pending: found.pending };
+  return { pending: found.pending };
 }
 
 /** A member can get a copy before its state has it, so only the store can say that a copy is missing. */
@@ -31,26 +28,19 @@ export async function findCopies(
   ports: Ports,
   member: Member,
   copies: ArgsOf<'checkCopies'>['copies'],
-): Promise<{ pending: boolean[]; held: HeldCopy[] } | 'silent'> {
+): Promise<{ pending: boolean[]; held: HeldCopy[] }> {
   const known = await knownCopies(ports, member);
-  if (known === 'silent') return known;
   const there = new Map<number, HeldCopy>(known === 'unknown' ? [] : known.map((copy) => [copy.seq, copy]));
   const missing = (): number[] => copies.flatMap(({ copySeq }) => (there.has(copySeq) ? [] : copySeq));
-  const read = await readAt(
+  await readAt(
     missing(),
-    async (range) => {
-      const page = await ports.copies.page({ member, ...range });
-      return page.kind === 'silent' ? 'silent' : pageOf(page.copies);
-    },
+    async (range) => pageOf(answered(await ports.copies.page({ member, ...range })).copies),
     (copy) => there.set(copy.seq, copy),
   );
-  if (read === 'silent') return read;
   // If the store has more copies than the state, a missing one may be there but damaged.
-  const held = known === 'unknown' && missing().length > 0 ? await ports.copies.held({ member }) : undefined;
-  if (held?.kind === 'silent') return 'silent';
+  const held = known === 'unknown' && missing().length > 0 ? answered(await ports.copies.held({ member })) : undefined;
   const asked = copies.flatMap(({ copySeq }) => there.get(copySeq) ?? []);
-  const access = await Access.read(ports.rows, member, asked.map(postRefOf));
-  if (access === 'silent') return 'silent';
+  const access = answered(await Access.read(ports.rows, member, asked.map(postRefOf)));
   const pending = copies.map(({ copySeq, seq }) => {
     const copy = there.get(copySeq);
     if (copy === undefined) return held?.damaged === true;

@@ -1,6 +1,7 @@
 /** A member's copies, from its state where that is possible. The broker gives no copy without its body. */
 import { type Member, memberKey } from '../../../domain/names.ts';
 import type { Copies, HeldCopy } from '../../ports.ts';
+import { answered, orSilent } from '../../silence.ts';
 import type { Members } from '../members/members.ts';
 
 export interface CopiesPorts {
@@ -12,14 +13,10 @@ export interface CopiesPorts {
 const COUNT_ATTEMPTS = 3;
 
 /** The copies in the member's state, in order, if the store has as many. */
-export async function knownCopies(
-  { copies, members }: CopiesPorts,
-  member: Member,
-): Promise<HeldCopy[] | 'unknown' | 'silent'> {
+export async function knownCopies({ copies, members }: CopiesPorts, member: Member): Promise<HeldCopy[] | 'unknown'> {
   const key = memberKey(member);
   for (let attempt = 0; attempt < COUNT_ATTEMPTS; attempt++) {
-    const stored = await copies.counts({ member });
-    if (stored.kind === 'silent') return 'silent';
+    const stored = answered(await copies.counts({ member }));
     const state = members.known(key);
     if (state === undefined || state.position.mark.handedTo === 0) break;
     if (state.copies.size === (stored.counts.get(key) ?? 0)) return state.copies.all;
@@ -29,7 +26,7 @@ export async function knownCopies(
 
 /** As `Copies.held`, which is asked only if the copies are not known. */
 export async function heldCopies(ports: CopiesPorts, member: Member): ReturnType<Copies['held']> {
-  const known = await knownCopies(ports, member);
+  const known = await orSilent(knownCopies(ports, member));
   if (known === 'silent') return { kind: 'silent', why: 'the copies were not counted' };
   return known === 'unknown' ? ports.copies.held({ member }) : { kind: 'read', copies: known };
 }

@@ -9,6 +9,7 @@ import { type Message, readJson } from '../../../domain/wire/message.ts';
 import type { Note } from '../../../domain/wire/parked.ts';
 import type { Entries, HeldEntry, Parked } from '../../ports.ts';
 import { shortId } from '../../short-id.ts';
+import { answered } from '../../silence.ts';
 import { type BodyPorts, postBytes, withPosts } from '../hand-off/bodies.ts';
 import type { Hint } from './post-list.ts';
 
@@ -47,19 +48,16 @@ export async function readListed(
   ports: ListingPorts,
   { member, state, channel }: Scope,
   range: { after: number; limit: number },
-): Promise<ListedPage | 'silent'> {
+): Promise<ListedPage> {
   if (state === 'parked') {
-    const page = await ports.parked.page({ member, ...range });
-    if (page.kind === 'silent') return 'silent';
+    const page = answered(await ports.parked.page({ member, ...range }));
     const posts = page.posts.flatMap(({ key, parkedAt, entry, post, note }) =>
       listed({ seq: key, storedAt: parkedAt, entry, post }, note),
     );
     return { posts, upTo: page.upTo, more: page.more && page.upTo > range.after };
   }
-  const page = await ports.entries.page({ member, channel, ...range });
-  if (page.kind === 'silent') return 'silent';
-  const whole = await withPosts(ports, fitting(page.entries));
-  if (whole.kind === 'silent') return 'silent';
+  const page = answered(await ports.entries.page({ member, channel, ...range }));
+  const whole = answered(await withPosts(ports, fitting(page.entries)));
   const upTo = whole.entries.at(-1)?.seq ?? range.after;
   const more = page.more || whole.entries.length < page.entries.length;
   return { posts: whole.entries.flatMap((held) => listed(held)), upTo, more: more && upTo > range.after };

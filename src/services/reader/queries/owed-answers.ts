@@ -10,6 +10,7 @@ import type { Attendance } from '../../../domain/wire/reports.ts';
 import type { Shortfall } from '../../../domain/wire/rows.ts';
 import type { RoutingIndex } from '../../../domain/writer/routing.ts';
 import type { Clock, Copies, Counts, Entries, Rows } from '../../ports.ts';
+import { allAnswered, answered } from '../../silence.ts';
 import { mergeShortfalls } from '../../writer/shortfalls.ts';
 import type { Members } from '../members/members.ts';
 import type { ReaderReports } from './reader-reports.ts';
@@ -42,9 +43,8 @@ export function attendanceOf({ reports }: OwedPorts, member: Member, { pending }
 }
 
 /** What is pending for one member. */
-export async function owedTo(ports: OwedPorts, member: Member): Promise<Owed | 'silent'> {
-  const [owed, held] = await Promise.all([ports.entries.counts({ member }), ports.copies.counts({ member })]);
-  if (owed.kind === 'silent' || held.kind === 'silent') return 'silent';
+export async function owedTo(ports: OwedPorts, member: Member): Promise<Owed> {
+  const [owed, held] = await allAnswered([ports.entries.counts({ member }), ports.copies.counts({ member })]);
   const key = memberKey(member);
   return owedOf(ports, { member, owed, held, shortfall: shortfalls(ports, key).get(key) });
 }
@@ -53,9 +53,8 @@ export async function owedTo(ports: OwedPorts, member: Member): Promise<Owed | '
 export async function owedToAll(
   ports: OwedPorts,
   { after, limit }: { after: string; limit: number },
-): Promise<DataOf<'owed'> | 'silent'> {
-  const [owed, held] = await Promise.all([ports.entries.counts({}), ports.copies.counts({})]);
-  if (owed.kind === 'silent' || held.kind === 'silent') return 'silent';
+): Promise<DataOf<'owed'>> {
+  const [owed, held] = await allAnswered([ports.entries.counts({}), ports.copies.counts({})]);
   const short = shortfalls(ports);
   const keys = new Set([...owed.counts.keys(), ...held.counts.keys(), ...short.keys(), ...(owed.parked?.keys() ?? [])]);
   const all = [...keys].sort().filter((key) => key > after);
@@ -64,7 +63,6 @@ export async function owedToAll(
     const member = readMember(key);
     if (member === undefined) continue;
     const answer = await owedOf(ports, { member, owed, held, shortfall: short.get(key) });
-    if (answer === 'silent') return 'silent';
     members.push({ member: key, ...answer, ...attendanceOf(ports, member, answer) });
   }
   return { members, more: all.length > limit };
@@ -74,9 +72,8 @@ export async function owedToAll(
 const MAX_RANKED = 50;
 
 /** The members with the most entries, among those with `search` in their principal or in one of their channels. */
-export async function rankMembers(ports: OwedPorts, search: string): Promise<Ranking | 'silent'> {
-  const [owed, held] = await Promise.all([ports.entries.counts({}), ports.copies.counts({})]);
-  if (owed.kind === 'silent' || held.kind === 'silent') return 'silent';
+export async function rankMembers(ports: OwedPorts, search: string): Promise<Ranking> {
+  const [owed, held] = await allAnswered([ports.entries.counts({}), ports.copies.counts({})]);
   const short = shortfalls(ports);
   const joined = channelsByMember(ports);
   const all = [...new Set([...joined.keys(), ...owed.counts.keys(), ...(owed.parked?.keys() ?? [])])]
@@ -91,15 +88,13 @@ export async function rankMembers(ports: OwedPorts, search: string): Promise<Ran
   const matching = all.filter(({ member, channels }) => fits(`${member.owner}.${member.actor}`) || channels.some(fits));
   const parkedOf = ({ key }: { key: string }) => owed.parked?.get(key) ?? 0;
   const listed = matching.sort((a, b) => b.count + parkedOf(b) - a.count - parkedOf(a)).slice(0, MAX_RANKED);
-  const members = await Promise.all(
-    listed.map(async ({ key, member, channels }): Promise<MemberBacklog | 'silent'> => {
+  const members = await allAnswered(
+    listed.map(async ({ key, member, channels }): Promise<MemberBacklog> => {
       const answer = await owedOf(ports, { member, owed, held, shortfall: short.get(key) });
       const phase = ports.members.find(key)?.phase ?? 'unknown';
-      if (answer === 'silent') return answer;
       return { member: key, channels, phase, ...answer, ...attendanceOf(ports, member, answer) };
     }),
   );
-  if (!members.every((row) => row !== 'silent')) return 'silent';
   return {
     kind: 'read',
     entries: all.reduce((sum, { count }) => sum + count, 0),
@@ -133,14 +128,12 @@ function shortfalls({ index }: OwedPorts, only?: string): Map<string, Shortfall>
 async function owedOf(
   ports: OwedPorts,
   { member, owed, held, shortfall }: { member: Member; owed: Counts; held: Counts; shortfall: Shortfall | undefined },
-): Promise<Owed | 'silent'> {
+): Promise<Owed> {
   const key = memberKey(member);
-  const mark = await ports.rows.mark({ member });
-  if (mark.kind === 'silent') return 'silent';
+  const mark = answered(await ports.rows.mark({ member }));
   const { givenUp } = mark.mark;
   const settled = collectedOf(ports, key);
-  const first = await ports.entries.page({ member, after: givenUp?.upTo ?? 0, limit: settled.size + 1 });
-  if (first.kind === 'silent') return 'silent';
+  const first = answered(await ports.entries.page({ member, after: givenUp?.upTo ?? 0, limit: settled.size + 1 }));
   // A removal may have overtaken the counts, or be on its way.
   const known = ports.members.known(key)?.pendingIfBusy;
   // Large entries may fill the page before it reaches a pending one.
@@ -148,8 +141,7 @@ async function owedOf(
   const oldest = known === 0 ? undefined : (first.entries.find(({ seq }) => !settled.has(seq)) ?? lastIfCut);
   const handedOff = held.counts.get(key) ?? 0;
   // A member that is away has a full window too, but has not read it.
-  const consumer = handedOff >= ports.window ? await ports.copies.consumerInfo({ member }) : undefined;
-  if (consumer?.kind === 'silent') return 'silent';
+  const consumer = handedOff >= ports.window ? answered(await ports.copies.consumerInfo({ member })) : undefined;
   const isBlocked = consumer?.kind === 'read' && consumer.unconfirmed >= ports.window;
   const isBehind = shortfall !== undefined && (oldest?.entry?.seq ?? shortfall.lastSeq) < shortfall.lastSeq;
   return {

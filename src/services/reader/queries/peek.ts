@@ -5,6 +5,7 @@
 import { type Member, memberKey } from '../../../domain/names.ts';
 import { planLane } from '../../../domain/reader/lane-plan.ts';
 import type { HeldEntry } from '../../ports.ts';
+import { allAnswered, answered } from '../../silence.ts';
 import { Access } from '../access/access.ts';
 import { type Answer, toMessage } from '../access/released.ts';
 import { type BodyPorts, postBytes, withPosts } from '../hand-off/bodies.ts';
@@ -19,14 +20,12 @@ export async function peekPending(
   ports: OwedPorts & BodyPorts,
   member: Member,
   { after, limit, maxPayload }: { after: number; limit: number; maxPayload: number },
-): Promise<Page | 'silent'> {
+): Promise<Page> {
   const confirmed = [...collectedOf(ports, memberKey(member))].filter((seq) => seq > after).length;
-  const read = await ports.entries.page({ member, after, limit: limit + confirmed });
-  if (read.kind === 'silent') return 'silent';
+  const read = answered(await ports.entries.page({ member, after, limit: limit + confirmed }));
   const page: Page = { items: [], after, more: read.more };
   if (read.entries.length === 0) return page;
   const pending = await stillPending(ports, member, read.entries);
-  if (pending === 'silent') return 'silent';
   let wanted = 0;
   const fitting = read.entries.filter((held) => {
     const isFitting = wanted <= maxPayload;
@@ -34,17 +33,19 @@ export async function peekPending(
     return isFitting;
   });
   page.more ||= fitting.length < read.entries.length;
-  const whole = await withPosts(
-    ports,
-    fitting.map(({ body, ...held }) => (body && pending.has(held.seq) ? { ...held, body } : held)),
+  const whole = answered(
+    await withPosts(
+      ports,
+      fitting.map(({ body, ...held }) => (body && pending.has(held.seq) ? { ...held, body } : held)),
+    ),
   );
-  if (whole.kind === 'silent') return 'silent';
-  const access = await Access.read(
-    ports.rows,
-    member,
-    read.entries.flatMap(({ entry }) => entry ?? []),
+  const access = answered(
+    await Access.read(
+      ports.rows,
+      member,
+      read.entries.flatMap(({ entry }) => entry ?? []),
+    ),
   );
-  if (access === 'silent') return 'silent';
   const filler = new PageFiller<Page['items'][number]>(maxPayload);
   for (const held of whole.entries) {
     const { seq, entry } = held;
@@ -64,14 +65,13 @@ export async function stillPending(
   { rows, copies, members }: OwedPorts,
   member: Member,
   entries: readonly (Pick<HeldEntry, 'seq' | 'storedAt'> & { readonly entry: { channel: string } | undefined })[],
-): Promise<Map<number, boolean> | 'silent'> {
+): Promise<Map<number, boolean>> {
   // The mark first: an entry at or below it had its copy by then.
-  const marked = await rows.mark({ member });
-  const [held, consumer] = await Promise.all([
+  const marked = answered(await rows.mark({ member }));
+  const [held, consumer] = await allAnswered([
     heldCopies({ copies, members }, member),
     copies.consumerInfo({ member }),
   ]);
-  if (marked.kind === 'silent' || held.kind === 'silent' || consumer.kind === 'silent') return 'silent';
   const { awaiting, waiting } = planLane(
     entries.map(({ seq, storedAt, entry }) => ({ seq, storedAt, channel: entry?.channel })),
     new Set(held.copies.map(({ entrySeq }) => entrySeq)),

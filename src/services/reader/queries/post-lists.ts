@@ -10,7 +10,7 @@ import { PostList, weightOf } from './post-list.ts';
 
 export interface ListsPorts {
   readonly owed: Pick<OwedCounts, 'of'>;
-  readPage(scope: Scope, range: { after: number; limit: number }): Promise<ListedPage | 'silent'>;
+  readPage(scope: Scope, range: { after: number; limit: number }): Promise<ListedPage>;
   /** Posts in all lists together. */
   readonly mostListed?: number;
 }
@@ -38,14 +38,13 @@ export class PostLists {
   }
 
   /** The complete list, with the posts that this call has read. `unknown`: it is not complete yet. */
-  async complete(scope: Scope): Promise<{ list: PostList; fresh: Listed[] } | 'unknown' | 'silent'> {
+  async complete(scope: Scope): Promise<{ list: PostList; fresh: Listed[] } | 'unknown'> {
     const key = keyOf(scope);
     if (this.#queued.has(key)) return 'unknown';
     const list = this.#listOf(scope);
     const fresh: Listed[] = [];
     for (let pages = 0; pages < PAGES_PER_REQUEST; pages++) {
       const page = await this.#extend(scope, list);
-      if (page === 'silent') return page;
       fresh.push(...page.posts);
       if (!page.more) return { list, fresh };
     }
@@ -63,20 +62,19 @@ export class PostLists {
       for (;;) {
         const began = performance.now();
         const page = await this.#extend(scope, list);
-        if (page === 'silent' || !page.more) return;
+        if (!page.more) return;
         const restMs = REST_SHARE * (performance.now() - began);
         await new Promise((rested) => setTimeout(rested, restMs).unref());
       }
     };
-    // After a failure, the next request reads the same page, and reports what happens.
+    // After silence or a failure, the next request reads the same page, and reports what happens.
     const dequeue = () => this.#queued.delete(keyOf(scope));
     this.#queued.add(keyOf(scope));
     this.#listing = this.#listing.then(listRest).then(dequeue, dequeue);
   }
 
-  async #extend(scope: Scope, list: PostList): Promise<ListedPage | 'silent'> {
+  async #extend(scope: Scope, list: PostList): Promise<ListedPage> {
     const page = await this.#ports.readPage(scope, { after: list.readTo, limit: PAGE });
-    if (page === 'silent') return page;
     list.addPage(page.posts, page.upTo);
     this.#keep(keyOf(scope), list);
     return page;

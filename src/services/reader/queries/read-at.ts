@@ -16,9 +16,9 @@ export const pageOf = <T extends { readonly seq: number }>(ascending: readonly T
  */
 export async function readAt<T>(
   seqs: Iterable<number>,
-  readPage: (range: { after: number; limit: number }) => Promise<Page<T> | 'silent'>,
+  readPage: (range: { after: number; limit: number }) => Promise<Page<T>>,
   take: (message: T) => void,
-): Promise<'read' | 'silent'> {
+): Promise<void> {
   const wanted = new Set(seqs);
   const ascending = [...wanted].sort((a, b) => a - b);
   let readTo = 0;
@@ -26,12 +26,10 @@ export async function readAt<T>(
   for (const [position, seq] of ascending.entries()) {
     if (seq <= readTo) continue;
     const page = await readPage({ after: seq - 1, limit: Math.min(limit, ascending.length - position) });
-    if (page === 'silent') return page;
     if (page.upTo < seq) break;
     const hits = [...page.messages].filter(([each]) => wanted.has(each));
     for (const [, message] of hits) take(message);
     readTo = page.upTo;
     limit = Math.min(PAGE, Math.max(1, 2 * hits.length));
   }
-  return 'read';
 }

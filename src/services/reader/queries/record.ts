@@ -5,6 +5,7 @@
 import { recipientOf } from '../../../domain/client/direct.ts';
 import { type Member, memberKey } from '../../../domain/names.ts';
 import type { HeldCopy, HeldEntry } from '../../ports.ts';
+import { answered } from '../../silence.ts';
 import { withPosts } from '../hand-off/bodies.ts';
 import { KnownPosts } from './known-posts.ts';
 import { type Listed, type ListingPorts, listed, readListed, type Scope } from './listed-posts.ts';
@@ -32,7 +33,7 @@ export interface Found extends Listed {
   readonly delivered?: boolean;
 }
 /** `unknown`: a long backlog is still being listed. */
-type Outcome<T> = T[] | 'unknown' | 'silent';
+type Outcome<T> = T[] | 'unknown';
 type Filter = (post: Listed) => boolean;
 
 /** A larger post is read again only for its removal. */
@@ -85,7 +86,7 @@ export class PostRecord {
     const hints = new Map<number, Hint>();
     for (const state of PLACES) {
       const read = await this.#lists.complete(scopeOf(query, state));
-      if (typeof read === 'string') return read;
+      if (read === 'unknown') return read;
       for (const hint of read.list.hints(query)) hints.set(hint.at, hint);
     }
     return [...hints.values()];
@@ -97,25 +98,23 @@ export class PostRecord {
     let found: Found[] = [];
     for (const state of places) {
       const stored = await this.#stored(scopeOf(query, state), query, seen);
-      if (typeof stored === 'string') return stored;
+      if (stored === 'unknown') return stored;
       for (const { at } of stored) seen.add(at);
       const wanted = stored.filter((post) => post.channel === (query.channel ?? post.channel) && isWanted(post));
       const here =
         state === 'parked' ? wanted.map((post) => ({ ...post, state })) : await this.#unconfirmed(query.member, wanted);
-      if (here === 'silent') return here;
       found = [...found, ...here];
     }
     return found;
   }
 
   /** The post itself; undefined if it has gone meanwhile. */
-  async read(member: Member, { at, state }: Found): Promise<Uint8Array | undefined | 'silent'> {
+  async read(member: Member, { at, state }: Found): Promise<Uint8Array | undefined> {
     const of = { member, after: at - 1, limit: 1 };
-    const page = await this.#ports[state === 'parked' ? 'parked' : 'entries'].page(of);
-    if (page.kind === 'silent') return 'silent';
+    const page = answered(await this.#ports[state === 'parked' ? 'parked' : 'entries'].page(of));
     if ('posts' in page) return page.posts.find(({ key }) => key === at)?.post;
-    const whole = await withPosts(this.#ports, page.entries);
-    return whole.kind === 'silent' ? 'silent' : whole.entries.find(({ seq }) => seq === at)?.post;
+    const whole = answered(await withPosts(this.#ports, page.entries));
+    return whole.entries.find(({ seq }) => seq === at)?.post;
   }
 
   /** What the store has where the list points to, in the order of INBOX. */
@@ -123,7 +122,7 @@ export class PostRecord {
     const key = memberKey(scope.member);
     const remember = this.#known.beginRead(key);
     const complete = await this.#lists.complete(scope);
-    if (typeof complete === 'string') return complete;
+    if (complete === 'unknown') return complete;
     const { list, fresh } = complete;
     const hints = list.hints(query).filter(({ at }) => !except.has(at));
     const there = new Map(fresh.map((post) => [post.at, post]));
@@ -132,16 +131,14 @@ export class PostRecord {
       if (known !== undefined && (query.isLook || known.bytes > LARGE_BYTES)) there.set(at, known);
     }
     const unread = hints.flatMap(({ at }) => (there.has(at) ? [] : at));
-    const read = await readAt(
+    await readAt(
       unread,
       async (range) => {
         const page = await this.#readPage(scope, range);
-        if (page === 'silent') return page;
         return { messages: new Map(page.posts.map((post) => [post.at, post])), upTo: page.upTo };
       },
       (post) => there.set(post.at, post),
     );
-    if (read === 'silent') return read;
     const stored: Listed[] = [];
     for (const { at, seq } of hints) {
       const post = there.get(at);
@@ -152,11 +149,10 @@ export class PostRecord {
     return stored.sort((a, b) => a.at - b.at);
   }
 
-  async #unconfirmed(member: Member, posts: readonly Listed[]): Promise<Found[] | 'silent'> {
+  async #unconfirmed(member: Member, posts: readonly Listed[]): Promise<Found[]> {
     if (posts.length === 0) return [];
     const entries = posts.map((post) => ({ seq: post.at, storedAt: post.storedAt, entry: post }));
     const pending = await stillPending(this.#ports, member, entries);
-    if (pending === 'silent') return pending;
     return posts.flatMap((post) =>
       pending.has(post.at) ? { ...post, state: 'pending', delivered: pending.get(post.at) === true } : [],
     );
@@ -165,7 +161,7 @@ export class PostRecord {
   readonly #readPage: ListsPorts['readPage'] = async (scope, range) => {
     const remember = this.#known.beginRead(memberKey(scope.member));
     const page = await readListed(this.#ports, scope, range);
-    if (page !== 'silent' && scope.state === 'pending') remember(page.posts.filter(({ bytes }) => bytes > LARGE_BYTES));
+    if (scope.state === 'pending') remember(page.posts.filter(({ bytes }) => bytes > LARGE_BYTES));
     return page;
   };
 }
