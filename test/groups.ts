@@ -116,7 +116,7 @@ export const groups: readonly Group[] = [
       // The README's examples.
       'cli/readme',
       // What the last release stored.
-      'released/{trees,recordings}',
+      'released/{outcomes,recordings}',
     ],
   },
 

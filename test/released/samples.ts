@@ -10,6 +10,7 @@ export const RELEASES = [
   'b9fb544',
   '6dd6145',
   '6f1a35e',
+  'edc5776',
 ] as const;
 
 export const samplePath = (name: string): string => join(import.meta.dirname, name);
