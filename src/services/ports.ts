@@ -24,6 +24,9 @@ export interface Clock {
   now(): Instant;
 }
 
+/** Resolves after so many milliseconds. It keeps no process alive. */
+export type Pause = (ms: number) => Promise<void>;
+
 /** Writes events to the structured log; events that have an operator line are also shown to the operator. */
 export interface Journal {
   tell<N extends LogName>(

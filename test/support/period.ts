@@ -6,6 +6,7 @@ import { encodeEntry } from '../../src/domain/wire/entry.ts';
 import { FORMAT } from '../../src/domain/wire/format.ts';
 import { buckets, keySubject } from '../../src/domain/wire/subjects.ts';
 import { type PeriodEvent, ServingPeriod } from '../../src/services/daemon/period.ts';
+import { systemPause } from '../../src/services/local/clock.ts';
 import type { EntryToStore } from '../../src/services/ports.ts';
 import type { Usage } from '../../src/services/reader/members/members.ts';
 import { Tally } from '../../src/services/tally.ts';
@@ -101,6 +102,7 @@ export function bench(
           numbers: { ...numbers, ...of.numbers },
           ...{ most: of.most },
           clock,
+          pause: systemPause,
           journal,
           tally,
           handlers: {},

@@ -13,7 +13,7 @@ import type { Ask, JoinAnswer, LeaveAnswer } from '../../domain/registry/members
 import { RoutingIndex } from '../../domain/writer/routing.ts';
 import { ChildIndex } from '../children/child-index.ts';
 import { KeptOutcomes } from '../children/outcomes.ts';
-import type { Clock, DeliveryPorts, FollowedRows, Journal, Silent, Stoppable } from '../ports.ts';
+import type { Clock, DeliveryPorts, FollowedRows, Journal, Pause, Silent, Stoppable } from '../ports.ts';
 import { HandOff } from '../reader/hand-off/hand-off.ts';
 import { Members, type MembersPorts } from '../reader/members/members.ts';
 import { ReaderDemand } from '../reader/members/reader-demand.ts';
@@ -69,6 +69,7 @@ export interface PeriodSetting {
   readonly scanFrom: number;
   readonly numbers: MembersPorts['numbers'];
   readonly clock: Clock;
+  readonly pause: Pause;
   readonly journal: Journal;
   readonly tally: Tally;
   /** Operations on the rails that other parts of the daemon handle. */
@@ -233,7 +234,7 @@ export class ServingPeriod {
   }
 
   serveRails(listener: { bound(): void; lost(why: string): void }): Stoppable {
-    const { handlers, space, clock } = this.#setting;
+    const { handlers, space, clock, pause } = this.#setting;
     const all: Handlers = {
       ...deliveryHandlers({
         ...this.#jobPorts,
@@ -245,12 +246,12 @@ export class ServingPeriod {
         reports: this.reports,
         uncopied: () => this.fanout.uncopied,
         overQuota: (seq, members, aside) =>
-          this.fanout.overQuota(seq, members, (settled) => aside(briefly(settled, ROUTED_MS))),
+          this.fanout.overQuota(seq, members, (settled) => aside(briefly(this.#setting, settled, ROUTED_MS))),
         children: this.#children,
         outcomes: new KeptOutcomes(this.reader),
         sweep: this.#sweep,
         history: new HistoryIndex({ ...this.ports, space }),
-        openPosts: new OpenPosts({ ...this.ports, space, index: this.index }),
+        openPosts: new OpenPosts({ ...this.ports, space, pause, index: this.index }),
         cancelled: this.#cancelled,
         cancelUnrouted: (posts) => this.fanout.cancel(posts),
         shortfalls: this.#shortfalls,

@@ -1,5 +1,6 @@
 /** Opens and closes a daemon's serving periods, one at a time, and keeps what one of them leaves to the next. */
 import { type Fence, PeriodGate } from '../fence.ts';
+import { systemPause } from '../local/clock.ts';
 import { GatedBroker } from '../nats/connection/gated-broker.ts';
 import { natsDeliveryPorts } from '../nats/delivery-ports.ts';
 import type { KnownFormat } from '../nats/rows/lease-rows.ts';
@@ -70,6 +71,7 @@ export class ServingPeriods {
         quota,
         format: () => this.known.format ?? 1,
         clock,
+        pause: systemPause,
         journal,
         tally,
         handlers,

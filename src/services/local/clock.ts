@@ -1,10 +1,13 @@
 /** The clocks of this process, and a record of when it could not run. */
+import { setTimeout } from 'node:timers/promises';
 import { unionWithin } from '../../domain/daemon/outage.ts';
-import type { Clock } from '../ports.ts';
+import type { Clock, Pause } from '../ports.ts';
 
 export const systemClock: Clock = {
   now: () => ({ monotonicMs: performance.now(), wallMs: Date.now() }),
 };
+
+export const systemPause: Pause = (ms) => setTimeout(ms, undefined, { ref: false });
 
 const TICK_MS = 100;
 /** Timers up to this late count as punctual. */

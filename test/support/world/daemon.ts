@@ -175,6 +175,7 @@ export class MemoryDaemon {
         numbers: this.#numbers,
         quota: this.#numbers.quota,
         clock: time.clock,
+        pause: time.pause,
         journal,
         tally,
         handlers: {},

@@ -20,6 +20,9 @@ export class WorldTime {
     clearTimeout: (id: number): void => void this.#timers.delete(id),
   };
 
+  /** For a serving period. */
+  readonly pause = (ms: number): Promise<void> => new Promise((wake) => this.forActors.setTimeout(wake, ms));
+
   /** How long until the next timer. */
   untilNext(): number {
     let first = Number.POSITIVE_INFINITY;

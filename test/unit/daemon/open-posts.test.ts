@@ -3,6 +3,7 @@ import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { memberKey, memberOf } from '../../../src/domain/names.ts';
 import { OpenPosts } from '../../../src/services/daemon/jobs/open-posts.ts';
+import { systemPause } from '../../../src/services/local/clock.ts';
 
 const [ANN, BOB, CY] = ['ann', 'bob', 'cy'].map((name) => `local.${name}.${'u'.repeat(26)}`);
 
@@ -47,7 +48,7 @@ function storeOf(mostBytes?: number, waitMs?: number) {
     parked: { page: async (range) => page('parked', range) },
     index: { acl: (member) => ({ direct: store.direct.has(memberKey(member)) }) },
     mostBytes,
-    waitMs,
+    pause: (ms) => systemPause(waitMs ?? ms),
   });
   const add = (key: string, place = 'pending', channel = 'team.a') => {
     const seq = ++store.lastSeq;

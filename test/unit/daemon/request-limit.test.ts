@@ -61,7 +61,7 @@ describe('the limit on concurrent requests', () => {
 describe('fairness between agents’ read requests', () => {
   const daemon = (receivedBytes?) => {
     const clock = new ManualClock();
-    const requestLimit = new RequestLimit({ tally: new Tally(), clock, receivedBytes });
+    const requestLimit = new RequestLimit({ tally: new Tally(), clock, pause: (ms) => clock.sleep(ms), receivedBytes });
     const [begun, ends, replies] = [[], [], []];
     const ask = (principal, op = 'readHistory') =>
       requestLimit.take({ rail: RAIL, principal, body: { op }, reply: (_, reply) => replies.push(reply) }, () => {
@@ -109,7 +109,9 @@ describe('fairness between agents’ read requests', () => {
     await finishOne();
     const reads = () => begun.filter((each) => each === 'local.eve readHistory');
     expect(reads()).toHaveLength(count);
-    await expect.poll(reads, { timeout: 60_000 }).toHaveLength(2);
+    clock.advance(100);
+    await new Promise(setImmediate);
+    expect(reads()).toHaveLength(2);
   });
 
   it('an agent’s first read request is served before the queued requests of agents that already have a read running', async () => {

@@ -1,6 +1,7 @@
 /** The lists in which the daemon finds the posts of members with long backlogs. */
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
+import { systemClock, systemPause } from '../../../src/services/local/clock.ts';
 import { PostLists } from '../../../src/services/reader/queries/post-lists.ts';
 import { pageOf, readAt } from '../../../src/services/reader/queries/read-at.ts';
 
@@ -13,7 +14,7 @@ function backlogs(count: number, more = {}) {
     read.posts += seqs.length;
     return { posts: seqs.map((seq) => ({ at: seq, seq, bytes: 1, id: `job${seq}` })), upTo, more: upTo < count };
   };
-  const lists = new PostLists({ readPage, owed: { of: () => count }, ...more });
+  const lists = new PostLists({ readPage, clock: systemClock, pause: systemPause, owed: { of: () => count }, ...more });
   const findLast = async (actor: string) => {
     const complete = await lists.complete({ member: { owner: 'local', actor, uid: 'u' }, state: 'pending' });
     return complete.list?.hints({ ids: [`job${count}`] }).at(-1).seq ?? complete;

@@ -7,7 +7,8 @@ import { linkOf } from '../../../domain/client/child.ts';
 import { type Message, readPost } from '../../../domain/wire/message.ts';
 import type { Posts, StoredPost } from '../../ports.ts';
 import type { View } from '../../reader/access/history-view.ts';
-import { firstPage, type Indexed, PostList, weightOf } from '../../reader/queries/post-list.ts';
+import { ListCache } from '../../reader/queries/list-cache.ts';
+import { firstPage, type Indexed, PostList } from '../../reader/queries/post-list.ts';
 import { pageOf, readAt } from '../../reader/queries/read-at.ts';
 import { shortId } from '../../short-id.ts';
 import { answered } from '../../silence.ts';
@@ -37,12 +38,11 @@ export interface IndexPorts {
 
 export class HistoryIndex {
   readonly #ports: IndexPorts;
-  /** The list that was used last is at the end. */
-  readonly #lists = new Map<string, { list: PostList; weight: number }>();
-  #weight = 0;
+  readonly #lists: ListCache;
 
   constructor(ports: IndexPorts) {
     this.#ports = ports;
+    this.#lists = new ListCache(ports.mostIndexed ?? MOST_INDEXED);
   }
 
   /**
@@ -72,7 +72,7 @@ export class HistoryIndex {
       const isInGap = ({ stored }: { stored: StoredPost }): boolean => stored.seq <= gapEnd;
       list.addPage(fresh.filter(isInGap).map(indexed), gapEnd);
       tail.list.prepend(list);
-      this.#drop(key);
+      this.#lists.drop(key);
       this.#keep(tail.key, tail.list);
       const rest = await this.search(history, ids, Math.max(after, gapEnd));
       const inGap = [...known, ...fresh].filter(isInGap);
@@ -92,14 +92,14 @@ export class HistoryIndex {
    */
   #listFor({ channel, sender, floor }: View, after: number): Keyed & { isNewTail: boolean; tail?: Keyed } {
     const wholeKey = `${channel} ${sender} ${floor}`;
-    const whole = this.#lists.get(wholeKey)?.list ?? new PostList(floor);
+    const whole = this.#lists.get(wholeKey) ?? new PostList(floor);
     if (after <= whole.readTo) return { key: wholeKey, list: whole, isNewTail: false };
     const key = `${wholeKey} tail`;
-    const tail = this.#lists.get(key)?.list;
+    const tail = this.#lists.get(key);
     if (tail === undefined || after > tail.readTo) return { key, list: new PostList(after), isNewTail: true };
     if (after >= tail.after) return { key, list: tail, isNewTail: false };
     const gapKey = `${wholeKey} gap`;
-    const gap = this.#lists.get(gapKey)?.list;
+    const gap = this.#lists.get(gapKey);
     const isCovered = gap !== undefined && gap.after <= after && after <= gap.readTo;
     return { key: gapKey, list: isCovered ? gap : new PostList(after), isNewTail: false, tail: { key, list: tail } };
   }
@@ -121,26 +121,10 @@ export class HistoryIndex {
     });
   }
 
-  /**
-   * Makes room by dropping the lists that were not used for longest. Nobody reports removals, so a list that has outgrown
-   * half of the index is dropped too, and the next search begins it anew.
-   */
+  /** Nobody reports removals, so a list that has outgrown half of the index is dropped. The next search begins it anew. */
   #keep(key: string, list: PostList): void {
-    const most = this.#ports.mostIndexed ?? MOST_INDEXED;
-    this.#drop(key);
-    if (list.size > most / 2) return;
-    const weight = weightOf(list, key);
-    this.#lists.set(key, { list, weight });
-    this.#weight += weight;
-    for (const oldest of this.#lists.keys()) {
-      if (this.#weight <= most) break;
-      this.#drop(oldest);
-    }
-  }
-
-  #drop(key: string): void {
-    this.#weight -= this.#lists.get(key)?.weight ?? 0;
-    this.#lists.delete(key);
+    if (list.size > this.#lists.most / 2) this.#lists.drop(key);
+    else this.#lists.keep(key, list);
   }
 }
 

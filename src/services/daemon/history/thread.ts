@@ -5,7 +5,7 @@ import { Plane3Error } from '../../../domain/errors/catalogue.ts';
 import type { Member } from '../../../domain/names.ts';
 import type { ArgsOf } from '../../../domain/wire/rail.ts';
 import type { KeptOutcomes } from '../../children/outcomes.ts';
-import type { Rows } from '../../ports.ts';
+import type { Pause, Rows } from '../../ports.ts';
 import { Access } from '../../reader/access/access.ts';
 import { releaseFrom, type View } from '../../reader/access/history-view.ts';
 import { type Answer, type Released, toMessage } from '../../reader/access/released.ts';
@@ -44,18 +44,14 @@ export async function readThreads(
  * @throws Plane3Error `agent.list` if that is unknown for a child's outcome, whose lack would have the child run again.
  */
 export async function readPendingThreads(
-  {
-    record,
-    outcomes,
-    rows,
-    maxPayload,
-  }: { record: PostRecord; outcomes: KeptOutcomes; rows: Rows; maxPayload(): number },
+  ports: { record: PostRecord; outcomes: KeptOutcomes; rows: Rows; pause: Pause; maxPayload(): number },
   member: Member,
   { channel, ids, after = 0 }: ArgsOf<'readThreads'>,
   aside: Aside,
 ): Promise<Page> {
+  const { record, outcomes, rows, maxPayload } = ports;
   const wanted = new Set(ids.map(shortId));
-  const hints = await onceListed({ record }, aside, () => record.hints({ member, channel, ids: [...wanted] }));
+  const hints = await onceListed(ports, aside, () => record.hints({ member, channel, ids: [...wanted] }));
   const keptHints = channel === directChannel(member.actor) ? await outcomes.hints(member, [...wanted]) : [];
   if (hints === 'unknown' || keptHints === 'unknown') return { items: [], after, more: true };
   const keptAt = new Map(keptHints.map((hint) => [hint.seq, hint]));

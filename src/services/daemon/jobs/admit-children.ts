@@ -28,7 +28,8 @@ export async function admitChildren(
 ): Promise<DataOf<'admitChildren'>> {
   const jobs = children.map(({ parent }) => parent);
   // The agent's places may be taken by jobs that have ended.
-  if (jobs.some((job) => ports.children.boundOf(member, job) === 'agent')) await aside(briefly(ports.sweep.run()));
+  if (jobs.some((job) => ports.children.boundOf(member, job) === 'agent'))
+    await aside(briefly(ports, ports.sweep.run()));
   const checked = await checkJobs(ports, member, { jobs }, aside);
   const admissions = children.map((child, position): Admission => {
     return checked.standings[position] === 'unwanted' ? { state: 'unwanted' } : admit(ports, member, child);

@@ -100,7 +100,8 @@ async function findInRecord(ports: Ports, ids: ReadonlySet<string>, after: numbe
     const isWanted = ({ id, replyTo, parent, at }: Omit<Found, 'state'>): boolean =>
       at > after && namesAny(ids, id, replyTo, parent?.id);
     const posts = await ports.record.find({ member, channel, ids: [...ids] }, isWanted);
-    if (posts === 'unknown') return briefly(ports.record.listed()).then(() => ({ items: [], after, more: true }));
+    if (posts === 'unknown')
+      return briefly(ports, ports.record.listed()).then(() => ({ items: [], after, more: true }));
     found.push(...posts.map((post) => ({ member, post })));
   }
   const first = found.sort((a, b) => a.post.at - b.post.at).slice(0, PENDING_PAGE);

@@ -6,6 +6,7 @@
 import { groupedBy } from '../../../domain/grouped.ts';
 import { type Member, memberOf } from '../../../domain/names.ts';
 import type { RoutingIndex } from '../../../domain/writer/routing.ts';
+import type { Pause } from '../../ports.ts';
 import type { ListingPorts } from '../../reader/queries/listed-posts.ts';
 import { answered } from '../../silence.ts';
 import { briefly } from '../rails/short-waits.ts';
@@ -14,7 +15,7 @@ import { type OpenPost, openPostsOf, PAGE, type Place, readPage } from './open-p
 export interface OpenPostsPorts extends ListingPorts {
   readonly index: Pick<RoutingIndex, 'acl'>;
   readonly mostBytes?: number;
-  readonly waitMs?: number;
+  readonly pause: Pause;
 }
 
 /** One member's messages in one place, in the order of INBOX. */
@@ -79,7 +80,7 @@ export class OpenPosts {
     const updated = this.#updating.then(() => this.#update(how));
     const ended = updated.catch(() => {});
     this.#updating = ended;
-    if ((await briefly(updated, this.#ports.waitMs ?? WAIT_MS)) !== undefined) return updated;
+    if ((await briefly(this.#ports, updated, WAIT_MS)) !== undefined) return updated;
     if (how === 'dropped') {
       this.#isOverdue = true;
       void ended.then(() => {

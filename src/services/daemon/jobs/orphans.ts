@@ -179,7 +179,7 @@ export async function checkJobs(
     proven.map((post) => ({ ...post, member })),
   );
   if (walks.some(({ standing }) => standing === 'unknown')) {
-    await aside(briefly(ports.record.listed()));
+    await aside(briefly(ports, ports.record.listed()));
     walks = await walkUp(ports, jobs);
   }
   const orphans = walks.flatMap(({ standing, passed }) => (standing === 'unwanted' ? passed : []));

@@ -198,7 +198,7 @@ export async function askTwice(
   if (frontier.kind === 'silent') return first;
   // The writer would remember a wait for a sequence that does not exist.
   const last = Math.min(Math.max(...unknown), frontier.seq);
-  await aside(briefly(Promise.all([ports.routed(last), ports.record.listed()])));
+  await aside(briefly(ports, Promise.all([ports.routed(last), ports.record.listed()])));
   const second = await orSilent(ask(unknown));
   if (second === 'silent') return first;
   return { states: first.states.map((each) => (each.state === 'unknown' ? (second.states.shift() ?? each) : each)) };

@@ -3,7 +3,7 @@ import { directChannel } from '../../../domain/client/direct.ts';
 import type { Member } from '../../../domain/names.ts';
 import type { ArgsOf, DataOf } from '../../../domain/wire/rail.ts';
 import { readChatSubject } from '../../../domain/wire/subjects.ts';
-import type { Posts } from '../../ports.ts';
+import type { Pause, Posts } from '../../ports.ts';
 import type { Found, PostRecord } from '../../reader/queries/record.ts';
 import { shortId } from '../../short-id.ts';
 import { answered } from '../../silence.ts';
@@ -13,6 +13,7 @@ import { briefly, onceListed } from './short-waits.ts';
 export interface ConfirmPorts {
   readonly space: string;
   readonly posts: Posts;
+  readonly pause: Pause;
   readonly record: PostRecord;
   /** Whether the writer has stored the entries of this post. */
   isRouted(seq: number): boolean;
@@ -35,7 +36,7 @@ export async function confirmReplies(
   const named = replies.map(({ from, id, replyTo = '' }) => ({ from, id: shortId(id), replyTo: shortId(replyTo) }));
   const wanted = new Set(named.map(keyOf));
   const frontier = answered(await ports.posts.frontier());
-  if (!ports.isRouted(frontier.seq)) await aside(briefly(ports.routed(frontier.seq)));
+  if (!ports.isRouted(frontier.seq)) await aside(briefly(ports, ports.routed(frontier.seq)));
   const isRouted = ports.isRouted(frontier.seq);
   const query = { member, channel: directChannel(member.actor), ids: named.map(({ id }) => id), isForRemoval: true };
   const found = await onceListed(ports, aside, () =>

@@ -3,8 +3,7 @@
  * so that its number of requests delays only itself. A large read also keeps the daemon's only thread busy, so while
  * other agents ask for something too, an agent with many large reads rests between them.
  */
-import { setTimeout as pause } from 'node:timers/promises';
-import type { Clock } from '../../ports.ts';
+import type { Clock, Pause } from '../../ports.ts';
 
 /** Agents whose reads are in progress at a time. Each holds a few pages in memory. */
 export const READERS_AT_ONCE = 16;
@@ -23,8 +22,16 @@ const ACTIVE_MS = 250;
  */
 export type Aside = (awaited: Promise<unknown>) => Promise<unknown>;
 
+export interface TurnPorts {
+  readonly clock: Clock;
+  readonly pause: Pause;
+  /** Without it, no read counts as small. */
+  readonly receivedBytes?: () => number;
+}
+
 export class ReadTurns {
   readonly #clock: Clock;
+  readonly #pause: Pause;
   readonly #receivedBytes: (() => number) | undefined;
   /** The last read that each principal has asked for, which resolves with its duration, or with 0 if it was small. */
   readonly #last = new Map<string, Promise<number>>();
@@ -33,10 +40,10 @@ export class ReadTurns {
   /** The last two principals that sent a request, the latest first. */
   #active: { principal: string; at: number }[] = [];
 
-  /** Without `receivedBytes`, no read counts as small. */
-  constructor(clock: Clock, receivedBytes?: () => number) {
+  constructor({ clock, pause, receivedBytes }: TurnPorts) {
     this.#receivedBytes = receivedBytes;
     this.#clock = clock;
+    this.#pause = pause;
   }
 
   /** Notes a request of any kind. */
@@ -79,7 +86,7 @@ export class ReadTurns {
   async #rest(principal: string, tookMs: number): Promise<void> {
     const other = this.#active.find((each) => each.principal !== principal);
     if (other === undefined || this.#clock.now().monotonicMs - other.at > ACTIVE_MS) return;
-    if (tookMs >= RESTS_AFTER_MS.least) await pause(REST_FACTOR * Math.min(tookMs, RESTS_AFTER_MS.most));
+    if (tookMs >= RESTS_AFTER_MS.least) await this.#pause(REST_FACTOR * Math.min(tookMs, RESTS_AFTER_MS.most));
   }
 
   async #inTurn(read: () => Promise<void>): Promise<number> {

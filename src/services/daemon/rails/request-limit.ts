@@ -8,7 +8,7 @@ import { describeError, Plane3Error } from '../../../domain/errors/catalogue.ts'
 import { type DeliveryOp, storeReadOf } from '../../../domain/wire/rail.ts';
 import type { Clock, RailRequest } from '../../ports.ts';
 import type { Tally } from '../../tally.ts';
-import { type Aside, ReadTurns } from './read-turns.ts';
+import { type Aside, ReadTurns, type TurnPorts } from './read-turns.ts';
 
 /** Per principal and rail. This is more than a client with very many channels asks at once. */
 export const IN_FLIGHT_MAX = 1_024;
@@ -24,10 +24,10 @@ export class RequestLimit {
   readonly #turns: ReadTurns;
   readonly #clock: Clock;
 
-  constructor({ tally, clock, receivedBytes }: { tally: Tally; clock: Clock; receivedBytes?: () => number }) {
-    this.#turns = new ReadTurns(clock, receivedBytes);
-    this.#tally = tally;
-    this.#clock = clock;
+  constructor(ports: TurnPorts & { readonly tally: Tally }) {
+    this.#turns = new ReadTurns(ports);
+    this.#tally = ports.tally;
+    this.#clock = ports.clock;
   }
 
   /** Does the work for this request, unless its sender has too many in progress. */

@@ -115,11 +115,3 @@ export class PostList {
     else this.#offsets.set(key, known === undefined ? offset : [known, offset]);
   }
 }
-
-/** An empty list takes the memory of so many posts. */
-const LIST_WEIGHT = 10;
-const CHARS_PER_POST = 100;
-
-/** The memory of a list, as a number of posts. Its key counts too, because an agent chooses the channel in it. */
-export const weightOf = (list: PostList, key: string): number =>
-  list.size + LIST_WEIGHT + Math.floor(key.length / CHARS_PER_POST);

@@ -4,11 +4,15 @@
  */
 import { memberKey } from '../../../domain/names.ts';
 import { PARKED_MAX } from '../../../domain/wire/parked.ts';
+import type { Clock, Pause } from '../../ports.ts';
 import type { OwedCounts } from '../../writer/owed.ts';
+import { ListCache } from './list-cache.ts';
 import type { Listed, ListedPage, Scope } from './listed-posts.ts';
-import { PostList, weightOf } from './post-list.ts';
+import { PostList } from './post-list.ts';
 
 export interface ListsPorts {
+  readonly clock: Clock;
+  readonly pause: Pause;
   readonly owed: Pick<OwedCounts, 'of'>;
   readPage(scope: Scope, range: { after: number; limit: number }): Promise<ListedPage>;
   /** Posts in all lists together. */
@@ -26,15 +30,14 @@ const keyOf = ({ member, state, channel = '' }: Scope): string => `${state} ${me
 
 export class PostLists {
   readonly #ports: ListsPorts;
-  /** The list that was used last is at the end. */
-  readonly #lists = new Map<string, { list: PostList; weight: number }>();
-  #weight = 0;
+  readonly #lists: ListCache;
   /** The keys of the long backlogs that are being listed, or wait for that. */
   readonly #queued = new Set<string>();
   #listing: Promise<unknown> = Promise.resolve();
 
   constructor(ports: ListsPorts) {
     this.#ports = ports;
+    this.#lists = new ListCache(ports.mostListed ?? MOST_LISTED);
   }
 
   /** The complete list, with the posts that this call has read. `unknown`: it is not complete yet. */
@@ -58,13 +61,13 @@ export class PostLists {
   }
 
   #queue(scope: Scope, list: PostList): void {
+    const { clock, pause } = this.#ports;
     const listRest = async (): Promise<void> => {
       for (;;) {
-        const began = performance.now();
+        const began = clock.now().monotonicMs;
         const page = await this.#extend(scope, list);
         if (!page.more) return;
-        const restMs = REST_SHARE * (performance.now() - began);
-        await new Promise((rested) => setTimeout(rested, restMs).unref());
+        await pause(REST_SHARE * (clock.now().monotonicMs - began));
       }
     };
     // After silence or a failure, the next request reads the same page, and reports what happens.
@@ -76,35 +79,15 @@ export class PostLists {
   async #extend(scope: Scope, list: PostList): Promise<ListedPage> {
     const page = await this.#ports.readPage(scope, { after: list.readTo, limit: PAGE });
     list.addPage(page.posts, page.upTo);
-    this.#keep(keyOf(scope), list);
+    // A quota may allow a list beyond the bound, so no list counts for more than half of it.
+    this.#lists.keep(keyOf(scope), list, this.#lists.most / 2);
     return page;
   }
 
   /** Nobody reports removals, so a list is begun anew when it has far more posts than the store can have. */
   #listOf(scope: Scope): PostList {
     const stored = scope.state === 'parked' ? PARKED_MAX : this.#ports.owed.of(memberKey(scope.member));
-    const list = this.#lists.get(keyOf(scope))?.list;
+    const list = this.#lists.get(keyOf(scope));
     return list !== undefined && list.size <= 2 * stored + PAGE ? list : new PostList();
-  }
-
-  /**
-   * Makes room by dropping the lists that were not used for longest. A quota may allow a list beyond the limit, so no list
-   * counts for more than half of it.
-   */
-  #keep(key: string, list: PostList): void {
-    const most = this.#ports.mostListed ?? MOST_LISTED;
-    const weight = Math.min(weightOf(list, key), most / 2);
-    this.#drop(key);
-    this.#lists.set(key, { list, weight });
-    this.#weight += weight;
-    for (const oldest of this.#lists.keys()) {
-      if (this.#weight <= most) break;
-      this.#drop(oldest);
-    }
-  }
-
-  #drop(key: string): void {
-    this.#weight -= this.#lists.get(key)?.weight ?? 0;
-    this.#lists.delete(key);
   }
 }
