@@ -36,6 +36,7 @@ import type { Posted, PostRequest } from './posting/posting.ts';
 import type { NoReplyOptions } from './posting/replies.ts';
 import type { Batch, OpenRead, ReadOptions, TakeOptions } from './reading/inbox.ts';
 import type { Surfaced } from './reading/receiver.ts';
+import { type Skipped, skipPages } from './reading/skip.ts';
 import type {
   ChannelMembers,
   HistoryPage,
@@ -103,6 +104,7 @@ export type {
   Member,
   NoReplyOptions,
   OpenRead,
+  Skipped,
   TakeOptions,
   WaitOptions,
 };
@@ -384,6 +386,23 @@ export class Agent implements AsyncDisposable {
     const { signal, after, limit } = options;
     await abortably(signal, () => this.#parts.taken.confirm());
     return this.#parts.daemon.ask('peekPending', { after, limit }, { signal });
+  }
+
+  /**
+   * Skips the pending posts of a channel up to the sequence `upTo`: they count as confirmed, and stay in the history. Posts
+   * that are addressed to this agent stay pending, and so do those that a reader has had.
+   * @throws Plane3Error `name.channel…`, `client.option`, and as `peek`. Some posts may be skipped then; call it again.
+   */
+  async skip(channel: string, upTo: number, options: Abortable = {}): Promise<Skipped> {
+    this.#warnOfOptions('skip', options);
+    let total = { skipped: 0, kept: 0 };
+    for await (const { skipped, kept } of this.skipPages(channel, upTo, options)) total = { skipped, kept };
+    return total;
+  }
+
+  /** @internal As `skip`, with the counts so far after each request. */
+  skipPages(channel: string, upTo: number, { signal }: Abortable = {}): ReturnType<typeof skipPages> {
+    return skipPages(this.#parts.daemon, channel, upTo, { signal });
   }
 
   /** A page of the parked posts, in the order in which they were parked. Arguments and errors are those of `peek`. */

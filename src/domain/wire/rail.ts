@@ -330,6 +330,20 @@ export const deliveryOps = {
     args: z.strictObject({ seq: sequenceSchema }),
     data: z.object({ again: z.boolean() }),
   },
+  /**
+   * Settles a page of the caller's pending posts on a channel, up to the sequence `upTo`. Those that are addressed to it, or
+   * that a reader has had, are `kept`. While there are `more`, go on with the `after` and `upTo` of the answer.
+   */
+  skipPosts: {
+    args: z.strictObject({ channel: channelSchema, upTo: sequenceSchema, after: sequenceSchema.optional() }),
+    data: z.object({
+      skipped: z.int().min(0),
+      kept: z.int().min(0),
+      upTo: sequenceSchema,
+      after: sequenceSchema,
+      more: z.boolean(),
+    }),
+  },
   /** Keeps the post of the caller's copy, and removes the copy. `parked` is false if there is no such copy. */
   parkPost: {
     args: z.strictObject({ copySeq: z.int().min(1), seq: sequenceSchema, ...noteSchema.shape }),
@@ -536,6 +550,7 @@ const STORE_READS: readonly DeliveryOp[] = [
   'checkChildren',
   'admitChildren',
   'confirmPost',
+  'skipPosts',
   'parkPost',
   'listParked',
   'unparkPost',

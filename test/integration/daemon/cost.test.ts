@@ -132,6 +132,10 @@ const table: Record<string, Row> = {
     args: () => ({ seq: 0 }),
     scans: { ...BACKLOG, what: "the member's backlog" },
   },
+  skipPosts: {
+    args: () => ({ channel: 'team.noise', upTo: 1 }),
+    scans: { what: "a page of the member's backlog on that channel", most: 256 },
+  },
   parkPost: { args: ({ copies }, n) => ({ ...copies[10 + n], reason: 'test' }) },
   unparkPost: { args: ({ parked }, n) => ({ key: parked[n], retry: true }) },
   'settlePosts of replies': {

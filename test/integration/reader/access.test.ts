@@ -94,7 +94,7 @@ const WITHOUT_CONTENT = `
   durableJoin durableLeave listMemberships directAddress channelMembers channelRoute postRecipients postStates findSent
   settlePosts reading reportReader roomFor writerFloor servedFor pendingCount checkCopy checkCopies checkJobs confirmPost
   parkPost unparkPost reloadCreds reloadStoreIdentity evictPrincipals principalLiveness reauthorize dropEntries channelSeen
-  handOff owed findJobs listRequests readersOf checkChildren admitChildren`.match(/\w+/g);
+  handOff owed findJobs listRequests readersOf checkChildren admitChildren skipPosts`.match(/\w+/g);
 
 const answers = Object.entries(table).filter(([, { args }]) => args !== undefined);
 const copies = Object.entries(table).filter(([, { args }]) => args === undefined);

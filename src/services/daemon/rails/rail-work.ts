@@ -46,6 +46,7 @@ import { confirmPost, confirmReplies } from './confirm-posts.ts';
 import { directAddress } from './direct.ts';
 import { InOrder } from './in-order.ts';
 import type { Aside } from './read-turns.ts';
+import { skipPosts } from './skip-posts.ts';
 
 type Handler<O extends DeliveryOp | AdminOp> = (asked: {
   principal: string;
@@ -246,6 +247,10 @@ export function deliveryHandlers(ports: RailPorts): Handlers {
     checkChildren: forMember(checkChildren),
     admitChildren: forMember(admitChildren),
     confirmPost: forMember(confirmPost),
+    skipPosts: (asked) => {
+      mustCopy();
+      return forMember(skipPosts)(asked);
+    },
     parkPost: (asked) => moving(asked.principal, () => forMember(parkPost)(asked)),
     listParked: forMember(listWithOrphans),
     unparkPost: forMember(async (_, member, { key, retry, anew }: ArgsOf<'unparkPost'>) => {

@@ -60,11 +60,15 @@ export async function peekPending(
   return { ...page, ...filler.content };
 }
 
-/** The entries that are not confirmed, by sequence, and whether a reader has had each. Confirmed ones stay for a while. */
+/**
+ * The entries that are not confirmed, by sequence, and whether a reader has had each. Confirmed ones stay for a while.
+ * @param isForRemoval A copy that a reader may have had counts too. A confirmation between the reads would hide one.
+ */
 export async function stillPending(
   { rows, copies, members }: OwedPorts,
   member: Member,
   entries: readonly (Pick<HeldEntry, 'seq' | 'storedAt'> & { readonly entry: { channel: string } | undefined })[],
+  { isForRemoval = false } = {},
 ): Promise<Map<number, boolean>> {
   // The mark first: an entry at or below it had its copy by then.
   const marked = answered(await rows.mark({ member }));
@@ -79,7 +83,7 @@ export async function stillPending(
   );
   // The consumer delivers copies in order, so those that it has out are the first. Its count can include purged copies.
   const { unconfirmed = 0, deliveredTo = 0 } = consumer.kind === 'read' ? consumer : {};
-  const out = held.copies.slice(0, unconfirmed).filter(({ seq }) => seq <= deliveredTo);
+  const out = held.copies.slice(0, isForRemoval ? undefined : unconfirmed).filter(({ seq }) => seq <= deliveredTo);
   const delivered = new Set(out.map(({ entrySeq }) => entrySeq));
   const settled = collectedOf({ members }, memberKey(member));
   return new Map([...awaiting, ...waiting].filter((seq) => !settled.has(seq)).map((seq) => [seq, delivered.has(seq)]));

@@ -1,0 +1,29 @@
+/** Skips the agent's backlog on one channel. The daemon does that a page at a time. */
+import { parseChannel } from '../../domain/names.ts';
+import type { Abortable } from '../abort.ts';
+import { aWholeNumber, checkArgument } from '../check-options.ts';
+import type { Daemon } from '../daemon.ts';
+
+export interface Skipped {
+  /** Posts that are no longer pending. */
+  readonly skipped: number;
+  /** Posts in the range that stay pending, because they are addressed to the agent or a reader has had them. */
+  readonly kept: number;
+}
+
+/** Yields the counts so far after each page. The first answer fixes the end, so a sender that goes on cannot prolong it. */
+export async function* skipPages(
+  daemon: Daemon,
+  typed: string,
+  named: number,
+  options: Abortable,
+): AsyncGenerator<Skipped & { readonly more: boolean }> {
+  const channel = parseChannel(typed);
+  checkArgument('upTo', named, aWholeNumber(0, Number.MAX_SAFE_INTEGER));
+  let [skipped, kept] = [0, 0];
+  for (let page = { upTo: named, after: 0, more: true }; page.more; ) {
+    const next = await daemon.ask('skipPosts', { channel, upTo: page.upTo, after: page.after }, options);
+    [skipped, kept, page] = [skipped + next.skipped, kept + next.kept, next];
+    yield { skipped, kept, more: page.more };
+  }
+}

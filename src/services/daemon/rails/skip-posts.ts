@@ -1,0 +1,46 @@
+/**
+ * Skips a member's backlog on one channel: its posts are settled unread, a page in each request.
+ *
+ *   K1  a post stays if it is addressed to the member, if a reader has had it, or if the member's rows do not release it
+ *   K2  each post is named to the lane, so an interruption leaves the others pending and in order
+ *   K3  a post that is made after the first request stays, whatever sequence was named
+ */
+import type { Member } from '../../../domain/names.ts';
+import type { ArgsOf, DataOf } from '../../../domain/wire/rail.ts';
+import { Access } from '../../reader/access/access.ts';
+import type { OwedPorts } from '../../reader/queries/owed-answers.ts';
+import { stillPending } from '../../reader/queries/peek.ts';
+import { readSorted } from '../../reader/queries/sorted-entries.ts';
+import { answered } from '../../silence.ts';
+import type { ConfirmPorts } from './confirm-posts.ts';
+import type { Aside } from './read-turns.ts';
+import { briefly } from './short-waits.ts';
+
+export async function skipPosts(
+  ports: ConfirmPorts & OwedPorts,
+  member: Member,
+  { channel, upTo: named, after = 0 }: ArgsOf<'skipPosts'>,
+  aside: Aside,
+): Promise<DataOf<'skipPosts'>> {
+  const upTo = Math.min(named, answered(await ports.posts.frontier()).seq);
+  if (!ports.isRouted(upTo)) await aside(briefly(ports, ports.routed(upTo)));
+  const isComing = await awaitsWriter(ports, upTo);
+  const page = await readSorted(ports, { member, channel, after, limit: ports.window });
+  const inRange = page.entries.filter(({ entry }) => entry.seq <= upTo);
+  const posts = inRange.map(({ entry }) => entry);
+  const access = answered(await Access.read(ports.rows, member, posts));
+  const pending = await stillPending(ports, member, inRange, { isForRemoval: true });
+  const released = inRange.filter((held) => pending.has(held.seq) && access.release(held) !== undefined);
+  const skipped = released.filter(({ seq, isAddressed }) => !isAddressed && pending.get(seq) === false);
+  if (skipped.length > 0) await ports.settle(member, new Map(skipped.map(({ seq, entry }) => [seq, entry.seq])));
+  // A retried post is behind later ones, so the range ends only with a page that has none of it.
+  const isPast = inRange.length === 0 && page.entries.length > 0;
+  const more = !isPast && (page.more || isComing);
+  return { skipped: skipped.length, kept: released.length - skipped.length, upTo, after: page.upTo, more };
+}
+
+/** Whether the writer has yet to fan out this post. It never gets to one that has left the history. */
+async function awaitsWriter(ports: ConfirmPorts, seq: number): Promise<boolean> {
+  if (ports.isRouted(seq)) return false;
+  return answered(await ports.posts.between({ after: seq - 1, upTo: seq })).posts.length > 0;
+}

@@ -1,0 +1,34 @@
+/** Reads a page of a member's entries, and says of each whether its post is addressed to the member. */
+import { isAddressed } from '../../../domain/client/addressed.ts';
+import type { Member } from '../../../domain/names.ts';
+import { type Entry, isMention } from '../../../domain/wire/entry.ts';
+import { type Message, readJson } from '../../../domain/wire/message.ts';
+import { answered } from '../../silence.ts';
+import { withPosts } from '../hand-off/bodies.ts';
+import { fitting, type ListingPorts } from './listed-posts.ts';
+
+/** An entry without its post. `seq`: its sequence in INBOX. `bytes`: the size of the post. */
+export interface SortedEntry {
+  readonly seq: number;
+  readonly storedAt: number;
+  readonly entry: Entry;
+  readonly bytes: number;
+  readonly isAddressed: boolean;
+}
+
+/** The page covers everything up to the sequence `upTo` of INBOX. Foreign messages are left out. */
+export async function readSorted(
+  ports: Omit<ListingPorts, 'parked'>,
+  of: { member: Member; channel?: string; after: number; limit: number },
+): Promise<{ entries: SortedEntry[]; upTo: number; more: boolean }> {
+  const page = answered(await ports.entries.page(of));
+  const whole = answered(await withPosts(ports, fitting(page.entries)));
+  const entries = whole.entries.flatMap(({ seq, storedAt, entry, post }) => {
+    const message = readJson(post) as Message | undefined;
+    if (entry === undefined || message?.from === undefined) return [];
+    const isMeant = isMention(entry) || isAddressed(message, of.member.actor);
+    return { seq, storedAt, entry, bytes: post.length, isAddressed: isMeant };
+  });
+  const upTo = whole.entries.at(-1)?.seq ?? of.after;
+  return { entries, upTo, more: page.more || whole.entries.length < page.entries.length };
+}
