@@ -2,11 +2,11 @@
 
 import { type ActorRefFrom, type SnapshotFrom, waitFor } from 'xstate';
 import { Plane3Error } from '../domain/errors/catalogue.ts';
+import { Turns } from '../domain/turns.ts';
 import type { hostMachine } from '../machines/embedding/host.machine.ts';
 import type { AgentWork } from '../manager/manager-work.ts';
 import type { Listing } from '../manager/roster.ts';
 import { runsOf } from './bind-host.ts';
-import { Turns } from './turns.ts';
 
 export type HostRef = ActorRefFrom<typeof hostMachine>;
 

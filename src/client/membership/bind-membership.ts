@@ -13,6 +13,7 @@ import {
   durableMembershipMachine,
   type Known,
   type LiveFact,
+  type Open,
 } from '../../machines/client/durable-membership.machine.ts';
 import { ask, listen } from '../../services/bind-effects.ts';
 import type { PlaneRows } from '../../services/nats/rows/plane-rows.ts';
@@ -20,7 +21,8 @@ import type { Journal, Stoppable } from '../../services/ports.ts';
 import type { Tally } from '../../services/tally.ts';
 import type { AgentConnection } from '../agent-connection.ts';
 import type { Daemon, RailAnswer } from '../daemon.ts';
-import { listMemberships } from './list-memberships.ts';
+import { JoinWindow } from './join-window.ts';
+import { membershipLookup } from './list-memberships.ts';
 import { LIVE_CHANNEL, type PlaneWatch } from './plane-watch.ts';
 
 export interface MembershipServices {
@@ -44,12 +46,14 @@ type Row = { generation: number; state: 'pending' | 'active' | 'left' };
 
 export function bindMembership(services: MembershipServices) {
   const { link, daemon, space, member, rows, watch } = services;
+  const listMembership = membershipLookup(daemon, member.uid);
+  const joins = new JoinWindow();
 
   /** This member's row for a channel, from the daemon; undefined if there certainly is none. */
   const rowOf = async (
     channel: string,
   ): Promise<{ kind: 'row'; row: Row | undefined } | { kind: 'no'; why: string }> => {
-    const listed = await listMemberships(daemon, member.uid);
+    const listed = await listMembership(channel);
     if (listed.kind !== 'answered') return { kind: 'no', why: whyNot(listed) };
     if (listed.data.unreadable?.includes(channel) === true) {
       return { kind: 'no', why: 'the row of this membership cannot be read' };
@@ -85,46 +89,48 @@ export function bindMembership(services: MembershipServices) {
     return isOpen || dropped > 0 ? { type: 'leave.closed', generation: closing, dropped } : { type: 'leave.absent' };
   };
 
+  const join = async ({ channel, generation, owedLeave }: Open, signal: AbortSignal): Promise<AskFact> => {
+    const no = (type: 'durable.withheld' | 'durable.unanswered', reason: string): AskFact => {
+      return { type, reason, at: performance.now() };
+    };
+    if (services.open) return no('durable.withheld', OPEN_MODE);
+    if (owedLeave !== null) {
+      const left = await leave({ channel, generation: owedLeave }, signal);
+      if (left.type === 'leave.unanswered') return no('durable.unanswered', left.reason);
+    }
+    if ((await rows.classOf(channel)) === 'live') return no('durable.withheld', LIVE_CHANNEL);
+    if (generation > 0) {
+      const known = await rowOf(channel);
+      if (known.kind === 'no') return no('durable.unanswered', known.why);
+      const { row } = known;
+      if (row?.state === 'left' && row.generation >= generation) {
+        return { type: 'membership.closed', generation: row.generation };
+      }
+    }
+    // The agent may have left in the meantime.
+    signal.throwIfAborted();
+    const answer = await daemon.request('durableJoin', { channel });
+    if (answer.kind !== 'answered') {
+      const silent = answer.kind === 'silent' || answer.kind === 'unreadable';
+      return no(silent ? 'durable.unanswered' : 'durable.withheld', whyNot(answer));
+    }
+    const { durable, reason, joinCursor, generation: granted, shortfall } = answer.data;
+    if (!durable || granted === undefined || joinCursor === undefined) {
+      return no('durable.withheld', reason ?? 'the daemon gave no reason');
+    }
+    return {
+      type: 'durable.granted',
+      generation: granted,
+      joinCursor,
+      ...(shortfall === undefined ? {} : { shortfall }),
+    };
+  };
+
   return durableMembershipMachine.provide({
     actors: {
       subscribeLive: listen((tell, { channel }) => subscribe(services, channel, tell)),
 
-      askDurable: ask(async ({ channel, generation, owedLeave }, signal) => {
-        const no = (type: 'durable.withheld' | 'durable.unanswered', reason: string): AskFact => {
-          return { type, reason, at: performance.now() };
-        };
-        if (services.open) return no('durable.withheld', OPEN_MODE);
-        if (owedLeave !== null) {
-          const left = await leave({ channel, generation: owedLeave }, signal);
-          if (left.type === 'leave.unanswered') return no('durable.unanswered', left.reason);
-        }
-        if ((await rows.classOf(channel)) === 'live') return no('durable.withheld', LIVE_CHANNEL);
-        if (generation > 0) {
-          const known = await rowOf(channel);
-          if (known.kind === 'no') return no('durable.unanswered', known.why);
-          const { row } = known;
-          if (row?.state === 'left' && row.generation >= generation) {
-            return { type: 'membership.closed', generation: row.generation };
-          }
-        }
-        // The agent may have left in the meantime.
-        signal.throwIfAborted();
-        const answer = await daemon.request('durableJoin', { channel });
-        if (answer.kind !== 'answered') {
-          const silent = answer.kind === 'silent' || answer.kind === 'unreadable';
-          return no(silent ? 'durable.unanswered' : 'durable.withheld', whyNot(answer));
-        }
-        const { durable, reason, joinCursor, generation: granted, shortfall } = answer.data;
-        if (!durable || granted === undefined || joinCursor === undefined) {
-          return no('durable.withheld', reason ?? 'the daemon gave no reason');
-        }
-        return {
-          type: 'durable.granted',
-          generation: granted,
-          joinCursor,
-          ...(shortfall === undefined ? {} : { shortfall }),
-        };
-      }),
+      askDurable: ask((open, signal) => joins.run(() => join(open, signal), signal)),
 
       closeDurable: ask(async (known, signal) => {
         const left = await leave(known, signal);

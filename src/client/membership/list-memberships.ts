@@ -1,12 +1,25 @@
-/** Asks the daemon for all memberships of an agent. Pages are asked for only if need be: older daemons know none. */
+/** Asks the daemon for the memberships of an agent. */
 import type { Abortable } from '../abort.ts';
+import { batched } from '../batches.ts';
 import type { Daemon, RailAnswer } from '../daemon.ts';
 
-export async function listMemberships(
-  daemon: Daemon,
-  lifecycleUid: string,
-  options?: Abortable,
-): Promise<RailAnswer<'listMemberships'>> {
+type Listed = RailAnswer<'listMemberships'>;
+
+/**
+ * Makes a function that lists at least the membership of one channel. Its calls share their requests. A daemon before
+ * 0.10.0 refuses to choose channels, and lists them all.
+ */
+export function membershipLookup(daemon: Daemon, lifecycleUid: string): (channel: string) => Promise<Listed> {
+  const lookUp = batched<string, Listed>(async (_, channels) => {
+    const chosen = await daemon.request('listMemberships', { lifecycleUid, channels });
+    const listed = chosen.kind === 'refused' ? await listMemberships(daemon, lifecycleUid) : chosen;
+    return channels.map(() => listed);
+  });
+  return (channel) => lookUp('', channel);
+}
+
+/** Lists them all. Pages are asked for only if need be: older daemons know none. */
+export async function listMemberships(daemon: Daemon, lifecycleUid: string, options?: Abortable): Promise<Listed> {
   const ask = (page: { after?: string }) => daemon.request('listMemberships', { lifecycleUid, ...page }, options);
   const whole = await ask({});
   if (whole.kind !== 'refused' || whole.code !== 'rail.too-large') return whole;

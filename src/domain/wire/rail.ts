@@ -153,9 +153,16 @@ export const deliveryOps = {
     args: z.strictObject({ channel: channelSchema, generation: z.int().min(1), lifecycleUid: uidSchema }),
     data: z.object({ left: z.boolean(), dropped: z.int().min(0), reason: z.string().optional() }),
   },
-  /** With `after`, a page: the memberships whose channel sorts after it, as many as fit into a reply. */
+  /**
+   * With `after`, a page: the memberships whose channel sorts after it, as many as fit into a reply. With `channels`, only
+   * the memberships of those.
+   */
   listMemberships: {
-    args: z.strictObject({ lifecycleUid: uidSchema, after: z.string().optional() }),
+    args: z.strictObject({
+      lifecycleUid: uidSchema,
+      after: z.string().optional(),
+      channels: several(channelSchema).optional(),
+    }),
     /**
      * `unreadable`: channels of which it is not known whether the agent is a member. `ageMs`: time since `updatedAt`, by
      * the daemon's clock; a daemon of an earlier version does not say.

@@ -144,16 +144,30 @@ export class RoutingIndex {
     }
   }
 
-  /** @param key `owner.actor.uid` */
-  *membershipsOf(key: string): Iterable<{ channel: string; member: Member; row: MemberRow }> {
-    for (const [channel, { member, row }] of this.#byMember.get(key) ?? []) {
+  /**
+   * @param key `owner.actor.uid`
+   * @param channels Default: all.
+   */
+  *membershipsOf(
+    key: string,
+    channels?: readonly string[],
+  ): Iterable<{ channel: string; member: Member; row: MemberRow }> {
+    for (const [channel, { member, row }] of this.#ofMember(key, channels)) {
       if (row !== undefined) yield { channel, member, row };
     }
   }
 
   /** Channels of which nobody knows whether this lifecycle (`owner.actor.uid`) is a member. */
-  unreadableOf(key: string): string[] {
-    return [...(this.#byMember.get(key) ?? [])].flatMap(([channel, { row }]) => (row === undefined ? [channel] : []));
+  unreadableOf(key: string, channels?: readonly string[]): string[] {
+    return [...this.#ofMember(key, channels)].flatMap(([channel, { row }]) => (row === undefined ? [channel] : []));
+  }
+
+  *#ofMember(key: string, channels: readonly string[] | undefined): Iterable<[string, Membership]> {
+    const all = this.#byMember.get(key) ?? new Map<string, Membership>();
+    for (const channel of channels === undefined ? all.keys() : new Set(channels)) {
+      const membership = all.get(channel);
+      if (membership !== undefined) yield [channel, membership];
+    }
   }
 
   /** Finds the recipients of a post: by interval on durable channels, by unambiguous mentions on live ones. */

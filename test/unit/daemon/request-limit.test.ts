@@ -45,6 +45,27 @@ describe('the limit on concurrent requests', () => {
     expect(served).toEqual([500, 1_000, undefined]);
   });
 
+  it('an agent’s lists of memberships hold up neither its joins, its reads, nor the daemon’s other work', async () => {
+    const clock = new ManualClock();
+    const requestLimit = new RequestLimit({ tally: new Tally(), clock });
+    const served: string[] = [];
+    const ask = (op: string, principal = 'local.eve') =>
+      requestLimit.take({ rail: RAIL, principal, body: { op, waitsMs: 5_000 } }, async () => {
+        served.push(`${principal} ${op}`);
+        if (op === 'listMemberships') clock.advance(100);
+      });
+    const lists = Array.from({ length: IN_FLIGHT_MAX }, () => ask('listMemberships'));
+    await new Promise(setImmediate);
+    await Promise.all([ask('durableJoin'), ask('readHistory'), ask('listMemberships', 'local.bob')]);
+    expect(served).toEqual(
+      expect.arrayContaining(['local.eve durableJoin', 'local.eve readHistory', 'local.bob listMemberships']),
+    );
+    expect(served.length).toBeLessThan(10);
+    await Promise.all(lists);
+    // The other lists were no longer awaited.
+    expect(served.length).toBeLessThan(60);
+  });
+
   it('a request whose handler fails frees its slot in the request limit', async () => {
     const tally = new Tally();
     const requestLimit = new RequestLimit({ tally, clock: new ManualClock() });

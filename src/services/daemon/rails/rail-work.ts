@@ -153,14 +153,14 @@ export function deliveryHandlers(ports: RailPorts): Handlers {
         return answer;
       }),
 
-    listMemberships: async ({ principal, args: { lifecycleUid, after } }) => {
+    listMemberships: async ({ principal, args: { lifecycleUid, after, channels } }) => {
       await changes.settled(principal);
       const key = memberKey(memberOf(principal, lifecycleUid));
-      const memberships = [...index.membershipsOf(key)].map(({ row }) => ({
+      const memberships = [...index.membershipsOf(key, channels)].map(({ row }) => ({
         ...row,
         ageMs: ports.clock.now().wallMs - row.updatedAt,
       }));
-      const unreadable = index.unreadableOf(key);
+      const unreadable = index.unreadableOf(key, channels);
       if (after === undefined) return { memberships, unreadable };
       const rest = memberships
         .filter(({ channel }) => channel > after)

@@ -1,0 +1,35 @@
+import { expect, it } from 'vitest';
+import { JOINS_AT_ONCE, JoinWindow } from '../../../src/client/membership/join-window.ts';
+import { membershipLookup } from '../../../src/client/membership/list-memberships.ts';
+
+const { signal } = new AbortController();
+const turn = () => new Promise(setImmediate);
+
+it('a client sends a window of joins at a time, and those that wait share the silence of a frozen daemon', async () => {
+  const window = new JoinWindow();
+  const answers = [];
+  const join = () => window.run(() => new Promise((answer) => answers.push(answer)), signal);
+  const joins = Array.from({ length: 3 * JOINS_AT_ONCE }, join);
+  await turn();
+  expect(answers).toHaveLength(JOINS_AT_ONCE);
+  answers[0]({ type: 'durable.granted' });
+  await turn();
+  expect(answers).toHaveLength(JOINS_AT_ONCE + 1);
+  for (const answer of answers) answer({ type: 'durable.unanswered' });
+  expect((await Promise.all(joins)).filter(({ type }) => type === 'durable.unanswered')).toHaveLength(joins.length - 1);
+  expect(answers).toHaveLength(JOINS_AT_ONCE + 1);
+  void join();
+  expect(answers).toHaveLength(JOINS_AT_ONCE + 2);
+});
+
+it('with a daemon that cannot list chosen channels, many memberships share one whole list', async () => {
+  const asked = [];
+  const listed = { kind: 'answered', data: { memberships: [{ channel: 'a' }] } };
+  const request = async (_, { channels }) => {
+    asked.push(channels);
+    return channels ? { kind: 'refused', code: 'rail.bad-args' } : listed;
+  };
+  const lookUp = membershipLookup({ request }, 'uid');
+  expect(await Promise.all(['a', 'b'].map(lookUp))).toEqual([listed, listed]);
+  expect(asked).toEqual([['a', 'b'], undefined]);
+});
