@@ -175,7 +175,8 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
     guarantee: 'Nobody reads what they may not',
     row: 'History is bounded by the ACL',
     file: 'src/services/daemon/rails/rail-work.ts',
-    original: 'viewOf(index, lifecycle, channel)',
-    mutated: 'viewOf(index, { ...lifecycle, acl: { ...lifecycle.acl, allow: lifecycle.acl.issued } }, channel)',
+    original: 'scopeOf(index, await lifecycleOf(principal), args.channel)',
+    mutated:
+      'scopeOf(index, await lifecycleOf(principal).then((it) => ({ ...it, acl: { ...it.acl, allow: it.acl.issued } })), args.channel)',
   },
 };

@@ -15,9 +15,11 @@
 
 import { toPromise } from 'xstate';
 import { type Grant, readGrant } from '../domain/client/agent-identity.ts';
-import { type Member, parseChannel } from '../domain/names.ts';
+import { HISTORY_FILTERS, type HistoryFilters, readFilters } from '../domain/client/history-query.ts';
+import { type Member, parseChannel, parseChannels } from '../domain/names.ts';
 import { plainCopy } from '../domain/plain-copy.ts';
 import type { Message } from '../domain/wire/message.ts';
+import { HISTORY_DEFAULT } from '../domain/wire/rail.ts';
 import type { Journal } from '../services/ports.ts';
 import type { Tally } from '../services/tally.ts';
 import { type Abortable, abortably, mustNotBeAborted, orAborted } from './abort.ts';
@@ -25,6 +27,8 @@ import { ask } from './asking/ask.ts';
 import type { AskOptions } from './asking/call.ts';
 import type { Cancelled, Job, JobRequest } from './asking/jobs.ts';
 import { type Assembly, assemble, type Connected, connect, ignoredOf, warnUnlessReady } from './assembly.ts';
+import { askWithNewArgs } from './daemon.ts';
+import { type AskHistory, readHistoryPage } from './history.ts';
 import type { ThreadRead } from './lookups.ts';
 import { type JoinOptions, join } from './membership/join.ts';
 import { listMemberships } from './membership/list-memberships.ts';
@@ -55,6 +59,7 @@ import { type PoolSetting, runPool } from './working/pool.ts';
 import { type WorkOptions, work } from './working/work.ts';
 
 export { isReply } from '../domain/client/direct.ts';
+export type { HistoryFilters } from '../domain/client/history-query.ts';
 export { Plane3Error } from '../domain/errors/catalogue.ts';
 export { type Message, type Part, textOf } from '../domain/wire/message.ts';
 export { type JournalOptions, openJournal } from '../services/log.ts';
@@ -330,14 +335,22 @@ export class Agent implements AsyncDisposable {
   }
 
   /**
-   * The newest posts of a channel, oldest first. `complete` is false if older ones did not fit into the reply.
-   * @throws Plane3Error `rail.refused` if the agent may not read the channel, `rail.silent` without a daemon,
-   *   `client.closed`.
+   * Posts of a channel or pattern, oldest first: the newest ones, or the first ones from `after`, `since` or `thread` on. If
+   * there is `more`, `next` has the filters for the next page. `complete` is false if posts did not fit into the reply. A
+   * search goes on until it has `limit` posts, or to the end.
+   * @throws Plane3Error `history.filter`, `history.no-post` for a thread, `rail.refused` if the agent may read none of the
+   *   channels or the daemon is too old for the filters, `rail.silent` without a daemon, `client.closed`.
    */
-  history(channel: string, options: Omit<PageOptions, 'after'> = {}): Promise<HistoryPage> {
-    this.#warnOfOptions('history', options, 'limit');
-    const { limit, signal } = options;
-    return this.#parts.daemon.ask('readHistory', { channel: parseChannel(channel), limit }, { signal });
+  history(channel: string, options: HistoryFilters & Omit<PageOptions, 'after'> = {}): Promise<HistoryPage> {
+    this.#warnOfOptions('history', options, 'limit', ...HISTORY_FILTERS);
+    const { limit = HISTORY_DEFAULT, signal } = options;
+    const wanted = { channel: parseChannels(channel), query: readFilters(options, Date.now()), limit };
+    return readHistoryPage(this.historyRequests({ signal }), wanted);
+  }
+
+  /** @internal Sends single requests for the history. */
+  historyRequests(options?: Abortable): AskHistory {
+    return (args) => askWithNewArgs(this.#parts.daemon.ask, 'readHistory', args, options);
   }
 
   /** @internal Why the broker cannot be asked now; undefined if it can. */

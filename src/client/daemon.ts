@@ -1,6 +1,6 @@
 /** The delivery daemon as a client sees it. Every request of the client to the daemon is sent here. */
 import { Plane3Error } from '../domain/errors/catalogue.ts';
-import type { ArgsOf, DataOf, DeliveryOp } from '../domain/wire/rail.ts';
+import { type ArgsOf, type DataOf, type DeliveryOp, deliveryOps } from '../domain/wire/rail.ts';
 import { askRail, type RailAnswer } from '../services/nats/rails/rail-client.ts';
 import { type Abortable, abortably } from './abort.ts';
 import type { AgentConnection } from './agent-connection.ts';
@@ -80,6 +80,22 @@ function dataOf<O extends DeliveryOp>(op: O, answer: RailAnswer<O>): DataOf<O> {
       throw new Plane3Error('rail.silent', { op, rail, reason: answer.why });
     case 'unreadable':
       throw new Plane3Error('rail.unreadable', { op, rail });
+  }
+}
+
+/** As `ask`, with arguments that an earlier release may not know. Its refusal of valid ones then says so. */
+export async function askWithNewArgs<O extends DeliveryOp>(
+  ask: AskDaemon,
+  op: O,
+  args: ArgsOf<O>,
+  options?: Abortable,
+): Promise<DataOf<O>> {
+  try {
+    return await ask(op, args, options);
+  } catch (error) {
+    if (!isRefusal(error, 'rail.bad-args') || !deliveryOps[op].args.safeParse(args).success) throw error;
+    const { facts } = error as Plane3Error<'rail.refused'>;
+    throw new Plane3Error('rail.refused', { ...facts, reason: `${facts.reason}; ${TOO_OLD}` });
   }
 }
 

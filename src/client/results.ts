@@ -1,4 +1,5 @@
 /** The names of what the daemon answers to an agent's calls. */
+import type { HistoryQuery } from '../domain/client/history-query.ts';
 import type { DataOf } from '../domain/wire/rail.ts';
 
 /** A durable membership as the daemon has it. */
@@ -6,7 +7,8 @@ export type Membership = DataOf<'listMemberships'>['memberships'][number];
 /** The other members of one channel. */
 export type ChannelMembers = DataOf<'channelMembers'>['channels'][number];
 export type Recipients = DataOf<'postRecipients'>;
-export type HistoryPage = DataOf<'readHistory'>;
+/** `next`: the filters for the next page, if there is `more`. */
+export type HistoryPage = Omit<DataOf<'readHistory'>, 'next'> & { next?: HistoryQuery };
 export type ThreadPage = DataOf<'readThread'>;
 export type PendingCount = DataOf<'pendingCount'>;
 export type PendingPage = DataOf<'peekPending'>;

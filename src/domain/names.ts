@@ -54,8 +54,14 @@ export function parseChannel(text: string): string {
   return refuse('name.channel', text);
 }
 
+/** Accepts a channel or a pattern. Without a wildcard, the error is that of a channel. */
+export const parseChannels = (text: string): string => (/[*>]/.test(text) ? parsePattern(text) : parseChannel(text));
+
 /** A channel as people type it, also with the `#` of chat programs. */
 export const typedChannel = (text: string): string => parseChannel(text.trim().replace(/^#/, ''));
+
+/** The same for a channel or a pattern. */
+export const typedPattern = (text: string): string => parseChannels(text.trim().replace(/^#/, ''));
 
 /** The valid spelling that is nearest to a name that was refused with this error, to offer it. */
 export function validSpelling(error: Plane3Error): string | undefined {
@@ -108,6 +114,25 @@ export function covers(pattern: string, channel: string): boolean {
     if (i >= have.length || (want[i] !== '*' && want[i] !== have[i])) return false;
   }
   return want.length === have.length;
+}
+
+/** The pattern of the channels that both cover; undefined if there are none. */
+export function overlapOf(one: string, other: string): string | undefined {
+  const [a, b] = [one.split('.'), other.split('.')];
+  const common: string[] = [];
+  for (let i = 0; i < a.length && i < b.length; i++) {
+    if (a[i] === '>' || b[i] === '>') return [...common, ...(a[i] === '>' ? b : a).slice(i)].join('.');
+    if (a[i] !== b[i] && a[i] !== '*' && b[i] !== '*') return undefined;
+    common.push(String(a[i] === '*' ? b[i] : a[i]));
+  }
+  return a.length === b.length ? common.join('.') : undefined;
+}
+
+/** The patterns without those that another one covers. */
+export function widest(patterns: readonly string[]): string[] {
+  const all = [...new Set(patterns)];
+  const wild = all.filter((pattern) => !isChannel(pattern));
+  return all.filter((pattern) => !wild.some((other) => other !== pattern && overlapOf(other, pattern) === pattern));
 }
 
 export const coveredByAny = (patterns: readonly string[], channel: string): boolean =>

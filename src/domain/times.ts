@@ -51,3 +51,17 @@ export function readTime(text: string): { at: number } | { why: string } {
   // Date.parse takes a second of 61 for something else.
   return Number.isNaN(at) || /:[6-9]\d/.test(text) ? { why: 'its time of day is not valid' } : { at };
 }
+
+const WITHOUT_ZONE = /^(\d{4}-\d\d-\d\d)(?:[T ]+(\d\d?)(:\d\d(?::\d\d(?:\.\d+)?)?))?$/i;
+
+/** As `readTime`, but it also takes how long ago it was, such as `12h`, and a date or time in this machine's zone. */
+export function readPastTime(typed: string, now: number): { at: number } | { why: string } {
+  const text = typed.trim();
+  const ago = readDuration(text.toLowerCase().replace(/ +ago$/, ''));
+  if (!Number.isNaN(ago)) return { at: now - ago };
+  const [, date, hour = '0', rest = ':00'] = WITHOUT_ZONE.exec(text) ?? [];
+  if (date === undefined) return readTime(text);
+  const local = `${date}T${hour.padStart(2, '0')}${rest}`;
+  const asUtc = readTime(`${local}Z`);
+  return 'why' in asUtc ? asUtc : { at: Date.parse(local) };
+}

@@ -77,6 +77,13 @@ export interface StoredPost {
   readonly data: Uint8Array;
 }
 
+export interface DatedPost extends StoredPost {
+  /** By the broker's clock, in milliseconds. */
+  readonly storedAt: number;
+}
+/** No page is empty. After silence, nothing follows. */
+export type Walk = AsyncGenerator<readonly DatedPost[] | Silent, void>;
+
 /** A post delivered to the writer. It is acknowledged once all its entries are stored. */
 export interface DeliveredPost extends StoredPost {
   /** Identifies the delivery when it is acknowledged. It outlives the pull and the connection of the delivery. */
@@ -125,11 +132,13 @@ export interface Posts {
     of: { channel: string; after: number; upTo: number },
     take: (page: StoredPost[]) => Promise<boolean>,
   ): Promise<{ kind: 'read'; first: number } | Silent>;
-  /** Reads the last `limit` posts of a channel, newest first; `take` returns false to stop. */
-  newest(
-    of: { channel: string; limit: number },
-    take: (post: StoredPost) => boolean,
-  ): Promise<{ kind: 'read' } | Silent>;
+  /**
+   * Reads the posts of a channel or pattern with after < seq < before, as far as the caller takes their pages. The first
+   * page has about `limit` posts.
+   */
+  walk(of: { channel: string; after: number; before?: number | undefined; forwards: boolean; limit: number }): Walk;
+  /** The first post of a channel or pattern that the broker has stored at or after this time. */
+  firstSince(of: { channel: string; time: number }): Promise<{ kind: 'read'; seq: number | undefined } | Silent>;
   /** The next posts of a channel, or of one sender on it, ascending. */
   page(of: {
     channel: string;

@@ -44,7 +44,15 @@ const calls: readonly Call[] = [
     posts.range({ channel, after: 0, upTo: 9 }, async () => true),
   ),
   read('reading all posts between two sequences', ({ posts }) => posts.between({ after: 0, upTo: 9 })),
-  read('reading a channel’s newest posts', ({ posts }) => posts.newest({ channel, limit: 3 }, () => true)),
+  read(
+    'reading a channel’s newest posts',
+    async ({ posts }) => (await posts.walk({ channel, after: 0, forwards: false, limit: 3 }).next()).value,
+  ),
+  read(
+    'reading a channel’s oldest posts',
+    async ({ posts }) => (await posts.walk({ channel, after: 0, forwards: true, limit: 3 }).next()).value,
+  ),
+  read('finding a channel’s first post since a time', ({ posts }) => posts.firstSince({ channel, time: 0 })),
   read('reading which live posts may have been trimmed', ({ posts }) => posts.trimmed()),
   read('listing the CHAT subjects that are at their retention limit', ({ posts }) => posts.fullSubjects()),
   {

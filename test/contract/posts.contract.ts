@@ -29,11 +29,16 @@ export function postsContract(on: () => Fixture): void {
       });
       return { got, lost, stop: () => pulling.stop() };
     };
-    const newest = async (channel: string, limit: number, wanted = Number.POSITIVE_INFINITY) => {
-      const seqs = [];
-      expect(await posts.newest({ channel, limit }, ({ seq }) => seqs.push(seq) < wanted)).toEqual({ kind: 'read' });
-      return seqs;
+    const walk = async (of, wanted = Number.POSITIVE_INFINITY) => {
+      const read = [];
+      for await (const page of posts.walk({ after: 0, forwards: false, limit: 3, ...of })) {
+        expect(page.length).toBeGreaterThan(0);
+        if (read.push(...page) >= wanted) break;
+      }
+      return read.slice(0, wanted);
     };
+    const newest = async (channel: string, limit: number, wanted = limit) =>
+      (await walk({ channel, limit }, wanted)).map(({ seq }) => seq);
     const frontier = async () => {
       const read = await posts.frontier();
       return read.kind === 'frontier' ? read.seq : -1;
@@ -278,6 +283,7 @@ export function postsContract(on: () => Fixture): void {
 
     it('reading a channel’s newest posts skips none, even if they are large or other channels’ posts lie between them', async () => {
       const [channel, noise] = [freshChannel(), freshChannel()];
+      await post(noise);
       const seqs = [];
       for (let n = 0; n < 40; n++) {
         const data = new Uint8Array([10, 300_000, 300_000, 10, 90_000, 10, 10][n % 7]);
@@ -286,6 +292,29 @@ export function postsContract(on: () => Fixture): void {
       }
       for (const limit of [1, 2, 17, 200]) expect(await newest(channel, limit)).toEqual(seqs.slice(-limit).reverse());
       expect(await newest(channel, 200, 3)).toEqual(seqs.slice(-3).reverse());
+      for (const [low, high] of [
+        [0, 39],
+        [3, 4],
+        [3, 5],
+        [12, 27],
+        [20, 20],
+      ]) {
+        const range = { channel, after: seqs[low], before: seqs[high] };
+        const [forwards, backwards] = [await walk({ ...range, forwards: true }), await walk(range)];
+        expect(forwards.map(({ seq }) => seq)).toEqual(seqs.slice(low + 1, high));
+        expect(backwards.map(({ seq }) => seq)).toEqual(seqs.slice(low + 1, high).reverse());
+      }
+    });
+
+    it('the first post since a time is that of the channel, by the time at which it was stored', async () => {
+      const channel = freshChannel();
+      await post(freshChannel());
+      for (let n = 0; n < 5; n++) await post(channel);
+      const all = await walk({ channel, forwards: true });
+      for (const time of [0, ...all.flatMap(({ storedAt }) => [storedAt, storedAt + 1]), Date.UTC(2262, 0)]) {
+        const seq = all.find(({ storedAt }) => storedAt >= time)?.seq;
+        expect(await posts.firstSince({ channel, time })).toEqual({ kind: 'read', seq });
+      }
     });
   });
 }

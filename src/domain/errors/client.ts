@@ -93,6 +93,17 @@ export const clientErrors = defineErrors({
     template: '{count} of the recent posts of {channel} have the id "{id}"',
     help: 'Give channel, id and seq as they were shown with the post.',
   },
+  'history.filter': {
+    kind: 'refuse',
+    exit: 64,
+    template: '{name} cannot be "{input}": {reason}',
+    help: 'Nothing was read. Times look like 12h, 2026-12-30, "2026-12-30 14:00" or 2026-12-30T14:00:00Z.',
+  },
+  'history.no-post': {
+    kind: 'refuse',
+    template: 'the history of {channel} has no post #{seq}',
+    help: 'It may be on another channel, or have left the history.',
+  },
   'rail.refused': {
     kind: 'refuse',
     template: '{reason} ({op}: {code})',

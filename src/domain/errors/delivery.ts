@@ -52,6 +52,11 @@ export const deliveryErrors = defineErrors({
     template: '{principal} may not read {channel}',
     help: '"cotal agent grant {principal} --read PATTERNS" sets the channels that it may read.',
   },
+  'history.too-wide': {
+    kind: 'refuse',
+    template: '{pattern} covers more than {most} separate channels and patterns of the grant; ask for fewer at a time',
+    help: 'A grant with a wildcard in place of many single channels counts as one pattern.',
+  },
   'config.unknown': {
     kind: 'refuse',
     exit: 64,

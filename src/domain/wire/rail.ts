@@ -6,7 +6,15 @@
 import { z } from 'zod';
 import { describeError, Plane3Error } from '../errors/catalogue.ts';
 import { storeIdentitySchema } from '../manager/store-proof.ts';
-import { channelSchema, principalSchema, readMember, sequenceSchema, tokenSchema, uidSchema } from '../names.ts';
+import {
+  channelSchema,
+  patternSchema,
+  principalSchema,
+  readMember,
+  sequenceSchema,
+  tokenSchema,
+  uidSchema,
+} from '../names.ts';
 import { childIdSchema, jobKeySchema } from './link.ts';
 import { firstIssue, messageSchema } from './message.ts';
 import { noteSchema } from './parked.ts';
@@ -54,6 +62,10 @@ export type RailReply = { ok: true; data: unknown } | { ok: false; error: { code
 
 export const HISTORY_DEFAULT = 100;
 export const HISTORY_MAX = 200;
+/** Characters of a text that is searched for. */
+export const SEARCH_MAX = 200;
+/** The broker counts nanoseconds in 64 bits, which last until 2262. */
+export const LAST_TIME = Date.UTC(2262, 0);
 /** Bytes reserved for a reply around its items. */
 export const REPLY_FRAME = 1_024;
 /** Largest request of an agent, in bytes. The daemon holds it in memory until it has answered. */
@@ -127,6 +139,10 @@ const admissionSchema = z.discriminatedUnion('state', [
 ]);
 export type Admission = z.infer<typeof admissionSchema>;
 
+const timeSchema = z.int().min(0).max(LAST_TIME);
+/** A part of the history: after < seq < before, and stored before `until`. */
+const rangeSchema = z.object({ after: sequenceSchema, before: sequenceSchema, until: timeSchema }).partial();
+
 const threadSchema = z.object({
   items: z.array(z.object({ seq: sequenceSchema, msg: messageSchema })),
   /** Where the next page begins. A page may be empty although there are `more`. */
@@ -173,12 +189,28 @@ export const deliveryOps = {
       more: z.boolean().optional(),
     }),
   },
+  /**
+   * A page of the posts that match. With `after` or `since` it has the first ones, and otherwise the last. `below`: only
+   * replies to these ids, and the replies below those. A daemon before 0.10.0 knows only a single `channel` and `limit`.
+   */
   readHistory: {
-    args: z.strictObject({ channel: channelSchema, limit: z.int().min(1).max(HISTORY_MAX).optional() }),
-    /** `complete`: false if older posts were left out to fit the payload limit. `omitted`: posts that are too large. */
+    args: z.strictObject({
+      channel: patternSchema,
+      limit: z.int().min(1).max(HISTORY_MAX).optional(),
+      ...rangeSchema.shape,
+      since: timeSchema.optional(),
+      from: z.union([tokenSchema, principalSchema]).optional(),
+      search: z.string().min(1).max(SEARCH_MAX).optional(),
+      below: several(z.string()).optional(),
+    }),
+    /** `complete`: false if posts were left out to fit the payload limit. `omitted`: posts that are too large. */
     data: z.object({
-      items: z.array(z.object({ seq: sequenceSchema, msg: messageSchema })),
+      /** `storedAt`: by the broker's clock. Like `more`, it is absent if the daemon is of a release before 0.10.0. */
+      items: z.array(z.object({ seq: sequenceSchema, storedAt: z.number().optional(), msg: messageSchema })),
       complete: z.boolean(),
+      /** There is a further match, or there are posts that were not looked at. `next` replaces the sequences and times. */
+      more: z.boolean().optional(),
+      next: rangeSchema.optional(),
       omitted: z.array(z.object({ seq: sequenceSchema, bytes: z.int() })).optional(),
     }),
   },

@@ -56,6 +56,15 @@ const table: Record<string, Row> = {
     sized: [HISTORY_MAX, (_, limit) => ({ channel: 'team.talk', limit })],
   },
   'readHistory of a quiet channel': { args: () => ({ channel: 'team.work', limit: 100 }) },
+  'readHistory of one post': {
+    args: ({ spoken }) => ({ channel: 'team.talk', after: spoken - 1, before: spoken + 1 }),
+  },
+  'readHistory before a sequence': { args: ({ backlog }) => ({ channel: 'team.>', before: backlog[0], limit: 10 }) },
+  'readHistory since a time': { args: () => ({ channel: 'team.>', since: 0, limit: 10 }) },
+  'readHistory with a search': {
+    args: () => ({ channel: 'team.>', search: 'absent' }),
+    scans: { what: 'the posts that one request may read', most: 4_000 },
+  },
   readThread: { args: () => ({ channel: 'team.talk', id: 'spoken' }), scans: PAGE },
   readThreads: {
     args: () => ({ channel: 'team.talk', ids: ['spoken'] }),

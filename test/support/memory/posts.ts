@@ -104,11 +104,19 @@ export function memoryPosts(wire: Wire): Posts {
       return wire.look('posts.range', () => ({ kind: 'read', first: firstComplete(wire, filter) }));
     },
 
-    newest: ({ channel, limit }, take) =>
-      wire.look('posts.newest', () => {
+    async *walk({ channel, after, before = Number.POSITIVE_INFINITY, forwards, limit }) {
+      const filter = chatOfChannel(space, channel);
+      const all = await wire.look('posts.walk', () => chat.page({ filter, after, limit: Number.POSITIVE_INFINITY }));
+      if ('kind' in all) return yield all;
+      const posts = all.kept.filter(({ seq }) => seq < before);
+      if (!forwards) posts.reverse();
+      while (posts.length > 0) yield posts.splice(0, limit);
+    },
+
+    firstSince: ({ channel, time }) =>
+      wire.look('posts.firstSince', () => {
         const all = chat.page({ filter: chatOfChannel(space, channel), after: 0, limit: Number.POSITIVE_INFINITY });
-        all.kept.slice(-limit).reverse().map(asPost).every(take);
-        return { kind: 'read' };
+        return { kind: 'read', seq: all.kept.find(({ storedAt }) => storedAt >= time)?.seq };
       }),
 
     page: ({ channel, after, sender = '*.*', limit = PAGE }) =>

@@ -1,28 +1,98 @@
-/** Answers `readHistory`: the newest posts of a channel that fit into one reply. Nothing older is read. */
-import { readPost } from '../../../domain/wire/message.ts';
-import type { Posts } from '../../ports.ts';
-import { releaseFrom, type View } from '../../reader/access/history-view.ts';
-import type { Answer, Released } from '../../reader/access/released.ts';
+/**
+ * Answers `readHistory` with one page. Only the channels of the caller's scope are read, so nothing in the answer depends on
+ * any other: neither its cursor, nor `more`, nor how far a request gets.
+ */
+import { goesForwards } from '../../../domain/client/history-query.ts';
+import { readJson, readPost } from '../../../domain/wire/message.ts';
+import { type ArgsOf, HISTORY_DEFAULT } from '../../../domain/wire/rail.ts';
+import type { DatedPost, Posts, Walk } from '../../ports.ts';
+import type { Scope } from '../../reader/access/history-view.ts';
+import type { Answer } from '../../reader/access/released.ts';
 import { PageFiller } from '../../reader/queries/page-filler.ts';
-import { answered } from '../../silence.ts';
+import { allAnswered, answered } from '../../silence.ts';
+import { PostFilter } from './post-filter.ts';
 
 type History = Answer<'readHistory'>;
+type Args = ArgsOf<'readHistory'>;
 
-/** Oldest first. For a post that fits into no reply, only its size is given. */
-export async function readHistory(
-  { posts, space }: { posts: Posts; space: string },
-  view: Released<View>,
-  { limit, maxPayload }: { limit: number; maxPayload: number },
-): Promise<History> {
-  const page = new PageFiller<History['items'][number]>(maxPayload);
-  let complete = true;
-  const read = await posts.newest({ channel: view.channel, limit }, ({ seq, subject, data }) => {
-    if (seq <= view.floor) return false;
-    const post = readPost(space, subject, data);
-    const msg = post.kind === 'post' ? releaseFrom(view, seq, post.message) : undefined;
-    complete = msg === undefined || page.addPost({ seq, msg });
-    return complete;
-  });
-  answered(read);
-  return { ...page.content, items: page.items.toReversed(), complete };
+export interface HistoryPorts {
+  readonly space: string;
+  readonly posts: Pick<Posts, 'walk' | 'firstSince'>;
+  maxPayload(): number;
+}
+
+/** A request ends after so many posts, or after as many bytes as a reply can have. */
+const MOST_READ = 4_000;
+
+/** Its posts are oldest first. For one that fits into no reply, only its size is given. */
+export async function readHistory(ports: HistoryPorts, scope: Scope, args: Args): Promise<History> {
+  const { limit = HISTORY_DEFAULT, until } = args;
+  const [forwards, filter] = [goesForwards(args), new PostFilter(args)];
+  const page = new PageFiller<History['items'][number]>(ports.maxPayload());
+  const { after, before } = await rangeOf(ports, scope, args);
+  const answer = (cursor?: number, complete = true): History => {
+    const end = before === undefined ? { until } : { before };
+    const next = cursor !== undefined && { next: forwards ? { after: cursor, ...end } : { before: cursor } };
+    const items = forwards ? page.items : page.items.toReversed();
+    return { ...page.content, items, complete, more: next !== false, ...next };
+  };
+  if (after === undefined) return answer();
+
+  const wanted = Math.ceil((filter.chooses ? MOST_READ : limit + 1) / scope.views.length);
+  const walks = scope.views.map(({ channel, floor }) =>
+    ports.posts.walk({ channel, after: Math.max(after, floor), before, forwards, limit: wanted }),
+  );
+  // Without a filter, a few large or invalid posts must not end the page: a client of an earlier release reads only one.
+  const leastRead = filter.chooses ? 0 : limit;
+  const [read, taken] = [
+    { posts: 0, bytes: 0, seq: 0 },
+    { posts: 0, seq: 0 },
+  ];
+  for await (const { seq, subject, data, storedAt } of merged(walks, forwards)) {
+    const isSpent = read.posts >= MOST_READ || read.bytes >= ports.maxPayload();
+    if (isSpent && read.posts >= leastRead) return answer(read.seq);
+    Object.assign(read, { posts: read.posts + 1, bytes: read.bytes + data.length, seq });
+    if (filter.chooses && !filter.mayMatter(readJson(data))) continue;
+    const post = readPost(ports.space, subject, data);
+    const msg = post.kind === 'post' ? scope.release(seq, post.message) : undefined;
+    if (msg === undefined || !filter.takes(msg)) continue;
+    if (taken.posts === limit) return answer(taken.seq);
+    if (!page.addPost({ seq, storedAt, msg })) return answer(taken.seq, false);
+    Object.assign(taken, { posts: taken.posts + 1, seq });
+  }
+  return answer();
+}
+
+/** Turns the times into sequences. There is no `after` if no post is as late as `since`. */
+async function rangeOf({ posts }: HistoryPorts, { views }: Scope, args: Args): Promise<Pick<Args, 'after' | 'before'>> {
+  const firstSince = async (time: number): Promise<number> => {
+    const firsts = await allAnswered(views.map(({ channel }) => posts.firstSince({ channel, time })));
+    return Math.min(...firsts.map(({ seq }) => seq ?? Number.POSITIVE_INFINITY));
+  };
+  const { since, until } = args;
+  const after = Math.max(args.after ?? 0, since === undefined ? 0 : (await firstSince(since)) - 1);
+  const end = until === undefined ? Number.POSITIVE_INFINITY : await firstSince(until);
+  const before = Math.min(args.before ?? Number.POSITIVE_INFINITY, end);
+  return { ...(Number.isFinite(after) && { after }), ...(Number.isFinite(before) && { before }) };
+}
+
+/** The posts of all walks in their common order. Patterns may overlap, so a post can be in several. */
+async function* merged(walks: readonly Walk[], forwards: boolean): AsyncGenerator<DatedPost> {
+  const lanes = walks.map((walk) => ({ walk, posts: [] as DatedPost[], at: 0, hasEnded: false }));
+  const refill = async (lane: (typeof lanes)[number]): Promise<void> => {
+    const { done = false, value } = await lane.walk.next();
+    Object.assign(lane, { posts: answered(value ?? []), at: 0, hasEnded: done });
+  };
+  for (;;) {
+    const empty = lanes.filter(({ posts, at, hasEnded }) => at === posts.length && !hasEnded);
+    if (empty.length > 0) await allAnswered(empty.map(refill));
+    let first: DatedPost | undefined;
+    for (const { posts, at } of lanes) {
+      const head = posts[at];
+      if (head && (!first || (forwards ? head.seq < first.seq : head.seq > first.seq))) first = head;
+    }
+    if (first === undefined) return;
+    for (const lane of lanes) if (lane.posts[lane.at]?.seq === first.seq) lane.at++;
+    yield first;
+  }
 }

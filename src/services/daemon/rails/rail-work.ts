@@ -21,7 +21,7 @@ import { type AclState, type InvalidPost, mayRead } from '../../../domain/wire/r
 import { memberRowKey } from '../../../domain/wire/subjects.ts';
 import type { KeptOutcomes } from '../../children/outcomes.ts';
 import type { Posts, RailRequest } from '../../ports.ts';
-import { viewOf } from '../../reader/access/history-view.ts';
+import { scopeOf, viewOf } from '../../reader/access/history-view.ts';
 import type { Answer } from '../../reader/access/released.ts';
 import { type ParkingPorts, parkPost, unparkPost } from '../../reader/parking/parking.ts';
 import { checkCopies, checkCopy } from '../../reader/queries/check-copy.ts';
@@ -169,10 +169,8 @@ export function deliveryHandlers(ports: RailPorts): Handlers {
       return { memberships: page, unreadable, more: page.length < rest.length };
     },
 
-    readHistory: async ({ principal, args: { channel, limit = HISTORY_DEFAULT } }) => {
-      const lifecycle = await lifecycleOf(principal);
-      return readHistory(ports, viewOf(index, lifecycle, channel), { limit, maxPayload: ports.maxPayload() });
-    },
+    readHistory: async ({ principal, args }) =>
+      readHistory(ports, scopeOf(index, await lifecycleOf(principal), args.channel), args),
 
     readThread: ({ args: { id, ...args }, ...asked }) => threads({ ...asked, args: { ...args, ids: [id] } }),
     readThreads: threads,

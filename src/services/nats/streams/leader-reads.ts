@@ -23,13 +23,16 @@ const replySchema = z.object({
 export type LeaderRead = { kind: 'found'; message: StoredMessage } | { kind: 'absent' } | Refused | Denied | Silent;
 
 /**
- * @param query `last_by_subj`: the last message on a subject. `next_by_subj` with `seq`: the first one from that
- *   sequence on. `seq` alone: exactly that message.
+ * @param query `last_by_subj`: the last message on a subject. `next_by_subj` with `seq` or `start_time`: the first
+ *   one from there on. `seq` alone: exactly that message.
  */
 export async function readByLeader(
   broker: GatedBroker,
   stream: string,
-  query: { last_by_subj: string } | { next_by_subj: string; seq: number } | { seq: number },
+  query:
+    | { last_by_subj: string }
+    | ({ next_by_subj: string } & ({ seq: number } | { start_time: string }))
+    | { seq: number },
 ): Promise<LeaderRead> {
   const reply = await broker.api(`STREAM.MSG.GET.${stream}`, query, replySchema);
   if (reply.kind === 'refused' && reply.code === String(MESSAGE_NOT_FOUND)) return { kind: 'absent' };

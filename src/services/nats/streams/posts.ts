@@ -9,9 +9,10 @@ import type { ConsumerInfo, DeliveredPost, Posts, Silent, StoredPost } from '../
 import { CONSUMER_NOT_FOUND } from '../connection/driver-errors.ts';
 import { type GatedBroker, silence } from '../connection/gated-broker.ts';
 import { ackDenial } from './acks.ts';
-import { readNewestFirst } from './newest-first.ts';
+import { readByLeader } from './leader-reads.ts';
 import { type Pull, startPull } from './pull.ts';
 import { StreamStore } from './stream-store.ts';
+import { newestFirst, oldestFirst } from './walks.ts';
 
 /**
  * How long one pull request lasts. Posts delivered to a paused daemon are stuck until their ack deadline. Therefore its
@@ -149,8 +150,15 @@ export function natsPosts({ broker, space }: { broker: GatedBroker; space: strin
       return firstComplete(store, filter);
     },
 
-    newest: ({ channel, limit }, take) =>
-      readNewestFirst(store, { filter: chatOfChannel(space, channel), limit }, (message) => take(asPost(message))),
+    walk: ({ channel, forwards, before = Number.POSITIVE_INFINITY, ...range }) =>
+      (forwards ? oldestFirst : newestFirst)(store, { filter: chatOfChannel(space, channel), before, ...range }),
+
+    async firstSince({ channel, time }) {
+      const query = { next_by_subj: chatOfChannel(space, channel), start_time: new Date(time).toISOString() };
+      const read = await readByLeader(broker, stream, query);
+      if (read.kind === 'absent') return { kind: 'read', seq: undefined };
+      return read.kind === 'found' ? { kind: 'read', seq: read.message.seq } : silence(read);
+    },
 
     async page({ channel, after, sender = '*.*', limit = PAGE }) {
       const page = await store.page({ filter: chatSubject(space, sender, channel), after, limit });

@@ -1,0 +1,85 @@
+/** What a read of the history asks for, and where its next page begins. */
+import { messageOf, Plane3Error } from '../errors/catalogue.ts';
+import { readPastTime } from '../times.ts';
+import { LAST_TIME, SEARCH_MAX } from '../wire/rail.ts';
+import { agentNamed } from './thread.ts';
+
+/**
+ * A post has to match all of them. With `after`, `since` or `thread`, the read begins there and goes forwards; otherwise it
+ * begins with the newest posts.
+ */
+export interface HistoryFilters<Time = number | Date | string> {
+  /** Only posts above this sequence. */
+  readonly after?: number | undefined;
+  /** Only posts below this sequence. */
+  readonly before?: number | undefined;
+  /** Only posts that the broker has stored at or after this time: milliseconds since 1970, `12h`, `2026-12-30 14:00`, or ISO. */
+  readonly since?: Time | undefined;
+  /** Only posts that it has stored before this time. */
+  readonly until?: Time | undefined;
+  /** A name or a principal. */
+  readonly from?: string | undefined;
+  /** Literal text of up to 200 characters, in any letter case, in a text or data part. */
+  readonly search?: string | undefined;
+  /** The sequence of a post: that post, and all replies below it. */
+  readonly thread?: number | undefined;
+}
+export type HistoryQuery = HistoryFilters<number>;
+
+export const HISTORY_FILTERS = ['after', 'before', 'since', 'until', 'from', 'search', 'thread'] as const;
+
+export const goesForwards = ({ after, since, thread }: HistoryQuery): boolean =>
+  (after ?? since ?? thread) !== undefined;
+
+/** The same query, for the posts beyond this sequence. */
+export function continuedAt(query: HistoryQuery, seq: number): HistoryQuery {
+  const { since: _, ...forwards } = query;
+  const { until: __, ...backwards } = query;
+  return goesForwards(query) ? { ...forwards, after: seq } : { ...backwards, before: seq };
+}
+
+/**
+ * Checks the filters, and fixes their times.
+ * @param prefix What the caller puts before the name of a filter.
+ * @throws Plane3Error `history.filter`.
+ */
+export function readFilters(filters: HistoryFilters, now: number, prefix = ''): HistoryQuery {
+  const refuse = (name: keyof HistoryFilters, reason: string): never => {
+    const input = String(filters[name]).slice(0, SEARCH_MAX);
+    throw new Plane3Error('history.filter', { name: prefix + name, input, reason });
+  };
+  const sequence = (name: 'after' | 'before' | 'thread', least: number): number => {
+    const seq = filters[name] ?? Number.NaN;
+    return Number.isSafeInteger(seq) && seq >= least ? seq : refuse(name, `it is no whole number from ${least} on`);
+  };
+  const time = (name: 'since' | 'until'): number => {
+    const given = filters[name];
+    const read = readPastTime(String(given instanceof Date ? given.getTime() : given), now);
+    return 'why' in read ? refuse(name, read.why) : Math.min(Math.max(0, read.at), LAST_TIME);
+  };
+  const readers = {
+    after: () => sequence('after', 0),
+    before: () => sequence('before', 1),
+    thread: () => sequence('thread', 1),
+    since: () => time('since'),
+    until: () => time('until'),
+    from: () => {
+      try {
+        return agentNamed(String(filters.from));
+      } catch (error) {
+        return refuse('from', messageOf(error).replace(/^".*" is/s, 'it is'));
+      }
+    },
+    search: () => {
+      const { search } = filters;
+      const isValid = typeof search === 'string' && search !== '' && search.length <= SEARCH_MAX;
+      return isValid ? search : refuse('search', `it has to be a text of 1 to ${SEARCH_MAX} characters`);
+    },
+  };
+  const given = HISTORY_FILTERS.filter((name) => filters[name] != null);
+  const query: HistoryQuery = Object.fromEntries(given.map((name) => [name, readers[name]()]));
+  const { after = 0, before = Number.POSITIVE_INFINITY, since = -1, until = Number.POSITIVE_INFINITY } = query;
+  if (before <= after) refuse('before', `it has to be above ${prefix}after`);
+  if (until <= since) refuse('until', `it has to be later than ${prefix}since; a date means the start of that day`);
+  return query;
+}
