@@ -191,6 +191,8 @@ export interface HeldEntry {
 export interface Counts {
   readonly kind: 'read';
   readonly counts: ReadonlyMap<string, number>;
+  /** By channel, if one member was counted. */
+  readonly channels?: ReadonlyMap<string, number>;
   /** By `owner.actor.uid`, if all members of INBOX were counted and any has parked posts. */
   readonly parked?: ReadonlyMap<string, number>;
   /** Subjects that name no member. The daemon never writes to them. */

@@ -277,9 +277,18 @@ export function entriesContract(on: () => Fixture): void {
 
     it('counting entries gives each member’s total over all channels, and lists stray INBOX subjects of no member separately', async () => {
       const [ann, bob] = [await fixture.member(), await fixture.member()];
-      const last = await store(of(ann, 1), of(ann, 2, { channel: freshChannel() }), of(bob, 1));
+      const last = await store(of(ann, 1), of(ann, 2, { channel: 'ops.night' }), of(bob, 1));
       const mine = await entries.counts({ member: ann });
-      expect(mine).toEqual({ kind: 'read', counts: new Map([[memberKey(ann), 2]]), foreign: [], lastSeq: last });
+      expect(mine).toEqual({
+        kind: 'read',
+        counts: new Map([[memberKey(ann), 2]]),
+        channels: new Map([
+          ['ops', 1],
+          ['ops.night', 1],
+        ]),
+        foreign: [],
+        lastSeq: last,
+      });
       const subject = `cotal.${fixture.space}.dinbox.nobody`;
       const foreignSeq = await fixture.steer({ subject, data: json({}) });
       const all = await entries.counts({});

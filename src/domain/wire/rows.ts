@@ -155,6 +155,10 @@ export function membershipIn({
 export const mayRead = (acl: AclState, channel: string): boolean =>
   acl.kind === 'grant' && coveredByAny(acl.allow, channel) && coveredByAny(acl.issued, channel);
 
+/** Whether there is a grant, and it does not cover the channel. An unknown row bars nothing. */
+export const bars = (acl: AclState | undefined, channel: string): boolean =>
+  acl?.kind === 'grant' && !mayRead(acl, channel);
+
 /**
  * The mark of a member. `handedTo`: entries up to this sequence of INBOX were handed off. `givenUp`: entries up to it
  * wait for an ACL row. `withheld`: channels whose membership row could not be read, each with the sequence from which

@@ -11,6 +11,7 @@ import { type Message, mentionsOf } from '../wire/message.ts';
 import type { DataOf } from '../wire/rail.ts';
 import {
   type AclState,
+  bars,
   CHANNEL_DEFAULTS,
   type ChannelRow,
   type DeliveryClass,
@@ -25,6 +26,8 @@ export interface Target {
   readonly key: string;
   readonly generation: number;
   readonly reason: EntryReason;
+  /** The member's grant does not cover the channel, as far as the index knows. */
+  readonly isBarred?: true;
 }
 
 /** Why a mention reached nobody. */
@@ -44,6 +47,8 @@ interface Membership {
   readonly principal: string;
   /** Undefined: it cannot be read, and is not known from before. */
   readonly row: MemberRow | undefined;
+  /** Kept current with the ACL row, so that no post has to match patterns. */
+  isBarred: boolean;
 }
 
 /**
@@ -92,7 +97,7 @@ export class RoutingIndex {
     const ofChannel = this.#members.get(channel) ?? new Map<string, Membership>();
     const key = memberKey(member);
     const ofMember = this.#byMember.get(key) ?? new Map<string, Membership>();
-    const membership = { member, key, principal: principalOf(member), row };
+    const membership = { member, key, principal: principalOf(member), row, isBarred: bars(this.acl(member), channel) };
     this.#members.set(channel, ofChannel.set(key, membership));
     this.#byMember.set(key, ofMember.set(channel, membership));
   }
@@ -103,6 +108,7 @@ export class RoutingIndex {
     if (known !== undefined && revision < known.revision) return;
     if (known?.acl.kind === 'grant') this.#byName.get(mentionName(known.acl.name))?.delete(key);
     this.#acls.set(key, { member, acl, revision });
+    for (const [channel, membership] of this.#byMember.get(key) ?? []) membership.isBarred = bars(acl, channel);
     const actor = mentionName(member.actor);
     this.#byActor.set(actor, (this.#byActor.get(actor) ?? new Set<string>()).add(key));
     if (acl.kind !== 'grant') return;
@@ -181,17 +187,19 @@ export class RoutingIndex {
   /** What the sender may know about the route. It is not told whether an agent of an unreached name exists. */
   recipients(message: Message, sender: string, seq: number): DataOf<'postRecipients'> {
     const route = this.route(message, sender, seq);
-    const actors = [...sender.split('.').slice(1), ...route.targets.map(({ member }) => member.actor)];
+    const targets = route.targets.filter(({ isBarred }) => !isBarred);
+    const actors = [...sender.split('.').slice(1), ...targets.map(({ member }) => member.actor)];
     const reached = new Set(actors.map(mentionName));
     const unreached = mentionsOf(message).filter((name) => !reached.has(name));
-    return { count: route.targets.length, class: route.class, unreached };
+    return { count: targets.length, class: route.class, unreached };
   }
 
   #byInterval(channel: string, sender: string, seq: number): Target[] {
     const targets: Target[] = [];
-    for (const { member, key, principal, row } of this.#members.get(channel)?.values() ?? []) {
+    for (const { member, key, principal, row, isBarred } of this.#members.get(channel)?.values() ?? []) {
       if (principal === sender || (row !== undefined && !inInterval(row, seq))) continue;
-      targets.push({ member, key, generation: row?.generation ?? ANY_GENERATION, reason: 'durable-channel' });
+      const target: Target = { member, key, generation: row?.generation ?? ANY_GENERATION, reason: 'durable-channel' };
+      targets.push(isBarred ? { ...target, isBarred } : target);
     }
     return targets;
   }

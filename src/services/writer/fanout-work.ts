@@ -86,8 +86,8 @@ export class FanoutWork {
   /** No daemon has routed a post above this sequence. The value is valid only while the writer pulls posts. */
   #routedTo = 0;
   /**
-   * The @-mentions of posts up to this sequence can be resolved, because the writer knows every grant that is older
-   * than those posts.
+   * Posts up to this sequence can be routed by grants, as mentions are, because the writer knows every grant that is
+   * older than those posts.
    */
   #grantsKnownTo = 0;
   readonly #storedBefore = new StoredBefore();
@@ -321,9 +321,9 @@ export class FanoutWork {
     return posts.length === 0 || admission.uncounted.size > 0 ? undefined : { posts, kept, entries, reports };
   }
 
-  #routePost(post: StoredPost, check: Admission['check']): Routed | undefined {
+  #routePost(post: StoredPost, check: Admission['check'], isForJoin = false): Routed | undefined {
     this.#routedTo = Math.max(this.#routedTo, post.seq);
-    return routePost(this.#ports, post, this.#grantsKnownTo, check);
+    return routePost(this.#ports, post, this.#grantsKnownTo, check, isForJoin);
   }
 
   /**
@@ -375,7 +375,7 @@ export class FanoutWork {
     for (;;) {
       const admission = this.#admission(before);
       const check = (entry: SentEntry) => (entry.key === only ? admission.check(entry) : undefined);
-      const routed = posts.map((post) => this.#routePost(post, check) ?? EMPTY_ROUND);
+      const routed = posts.map((post) => this.#routePost(post, check, true) ?? EMPTY_ROUND);
       if (admission.uncounted.size === 0) {
         for (const report of routed.flatMap(({ reports }) => reports)) if (report.key === only) report.emit();
         return routed.flatMap(({ entries }) => entries.filter(({ key }) => key === only));

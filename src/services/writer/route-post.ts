@@ -45,15 +45,17 @@ export interface Routed {
 }
 
 /**
- * Returns the post's entries. Returns undefined if the post mentions an agent and its sequence is above
- * `grantsKnownTo`, because the writer may not have seen that agent's grant yet.
+ * Returns the post's entries. Returns undefined if a grant decides about one of them and the post's sequence is above
+ * `grantsKnownTo`, because the writer may not have seen that grant yet.
  * @param check Returns why the entry exceeds the member's quota of pending posts, or undefined if it fits.
+ * @param isForJoin A join has read its member's grant from the store, so it does not go by the index.
  */
 export function routePost(
   ports: RoutingPorts,
   post: StoredPost,
   grantsKnownTo: number,
   check: (entry: SentEntry) => Excess | undefined,
+  isForJoin = false,
 ): Routed | undefined {
   const { space, index, journal, tally } = ports;
   const read = readPost(space, post.subject, post.data);
@@ -66,11 +68,13 @@ export function routePost(
   }
   const { principal: sender, channel, message, data } = read;
   const route = index.route(message, sender, post.seq);
-  if (route.isByName && post.seq > grantsKnownTo) return undefined;
+  // An entry for a member that may not read the channel would count as pending, and use up its quota.
+  const targets = route.targets.filter(({ isBarred }) => isForJoin || !isBarred);
+  if ((route.isByName || targets.length < route.targets.length) && post.seq > grantsKnownTo) return undefined;
   const reports: DeferredReport[] = route.misses.map(({ why }) => ({ emit: () => tally.add('mentions.missed', why) }));
   const size = carriedSize(data, channel);
   const limit = ports.maxPayload();
-  if (route.targets.length > 0 && size > limit) {
+  if (targets.length > 0 && size > limit) {
     const emit = () => {
       tally.add('posts.oversize');
       ports.invalid.count(
@@ -84,7 +88,7 @@ export function routePost(
   const entryFor = entriesOf({ seq: post.seq, data, message, isInline: ports.format() < 2 });
   const entries: SentEntry[] = [];
   const isCancelled = ports.cancelled.isSkipped(post);
-  for (const target of route.targets) {
+  for (const target of targets) {
     // A cancel removes a direct post only for its recipient. Other members of that channel still get it.
     if (isCancelled && channel === directChannel(target.member.actor)) continue;
     const entry = entryFor(target);
@@ -99,7 +103,7 @@ export function routePost(
     };
     reports.push({ key: target.key, emit });
   }
-  return { entries, reports, post: { seq: post.seq, message, data, targets: route.targets } };
+  return { entries, reports, post: { seq: post.seq, message, data, targets } };
 }
 
 type Body = Pick<EntryToStore, 'entry' | 'data' | 'post'>;

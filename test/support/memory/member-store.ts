@@ -72,6 +72,7 @@ export const counts = (
     const head = `cotal.${space}.${family}.`;
     const filter = member === undefined ? `${head}>` : `${head}${memberKey(member)}.>`;
     const found = new Map<string, number>();
+    const channels = new Map<string, number>();
     const foreign: string[] = [];
     for (const [subject, count] of stream.subjects(filter)) {
       const place = readMemberSubject(space, family, subject);
@@ -81,11 +82,13 @@ export const counts = (
       }
       const key = memberKey(place.member);
       found.set(key, (found.get(key) ?? 0) + count);
+      channels.set(place.channel, count);
     }
     const hasBodies = member === undefined && new Map(stream.subjects(partSubject(space, 'span'))).size > 0;
     return {
       kind: 'read',
       counts: found,
+      ...(member && { channels }),
       foreign,
       lastSeq: stream.lastSeq,
       ...(hasBodies && { hasBodies }),

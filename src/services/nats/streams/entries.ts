@@ -226,6 +226,7 @@ export async function countsOf(
   const read = await store.subjects(filter);
   if (read.kind !== 'read') return silence(read);
   const counts = new Map<string, number>();
+  const channels = new Map<string, number>();
   const foreign: string[] = [];
   for (const [subject, count] of read.subjects) {
     const address = readMemberSubject(space, family, subject);
@@ -235,10 +236,12 @@ export async function countsOf(
     }
     const key = memberKey(address.member);
     counts.set(key, (counts.get(key) ?? 0) + count);
+    if (member !== undefined) channels.set(address.channel, count);
   }
   return {
     kind: 'read',
     counts,
+    ...(member && { channels }),
     foreign,
     lastSeq: read.lastSeq,
     ...parkedByMember(read.subjects),

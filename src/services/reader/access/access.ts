@@ -14,7 +14,7 @@
 import type { Member } from '../../../domain/names.ts';
 import { type Disposition, disposition, type MembershipState } from '../../../domain/reader/disposition.ts';
 import { ANY_GENERATION, type Entry, isMention } from '../../../domain/wire/entry.ts';
-import type { AclState } from '../../../domain/wire/rows.ts';
+import { type AclState, bars } from '../../../domain/wire/rows.ts';
 import type { HeldCopy, HeldEntry, Rows } from '../../ports.ts';
 import type { Released, ReleasedEntry } from './released.ts';
 
@@ -73,6 +73,11 @@ export class Access {
   mustTakeBack(post: PostRef): boolean {
     const verdict = this.#verdict(this.#withGeneration(post));
     return verdict === 'refuse' || verdict === 'retired';
+  }
+
+  /** Whether the grant proves that the member may read no post of the channel. */
+  bars(channel: string): boolean {
+    return bars(this.#acl, channel);
   }
 
   /** False if the member is retired, or its ACL row is missing or unreadable. */

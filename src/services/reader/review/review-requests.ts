@@ -25,7 +25,7 @@ export type ReviewRequest =
 export type OpenRequest = ReviewRequest & {
   /** Entries whose copies were withdrawn so far: INBOX sequence → channel. */
   readonly taken: Map<number, string>;
-  /** Entries that were purged so far from the channel of a leave. */
+  /** Entries that were purged so far from the channel of a leave, or from those that a grant has taken away. */
   removed: number;
   resolve(answer: ReviewAnswer): void;
   reject(error: Error): void;

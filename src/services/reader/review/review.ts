@@ -2,7 +2,7 @@
 
 import type { Member } from '../../../domain/names.ts';
 import { withdrawOutcomes } from '../../children/withdraw-outcomes.ts';
-import type { HeldCopy } from '../../ports.ts';
+import type { Counts, HeldCopy } from '../../ports.ts';
 import { Access, postRefOf } from '../access/access.ts';
 import type { MemberState } from '../members/member-state.ts';
 import { withdrawParked } from '../parking/withdraw-parked.ts';
@@ -34,6 +34,9 @@ export async function review(ports: LanePorts, state: MemberState) {
   const requests = ports.reviews.of(key);
   const held = await readCopies(ports, state, requests);
   if (held === undefined) return SILENT;
+  // The entries are counted before the grant is read, so that a purge takes none that a later grant allows.
+  const counts = only('grant', requests).length > 0 ? await ports.entries.counts({ member }) : undefined;
+  if (counts?.kind === 'silent') return SILENT;
   const access = await Access.read(ports.rows, member, held.map(postRefOf));
   if (access === 'silent') return SILENT;
   if (access.isRetired) return { type: 'lifecycle.retired' } as const;
@@ -48,6 +51,7 @@ export async function review(ports: LanePorts, state: MemberState) {
   const isNarrowed = requests.some(({ kind }) => kind === 'grant' || kind === 'leave');
   if (isNarrowed && !(await withdrawOutcomes(ports, member, (entry) => isLeft(requests, entry)))) return SILENT;
   if (!(await removeRemaining(ports, state, requests, withdrawal))) return SILENT;
+  if (counts !== undefined && !(await purgeBarred(ports, state, requests, counts, access))) return SILENT;
   const repair = only('repair', requests).at(-1);
   if (repair !== undefined && !(await handOffAgain(ports, state, repair.upTo))) return SILENT;
 
@@ -130,6 +134,24 @@ async function purgeChannel({ entries, owed }: LanePorts, { key, member }: Membe
   return true;
 }
 
+/** Removes the entries of channels that the grant no longer covers. Those beyond the window have no copy to withdraw. */
+async function purgeBarred(
+  { entries, owed, tally }: LanePorts,
+  { key, member }: MemberState,
+  requests: Requests,
+  { channels, lastSeq }: Counts,
+  access: Access,
+): Promise<boolean> {
+  for (const channel of [...(channels?.keys() ?? [])].filter((each) => access.bars(each))) {
+    const purged = await entries.purge({ member, channel, upTo: lastSeq });
+    if (purged.kind !== 'removed') return false;
+    for (const request of only('grant', requests)) request.removed += purged.count;
+    owed.add(key, -purged.count);
+    tally.add('entries.refused', '', purged.count);
+  }
+  return true;
+}
+
 /** Removes the entries of withdrawn copies that no leave or purge has removed, and the entries to settle. */
 async function removeRemaining(
   ports: LanePorts,
@@ -151,7 +173,7 @@ async function removeRemaining(
 
 /** @param parked The channel of each parked post that was removed. */
 function answerTo(request: OpenRequest, { withdrawn, taken }: Withdrawal, parked: readonly string[]): ReviewAnswer {
-  if (request.kind !== 'leave') return { withdrawn, removed: taken.size + parked.length };
+  if (request.kind !== 'leave') return { withdrawn, removed: taken.size + request.removed + parked.length };
   const count = (channels: Iterable<string>): number => [...channels].filter((each) => each === request.channel).length;
   return { withdrawn, removed: Math.max(count(taken.values()), request.removed) + count(parked) };
 }
