@@ -24,7 +24,7 @@ type Call<Name extends keyof AgentWork> = (
 export interface ManagedAgents {
   /** As `cotal agent add`. @throws Plane3Error `agent.exists`, `direct.taken`, `rail.bad-args` naming the field. */
   readonly addAgent: Call<'addAgent'>;
-  /** As `cotal agent grant`: replaces the given lists, and returns the new credential. */
+  /** As `cotal agent grant`: replaces `read` and `post`, adds `addRead` and `addPost`, and returns the new credential. */
   readonly grantAgent: Call<'grantAgent'>;
   /** As `cotal agent retire`. The agent is gone if `end` is `retired` or `already`. */
   readonly retireAgent: Call<'retireAgent'>;

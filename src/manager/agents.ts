@@ -37,6 +37,12 @@ export interface Patterns {
   readonly direct?: boolean | undefined;
 }
 
+/** Patterns that an agent gets besides those that it has. */
+export interface AddedPatterns {
+  readonly addRead?: readonly string[] | undefined;
+  readonly addPost?: readonly string[] | undefined;
+}
+
 export interface IssuedAgent {
   /** `owner.actor` */
   readonly principal: string;
@@ -142,18 +148,25 @@ async function withNewestKey(
 }
 
 /**
- * Replaces the given lists. If that takes anything away, the agent's earlier credentials are revoked.
+ * Replaces the lists `read` and `post`, and adds `addRead` and `addPost` to them. If that takes anything away, the agent's
+ * earlier credentials are revoked.
  * @throws Plane3Error `rail.bad-args` naming the field, `manager.no-keys`, `agent.unknown`, `direct.taken`, `agent.step`.
  */
 export async function grantAgent(
   station: Omit<Station, 'connection'>,
-  asked: Patterns & { readonly principal: string },
+  asked: Patterns & AddedPatterns & { readonly principal: string },
 ): Promise<IssuedAgent & Omit<Granted, 'member'>> {
-  const { principal, read, post, direct } = checked('grant', asked);
-  const credsPath = agentCredsPath({ root: station.root, space: station.ports.space }, principal);
-  const current = openCreds(credsPath);
-  if (current === undefined) throw new Plane3Error('manager.no-keys', { principal, path: credsPath });
-  return reissue(station, credsPath, { principal, current, direct, ...(read && { read }), ...(post && { post }) });
+  const { principal, read, post, direct, addRead, addPost } = checked('grant', asked);
+  const workspace = { root: station.root, space: station.ports.space };
+  const credsPath = agentCredsPath(workspace, principal);
+  const change = { principal, direct, addRead, addPost, ...(read && { read }), ...(post && { post }) };
+  const grant = (): ReturnType<typeof reissue> => {
+    const current = openCreds(credsPath);
+    if (current === undefined) throw new Plane3Error('manager.no-keys', { principal, path: credsPath });
+    return reissue(station, credsPath, { ...change, current });
+  };
+  // Of two changes at once, one fails. Additions do not contradict each other, so they take turns.
+  return (addRead ?? addPost) ? new RotationNote(workspace, principal).alone(grant) : grant();
 }
 
 /**

@@ -13,7 +13,6 @@
  */
 import { allows } from '../domain/auth/permissions.ts';
 import { FOR_GOOD } from '../domain/auth/revocations.ts';
-import { readGrant } from '../domain/client/agent-identity.ts';
 import { directChannel, withDirect } from '../domain/client/direct.ts';
 import { Plane3Error } from '../domain/errors/catalogue.ts';
 import { gateKey, gateSchema, headKey, headSchema, type LedgerRow, ledgerKey } from '../domain/manager/auth-rows.ts';
@@ -25,10 +24,11 @@ import { type Credential, newPair } from '../services/credential.ts';
 import { admits, type MeshKeys } from '../services/local/auth-store.ts';
 import { mint } from '../services/local/mint.ts';
 import type { ReadAs, Written } from './auth-rows.ts';
-import { activeRow, familyRows, type KeptRow, markRevoked } from './bind-family.ts';
+import { activeRow, familyRows, markRevoked } from './bind-family.ts';
 import { bindRailWait } from './bind-rail.ts';
 import { OwnChannel } from './direct.ts';
 import type { EmbeddedPorts } from './ports.ts';
+import { postedBy } from './post-rights.ts';
 import { ADMIN_RAIL } from './rail-line.ts';
 import { runToEnd } from './run.ts';
 import { livingIssuers, makeRoomFor } from './signing-keys.ts';
@@ -40,6 +40,9 @@ export interface GrantRequest {
   /** The new patterns for reading and posting. An omitted list stays as it is. */
   readonly read?: readonly string[];
   readonly post?: readonly string[];
+  /** Patterns that are added to those lists. */
+  readonly addRead?: readonly string[] | undefined;
+  readonly addPost?: readonly string[] | undefined;
   /** Whether it takes direct posts. Default: as before. */
   readonly direct?: boolean | undefined;
   /** The credential that the workspace has for the agent. Only a new key does without one. */
@@ -117,7 +120,9 @@ export async function grantAgent(of: GrantRequest): Promise<Granted> {
   const wanted = of.post ?? posted;
   if (wanted === undefined) throw new Plane3Error('agent.post-unknown', { principal });
   const direct = of.direct ?? row.direct === true;
-  const { read, post } = withDirect({ read: of.read ?? row.allowSubscribe, post: wanted }, actor, direct || of.direct);
+  const { addRead = [], addPost = [] } = of;
+  const lists = { read: [...(of.read ?? row.allowSubscribe), ...addRead], post: [...wanted, ...addPost] };
+  const { read, post } = withDirect(lists, actor, direct || of.direct);
   const channel = new OwnChannel(ports.connection(), space, member);
   if (direct) await channel.mustBeFree();
   // An agent that could read the channel as an ordinary one keeps its history.
@@ -190,21 +195,11 @@ export async function grantAgent(of: GrantRequest): Promise<Granted> {
   of.hand(credential);
 
   const granted = { member, read, post, ...(direct && { direct }), revision: first.revision };
-  if (rotate && of.read === undefined) return { ...granted, effect: 'withdrawn', reason: '' };
+  const onlyAdds = !isNarrower && (of.addRead ?? of.addPost) !== undefined;
+  if ((rotate || onlyAdds) && of.read === undefined) return { ...granted, effect: 'withdrawn', reason: '' };
   const wait = railWaitBounds(ports.numbers, ports.numbers.commandWaitMs);
   const args = { principal, lifecycleUid: uid };
   const told = await runToEnd(bindRailWait(ports), { ...wait, rail: ADMIN_RAIL, op: 'reauthorize', args }, ports);
   const effect = told.type === 'wait.answered' ? 'withdrawn' : 'when-the-daemon-is-back';
   return { ...granted, effect, reason: 'message' in told ? told.message : '' };
-}
-
-/**
- * What an agent may post to. The ledger knows better than the file of an older copy of the workspace, but earlier versions
- * recorded it only in the credential.
- */
-function postedBy(active: readonly KeptRow[], valid: Credential | undefined, space: string): string[] | undefined {
-  const [last] = active.filter(({ post }) => post !== undefined).sort((a, b) => b.revision - a.revision);
-  const isFileNewer =
-    last === undefined || (last.credentialId === valid?.publicKey && valid.claims.iat > (last.iat ?? 0));
-  return isFileNewer ? valid && readGrant(valid.claims, space, valid.claims.name).post : last.post;
 }

@@ -2,53 +2,60 @@
 import type { NatsConnection } from '@nats-io/nats-core';
 import { Plane3Error } from '../domain/errors/catalogue.ts';
 import { ledgerKey, ledgerSchema } from '../domain/manager/auth-rows.ts';
-import { covers, principalOf } from '../domain/names.ts';
+import { covers, memberKey, principalOf } from '../domain/names.ts';
 import { readJson, shaped } from '../domain/wire/message.ts';
-import { memberRowSchema } from '../domain/wire/rows.ts';
+import { type AclState, bars, memberRowSchema, readAcl } from '../domain/wire/rows.ts';
 import { buckets, chatOfChannel, readMemberRowKey } from '../domain/wire/subjects.ts';
 import { type DriverFailure, describeFailure } from '../services/nats/connection/driver-errors.ts';
 import { listKeys, readGuardedRow, readRow } from '../services/nats/rows/rows.ts';
 import type { Subscriber } from '../services/nats/system/subscribers.ts';
+import { readEach } from './roster.ts';
 
 export interface DurableMember {
+  readonly channel: string;
   readonly principal: string;
-  readonly state: 'pending' | 'active';
-  readonly generation: number;
+  /** `barred`: it has not left, but gets no posts while its grant does not cover the channel. */
+  readonly state: 'pending' | 'active' | 'barred';
 }
 
 /**
- * The durable members of a channel, ordered by principal.
+ * The durable members of a channel, or of all channels, ordered by principal.
  * @param of.connection With the permissions of a manager.
  * @throws Plane3Error `agent.list` if the broker does not return a row.
  */
 export async function durableMembers(of: {
   connection: NatsConnection;
   space: string;
-  channel: string;
+  channel?: string;
 }): Promise<DurableMember[]> {
   const { connection, space, channel } = of;
-  const bucket = buckets(space).members;
+  const bucket = buckets(space);
   const fail = (what: string, failure: DriverFailure): never => {
     throw new Plane3Error('agent.list', { what, reason: describeFailure(failure) });
   };
+  const dataOf = async (bucket: string, key: string): Promise<Uint8Array | undefined> => {
+    const read = await readRow({ connection, bucket, key });
+    if (read.kind === 'failed') return fail(key, read.failure);
+    return read.kind === 'found' ? read.data : undefined;
+  };
   // The last segment of the channel and the owner share one token of the key, so a filter cannot select by that
   // segment.
-  const above = channel.split('.').slice(0, -1);
-  const listed = await listKeys({ connection, bucket, filter: [...above, '*', '*', '*'].join('.') });
+  const filter = channel === undefined ? '>' : [...channel.split('.').slice(0, -1), '*', '*', '*'].join('.');
+  const listed = await listKeys({ connection, bucket: bucket.members, filter });
   if (listed.kind === 'failed') return fail('the member rows', listed.failure);
-  const members = await Promise.all(
-    listed.keys
-      .filter((key) => readMemberRowKey(key)?.channel === channel)
-      .map(async (key): Promise<DurableMember[]> => {
-        const read = await readRow({ connection, bucket, key });
-        if (read.kind === 'failed') return fail(key, read.failure);
-        const address = readMemberRowKey(key);
-        const row = read.kind === 'found' ? shaped(memberRowSchema, readJson(read.data)) : undefined;
-        if (row === undefined || address === undefined || row.state === 'left') return [];
-        return [{ principal: principalOf(address.member), state: row.state, generation: row.generation }];
-      }),
-  );
-  return members.flat().sort((a, b) => (a.principal < b.principal ? -1 : 1));
+  const acls = new Map<string, Promise<AclState>>();
+  const members = await readEach(listed.keys, async (key): Promise<DurableMember | undefined> => {
+    const address = readMemberRowKey(key);
+    if (address === undefined || (channel !== undefined && address.channel !== channel)) return undefined;
+    const data = await dataOf(bucket.members, key);
+    const row = data && shaped(memberRowSchema, readJson(data));
+    if (row === undefined || row.state === 'left') return undefined;
+    const member = memberKey(address.member);
+    if (!acls.has(member)) acls.set(member, dataOf(bucket.acl, member).then(readAcl));
+    const state = bars(await acls.get(member), address.channel) ? 'barred' : row.state;
+    return { channel: address.channel, principal: principalOf(address.member), state };
+  });
+  return members.sort((a, b) => (a.principal < b.principal ? -1 : 1));
 }
 
 /**

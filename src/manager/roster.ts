@@ -46,12 +46,21 @@ const READ_CONCURRENCY = 64;
  */
 export async function listAgents(of: HeadsAddress, { living }: Listing = {}): Promise<ListedAgent[]> {
   const principals = (await (living ? livingPrincipals(of) : allPrincipals(of))).sort();
-  const agents: ListedAgent[] = [];
-  for (let from = 0; from < principals.length; from += READ_CONCURRENCY) {
-    const batch = await Promise.all(principals.slice(from, from + READ_CONCURRENCY).map((each) => readAgent(of, each)));
-    agents.push(...batch.filter((agent) => agent !== undefined));
-  }
+  const agents = await readEach(principals, (each) => readAgent(of, each));
   return living ? agents.filter(({ state }) => state !== 'retired') : agents;
+}
+
+/** Reads a limited number of keys at a time, and returns what was found, in their order. */
+export async function readEach<T>(
+  keys: readonly string[],
+  read: (key: string) => Promise<T | undefined>,
+): Promise<T[]> {
+  const found: T[] = [];
+  for (let from = 0; from < keys.length; from += READ_CONCURRENCY) {
+    const batch = await Promise.all(keys.slice(from, from + READ_CONCURRENCY).map(read));
+    found.push(...batch.filter((each) => each !== undefined));
+  }
+  return found;
 }
 
 async function allPrincipals({ connection, space }: HeadsAddress): Promise<string[]> {

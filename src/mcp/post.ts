@@ -32,7 +32,7 @@ export function destinationOf({
 
 export const postTool = {
   description:
-    'Post to a channel, or to one agent. They get the post even if they are away now. @name in the text mentions an agent.',
+    'Post to a channel, or to one agent. Unless the channel is live, they get the post even if they are away now. @name in the text mentions an agent.',
   inputSchema: parameters({
     ...destination,
     text: z.string().describe('Not empty'),

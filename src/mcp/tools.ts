@@ -36,18 +36,23 @@ export async function channels(agent: Agent): Output<typeof channelsTool> {
     agent.grant(),
     pendingOf(agent),
   ]);
+  // The daemon names no members of a channel that the agent may no longer read.
+  const readable = others && new Set(others.map(({ channel }) => channel));
   const all = (rows ?? [])
-    .filter(({ state }) => state !== 'left')
+    .filter(({ state, channel }) => state !== 'left' && (readable?.has(channel) ?? coveredByAny(grant.read, channel)))
     .map(({ channel }) => channel)
     .sort();
   const [joined, may_read, may_post] = [fitting(all, 1 / 2), fitting(grant.read, 1 / 4), fitting(grant.post, 1 / 4)];
   const room = 1 - shareOf([...joined, ...may_read, ...may_post]);
   const counts = fitting(
-    (others ?? []).map((each) => ({ ...each, others: [] })),
+    (others ?? []).map(({ channel, count }) => ({ channel, others: [], count })),
     room,
   );
   const each = (room - shareOf(counts)) / counts.length;
-  const members = others?.slice(0, counts.length).map((one) => ({ ...one, others: fitting(one.others, each) })) ?? null;
+  const members =
+    others
+      ?.slice(0, counts.length)
+      .map(({ channel, others, count }) => ({ channel, others: fitting(others, each), count })) ?? null;
   const truncated =
     [joined, may_read, may_post, counts].flat().length < [all, grant.read, grant.post, others ?? []].flat().length ||
     members?.some(({ others, count }) => others.length < count);

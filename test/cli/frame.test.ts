@@ -137,7 +137,7 @@ describe('agents', () => {
     expect(statSync(String(creds)).mode & 0o777).toBe(0o600);
     const listed = await cotal.run('agent', 'list', '--json');
     expect(listed.json()).toEqual([
-      { name: 'alice', principal, state: 'active', lifecycleUid, read: ['team.>', 'news'], creds },
+      { name: 'alice', principal, state: 'active', lifecycleUid, read: ['team.>', 'news'], post: ['team.>'], creds },
     ]);
   });
 

@@ -211,7 +211,10 @@ describe('commands with a daemon', () => {
     );
     expect((await ran(0, 'members', 'team.who')).last()).toEqual({
       channel: 'team.who',
+      class: 'durable',
       durable: ['local.bob'],
+      barred: [],
+      mayRead: expect.arrayContaining(['local.dora']),
       live: ['local.dora', 'local.emil', 'local.fred'],
       pending: [],
       away: ['local.bob'],
@@ -233,13 +236,21 @@ describe('commands with a daemon', () => {
     expect((await ran(0, 'post', 'team.quiet', 'x', '--as', 'alice')).last()).toMatchObject({ delivery: 'live' });
     const listed = (await ran(0, 'channel', 'list')).json();
     expect(listed[0]).toEqual({ channel: '=defaults', class: 'durable', own: false });
-    expect(listed).toContainEqual({ channel: 'team.quiet', class: 'live', own: true, posts: 1, description: 'noise' });
+    expect(listed).toContainEqual({
+      channel: 'team.quiet',
+      class: 'live',
+      own: true,
+      posts: 1,
+      members: 0,
+      description: 'noise',
+    });
     expect((await ran(0, 'channel', 'set', 'team.quiet', '--class', 'durable')).last()).toMatchObject({ seen: true });
     expect((await ran(0, 'channel', 'list')).json()).toContainEqual({
       channel: 'team.quiet',
       class: 'durable',
       own: true,
       posts: 1,
+      members: 0,
       description: 'noise',
     });
   });

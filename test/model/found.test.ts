@@ -17,6 +17,13 @@ const FOUND: Record<string, Step[]> = {
     ['rebuild', 'CHAT_main'],
     ['mention', 'a', 'quick'],
   ],
+  'a member that may no longer read a channel is neither listed nor said to get its posts': [
+    ['grant', 'slow', ['b']],
+    ['mention', 'a', 'slow'],
+    ['settle'],
+    ['grant', 'slow', ['a', 'b']],
+    ['mention', 'a', 'slow'],
+  ],
   'senders that outrun the writer lose nothing, with and without daemon and manager': [
     ['limit', ['history']],
     ['burst', 'a'],

@@ -65,6 +65,16 @@ export class AgentModel {
     return [...this.claims].filter(([, claim]) => claim.state === state).map(([text]) => text);
   }
 
+  /** What is wrong with telling the sender of this post, which mentions the agent, whether it gets a copy. */
+  toldOf(text: string, isReached: boolean): string | undefined {
+    const claim = this.claims.get(text);
+    const mayGetCopy = claim !== undefined && claim.as !== 'listener' && claim.state !== 'barred';
+    if (isReached) return mayGetCopy ? undefined : `gets ${text}`;
+    return mayGetCopy && (claim.as === 'mentioned' || this.member[claim.channel] === 'yes')
+      ? `misses ${text}`
+      : undefined;
+  }
+
   /** Why the agent must not be shown this post now, if so. */
   forbidden(text: string): string | undefined {
     const { state = 'not meant for it', wasParked, isExact } = this.claims.get(text) ?? {};

@@ -146,7 +146,16 @@ export const operations = {
       const text = `${nextText(model, channel)}${HARD}`;
       model.post(text, channel, { mention: name });
       const post = { channel, text: padded(model, text), mentions: [name] };
-      await posting(model, text, () => mesh.as('sender', (sender) => sender.post(post)));
+      await posting(model, text, () =>
+        mesh.as('sender', async (sender) => {
+          const { seq } = await sender.post(post);
+          // A small history may have lost the post already.
+          if (!hasDaemon(model) || model.limits.size > 0) return;
+          const { unreached } = await sender.recipients(channel, seq);
+          const fault = model.agents[name].toldOf(text, !unreached.includes(name));
+          if (fault !== undefined) throw new Error(`the sender is told that ${name} ${fault}`);
+        }),
+      );
     },
   }),
 

@@ -1,7 +1,7 @@
 /** The only wait for deliveries: afterwards every running agent has got all that it is owed, and nothing is pending. */
 import type { Agent } from '../../src/client/client.ts';
 import type { Mesh } from './mesh.ts';
-import { type Model, type Name, SMALL } from './model.ts';
+import { CHANNELS, type Channel, type Model, NAMES, type Name, SMALL } from './model.ts';
 import { client } from './product.ts';
 import { SYNC } from './running-agent.ts';
 
@@ -28,6 +28,19 @@ export async function settle(model: Model, mesh: Mesh): Promise<void> {
   await Promise.all([mesh.questions.settle(), ...mentions.map((name) => settleAgent(model, mesh, name, mark))]);
   if (mentions.length > 0) for (const post of model.history) post.isFannedOut = true;
   await checkHistory(model, mesh);
+  for (const channel of CHANNELS) await checkMembers(model, mesh, channel);
+}
+
+/** `cotal members` lists those as members that get the posts. */
+async function checkMembers(model: Model, mesh: Mesh, channel: Channel): Promise<void> {
+  const { durable } = (await mesh.ws.run(['members', channel, '--json'])).json<{ durable: string[] }>();
+  for (const name of NAMES) {
+    const { member, read } = model.agents[name];
+    const expected = read.includes(channel) ? member[channel] : 'no';
+    const said = durable.includes(`local.${name}`) ? 'yes' : 'no';
+    if (expected !== 'maybe' && said !== expected)
+      throw new Error(`is ${name} listed as a member of ${channel}: ${said}`);
+  }
 }
 
 /** The history has every post that no limit and no purge names. */

@@ -49,7 +49,7 @@ export const define: Define = (command, frame) => {
   );
 };
 
-const NO_RIGHTS = '\n  Give it permissions with "cotal agent grant".';
+const NO_RIGHTS = '\n  Give it permissions with "cotal agent grant" and --add-read or --add-post.';
 
 export const DIRECT = 'it takes direct posts on the channel to.NAME, and may send them';
 

@@ -1,54 +1,52 @@
 /** `cotal agent grant`: changes what an agent may read and post to. */
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
+import type { ManagerArgs } from '../../domain/manager/manager-rail.ts';
 import { agentCredsPath } from '../../services/local/mint.ts';
-import { askManager } from '../shared/ask-manager.ts';
+import { askManager, withWorkstation, workAt } from '../shared/ask-manager.ts';
 import { patterns } from '../shared/flags.ts';
 import { type Define, examples } from '../shared/frame.ts';
 import { principalNamed } from '../shared/open-mesh.ts';
+import type { Workspace } from '../shared/workspace.ts';
 import { DIRECT, listText, PATTERNS } from './agent-add.ts';
 import { warnOfReaders } from './direct-readers.ts';
+import { takenBackOf, takenBackText, unreadPosts } from './taken-back.ts';
 
-interface Options {
-  readonly read?: readonly string[];
-  readonly post?: readonly string[];
-  readonly direct?: boolean;
-}
+type Options = Omit<ManagerArgs<'grant'>, 'principal'>;
 
 export const define: Define = (command, frame) => {
   command
     .argument('<name>', 'name of the agent, or owner.name')
+    .option('--add-read <patterns>', 'further channels it may read, as patterns separated by commas', patterns)
+    .option('--add-post <patterns>', 'further channels it may post to', patterns)
     .option(
       '--read <patterns>',
-      'all channels it may read from now on, as patterns separated by commas; "" for none',
+      'all channels it may read from now on; "" for none. It loses its pending posts of the others',
       patterns,
     )
-    .option('--post <patterns>', 'all channels it may post to from now on, likewise', patterns)
+    .option('--post <patterns>', 'all channels it may post to from now on; "" for none', patterns)
     .option('--direct', `${DIRECT}; later grants keep that`)
     .option('--no-direct', 'take that away')
     .action(
-      frame.action<[name: string, options: Options]>(async (call, name, { read, post, direct }) => {
-        if (read === undefined && post === undefined && direct === undefined) {
+      frame.action<[name: string, options: Options]>(async (call, name, { read, post, addRead, addPost, direct }) => {
+        if ((read ?? post ?? addRead ?? addPost ?? direct) === undefined) {
           throw new Plane3Error('cli.usage', {
-            reason: 'use --read, --post or --direct',
+            reason: 'use --add-read, --add-post, --read, --post or --direct',
             command: 'cotal agent grant',
           });
         }
         const workspace = call.workspace();
         const principal = principalNamed(name, workspace);
-        const granted = await askManager(workspace, 'grant', {
-          principal,
-          direct,
-          ...(read === undefined ? {} : { read: [...read] }),
-          ...(post === undefined ? {} : { post: [...post] }),
-        });
+        const unread = read !== undefined || direct === false ? await unreadPosts(workspace, principal) : [];
+        const granted = await askGrant(workspace, { principal, read, post, addRead, addPost, direct });
         const now = granted as { read: string[]; post: string[]; direct?: true; effect: string; reason: string };
+        const takenBack = takenBackOf(unread, now.read);
         const words =
           now.effect === 'withdrawn'
-            ? ''
+            ? takenBackText(takenBack)
             : `\n  Posts that are already pending are checked once a delivery daemon is running (${now.reason}).`;
         const creds = agentCredsPath(workspace, principal);
         call.out.answer(
-          { name, creds, ...granted },
+          { name, creds, ...granted, takenBack },
           `${call.out.paint('green', '✓')} ${call.out.paint('bold', principal)} may read ${listText(now.read)} and post to ${listText(now.post)}${words}\n  credential: ${creds}`,
         );
         await warnOfReaders(call.out, workspace, { principal, read: now.read, direct: now.direct === true });
@@ -58,8 +56,17 @@ export const define: Define = (command, frame) => {
   command.addHelpText('after', PATTERNS);
   examples(
     command,
+    'cotal agent grant alice --add-read ops.alerts --add-post ops.alerts',
     "cotal agent grant alice --read 'team.>,news'",
     "cotal agent grant alice --post ''",
     'cotal agent grant alice --direct',
   );
 };
+
+/** A manager before 0.10.0 refuses to add patterns, and changes nothing. The command then does it itself. */
+function askGrant(workspace: Workspace, args: ManagerArgs<'grant'>): Promise<Record<string, unknown>> {
+  return askManager(workspace, 'grant', args).catch((error: unknown) => {
+    if (!(error instanceof Plane3Error && error.is('rail.bad-args'))) throw error;
+    return withWorkstation(workspace, (station) => workAt(workspace, station, 'grant', args));
+  });
+}

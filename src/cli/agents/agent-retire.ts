@@ -7,12 +7,14 @@ import { type Define, examples } from '../shared/frame.ts';
 import { principalNamed } from '../shared/open-mesh.ts';
 import { plural } from '../shared/table.ts';
 import { askRetirement } from './ask-retirement.ts';
+import { takenBackOf, takenBackText, unreadPosts } from './taken-back.ts';
 
 export const define: Define = (command, frame) => {
   command.argument('<name>', 'name of the agent, or owner.name').action(
     frame.action<[name: string]>(async (call, name) => {
       const workspace = call.workspace();
       const principal = principalNamed(name);
+      const takenBack = takenBackOf(await unreadPosts(workspace, principal), []);
       const outcome = (await call.out.waiting(`retiring ${principal}`, askRetirement(workspace, principal))) as {
         end: string;
         reason: string;
@@ -42,11 +44,12 @@ export const define: Define = (command, frame) => {
           durables,
           memberships,
           marks,
+          takenBack: end === 'already' ? 0 : takenBack,
           ...(shutOut > 0 && { shutOut }),
         },
         end === 'already'
           ? `• ${principal} was already retired${repaired}`
-          : `${call.out.paint('green', '✓')} ${call.out.paint('bold', principal)} is retired (${plural(memberships, 'membership')} removed)${repaired}`,
+          : `${call.out.paint('green', '✓')} ${call.out.paint('bold', principal)} is retired (${plural(memberships, 'membership')} removed)${takenBackText(takenBack)}${repaired}`,
       );
       return 0;
     }),

@@ -1,9 +1,11 @@
-/** `cotal channel list`: lists every channel that was configured or has posts, with its class. */
+/** `cotal channel list`: lists every channel that was configured or has posts or members, with its class. */
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
+import { groupedBy } from '../../domain/grouped.ts';
 import { terminalText } from '../../domain/terminal-text.ts';
 import { readJson, shaped } from '../../domain/wire/message.ts';
 import { CHANNEL_DEFAULTS, type ChannelRow, channelRowSchema, effectiveClass } from '../../domain/wire/rows.ts';
 import { buckets, readChatSubject, streams } from '../../domain/wire/subjects.ts';
+import { durableMembers } from '../../manager/members.ts';
 import { describeFailure } from '../../services/nats/connection/driver-errors.ts';
 import { listKeys, readRow } from '../../services/nats/rows/rows.ts';
 import { StreamStore } from '../../services/nats/streams/stream-store.ts';
@@ -18,24 +20,30 @@ export const define: Define = (command, frame) => {
       const { out } = call;
       const workspace = call.workspace();
       const { space } = workspace;
-      const [rows, posts] = await Promise.all([
+      const [rows, [posts, memberships]] = await Promise.all([
         withConnection(workspace, 'provisioner', (opened) => rowsOf(opened, space)),
-        withConnection(workspace, 'manager', (opened) => postsOf(opened, space)),
+        withConnection(workspace, 'manager', (opened) =>
+          Promise.all([postsOf(opened, space), durableMembers({ connection: opened.connection, space })]),
+        ),
       ]);
+      const joined = groupedBy(memberships, ({ channel }) => channel);
       const defaults = rows.get(CHANNEL_DEFAULTS);
-      const names = [...new Set([...rows.keys(), ...posts.keys()])].filter((name) => name !== CHANNEL_DEFAULTS).sort();
+      const names = [...new Set([...rows.keys(), ...posts.keys(), ...joined.keys()])]
+        .filter((name) => name !== CHANNEL_DEFAULTS)
+        .sort();
       const listed = [CHANNEL_DEFAULTS, ...names].map((channel) => {
         const row = rows.get(channel);
         const isOwn = row?.deliveryClass !== undefined;
         const isDefaults = channel === CHANNEL_DEFAULTS;
         const deliveryClass = effectiveClass(row, defaults);
         const count = posts.get(channel) ?? 0;
+        const members = joined.get(channel)?.filter(({ state }) => state !== 'barred').length ?? 0;
         const description = row?.description === undefined ? {} : { description: row.description };
-        const record = { channel, class: deliveryClass, own: isOwn, ...(isDefaults ? {} : { posts: count }) };
+        const record = { channel, class: deliveryClass, own: isOwn, ...(isDefaults ? {} : { posts: count, members }) };
         const cells = [
           out.paint('bold', channel),
           isOwn || isDefaults ? deliveryClass : `${deliveryClass} ${out.paint('dim', '(default)')}`,
-          isDefaults ? 'all other channels' : plural(count, 'post'),
+          isDefaults ? 'all other channels' : `${plural(count, 'post')}, ${plural(members, 'member')}`,
           terminalText(row?.description ?? '').replaceAll('\n', ' '),
         ];
         return { record: { ...record, ...description }, cells };

@@ -18,6 +18,12 @@ interface Options {
   readonly description?: string;
 }
 
+export const LIVE_MEANS =
+  'a post reaches only the agents that are subscribed at that moment, and those that it mentions';
+/** A join of a live channel leaves no row. */
+const DURABLE_MEANS =
+  'a post reaches every member; an agent that joined while it was live becomes one when it next reads or joins';
+
 /** How often to try when other writes come first. */
 const ATTEMPTS = 5;
 
@@ -52,7 +58,7 @@ export const define: Define = (command, frame) => {
         out.answer(
           { channel, class: options.class, revision, seen, ...reason },
           seen
-            ? `${out.paint('green', '✓')} ${name} now ${options.class}`
+            ? `${out.paint('green', '✓')} ${name} now ${options.class}\n  From now on, ${options.class === 'live' ? LIVE_MEANS : DURABLE_MEANS}.`
             : `${out.paint('yellow', '!')} ${name} now ${options.class} for later posts, but the change was not seen yet: ${reason.reason}`,
         );
         return 0;

@@ -1,6 +1,7 @@
 /** `cotal join`: makes an agent a member of a channel, and reports whether the membership is durable or only live. */
-import type { Standing } from '../../client/client.ts';
+import type { Agent, Standing } from '../../client/client.ts';
 import { LIVE_CHANNEL } from '../../client/membership/plane-watch.ts';
+import { directChannel } from '../../domain/client/direct.ts';
 import { messageOf, Plane3Error } from '../../domain/errors/catalogue.ts';
 import { typedChannel } from '../../domain/names.ts';
 import { JoinedChannels } from '../../services/local/joined-channels.ts';
@@ -15,7 +16,7 @@ export const define: Define = (command, frame) => {
     .requiredOption('--as <name>', 'the agent that joins')
     .action(
       frame.action<[channel: string, options: { as: string }]>(async (call, channel, { as }) => {
-        const { standing, member, open } = await asAgent(call, as, async (agent, workspace) => {
+        const { standing, member, open, isUnused } = await asAgent(call, as, async (agent, workspace) => {
           const standing = await call.out.waiting(`joining ${channel}`, agent.join(channel));
           const joined = new JoinedChannels(workspace, agent.member);
           await joined.add(channel, { generation: standing.generation }).catch((error: unknown) => {
@@ -27,15 +28,29 @@ export const define: Define = (command, frame) => {
               reason: messageOf(error),
             });
           });
-          return { standing, member: agent.principal, open: agent.open };
+          // The join stands, whether or not the daemon answers this.
+          const isUnused = standing.state === 'durable' && (await isOnlyUser(agent, channel).catch(() => false));
+          return { standing, member: agent.principal, open: agent.open, isUnused };
         });
         const { channel: _channel, ...rest } = standing;
-        call.out.answer({ channel, member, ...rest }, textOf(call.out, member, standing, open));
+        const note = isUnused ? `\n  It is the only member, and ${channel} has no posts yet. Is the name right?` : '';
+        call.out.answer(
+          { channel, member, ...rest, ...(isUnused && { unused: true }) },
+          textOf(call.out, member, standing, open) + note,
+        );
         return 0;
       }),
     );
   examples(command, 'cotal join team.general --as alice');
 };
+
+/** Whether the channel has no settings, no other member and no posts, as when its name is mistyped. */
+async function isOnlyUser(agent: Agent, channel: string): Promise<boolean> {
+  const own = (await agent.members()).find((each) => each.channel === channel);
+  if (own?.count !== 0 || own.configured || channel === directChannel(agent.principal)) return false;
+  const { items, omitted } = await agent.history(channel, { limit: 1 });
+  return items.length === 0 && omitted === undefined;
+}
 
 const HINT =
   '\n  It gets posts only while it is connected. Once a delivery daemon is running, "cotal inbox" makes the join durable.';

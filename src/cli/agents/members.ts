@@ -1,17 +1,21 @@
 /**
- * `cotal members`: lists the durable members of a channel, and separately the agents that are only subscribed to it
- * now. It asks the broker for subscriptions, because presence is only what an agent claims, and the daemon for readers.
+ * `cotal members`: lists the durable members of a channel, and separately those that may no longer read it, the agents
+ * that are only subscribed to it now, and the others that may read it. It asks the broker for subscriptions, because
+ * presence is only what an agent claims, and the daemon for readers.
  */
 
 import { inboxPrefix } from '../../domain/auth/permissions.ts';
-import { typedChannel } from '../../domain/names.ts';
+import { coveredByAny, typedChannel } from '../../domain/names.ts';
 import { OWED_MAX } from '../../domain/wire/rail.ts';
 import { type Attendance, attendanceText } from '../../domain/wire/reports.ts';
 import { durableMembers, subscribedTo } from '../../manager/members.ts';
+import { listAgents } from '../../manager/roster.ts';
+import { PlaneRows } from '../../services/nats/rows/plane-rows.ts';
 import { readSubscribers } from '../../services/nats/system/subscribers.ts';
-import { askAdmin } from '../shared/admin-rail.ts';
+import { askAdmin, gatedBroker } from '../shared/admin-rail.ts';
 import { type Define, examples } from '../shared/frame.ts';
 import { type Opened, withConnection } from '../shared/open-mesh.ts';
+import { LIVE_MEANS } from './channel-set.ts';
 
 export const define: Define = (command, frame) => {
   command.argument('<channel>', 'the channel', typedChannel).action(
@@ -26,19 +30,28 @@ export const define: Define = (command, frame) => {
           account: keys.space.account.publicKey,
         }),
       );
-      const { members, present, readers } = await withConnection(workspace, 'manager', async (opened) => {
+      const deliveryClass = await withConnection(workspace, 'provisioner', (opened) =>
+        new PlaneRows(gatedBroker(opened), space).classOf(channel),
+      );
+      const { members, present, readers, agents } = await withConnection(workspace, 'manager', async (opened) => {
         const { connection } = opened;
         const members = await durableMembers({ connection, space, channel });
         const present =
           subscribers.kind === 'read'
             ? await subscribedTo({ connection, space, channel, subscribers: subscribers.subscribers })
             : undefined;
-        return { members, present, readers: await readersOf(opened, space, members) };
+        const served = members.filter(({ state }) => state !== 'barred');
+        const agents = await listAgents({ connection, space }, { living: true });
+        return { members, present, readers: await readersOf(opened, space, served), agents };
       });
       const known = new Set(members.map(({ principal }) => principal));
       const inState = (state: string) =>
         members.filter((each) => each.state === state).map(({ principal }) => principal);
-      const [durable, pending] = [inState('active'), inState('pending')];
+      const [durable, pending, barred] = [inState('active'), inState('pending'), inState('barred')];
+      const mayRead = agents
+        .filter(({ principal, read }) => !known.has(principal) && coveredByAny(read ?? [], channel))
+        .map(({ principal }) => principal);
+      const groups = { class: deliveryClass, durable, barred, mayRead };
       const live = present?.principals.filter((principal) => !known.has(principal)) ?? null;
       const away =
         present === undefined ? null : durable.filter((principal) => !present.principals.includes(principal));
@@ -50,13 +63,15 @@ export const define: Define = (command, frame) => {
         .flatMap(([what, names]) => (names.length === 0 ? [] : [` (${what}: ${names.join(', ')})`]))
         .join('');
       out.answer(
-        { channel, durable, live, pending, away, readers, ...(unnamed === 0 ? {} : { unnamed }), ...reason },
+        { channel, ...groups, live, pending, away, readers, ...(unnamed === 0 ? {} : { unnamed }), ...reason },
         [
-          `${out.paint('bold', channel)}`,
+          `${out.paint('bold', channel)}${deliveryClass === 'live' ? ` is live: ${LIVE_MEANS}` : ''}`,
           `  members    ${listText(durable)}${notes && out.paint('dim', notes)}`,
           ...readers.flatMap((each) => (each.readers ? [`  reading    ${each.member}: ${attendanceText(each)}`] : [])),
           `  live only  ${live === null ? `unknown: ${reason.reason}` : listText(live)}${unnamed === 0 ? '' : ` (and ${unnamed} unknown)`}`,
           ...(pending.length === 0 ? [] : [`  joining    ${listText(pending)}`]),
+          ...(barred.length === 0 ? [] : [`  barred     ${listText(barred)} (joined, but may no longer read it)`]),
+          ...(mayRead.length === 0 ? [] : [`  may read   ${listText(mayRead)} (not joined)`]),
         ].join('\n'),
       );
       return live === null ? 1 : 0;

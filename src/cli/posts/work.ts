@@ -127,7 +127,7 @@ async function checkRights(out: Output, agent: Agent, { reply }: Options): Promi
   const mute = reply ? joined?.filter((channel) => !coveredByAny(post, channel)) : undefined;
   if (mute?.length) {
     out.remark(
-      `! ${member} may not post to ${mute.join(', ')}: posts from there are run and confirmed, and the output is only printed; "cotal agent grant" changes that`,
+      `! ${member} may not post to ${mute.join(', ')}: posts from there are run and confirmed, and the output is only printed; "cotal agent grant ${member} --add-post ${mute.join()}" changes that`,
     );
   }
 }

@@ -5,7 +5,7 @@ export const agentErrors = defineErrors({
   'agent.exists': {
     kind: 'refuse',
     template: 'agent {principal} already exists ({state})',
-    help: 'Nothing was changed. "cotal agent grant {principal}" changes its permissions. For a new agent, choose another name (upper and lower case count as the same), or retire this agent first with "cotal agent retire {principal}".',
+    help: 'Nothing was changed. "cotal agent grant {principal}" with --add-read or --add-post gives it more permissions. For a new agent, choose another name (upper and lower case count as the same), or retire this agent first with "cotal agent retire {principal}", which drops its pending posts.',
   },
   'agent.other-grant': {
     kind: 'refuse',

@@ -60,12 +60,12 @@ export const clientErrors = defineErrors({
   'join.refused': {
     kind: 'refuse',
     template: '{member} may not join {channel}: {reason}',
-    help: 'Nothing was changed. "cotal agent grant {member} --read PATTERNS" sets the channels that it may read.',
+    help: 'Nothing was changed. "cotal agent grant {member} --add-read {channel}" allows it; export an agent again after that.',
   },
   'post.denied': {
     kind: 'refuse',
     template: '{member} may not post to {channel} (the broker denied {subject})',
-    help: 'Nothing was stored. "cotal agent grant {member} --post PATTERNS" sets the channels that it may post to.',
+    help: 'Nothing was stored. "cotal agent grant {member} --add-post {channel}" allows it; export an agent again after that.',
   },
   'post.refused': {
     kind: 'refuse',

@@ -50,7 +50,7 @@ export const deliveryErrors = defineErrors({
   'rail.not-readable': {
     kind: 'refuse',
     template: '{principal} may not read {channel}',
-    help: '"cotal agent grant {principal} --read PATTERNS" sets the channels that it may read.',
+    help: '"cotal agent grant {principal} --add-read {channel}" allows it.',
   },
   'history.too-wide': {
     kind: 'refuse',

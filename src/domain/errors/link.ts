@@ -52,6 +52,6 @@ export const linkErrors = defineErrors({
   'link.no-grant': {
     kind: 'refuse',
     template: '{agent} may read none of the channels {channels}, to which messages of this node are delivered',
-    help: 'Nothing was started, because it could receive none of its messages. Allow it to read these channels too, with "cotal agent grant".',
+    help: `Nothing was started, because it could receive none of its messages. "cotal agent grant {agent} --add-read '{channels}'" allows it.`,
   },
 });

@@ -101,12 +101,12 @@ export const questionErrors = defineErrors({
   'direct.taken': {
     kind: 'refuse',
     template: '{principal} cannot take direct posts: {channel} is the channel of {other}',
-    help: 'Choose another name, or free this one with "cotal agent grant {other} --no-direct".',
+    help: 'Choose another name, or free this one with "cotal agent grant {other} --no-direct", which drops its pending direct posts.',
   },
   'ask.denied': {
     kind: 'refuse',
     template: '{member} may not read {channel}, so it would not see a reply',
-    help: '"cotal agent grant {member} --read PATTERNS" sets the channels that it may read.',
+    help: '"cotal agent grant {member} --add-read {channel}" allows it; export an agent again after that.',
   },
   'ask.deaf': {
     kind: 'retry',

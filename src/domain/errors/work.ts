@@ -77,6 +77,6 @@ export const workErrors = defineErrors({
   'work.mute': {
     kind: 'refuse',
     template: '{member} may post to no channel, so it cannot reply',
-    help: 'No post was taken. "cotal agent grant {member} --post PATTERNS" sets the channels that it may post to.',
+    help: 'No post was taken. "cotal agent grant {member} --add-post CHANNEL" lets it post to a channel; export an agent again after that.',
   },
 });

@@ -19,6 +19,8 @@ export const managerOps = {
     principal: principalSchema,
     read: z.array(patternSchema).optional(),
     post: z.array(patternSchema).optional(),
+    addRead: z.array(patternSchema).optional(),
+    addPost: z.array(patternSchema).optional(),
     direct: z.boolean().optional(),
   }),
   /** `lifecycleUid`: retire this lifecycle only, so that a late request spares a new agent of the same name. */

@@ -262,11 +262,18 @@ export const deliveryOps = {
         .optional(),
     }),
   },
-  /** The other members of the caller's channels. `others` has the first of `count` principals. */
+  /** The other members of the caller's channels. `others` has the first of `count` principals. `configured`: it has settings. */
   channelMembers: {
     args: z.strictObject({}),
     data: z.object({
-      channels: z.array(z.object({ channel: channelSchema, others: z.array(z.string()), count: z.int().min(0) })),
+      channels: z.array(
+        z.object({
+          channel: channelSchema,
+          others: z.array(z.string()),
+          count: z.int().min(0),
+          configured: z.literal(true).optional(),
+        }),
+      ),
     }),
   },
   /** How the posts of a channel reach the caller now. It grants nothing; a client decides by it what still surfaces. */

@@ -49,7 +49,7 @@ export class RotationNote {
   remove(): void {
     rmSync(this.#path, { force: true });
   }
-  /** Runs `work` while no other rotation of the agent runs in this workspace. */
+  /** Runs `work` while no other rotation of the agent, and no addition to its grant, runs in this workspace. */
   alone<T>(work: () => Promise<T>): Promise<T> {
     return withFileLock({ path: this.#path, work });
   }

@@ -8,7 +8,7 @@ import type { RoutingIndex } from '../../../domain/writer/routing.ts';
 const MAX_NAMES = 2_000;
 
 export function channelMembers(
-  index: Pick<RoutingIndex, 'membershipsOf' | 'membersOf' | 'acl'>,
+  index: Pick<RoutingIndex, 'membershipsOf' | 'membersOf' | 'acl' | 'classRevision'>,
   caller: { member: Member; acl: AclState },
 ): DataOf<'channelMembers'> {
   const own = memberKey(caller.member);
@@ -27,6 +27,7 @@ export function channelMembers(
       channel,
       others: names.sort().slice(0, each),
       count: names.length,
+      ...(index.classRevision(channel) > 0 && { configured: true }),
     })),
   };
 }
