@@ -94,7 +94,7 @@ export const RULES: readonly Rule[] = [
     ],
     packages: 'any',
   },
-  { from: 'src/notices/', to: ['src/client/'], packages: 'any' },
+  { from: 'src/notices/', to: ['src/client/', 'src/domain/'], packages: 'any' },
   { from: 'src/work/', to: ['src/domain/', 'src/machines/', 'src/client/', 'src/services/'], packages: 'any' },
   { from: 'src/manager/', to: ['src/domain/', 'src/machines/', 'src/services/'], packages: 'any' },
   {

@@ -113,6 +113,8 @@ export const groups: readonly Group[] = [
       // The three uses: as a daemon, embedded by a manager, and reviewed in the inspector.
       'cli/story',
       'integration/{daemon/embedded,manager/example,inspector/inspector}',
+      // A team that talks in channels.
+      'cli/talk',
       // The README's examples.
       'cli/readme',
       // What the last release stored.

@@ -4,7 +4,7 @@ import type { JobKey } from '../domain/wire/link.ts';
 import type { Message } from '../domain/wire/message.ts';
 import type { Admission, ArgsOf, DataOf, JobStanding, PostState } from '../domain/wire/rail.ts';
 import { batched, fits } from './batches.ts';
-import { type AskDaemon, ifKnown } from './daemon.ts';
+import { type AskDaemon, ifKnown, isRefusal } from './daemon.ts';
 
 /** The posts that have an id or reply to it. */
 export interface ThreadRead {
@@ -83,6 +83,29 @@ export class Lookups {
       await readPages([search], (after) => this.#ask('readThread', { channel, id: search.id, after }));
     }
     return reads;
+  });
+
+  /** The oldest post in the history that has this id or replies to it. The rest of a long thread is not read. */
+  async firstOfThread(channel: string, id: string): Promise<Message | undefined> {
+    for (let after = 0; ; ) {
+      const page = await this.#ask('readThread', { channel, id, after });
+      if (page.items.length > 0 || !page.more) return page.items[0]?.msg;
+      after = page.after;
+    }
+  }
+
+  /** The principals of the other members of one of the agent's channels. A daemon before 0.10.0 lists all of its channels. */
+  members(channel: string): Promise<string[]> {
+    return this.#members(channel, undefined);
+  }
+
+  readonly #members = batched<undefined, string[]>(async (channel, calls) => {
+    const { channels } = await this.#ask('channelMembers', { channel }).catch((error: unknown) => {
+      if (!isRefusal(error, 'rail.bad-args')) throw error;
+      return this.#ask('channelMembers', {});
+    });
+    const others = channels.find((each) => each.channel === channel)?.others ?? [];
+    return calls.map(() => others);
   });
 
   /** The last few posts of a channel. */

@@ -81,7 +81,8 @@ export class McpAsk {
     const where = destinationOf(input);
     const before = known !== undefined && known.to === input.to && known.channel === input.channel ? known : undefined;
     const text = input.text || before?.text || '';
-    const request = { ...where, id, text, mentions: mentionsIn(text), ...(contextId && { contextId }) };
+    const request = { ...where, id, text, ...(contextId && { contextId }) };
+    const found = { foundMentions: mentionsIn(text) };
     const memory = (before && this.#asked.get(id)) ?? this.#remember(id, { input, shown: new Set() });
     if (this.#children && 'to' in request) memory.step ??= given.id || this.#children.nextStep(request);
 
@@ -111,9 +112,9 @@ export class McpAsk {
         memory.input = { ...input, text: stored };
         if (posted.duplicate) unsent = unsentNote(text, stored);
         else
-          warned = postWarnings(agent, 'channel' in where ? where.channel : '', posted).then((all) =>
-            warnings.push(...all),
-          );
+          warned = postWarnings(agent, 'channel' in where ? where.channel : '', posted, {
+            asked: { from, request: found },
+          }).then((all) => warnings.push(...all));
       };
       const onQuestion = (question: Message): void => {
         if (memory.shown.has(question.id)) return;
@@ -131,7 +132,7 @@ export class McpAsk {
       try {
         const reply = await (children && 'to' in request
           ? children.ask(agent, { ...request, id: memory.step ?? id }, wait)
-          : agent.ask(request, { ...options, ...wait }));
+          : agent.ask({ ...request, ...found }, { ...options, ...wait }));
         // The kept reply of a child comes without a question.
         if (children && !isAsked && !keepChildId(reply.replyTo ?? id)) unsent = unsentNote(text, before?.text);
         return { outcome: 'answered', reply: pageOf(shownTo(agent, reply, null), 0, 2 / 3) };

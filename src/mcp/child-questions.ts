@@ -1,6 +1,7 @@
 /** `cotal mcp --child` inside a run: the model's direct questions are children of the run's job. */
 import type { Agent, ChildOptions, ChildRequest, Message } from '../client/client.ts';
 import { digestOf, type Parent } from '../client/working/parent.ts';
+import { childMentionsIn } from '../domain/client/mentions.ts';
 import { agentNamed, nameOf } from '../domain/client/thread.ts';
 import { memberKey } from '../domain/names.ts';
 
@@ -28,6 +29,7 @@ export class ChildQuestions {
   }
 
   ask(agent: Agent, request: ChildRequest, options: ChildOptions): Promise<Message> {
-    return agent.childrenOf(this.#parent).ask(request, options);
+    const mentions = childMentionsIn(request.text ?? '');
+    return agent.childrenOf(this.#parent).ask({ ...request, mentions }, options);
   }
 }

@@ -3,11 +3,12 @@ import { z } from 'zod';
 import { type Agent, Plane3Error } from '../client/client.ts';
 import { directChannel, isReply } from '../domain/client/direct.ts';
 import { mentionsIn } from '../domain/client/mentions.ts';
-import { hopsInRun, idInRun } from '../domain/client/reply.ts';
+import { hopsInRun, idInRun, isIdOfRun } from '../domain/client/reply.ts';
 import { isNamed, nameOf } from '../domain/client/thread.ts';
 import { messageOf } from '../domain/errors/catalogue.ts';
 import { typedChannel } from '../domain/names.ts';
 import { postWarnings } from '../notices/post-warnings.ts';
+import { replyTarget } from '../notices/reply-target.ts';
 import type { McpInbox } from './inbox.ts';
 import type { Item } from './keeper.ts';
 import { parameters, WRITES } from './parameters.ts';
@@ -64,23 +65,27 @@ export async function post(
   input: z.infer<typeof postTool.inputSchema>,
 ): Promise<z.infer<typeof postTool.outputSchema>> {
   const { text, mention = [], id } = input;
-  const [replyTo, contextId] = [input.reply_to, input.context_id].map(
+  const [named, contextId] = [input.reply_to, input.context_id].map(
     (typed) => typed && (idInRun(process.env, typed) ?? typed),
   );
   const where = destinationOf(input);
   const channel = 'to' in where ? directChannel(agent.principal) : where.channel;
+  const isKnown = !named || isIdOfRun(process.env, named) || inbox.shownAs(channel, named).length > 0;
+  const target = isKnown ? undefined : await replyTarget(agent, channel, named);
+  const replyTo = target?.replyTo ?? named;
   const question = replyTo ? questionOf(inbox, channel, replyTo, input.to) : undefined;
   const asker = question && nameOf(question.page.from);
   const request = {
     text,
-    mentions: [...mention, ...mentionsIn(text)],
+    mentions: mention,
+    foundMentions: mentionsIn(text),
     ...(id && { id }),
     ...(contextId && { contextId }),
   };
   const posted = await (question
     ? agent.reply(question.head, request, { waitMs: 0 })
     : agent.post({ ...where, ...request, ...(replyTo && { replyTo, ...hopsInRun(process.env) }) }));
-  const warnings = await postWarnings(agent, channel, posted, asker);
+  const warnings = [...(await postWarnings(agent, channel, posted, { asker })), ...((await target?.warnings) ?? [])];
   if (posted.direct && replyTo && (await isFollowUp(agent, replyTo, question))) {
     warnings.push('a worker confirms a reply without a run; for a follow-up, give context_id in place of reply_to');
   }

@@ -1,19 +1,35 @@
 /** Tells whoever typed a post that it was not stored, or misses somebody, which is mostly a misspelled name. */
 import { setTimeout as pause } from 'node:timers/promises';
-import type { Agent, Posted } from '../client/client.ts';
+import type { Agent, Posted, PostRequest } from '../client/client.ts';
+import { mentioned } from '../domain/client/mentions.ts';
+import { agentNamed, nameOf } from '../domain/client/thread.ts';
 
 /** The post is stored already, so a daemon that hangs must not hold up the answer for long. */
 const TIMEOUT_MS = 4_000;
 
-/**
- * Only a running daemon knows the recipients. Without its answer nobody is known to be missed.
- * @param asker The name of the agent that a reply is for, which needs no copy to get it.
- */
+interface Context {
+  /** The name of the agent that a reply is for, which needs no copy to get it. */
+  readonly asker?: string | undefined;
+  /** Of a question: the agent whose reply counts, and the request. */
+  readonly asked?: {
+    readonly from: string | undefined;
+    readonly request: Pick<PostRequest, 'mentions' | 'foundMentions'>;
+  };
+}
+
+/** The name of the agent whose reply counts, unless the question mentions it. */
+function unmentioned({ from, request }: NonNullable<Context['asked']>): string | undefined {
+  const name = from && nameOf(agentNamed(from));
+  const mentions = [...(request.mentions ?? []), ...(request.foundMentions ?? [])].map(mentioned);
+  return name && !mentions.includes(name) ? name : undefined;
+}
+
+/** Only a running daemon knows the recipients. Without its answer nobody is known to be missed. */
 export async function postWarnings(
   agent: Agent,
   channel: string,
   { seq, delivery, duplicate, direct }: Posted,
-  asker?: string,
+  { asker, asked: question }: Context = {},
 ): Promise<string[]> {
   if (duplicate)
     return [
@@ -30,7 +46,9 @@ export async function postWarnings(
   const { overQuota = 0 } = recipients;
   const who =
     overQuota === 1 ? '1 member gets no copy: it is at its' : `${overQuota} members get no copy: they are at their`;
+  const missed = question && !isDurable && !direct ? unmentioned(question) : undefined;
   return [
+    ...(missed ? [`${channel} is live, so a worker of ${missed} gets only a question that mentions @${missed}`] : []),
     ...(overQuota > 0 ? [`${who} quota of pending posts`] : []),
     ...(isDurable && recipients.count + overQuota === 0 && asker === undefined
       ? [`${channel} has no other member, so nobody gets a copy`]

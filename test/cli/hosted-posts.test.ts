@@ -275,3 +275,16 @@ it('after a rebuild of INBOX, links find their large entries: they store none ag
     [...texts, 'last'],
   ]);
 });
+
+it('a hosted message keeps the time at which it was posted, and its mention, however late its link starts', async () => {
+  const late = await mesh.connect(await mesh.add('late', ['hosted.late.>']));
+  await api('agents', { name: 'late' });
+  await api('channels', { name: 'night' });
+  await api('channels/night/join', { agent_name: 'late' });
+  await api('channels/night/messages', { text: 'from last night, @late' });
+  const lastNight = Math.floor(Date.now() / 1_000) - 8 * 3_600;
+  rows(`UPDATE messages SET created_at = ${lastNight} WHERE data LIKE '%last night%'`);
+  link('late');
+  const { message } = (await late.take({ waitMs: 90_000 })).posts[0];
+  expect([Math.floor(message.ts / 1_000), message.mentions]).toEqual([lastNight, ['late']]);
+});

@@ -4,6 +4,7 @@ import { existsSync } from 'node:fs';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Agent, AgentOptions, ChildOptions, DirectRequest, Message } from '../../client/client.ts';
 import type { Parent } from '../../client/working/parent.ts';
+import { childMentionsIn } from '../../domain/client/mentions.ts';
 import { agentNamed, isNamed } from '../../domain/client/thread.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { memberKey } from '../../domain/names.ts';
@@ -73,7 +74,7 @@ export function mayBeChildOf({ link }: Parent, id: string): boolean {
 export async function askChild(
   agent: Agent,
   parent: Parent,
-  { id = '', ...request }: DirectRequest,
+  { id = '', mentions = [], foundMentions: _, ...request }: DirectRequest,
   options: ChildOptions,
 ): Promise<Message> {
   if (parent.member !== memberKey(agent.member)) {
@@ -81,7 +82,8 @@ export async function askChild(
     throw new Plane3Error('child.no-run', { reason });
   }
   try {
-    return await agent.childrenOf(parent).ask({ ...request, id }, options);
+    const named = [...mentions, ...childMentionsIn(request.text ?? '')];
+    return await agent.childrenOf(parent).ask({ ...request, id, mentions: named }, options);
   } catch (error) {
     const isParked = error instanceof Plane3Error && error.is('ask.unanswered') && error.facts.outcome === 'parked';
     throw isParked ? new Plane3Error('child.parked', { reason: error.message }) : error;

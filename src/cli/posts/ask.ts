@@ -2,7 +2,15 @@
 
 import { Option } from 'commander';
 import { REFUSED } from '../../client/agent-connection.ts';
-import { type Agent, type ChildOptions, Plane3Error, type Posted, textOf } from '../../client/client.ts';
+import {
+  type Agent,
+  type ChildOptions,
+  type DirectRequest,
+  Plane3Error,
+  type Posted,
+  type PostRequest,
+  textOf,
+} from '../../client/client.ts';
 import { silentChildOf } from '../../client/working/children.ts';
 import { agentNamed } from '../../domain/client/thread.ts';
 import { terminalLine, terminalText } from '../../domain/terminal-text.ts';
@@ -13,7 +21,7 @@ import { duration } from '../shared/flags.ts';
 import { type Define, examples } from '../shared/frame.ts';
 import type { Output } from '../shared/output.ts';
 import { askChild, asWorker, mayBeChildOf, parentInRun } from './ask-child.ts';
-import { type PostArguments, type PostOptions, requestOf, withPostOptions } from './post.ts';
+import { type PostArguments, type PostOptions, requestOf, withPostOptions, withReplyTarget } from './post.ts';
 import { beforeInterrupt, printWaysOn, showsNotes } from './ways-on.ts';
 
 interface Options extends PostOptions {
@@ -73,7 +81,9 @@ export const define: Define = (command, frame) => {
             : asAgent(call, options.as, work, more);
         const request = await requestOf(call, 'cotal ask', [isOnlyWaiting ? '' : first, second], options, withAgent);
         const noteFailure = noteAsk(process.env);
-        const ask = (agent: Agent) => {
+        const ask = async (agent: Agent) => {
+          const [linked, ofTarget] = await withReplyTarget(agent, request);
+          void ofTarget.then((warnings) => warnings.map((warning) => out.remark(`! ${warning}`)));
           let waysOn: (() => Promise<void>) | undefined;
           const how: ChildOptions = {
             ...(hasWait && { waitMs }),
@@ -83,7 +93,7 @@ export const define: Define = (command, frame) => {
                 beforeInterrupt(waysOn);
               }
               if (isOnlyWaiting) out.remark(`• waiting for a reply to ${terminalText(posted.id)}`);
-              else void printQuestionId(out, agent, 'to' in request ? '' : request.channel, posted);
+              else void printQuestionId(out, agent, { from, request }, posted);
             },
             onNoReader: () => out.remark(`! no reader of ${options.to} is connected; the question waits for one`),
             ...('to' in request &&
@@ -98,7 +108,7 @@ export const define: Define = (command, frame) => {
           const asking =
             parent && 'to' in request
               ? askChild(agent, parent, request, how)
-              : agent.ask(request, { ...how, ...(from && { from }) });
+              : agent.ask(linked, { ...how, ...(from && { from }) });
           return asking.catch(async (error: unknown) => {
             if (error instanceof Plane3Error && error.is('ask.timeout')) await waysOn?.();
             if (!(isOnlyWaiting && error instanceof Plane3Error && error.is('post.malformed'))) throw error;
@@ -126,11 +136,17 @@ export const define: Define = (command, frame) => {
 };
 
 /** Names the id, with which an interrupted wait can go on, and warns if nobody gets the question. */
-async function printQuestionId(out: Output, agent: Agent, channel: string, posted: Posted): Promise<void> {
+async function printQuestionId(
+  out: Output,
+  agent: Agent,
+  asked: { from: string | undefined; request: PostRequest | DirectRequest },
+  posted: Posted,
+): Promise<void> {
   const id = terminalText(posted.id);
   if (posted.duplicate) return out.remark(`• ${id} was asked before, so this text was not stored`);
   out.remark(`• asked as ${id}; waiting for a reply`);
   // The wait finds out whether there is such an agent.
   if (posted.direct?.to === null) return;
-  for (const warning of await postWarnings(agent, channel, posted)) out.remark(`! ${warning}`);
+  const channel = 'to' in asked.request ? '' : asked.request.channel;
+  for (const warning of await postWarnings(agent, channel, posted, { asked })) out.remark(`! ${warning}`);
 }

@@ -2,12 +2,14 @@
 
 import type { Command } from 'commander';
 import type { Agent, DeliveryTier, DirectRequest, PostRequest } from '../../client/client.ts';
+import { directChannel } from '../../domain/client/direct.ts';
 import { mentionsIn } from '../../domain/client/mentions.ts';
-import { hopsInRun, idInRun } from '../../domain/client/reply.ts';
+import { hopsInRun, idInRun, isIdOfRun } from '../../domain/client/reply.ts';
 import { agentNamed } from '../../domain/client/thread.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { typedChannel } from '../../domain/names.ts';
 import { postWarnings } from '../../notices/post-warnings.ts';
+import { replyTarget } from '../../notices/reply-target.ts';
 import { asAgent, inheritedTrace } from '../shared/as-agent.ts';
 import { names, nonEmpty } from '../shared/flags.ts';
 import { type Call, type Define, examples } from '../shared/frame.ts';
@@ -38,7 +40,11 @@ export const withPostOptions = (command: Command): Command =>
     .option('--to <name>', 'send it to this agent alone; both need "agent add --direct"', agentNamed)
     .option('--mention <names>', 'agents to mention, separated by commas; @name in the text does the same', names)
     .option('--file <file>', 'post the text of this file')
-    .option('--reply-to <id>', 'id of the post that this one answers', postId('--reply-to'))
+    .option(
+      '--reply-to <id>',
+      "id of the post that this one answers, or its number, such as '#5'",
+      postId('--reply-to'),
+    )
     .option('--context-id <id>', 'a name that the posts of one conversation share', postId('--context-id'));
 
 export async function requestOf(
@@ -60,16 +66,28 @@ export async function requestOf(
   const typed = to === undefined ? second : first;
   const maxPayload = (): Promise<number> => withAgent(async (agent) => agent.maxPayload);
   const text = await textToPost({ command, typed, file, maxPayload });
-  const mentions = [...mention, ...mentionsIn(text)];
   return {
     ...where,
     text,
-    mentions,
+    mentions: mention,
+    foundMentions: mentionsIn(text),
     ...(id !== undefined && { id }),
     ...(replyTo && { replyTo }),
     ...(replyTo !== undefined && hopsInRun(process.env)),
     ...(contextId && { contextId }),
   };
+}
+
+/** The request with the id of the post that `--reply-to` means, and the warnings about that. */
+export async function withReplyTarget(
+  agent: Agent,
+  request: PostRequest | DirectRequest,
+): Promise<[request: PostRequest | DirectRequest, warnings: Promise<readonly string[]>]> {
+  // The post of a run is known to exist, whatever its id looks like.
+  if (request.replyTo === undefined || isIdOfRun(process.env, request.replyTo)) return [request, Promise.resolve([])];
+  const channel = 'to' in request ? directChannel(agent.principal) : request.channel;
+  const { replyTo, warnings } = await replyTarget(agent, channel, request.replyTo);
+  return [{ ...request, replyTo }, warnings];
 }
 
 export const define: Define = (command, frame) => {
@@ -82,8 +100,10 @@ export const define: Define = (command, frame) => {
         const request = await requestOf(call, 'cotal post', [first, second], options);
         const asked = 'to' in request ? '' : request.channel;
         const post = async (agent: Agent) => {
-          const posted = await agent.post(request);
-          return { ...posted, warnings: await postWarnings(agent, asked, posted) };
+          const [linked, ofTarget] = await withReplyTarget(agent, request);
+          const posted = await agent.post(linked);
+          const warnings = await Promise.all([postWarnings(agent, asked, posted), ofTarget]);
+          return { ...posted, warnings: warnings.flat() };
         };
         const { warnings, ...posted } = await asAgent(call, options.as, post, inheritedTrace());
         const isDoubtful = warnings.length > 0;
@@ -117,6 +137,7 @@ export const define: Define = (command, frame) => {
     'cotal post --to reporter "write the report" --as cron --only-failures',
     'cotal post team.general "look at this" --as alice --mention bob,carol --id build-17',
     'cotal post team.general "yes, merge it" --as bob --reply-to review-17',
+    `cotal post team.general "@bob now 13 too" --as alice --reply-to '#5'`,
     'cotal post team.general --file report.md --as alice',
     'cotal post team.general --as alice -- "- a text that starts with a dash"',
   );

@@ -1,6 +1,7 @@
 /** `cotal work`: runs a command for each post of an agent. */
 
 import { resolve } from 'node:path';
+import { Option } from 'commander';
 import type { Agent, WorkOutcome } from '../../client/client.ts';
 import { LONGEST_MS, MAX_CONCURRENCY, type WorkRules, withDefaults } from '../../client/working/rules.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
@@ -23,6 +24,7 @@ interface Options {
   readonly as: string;
   readonly reply?: true;
   readonly onlyMine?: true;
+  readonly addressed?: true;
   readonly input?: (typeof INPUTS)[number];
   readonly timeout?: number;
   readonly grace?: number;
@@ -54,6 +56,9 @@ export const define: Define = (command, frame) => {
     .argument('<command...>', 'the program and its arguments; no shell is used')
     .requiredOption('--as <name>', 'the agent whose posts are worked on')
     .option('--reply', "post the command's stdout as the answer")
+    .addOption(
+      new Option('--addressed', 'run only direct questions and posts that mention the agent').conflicts('onlyMine'),
+    )
     .option('--only-mine', 'confirm without a run replies, and posts that mention only others')
     .option('--input <form>', 'text, or json for the whole post (default: text)', oneOf('--input', INPUTS))
     .option('--attempts <n>', 'park a post after this many failed runs (default: 3)', integerIn('--attempts', 1))
@@ -111,7 +116,7 @@ export const define: Define = (command, frame) => {
   examples(
     command,
     'cotal work --as bob -- ./handle.sh',
-    'cotal work --as bob --reply --only-mine -- codex exec --skip-git-repo-check -',
+    'cotal work --as bob --reply --addressed -- codex exec --skip-git-repo-check -',
     'cotal work --as bob --concurrency 4 --drain 10m --max-deliveries 5 -- ./handle.sh',
     'cotal work --as bob --input json --limit 1 -- jq .from',
   );

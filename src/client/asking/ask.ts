@@ -1,7 +1,7 @@
 /** `agent.ask()`: checks the request, runs the question's machine, and returns or throws what its final state says. */
 import { randomUUID } from 'node:crypto';
 import { directChannel } from '../../domain/client/direct.ts';
-import { agentNamed } from '../../domain/client/thread.ts';
+import { agentNamed, nameOf, type QuestionMark } from '../../domain/client/thread.ts';
 import { withTrace } from '../../domain/client/trace.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { parseChannel } from '../../domain/names.ts';
@@ -126,8 +126,9 @@ function check(asker: Asker, request: PostRequest | DirectRequest, options: AskO
   const named = !hasRandomId && !options.isNewId;
   const onlyWaits = named && !request.text && !request.parts?.length;
   const message = onlyWaits ? undefined : direct.compose({ ...plainCopy(request, POST_FIELDS), id });
+  const question: QuestionMark = recipient === undefined ? {} : { to: nameOf(recipient) };
   return {
-    message,
+    message: isDirect || message === undefined ? message : { ...message, question },
     options: bindCallbacks(plainCopy(options, ASK_OPTIONS)),
     id,
     hasRandomId,

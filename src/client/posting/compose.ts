@@ -1,14 +1,12 @@
 /** Checks what a caller wants to post, and makes the message of it. */
 import { randomUUID } from 'node:crypto';
 import { z } from 'zod';
+import { isHostedDirect } from '../../domain/client/direct.ts';
 import { mentioned } from '../../domain/client/mentions.ts';
 import { plainJson } from '../../domain/client/plain-json.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { parseChannel } from '../../domain/names.ts';
 import { errorOfPart, firstIssue, type Message, messageSchema, type Part } from '../../domain/wire/message.ts';
-
-/** Where a provider link puts the direct messages of all hosted agents of a node. */
-const HOSTED_DIRECT = /^hosted\.[^.]+\.dm$/;
 
 export interface PostRequest {
   /** The full name of a channel, without wildcards. */
@@ -19,6 +17,11 @@ export interface PostRequest {
   readonly parts?: readonly (Part | { kind: string; [field: string]: unknown })[];
   /** Names of agents; case and a leading @ are ignored. */
   readonly mentions?: readonly string[];
+  /**
+   * Further mentions, which were only found in the text and may be words such as `@dataclass`. A worker with `onlyMine` takes
+   * one for another agent only if that is a member of the channel.
+   */
+  readonly foundMentions?: readonly string[];
   /**
    * Default: random. Posts with the same id, sender and channel count as one post. With "", duplicates are not
    * detected.
@@ -35,6 +38,7 @@ export const POST_FIELDS: readonly string[] = Object.keys({
   text: true,
   parts: true,
   mentions: true,
+  foundMentions: true,
   id: true,
   contextId: true,
   hops: true,
@@ -57,8 +61,12 @@ const requestSchema = z.object({
   text: z.string().optional(),
   parts: z.array(z.unknown()).nullish(),
   mentions: z.array(z.string()).nullish(),
+  foundMentions: z.array(z.string()).nullish(),
   hops: z.int().min(0).optional(),
 });
+
+const namesIn = (typed: readonly string[] | undefined): Set<string> =>
+  new Set(typed?.map(mentioned).filter((name) => name !== ''));
 
 /** @throws Plane3Error `name.channel…`, `post.malformed`, `post.one-way`. */
 export function compose({ space, principal, name }: Sender, request: PostRequest): Message {
@@ -74,9 +82,11 @@ export function compose({ space, principal, name }: Sender, request: PostRequest
     return invalid === undefined ? part : refuse(`parts.${at}: ${firstIssue(invalid)}`);
   });
   const { text = '', id = randomUUID(), replyTo, contextId, hops } = request;
-  if (replyTo && HOSTED_DIRECT.test(channel)) throw new Plane3Error('post.one-way', { channel });
+  if (replyTo && isHostedDirect(channel)) throw new Plane3Error('post.one-way', { channel });
   const parts = [...(text === '' ? [] : [{ kind: 'text' as const, text }]), ...given];
-  const mentions = [...new Set((request.mentions ?? []).map(mentioned).filter((each) => each !== ''))];
+  const explicit = namesIn(request.mentions);
+  const foundMentions = [...namesIn(request.foundMentions)].filter((name) => !explicit.has(name));
+  const mentions = [...explicit, ...foundMentions];
   if (parts.length === 0) refuse('it is empty');
   const parsed = messageSchema.safeParse({
     id,
@@ -85,6 +95,7 @@ export function compose({ space, principal, name }: Sender, request: PostRequest
     from: { id: principal, name },
     channel,
     ...(mentions.length === 0 ? {} : { mentions }),
+    ...(foundMentions.length === 0 ? {} : { foundMentions }),
     parts,
     ...(replyTo === undefined ? {} : { replyTo }),
     ...(contextId === undefined ? {} : { contextId }),

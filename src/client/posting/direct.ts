@@ -242,7 +242,8 @@ export class Direct {
     }
     const reply = this.composeReply(question, message as ReplyRequest);
     options.ticket.lineUp(reply.message.channel);
-    return this.sendReply({ ...reply, message: withTrace(reply.message, traceOf(message)) }, options);
+    const asMade = withTrace({ ...reply.message, ts: message.ts }, traceOf(message));
+    return this.sendReply({ ...reply, message: asMade }, options);
   }
 }
 

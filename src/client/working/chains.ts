@@ -17,7 +17,7 @@ export class Chains {
   readonly #byId = new Map<string, Chain>();
 
   /** A post without hops begins a chain. */
-  of(post: Surfaced): Chain {
+  of(post: Surfaced, principal: string): Chain {
     const { id, replyTo } = post.message;
     const keyOf = (each: string): string => createHash('sha256').update(`${post.channel} ${each}`).digest('base64');
     const parent = hopsOf(post.message) > 0 && replyTo ? keyOf(replyTo) : undefined;
@@ -25,7 +25,7 @@ export class Chains {
     const chain = known ?? { replies: 0 };
     if (parent !== undefined) this.#remember(parent, chain);
     this.#remember(keyOf(id), chain);
-    this.#remember(keyOf(replyId(post)), chain);
+    this.#remember(keyOf(replyId(post, principal)), chain);
     return chain;
   }
 

@@ -1,6 +1,6 @@
 /** The work on one post. Each public method is an effect or an action of the machine `worker`. */
 import { linkOf } from '../../domain/client/child.ts';
-import { markOf, whyNoRun } from '../../domain/client/direct.ts';
+import { markOf } from '../../domain/client/direct.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { lastingAs, mayPass } from '../../domain/errors/passing.ts';
 import type { Message } from '../../domain/wire/message.ts';
@@ -25,9 +25,10 @@ import type { Chain } from './chains.ts';
 import { JobNote } from './job-note.ts';
 import type { Outages } from './outages.ts';
 import type { WorkListener, WorkOutcome } from './outcome.ts';
-import { replyId, replyOf, type Unfit } from './reply.ts';
+import { commonReplyId, replyId, replyOf, type Unfit } from './reply.ts';
 import type { WorkRules } from './rules.ts';
 import type { Run, RunEnd, Runner } from './runner.ts';
+import { whyNoRun } from './selection.ts';
 import { Standstill } from './standstill.ts';
 import { NO_BROKER, troubleOf } from './trouble.ts';
 
@@ -116,7 +117,7 @@ export class Job {
     const wasKept = retries > 0 || this.#stalledBy !== undefined || this.#hasYielded;
     const mayBeContested = redelivered && retries === 0 && !this.#hasYielded;
     return this.#unlessStalled(async () => {
-      const reason = whyNoRun(message, client.principal, rules.onlyMine);
+      const reason = this.#lastAttempt === undefined ? await whyNoRun(message, client, rules) : undefined;
       if (reason !== undefined) {
         this.#details = { reason: `not run: ${reason}` };
         return { type: 'post.answered' };
@@ -181,11 +182,12 @@ export class Job {
 
   async #isAnswered(): Promise<boolean> {
     const { direct, lookups, principal } = this.#setting.client;
-    const id = replyId(this.#post);
+    const ids = [...new Set([replyId(this.#post, principal), commonReplyId(this.#post)])];
     const channel = await direct.replyChannel(this.#post.message);
-    const { items, after } = await lookups.history(channel, { id, after: this.#searchedTo });
-    if (items.some(({ msg }) => msg.id === id && msg.from.id === principal)) return true;
-    this.#searchedTo = after;
+    const reads = await Promise.all(ids.map((id) => lookups.history(channel, { id, after: this.#searchedTo })));
+    const found = reads.flatMap(({ items }) => items);
+    if (found.some(({ msg }) => ids.includes(msg.id) && msg.from.id === principal)) return true;
+    this.#searchedTo = Math.min(...reads.map(({ after }) => after));
     return false;
   }
 
@@ -253,12 +255,12 @@ export class Job {
     const result = this.#attempt.run.result();
     if (result === undefined || 'unfit' in result) return result;
     const bounds = { maxHops: rules.maxHops, earlier: this.#chain.replies, maxPayload: client.broker.maxPayload };
-    return replyOf(this.#post, result, bounds);
+    return replyOf(this.#post, client.principal, result, bounds);
   }
 
   async #postNoReply(): Promise<ReplyFact> {
     const { client } = this.#setting;
-    const notice = { exitCode: this.#attempt.end?.exitCode, id: replyId(this.#post) };
+    const notice = { exitCode: this.#attempt.end?.exitCode, id: replyId(this.#post, client.principal) };
     await client.replies.noReply(this.#post, { ...notice, ...this.#oneTry }).catch(lastingAs(undefined));
     return REPLY_SETTLED;
   }

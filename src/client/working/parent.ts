@@ -6,7 +6,7 @@ import { type Member, memberKey, principalOf } from '../../domain/names.ts';
 import { type JobKey, linkSchema, REQUEST_CHARS } from '../../domain/wire/link.ts';
 import { shortId } from '../../services/short-id.ts';
 import type { Surfaced } from '../reading/receiver.ts';
-import { replyId } from './reply.ts';
+import { commonReplyId } from './reply.ts';
 
 export const parentSchema = z.object({
   /** The key of the agent that works on the job. */
@@ -33,7 +33,7 @@ export function parentOf(post: Surfaced, member: Member): Parent {
   const { above = [], request = id.slice(0, REQUEST_CHARS) } = linkOf(message) ?? {};
   return {
     member: memberKey(member),
-    seed: replyId(post),
+    seed: commonReplyId(post),
     link: { ...jobKeyOf(post), above: [...above, principalOf(member)], request },
     // Senders choose their context ids, and two of them must not meet in one session of the child's agent.
     ...(contextId && { contextId: `context-${digestOf(from.id, contextId)}` }),

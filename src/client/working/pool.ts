@@ -169,7 +169,7 @@ class Pool {
     await this.#setting.runner.ready?.();
     const post = await this.#intake.take(signal);
     if (post === undefined) return { type: 'limit.reached' };
-    this.#jobs.set(worker, new Job(this.#jobSetting, post, this.#chains.of(post)));
+    this.#jobs.set(worker, new Job(this.#jobSetting, post, this.#chains.of(post, this.#client.principal)));
     return { type: 'post.taken', isSibling: this.#streaks.hasSibling(worker.id, post.message) };
   }
 

@@ -1,5 +1,6 @@
 /** The reply to a post, made of the result of a run. */
 import { createHash } from 'node:crypto';
+import { directChannel, markOf } from '../../domain/client/direct.ts';
 import { hopsOf } from '../../domain/client/reply.ts';
 import type { PostRequest } from '../posting/posting.ts';
 import type { Surfaced } from '../reading/receiver.ts';
@@ -18,13 +19,23 @@ const ENVELOPE_BYTES = 4_096;
 
 export const tooLargeReason = (bytes = REPLY_BYTES): string => `its output exceeds the ${bytes} bytes of a reply`;
 
+const idOf = (identity: readonly unknown[]): string =>
+  `re-${createHash('sha256').update(JSON.stringify(identity)).digest('base64url').slice(0, 32)}`;
+
+/** Whether a worker has made this id for its reply. */
+export const isAutomaticId = (id: string): boolean => /^re-[\w-]{32}$/.test(id);
+
 /**
- * The id of a post's reply, which is the same for every run. A sender may use an id again after two hours, or give none,
- * so the post's time and sequence count too.
+ * An id that derives from the post alone. A sender may use an id again after two hours, or give none, so the post's time and
+ * sequence count too. It seeds the ids of children, and before 0.10.0 it was the id of every worker's reply: it must not change.
  */
-export function replyId({ message: { from, channel, id, ts }, seq }: Surfaced): string {
-  const identity = JSON.stringify([from.id, channel, id, ts, id === '' ? seq : 0]);
-  return `re-${createHash('sha256').update(identity).digest('base64url').slice(0, 32)}`;
+export const commonReplyId = ({ message: { from, channel, id, ts }, seq }: Surfaced): string =>
+  idOf([from.id, channel, id, ts, id === '' ? seq : 0]);
+
+/** The id of an agent's reply to a post, which is the same for every run. Several agents may answer a post on a channel. */
+export function replyId(post: Surfaced, principal: string): string {
+  const isDirect = post.channel === directChannel(principal) && markOf(post.message) !== undefined;
+  return isDirect ? commonReplyId(post) : idOf([commonReplyId(post), principal]);
 }
 
 interface Bounds {
@@ -34,7 +45,7 @@ interface Bounds {
   readonly maxPayload: number;
 }
 
-export function replyOf(post: Surfaced, content: ReplyContent, bounds: Bounds): PostRequest | Unfit {
+export function replyOf(post: Surfaced, principal: string, content: ReplyContent, bounds: Bounds): PostRequest | Unfit {
   const { maxHops, earlier, maxPayload } = bounds;
   const { id, from, contextId } = post.message;
   const hops = hopsOf(post.message) + 1;
@@ -42,7 +53,7 @@ export function replyOf(post: Surfaced, content: ReplyContent, bounds: Bounds): 
   if (earlier >= maxHops) return { unfit: `its question has led to ${earlier} replies of this worker already` };
   const request: PostRequest = {
     channel: post.channel,
-    id: replyId(post),
+    id: replyId(post, principal),
     ...content,
     hops,
     // On a live channel, only a mention is kept for an asker who is away.

@@ -23,6 +23,11 @@ export interface WorkRules {
   readonly limit: number;
   /** Confirms replies, and posts that mention only other agents, without a run. Default: false. */
   readonly onlyMine: boolean;
+  /**
+   * Runs only direct questions and posts that mention the agent, also in a thread. It confirms all else without a run, and also
+   * the replies of workers and the answers to the agent's own `ask`. Not with `onlyMine`. Default: false.
+   */
+  readonly addressed: boolean;
 }
 
 export type GivenRules = { readonly [Name in keyof WorkRules]?: WorkRules[Name] | undefined };
@@ -45,5 +50,6 @@ export function withDefaults(given: GivenRules): WorkRules {
     maxDeliveries: given.maxDeliveries ?? Number.POSITIVE_INFINITY,
     limit: given.limit ?? Number.POSITIVE_INFINITY,
     onlyMine: given.onlyMine ?? false,
+    addressed: given.addressed ?? false,
   };
 }

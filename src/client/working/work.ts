@@ -1,4 +1,5 @@
 /** `agent.work()`: checks its options, and runs a handler in the pool. */
+import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { terminalText } from '../../domain/terminal-text.ts';
 import { REASON_CHARS } from '../../domain/wire/parked.ts';
 import { rateBound } from '../../services/log/rate-bound.ts';
@@ -42,6 +43,7 @@ const WORK_OPTIONS: Readonly<Record<keyof WorkOptions, Expected>> = {
   maxDeliveries: aWholeNumber(1),
   limit: aWholeNumber(1),
   onlyMine: aBoolean,
+  addressed: aBoolean,
   signal: aSignal,
   onOutcome: aFunction,
 };
@@ -50,6 +52,13 @@ export async function work(client: Assembly, handler: JobHandler, options: WorkO
   checkArgument('the handler', handler, aFunction);
   checkOptions(options, WORK_OPTIONS);
   refuseUnknown(options, WORK_OPTIONS);
+  if (options.addressed && options.onlyMine) {
+    throw new Plane3Error('client.option', {
+      option: 'onlyMine',
+      expected: 'left out beside addressed',
+      input: 'true',
+    });
+  }
   const { journal } = client;
   const rules = withDefaults(options);
   const setting = { client, handler, timeoutMs: rules.timeoutMs, journal, ignored: client.ignored };

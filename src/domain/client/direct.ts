@@ -3,7 +3,7 @@
  * the marks on its ACL row and credential, and on the post, tell them from other uses of channels below `to`.
  */
 import type { UserClaims } from '../auth/claims.ts';
-import { type Message, mentionsOf } from '../wire/message.ts';
+import type { Message } from '../wire/message.ts';
 import type { Grant } from './agent-identity.ts';
 import { nameOf } from './thread.ts';
 
@@ -15,6 +15,9 @@ export const directChannel = (agent: string): string => `to.${nameOf(agent)}`;
 
 /** The name of the agent that would get its direct posts on this channel; undefined for an ordinary channel. */
 export const recipientOf = (channel: string): string | undefined => /^to\.([a-z\d_]{1,64})$/.exec(channel)?.[1];
+
+/** Whether a provider link puts the direct messages of a node's hosted agents on this channel. */
+export const isHostedDirect = (channel: string): boolean => /^hosted\.[^.]+\.dm$/.test(channel);
 
 export const isDirectCredential = ({ nats }: UserClaims): boolean => nats.tags?.includes(DIRECT_TAG) === true;
 
@@ -64,12 +67,4 @@ export function markOf({ direct }: Message): DirectMark | undefined {
 export function isReply(message: Message): boolean {
   const mark = markOf(message);
   return mark === undefined ? Boolean(message.replyTo) : mark.reply === true;
-}
-
-/** Why a worker confirms a post without a run, if it does. A direct question may be a reply too, and is still run. */
-export function whyNoRun(message: Message, principal: string, onlyMine: boolean): string | undefined {
-  const mark = message.channel === directChannel(principal) ? markOf(message) : undefined;
-  if (mark === undefined ? onlyMine && message.replyTo : mark.reply) return 'it is a reply';
-  const mentions = mentionsOf(message);
-  return onlyMine && mentions.length > 0 && !mentions.includes(nameOf(principal)) ? 'it is for others' : undefined;
 }

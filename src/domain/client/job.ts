@@ -10,7 +10,7 @@ const REASONS = {
   cancelled: 'it was cancelled',
   quota: 'its recipient was at its quota of pending posts',
   recipient: 'its recipient was retired, has left its channel, or took no direct posts',
-  removed: 'it is neither pending nor in the history: it was purged, is too old, or was never sent',
+  removed: 'no direct post with this id is pending or in the history; the posts of channels were not searched',
   unreported: 'a reader has had it, but none reports that it works on it',
   'no-notice': 'the daemon does not report it as pending, and no reply or notice says how it has ended',
   daemon: 'no delivery daemon answers, or it does not know yet',

@@ -20,14 +20,20 @@ export function hopsInRun(env: Readonly<Record<string, string | undefined>>): { 
 
 const idsSchema = z.array(z.tuple([z.string(), z.string().nullable()]));
 
+const idsInRun = (env: Readonly<Record<string, string | undefined>>): z.infer<typeof idsSchema> =>
+  shaped(idsSchema, readJson(new TextEncoder().encode(env.COTAL_IDS))) ?? [];
+
+/** Whether the post that a worker's command is run for has this id, or names it. */
+export const isIdOfRun = (env: Readonly<Record<string, string | undefined>>, id: string): boolean =>
+  idsInRun(env).some(([, each]) => each === id);
+
 /**
  * The id that is meant by `typed`. Inside a run, the variables have the post's ids in an encoded form, which stands for
  * them. Undefined outside of a run, and for any other word.
  * @throws Plane3Error `work.long-id`.
  */
 export function idInRun(env: Readonly<Record<string, string | undefined>>, typed: string): string | undefined {
-  const ids = shaped(idsSchema, readJson(new TextEncoder().encode(env.COTAL_IDS)));
-  const [, id] = ids?.find(([word]) => word === typed) ?? [];
+  const [, id] = idsInRun(env).find(([word]) => word === typed) ?? [];
   if (id === null) throw new Plane3Error('work.long-id', { word: typed });
   return id;
 }

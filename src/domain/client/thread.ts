@@ -18,6 +18,17 @@ export function agentNamed(typed: string): string {
 export const isNamed = (principal: string, name: string): boolean =>
   [mentionName(principal), nameOf(principal)].includes(mentionName(name).replace(/^@/, ''));
 
+/** The field `question` of a post, which `ask` sets on a channel. `to`: the name of the agent whose reply counts. */
+export interface QuestionMark {
+  readonly to?: string;
+}
+
+/** The field is the sender's own, and may hold anything. */
+export function questionMarkOf({ question }: Message): QuestionMark | undefined {
+  if (typeof question !== 'object' || question === null) return undefined;
+  return 'to' in question && typeof question.to === 'string' ? { to: question.to } : {};
+}
+
 /** In place of the sequence of a post that was only heard. */
 const LIVE = Number.MAX_SAFE_INTEGER;
 

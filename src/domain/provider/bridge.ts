@@ -5,8 +5,9 @@
  * original name is appended so that different names stay different.
  */
 import { z } from 'zod';
+import { mentioned, mentionsIn } from '../client/mentions.ts';
 import { Plane3Error } from '../errors/catalogue.ts';
-import { coveredByAny, covers, isChannel, parsePrincipal } from '../names.ts';
+import { coveredByAny, covers, isChannel, mentionName, parsePrincipal } from '../names.ts';
 import { type Grant, mayRead } from '../wire/rows.ts';
 import { isName } from './names.ts';
 
@@ -34,6 +35,8 @@ const data = z
 export interface Arrived {
   readonly msgId: string;
   readonly payload: { readonly type: string; readonly data: unknown };
+  /** When it was posted, in Unix seconds. */
+  readonly createdAt?: number | undefined;
 }
 
 export interface BridgedPost {
@@ -68,22 +71,37 @@ export function bridgedChannel(payload: Arrived['payload'], node: string): strin
   return `${HOSTED}.${segment(node)}.${last}`;
 }
 
-/** @param at when the message arrived here: wall clock, in milliseconds */
-export function bridgedPost(of: { arrived: Arrived; space: string; node: string; at: number }): BridgedPost {
-  const { arrived, space, node, at } = of;
+interface Bridging {
+  readonly arrived: Arrived;
+  readonly space: string;
+  readonly node: string;
+  /** When the message arrived here: wall clock, in milliseconds. */
+  readonly at: number;
+  /** The member that it is for, and the hosted agents that share its entries. A mention of one of those mentions the member. */
+  readonly recipient?: { readonly hosted: readonly string[]; readonly local: string };
+}
+
+export function bridgedPost({ arrived, space, node, at, recipient }: Bridging): BridgedPost {
   const read = data.safeParse(arrived.payload.data).data;
   const channel = bridgedChannel(arrived.payload, node);
   const sender = typeof read?.from === 'string' ? read.from : (read?.from?.name ?? 'unknown');
+  const named = read?.channel === undefined ? [] : mentionsIn(read.text ?? '').map(mentioned);
+  const isMentioned = recipient?.hosted.some((name) => named.includes(mentionName(name)));
   const message = {
     id: arrived.msgId,
-    ts: at,
+    ts: timeOf(arrived, at),
     space,
     from: { id: `${HOSTED}.${segment(sender).replaceAll('-', '_')}`, name: sender },
     channel,
+    ...(recipient && isMentioned && { mentions: [mentionName(recipient.local)] }),
     parts: [partOf(arrived.payload, read?.text)],
   };
   return { channel, post: new TextEncoder().encode(JSON.stringify(message)) };
 }
+
+/** The server names only the second of a message. Within that second, its arrival is more exact. */
+const timeOf = ({ createdAt }: Arrived, arrivedAt: number): number =>
+  createdAt === undefined ? arrivedAt : Math.min(arrivedAt, createdAt * 1_000 + 999);
 
 /** A message with text becomes a text part. Anything else is carried whole, as data. */
 const partOf = ({ type, data: whole }: Arrived['payload'], text: string | undefined) =>

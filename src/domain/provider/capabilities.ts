@@ -8,8 +8,10 @@ export const CURSOR_CAPABILITY = 'relay:delivery-cursor-v1';
 const LIVE_AGENTS_CAPABILITY = 'relay:live-agents:v1';
 /** Our own extension: a conflict carries `retry_after_ms` as a separate key. */
 export const GUIDANCE_CAPABILITY = 'relay:retry-guidance-v1';
+/** Our own extension: a delivery carries `created_at`. */
+export const TIME_CAPABILITY = 'relay:message-time-v1';
 
-const known: readonly string[] = [CURSOR_CAPABILITY, LIVE_AGENTS_CAPABILITY, GUIDANCE_CAPABILITY];
+const known: readonly string[] = [CURSOR_CAPABILITY, LIVE_AGENTS_CAPABILITY, GUIDANCE_CAPABILITY, TIME_CAPABILITY];
 
 export const isProtocolCapability = (name: string): boolean => name.startsWith('relay:');
 

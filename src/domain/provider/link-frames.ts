@@ -3,7 +3,7 @@
  * are ignored, so that a newer server may send more.
  */
 import { z } from 'zod';
-import { CURSOR_CAPABILITY, GUIDANCE_CAPABILITY } from './capabilities.ts';
+import { CURSOR_CAPABILITY, GUIDANCE_CAPABILITY, TIME_CAPABILITY } from './capabilities.ts';
 import { guidanceOf } from './guidance.ts';
 import { name, type ProviderId } from './names.ts';
 
@@ -19,6 +19,7 @@ const deliverSchema = z.looseObject({
   seq: sequence.min(1),
   mode: z.enum(['wait', 'steer']),
   payload: z.looseObject({ type: z.string(), data: z.unknown() }),
+  created_at: z.int().min(0).optional().catch(undefined),
 });
 export type ReceivedDeliver = z.infer<typeof deliverSchema>;
 
@@ -124,7 +125,7 @@ export const registerRequest = ({ nodeId, nodeName, provider, version, maxAgents
   name: nodeName,
   node_id: nodeId,
   provider: wireProvider(provider),
-  capabilities: [{ name: CURSOR_CAPABILITY }, { name: GUIDANCE_CAPABILITY }],
+  capabilities: [{ name: CURSOR_CAPABILITY }, { name: GUIDANCE_CAPABILITY }, { name: TIME_CAPABILITY }],
   max_agents: maxAgents,
   tags: [],
   version,

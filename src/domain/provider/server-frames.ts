@@ -36,6 +36,8 @@ export interface DeliverFrame {
   readonly seq: number;
   readonly mode: DeliveryMode;
   readonly payload: { readonly type: string; readonly data: unknown };
+  /** When the message was posted, in Unix seconds. Only peers that advertised `relay:message-time-v1` get it. */
+  readonly created_at?: number;
 }
 
 export interface InvokeFrame {

@@ -262,9 +262,12 @@ export const deliveryOps = {
         .optional(),
     }),
   },
-  /** The other members of the caller's channels. `others` has the first of `count` principals. `configured`: it has settings. */
+  /**
+   * The other members of the caller's channels, or of one. `others` has the first of `count` principals. `configured`: it has
+   * settings.
+   */
   channelMembers: {
-    args: z.strictObject({}),
+    args: z.strictObject({ channel: channelSchema.optional() }),
     data: z.object({
       channels: z.array(
         z.object({

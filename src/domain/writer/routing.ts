@@ -4,6 +4,7 @@
  */
 
 import { directChannel } from '../client/direct.ts';
+import { questionMarkOf } from '../client/thread.ts';
 import { type Member, memberKey, mentionName, principalOf } from '../names.ts';
 import { inInterval } from '../registry/interval.ts';
 import { ANY_GENERATION, type EntryReason } from '../wire/entry.ts';
@@ -190,7 +191,8 @@ export class RoutingIndex {
     const targets = route.targets.filter(({ isBarred }) => !isBarred);
     const actors = [...sender.split('.').slice(1), ...targets.map(({ member }) => member.actor)];
     const reached = new Set(actors.map(mentionName));
-    const unreached = mentionsOf(message).filter((name) => !reached.has(name));
+    const asked = route.class === 'durable' ? questionMarkOf(message)?.to : undefined;
+    const unreached = [...new Set(mentionsOf(message).concat(asked ?? []))].filter((name) => !reached.has(name));
     return { count: targets.length, class: route.class, unreached };
   }
 

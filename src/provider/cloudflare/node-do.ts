@@ -32,6 +32,7 @@ const deliver = z.strictObject({
   seq: z.number().int().min(1),
   mode: z.enum(['wait', 'steer']),
   payload: z.strictObject({ type: name, data: z.unknown() }),
+  created_at: z.int().optional(),
 });
 const invoke = z.strictObject({
   v: z.literal(1),

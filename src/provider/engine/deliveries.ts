@@ -59,11 +59,11 @@ export async function duePage(
 }
 
 /** Rows beyond the byte limit come without `data`. `octet_length` does not load the text that it measures. */
-const DUE = `SELECT id, seq, status, mode, message_id, agent_id, agent_name, type,
+const DUE = `SELECT id, seq, status, mode, message_id, agent_id, agent_name, type, created_at,
     CASE WHEN ahead < ? THEN (SELECT data FROM messages WHERE rowid = message_row) END AS data
   FROM (SELECT *, sum(bytes) OVER (ORDER BY turn, seq) - bytes AS ahead FROM (
     SELECT j.key AS turn, d.id, d.seq, d.status, d.mode, d.message_id, d.agent_id, a.name AS agent_name, m.type,
-      m.rowid AS message_row, octet_length(m.data) AS bytes
+      m.created_at, m.rowid AS message_row, octet_length(m.data) AS bytes
     FROM json_each(?) j CROSS JOIN agents a ON a.id = j.value ->> 'agent'
       CROSS JOIN deliveries d ON d.rowid IN (SELECT d.rowid FROM deliveries d WHERE d.agent_id = a.id
         AND d.seq > max(a.delivery_ack_seq, j.value ->> 'after') AND d.status IN ('queued', 'delivered')
@@ -90,6 +90,7 @@ const dueRow = (row: Row): DueRow => {
       mode: textIn(row, 'mode') ?? 'wait',
       type: textIn(row, 'type') ?? '',
       data: textIn(row, 'data') ?? 'null',
+      createdAt: Number(row.created_at),
     }),
   };
 };
@@ -104,6 +105,8 @@ export const deliverFrame = (row: {
   type: string;
   /** JSON text. */
   data: string;
+  /** Unix seconds. */
+  createdAt: number;
 }): DeliverFrame => ({
   v: 1,
   type: 'deliver',
@@ -114,6 +117,7 @@ export const deliverFrame = (row: {
   seq: row.seq,
   mode: row.mode === 'steer' ? 'steer' : ('wait' satisfies DeliveryMode),
   payload: { type: row.type, data: JSON.parse(row.data) },
+  created_at: row.createdAt,
 });
 
 /** For each wanted agent that has a due row: the sequence of the first one, and of its last row of all. One query. */

@@ -68,8 +68,8 @@ const OFFERED_BYTES = 4 * 1024 * 1024;
 
 const rowsOf = (message: string) =>
   sql(
-    `SELECT d.id, d.seq, d.status, d.mode, d.last_dispatch_error, d.message_id, a.id AS agent_id, a.name AS agent_name,
-       a.location_type, a.location_node_id, a.provider_name
+    `SELECT d.id, d.seq, d.status, d.mode, d.last_dispatch_error, d.message_id, d.created_at, a.id AS agent_id,
+       a.name AS agent_name, a.location_type, a.location_node_id, a.provider_name
      FROM deliveries d JOIN agents a ON a.id = d.agent_id WHERE d.message_id = ? ORDER BY a.name`,
     message,
   );
@@ -252,6 +252,7 @@ const frameOf = (row: Row, data: string): DeliverFrame =>
     mode: String(row.mode),
     type: 'message',
     data,
+    createdAt: Number(row.created_at),
   });
 
 const recipientOf = (row: Row, result: SendResult | { delivered: false; reason: string }): Recipient => ({

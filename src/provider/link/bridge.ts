@@ -27,7 +27,7 @@
  */
 import { type Actor, type AnyActorRef, createActor, toPromise } from 'xstate';
 import { messageOf } from '../../domain/errors/catalogue.ts';
-import type { Member } from '../../domain/names.ts';
+import { isSameMember, type Member } from '../../domain/names.ts';
 import { bridgeRoundsMachine } from '../../machines/provider/bridge-rounds.machine.ts';
 import { ask } from '../../services/bind-effects.ts';
 import { type BridgeServices, NoAnswer } from './bridge-services.ts';
@@ -84,7 +84,8 @@ export class Bridge implements Deliveries {
     if (member === undefined || this.#isStopped) return undefined;
     const known = this.#served.get(agentId);
     if (known !== undefined) return known.agent;
-    const agent = new BridgedAgent({ agentId, name, member }, this.#options);
+    const hostedNames = [...this.#options.members].flatMap(([each, its]) => (isSameMember(its, member) ? each : []));
+    const agent = new BridgedAgent({ agentId, name, member, hostedNames }, this.#options);
     const place = { id: `bridge-rounds.${name}`, ...(this.#parent && { parent: this.#parent }) };
     this.#served.set(agentId, { agent, rounds: createActor(bindRounds(agent, this.#options), place).start() });
     return agent;

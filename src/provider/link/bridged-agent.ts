@@ -19,6 +19,8 @@ const inOrder = (deliveries: ReadonlyMap<string, Delivery>): Delivery[] =>
 export class BridgedAgent {
   readonly agentId: string;
   readonly name: string;
+  /** All hosted agents of the member, this one included. */
+  readonly #hostedNames: readonly string[];
   readonly #services: BridgeServices;
   readonly #marks: KeptMarks;
   readonly #entries: MarkedEntries;
@@ -31,9 +33,10 @@ export class BridgedAgent {
   #cursor: number | undefined;
   #onWork: (() => void) | undefined;
 
-  constructor(of: { agentId: string; name: string; member: Member }, services: BridgeServices) {
+  constructor(of: { agentId: string; name: string; member: Member; hostedNames: string[] }, services: BridgeServices) {
     this.agentId = of.agentId;
     this.name = of.name;
+    this.#hostedNames = of.hostedNames;
     this.#member = of.member;
     this.#services = services;
     this.#marks = new KeptMarks(of.agentId, services.marks);
@@ -165,12 +168,13 @@ export class BridgedAgent {
     return outcome.entrySeqs.length === due.length;
   }
 
-  #batchOf(due: readonly Delivery[], { grant }: Destination): HostedPost[] {
+  #batchOf(due: readonly Delivery[], { grant, member }: Destination): HostedPost[] {
     const { space, node } = this.#services;
+    const recipient = { hosted: this.#hostedNames, local: member.actor };
     const posts: HostedPost[] = [];
     let bytes = 0;
     for (const arrived of due.slice(0, BATCH.posts)) {
-      const { channel, post } = bridgedPost({ arrived, space, node, at: Date.now() });
+      const { channel, post } = bridgedPost({ arrived, space, node, at: Date.now(), recipient });
       if (!mayRead(grant, channel)) break;
       posts.push({ channel, post, msgId: arrived.msgId, seq: arrived.seq });
       bytes += post.length;

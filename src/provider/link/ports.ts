@@ -71,6 +71,8 @@ export interface Delivery {
   readonly msgId: string;
   readonly mode: 'wait' | 'steer';
   readonly payload: { readonly type: string; readonly data: unknown };
+  /** When it was posted, in Unix seconds by the server's clock. A server before 0.10.0 does not say. */
+  readonly createdAt?: number | undefined;
   /** Whether this process has already surfaced it, on an earlier connection. */
   readonly isRepeat: boolean;
   /** Aborted when its connection ends. The message will be sent again then, and confirming this one has no effect. */

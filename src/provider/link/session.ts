@@ -176,6 +176,7 @@ export class Session {
           msgId: frame.msg_id,
           mode: frame.mode,
           payload: { type: frame.payload.type, data: frame.payload.data },
+          createdAt: frame.created_at,
           isRepeat,
           ended: this.#ended.signal,
           confirm: () => this.#confirm(agentId, agent, seq),

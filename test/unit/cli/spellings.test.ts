@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { duration, names, patterns } from '../../../src/cli/shared/flags.ts';
-import { mentioned, mentionsIn } from '../../../src/domain/client/mentions.ts';
+import { childMentionsIn, mentioned, mentionsIn } from '../../../src/domain/client/mentions.ts';
 import { readTime } from '../../../src/domain/times.ts';
 
 it.each([
@@ -56,4 +56,23 @@ it('the CLI reads lists of channels and names, and refuses a lone comma or an in
 it('the CLI finds mentions in a text, but not in addresses and package names', () => {
   const text = "@Ann, (@bob) @local.cy's 请@dee看 @eve. me@x.org @types/node https://x.org/@fay @gus.org @josé";
   expect(mentionsIn(text).map(mentioned)).toEqual(['ann', 'bob', 'cy', 'dee', 'eve']);
+});
+
+it.each([
+  ['@ann/@bob', 'ann bob'],
+  ['talk w/@ann and/or @bob', 'ann bob'],
+  ['_@ann_, __@bob__ and *@cy*', 'ann bob cy'],
+  ['_@ann_lee, stop_', 'ann_lee'],
+  ['thanks @ann.Please look', 'ann'],
+  ['＠ann さん', 'ann'],
+  ['done\\n@ann look', 'ann'],
+  ['@Local.ann', 'ann'],
+  ['https://x.org/1,@ann https://x.org/2请@bob看', 'ann bob'],
+  ['x.org/@ann ./lib/@bob /opt/@cy node_modules/@types/node a_@x.org', ''],
+])('the mentions in %j are %j', (text, names) => {
+  expect(mentionsIn(text).map(mentioned).join(' ')).toBe(names);
+});
+
+it('the names in the text of a child job are found as in 0.9.0, so that its id stays', () => {
+  expect(childMentionsIn('@ann/@bob _@cy_ @dee.Go')).toEqual(['@ann']);
 });

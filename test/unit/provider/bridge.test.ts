@@ -733,6 +733,18 @@ describe('bridging provider plane messages into a space', () => {
     expect(read(7).message.parts).toEqual([{ kind: 'data', data: { type: 'message', data: 7 } }]);
   });
 
+  it('a post has the time of its message, and mentions the local agent if the text mentions the hosted one', () => {
+    const recipient = { hosted: ['other', 'Code-Reviewer'], local: 'bob' };
+    const bridged = (text: string, createdAt?: number) => {
+      const arrived = { msgId: 'm1', createdAt, payload: { type: 'message', data: { channel: 'general', text } } };
+      const { post } = bridgedPost({ arrived, space: 'main', node: 'n', at: 60_500, recipient });
+      const { ts, mentions } = JSON.parse(new TextDecoder().decode(post));
+      return [ts, mentions];
+    };
+    expect(bridged('@code-reviewer look', 7)).toEqual([7_999, ['bob']]);
+    expect([bridged('@bob', 60), bridged('x', 99), bridged('x')]).toEqual(Array(3).fill([60_500, undefined]));
+  });
+
   it('the channel names "a b" and "a.b" stay distinct when they are converted to local names', () => {
     expect(segment('general')).toBe('general');
     expect(segment('a b')).not.toBe(segment('a.b'));

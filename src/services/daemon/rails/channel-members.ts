@@ -10,9 +10,10 @@ const MAX_NAMES = 2_000;
 export function channelMembers(
   index: Pick<RoutingIndex, 'membershipsOf' | 'membersOf' | 'acl' | 'classRevision'>,
   caller: { member: Member; acl: AclState },
+  only?: string,
 ): DataOf<'channelMembers'> {
   const own = memberKey(caller.member);
-  const joined = [...index.membershipsOf(own)].filter(
+  const joined = [...index.membershipsOf(own, only === undefined ? undefined : [only])].filter(
     ({ channel, row }) => row.state !== 'left' && mayRead(caller.acl, channel),
   );
   const open = joined.flatMap(({ channel }) => [...index.membersOf(channel)]).filter(({ row }) => row.state !== 'left');

@@ -194,9 +194,9 @@ export function deliveryHandlers(ports: RailPorts): Handlers {
 
     directAddress: ({ principal, args: { name } }) => directAddress(ports, principal, name),
 
-    channelMembers: async ({ principal }) => {
+    channelMembers: async ({ principal, args }) => {
       const lifecycle = await lifecycleOf(principal);
-      return channelMembers(index, lifecycle);
+      return channelMembers(index, lifecycle, args.channel);
     },
 
     channelRoute: async ({ principal, args: { channel, lifecycleUid } }) => {

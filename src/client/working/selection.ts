@@ -1,0 +1,56 @@
+/** Decides which posts a worker runs. It confirms the others. A post is run whenever the daemon cannot tell whose it is. */
+import { namesAgent } from '../../domain/client/addressed.ts';
+import { directChannel, isHostedDirect, markOf } from '../../domain/client/direct.ts';
+import { explicitMentionsOf } from '../../domain/client/mentions.ts';
+import { nameOf, questionMarkOf } from '../../domain/client/thread.ts';
+import { Plane3Error } from '../../domain/errors/catalogue.ts';
+import { type Message, mentionsOf } from '../../domain/wire/message.ts';
+import type { Lookups } from '../lookups.ts';
+import { isAutomaticId } from './reply.ts';
+import type { WorkRules } from './rules.ts';
+
+interface Worker {
+  readonly principal: string;
+  readonly lookups: Pick<Lookups, 'members' | 'firstOfThread'>;
+}
+
+const REPLY = 'it is a reply';
+
+/** Why the post gets no run, if it gets none. A direct question may be a reply too, and is still run. */
+export async function whyNoRun(
+  message: Message,
+  worker: Worker,
+  { onlyMine, addressed }: Pick<WorkRules, 'onlyMine' | 'addressed'>,
+): Promise<string | undefined> {
+  const mark = message.channel === directChannel(worker.principal) ? markOf(message) : undefined;
+  if (mark?.reply) return REPLY;
+  if (addressed) return mark === undefined ? whyNotAddressed(message, worker) : undefined;
+  if (!onlyMine) return undefined;
+  if (mark === undefined && message.replyTo) return REPLY;
+  return (await isForOthers(message, worker)) ? 'it is for others' : undefined;
+}
+
+async function whyNotAddressed(message: Message, { principal, lookups }: Worker): Promise<string | undefined> {
+  const { id, channel, replyTo } = message;
+  const name = nameOf(principal);
+  const isDirect = channel === directChannel(name) || isHostedDirect(channel);
+  if (!isDirect && !namesAgent(message, name)) return `it does not mention ${name}`;
+  if (isAutomaticId(id)) return 'it is the reply of a worker';
+  if (!replyTo || isAutomaticId(replyTo) || questionMarkOf(message) !== undefined) return undefined;
+  const first = await lookups.firstOfThread(channel, replyTo).catch(cannotTell);
+  const isOwnQuestion = first?.id === replyTo && first.from.id === principal && questionMarkOf(first) !== undefined;
+  return isOwnQuestion ? `it answers a question of ${name}` : undefined;
+}
+
+async function isForOthers(message: Message, { principal, lookups }: Worker): Promise<boolean> {
+  const mentions = new Set(mentionsOf(message));
+  if (mentions.size === 0 || mentions.has(nameOf(principal))) return false;
+  if (explicitMentionsOf(message).length > 0) return true;
+  const members = await lookups.members(message.channel).catch(cannotTell);
+  return members?.some((member) => mentions.has(nameOf(member))) === true;
+}
+
+function cannotTell(error: unknown): undefined {
+  if (!(error instanceof Plane3Error) || error.is('client.closed')) throw error;
+  return undefined;
+}

@@ -1,0 +1,59 @@
+import { expect, it } from 'vitest';
+import { commonReplyId, replyId } from '../../../src/client/working/reply.ts';
+import { whyNoRun } from '../../../src/client/working/selection.ts';
+import { Plane3Error } from '../../../src/domain/errors/catalogue.ts';
+
+const AUTOMATIC = `re-${'a'.repeat(32)}`;
+const post = (fields) => ({ id: 'p', ts: 1, channel: 'team.a', from: { id: 'local.ann' }, parts: [], ...fields });
+const own = (fields) => post({ from: { id: 'local.bob' }, ...fields });
+const history = [own({ id: 'asked', question: {} }), own({ id: 'said' }), post({ id: 'theirs', question: {} })];
+const knowing = {
+  members: async () => ['local.carol'],
+  firstOfThread: async (_, id) => history.find((each) => each.id === id),
+};
+const silence = () => Promise.reject(new Plane3Error('rail.silent', { op: 'x', rail: 'y', reason: 'timeout' }));
+const isRun = async (fields, rules, lookups = knowing) =>
+  (await whyNoRun(post(fields), { principal: 'local.bob', lookups }, rules)) === undefined;
+
+const found = (...names) => ({ mentions: names, foundMentions: names });
+const direct = (mark) => ({ channel: 'to.bob', mentions: ['bob'], direct: { uid: 'u', ...mark } });
+
+it.each([
+  ['chatter', {}, true, false],
+  ['a mention', found('bob'), true, true],
+  ['a mention of another member', found('carol'), false, false],
+  ['a word that is no member', found('dataclass'), true, false],
+  ['an explicit name that is no member', { mentions: ['nobody'] }, false, false],
+  ['a mention with a foreign mark', { mentions: ['nobody'], foundMentions: 7 }, false, false],
+  ['a question for its reply alone', { question: { to: 'bob' } }, true, true],
+  ['a question for another’s reply', { question: { to: 'carol' } }, true, false],
+  ['a follow-up to a worker’s reply', { ...found('bob'), replyTo: AUTOMATIC, hops: 2 }, false, true],
+  ['a follow-up to its plain post', { ...found('bob'), replyTo: 'said' }, false, true],
+  ['a follow-up to another’s question', { ...found('bob'), replyTo: 'theirs' }, false, true],
+  ['a follow-up whose id only begins with re-', { ...found('bob'), id: 're-check', replyTo: 'said' }, false, true],
+  ['a worker’s reply', { mentions: ['bob'], id: AUTOMATIC, replyTo: 'said' }, false, false],
+  ['the answer to its question', { mentions: ['bob'], replyTo: 'asked' }, false, false],
+  ['a question in return', { mentions: ['bob'], replyTo: 'asked', question: {} }, false, true],
+  ['a direct question', direct({}), true, true],
+  ['a direct question in return', { ...direct({}), replyTo: 'asked' }, true, true],
+  ['a direct reply', direct({ reply: true }), false, false],
+  ['a hosted direct message', { channel: 'hosted.n.dm' }, true, true],
+  ['hosted chatter', { channel: 'hosted.n.general' }, true, false],
+])('%s is run or not by the rules of onlyMine and of addressed', async (_, fields, onlyMine, addressed) => {
+  expect([await isRun(fields, { onlyMine: true }), await isRun(fields, { addressed: true })]).toEqual([
+    onlyMine,
+    addressed,
+  ]);
+});
+
+it('a post is run while the daemon cannot tell whose it is', async () => {
+  const silent = { members: silence, firstOfThread: silence };
+  expect(await isRun(found('carol'), { onlyMine: true }, silent)).toBe(true);
+  expect(await isRun({ mentions: ['bob'], replyTo: 'asked' }, { addressed: true }, silent)).toBe(true);
+});
+
+it('two workers give one post on a channel replies with different ids, and a direct reply keeps its id', () => {
+  const surfaced = (fields) => ({ message: post(fields), channel: post(fields).channel, seq: 1 });
+  expect(replyId(surfaced({}), 'local.bob')).not.toBe(replyId(surfaced({}), 'local.carol'));
+  expect(replyId(surfaced(direct({})), 'local.bob')).toBe(commonReplyId(surfaced(direct({}))));
+});
