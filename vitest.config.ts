@@ -45,7 +45,8 @@ class LongestFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
     const longest = readFileSync(new URL('test/longest.txt', import.meta.url), 'utf8')
       .trim()
-      .split(/\s+/);
+      .split('\n')
+      .map((row) => row.split('\t').at(-1));
     const rank = ({ moduleId }: TestSpecification): number => {
       const place = longest.findIndex((file) => moduleId.endsWith(`/${file}`));
       return place === -1 ? longest.length : place;

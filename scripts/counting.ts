@@ -96,13 +96,17 @@ export function keepTimes(reportFile: string, folder: string): string {
 /** Shorter files keep Vitest's order, in which those that share a process stand together. */
 const LONG_S = 30;
 
-/** The long files by their latest time in `folder`, the longest first. Those of `listed` that have no time there stay ahead. */
-export function longestFiles(folder: string, listed: readonly string[]): string[] {
+const ROW = /^([\d.]+)\t(.+)$/gm;
+
+/** The rows of the long files, each with its seconds, the longest first. A time in `folder` replaces that in `listed`. */
+export function longestFiles(folder: string, listed: string): string {
   const runs = globSync('*.tsv', { cwd: folder }).sort();
-  const rows = runs.flatMap((run) => [...readFileSync(join(folder, run), 'utf8').matchAll(/^([\d.]+)\t(.+)$/gm)]);
+  const rows = [listed, ...runs.map((run) => readFileSync(join(folder, run), 'utf8'))].flatMap((text) => [
+    ...text.matchAll(ROW),
+  ]);
   const times = new Map(rows.map(([, seconds, name]) => [name, Number(seconds)]));
   const long = [...times].filter(([, seconds]) => seconds >= LONG_S).sort(([, a], [, b]) => b - a);
-  return [...listed.filter((name) => !times.has(name)), ...long.map(([name]) => name)];
+  return long.map(([name, seconds]) => `${Math.round(seconds)}\t${name}\n`).join('');
 }
 
 /** The ten slowest files of a report, under a heading. */

@@ -76,7 +76,7 @@ const litStates = () =>
 
 describe('the inspector in a browser', () => {
   it('the daemon’s broker connection is shown as Disconnected when the broker is killed, and Connected once it is back', async () => {
-    workstation = new Workstation(PATIENT);
+    workstation = new Workstation(PATIENT, { scaled: true });
     const up = await workstation.run(['up', '--detach', '--port', 0, '--inspect', '--json']);
     expect(up, up.stderr).toMatchObject({ code: 0 });
     const inspect = await workstation.run(['inspect', '--json']);

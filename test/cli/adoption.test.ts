@@ -26,7 +26,7 @@ const LEASE = {
   COTAL_DELIVERY_LEASE_FENCE_MS: '8000',
 };
 const STANDBY_LIFE_S = 15;
-const [lost, fresh, other] = [1, 2, 3].map(() => new Workstation(LEASE, { scaled: false, manager: true }));
+const [lost, fresh, other] = [1, 2, 3].map(() => new Workstation(LEASE, { manager: true }));
 const creds: Record<string, string> = {};
 const agents: Agent[] = [];
 let nodes: TestNode[];

@@ -18,7 +18,7 @@ import { type Ran, Workstation } from '../support/workstation.ts';
 
 reuseProcess();
 
-const ws = new Workstation({}, { scaled: false, manager: true });
+const ws = new Workstation({}, { manager: true });
 const at = (name: string): string => join(ws.folder, name);
 const [space, channel, FILE] = ['main', 'team.plan', at('first.backup')];
 const urlOf = (root: string): string => findMesh({ space, root: at(root), home: ws.home })?.url ?? '';

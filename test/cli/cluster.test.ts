@@ -17,8 +17,8 @@ import { type Ran, Workstation } from '../support/workstation.ts';
 reuseProcess();
 
 const LONG_MS = 400_000;
-const station = new Workstation({ COTAL_LOG_LEVEL: 'info' }, { manager: true, scaled: false });
-const elsewhere = new Workstation({}, { scaled: false });
+const station = new Workstation({ COTAL_LOG_LEVEL: 'info' }, { manager: true });
+const elsewhere = new Workstation();
 const agents: Agent[] = [];
 let nodes: TestNode[];
 let servers: string;

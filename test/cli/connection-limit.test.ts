@@ -9,7 +9,7 @@ import { reuseProcess } from '../support/reused-process.ts';
 import { Workstation } from '../support/workstation.ts';
 
 reuseProcess();
-const ws = new Workstation({}, { manager: true, scaled: false });
+const ws = new Workstation({}, { manager: true });
 const clients = [];
 let url: string;
 

@@ -16,7 +16,7 @@ let ws: Workstation;
 /** One for all tests of a block. */
 function shareWorkstation(): void {
   beforeAll(() => {
-    ws = new Workstation();
+    ws = new Workstation({}, { scaled: true });
     return () => ws.dispose();
   });
 }

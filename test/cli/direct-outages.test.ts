@@ -6,7 +6,7 @@ import { Workstation } from '../support/workstation.ts';
 const UP = 'cotal up --detach --durability relaxed --no-manager';
 
 it('direct posts outlast outages, lost rows and a restore, and ask says in one line each that the mesh is away and back', async () => {
-  const ws = new Workstation({}, { scaled: false });
+  const ws = new Workstation();
   onTestFinished(async () => void (await ws.dispose()));
   const sh = async (script: string): Promise<string> => {
     const { code, stdout, stderr } = await ws.shell(script);

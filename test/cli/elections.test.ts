@@ -8,7 +8,7 @@ import { Workstation } from '../support/workstation.ts';
 reuseProcess();
 
 const LONG = { timeout: 300_000 };
-const ws = new Workstation({}, { scaled: false });
+const ws = new Workstation();
 let proxy: Awaited<ReturnType<typeof startElecting>>;
 
 beforeAll(async () => {

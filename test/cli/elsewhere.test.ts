@@ -19,7 +19,7 @@ const LONG = { timeout: 240_000 };
 let station: Workstation;
 let other: Workstation;
 beforeEach(() => {
-  [station, other] = [new Workstation({}, { scaled: false }), new Workstation({}, { scaled: false })];
+  [station, other] = [new Workstation(), new Workstation()];
 });
 afterEach(() => Promise.all([station.dispose(), other.dispose()]));
 

@@ -39,7 +39,7 @@ function node(words: string[], env = {}) {
 }
 
 async function brokerOnly() {
-  const ws = new Workstation({}, { manager: true });
+  const ws = new Workstation({}, { manager: true, scaled: true });
   onTestFinished(async () => void (await ws.dispose()));
   const report = (await ws.run([...BROKER_ONLY, '--port', 0])).json();
   expect([report.delivery, report.manager, ws.processes().length]).toEqual([null, null, 1]);

@@ -19,7 +19,7 @@ reuseProcess();
 const ABSENT = 6;
 
 it('a flood of posts is refused before the disk is full, and purging the flood loses no other post', async () => {
-  const ws = new Workstation({}, { manager: true, scaled: false });
+  const ws = new Workstation({}, { manager: true });
   mkdirSync(ws.file(''));
   execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=128m', 'tmpfs', ws.file('')]);
   onTestFinished(async () => {

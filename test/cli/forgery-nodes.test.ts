@@ -8,7 +8,7 @@ import { until } from '../support/until.ts';
 import { Workstation } from '../support/workstation.ts';
 
 it('a live post that another node shows under bob’s subject is neither read nor taken for his answer', async () => {
-  const ws = new Workstation({}, { scaled: false });
+  const ws = new Workstation();
   onTestFinished(() => ws.dispose());
   const urls = (await startNodes(ws, ['--durability', 'relaxed'])).map(({ url }) => url);
   const script = `cotal up --detach --no-manager --server ${urls.join()}

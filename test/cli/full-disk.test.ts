@@ -16,7 +16,7 @@ interface Fact {
 
 let ws: Workstation;
 beforeEach(() => {
-  ws = new Workstation();
+  ws = new Workstation({}, { scaled: true });
   mkdirSync(ws.file(''));
   execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=16m', 'tmpfs', ws.file('')]);
 });

@@ -14,7 +14,7 @@ import { Workstation } from '../support/workstation.ts';
 
 reuseProcess();
 
-const ws = new Workstation({}, { manager: true, scaled: false });
+const ws = new Workstation({}, { manager: true });
 const disks = [];
 afterAll(async () => {
   for (const disk of disks) execFileSync('umount', ['-l', disk]);

@@ -11,7 +11,7 @@ import { runs, Workstation } from '../support/workstation.ts';
 
 const station = new Workstation(
   { COTAL_DELIVERY_BROKER_GONE_MS: '60000', COTAL_MANAGER_DRAIN_MS: '500' },
-  { manager: true },
+  { manager: true, scaled: true },
 );
 afterAll(() => station.dispose());
 

@@ -42,7 +42,7 @@ const random = new Random(seed);
 
 let ws: Workstation;
 beforeEach(() => {
-  ws = isWhole ? new Workstation({}, { scaled: false }) : new Workstation(QUICK);
+  ws = isWhole ? new Workstation() : new Workstation(QUICK, { scaled: true });
 });
 afterEach(async () => {
   await ws.dispose();

@@ -22,7 +22,7 @@ reuseProcess();
 
 vi.mock('../../src/services/nats/streams/snapshots.ts', { spy: true });
 
-const ws = new Workstation({ COTAL_DELIVERY_REMOVAL_DELAY_MS: '1' }, { manager: true, scaled: false });
+const ws = new Workstation({ COTAL_DELIVERY_REMOVAL_DELAY_MS: '1' }, { manager: true });
 const [place, channel, INBOX] = [{ root: ws.root, space: 'main' }, 'team.a', 'INBOX_main'];
 const MEMBERS = ['bob', 'carol'];
 const url = (): string => findMesh({ ...place, home: ws.home })?.url ?? '';

@@ -9,7 +9,7 @@ import { type Ran, runs, Workstation } from '../support/workstation.ts';
 
 reuseProcess();
 
-const ws = new Workstation();
+const ws = new Workstation({}, { scaled: true });
 beforeAll(async () => expect((await ws.run(['up', '--port', 0, '--detach'])).code).toBe(0));
 afterAll(() => ws.dispose());
 

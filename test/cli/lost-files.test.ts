@@ -27,7 +27,7 @@ function remove(pattern: RegExp): void {
 }
 
 beforeEach(async () => {
-  ws = new Workstation({}, { manager: true, scaled: false });
+  ws = new Workstation({}, { manager: true });
   await ran(0, ...UP);
   started = pids();
   expect(started).toHaveLength(3);

@@ -25,7 +25,7 @@ reuseProcess();
 const CHANNEL = 'team.a';
 const WINDOW = 3;
 const ENV = { COTAL_DELIVERY_WINDOW_SIZE: String(WINDOW), COTAL_DELIVERY_REMOVAL_DELAY_MS: '1' };
-const ws = new Workstation(ENV, { manager: true, scaled: false });
+const ws = new Workstation(ENV, { manager: true });
 const place = { root: ws.root, space: 'main', numbers };
 
 interface Part {

@@ -17,7 +17,7 @@ const WAIT_MS = 90_000;
 
 let ws: Workstation;
 beforeEach(() => {
-  ws = new Workstation({ COTAL_MANAGER_EXECUTOR_WINDOW_MS: '60000' }, { manager: true });
+  ws = new Workstation({ COTAL_MANAGER_EXECUTOR_WINDOW_MS: '60000' }, { manager: true, scaled: true });
 });
 afterEach(async () => {
   await ws.run(['down']);

@@ -46,7 +46,7 @@ function writeWrapper(folder: string): string {
 const tools = new Workstation();
 const ws = new Workstation(
   { COTAL_NATS_SERVER: join(tools.folder, 'nats-server'), COTAL_HOME: '' },
-  { manager: true, scaled: false, cotal: writeWrapper(tools.folder) },
+  { manager: true, cotal: writeWrapper(tools.folder) },
 );
 const at = (name: string) => join(ws.folder, name);
 /** The service has no home that it could write. */

@@ -7,7 +7,7 @@ import { outrunsThroughKills } from '../support/outrun.ts';
 import { Workstation } from '../support/workstation.ts';
 
 it('on three nodes every acknowledged post arrives, though daemon and manager are killed during a burst', async () => {
-  const ws = new Workstation({ COTAL_MANAGER_HISTORY_SLACK: '80' }, { manager: true, scaled: false });
+  const ws = new Workstation({ COTAL_MANAGER_HISTORY_SLACK: '80' }, { manager: true });
   onTestFinished(() => ws.dispose());
   const servers = (await startNodes(ws, ['--durability', 'relaxed'])).map(({ url }) => url).join();
   const script = `cotal up --detach --server ${servers} --history 20

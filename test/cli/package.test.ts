@@ -190,7 +190,7 @@ it(
 it('the example service goes through a deploy under load and a crash, with TLS and the usual time limits', async () => {
   await ws.dispose();
   const cotal = join(folder, 'node_modules', '.bin', 'cotal');
-  ws = new Workstation({}, { manager: true, scaled: false, cotal });
+  ws = new Workstation({}, { manager: true, cotal });
   await deployAndCrash(ws, [node, join(installed, 'dist', 'examples', 'service.js')]);
 }, 400_000);
 

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
 import { Workstation } from '../support/workstation.ts';
 
-const ws = new Workstation({ COTAL_PROC: '/nowhere' }, { scaled: false });
+const ws = new Workstation({ COTAL_PROC: '/nowhere' });
 afterAll(() => ws.dispose());
 
 it('cotal starts, finds and stops a workspace’s processes on a system without /proc and GNU tools', async () => {

@@ -16,7 +16,7 @@ let ws: Workstation;
 let disk: Disk;
 let images: string;
 beforeEach(() => {
-  ws = new Workstation();
+  ws = new Workstation({}, { scaled: true });
   images = mkdtempSync(join(tmpdir(), 'plane3-disk-'));
   disk = Disk.mount({ folder: ws.folder, image: join(images, 'image'), sizeMiB: 256 });
   mkdirSync(ws.root);

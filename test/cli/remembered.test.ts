@@ -13,7 +13,7 @@ import { Workstation } from '../support/workstation.ts';
 reuseProcess();
 
 const LONG = { timeout: 300_000 };
-const ws = new Workstation({}, { manager: true, scaled: false });
+const ws = new Workstation({}, { manager: true });
 const standby = join(ws.folder, 'standby');
 let [daemonPort, managerPort, standbyPort] = [0, 0, 0];
 

@@ -7,7 +7,7 @@ import { Workstation } from '../support/workstation.ts';
 
 reuseProcess();
 /** Without a manager, the process of a command does all its work. */
-const ws = new Workstation({}, { scaled: false });
+const ws = new Workstation();
 let url: string;
 
 async function ran(line: string, code = 0) {

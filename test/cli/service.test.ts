@@ -25,7 +25,7 @@ const POD = {
   COTAL_LOG_FORMAT: '',
 };
 
-const ws = new Workstation({}, { manager: true, scaled: false });
+const ws = new Workstation({}, { manager: true });
 const at = (name: string) => join(ws.folder, name);
 let mesh: Running;
 

@@ -13,7 +13,7 @@ reuseProcess();
 
 let ws: Workstation;
 beforeEach(() => {
-  ws = new Workstation();
+  ws = new Workstation({}, { scaled: true });
 });
 afterEach(async () => {
   await ws.dispose();

@@ -8,7 +8,7 @@ import { Workstation } from '../support/workstation.ts';
 
 let ws: Workstation;
 beforeEach(() => {
-  ws = new Workstation({}, { scaled: false });
+  ws = new Workstation();
 });
 afterEach(async () => {
   await ws.dispose();

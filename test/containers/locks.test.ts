@@ -28,7 +28,7 @@ const LINK_NOTES = new URL('../../src/services/local/link-notes.ts', import.meta
 
 let ws: Workstation;
 const create = () => {
-  ws = new Workstation();
+  ws = new Workstation({}, { scaled: true });
 };
 const dispose = async () => {
   await Container.killAll();

@@ -6,7 +6,7 @@ import { freeNodePorts } from '../../src/torture/brokers.ts';
 import { type Running, Workstation } from '../support/workstation.ts';
 import { scriptOf } from './units.ts';
 
-const ws = new Workstation({}, { cotal: 'sh', scaled: false });
+const ws = new Workstation({}, { cotal: 'sh' });
 const root = join(ws.folder, 'mesh');
 const COMPOSE = readFileSync('deploy/compose.yaml', 'utf8');
 const HEALTH = resolve('deploy/healthcheck.sh');

@@ -9,8 +9,8 @@ import { type Running, Workstation } from '../support/workstation.ts';
 import { scriptOf } from './units.ts';
 
 const WAIT_MS = 120_000;
-const ws = new Workstation({}, { manager: true, scaled: false });
-const shell = new Workstation({ COTAL_HOME: ws.home }, { cotal: 'sh', scaled: false });
+const ws = new Workstation({}, { manager: true });
+const shell = new Workstation({ COTAL_HOME: ws.home }, { cotal: 'sh' });
 const srv = (machine = 'main') => join(ws.folder, machine);
 const root = join(srv(), 'mesh');
 const started: Running[] = [];

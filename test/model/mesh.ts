@@ -19,10 +19,7 @@ const TIMEOUT_MS = 15_000;
 const ACK_WAIT = 60e9;
 
 export class Mesh {
-  readonly ws = new Workstation(
-    { COTAL_MANAGER_HISTORY_SLACK: `${SMALL.slack}` },
-    { manager: true, scaled: false, cotal: COTAL },
-  );
+  readonly ws = new Workstation({ COTAL_MANAGER_HISTORY_SLACK: `${SMALL.slack}` }, { manager: true, cotal: COTAL });
   readonly running = new Map<Name, RunningAgent>();
   /** What the agents have seen and should not have. */
   readonly faults: string[] = [];

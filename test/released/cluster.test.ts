@@ -29,7 +29,7 @@ async function moveToFreePorts(folder: string) {
 }
 
 it('a cluster set up by an earlier release delivers its pending posts with its old configuration and credential files', async () => {
-  const ws = new Workstation({}, { manager: true, scaled: false });
+  const ws = new Workstation({}, { manager: true });
   onTestFinished(async () => void (await ws.dispose()));
   unpack('cluster-07c95f0.tgz', ws.folder);
   await moveToFreePorts(ws.folder);

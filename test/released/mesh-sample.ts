@@ -18,7 +18,7 @@ export class MeshSample {
   url = '';
 
   constructor(release: string, { manager = false } = {}) {
-    this.ws = new Workstation({}, { manager, scaled: false });
+    this.ws = new Workstation({}, { manager });
     onTestFinished(async () => void (await this.ws.dispose()));
     unpack(`mesh-${release}.tgz`, this.ws.folder);
     this.expected = JSON.parse(readFileSync(this.file('expected.json'), 'utf8'));

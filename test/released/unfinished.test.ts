@@ -11,7 +11,7 @@ reuseProcess();
 
 let ws: Workstation;
 beforeEach(() => {
-  ws = new Workstation({}, { scaled: false });
+  ws = new Workstation();
   unpack('unfinished-07c95f0.tgz', ws.folder);
 });
 afterEach(() => ws.dispose());

@@ -40,7 +40,7 @@ describe('the result count of a test run', () => {
     const folder = dirname(file);
     writeFileSync(join(folder, '1.tsv'), 'seconds\tfile\n300.0\tmended\n40.0\tlong\n');
     writeFileSync(join(folder, '2.tsv'), 'seconds\tfile\n100.0\tlonger\n2.0\tmended\n');
-    expect(longestFiles(folder, ['mended', 'not run'])).toEqual(['not run', 'longer', 'long']);
+    expect(longestFiles(folder, '500\tmended\n70\tnot run\n')).toBe('100\tlonger\n70\tnot run\n40\tlong\n');
   });
 
   it('the test summary shows at most 20 lines of a failed test’s message', () => {

@@ -15,7 +15,7 @@ export class RunningMesh {
   station!: Station;
 
   constructor(upOptions: readonly string[] = [], env: Record<string, string> = {}, { manager = false } = {}) {
-    this.ws = new Workstation(env, { manager, scaled: false });
+    this.ws = new Workstation(env, { manager });
     beforeAll(async () => {
       const up = await this.ws.run(['up', '--detach', '--port', 0, '--durability', 'relaxed', '--json', ...upOptions]);
       this.url = up.json<{ broker: { url: string } }>().broker.url;

@@ -1,6 +1,6 @@
 /**
- * A workstation for a test: a root and a COTAL_HOME of its own, `cotal` as a person runs it, with every bound of the daemon
- * scaled down by the environment. After the test nothing may be left running: `dispose` ends what is and fails over it.
+ * A workstation for a test: a root and a COTAL_HOME of its own, `cotal` as a person runs it. After the test nothing may be
+ * left running: `dispose` ends what is and fails over it.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
@@ -66,12 +66,12 @@ export class Workstation {
   readonly #cotal: string;
 
   /**
-   * `manager`: `up` starts one too; most tests are about the delivery daemon and go without. `scaled`: false leaves every
-   * bound as it is by default. `cotal`: another command than that of this checkout.
+   * `manager`: `up` starts one too; most tests are about the delivery daemon and go without. `scaled`: the bounds of
+   * `SCALED`, only for a test that waits for one of them to end. `cotal`: another command than that of this checkout.
    */
   constructor(
     env: Record<string, string> = {},
-    { manager = false, scaled = true, cotal = COTAL }: { manager?: boolean; scaled?: boolean; cotal?: string } = {},
+    { manager = false, scaled = false, cotal = COTAL }: { manager?: boolean; scaled?: boolean; cotal?: string } = {},
   ) {
     this.#manager = manager;
     this.#cotal = cotal;

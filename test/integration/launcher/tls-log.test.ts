@@ -6,7 +6,7 @@ import { shownCertificate } from '../../../src/services/nats/connection/shown-ce
 import { Workstation } from '../../support/workstation.ts';
 
 it('a manager’s start, and checks of greeting and certificate, leave no error in the log of a broker with TLS', async () => {
-  const ws = new Workstation({}, { manager: true, scaled: false });
+  const ws = new Workstation({}, { manager: true });
   onTestFinished(() => ws.dispose());
   const { url } = (await ws.run(['up', '--detach', '--tls', '--port', 0, '--json'])).json().broker;
   for (let checks = 0; checks < 10; checks++) {
