@@ -164,6 +164,13 @@ export class RoutingIndex {
     }
   }
 
+  /** Whether this lifecycle (`owner.actor.uid`) is a member of a channel that it may not read. */
+  hasBarredMembership(key: string): boolean {
+    return [...(this.#byMember.get(key)?.values() ?? [])].some(
+      ({ row, isBarred }) => isBarred && row?.state !== 'left',
+    );
+  }
+
   /** Channels of which nobody knows whether this lifecycle (`owner.actor.uid`) is a member. */
   unreadableOf(key: string, channels?: readonly string[]): string[] {
     return [...this.#ofMember(key, channels)].flatMap(([channel, { row }]) => (row === undefined ? [channel] : []));

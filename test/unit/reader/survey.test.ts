@@ -77,3 +77,17 @@ it('a survey removes and counts INBOX messages whose subject names no member, an
   expect([broker.inbox.size, tally.get('entries.foreign', 'foreign-subject')]).toEqual([0, 3]);
   expect(journal.told('entry.foreign')).toHaveLength(1);
 });
+
+it('a new daemon takes back the entries beyond the window that a grant has barred while none ran', async () => {
+  const { serving, store, run, writeRow, grant, entries, start } = await startReader({ window: 2 });
+  for (const channel of ['ops', 'dev']) writeRow(channel);
+  await store([1, 2, 3], { generation: 2 });
+  await store([4, 5], { channel: 'dev', generation: 2 });
+  await run();
+  serving.close();
+  grant(ann, ['ops']);
+  const reader = await start();
+  await reader.serving.survey.make({ all: true });
+  await reader.run();
+  expect(entries()).toEqual([1, 2, 3]);
+});

@@ -3,6 +3,7 @@
  * members, in turn, for copies that they have passed over.
  */
 
+import type { RoutingIndex } from '../../../domain/writer/routing.ts';
 import type { Copies, Entries, Journal } from '../../ports.ts';
 import type { Tally } from '../../tally.ts';
 import type { Members } from '../members/members.ts';
@@ -17,6 +18,7 @@ export interface SurveyPorts extends PostdatedPorts {
   readonly tally: Tally;
   readonly window: number;
   readonly members: Members;
+  readonly index: Pick<RoutingIndex, 'hasBarredMembership'>;
   /** With fewer members than this, every lane reads for itself. */
   readonly scanFrom: number;
   readonly bodies: Pick<BodyCollector, 'survey'>;
@@ -62,7 +64,10 @@ export class Survey {
     this.#ports.bodies.survey({ all, isAny: owed.hasBodies === true });
     this.#ports.sweep();
     // Their grants may have changed while no daemon ran.
-    if (all) for (const key of owed.parked?.keys() ?? []) this.#ports.review(key);
+    if (all) {
+      const barred = [...owed.counts.keys()].filter((key) => this.#ports.index.hasBarredMembership(key));
+      for (const key of new Set([...barred, ...(owed.parked?.keys() ?? [])])) this.#ports.review(key);
+    }
     const selected: { key: string; owed: number; messages: number }[] = [];
     const behind = new Set<string>();
     const reportedCounts = new Map<string, string>();
