@@ -46,11 +46,13 @@ function whyUnrunnable(path: string, depth: number): string | undefined {
     return isProgram(loader) ? undefined : `it was built for a system with the loader ${loader}`;
   if (head.toString('latin1', 0, 2) !== '#!') return whyHidden(head);
   // Linux ends the line at a NUL too, and takes all that follows the interpreter for one argument.
-  const line = /^#![ \t]*([^ \t\n\0]+)[ \t]*([^\n\0]*?)[ \t]*(?=[\n\0]|$)/.exec(head.toString('utf8'));
+  const read = IS_LINUX ? head.subarray(0, LINE_BYTES) : head;
+  const line = /^#![ \t]*([^ \t\n\0]+)[ \t]*([^\n\0]*?)[ \t]*(?=[\n\0]|$)/.exec(read.toString('utf8'));
+  // It cuts off a long argument, but runs no interpreter whose name may be cut off.
+  const [named = ''] = /^#![ \t]*[^ \t\n\0]+/.exec(head.toString('latin1')) ?? [];
+  if (named.length > read.length) return `Linux reads only ${LINE_BYTES} bytes of its "#!" line`;
   if (line === null) return undefined;
-  const [whole, interpreter = '', argument = ''] = line;
-  if (IS_LINUX && Buffer.byteLength(whole.trimEnd()) > LINE_BYTES)
-    return `Linux reads only ${LINE_BYTES} bytes of its "#!" line`;
+  const [, interpreter = '', argument = ''] = line;
   if (!isProgram(interpreter)) return lacks(interpreter, 'is no executable file');
   if (depth > MAX_DEPTH) return 'its interpreters are scripts without end';
   const reason =
