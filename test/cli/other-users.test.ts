@@ -264,6 +264,32 @@ it('an exported file is all that join, work and leave need, whatever the home is
   }
 });
 
+it(
+  "root reads an exported file in a Kubernetes Secret at .cotal, but not through another user's link",
+  LONG,
+  async () => {
+    const secret = at('pod/.cotal');
+    mkdirSync(join(secret, '..2026_01_01'), { recursive: true });
+    await ran(0, root, 'agent', 'add', 'pod', '--read', 'pods');
+    await ran(0, root, 'agent', 'export', 'pod', '--out', at('private/secret.creds'));
+    copyFileSync(at('private/secret.creds'), join(secret, '..2026_01_01/pod.creds'));
+    chmodSync(secret, 0o1777);
+    const links = {
+      '..data': '..2026_01_01',
+      'pod.creds': '..data/pod.creds',
+      'foreign.creds': '..data/pod.creds',
+      '..foreign': at('private'),
+      'outside.creds': '..foreign/secret.creds',
+    };
+    for (const [name, target] of Object.entries(links)) symlinkSync(target, join(secret, name));
+    for (const name of ['foreign.creds', '..foreign']) lchownSync(join(secret, name), STRANGER, STRANGER);
+    await ran(0, root, 'inbox', '--as', join(secret, 'pod.creds'), '--no-confirm');
+    for (const name of ['foreign.creds', 'outside.creds']) {
+      expect((await ran(1, root, 'inbox', '--as', join(secret, name))).stderr).toMatch(/a link leads to|denied/);
+    }
+  },
+);
+
 /** The pid outside of the process that is pid 1 inside. */
 function initOf({ pid }: Running): number {
   return Number(readFileSync(`/proc/${pid}/task/${pid}/children`, 'utf8'));

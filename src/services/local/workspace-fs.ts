@@ -3,7 +3,8 @@
  *
  *   W1  What they create there belongs to the owner, who could not use it otherwise.
  *   W2  Root follows a link there only to a file or folder of the owner, or to a folder that is shared with the owner.
- *       In a shared folder, it opens only the owner's files.
+ *       In a shared folder, it opens only the owner's files. Without an owner, as in a Kubernetes Secret, root follows
+ *       its own links inside the folder.
  *   W3  A link that changes during a call gains nothing: the folder is opened, checked, and then used through its
  *       descriptor. That takes `/proc`; without it, the folder's real path stands in.
  */
@@ -95,16 +96,17 @@ export function openSync(path: string, how: keyof typeof FLAGS | number, mode?: 
   const flags = typeof how === 'number' ? how : FLAGS[how];
   const bounds = boundsOf(dirname(path));
   if (bounds === undefined) return openEntry(path, path, flags, mode);
-  const follow = (target: string, links: number): number =>
+  const follow = (target: string, links: number, isForeign: boolean): number =>
     withPinned(dirname(target), (fixed) => {
       const entry = join(fixed, basename(target));
       const found = fs.lstatSync(entry, { throwIfNoEntry: false });
       if (found?.isSymbolicLink() && !(flags & (O_NOFOLLOW | O_EXCL)) && links < MAX_LINKS) {
-        return follow(resolve(fs.realpathSync.native(fixed), fs.readlinkSync(entry)), links + 1);
+        const isOwn = found.uid === 0 && bounds.uid === undefined;
+        return follow(resolve(fs.realpathSync.native(fixed), fs.readlinkSync(entry)), links + 1, isForeign || !isOwn);
       }
       const check = (stats: fs.Stats | undefined): void => {
         if (stats !== undefined && (stats.uid === bounds.uid || isSharedWith(bounds.uid, stats))) return;
-        const isLinked = stats !== undefined && (links > 0 || (stats.isFile() && stats.nlink > 1));
+        const isLinked = stats !== undefined && (isForeign || (stats.isFile() && stats.nlink > 1));
         if (isLinked) throw new ForeignLinkError(path, target, bounds.uid);
         mustBeWithin(bounds, fixed, path, stats === undefined ? 'entries' : 'content');
       };
@@ -118,7 +120,7 @@ export function openSync(path: string, how: keyof typeof FLAGS | number, mode?: 
         throw error;
       }
     });
-  return follow(path, 0);
+  return follow(path, 0, false);
 }
 
 export const readFileSync = (path: string): Buffer => withOpen(openSync(path, 'r'), (file) => fs.readFileSync(file));
