@@ -17,7 +17,8 @@ const runJobSchema = parentSchema.extend({ origin: originSchema.optional() });
 export type RunJob = z.infer<typeof runJobSchema>;
 
 export const jobVariable = (post: Surfaced, member: Member, origin: Origin): Record<string, string> => ({
-  COTAL_JOB: JSON.stringify({ ...parentOf(post, member), origin }),
+  // Gemini CLI expands a `$` in a variable that it passes on.
+  COTAL_JOB: JSON.stringify({ ...parentOf(post, member), origin }).replaceAll('$', '\\u0024'),
 });
 
 /** Undefined outside of a run. */

@@ -122,17 +122,19 @@ describe.each(applications)('$name', (application) => {
 
   it(`${name} under cotal work delegates through MCP to a child, which ends with its job`, async () => {
     configure(application, true);
-    await succeed(`cotal post --to bob 'plan it' --as alice --id plan-${name}`);
+    // In GitHub Actions, Gemini CLI passes on only the variables of the entry, and it expands a `$` in their values.
+    const id = `'plan-${name}-$HOME'`;
+    await succeed(`cotal post --to bob 'plan it' --as alice --id ${id}`);
     let tree = '';
     const seen = model.play(
       application,
       { tool: 'ask', input: { to: 'carol', text: 'when?', wait_seconds: 0 } },
       async () => {
-        tree = await succeed(`cotal job plan-${name}; cotal job plan-${name} --cancel`);
+        tree = await succeed(`cotal job ${id}; cotal job ${id} --cancel`);
         return { text: 'too late' };
       },
     );
-    await succeed(`cotal work --as bob --reply --limit 1 -- ${turn}`);
+    await succeed(`GITHUB_SHA=0 cotal work --as bob --reply --limit 1 -- ${turn}`);
     await until(
       () => tree,
       () => seen,

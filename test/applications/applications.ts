@@ -110,7 +110,7 @@ const claude: Application = {
   folder: `@anthropic-ai/claude-code-${process.platform}-${process.arch}`,
   language: 'json',
   file: '.claude.json',
-  settings: ({ entry = '{}' }) => entry.replace('"trust"', '"alwaysLoad"'),
+  settings: ({ entry = '{}' }) => entry.replace(/"env": .*/, '').replace('"trust"', '"alwaysLoad"'),
   env: (url) => ({
     ANTHROPIC_BASE_URL: url,
     ANTHROPIC_API_KEY: 'none',
