@@ -66,6 +66,23 @@ it('a leak is named and then refused, while connected agents and the commands of
   await ran('doctor');
 });
 
+it('at the limit, the operator lists, retries, drops and cancels jobs', async () => {
+  for (const name of ['boss', 'clerk']) await ran(`agent add ${name} --direct`);
+  const before = clients.length;
+  const [boss, clerk] = [await connect('boss'), await connect('clerk')];
+  for (const id of ['one', 'two']) await boss.post({ to: 'clerk', id, text: id });
+  await clerk.work(() => Promise.reject(new Error('broken')), { attempts: 1, limit: 2 });
+  expect(await leak('boss')).toMatchObject({ code: 'broker.full' });
+
+  expect((await ran('parked')).stdout.match(/: broken$/gm)).toHaveLength(2);
+  expect((await ran('job one --retry')).stdout).toContain('is pending again');
+  expect((await ran('parked --as clerk --drop all')).stdout).toContain('was dropped');
+  const waiting = boss.ask({ to: 'clerk', id: 'one' }).catch((error) => error);
+  expect(await ran('job one --cancel')).toMatchObject({ stdout: expect.stringContaining('cancelled'), stderr: '' });
+  expect(await waiting).toMatchObject({ facts: { outcome: 'gone' } });
+  await Promise.all(clients.splice(before).map((each) => each.close()));
+});
+
 it('the question of a running job waits at the limit, and does not fail its run', async () => {
   await ran('agent add planner --direct');
   await ran('post --to planner plan --as alice');

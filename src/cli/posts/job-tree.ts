@@ -10,7 +10,7 @@ import { DEPTH_MAX } from '../../domain/wire/link.ts';
 import type { ArgsOf } from '../../domain/wire/rail.ts';
 import { shortId } from '../../services/short-id.ts';
 import { askAdmin, whyNot } from '../shared/admin-rail.ts';
-import { asAgent } from '../shared/as-agent.ts';
+import { forAgent } from '../shared/for-agent.ts';
 import type { Call } from '../shared/frame.ts';
 import { type Opened, withConnection } from '../shared/open-mesh.ts';
 import type { Output } from '../shared/output.ts';
@@ -116,7 +116,7 @@ export async function retryTrees(call: Call, trees: readonly TreeJob[]): Promise
   const { out } = call;
   const parked = toRetry(trees);
   for (const { key, id, from, to, seq, silentChildren } of parked) {
-    const isFound = await asAgent(call, to, (agent) =>
+    const isFound = await forAgent(call, to, (agent) =>
       silentChildren ? agent.retryAnew(key) : agent.retryParked(key),
     );
     const job = `${nameOf(to)} (${idText(id)})`;

@@ -8,9 +8,10 @@ import { agentNamed, isNamed, nameOf } from '../../domain/client/thread.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { idText } from '../../domain/terminal-text.ts';
 import { NAMED_MAX } from '../../domain/wire/rail.ts';
-import { asAgent, isAgentFile, warningsBesidesDaemon } from '../shared/as-agent.ts';
+import { isAgentFile, warningsBesidesDaemon } from '../shared/as-agent.ts';
 import type { ExitCode } from '../shared/failure.ts';
 import { integerIn, nonEmpty } from '../shared/flags.ts';
+import { forAgent } from '../shared/for-agent.ts';
 import { type Call, type Define, examples } from '../shared/frame.ts';
 import { LISTED_DEFAULT, listRequests } from './job-list.ts';
 import { advisePurge } from './job-purge.ts';
@@ -143,7 +144,7 @@ async function asSender(call: Call, id: string, options: Options & { to: string 
   };
   const search = async (agent: Agent) => (await agent.sendersOf(id)) ?? unknown();
   const senders: { principal: string; uid?: string }[] | Job =
-    as === undefined ? await asAgent(call, to, search, { journal }).catch(orUnknown) : [{ principal: as }];
+    as === undefined ? await forAgent(call, to, search, { journal }).catch(orUnknown) : [{ principal: as }];
   if (!Array.isArray(senders) || senders.length === 0) {
     const job: Job = Array.isArray(senders) ? { id, to, seq: null, state: 'gone', why: 'removed' } : senders;
     if (!(await hasAdvisedPurge(call, id, options))) print(call, null, job, cancel);
@@ -161,7 +162,7 @@ async function asSender(call: Call, id: string, options: Options & { to: string 
         ? unknown()
         : await (cancel ? agent.cancel({ to, id }) : agent.job({ to, id })),
     ];
-    const looking = asAgent(call, principal, work, { journal });
+    const looking = forAgent(call, principal, work, { journal });
     const isFound = await looking.then(
       ([, { seq }]) => seq !== null,
       () => false,

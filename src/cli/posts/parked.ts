@@ -4,8 +4,8 @@ import { linkOf } from '../../domain/client/child.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { idText, terminalText } from '../../domain/terminal-text.ts';
 import { textOf } from '../../domain/wire/message.ts';
-import { asAgent } from '../shared/as-agent.ts';
 import { integerIn, names } from '../shared/flags.ts';
+import { forAgent } from '../shared/for-agent.ts';
 import { type Call, type Define, examples } from '../shared/frame.ts';
 import { withConnection } from '../shared/open-mesh.ts';
 import type { Output } from '../shared/output.ts';
@@ -44,7 +44,7 @@ export const define: Define = (command, frame) => {
         const choiceOf = (text: string): Choice =>
           /^key:/i.test(text) ? { by: 'key', number: numberOf(text.slice(4)) } : { by: 'seq', number: numberOf(text) };
         const choices = chosen.join().toLowerCase() === 'all' ? undefined : chosen.map(choiceOf);
-        return asAgent(call, as, (agent) => unpark(call.out, agent, action, choices));
+        return forAgent(call, as, (agent) => unpark(call.out, agent, action, choices));
       }),
     );
   examples(command, 'cotal parked', 'cotal parked --as bob --retry all', 'cotal parked --as bob --drop 17,18');
@@ -61,7 +61,7 @@ async function list(call: Call, as: string | undefined): Promise<0> {
   const { out } = call;
   let count = 0;
   for (const name of as === undefined ? await whoHasParked(call) : [as]) {
-    await asAgent(call, name, async (agent) => {
+    await forAgent(call, name, async (agent) => {
       for await (const post of parkedOf(agent)) {
         out.answer({ member: agent.principal, ...post }, linesOf(out, agent.principal, post));
         count++;

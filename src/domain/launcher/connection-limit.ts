@@ -10,10 +10,13 @@ const FOR_SPACE = 48;
 /** A large store has more files open, and a connection needs a descriptor until it is refused. */
 const LEAST_SHARE = 1 / 4;
 const LEAST_CONNECTIONS = 8;
+/** The broker's own limit, at which it refuses the daemon too. It leaves the agents the 65,536 of its default. */
+export const BROKER_CONNECTIONS: number = Math.ceil(65_536 / (1 - LEAST_SHARE));
 
 /** @param descriptors The broker's limit of open files; undefined if that is unknown. */
 export function connectionLimit(descriptors: number | undefined, spaces: number): number {
   if (descriptors === undefined) return NO_LIMIT;
-  const reserved = Math.max(FOR_BROKER + FOR_SPACE * spaces, descriptors * LEAST_SHARE);
-  return Math.max(LEAST_CONNECTIONS, Math.floor((descriptors - reserved) / spaces));
+  const all = Math.min(descriptors, BROKER_CONNECTIONS);
+  const reserved = Math.max(FOR_BROKER + FOR_SPACE * spaces, all * LEAST_SHARE);
+  return Math.max(LEAST_CONNECTIONS, Math.floor((all - reserved) / spaces));
 }

@@ -1,5 +1,6 @@
 /** Renders the configuration of a mesh's nats-server. It is JSON, which the server accepts as its own format. */
 import { join } from 'node:path';
+import { BROKER_CONNECTIONS } from '../../domain/launcher/connection-limit.ts';
 import { addressText, type HostPort } from '../../domain/servers.ts';
 import { NO_SIZE } from '../../domain/storage/node-room.ts';
 import { type OperatorKeys, planeOf, type SpaceKeys } from './auth-store.ts';
@@ -61,6 +62,7 @@ export function renderConfig(settings: BrokerSettings, folder: string = brokerFo
       port: settings.port,
       ports_file_dir: folder,
       max_control_line: MAX_CONTROL_LINE,
+      max_connections: BROKER_CONNECTIONS,
       // The broker cuts off a client whose backlog takes longer to write, even if it moves. The default is 10 s.
       write_deadline: '60s',
       jetstream: {

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { encodeUser } from '@nats-io/jwt';
 import { agentsTag, readUserClaims } from '../../domain/auth/claims.ts';
 import { permissionsOf } from '../../domain/auth/permissions.ts';
-import { accountOfProfile, LIFE_S, type Profile } from '../../domain/auth/profiles.ts';
+import { accountOfProfile, COMMAND_LIFE_S, LIFE_S, type Profile } from '../../domain/auth/profiles.ts';
 import { FOR_GOOD, newestKey } from '../../domain/auth/revocations.ts';
 import { DIRECT_TAG } from '../../domain/client/direct.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
@@ -15,7 +15,7 @@ import { spaceKey } from '../../domain/names.ts';
 import { type Credential, credsText, newPair, readCreds, type SigningPair, signJwt } from '../credential.ts';
 import type { OperatorKeys, SpaceKeys } from './auth-store.ts';
 import { readIfThere, SECRET_FILE, SECRET_FOLDER, writeAtomic } from './files.ts';
-import { numberOfKey, signingPair } from './space-keys.ts';
+import { admits, numberOfKey, signingPair } from './space-keys.ts';
 import { cotalFolder } from './workspace.ts';
 
 /**
@@ -78,7 +78,7 @@ export async function mint(
   return { publicKey: pair.publicKey, jwt, claims, pair };
 }
 
-const bodyOf = (jwt: string): { iat: number } =>
+const bodyOf = (jwt: string): { iat: number; nats: object } =>
   JSON.parse(Buffer.from(jwt.split('.')[1] ?? '', 'base64url').toString());
 
 /** The same credential, signed by another key of its account. */
@@ -87,6 +87,24 @@ export const signedAgain = (credential: Credential, signer: SigningPair): Creden
   jwt: signJwt(bodyOf(credential.jwt), signer),
   claims: { ...credential.claims, iss: signer.publicKey },
 });
+
+/**
+ * An agent's credential for one command, in the plane's account, which has no limit of connections. Undefined if the space
+ * has one account, or the credential is no longer valid.
+ */
+export function inPlane(credential: Credential, keys: SpaceKeys): Credential | undefined {
+  const { plane } = keys;
+  if (plane === undefined || !admits(keys, credential.claims)) return undefined;
+  const nats = { ...credential.claims.nats, issuer_account: plane.account.publicKey };
+  const iat = Math.floor(Date.now() / 1000);
+  const claims = { ...credential.claims, iss: plane.signing.publicKey, iat, exp: iat + COMMAND_LIFE_S, nats };
+  const body = bodyOf(credential.jwt);
+  return {
+    ...credential,
+    claims,
+    jwt: signJwt({ ...body, ...claims, nats: { ...body.nats, ...nats } }, plane.signing),
+  };
+}
 
 function signerFor({ profile }: Profile, keys: SpaceKeys, issuer = ''): SigningPair | undefined {
   if (profile === 'session') return undefined;

@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { connectionLimit } from '../../../src/domain/launcher/connection-limit.ts';
 import {
   type BrokerOutcome,
   type BrokerStart,
@@ -153,6 +154,14 @@ describe('the config of a broker', () => {
   it('the broker config listens on loopback by default and allows control lines of 16 KiB', () => {
     expect(rendered()).toMatchObject({ host: '127.0.0.1', port: 4222, max_control_line: 16_384 });
     expect(rendered({ host: '0.0.0.0' }).host).toBe('0.0.0.0');
+  });
+
+  it.each([1, 3])('with the descriptors of systemd, the agents of %i spaces leave the broker connections', (spaces) => {
+    // 65,536 is the default of nats-server.
+    const { max_connections = 65_536 } = rendered();
+    const agents = spaces * connectionLimit(524_288, spaces);
+    expect(agents).toBeGreaterThan(65_000);
+    expect(max_connections - agents).toBeGreaterThan(1_000);
   });
 
   it('the broker config has no accounts in open mode, and no TLS unless asked', () => {
