@@ -3,11 +3,12 @@ import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { jetstream } from '@nats-io/jetstream';
 import { connect, credsAuthenticator } from '@nats-io/transport-node';
-import { expect, it, onTestFinished } from 'vitest';
+import { expect, it, onTestFinished, vi } from 'vitest';
 import { type Agent, textOf } from '../../src/client/client.ts';
 import { deliveryConsumer, railSubject } from '../../src/domain/wire/subjects.ts';
 import { addAgent, retire } from '../../src/manager/embed.ts';
 import { requestOnRail } from '../../src/services/nats/rails/rail-client.ts';
+import { cotalInProcess } from '../support/cli-in-process.ts';
 import { jobsOf } from '../support/jobs.ts';
 import { applicationsOf, untilConfirmed } from '../support/mcp.ts';
 import { RunningMesh } from '../support/running-mesh.ts';
@@ -280,4 +281,23 @@ it('an MCP model sees the state of its question, and cancels it', async () => {
   await until(async () => (await call('ask', { id, wait_seconds: 0 })).since, 'it does not run');
   expect(await call('cancel', { to: 'pat', id })).toMatchObject({ cancelled: true, state: 'gone' });
   expect(await call('ask', { id })).toMatchObject({ outcome: 'gone', state: 'gone' });
+});
+
+it.each([
+  ['a reply', () => 'just now', 0],
+  ['a notice', () => undefined, 'ask.unanswered'],
+])('%s that meets the deadline of cotal ask is its one outcome', async (_, handler, outcome) => {
+  const [from, to] = [`hasty${`${outcome}`.length}`, `punctual${`${outcome}`.length}`];
+  const [asker, recipient] = await all(from, to);
+  const prototype = Object.getPrototypeOf(asker);
+  const { job } = prototype;
+  // The command looks at the job after its wait has ended.
+  const look = vi.spyOn(prototype, 'job').mockImplementation(async function (request) {
+    await recipient.work(handler, { limit: 1 });
+    return job.call(this, request);
+  });
+  onTestFinished(() => look.mockRestore());
+  const asking = cotalInProcess(['ask', '--root', mesh.ws.root, '--to', to, '--as', from, '--wait', '0', 'well?']);
+  expect(await asking.catch(({ code }) => code)).toBe(outcome);
+  await until(async () => (await asker.pendingCount()).pending === 0, 'the outcome is not confirmed');
 });

@@ -22,7 +22,7 @@ import { type Define, examples } from '../shared/frame.ts';
 import type { Output } from '../shared/output.ts';
 import { askChild, asWorker, mayBeChildOf, parentInRun } from './ask-child.ts';
 import { type PostArguments, type PostOptions, requestOf, withPostOptions, withReplyTarget } from './post.ts';
-import { beforeInterrupt, printWaysOn, showsNotes } from './ways-on.ts';
+import { type Asked, afterTimeout, beforeInterrupt, lookBriefly, printWaysOn, showsNotes } from './ways-on.ts';
 
 interface Options extends PostOptions {
   readonly wait: number;
@@ -84,13 +84,14 @@ export const define: Define = (command, frame) => {
         const ask = async (agent: Agent) => {
           const [linked, ofTarget] = await withReplyTarget(agent, request);
           void ofTarget.then((warnings) => warnings.map((warning) => out.remark(`! ${warning}`)));
-          let waysOn: (() => Promise<void>) | undefined;
+          let asked: Asked | undefined;
           const how: ChildOptions = {
             ...(hasWait && { waitMs }),
             onAsked: (posted) => {
               if ('to' in request && !parent) {
-                waysOn = () => printWaysOn(call, agent, { to: request.to, id: posted.id, as: options.as });
-                beforeInterrupt(waysOn);
+                const job = { to: request.to, id: posted.id, as: options.as };
+                asked = job;
+                beforeInterrupt(async () => printWaysOn(call, job, await lookBriefly(agent, job)));
               }
               if (isOnlyWaiting) out.remark(`• waiting for a reply to ${terminalText(posted.id)}`);
               else void printQuestionId(out, agent, { from, request }, posted);
@@ -110,7 +111,8 @@ export const define: Define = (command, frame) => {
               ? askChild(agent, parent, request, how)
               : agent.ask(linked, { ...how, ...(from && { from }) });
           return asking.catch(async (error: unknown) => {
-            if (error instanceof Plane3Error && error.is('ask.timeout')) await waysOn?.();
+            if (asked && error instanceof Plane3Error && error.is('ask.timeout'))
+              return afterTimeout(call, agent, asked, error);
             if (!(isOnlyWaiting && error instanceof Plane3Error && error.is('post.malformed'))) throw error;
             const reason = 'no question with this id was found, and there is no text to send';
             throw new Plane3Error('cli.usage', { reason, command: 'cotal ask' });

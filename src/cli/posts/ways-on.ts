@@ -1,6 +1,6 @@
 /** What `cotal ask --to` says when its wait ends before the job does. */
 import { setTimeout as pause } from 'node:timers/promises';
-import type { Agent } from '../../client/client.ts';
+import { type Agent, type Job, type Message, Plane3Error } from '../../client/client.ts';
 import { jobText, jobTextWithNote } from '../../domain/client/job.ts';
 import { idText } from '../../domain/terminal-text.ts';
 import { optionWords, word } from '../shared/command-text.ts';
@@ -12,14 +12,34 @@ const LOOK_MS = 3_000;
 /** The stderr of a run goes into its worker's log and into a parked post, where no note may be. */
 export const showsNotes = (): boolean => process.env.COTAL_ID === undefined;
 
+export interface Asked {
+  readonly to: string;
+  readonly id: string;
+  readonly as: string;
+}
+
+export const lookBriefly = (agent: Agent, { to, id }: Asked): Promise<Job | undefined> =>
+  Promise.race([agent.job({ to, id }).catch(() => undefined), pause(LOOK_MS, undefined, { ref: false })]);
+
+/**
+ * The job may have ended since the wait's last look. Then that is the question's outcome, in place of the timeout.
+ * @throws `timeout`, or Plane3Error `ask.unanswered`.
+ */
+export async function afterTimeout(call: Call, agent: Agent, asked: Asked, timeout: Error): Promise<Message> {
+  const job = await lookBriefly(agent, asked);
+  if (job === undefined || ['queued', 'running', 'unknown'].includes(job.state)) {
+    printWaysOn(call, asked, job);
+    throw timeout;
+  }
+  // This also confirms the reply or the notice.
+  return agent.ask({ to: asked.to, id: asked.id }, { waitMs: 0 }).catch((error: unknown) => {
+    if (job.reply !== undefined) return job.reply;
+    throw error instanceof Plane3Error && error.is('ask.unanswered') ? error : timeout;
+  });
+}
+
 /** Prints the job's state, and the commands that wait again and cancel it. */
-export async function printWaysOn(
-  { out, shared: { root, space } }: Call,
-  agent: Agent,
-  { to, id, as }: { to: string; id: string; as: string },
-): Promise<void> {
-  const looking = agent.job({ to, id }).catch(() => undefined);
-  const job = await Promise.race([looking, pause(LOOK_MS, undefined, { ref: false })]);
+export function printWaysOn({ out, shared: { root, space } }: Call, { to, id, as }: Asked, job: Job | undefined): void {
   const where = optionWords({ to, as, root, space }).join(' ');
   const [named, isDashed] = [word(id), id.startsWith('-')];
   const stateText = showsNotes() ? jobTextWithNote : jobText;
