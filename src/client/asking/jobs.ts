@@ -116,6 +116,14 @@ export class Jobs {
     return { ...job, seq, ...state, cancelled, ...(unrecorded !== undefined && { unrecorded }) };
   }
 
+  /** The sequence of the job's post while that is pending or parked. A daemon that does not know yet is asked until it does. */
+  async openSeq({ to, id }: JobRequest, { signal }: Abortable): Promise<number | undefined> {
+    for (; ; await pause(AGAIN_MS)) {
+      const found = await this.#findSent(nameOf(to), id, signal);
+      if (found !== 'again') return typeof found === 'number' ? found : undefined;
+    }
+  }
+
   /** The agents that have sent this one a direct post with this id, each with its lifecycle. Undefined if that is unknown. */
   async sendersOf(id: string): Promise<{ principal: string; uid: string }[] | undefined> {
     const { thread, isCut } = await this.#readThread(id, 0, {});

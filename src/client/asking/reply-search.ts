@@ -45,6 +45,7 @@ export class ReplySearch {
     const { asker, call, findings } = this.#setting;
     const { id, channel, address, message } = call;
     await this.#tryToRead(signal, async () => {
+      const finding = this.#findOpen(signal);
       const history = await asker.lookups.history(address?.channel ?? channel, { id, after: 0 }, signal);
       this.#keep(history);
       const isFound = findings.thread.seq !== undefined;
@@ -52,7 +53,10 @@ export class ReplySearch {
       if (isFound && address === undefined) this.#readUpTo = history.after;
       if (isFound || address === undefined) return;
 
-      // The reply may be pending although its question has left the history.
+      findings.thread.seq = await finding;
+      if (findings.thread.seq !== undefined) return;
+
+      // The reply may be pending although its question has left the history. It is stored before the question is confirmed.
       this.#keep(await asker.lookups.pending(channel, { id, after: 0 }, signal));
       if (message !== undefined) return;
 
@@ -60,6 +64,14 @@ export class ReplySearch {
       const job = await asker.jobs.look({ to: address.name, id }, { signal });
       findings.thread.seq = job.seq ?? undefined;
     });
+  }
+
+  /** The sequence of a direct question that is pending or parked. Undefined also if no daemon says. A child was searched for before. */
+  async #findOpen(signal: AbortSignal): Promise<number | undefined> {
+    const { asker, call } = this.#setting;
+    const { id, address, message } = call;
+    if (address === undefined || message?.parent !== undefined) return undefined;
+    return asker.jobs.openSeq({ to: address.name, id }, { signal }).catch(() => undefined);
   }
 
   /** Searches for replies. Undefined if the answer is found early, or if the stores cannot be read. */
