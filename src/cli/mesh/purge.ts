@@ -16,6 +16,7 @@ import { integerIn, nonEmpty } from '../shared/flags.ts';
 import { type Define, examples } from '../shared/frame.ts';
 import { type Opened, principalNamed, withConnection } from '../shared/open-mesh.ts';
 import type { Progress } from '../shared/progress.ts';
+import { plural } from '../shared/table.ts';
 import type { Workspace } from '../shared/workspace.ts';
 import { usageText } from './usage-text.ts';
 
@@ -60,7 +61,7 @@ export const define: Define = (command, frame) => {
         const verdict = yes
           ? `${out.paint('green', '✓')} ${isErased ? 'erased' : 'removed'} ${sizeText(total.bytes)}`
           : `would remove ${sizeText(total.bytes)}; members would never get what is pending`;
-        out.answer(record, `${usageText(out, rows)}\n${verdict}`);
+        out.answer(record, `${usageText(out, rows)}\n${verdict}${outcomesText(total.outcomes, yes)}`);
         if (!yes) out.remark('! nothing was removed: add --yes');
         if (isErased) out.remark(`! if it had a secret, change that. These may still hold it:${listed(MAY_HOLD_IT)}`);
         return yes ? 0 : 1;
@@ -77,6 +78,14 @@ export const define: Define = (command, frame) => {
 
 const postNumber = (text: string): number => integerIn('--post', 1, Number.MAX_SAFE_INTEGER)(text.replace(/^\s*#/, ''));
 const listed = (lines: readonly string[]): string => lines.map((line) => `\n  - ${line}`).join('');
+
+function outcomesText(count: number, isRemoved: boolean): string {
+  if (count === 0) return '';
+  const kept = `\n! that includes ${plural(count, 'kept outcome')} of child jobs`;
+  return isRemoved
+    ? `${kept}: those children run again if their parents do`
+    : `${kept}: those children would run again if their parents do; "cotal job ID --cancel" ends a request, and frees its outcomes`;
+}
 
 /** Reading a large store, and removing millions of entries, takes longer than other commands. */
 const withLongCredential = <T>(

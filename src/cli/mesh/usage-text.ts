@@ -9,7 +9,7 @@ const SHOWN = 20;
 
 export function usageText(out: Output, rows: readonly UsageRow[], limit: number = SHOWN): string {
   const names = (['channel', 'sender'] as const).filter((name) => rows[0]?.[name] !== undefined);
-  const part = (bytes: number, count: number): string => (bytes === 0 ? '-' : `${sizeText(bytes)} (${count})`);
+  const part = (bytes: number, count: number | string): string => (bytes === 0 ? '-' : `${sizeText(bytes)} (${count})`);
   const [head = '', ...lines] = aligned([
     [...names, 'total', 'history', 'pending', 'copies'],
     ...rows
@@ -18,7 +18,10 @@ export function usageText(out: Output, rows: readonly UsageRow[], limit: number 
         ...names.map((name) => terminalText(row[name] ?? '')),
         sizeText(row.bytes),
         part(row.historyBytes, row.posts),
-        part(row.pendingBytes, row.entries + row.parked),
+        part(
+          row.pendingBytes,
+          `${row.entries + row.parked}${row.outcomes > 0 ? `, and ${plural(row.outcomes, 'outcome')}` : ''}`,
+        ),
         part(row.copyBytes, row.copies),
       ]),
   ]);

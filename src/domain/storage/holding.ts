@@ -70,20 +70,21 @@ export interface Usage {
   posts: number;
   entries: number;
   parked: number;
+  outcomes: number;
   copies: number;
 }
 
 const noUsage = (): Usage => ({
   ...{ bytes: 0, historyBytes: 0, pendingBytes: 0, copyBytes: 0 },
-  ...{ posts: 0, entries: 0, parked: 0, copies: 0 },
+  ...{ posts: 0, entries: 0, parked: 0, outcomes: 0, copies: 0 },
 });
 
-const COUNTED = { history: 'posts', entry: 'entries', parked: 'parked', copy: 'copies' } as const;
+const COUNTED = { history: 'posts', entry: 'entries', parked: 'parked', outcome: 'outcomes', copy: 'copies' } as const;
 
 function addTo(usage: Usage, { kind, bytes }: Holding): void {
   usage.bytes += bytes;
   usage[kind === 'history' ? 'historyBytes' : kind === 'copy' ? 'copyBytes' : 'pendingBytes'] += bytes;
-  if (kind !== 'body' && kind !== 'outcome') usage[COUNTED[kind]]++;
+  if (kind !== 'body') usage[COUNTED[kind]]++;
 }
 
 export type UsageRow = Partial<Pick<Holding, 'channel' | 'sender'>> & Usage;
