@@ -42,12 +42,12 @@ async function halfDone(pay = echo, others = undefined) {
   await hasPending(approver, 1);
   await traffic(user, planner, payer, others);
   await stop();
-  const finish = async () => {
+  const finish = async ({ hasApprover = false } = {}) => {
     planner.serve(plan);
-    approver.serve(() => 'approved');
+    if (!hasApprover) approver.serve(() => 'approved');
     return textOf(await answer);
   };
-  return { planner, payer, finish };
+  return { planner, payer, approver, finish };
 }
 
 it('a refund is paid once, although 100 other requests pass and the planner is deployed', async () => {
@@ -58,8 +58,14 @@ it('a refund is paid once, although 100 other requests pass and the planner is d
   expect(Number(/"entries":(\d+)/.exec(facts)[1]), 'what is kept counts as pending').toBeLessThan(100);
 });
 
-it('a purge removes a kept outcome', async () => {
+it('usage counts a kept outcome, and a purge removes it after its preview has warned', async () => {
   const { planner, payer, finish } = await halfDone();
+  const rows = (await ws.run(['usage', '--json'])).stdout.trim().split('\n');
+  const { outcomes } = rows.map((line) => JSON.parse(line)).find(({ sender }) => sender === payer.principal);
+  expect(outcomes).toBeGreaterThan(0);
+  const { stdout } = await ws.run(['purge', '--sender', payer.name]);
+  expect(stdout).toMatch(/ \(\d+, and \d+ outcomes?\)/);
+  expect(stdout).toMatch(/\d+ kept outcomes? of child jobs: those children would run again/);
   expect(await ws.run(['purge', '--sender', payer.name, '--channel', `to.${planner.name}`, '--yes'])).toMatchObject({
     code: 0,
   });
@@ -245,14 +251,45 @@ it('a parked child\'s error parks its parent at once inside any other error, but
   expect(planner.runs).toEqual([...Object.keys(wrappers), 'later']);
 });
 
-it('a payer that prints nothing is not run again either, also after a backup is restored', async () => {
-  const { payer, finish } = await halfDone(() => '');
+const succeed = async (...words) => expect(await ws.run(words)).toMatchObject({ code: 0 });
+const up = () => succeed('up', '--detach', '--port', new URL(mesh.url).port);
+
+it('asking with the id of a retried request waits for it, although the history and the broker have forgotten it', async () => {
+  const [user, planner, payer] = await team('user', 'planner', 'payer');
+  payer.serve(echo, { concurrency: 8 });
+  const stop = planner.serve(
+    async (job) => {
+      const receipt = await passTo(payer)(job);
+      return isOther(job) ? receipt : Promise.reject(new ParkNowError('later'));
+    },
+    { concurrency: 8 },
+  );
+  const question = { to: planner.name, id: 'forgotten', text: 'refund' };
+  await expect(user.ask(question)).rejects.toMatchObject(parked);
+  await traffic(user, planner, payer);
+  await until(async () => !(await planner.thread(`to.${planner.name}`, question.id)).items.length, 'it is not trimmed');
+  await stop();
+  await succeed('down');
+  await up();
+  await succeed('job', question.id, '--retry');
+  await hasPending(planner, 1);
+  const reply = await user.ask(question, { onAsked: () => void planner.serve(passTo(payer)) });
+  await hasPending(planner, 0);
+  expect([textOf(reply), paid(payer)]).toEqual(['re refund', ['refund']]);
+});
+
+it('after a restore, a payer that printed nothing is not run again, and a running worker answers what has come back', async () => {
+  const { payer, approver, finish } = await halfDone(() => '');
   const file = `${ws.root}/mesh.backup`;
-  expect(await ws.run(['backup', file])).toMatchObject({ code: 0 });
-  await ws.run(['down']);
+  await succeed('backup', file);
+  approver.serve(() => 'approved');
+  await until(() => approver.outcomes.includes('confirmed'), 'it is not approved');
+  await succeed('down');
   rmSync(`${ws.root}/.cotal`, { recursive: true });
-  expect(await ws.run(['restore', file])).toMatchObject({ code: 0 });
-  expect(await ws.run(['up', '--detach', '--port', new URL(mesh.url).port])).toMatchObject({ code: 0 });
-  expect(await finish()).toBe('no-reply, approved');
+  await succeed('restore', file);
+  await up();
+  await hasPending(approver, 0);
+  expect(approver.runs).toEqual(['refund', 'refund']);
+  expect(await finish({ hasApprover: true })).toBe('no-reply, approved');
   expect(paid(payer)).toEqual(['refund']);
 });

@@ -6,7 +6,7 @@ import type { Msg } from '@nats-io/nats-core';
 import { z } from 'zod';
 import { messageOf, Plane3Error } from '../../domain/errors/catalogue.ts';
 import { isSameMember, type Member } from '../../domain/names.ts';
-import { readCopy } from '../../domain/wire/copy.ts';
+import { COPY_RESTORE_HEADER, readCopy } from '../../domain/wire/copy.ts';
 import type { HeaderLookup } from '../../domain/wire/entry.ts';
 import type { Message } from '../../domain/wire/message.ts';
 import { deliveryConsumer, streams } from '../../domain/wire/subjects.ts';
@@ -46,6 +46,8 @@ export interface PulledCopy {
   readonly deliveries: number;
   /** How many copies the broker had not delivered yet. */
   readonly behind: number;
+  /** The mark of the store's latest restore. Absent if there was none, or if the daemon is older than 0.10.0. */
+  readonly restore?: string | undefined;
   confirm(): Promise<Confirmed>;
   /** Returns the copy to the broker, which redelivers it after `delayMs`. Resolves with its answer or a timeout. */
   giveBack(delayMs: number): Promise<unknown>;
@@ -215,6 +217,7 @@ export class OwnCopies {
         copySeq,
         deliveries,
         behind,
+        restore: header(COPY_RESTORE_HEADER) || undefined,
         confirm: () => this.#confirm(delivered),
         giveBack: (delayMs) =>
           this.#acknowledge(delivered, delayMs === 0 ? '-NAK' : `-NAK {"delay":${Math.ceil(delayMs) * MILLISECOND}}`),

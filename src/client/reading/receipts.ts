@@ -6,6 +6,7 @@
  *       does not store. An empty id matches nothing.
  *   T3  The memory is bounded; a forgotten post surfaces again. Posts that still await their copies have a bound of
  *       their own, so that those copies do not push them out.
+ *   T4  A post that a restore has brought back after its confirmation is a new one: its reply has gone with the old store.
  */
 import { digestOf } from '../../domain/client/digest.ts';
 import type { Message } from '../../domain/wire/message.ts';
@@ -36,6 +37,8 @@ export interface Receipt {
   surfacedAt?: number;
   /** It surfaced without a copy, and one may still come. */
   awaitsCopy: boolean;
+  /** The mark of a restore on its latest copy; null if that had none, undefined before the first copy. */
+  restore?: string | null;
   /** The last answered confirmation. */
   settled: Confirmed;
 }
@@ -96,6 +99,17 @@ export class Receipts {
   /** The key of the post with this sequence. The same bytes may have been stored twice. */
   keyAt(key: string, seq: number | null): string {
     return seq === null || (this.get(key)?.seq ?? seq) === seq ? key : `${key} ${seq}`;
+  }
+
+  /** The receipt of a copy's post. */
+  openFor(arrival: Arrival, { seq, restore }: PulledCopy): Receipt {
+    let key = this.keyAt(arrival.key, seq);
+    const isUndone = (known: Receipt | undefined): boolean =>
+      known?.state === 'confirmed' && known.restore !== undefined && known.restore !== restore;
+    if (restore !== undefined && isUndone(this.get(key))) key = `${key} ${restore}`;
+    const receipt = this.open(key, { seq, awaitsCopy: false });
+    receipt.restore = restore ?? receipt.restore ?? null;
+    return receipt;
   }
 
   get(key: string): Receipt | undefined {

@@ -171,7 +171,7 @@ export class Receiver {
   offerCopy(message: Message, copy: PulledCopy): void {
     const { channel, seq } = copy;
     const arrival = this.#receipts.arrived(message, { isLive: false });
-    const receipt = this.#receipts.open(this.#receipts.keyAt(arrival.key, seq), { seq, awaitsCopy: false });
+    const receipt = this.#receipts.openFor(arrival, copy);
     this.#setting.live.copyArrived({ channel, seq, key: receipt.key, heardAt: arrival.heardAt });
     // A stream that was created anew assigns its sequences again. The confirmation of an older post must not settle this copy.
     for (const other of this.#open) other.copies.delete(copy.copySeq);

@@ -11,6 +11,8 @@ import { readMemberSubject } from './subjects.ts';
 
 export const COPY_ENTRY_HEADER = 'Plane3-Entry';
 export const COPY_FRAME_HEADER = 'Cotal-Delivery-Frame';
+/** The mark of the latest restore of the store, if there was one. Each restore has another. */
+export const COPY_RESTORE_HEADER = 'Plane3-Restore';
 const COPY_FRAME = '1';
 
 export const copySchema = z.object({
@@ -52,11 +54,17 @@ export function postOfCopy(data: Uint8Array, envelope: CopyEnvelope): Uint8Array
 }
 
 /** Headers of a copy. It has no `Nats-Msg-Id`, because the broker would then refuse a new copy after a withdrawal. */
-export const copyHeaders = (of: { member: Member; entrySeq: number; incarnation: string }): Record<string, string> => ({
+export const copyHeaders = (of: {
+  member: Member;
+  entrySeq: number;
+  incarnation: string;
+  restore?: string | undefined;
+}): Record<string, string> => ({
   [COPY_FRAME_HEADER]: COPY_FRAME,
   [COPY_ENTRY_HEADER]: String(of.entrySeq),
   [WRITER_HEADER]: of.incarnation,
   [MEMBER_HEADER]: memberKey(of.member),
+  ...(of.restore && { [COPY_RESTORE_HEADER]: of.restore }),
 });
 
 /** Reads the recipient from subject and headers, for both functions below. */

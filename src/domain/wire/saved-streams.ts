@@ -1,5 +1,8 @@
 import { bucketStream, buckets, streams } from './subjects.ts';
 
+/** In the metadata of a restored stream: the id of that restore. */
+export const RESTORE_METADATA = 'plane3-restore';
+
 /** The streams of a backup, in its order (`launcher/backup/backup.ts`). `keyed` ones keep one message a subject. */
 export function savedStreams(space: string): {
   inbox: string;

@@ -3,7 +3,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { headers } from '@nats-io/nats-core';
 import { messageOf, Plane3Error } from '../../domain/errors/catalogue.ts';
 import { UNLIMITED } from '../../domain/storage/chat-limit.ts';
-import { savedStreams } from '../../domain/wire/saved-streams.ts';
+import { RESTORE_METADATA, savedStreams } from '../../domain/wire/saved-streams.ts';
 import { restoreMachine } from '../../machines/launcher/restore.machine.ts';
 import { accountsOf } from '../../services/local/auth-store.ts';
 import { mint } from '../../services/local/mint.ts';
@@ -27,7 +27,6 @@ interface LoadOptions extends StoreAccess, Pick<RebuildOptions, 'journal' | 'cre
   readonly progress: ShowProgress;
 }
 
-const RESTORE_METADATA = 'plane3-restore';
 const CATCH_UP_MS = 30 * 60_000;
 const POLL_MS = 100;
 const workspaceOf = ({ root, keys }: StoreAccess): { root: string; space: string } => ({

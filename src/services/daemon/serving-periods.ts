@@ -4,6 +4,7 @@ import { systemPause } from '../local/clock.ts';
 import { GatedBroker } from '../nats/connection/gated-broker.ts';
 import { natsDeliveryPorts } from '../nats/delivery-ports.ts';
 import type { KnownFormat } from '../nats/rows/lease-rows.ts';
+import { RestoreMark } from '../nats/streams/restore-mark.ts';
 import type { Silent } from '../ports.ts';
 import { readerShare } from '../storage/reader-share.ts';
 import { readStoreSize } from '../storage/store-size.ts';
@@ -57,8 +58,9 @@ export class ServingPeriods {
     const gate = new PeriodGate({ fence, isConnected: () => resident.isUp() });
     const timeoutMs = numbers.effectTimeoutMs;
     const storeSize = () => readStoreSize(this.broker(gate.why), space);
+    const restore = new RestoreMark();
     const serving = new ServingPeriod({
-      ports: natsDeliveryPorts({ resident, gate: gate.why, space, incarnation, timeoutMs, journal, tally }),
+      ports: natsDeliveryPorts({ resident, gate: gate.why, space, incarnation, restore, timeoutMs, journal, tally }),
       setting: {
         space,
         writerIdentity: `${HOLDER}/${incarnation}`,
@@ -80,7 +82,8 @@ export class ServingPeriods {
       ...(this.#unsettled === undefined ? {} : { unsettled: this.#unsettled }),
     });
     this.#open = { serving, gate };
-    return serving.open();
+    const read = await restore.read(this.broker(gate.why), space);
+    return read.kind === 'silent' ? read : serving.open();
   }
 
   close(): void {

@@ -15,6 +15,7 @@ import { natsEntries } from './streams/entries.ts';
 import { natsKept } from './streams/kept.ts';
 import { natsParked } from './streams/parked.ts';
 import { natsPosts } from './streams/posts.ts';
+import type { RestoreMark } from './streams/restore-mark.ts';
 
 export function natsDeliveryPorts(of: {
   resident: DaemonConnection;
@@ -22,6 +23,7 @@ export function natsDeliveryPorts(of: {
   space: string;
   /** Goes into the headers of every entry and copy, to show which daemon wrote it. */
   incarnation: string;
+  restore?: RestoreMark;
   timeoutMs: number;
   journal: Journal;
   tally: Tally;
@@ -32,7 +34,7 @@ export function natsDeliveryPorts(of: {
   return {
     posts: natsPosts({ broker, space }),
     entries: natsEntries({ broker, space, incarnation }),
-    copies: natsCopies({ broker, space, incarnation }),
+    copies: natsCopies({ broker, space, incarnation, restore: of.restore }),
     parked: natsParked({ broker, space, incarnation }),
     kept: natsKept({ broker, space }),
     rows: natsRows({ broker, space }),

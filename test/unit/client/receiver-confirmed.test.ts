@@ -80,3 +80,23 @@ describe('confirming posts', () => {
     expect([copy.givenBack, copy.confirmed]).toEqual([1, 1]);
   });
 });
+
+it('a confirmed post surfaces again once after each restore, and never without one', async () => {
+  const { receiver, takeAll } = receiverOf();
+  const surfaced = [];
+  for (const restore of [undefined, undefined, 'first', 'first', undefined, 'first', 'second', 'second']) {
+    receiver.offerCopy(post('a'), { ...copyOf(1), restore });
+    const posts = takeAll();
+    surfaced.push(posts.length);
+    await posts[0]?.confirm();
+  }
+  expect(surfaced).toEqual([1, 0, 1, 0, 0, 0, 1, 0]);
+});
+
+it('in a restored store, the copy of a post that was confirmed live does not surface', async () => {
+  const { receiver, takeAll } = receiverOf();
+  receiver.offerUncopied(uncopied(post('a')));
+  await takeAll()[0].confirm();
+  receiver.offerCopy(post('a'), { ...copyOf(1), restore: 'first' });
+  expect(takeAll()).toEqual([]);
+});

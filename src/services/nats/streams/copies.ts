@@ -17,6 +17,7 @@ import { CONSUMER_NOT_FOUND } from '../connection/driver-errors.ts';
 import { type GatedBroker, silence } from '../connection/gated-broker.ts';
 import { listen } from '../connection/listening.ts';
 import { countsOf, pageOfAll, removeSubjects } from './entries.ts';
+import type { RestoreMark } from './restore-mark.ts';
 import { StreamStore } from './stream-store.ts';
 import { WriteBarrier } from './write-barrier.ts';
 import { WriteBatcher } from './write-batcher.ts';
@@ -35,10 +36,12 @@ export function natsCopies({
   broker,
   space,
   incarnation,
+  restore,
 }: {
   broker: GatedBroker;
   space: string;
   incarnation: string;
+  restore?: Pick<RestoreMark, 'value'> | undefined;
 }): Copies {
   const stream = streams(space).dlv;
   const store = new StreamStore(broker, stream);
@@ -50,7 +53,7 @@ export function natsCopies({
         copies.map(({ entrySeq, channel, data }) => ({
           subject: copySubject(space, member, channel),
           data,
-          headers: copyHeaders({ member, entrySeq, incarnation }),
+          headers: copyHeaders({ member, entrySeq, incarnation, restore: restore?.value }),
         })),
       ),
     barrier: () => barrier.barrier(),
