@@ -10,10 +10,11 @@ import { askTool, McpAsk } from './ask.ts';
 import { cancel, cancelTool } from './cancel.ts';
 import { ChildQuestions } from './child-questions.ts';
 import type { WithAgent } from './connection.ts';
+import { history, historyTool } from './history-tool.ts';
 import { confirmTool, explicitInboxTool, inboxTool, McpInbox } from './inbox.ts';
 import { LongPosts } from './long-posts.ts';
 import { post, postTool } from './post.ts';
-import { channels, channelsTool, history, historyTool } from './tools.ts';
+import { channels, channelsTool } from './tools.ts';
 import { WatchedStdio } from './transport.ts';
 
 const INSTRUCTIONS = `You are an agent in a mesh of agents that talk on channels. Posts wait for you while you are away.
@@ -57,8 +58,8 @@ export async function serveMcp(
     server.registerTool('ask', askTool, (input, { mcpReq }) => resultOf(questions.ask(input, mcpReq.signal)));
     server.registerTool('cancel', cancelTool, (input) => resultOf(withAgent((agent) => cancel(agent, input))));
     server.registerTool('channels', channelsTool, () => resultOf(inbox.lastAnswered.then(() => withAgent(channels))));
-    server.registerTool('history', historyTool, (input) =>
-      resultOf(withAgent((agent) => history(agent, longPosts, input))),
+    server.registerTool('history', historyTool, (input, { mcpReq }) =>
+      resultOf(withAgent((agent) => history(agent, longPosts, input, mcpReq.signal))),
     );
     return server;
   };
@@ -90,11 +91,12 @@ function adviceFor(error: unknown): string {
     ) {
       return 'The tool channels shows what you may do. If you need more, ask your user to allow it.';
     }
+    if (Object(error.facts).code === 'history.too-wide') return 'Nothing was read. Use a narrower pattern.';
     if (code === 'direct.unknown') return 'Nothing was sent. Check the name, or ask your user.';
     if (/^child\.(circle|depth|too-many)/.test(code))
       return 'Nothing was sent, and asking again does not help. Answer without it.';
     if (code === 'work.hops') return 'Nothing was sent. Agents may be answering each other in a loop: do not reply.';
-    if (/^(post\.|mcp\.|name\.|job\.|direct\.whom)/.test(code)) return error.help;
+    if (/^(post\.|history\.|mcp\.|name\.|job\.|direct\.whom)/.test(code)) return error.help;
   }
   return 'Try again. If it still fails, ask your user to check that the mesh is running and that you are one of its agents.';
 }

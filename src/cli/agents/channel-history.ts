@@ -4,7 +4,7 @@ import { HISTORY_MAX } from '../../domain/wire/rail.ts';
 import { asAgent } from '../shared/as-agent.ts';
 import { integerIn } from '../shared/flags.ts';
 import { type Define, examples } from '../shared/frame.ts';
-import { lineOf, textOf } from '../shared/message-text.ts';
+import { printHistory } from '../shared/history-text.ts';
 
 interface Options {
   readonly as: string;
@@ -24,13 +24,7 @@ export const define: Define = (command, frame) => {
       frame.action<[channel: string, options: Options]>(async (call, channel, { as, limit }) => {
         const { out } = call;
         const read = await asAgent(call, as, (agent) => agent.history(channel, limit === undefined ? {} : { limit }));
-        for (const { seq, msg } of read.items) {
-          const post = { message: msg, channel, seq, durable: false };
-          out.answer(lineOf(post), textOf(out, { ...post, durable: true }));
-        }
-        for (const { seq, bytes } of read.omitted ?? []) {
-          out.remark(`! post ${seq} was left out: its ${bytes} bytes are too large for a reply`);
-        }
+        await printHistory(out, read, { withTimes: false });
         if (!read.complete) out.remark('! some older posts did not fit into the reply');
         if (read.items.length === 0) out.text('no posts yet');
         return 0;

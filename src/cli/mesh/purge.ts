@@ -12,7 +12,7 @@ import { readRow } from '../../services/nats/rows/rows.ts';
 import { type PurgePorts, planPurge, purge } from '../../services/storage/purge.ts';
 import { limitOnce } from '../../services/storage/store-limit.ts';
 import { askAdmin, gatedBroker, whyNot } from '../shared/admin-rail.ts';
-import { integerIn, nonEmpty } from '../shared/flags.ts';
+import { nonEmpty, postNumber } from '../shared/flags.ts';
 import { type Define, examples } from '../shared/frame.ts';
 import { type Opened, principalNamed, withConnection } from '../shared/open-mesh.ts';
 import type { Progress } from '../shared/progress.ts';
@@ -34,7 +34,7 @@ export const define: Define = (command, frame) => {
   command
     .option('--sender <name>', 'the posts of this agent, also of a retired one', nonEmpty('--sender'))
     .option('--channel <channel>', 'the posts of this channel', typedChannel)
-    .option('--post <seq>', 'the post with this number; its bytes are overwritten', postNumber)
+    .option('--post <seq>', 'the post with this number; its bytes are overwritten', postNumber('--post'))
     .option('--yes', 'remove them; without it, they are only shown')
     .action(
       frame.action(async (call, { yes = false, ...given }: Selection & { yes?: boolean }) => {
@@ -76,7 +76,6 @@ export const define: Define = (command, frame) => {
   );
 };
 
-const postNumber = (text: string): number => integerIn('--post', 1, Number.MAX_SAFE_INTEGER)(text.replace(/^\s*#/, ''));
 const listed = (lines: readonly string[]): string => lines.map((line) => `\n  - ${line}`).join('');
 
 function outcomesText(count: number, isRemoved: boolean): string {

@@ -6,7 +6,12 @@ import type { Call } from '../shared/frame.ts';
 
 const RETRY_MS = 1_000;
 /** What ends when the mesh is up. Until then, the mesh registry may have this space only in another workspace. */
-const PASSING: readonly ErrorCode[] = ['broker.unreachable', 'broker.full', 'place.no-broker', 'place.other-root'];
+export const PASSING: readonly ErrorCode[] = [
+  'broker.unreachable',
+  'broker.full',
+  'place.no-broker',
+  'place.other-root',
+];
 
 /** Returns once the broker has let the agent in. @throws any other error at once, and an AbortError at a stop. */
 export async function awaitBroker(call: Call, name: string, say: (line: string) => void): Promise<void> {

@@ -3,7 +3,7 @@ import { type Agent, Plane3Error } from '../../client/client.ts';
 import type { ShownPost } from '../shared/message-text.ts';
 
 /** How often the daemon is asked while the command waits. Live posts are printed meanwhile. */
-const ASK_EVERY_MS = 500;
+export const ASK_EVERY_MS = 500;
 /** How many posts are remembered, because one may come both live and from the daemon. */
 const REMEMBERED = 10_000;
 

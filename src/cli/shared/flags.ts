@@ -41,6 +41,12 @@ export const integerIn =
     throw new Plane3Error('number.positive', { name, input: text, least, most });
   };
 
+/** The sequence of a post, also with the `#` that it is printed with. */
+export const postNumber =
+  (name: string, least = 1) =>
+  (text: string): number =>
+    integerIn(name, least, Number.MAX_SAFE_INTEGER)(text.replace(/^\s*#/, ''));
+
 export interface DurationReader {
   (text: string): number;
   readonly unit: string;

@@ -48,7 +48,7 @@ describe('a search', () => {
 });
 
 describe('the filters of the history', () => {
-  const now = Date.UTC(2027, 0, 1);
+  const now = new Date(2027, 0, 1, 12).getTime();
 
   it.each([
     ['12h', now - 43_200_000],
@@ -58,6 +58,7 @@ describe('the filters of the history', () => {
     ['2026-12-30 9:05', new Date(2026, 11, 30, 9, 5).getTime()],
     ['2026-12-30T14:00:01.5', new Date(2026, 11, 30, 14, 0, 1, 500).getTime()],
     ['2026-12-30T14:00:00+01:00', Date.UTC(2026, 11, 30, 13)],
+    ['Yesterday', new Date(2026, 11, 31).getTime()],
     ['5000w', 0],
     [new Date(now), now],
     [now, now],
@@ -67,7 +68,7 @@ describe('the filters of the history', () => {
 
   it.each([
     [{ since: 'soon' }, '--since cannot be "soon"'],
-    [{ since: '12' }, '--since cannot be "12"'],
+    [{ since: '12' }, '--since cannot be "12": it needs a unit'],
     [{ until: '2026-02-30' }, 'that month has 28 days'],
     [{ until: '2026-12-30 25:00' }, 'its time of day is not valid'],
     [{ since: new Date(Number.NaN) }, '--since cannot be "Invalid Date"'],

@@ -42,12 +42,10 @@ export async function readHistory(ports: HistoryPorts, scope: Scope, args: Args)
   const walks = scope.views.map(({ channel, floor }) =>
     ports.posts.walk({ channel, after: Math.max(after, floor), before, forwards, limit: wanted }),
   );
-  // Without a filter, a few large or invalid posts must not end the page: a client of an earlier release reads only one.
-  const leastRead = filter.chooses ? 0 : limit;
-  const [read, taken] = [
-    { posts: 0, bytes: 0, seq: 0 },
-    { posts: 0, seq: 0 },
-  ];
+  // Large or invalid posts must not end the newest page early: a client of an earlier release reads no other.
+  const leastRead = filter.chooses || forwards || before !== undefined ? 0 : limit;
+  const read = { posts: 0, bytes: 0, seq: 0 };
+  const taken = { posts: 0, seq: 0 };
   for await (const { seq, subject, data, storedAt } of merged(walks, forwards)) {
     const isSpent = read.posts >= MOST_READ || read.bytes >= ports.maxPayload();
     if (isSpent && read.posts >= leastRead) return answer(read.seq);

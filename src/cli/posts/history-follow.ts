@@ -1,0 +1,83 @@
+/** `cotal history --follow`: asks for what comes after the last post that it has seen, so an outage only delays posts. */
+import { setTimeout as pause } from 'node:timers/promises';
+import { abortably } from '../../client/abort.ts';
+import { type AskHistory, HistoryPages } from '../../client/history.ts';
+import { type ErrorCode, Plane3Error } from '../../domain/errors/catalogue.ts';
+import { HISTORY_MAX } from '../../domain/wire/rail.ts';
+import type { Call } from '../shared/frame.ts';
+import { printHistory } from '../shared/history-text.ts';
+import { PASSING } from './await-broker.ts';
+import { withHistory } from './history-source.ts';
+import { ASK_EVERY_MS } from './inbox-look.ts';
+
+const OUTAGES: readonly ErrorCode[] = [...PASSING, 'rail.silent', 'store.unanswered', 'client.closed'];
+
+interface Following {
+  readonly as: string | undefined;
+  readonly channel: string;
+  readonly pages: HistoryPages;
+  /** Prints the posts that are there at the start. */
+  show(ask: AskHistory): Promise<void>;
+}
+
+/** Everything up to `seq` was seen. The last post of that was stored at `storedAt`. */
+interface Position {
+  seq: number;
+  storedAt: number;
+}
+
+/** @throws an AbortError at a stop, and any error before the first posts are shown; later, only one that is no outage. */
+export async function followHistory(call: Call, following: Following): Promise<void> {
+  const { as, channel, show } = following;
+  const signal = call.stopped();
+  let position: Position | undefined;
+  let isAway = false;
+  const follow = async (source: AskHistory): Promise<void> => {
+    const ask: AskHistory = (args) => abortably(signal, () => source(args));
+    const last = await lastPost(ask, channel, position);
+    if (position === undefined)
+      await show((args) => ask({ ...args, before: Math.min(args.before ?? Number.POSITIVE_INFINITY, last.seq + 1) }));
+    if (isAway) call.out.remark('✓ the mesh answers again');
+    [position, isAway] = [last, false];
+    for (;;) {
+      await printNew(call, ask, following, position);
+      await pause(ASK_EVERY_MS, undefined, { signal });
+    }
+  };
+  for (;;) {
+    try {
+      return await withHistory(call, as, follow);
+    } catch (error) {
+      if (position === undefined || !(error instanceof Plane3Error && OUTAGES.includes(error.code))) throw error;
+      if (!isAway) call.out.remark(`• waiting for the mesh: ${error.message}`);
+      isAway = true;
+    }
+    await pause(ASK_EVERY_MS, undefined, { signal });
+  }
+}
+
+/** The last post, or the last that was seen. A restored store gives its sequences to other posts, which only their times tell. */
+async function lastPost(ask: AskHistory, channel: string, seen: Position | undefined): Promise<Position> {
+  const query = seen === undefined ? {} : { before: seen.seq + 1, until: seen.storedAt + 1 };
+  for await (const { items } of new HistoryPages(channel, query).read(ask, Number.POSITIVE_INFINITY, 1)) {
+    const [last] = items;
+    if (last !== undefined) return { seq: last.seq, storedAt: last.storedAt ?? 0 };
+  }
+  return { seq: 0, storedAt: 0 };
+}
+
+/** The filters are applied here, so that the position also passes the posts that do not match. */
+async function printNew(
+  { out }: Call,
+  ask: AskHistory,
+  { channel, pages }: Following,
+  position: Position,
+): Promise<void> {
+  const fresh = new HistoryPages(channel, { after: position.seq });
+  for await (const page of fresh.read(ask, Number.POSITIVE_INFINITY, HISTORY_MAX)) {
+    await printHistory(out, { ...page, items: page.items.filter((item) => pages.takes(item)) });
+    const last = page.items.at(-1);
+    position.seq = Math.max(position.seq, last?.seq ?? 0, page.omitted?.at(-1)?.seq ?? 0, page.next?.after ?? 0);
+    position.storedAt = last?.storedAt ?? position.storedAt;
+  }
+}

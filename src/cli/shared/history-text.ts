@@ -1,0 +1,26 @@
+/** Prints a page of the history. */
+import type { HistoryPage } from '../../client/client.ts';
+import { lineOf, textOf } from './message-text.ts';
+import type { Output } from './output.ts';
+
+/** `2026-12-30 14:00:05` in this machine's zone, as `--since` takes it. */
+const timeText = (ms: number): string =>
+  new Date(ms - new Date(ms).getTimezoneOffset() * 60_000).toISOString().slice(0, 19).replace('T', ' ');
+
+/** Returns false if nobody reads stdout any more. */
+export async function printHistory(
+  out: Output,
+  { items, omitted = [] }: Pick<HistoryPage, 'items' | 'omitted'>,
+  { withTimes = true } = {},
+): Promise<boolean> {
+  for (const { seq, msg, storedAt = null } of items) {
+    const post = { message: msg, channel: msg.channel, seq, durable: false };
+    const time = withTimes && storedAt !== null ? `${out.paint('dim', timeText(storedAt))} ` : '';
+    const record = { ...lineOf(post), ...(withTimes && { storedAt }) };
+    if (!(await out.delivered(record, time + textOf(out, { ...post, durable: true })))) return false;
+  }
+  for (const { seq, bytes } of omitted) {
+    out.remark(`! post ${seq} was left out: its ${bytes} bytes are too large for a reply`);
+  }
+  return true;
+}
