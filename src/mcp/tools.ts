@@ -1,6 +1,7 @@
 /** The tool `channels`. It confirms no post. */
 import { z } from 'zod';
 import type { Agent } from '../client/client.ts';
+import { coveredByAny } from '../domain/names.ts';
 import { pendingOf } from './inbox-answer.ts';
 import { parameters, READS } from './parameters.ts';
 import { fitting, shareOf } from './shown.ts';

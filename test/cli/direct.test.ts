@@ -194,6 +194,11 @@ it('an agent that gets the name of a retired one, by a grant, reads none of its 
   expect(texts(await second.history('to.boaz'))).toEqual(['for the second']);
   expect(texts(await second.thread('to.boaz', 'q'))).toEqual([]);
   expect(textOf(await next(second))).toBe('for the second');
+  await grantAgent(mesh.station, { principal, direct: true, read: ['>'] });
+  for (const pattern of ['>', 'to.*', '*.boaz']) {
+    expect(texts(await second.history(pattern, { from: 'abner' }))).toEqual(['for the second']);
+  }
+  await retire(mesh.station.ports, { principal });
 });
 
 it('an agent that gets its name back while no daemon runs gets no post that was for another', async () => {

@@ -29,7 +29,11 @@ it('cotal history filters by text, sender, thread and time, and confirms nothing
   const pending = await until(async () => (await bob.pendingCount()).pending >= 2 && bob.peek(), 'no copies');
   for (const as of [[], ['--as', 'bob']]) {
     expect(await history('team.a.>', '--since', '12h', '--search', 'DEPLOY', ...as)).toHaveLength(2);
-    expect(await history('#team.a.plan', '--thread', `#${seq}`, ...as)).toEqual(['Deploy the Straße?', 'yes', 'thanks']);
+    expect(await history('#team.a.plan', '--thread', `#${seq}`, ...as)).toEqual([
+      'Deploy the Straße?',
+      'yes',
+      'thanks',
+    ]);
     expect(await history('team.a.*', '--from', '@Bob', ...as)).toEqual(['yes']);
     expect(await history('team.a.*', '--after', seq, '--before', seq + 2, ...as)).toEqual(['yes']);
     expect(await history('team.a.*', '--until', '2020-01-01 14:00', ...as)).toEqual([]);
@@ -38,7 +42,7 @@ it('cotal history filters by text, sender, thread and time, and confirms nothing
 
   const zone = { env: { TZ: 'Asia/Kolkata' } };
   const { stdout } = await ws.run(['history', 'team.a.ops'], zone);
-  const [, time] = /^(\S+ \S+) team\.a\.ops #\d+ local\.ann: deployed [^\p{Cc}]+\n$/u.exec(stdout);
+  const [, time] = /^(\S+ \S+) team\.a\.ops #\d+ local\.ann: deployed \n$/.exec(stdout);
   const [{ storedAt }] = (await bob.history('team.a.ops')).items;
   expect(Date.parse(`${time}+05:30`)).toBe(storedAt - (storedAt % 1_000));
   expect((await ws.run(['history', 'team.a.ops', '--since', time], zone)).stdout).toBe(stdout);
@@ -58,7 +62,8 @@ it('cotal history shows more posts than a request has, says how to go on, and sh
 });
 
 it('the operator sees direct posts only by naming them, and an agent only what its grant covers', async () => {
-  const add = async (name, read) => mesh.connect(await addAgent(mesh.station, { name, read, post: ['>'], direct: true }));
+  const add = async (name, read) =>
+    mesh.connect(await addAgent(mesh.station, { name, read, post: ['>'], direct: true }));
   const [cy] = [await add('cy', []), await add('di', ['open']), await add('ed', [])];
   for (const to of ['di', 'ed']) await cy.post({ to, text: `for ${to}` });
   for (const channel of ['open', 'secret']) await cy.post({ channel, text: channel });

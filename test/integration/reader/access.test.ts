@@ -68,10 +68,15 @@ const cells = {
   search:      [DENIED,   NONE,  NO_AGENT,   NO_AGENT,         NONE],
   outcome:     [NONE,     NONE,  NO_AGENT,   NO_AGENT,         UNKNOWN],
   history:     [DENIED,   GIVEN, NO_AGENT,   NO_AGENT,         GIVEN],
+  pattern:     [NONE,     GIVEN, NO_AGENT,   NO_AGENT,         GIVEN],
 };
 
 const pendingThread = ({ channel }, id) => ({ channel, ids: [id], pending: true });
 const childThread = ({ ownChannel }) => pendingThread({ channel: ownChannel }, CHILD);
+/** The member's own channels below `team`, `other` and `to`. A narrowed grant still covers one of them. */
+const inPattern =
+  (filters) =>
+  ({ member }) => ({ channel: `*.${member.actor}`, ...filters });
 
 /** `post`: the id of the post that would come this way. A row with `args` is an answer, and begins with its operation. */
 const table = {
@@ -87,6 +92,15 @@ const table = {
   readThreads: { post: 'entered', cells: cells.history, args: ({ channel }, id) => ({ channel, ids: [id] }) },
   readThread: { post: 'entered', cells: cells.history, args: ({ channel }, id) => ({ channel, id }) },
   readHistory: { post: 'entered', cells: cells.history, args: ({ channel }) => ({ channel }) },
+
+  'readHistory of a pattern': { post: 'entered', cells: cells.pattern, args: inPattern({}) },
+  'readHistory of direct posts in a pattern': { post: 'outcome', cells: cells.pattern, args: inPattern({ after: 0 }) },
+  'readHistory with a search': {
+    post: 'entered',
+    cells: cells.pattern,
+    args: inPattern({ search: 'ENTERED', since: 0 }),
+  },
+  'readHistory of a thread': { post: 'outcome', cells: cells.pattern, args: inPattern({ below: [CHILD], after: 0 }) },
 };
 
 /** Their answers have no content of any post. `findJobs` gives the operator posts without their parts. */
