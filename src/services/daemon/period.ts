@@ -146,7 +146,12 @@ export class ServingPeriod {
     this.#waiting = new WaitingPosts(shared);
     this.scan = scan;
     this.members = members;
-    this.reader = shared;
+    this.reader = {
+      ...shared,
+      mayBeRemoved: ({ key, position }, seqs) => {
+        if (seqs.some((seq) => seq > position.mark.handedTo)) this.#record.forget(key, seqs);
+      },
+    };
     this.#record = new PostRecord(shared);
     this.#shortfalls = shortfalls;
     this.handOff = new HandOff(shared);
@@ -324,7 +329,7 @@ export class ServingPeriod {
     const answer = this.reader.reviews.ask(member, request);
     this.members.of(member).reviewAsked();
     const settled = request.kind === 'settle' ? request.entries.keys() : undefined;
-    return answer.finally(() => this.#record.reviewed(member, settled));
+    return answer.finally(() => this.#record.forget(member, settled));
   }
 
   readonly requestHandOff = (key: string): boolean =>

@@ -3,7 +3,8 @@
  * posts that the record has read. The broker gives no message without its body, and an open job is looked up every few seconds.
  *
  * That a post is here does not make it pending. An entry leaves INBOX either after its hand-off, which the member's mark and
- * copies show, or in a review. So what is known holds until a review, or for some minutes in case somebody else removes entries.
+ * copies show, or in a review, or after a hand-off whose mark was never stored. The last two are reported here, so what is known
+ * holds until then, or for some minutes in case somebody else removes entries.
  */
 import type { Clock } from '../../ports.ts';
 import type { Listed } from './listed-posts.ts';
@@ -20,7 +21,7 @@ const bytesOf = ({ channel, parent }: Listed): number => 800 + channel.length + 
 export class KnownPosts {
   readonly #clock: Clock;
   /** By the member's key. `posts`: by their sequences in INBOX. */
-  readonly #members = new Map<string, { readonly posts: Map<number, Listed>; reviews: number }>();
+  readonly #members = new Map<string, { readonly posts: Map<number, Listed>; removals: number }>();
   #addedBytes = 0;
   #clearedAt = Number.NEGATIVE_INFINITY;
 
@@ -32,15 +33,15 @@ export class KnownPosts {
     return this.#members.get(key)?.posts.get(at);
   }
 
-  /** Call it before a read, and give the result the posts. They are not kept if a review has ended meanwhile. */
+  /** Call it before a read, and give the result the posts. They are not kept if a removal was reported meanwhile. */
   beginRead(key: string): (posts: readonly Listed[]) => void {
     this.#clearIfDue();
     if (!this.#members.has(key)) this.#addedBytes += MEMBER_BYTES;
-    const member = this.#members.get(key) ?? { posts: new Map(), reviews: 0 };
-    const { reviews } = member;
+    const member = this.#members.get(key) ?? { posts: new Map(), removals: 0 };
+    const { removals } = member;
     this.#members.set(key, member);
     return (posts) => {
-      if (member.reviews !== reviews) return;
+      if (member.removals !== removals) return;
       for (const post of posts) {
         if (!member.posts.has(post.at)) this.#addedBytes += bytesOf(post);
         // In V8, a substring keeps the whole text that it was cut from in memory.
@@ -49,11 +50,11 @@ export class KnownPosts {
     };
   }
 
-  /** @param removed The entries that the review may have removed. Default: any. */
-  reviewed(key: string, removed?: Iterable<number>): void {
+  /** @param removed The entries that may have been removed. Default: any. */
+  forget(key: string, removed?: Iterable<number>): void {
     const member = this.#members.get(key);
     if (member === undefined) return;
-    member.reviews++;
+    member.removals++;
     for (const at of removed ?? member.posts.keys()) member.posts.delete(at);
   }
 

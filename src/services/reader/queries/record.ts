@@ -62,9 +62,9 @@ export class PostRecord {
     return this.#lists.listed();
   }
 
-  /** The member's lane has made a review. @param removed The entries that it may have removed. Default: any. */
-  reviewed(key: string, removed?: Iterable<number>): void {
-    this.#known.reviewed(key, removed);
+  /** These entries may have left INBOX, although the member's mark and copies do not show it. Default: any. */
+  forget(key: string, removed?: Iterable<number>): void {
+    this.#known.forget(key, removed);
   }
 
   /** The writer has stored an entry. A direct post is likely to be asked about. */
@@ -108,8 +108,16 @@ export class PostRecord {
     return found;
   }
 
-  /** The post itself; undefined if it has gone meanwhile. */
-  async read(member: Member, { at, state }: Found): Promise<Uint8Array | undefined> {
+  /** The post itself, also if it was parked or retried meanwhile; undefined if it has gone. */
+  async read(member: Member, found: Found): Promise<Uint8Array | undefined> {
+    const post = await this.#readAt(member, found);
+    if (post !== undefined) return post;
+    const { channel, seq, id, at } = found;
+    const moved = await this.find({ member, channel, seqs: [seq] }, (each) => each.id === id && each.at > at);
+    return moved === 'unknown' || moved[0] === undefined ? undefined : this.read(member, moved[0]);
+  }
+
+  async #readAt(member: Member, { at, state }: Found): Promise<Uint8Array | undefined> {
     const of = { member, after: at - 1, limit: 1 };
     const page = answered(await this.#ports[state === 'parked' ? 'parked' : 'entries'].page(of));
     if ('posts' in page) return page.posts.find(({ key }) => key === at)?.post;

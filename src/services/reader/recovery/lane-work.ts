@@ -2,32 +2,25 @@
 
 import { planLane } from '../../../domain/reader/lane-plan.ts';
 import { type OutcomePorts, withdrawOutcomes } from '../../children/withdraw-outcomes.ts';
-import type { Clock, Copies, Entries, Journal, Parked, Rows } from '../../ports.ts';
-import type { Tally } from '../../tally.ts';
-import type { OwedCounts } from '../../writer/owed.ts';
+import type { Clock, Copies, Entries, Parked, Rows } from '../../ports.ts';
 import { Access, postRefOf } from '../access/access.ts';
 import type { BodyPorts } from '../hand-off/bodies.ts';
 import type { MemberState } from '../members/member-state.ts';
-import type { Members } from '../members/members.ts';
 import { Position } from '../members/position.ts';
 import { withdrawParked } from '../parking/withdraw-parked.ts';
-import { removeSettled } from '../removal/removal.ts';
+import { type RemovalPorts, removeSettled } from '../removal/removal.ts';
 import type { ReviewRequests } from '../review/review-requests.ts';
 import { countForeign, readBacklog } from './backlog.ts';
 import type { PostdatedPorts } from './postdated-copies.ts';
 import type { Scan } from './scan.ts';
 
-export interface LanePorts extends BodyPorts, PostdatedPorts, OutcomePorts {
-  readonly members: Members;
+export interface LanePorts extends BodyPorts, PostdatedPorts, OutcomePorts, RemovalPorts {
   readonly scan: Pick<Scan, 'take'>;
   readonly reviews: ReviewRequests;
   readonly entries: Entries;
   readonly copies: Copies;
   readonly parked: Parked;
   readonly rows: Rows;
-  readonly owed: OwedCounts;
-  readonly journal: Journal;
-  readonly tally: Tally;
   readonly clock: Clock;
   readonly window: number;
 }

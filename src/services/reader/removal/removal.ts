@@ -6,13 +6,10 @@
  *   settled. The broker also scans other members' entries in that range, so a purge is slower if the backlog is large.
  * - With one purge for many members (`shared-removal.ts`).
  */
-import type { Entries, Journal } from '../../ports.ts';
-import type { Tally } from '../../tally.ts';
-import type { OwedCounts } from '../../writer/owed.ts';
+import type { Journal } from '../../ports.ts';
 import type { MemberState } from '../members/member-state.ts';
-import type { Members } from '../members/members.ts';
 import { MANY_MEMBERS } from './broadcast.ts';
-import { isWorthPurge, removeShared } from './shared-removal.ts';
+import { isWorthPurge, type PurgePorts, removeShared } from './shared-removal.ts';
 
 /**
  * How many members have their entries removed concurrently. With more, a hand-off's requests would queue behind the
@@ -20,12 +17,8 @@ import { isWorthPurge, removeShared } from './shared-removal.ts';
  */
 const CONCURRENCY = 16;
 
-export interface RemovalPorts {
-  readonly members: Members;
-  readonly entries: Entries;
-  readonly owed: OwedCounts;
+export interface RemovalPorts extends PurgePorts {
   readonly journal: Journal;
-  readonly tally: Tally;
 }
 
 /**
@@ -64,6 +57,7 @@ export async function removeSettled(
     const outcome = await (seqs === purged
       ? entries.purge({ member: state.member, upTo: Math.max(...seqs), seqs })
       : entries.remove({ seqs }));
+    ports.mayBeRemoved(state, seqs);
     if (outcome.kind !== 'removed') {
       state.endRemoval(seqs === purged ? all : singly, outcome.kind !== 'silent');
       return false;

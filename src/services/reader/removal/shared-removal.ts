@@ -10,11 +10,13 @@ import type { MemberState } from '../members/member-state.ts';
 import type { Members } from '../members/members.ts';
 import { MANY_MEMBERS } from './broadcast.ts';
 
-interface PurgePorts {
+export interface PurgePorts {
   readonly members: Members;
   readonly entries: Entries;
   readonly owed: OwedCounts;
   readonly tally: Tally;
+  /** A removal of these entries has ended, with or without an answer. */
+  mayBeRemoved(state: MemberState, seqs: readonly number[]): void;
 }
 
 /** Messages that a purge scans in the time that a single removal takes. */
@@ -67,6 +69,7 @@ async function purgeRange(ports: PurgePorts, { first, last }: Range, channel: st
   // The range may also have entries of other channels, and a broker that refuses a purge may still remove each entry.
   const isDecided = purged.kind === 'silent' || (purged.kind === 'removed' && purged.count === all.length);
   const outcome = isDecided ? purged : await entries.remove({ seqs: all });
+  for (const { state, seqs } of shares) ports.mayBeRemoved(state, seqs);
   if (outcome.kind !== 'removed') {
     for (const { state, seqs } of shares) state.endRemoval(seqs, outcome.kind !== 'silent');
     return false;
