@@ -23,6 +23,7 @@ export type Lift = () => void;
 
 export class Faults {
   #rules: Rule[] = [];
+  #draw: ((verb: string) => Fault | undefined) | undefined;
   readonly #held = new Set<() => void>();
 
   /** The request does not arrive, so there is no answer. */
@@ -61,8 +62,14 @@ export class Faults {
     return both;
   }
 
+  /** `draw` decides for each call that has no other fault. */
+  atRandom(draw: (verb: string) => Fault | undefined): void {
+    this.#draw = draw;
+  }
+
   /** Lifts all faults. */
   clear(): void {
+    this.#draw = undefined;
     this.#rules = [];
     for (const release of [...this.#held]) release();
   }
@@ -70,7 +77,7 @@ export class Faults {
   /** Returns the fault for this call, if there is one, and counts it as used. */
   take(verb: string): Fault | undefined {
     const rule = this.#rules.find(({ pattern, times }) => times > 0 && fits(pattern, verb));
-    if (rule === undefined) return undefined;
+    if (rule === undefined) return this.#draw?.(verb);
     rule.times--;
     return rule.fault;
   }

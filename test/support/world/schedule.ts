@@ -178,7 +178,7 @@ export async function live(
 }
 
 /** Everything is well again, everybody reads: in the end nothing is missing and nothing is left. */
-async function settle(world: World): Promise<void> {
+export async function settle(world: World, eachRound = () => {}): Promise<void> {
   const { network, time, broker, faults } = world;
   faults.clear();
   if (!broker.isUp) broker.start();
@@ -195,6 +195,7 @@ async function settle(world: World): Promise<void> {
       world.take(person, 1_000);
       world.confirm(person, 1_000);
     }
+    eachRound();
     await network.quiesce();
     if (round > 5 && world.isServed && world.missing().length + world.left().length === 0) return;
     if (round % 20 === 19 && asked++ < 3) world.forgetRequests();

@@ -51,12 +51,15 @@ export class World {
   readonly daemons: MemoryDaemon[] = [];
   #started = 0;
   #revision = 0;
+  /** Whether the agents take direct posts. */
+  readonly #direct: true | undefined;
   readonly #asked = new Set<string>();
 
   /** Numbers of the daemons: small ones in most worlds, so that windows fill, batches split and lanes wait. */
   readonly #numbers: Partial<Numbers>;
 
-  constructor(seed: number, of: { people?: number } = {}) {
+  constructor(seed: number, of: { people?: number; direct?: true } = {}) {
+    this.#direct = of.direct;
     this.random = new Random(seed);
     this.#numbers = this.random.chance(0.7)
       ? {
@@ -108,6 +111,7 @@ export class World {
       name: person.name,
       allowSubscribe: person.allow,
       issuedAllowSubscribe: ['>'],
+      direct: this.#direct,
       revision,
       updatedAt: this.time.clock.now().wallMs,
     };
@@ -164,8 +168,8 @@ export class World {
     if (acting.length > 1) this.wrong.push(`daemons ${acting.join(' and ')} serve at the same time`);
   }
 
-  post(from: Person, channel: string, of: { id: string; mentions?: string[] }): void {
-    const { id, mentions = [] } = of;
+  post(from: Person, channel: string, of: { id: string; mentions?: string[]; fields?: object }): void {
+    const { id, mentions = [], fields } = of;
     const message = {
       id,
       ts: this.time.clock.now().wallMs,
@@ -174,6 +178,7 @@ export class World {
       channel,
       mentions,
       parts: [{ kind: 'text', text: `${from.name} ${id}` }],
+      ...fields,
     };
     const outcome = this.broker.chat.publish({
       subject: chatSubject(SPACE, from.principal, channel),
@@ -215,16 +220,22 @@ export class World {
   }
   forged = 0;
 
-  /** Asks a rail; at most one request of a kind is on its way for each agent. */
+  /** Asks a rail. Equal requests of an agent are not on their way together, unless `about` tells them apart. */
   ask(
     person: Person,
-    of: { rail?: 'delivery' | 'delivery-admin'; op: string; args: object },
+    of: {
+      rail?: 'delivery' | 'delivery-admin';
+      op: string;
+      args: object;
+      about?: string;
+      refused?(code: string): void;
+    },
     heard: (data: never) => void,
   ) {
     const { rail = 'delivery', op, args } = of;
     const principal = rail === 'delivery' ? person.principal : 'local.manager';
     const subject = railSubject(SPACE, rail, principal);
-    const about = `${person.name} ${op} ${JSON.stringify(args)}`;
+    const about = `${person.name} ${op} ${JSON.stringify(args)}${of.about ?? ''}`;
     if (this.#asked.has(about) || !this.broker.isUp) return;
     this.#asked.add(about);
     const sent = this.broker.requests.send({
@@ -237,10 +248,11 @@ export class World {
         const reply = JSON.parse(new TextDecoder().decode(data)) as {
           ok: boolean;
           data: never;
-          error?: { message: string };
+          error?: { code: string; message: string };
         };
         this.say(`${about} → ${JSON.stringify(reply.ok ? reply.data : reply.error?.message)}`);
         if (reply.ok) heard(reply.data);
+        else of.refused?.(reply.error.code);
       },
     });
     if (!sent) this.#asked.delete(about);
@@ -338,12 +350,12 @@ export class World {
       .filter(({ retired }) => !retired)
       .flatMap((person) =>
         this.posts
-          .filter((post) => this.#isPromised(person, post))
+          .filter((post) => this.isPromised(person, post))
           .filter((post) => !person.surfaced.some((seen) => isSame(seen, post)))
           .map(({ channel, seq }) => `${person.name} never saw ${channel}#${seq}`),
       );
   }
-  #isPromised(person: Person, post: Post): boolean {
+  isPromised(person: Person, post: Post): boolean {
     if (post.from === person.principal) return false;
     const covered = person.allow.some((pattern) => covers(pattern, post.channel));
     // A second post with the same id is the same post: where the first was refused, so is this one.

@@ -1,11 +1,11 @@
 /**
  * Random worlds: whatever happens in whatever order, nothing is lost for a current member,
  * nothing surfaces outside of interval and ACL, and in the end everything is removed. A seed that fails is printed with its
- * story. The suite lives through the same ones every time; `WORLD_SEEDS=n` draws as many new ones as told, and
- * `WORLD_SEED=n` lives through one again.
+ * story.
  */
 import { describe, expect, it } from 'vitest';
 import { live } from '../../support/world/schedule.ts';
+import { faultsOf, seedsOf } from '../../support/world/seeds.ts';
 
 /**
  * Seeds that are lived through at every run, whatever else is drawn: with earlier schedules they found an entry that came
@@ -19,26 +19,18 @@ const kept = [
   ...[107, 205].map((seed) => ({ seed, schedule: 'all' }) as const),
 ];
 
-async function faultsOf(seed: number, of: Parameters<typeof live>[1] = {}): Promise<string> {
-  const world = await live(seed, of);
-  return world.wrong.length === 0 ? '' : [`seed ${seed}:`, ...world.wrong, '', ...world.story].join('\n');
-}
-
 describe('a simulated mesh', () => {
-  const only = process.env.WORLD_SEED;
   it.each(kept)(
     'a simulated mesh with the regression seed $seed loses no post, leaks none and leaves nothing behind',
     async ({ seed, ...of }) => {
-      expect(await faultsOf(seed, of)).toBe('');
+      expect(faultsOf(seed, await live(seed, of))).toBe('');
     },
   );
 
-  const drawn = process.env.WORLD_SEEDS;
-  const first = Number(only ?? (drawn === undefined ? 1 : 1 + Math.floor(Math.random() * 1_000_000)));
-  const last = only === undefined ? first + Number(drawn ?? 60) - 1 : first;
+  const { first, last } = seedsOf(60);
   it(`a simulated mesh with each seed from ${first} to ${last} loses no post, leaks none and leaves nothing behind`, {
     timeout: 600_000,
   }, async () => {
-    for (let seed = first; seed <= last; seed++) expect(await faultsOf(seed)).toBe('');
+    for (let seed = first; seed <= last; seed++) expect(faultsOf(seed, await live(seed))).toBe('');
   });
 });

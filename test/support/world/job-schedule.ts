@@ -1,0 +1,189 @@
+/** What happens in a world of jobs, and when: drawn from its seed. */
+import { channelOf, JobWorld } from './job-world.ts';
+import type { Job } from './ledger.ts';
+import type { Person } from './people.ts';
+import { settle } from './schedule.ts';
+
+const CHANNEL = 'ops';
+const WRITES = /\.(store|remove|purge|write)/;
+const DEPTH = 3;
+
+const living = ({ people }: JobWorld): Person[] => people.filter(({ retired }) => !retired);
+
+/** Acts on one of the things, if there is any. */
+const withOne =
+  <T>(choices: (world: JobWorld) => T[], act: (world: JobWorld, one: T) => unknown) =>
+  (world: JobWorld) => {
+    const all = choices(world);
+    if (all.length > 0 && world.broker.isUp) return act(world, world.random.pick(all));
+  };
+
+/** The copies that agents have taken and not confirmed. */
+const held = (world: JobWorld) =>
+  living(world).flatMap((person) => person.inFlight.map((copy) => ({ person, copy, job: world.jobOf(person, copy) })));
+const runs = (world: JobWorld) => held(world).filter(({ job }) => job.answers === undefined);
+
+/** The latest direct posts, since most of the others have ended. */
+const sent = (is: (job: Job) => unknown) => (world: JobWorld) =>
+  world.ledger.all.filter((job) => job.isDirect && !job.from.retired && is(job)).slice(-6);
+const questions = sent((job) => job.answers === undefined);
+
+/** The job, and perhaps others of its sender for its recipient. */
+const batchOf = (world: JobWorld, job: Job): Job[] =>
+  questions(world).filter((each) => {
+    return each === job || (each.from === job.from && each.to === job.to && world.random.chance(0.3));
+  });
+
+const another = (world: JobWorld, person: Person): Person =>
+  world.random.pick(world.people.filter((each) => each !== person));
+
+function answer(world: JobWorld, { person, copy, job }): void {
+  if (job.isDirect && job.answers === undefined) world.postDirect(person, job.from, { answers: job });
+  // Its worker may die before it confirms.
+  if (world.random.chance(0.2)) return;
+  person.inFlight.unshift(...person.inFlight.splice(person.inFlight.indexOf(copy), 1));
+  world.confirm(person, 1);
+}
+
+function unparkOne(world: JobWorld, person: Person): void {
+  const { random } = world;
+  world.listParked(person, (items) => items.length > 0 && world.unpark(random.pick(items), random.chance(0.85)));
+}
+
+const withParked = (world: JobWorld): Person[] =>
+  living(world).filter((person) => world.ledger.all.some((job) => job.to === person && job.isIn('parked')));
+
+const actions: readonly (readonly [weight: number, deed: (world: JobWorld) => unknown])[] = [
+  [8, withOne(living, (world, from) => world.postDirect(from, another(world, from)))],
+  [
+    4,
+    withOne(living, (world, from) =>
+      world.postOnChannel(from, CHANNEL, world.random.chance(0.3) ? [another(world, from).name] : []),
+    ),
+  ],
+  [20, withOne(living, (world, person) => world.take(person, 1 + world.random.below(4)))],
+  [4, withOne(held, answer)],
+  [8, withOne((world) => runs(world).filter(({ job }) => job.parent), answer)],
+  [9, withOne(runs, (world, { person, copy }) => world.park(person, copy))],
+  [9, withOne(withParked, unparkOne)],
+  [3, withOne(questions, (world, job) => world.cancel(batchOf(world, job)))],
+  [
+    12,
+    withOne(
+      (world) => runs(world).filter(({ job }) => job.above.length < DEPTH),
+      (world, { job }) => world.askChild(job, world.random.below(2)),
+    ),
+  ],
+  [
+    8,
+    withOne(runs, (world, { person, copy }) =>
+      world.check(person, copy, world.random.pick(['checkJobs', 'checkChildren'])),
+    ),
+  ],
+  [
+    5,
+    withOne(
+      sent((job) => job.parent && job.reply),
+      (world, child) => world.findOutcome(child),
+    ),
+  ],
+  [
+    3,
+    withOne(
+      sent((job) => job.answers && !job.to.retired),
+      (world, reply) => world.confirmReply(reply),
+    ),
+  ],
+  [5, withOne(questions, (world, job) => world.states(batchOf(world, job)))],
+  [2, withOne(questions, (world, job) => world.findSent(batchOf(world, job)))],
+  [2, withOne(questions, (world, job) => world.findJobs(job))],
+  [2, withOne(living, (world, person) => world.listRequests(person))],
+  [
+    1.5,
+    withOne(living, (world, person) =>
+      world.skip(person, CHANNEL, Math.max(0, world.broker.chat.lastSeq - world.random.below(4))),
+    ),
+  ],
+  [1, withOne(living, (world, person) => world.join(person, CHANNEL))],
+  [0.7, withOne(living, (world, person) => world.leave(person, CHANNEL))],
+  [0.4, withOne(living, (world, person) => world.grant(person, world.random.pick([['>'], [channelOf(person)]])))],
+  [
+    0.1,
+    withOne(
+      (world) => living(world).slice(2),
+      (world, person) => world.retire(person),
+    ),
+  ],
+  [
+    1,
+    withOne(living, ({ broker }, { member, inFlight }) => {
+      for (const copy of inFlight.splice(0)) broker.deliveries.release(member, copy.seq);
+    }),
+  ],
+  [0.8, (world) => world.killDaemon().then(() => restart(world))],
+  [0.2, (world) => restartBroker(world)],
+  [8, (world) => world.time.advance(Math.min(2_000, world.time.untilNext()))],
+  [1, (world) => wait(world, () => false, 60_000)],
+];
+
+/** Lets time pass, and the daemons work, until it `is` so. */
+export async function wait(world: JobWorld, is: () => boolean, mostMs = 120_000): Promise<void> {
+  const { network, time } = world;
+  for (let waited = 0; waited < mostMs && !is(); ) {
+    await network.quiesce();
+    const ms = Math.max(1, Math.min(mostMs - waited, time.untilNext()));
+    time.advance(ms);
+    waited += ms;
+  }
+}
+
+/** Agents go on posting while no daemon serves. */
+async function restart(world: JobWorld): Promise<void> {
+  if (world.alive.length === 0) world.startDaemon();
+  for (const from of living(world)) if (world.random.chance(0.3)) world.postDirect(from, another(world, from));
+  await wait(world, () => world.isServed);
+}
+
+async function restartBroker(world: JobWorld): Promise<void> {
+  world.say('the broker restarts');
+  world.broker.stop();
+  await world.network.quiesce();
+  world.broker.start();
+  await restart(world);
+}
+
+/** A daemon serves, and each agent has joined its channels. */
+export async function startJobs(seed: number): Promise<JobWorld> {
+  const world = new JobWorld(seed);
+  const { people } = world;
+  world.startDaemon();
+  await wait(world, () => world.isServed);
+  for (const person of people) for (const channel of [channelOf(person), CHANNEL]) world.join(person, channel);
+  await wait(world, () => people.every((person) => person.knows(channelOf(person)).open));
+  return world;
+}
+
+/** Lives through a seed; the world has everything that went wrong. */
+export async function liveJobs(seed: number): Promise<JobWorld> {
+  const world = await startJobs(seed);
+  const { random, network, faults } = world;
+  const unanswered = random.pick([0, 0.05, 0.15]);
+  faults.atRandom((verb) => {
+    if (verb.startsWith('leaseRows.') || !random.chance(WRITES.test(verb) ? unanswered : unanswered / 10)) return;
+    const kind = random.pick(['silent', 'lost'] as const);
+    world.say(`${verb} is ${kind === 'lost' ? 'carried out, but not answered' : 'not carried out'}`);
+    return { kind };
+  });
+  for (let steps = 120 + random.below(60); steps > 0 && world.wrong.length === 0; steps--) {
+    if (world.alive.length === 0) await restart(world);
+    await random.weighted(actions)(world);
+    for (let legs = random.below(40); legs > 0 && (await network.step()); legs--);
+    world.look();
+  }
+  await settle(world, () => {
+    for (const person of withParked(world)) {
+      world.listParked(person, (items) => items.forEach((item) => void world.unpark(item, true)));
+    }
+  });
+  return world;
+}
