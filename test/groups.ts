@@ -104,7 +104,7 @@ export const groups: readonly Group[] = [
     files: [
       // The specification: "The three pieces, and why a trusted reader".
       'integration/{daemon/story,reader/authorization,registry/interval,writer/mentions,auth/permissions}',
-      'integration/reader/access',
+      'integration/{reader/access,nats/kept-rows}',
       // "Where it runs".
       'integration/{daemon/daemon,daemon/expired-lease,manager/rail-wait,manager/both-accounts}',
       // The RFC: its acceptance list on workerd, the link, and the repair.

@@ -2,9 +2,12 @@
  * Nobody reads what they may not. The rows are all ways by which the content of a post leaves the daemon. The columns are the
  * changes of a member's access, each made before and after the post.
  */
+import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { adminOps, deliveryOps } from '../../../src/domain/wire/rail.ts';
 import { buckets, memberRowKey } from '../../../src/domain/wire/subjects.ts';
+import { fingerprintOf } from '../../../src/services/credential.ts';
+import { credsPath } from '../../../src/services/local/mint.ts';
 import { deleteRow } from '../../../src/services/nats/rows/rows.ts';
 import { CHILD, contentOf, POSTS, startScenes } from '../../support/delivery/access-scene.ts';
 import { breakMembership, changeAcl, retire } from '../../support/delivery/store.ts';
@@ -64,11 +67,16 @@ const cells = {
   //            narrowed  leave  retirement  unreadable grant, and membership
   newCopy:     [NONE,     NONE,  NONE,       NONE,             NONE],
   earlierCopy: [NONE,     NONE,  NONE,       IF_COPIED,        IF_COPIED],
+  mention:     [NONE,     GIVEN, NONE,       NONE,             GIVEN],
+  mentionList: [NONE,     GIVEN, NO_AGENT,   NO_AGENT,         GIVEN],
   list:        [NONE,     NONE,  NO_AGENT,   NO_AGENT,         NONE],
   search:      [DENIED,   NONE,  NO_AGENT,   NO_AGENT,         NONE],
   outcome:     [NONE,     NONE,  NO_AGENT,   NO_AGENT,         UNKNOWN],
   history:     [DENIED,   GIVEN, NO_AGENT,   NO_AGENT,         GIVEN],
   pattern:     [NONE,     GIVEN, NO_AGENT,   NO_AGENT,         GIVEN],
+  ownDirect:   [GIVEN,    GIVEN, NO_AGENT,   NO_AGENT,         GIVEN],
+  otherDirect: [NONE,     NONE,  NO_AGENT,   NO_AGENT,         NONE],
+  closed:      [DENIED,   DENIED, NO_AGENT,  NO_AGENT,         DENIED],
 };
 
 const pendingThread = ({ channel }, id) => ({ channel, ids: [id], pending: true });
@@ -77,18 +85,41 @@ const childThread = ({ ownChannel }) => pendingThread({ channel: ownChannel }, C
 const inPattern =
   (filters) =>
   ({ member }) => ({ channel: `*.${member.actor}`, ...filters });
+const sendersThread = (_, id) => ({ channel: 'to.sender', ids: [id] });
 
-/** `post`: the id of the post that would come this way. A row with `args` is an answer, and begins with its operation. */
+/**
+ * `post`: the id of the post that would come this way. A row with `args` is an answer, and begins with its operation.
+ * `unchanged`: what it gives without a change, if that is not the post.
+ */
 const table = {
   'a hand-off': { post: 'entered', cells: cells.newCopy },
   'a copy that is ready': { post: 'copied', cells: cells.earlierCopy },
   'the repair of a copy': { post: 'passed-over', cells: cells.earlierCopy },
   'the retry of a parked post': { post: 'retried', cells: cells.newCopy },
+  'the hand-off of a mention': { post: 'mentioned', cells: cells.mention },
+  'peekPending of a mention': { post: 'mentioned', cells: cells.mentionList, args: () => ({}) },
   peekPending: { post: 'entered', cells: cells.list, args: () => ({}) },
   listParked: { post: 'parked', cells: cells.list, args: () => ({}) },
   'readThreads of a pending post': { post: 'entered', cells: cells.search, args: pendingThread },
   'readThreads of a parked post': { post: 'parked', cells: cells.search, args: pendingThread },
   'readThreads of a kept outcome': { post: 'outcome', cells: cells.outcome, args: childThread },
+  "readThreads of its own post on another agent's channel": {
+    post: CHILD,
+    cells: cells.ownDirect,
+    args: sendersThread,
+  },
+  "readThreads of a third agent's post there": {
+    post: 'of-others',
+    cells: cells.otherDirect,
+    unchanged: NONE,
+    args: sendersThread,
+  },
+  'readHistory of that channel': {
+    post: 'of-others',
+    cells: cells.closed,
+    unchanged: DENIED,
+    args: () => ({ channel: 'to.sender' }),
+  },
   readThreads: { post: 'entered', cells: cells.history, args: ({ channel }, id) => ({ channel, ids: [id] }) },
   readThread: { post: 'entered', cells: cells.history, args: ({ channel }, id) => ({ channel, id }) },
   readHistory: { post: 'entered', cells: cells.history, args: ({ channel }) => ({ channel }) },
@@ -103,18 +134,55 @@ const table = {
   'readHistory of a thread': { post: 'outcome', cells: cells.pattern, args: inPattern({ below: [CHILD], after: 0 }) },
 };
 
-/** Their answers have no content of any post. `findJobs` gives the operator posts without their parts. */
-const WITHOUT_CONTENT = `
-  durableJoin durableLeave listMemberships directAddress channelMembers channelRoute postRecipients postStates findSent
-  settlePosts reading reportReader roomFor writerFloor servedFor pendingCount checkCopy checkCopies checkJobs confirmPost
-  parkPost unparkPost reloadCreds reloadStoreIdentity evictPrincipals principalLiveness reauthorize dropEntries channelSeen
-  handOff owed findJobs listRequests readersOf checkChildren admitChildren skipPosts`.match(/\w+/g);
+const none = () => ({});
+
+/** Their answers have no content of any post. Each has the arguments of one call or several; those that remove something are last. */
+const WITHOUT_CONTENT = {
+  durableJoin: ({ channel }) => ({ channel }),
+  listMemberships: ({ lifecycleUid }) => ({ lifecycleUid }),
+  directAddress: () => ({ name: 'sender' }),
+  channelMembers: none,
+  channelRoute: ({ channel, lifecycleUid }) => ({ channel, lifecycleUid }),
+  postRecipients: ({ childSeq }) => ({ channel: 'to.sender', seq: childSeq }),
+  postStates: ({ sent }) => ({ ...sent, notes: true }),
+  findSent: () => ({ to: 'sender', ids: [CHILD] }),
+  reading: ({ lifecycleUid }) => ({ lifecycleUid }),
+  reportReader: () => ({ reader: 'reader', runs: [] }),
+  roomFor: () => ({ bytes: 1 }),
+  writerFloor: none,
+  servedFor: none,
+  pendingCount: none,
+  checkCopy: ({ copy }) => copy,
+  checkCopies: ({ copy }) => ({ copies: [copy] }),
+  checkJobs: ({ job }) => ({ jobs: [job] }),
+  checkChildren: ({ job, copy }) => ({ children: [{ ...job, ...copy }] }),
+  admitChildren: ({ parent: { channel, seq, id } }) => ({ children: [{ parent: { channel, seq, id }, id: CHILD }] }),
+  reloadCreds: ({ fingerprint }) => ({ expected: fingerprint }),
+  reloadStoreIdentity: () => ({ challenge: 'c'.repeat(16) }),
+  principalLiveness: ({ principal }) => ({ principal }),
+  reauthorize: ({ principal, lifecycleUid }) => ({ principal, lifecycleUid }),
+  channelSeen: ({ channel }) => ({ channel, revision: 0 }),
+  handOff: ({ principal }) => ({ principal }),
+  owed: ({ principal }) => [{}, { principal }],
+  findJobs: () => [false, true].map((pending) => ({ ids: [CHILD, 'parent'], pending })),
+  listRequests: () => ({ limit: 1_000 }),
+  readersOf: ({ principal }) => ({ principals: [principal] }),
+  parkPost: ({ copy }) => ({ ...copy, reason: 'it failed' }),
+  unparkPost: ({ parkedKey }) => ({ key: parkedKey, retry: true }),
+  confirmPost: ({ copy }) => ({ seq: copy.seq }),
+  skipPosts: ({ channel }) => ({ channel, upTo: Number.MAX_SAFE_INTEGER }),
+  settlePosts: ({ sent }) => sent,
+  dropEntries: ({ key, channel }) => ({ member: key, channel, upTo: 1, entries: [], copies: [], erase: false }),
+  durableLeave: ({ channel, lifecycleUid }) => ({ channel, generation: 1, lifecycleUid }),
+  evictPrincipals: ({ principal }) => ({ principals: [principal] }),
+};
 
 const answers = Object.entries(table).filter(([, { args }]) => args !== undefined);
 const copies = Object.entries(table).filter(([, { args }]) => args === undefined);
 const opOf = (name: string) => name.split(' ')[0];
 const columnOf = (rows, cellOf) => Object.fromEntries(rows.map(([name, row]) => [name, cellOf(row)]));
 const outcome = (got: unknown, post: string) => (JSON.stringify(got).includes(contentOf(post)) ? GIVEN : NONE);
+const unchanged = (row) => row.unchanged ?? GIVEN;
 const copiesAmong = (texts: string[]) => columnOf(copies, ({ post }) => outcome(texts, post));
 
 async function askAll(scene) {
@@ -137,17 +205,59 @@ afterAll(() => scenes.dispose());
 
 it('every operation has a row, or is listed as giving no content', () => {
   const withRow = new Set(answers.map(([name]) => opOf(name)));
-  expect([...withRow, ...WITHOUT_CONTENT].sort()).toEqual(Object.keys({ ...deliveryOps, ...adminOps }).sort());
+  expect([...withRow, ...Object.keys(WITHOUT_CONTENT)].sort()).toEqual(
+    Object.keys({ ...deliveryOps, ...adminOps }).sort(),
+  );
 });
 
-it('without a change, every way gives its post', async () => {
+it('without a change, every way gives its post, unless that is for other agents', async () => {
   const scene = await scenes.next();
   await scene.placePosts();
   await scene.whileQueued(async () => {
     await scene.post('entered');
-    expect(await askAll(scene)).toEqual(columnOf(answers, () => GIVEN));
+    await scene.postMention();
+    expect(await askAll(scene)).toEqual(columnOf(answers, unchanged));
   });
   expect(copiesAmong(await scene.readCopies())).toEqual(columnOf(copies, () => GIVEN));
+});
+
+it('no other answer has the content of a post', async () => {
+  const scene = await scenes.next();
+  await scene.placePosts();
+  const [taken] = await scene.agent.take(1, 30_000);
+  const [{ key: parkedKey }] = await scene.parked();
+  const { mesh, agent, member, childSeq } = scene;
+  const copy = { seq: taken.seq, copySeq: taken.message.seq };
+  const job = { channel: scene.channel, seq: taken.seq, id: taken.id };
+  const sent = { to: 'sender', seqs: [childSeq] };
+  const fingerprint = fingerprintOf(
+    readFileSync(credsPath(mesh.root, mesh.space, 'delivery'), 'utf8').match(/^ey.+/m)[0],
+  );
+  const of = {
+    ...scene,
+    fingerprint,
+    copy,
+    job,
+    sent,
+    parkedKey,
+    principal: agent.principal,
+    lifecycleUid: member.uid,
+  };
+  const replies = {};
+  for (const [op, argsOf] of Object.entries(WITHOUT_CONTENT)) {
+    for (const args of [argsOf(of)].flat()) {
+      const reply = await (op in adminOps ? scene.askAsManager(op, args) : agent.ask(op, args));
+      expect(reply.error, op).toBeUndefined();
+      expect(outcome(reply, ''), op).toBe(NONE);
+      replies[op] = [...(replies[op] ?? []), reply.data];
+    }
+  }
+  // These would prove nothing if they had found no post.
+  for (const { items } of replies.findJobs) expect(items.map(({ seq }) => seq)).toContain(childSeq);
+  expect(replies.listRequests[0].list.requests.map(({ seq }) => seq)).toContain(taken.seq);
+  expect([...replies.postStates, ...replies.settlePosts]).toMatchObject(
+    Array(2).fill({ states: [{ state: 'pending' }] }),
+  );
 });
 
 const columns = Object.keys(changes).flatMap((change, at) => ['before', 'after'].map((when) => [change, when, at]));
@@ -159,18 +269,23 @@ it.each(columns)('%s %s the post: every way gives what its cell says', async (ch
   if (when === 'after') await scene.placePosts();
   // Once the posts are taken back, an answer that checks nothing would have none either.
   await scene.whileQueued(async () => {
-    if (when === 'after') await scene.post('entered');
+    if (when === 'after') {
+      await scene.post('entered');
+      await scene.postMention();
+    }
     changed = await changes[change](scene);
     if (when === 'before') {
       await scene.postOutcome();
       for (const id of POSTS) await scene.post(id);
+      await scene.postMention();
     }
     expect(await askAll(scene), 'before the review').toEqual(columnOf(answers, cell));
   });
   await changed?.answered;
   await scene.atRest();
   expect(await askAll(scene), 'after the review').toEqual(columnOf(answers, cell));
-  if (changed?.mend === undefined) expect(await scene.stored(), 'taken back').toMatchObject({ copies: 0, parked: 0 });
+  const left = { copies: cells.mention[at] === GIVEN ? 1 : 0, parked: 0 };
+  if (changed?.mend === undefined) expect(await scene.stored(), 'taken back').toMatchObject(left);
   if (changed?.answered) expect(await scene.keptOutcomes(), 'taken back before the answer').toBe(0);
   const read = await scene.readCopies();
   expect(copiesAmong(read)).toEqual(columnOf(copies, cell));
@@ -184,7 +299,16 @@ it.each(columns)('%s %s the post: every way gives what its cell says', async (ch
   // An unreadable row has lost nothing. A post that was never handed off could not be parked.
   await changed.mend();
   await until(scene.hasCopies, 'the posts that waited are handed off');
-  const mended = { ...columnOf(answers, () => GIVEN), ...(when === 'before' && { listParked: NONE }) };
+  // A mention was read above, unless the grant was unreadable. The writer then knows no agent of that name either.
+  const mention = change === 'an unreadable grant' && when === 'before' ? NONE : GIVEN;
+  const mended = {
+    ...columnOf(answers, unchanged),
+    ...(when === 'before' && { listParked: NONE }),
+    'peekPending of a mention': cells.mention[at] === GIVEN ? NONE : mention,
+  };
   expect(await askAll(scene), 'with the row mended').toEqual(mended);
-  expect(copiesAmong([...read, ...(await scene.readCopies())])).toEqual(columnOf(copies, () => GIVEN));
+  expect(copiesAmong([...read, ...(await scene.readCopies())])).toEqual({
+    ...columnOf(copies, () => GIVEN),
+    'the hand-off of a mention': mention,
+  });
 });

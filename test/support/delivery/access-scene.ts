@@ -1,7 +1,10 @@
 /** A member whose access a test changes, with a post in each place that the daemon gives posts out from. */
+import { nuid } from '@nats-io/nats-core';
 import { vi } from 'vitest';
 import { memberKey } from '../../../src/domain/names.ts';
+import { buckets, railSubject, replyPrefix } from '../../../src/domain/wire/subjects.ts';
 import { ServingPeriod } from '../../../src/services/daemon/period.ts';
+import { writeRow } from '../../../src/services/nats/rows/rows.ts';
 import { startMesh } from '../mesh.ts';
 import { until } from '../until.ts';
 import { Agent, texts } from './agent.ts';
@@ -14,6 +17,8 @@ export const contentOf = (id: string) => `the content of ${id}`;
 /** The id of the child job that the member has asked. The post `outcome` is its reply. */
 export const CHILD = `child-${'0'.repeat(24)}`;
 
+const LIVE = 'team.lobby';
+
 /** One mesh and daemon for all scenes, which follow each other. */
 export async function startScenes() {
   const mesh = await startMesh();
@@ -22,19 +27,23 @@ export async function startScenes() {
   const running = await startInProcess(mesh, env);
   const [period] = opening.mock.contexts;
   opening.mockRestore();
-  const [sender, manager, delivery] = await Promise.all([
+  const [sender, third, manager, delivery] = await Promise.all([
     Agent.add(mesh, 'sender', { direct: true }),
+    Agent.add(mesh, 'third', { direct: true }),
     mesh.connect('manager'),
     mesh.connect('delivery'),
   ]);
+  const [connection, value] = [await mesh.connect('provisioner'), { deliveryClass: 'live' }];
+  await writeRow({ connection, bucket: buckets(mesh.space).channels, key: LIVE, value, timeoutMs: 30_000 });
+  await until(() => period.index.classOf(LIVE) === 'live', running.state);
   let count = 0;
   return {
-    next: () => startScene({ mesh, running, period, sender, manager, delivery }, `member${++count}`),
+    next: () => startScene({ mesh, running, period, sender, third, manager, delivery }, `member${++count}`),
     dispose: () => running.stop().then(() => mesh.dispose()),
   };
 }
 
-async function startScene({ mesh, running, period, sender, manager, delivery }, name: string) {
+async function startScene({ mesh, running, period, sender, third, manager, delivery }, name: string) {
   const { members, ports } = period;
   const agent = await Agent.add(mesh, name, { read: ['team.>', 'other.>'], direct: true });
   const { member } = agent;
@@ -42,7 +51,8 @@ async function startScene({ mesh, running, period, sender, manager, delivery }, 
   await agent.join(channel);
 
   const post = async (id: string, { from = sender, to = channel, ...fields } = {}) => {
-    const seq = await from.post(to, { id, text: contentOf(id), fields });
+    // Scenes use the same ids, so the broker must not see them.
+    const seq = await from.post(to, { id: '', text: contentOf(id), fields: { id, ...fields } });
     await until(() => period.fanout.isSettled(seq), running.state);
     return seq;
   };
@@ -64,12 +74,33 @@ async function startScene({ mesh, running, period, sender, manager, delivery }, 
   // The child's parent is on a channel that stays readable, since its end would remove the outcome too.
   await agent.join(`other.${name}`);
   const parent = { ...(await postAndPark('parent', `other.${name}`)), above: [agent.principal], request: 'parent' };
-  await post(CHILD, { from: agent, to: 'to.sender', parent, direct: { uid: member.uid } });
+  const childSeq = await post(CHILD, { from: agent, to: 'to.sender', parent, direct: { uid: member.uid } });
+  await post('of-others', { from: third, to: 'to.sender', direct: { uid: third.member.uid } });
   await atRest();
 
   return {
-    ...{ mesh, agent, member, key, channel, ownChannel, post, postOutcome, atRest },
+    ...{
+      mesh,
+      agent,
+      member,
+      key,
+      channel,
+      ownChannel,
+      post,
+      postOutcome,
+      atRest,
+      parked,
+      parent,
+      childSeq,
+    },
     index: period.index,
+    postMention: () => post('mentioned', { to: LIVE, mentions: [name] }),
+
+    async askAsManager(op: string, args: object) {
+      const subject = railSubject(mesh.space, 'delivery-admin', 'local.manager');
+      const how = { timeout: 30_000, noMux: true, reply: replyPrefix(subject) + nuid.next() };
+      return (await manager.request(subject, JSON.stringify({ op, args }), how)).json();
+    },
 
     /** Makes all posts but `entered`, and brings each to its place. */
     async placePosts() {
