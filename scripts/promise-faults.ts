@@ -1,4 +1,4 @@
-/** Plausible faults for `promises.ts`: at least one for each bold guarantee, and one at each way out of the daemon. */
+/** Plausible faults for `promises.ts`: at least one for each bold guarantee, one at each way out of the daemon, and several in jobs. */
 import type { Edit } from './plant.ts';
 
 export interface Fault extends Edit {
@@ -11,6 +11,8 @@ export interface Fault extends Edit {
 
 const TAKEN_BACK = { guarantee: 'Nobody reads what they may not', row: 'takes back what is unread' };
 const WAY_OUT = { guarantee: 'Nobody reads what they may not', row: 'No copy and no answer has a post' };
+const PARKING = { guarantee: 'Every member gets every post', row: 'A job stays pending or parked' };
+const CHILDREN = { guarantee: 'Every member gets every post', row: 'A wanted child and its outcome stay' };
 
 export const FAULTS: Readonly<Record<string, Fault>> = {
   loss: {
@@ -178,5 +180,86 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
     original: 'scopeOf(index, await lifecycleOf(principal), args.channel)',
     mutated:
       'scopeOf(index, await lifecycleOf(principal).then((it) => ({ ...it, acl: { ...it.acl, allow: it.acl.issued } })), args.channel)',
+  },
+  'others-direct': {
+    what: "the history of another agent's direct channel has the posts of all senders",
+    ...WAY_OUT,
+    file: 'src/services/reader/access/history-view.ts',
+    original: ', sender: principal',
+    mutated: '',
+  },
+  mention: {
+    what: 'a mention is released whatever the grant covers',
+    ...WAY_OUT,
+    file: 'src/domain/reader/disposition.ts',
+    original: '!mayRead(acl, entry.channel)',
+    mutated: '!isMention(entry) && !mayRead(acl, entry.channel)',
+  },
+  'old-access': {
+    what: 'a step judges by the rows that an earlier step has read',
+    ...WAY_OUT,
+    file: 'src/services/reader/hand-off/hand-off.ts',
+    original: 'await Access.read(this.#ports.rows, state.member, posts)',
+    mutated:
+      '((state.access ??= {})[posts.map(({ channel }) => channel)] ??= await Access.read(this.#ports.rows, state.member, posts))',
+  },
+  'old-rows': {
+    what: 'cached rows are kept under a new version of their bucket',
+    guarantee: 'Nobody reads what they may not',
+    row: 'A cached row is used only',
+    file: 'src/services/nats/streams/kept-lasts.ts',
+    original: '{ version, found: new Map() }',
+    mutated: '{ version, found: kept.found }',
+  },
+  'job-parts': {
+    what: "the operator's search for a job gives the parts of its posts",
+    ...WAY_OUT,
+    file: 'src/services/daemon/jobs/job-search.ts',
+    original: 'parts: []',
+    mutated: 'parts: message.parts',
+  },
+  'unanswered-retry': {
+    what: 'a retry takes an unanswered write as stored',
+    ...PARKING,
+    file: 'src/services/reader/parking/parking.ts',
+    original: 'await ports.enter({ member, key: memberKey(member), channel: entry.channel, data, id, entry, post })',
+    mutated:
+      "await ports.enter({ member, key: memberKey(member), channel: entry.channel, data, id, entry, post }).then((outcome) => (outcome.kind === 'silent' ? { kind: 'stored' } : outcome))",
+  },
+  'unanswered-park': {
+    what: 'a park takes an unanswered write as stored',
+    ...PARKING,
+    file: 'src/services/reader/parking/parking.ts',
+    original: "idOf('park', copySeq, copy.storedAt) })",
+    mutated:
+      "idOf('park', copySeq, copy.storedAt) }).then((outcome) => (outcome.kind === 'silent' ? { kind: 'stored' } : outcome))",
+  },
+  'parked-cancel': {
+    what: 'a cancel is answered although the removal of the parked job was not',
+    ...PARKING,
+    file: 'src/services/daemon/jobs/post-states.ts',
+    original: ".kind !== 'removed') throw new Silence()",
+    mutated: ".kind !== 'removed') continue",
+  },
+  'parked-parent': {
+    what: 'a parked parent counts as ended',
+    ...CHILDREN,
+    file: 'src/services/daemon/jobs/orphans.ts',
+    original: 'record.find({ member, channel, seqs }, () => true)',
+    mutated: "record.find({ member, channel, seqs }, () => true, ['pending'])",
+  },
+  'silent-sweep': {
+    what: 'the sweep takes jobs as ended if the broker does not say where they are',
+    ...CHILDREN,
+    file: 'src/services/daemon/jobs/child-sweep.ts',
+    original: 'await orSilent(areGone(this.#ports, jobs))',
+    mutated: 'await areGone(this.#ports, jobs).catch(() => jobs.map(() => true))',
+  },
+  'inherited-outcome': {
+    what: 'a new daemon does not look for the outcomes that an earlier one has kept',
+    ...CHILDREN,
+    file: 'src/services/children/child-index.ts',
+    original: 'child.parent.isInherited = true',
+    mutated: 'child.parent.isInherited = false',
   },
 };
