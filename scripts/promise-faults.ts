@@ -201,7 +201,7 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
     file: 'src/services/reader/hand-off/hand-off.ts',
     original: 'await Access.read(this.#ports.rows, state.member, posts)',
     mutated:
-      '((state.access ??= {})[posts.map(({ channel }) => channel)] ??= await Access.read(this.#ports.rows, state.member, posts))',
+      'state.access?.generations.has(posts[0]?.channel) ? state.access : (state.access = await Access.read(this.#ports.rows, state.member, posts))',
   },
   'old-rows': {
     what: 'cached rows are kept under a new version of their bucket',

@@ -14,6 +14,8 @@ export class JobWorld extends World {
   readonly ledger = new Ledger(this.broker);
   /** How often each operation was answered. */
   readonly answered = new Map<string, number>();
+  /** After a list that took too long, the daemon answers the next without a search for removed posts. */
+  #wasListLate = false;
 
   constructor(seed: number) {
     super(seed, { people: 3, direct: true });
@@ -261,9 +263,14 @@ export class JobWorld extends World {
 
   listRequests(person: Person): void {
     const judge = ({ list }, since, expect) => {
+      this.#wasListLate ||= list === undefined;
       if (list === undefined) return;
       const listed = list.requests.map(({ to, seq }) => this.ledger.of(this.#named(to), seq));
-      for (const job of listed) expect(!job.parent && !job.answers && !job.wasGone(since), `${job} is no open request`);
+      for (const job of listed) {
+        // The daemon finds removals by counting, so one that happens meanwhile can hide another until the next list.
+        const mayLag = this.#wasListLate || this.ledger.all.some((each) => each.to === job.to && each.hasLeft(since));
+        expect(!job.parent && !job.answers && (mayLag || !job.wasGone(since)), `${job} is no open request`);
+      }
       for (const job of this.ledger.all.filter((job) => !job.parent && !job.answers && job.mustStay)) {
         const hasStayed = job.stayedIn('parked', since) || job.stayedIn('copy', since);
         expect(!hasStayed || listed.includes(job), `${job} is left out`);

@@ -79,6 +79,10 @@ export class Job {
   wasGone(since: number): boolean {
     return this.stays.length > 0 && !this.wasIn(OPEN, since);
   }
+  /** Whether one of its messages was removed since then. */
+  hasLeft(since: number): boolean {
+    return this.stays.some(({ stream, at, removed = Infinity }) => removed > since && stream.get(at) === undefined);
+  }
   wasOrphan(since: number): boolean {
     return this.above.some((job) => job.wasGone(since));
   }
