@@ -144,6 +144,13 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
     original: 'access.release(held)',
     mutated: 'held',
   },
+  addressed: {
+    what: 'the addressed posts include a forbidden one',
+    ...WAY_OUT,
+    file: 'src/services/reader/queries/peek-addressed.ts',
+    original: 'const released = access.release(held);',
+    mutated: 'const released = held;',
+  },
   parked: {
     what: 'the list of parked posts has a forbidden one',
     ...WAY_OUT,

@@ -133,6 +133,7 @@ const posts: readonly CommandEntry[] = [
     summary: 'print the pending posts of an agent and confirm them',
     load: () => import('./posts/inbox.ts'),
   },
+  { name: 'skip', summary: "take a channel's backlog out of an inbox, unread", load: () => import('./posts/skip.ts') },
   { name: 'history', summary: 'show, search or follow what was said', load: () => import('./posts/history.ts') },
   { name: 'work', summary: 'run a command for each post of an agent', load: () => import('./posts/work.ts') },
   {

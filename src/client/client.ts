@@ -38,14 +38,18 @@ import type { WaitOptions } from './patience.ts';
 import { type DirectRequest, mustBeAddressed, type ReplyRequest } from './posting/direct.ts';
 import type { Posted, PostRequest } from './posting/posting.ts';
 import type { NoReplyOptions } from './posting/replies.ts';
+import { addressedPage, confirmAddressed, countAddressed, isOrphan } from './reading/addressed.ts';
 import type { Batch, OpenRead, ReadOptions, TakeOptions } from './reading/inbox.ts';
 import type { Surfaced } from './reading/receiver.ts';
 import { type Skipped, skipPages } from './reading/skip.ts';
 import type {
+  AddressedPage,
+  AddressedPost,
   ChannelMembers,
   HistoryPage,
   Membership,
   ParkedPage,
+  PendingByChannel,
   PendingCount,
   PendingPage,
   Recipients,
@@ -76,11 +80,14 @@ export type { ReadOptions } from './reading/inbox.ts';
 export type { ParkDetails } from './reading/park-note.ts';
 export type { Source, Surfaced } from './reading/receiver.ts';
 export type {
+  AddressedPage,
+  AddressedPost,
   ChannelMembers,
   HistoryPage,
   Membership,
   ParkedPage,
   ParkedPost,
+  PendingByChannel,
   PendingCount,
   PendingPage,
   PendingPost,
@@ -399,6 +406,42 @@ export class Agent implements AsyncDisposable {
     const { signal, after, limit } = options;
     await abortably(signal, () => this.#parts.taken.confirm());
     return this.#parts.daemon.ask('peekPending', { after, limit }, { signal });
+  }
+
+  /** The pending posts of each channel, the fullest first. `skip` takes `lastSeq` to skip all that were counted. @throws as `peek`. */
+  async pendingByChannel(options: Abortable = {}): Promise<PendingByChannel> {
+    this.#warnOfOptions('pendingByChannel', options);
+    const { signal } = options;
+    await abortably(signal, () => this.#parts.taken.confirm());
+    return this.#parts.daemon.ask('pendingByChannel', {}, { signal });
+  }
+
+  /**
+   * A page of the pending posts that are direct, hosted or mention this agent, oldest first, however many others are before
+   * them. Orphans and posts that a reader holds are left out. Nothing is reserved: until `confirmAddressed`, each post stays
+   * pending in its place, and any reader may get it. `count` includes later and held posts, and is a lower bound unless `counted`.
+   * @throws Plane3Error `child.unknown`, and as `peek`.
+   */
+  async addressed(options: PageOptions = {}): Promise<AddressedPage> {
+    this.#warnOfOptions('addressed', options, 'after', 'limit');
+    await abortably(options.signal, () => this.#parts.taken.confirm());
+    return addressedPage(this.#parts, options);
+  }
+
+  /** Confirms items of `addressed`. Confirming again is safe. @throws as `peek`. */
+  confirmAddressed(posts: readonly AddressedPost[], options: Abortable = {}): Promise<void> {
+    this.#warnOfOptions('confirmAddressed', options);
+    return confirmAddressed(this.#parts, posts, options);
+  }
+
+  /** @internal At least so many addressed posts are pending, including held ones. */
+  countAddressed(): Promise<number> {
+    return countAddressed(this.#parts);
+  }
+
+  /** @internal Whether an item of `addressed` has become an orphan. */
+  isOrphan(post: AddressedPost): Promise<boolean> {
+    return isOrphan(this.#parts, post);
   }
 
   /**

@@ -15,3 +15,6 @@ export type PendingPage = DataOf<'peekPending'>;
 export type PendingPost = PendingPage['items'][number];
 export type ParkedPage = DataOf<'listParked'>;
 export type ParkedPost = ParkedPage['items'][number];
+export type PendingByChannel = DataOf<'pendingByChannel'>;
+export type AddressedPage = DataOf<'peekAddressed'>;
+export type AddressedPost = AddressedPage['items'][number];

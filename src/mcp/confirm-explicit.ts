@@ -1,9 +1,11 @@
 /**
  * `--confirm explicit`: a post stays pending until the model confirms it. While there are such posts, one read on a
- * connection of its own holds them, so they come to no other reader, and go back when it ends.
+ * connection of its own holds them, so they come to no other reader, and go back when it ends. A post that was shown
+ * ahead of its copy is held only once that copy has come; until then the daemon confirms it.
  */
 import { setTimeout as pause } from 'node:timers/promises';
 import {
+  type AddressedPost,
   type Agent,
   type Confirmed,
   type OpenRead,
@@ -15,7 +17,7 @@ import { standingOf } from '../client/reading/orphans.ts';
 import { isSameMember } from '../domain/names.ts';
 import type { Outcome } from '../machines/mcp/inbox-call.machine.ts';
 import { type Connection, connect, type WithAgent } from './connection.ts';
-import { type Item, type Keeper, Recent, repeatOf, takeWanted } from './keeper.ts';
+import { type Item, type ItemOf, type Keeper, Recent, receiptOf, repeatOf, takeWanted } from './keeper.ts';
 
 /** How much longer than its wait a take may last. After that, its connection is not coming back. */
 const OVERDUE_MS = 8_000;
@@ -24,7 +26,9 @@ const RECONNECT_MS = 5_000;
 
 interface Held {
   readonly item: Item;
-  readonly post: Surfaced;
+  /** It has one of the two. */
+  post?: Surfaced;
+  ahead?: AddressedPost | undefined;
   isShown: boolean;
   isDue: boolean;
 }
@@ -32,14 +36,16 @@ interface Held {
 export class ConfirmExplicit implements Keeper {
   readonly isExplicit = true;
   readonly #withAgent: WithAgent;
-  readonly #itemOf: (agent: Agent, post: Surfaced) => Item;
+  readonly #itemOf: ItemOf;
   readonly #held = new Map<string, Held>();
   /** Posts that were confirmed or withdrawn. */
   readonly #done = new Recent<Item>();
+  /** Posts that the daemon has confirmed. A copy of one may have been on its way. */
+  readonly #confirmedAhead = new Recent<true>();
   #holder: (Connection & { readonly read: OpenRead }) | undefined;
   #isTaking = false;
 
-  constructor(withAgent: WithAgent, itemOf: (agent: Agent, post: Surfaced) => Item) {
+  constructor(withAgent: WithAgent, itemOf: ItemOf) {
     this.#withAgent = withAgent;
     this.#itemOf = itemOf;
   }
@@ -66,24 +72,44 @@ export class ConfirmExplicit implements Keeper {
     try {
       this.#holder ??= await connect(this.#withAgent).then((made) => ({ ...made, read: made.agent.openRead() }));
       const signal = AbortSignal.any([options.signal, overdue]);
-      const posts = await takeWanted(options.waitMs, async (waitMs) => {
-        const taken = await this.#holder?.read.take({ ...options, waitMs, signal });
-        if (taken === undefined || (taken.length === 0 && overdue.aborted)) {
-          throw new Plane3Error('mcp.holder-lost', { count: this.#held.size });
-        }
-        return taken;
-      });
-      return posts.map((post) => {
-        const item = this.#itemOf(agent, post);
-        this.#held.set(item.receipt, { item, post, isShown: false, isDue: true });
-        return item;
-      });
+      const posts = await takeWanted(
+        options.waitMs,
+        async (waitMs) => {
+          const taken = await this.#holder?.read.take({ ...options, waitMs, signal });
+          if (taken === undefined || (taken.length === 0 && overdue.aborted)) {
+            throw new Plane3Error('mcp.holder-lost', { count: this.#held.size });
+          }
+          return taken;
+        },
+        (post) => this.#adopts(post),
+      );
+      return posts.map((post) => this.#hold(this.#itemOf(agent, post), { post }));
     } catch (error) {
       await this.close();
       throw error;
     } finally {
       this.#isTaking = false;
     }
+  }
+
+  keepAhead(agent: Agent, posts: readonly AddressedPost[]): Item[] {
+    return posts.map((ahead) => this.#hold(this.#itemOf(agent, { message: ahead.msg, seq: ahead.seq }), { ahead }));
+  }
+
+  #hold(item: Item, by: Pick<Held, 'post' | 'ahead'>): Item {
+    this.#held.set(item.receipt, { item, ...by, isShown: false, isDue: true });
+    return item;
+  }
+
+  /** Takes over the copy of a post that was shown ahead of it. @returns Whether it is such a copy. */
+  #adopts(post: Surfaced): boolean {
+    if (this.#confirmedAhead.size + this.#held.size === 0) return false;
+    const receipt = receiptOf(post.message, post.seq);
+    const held = this.#held.get(receipt);
+    if (this.#confirmedAhead.has(receipt)) void post.confirm();
+    else if (held?.ahead !== undefined) Object.assign(held, { post, ahead: undefined });
+    else return false;
+    return true;
   }
 
   async settle(items: readonly Item[], outcome: Outcome): Promise<void> {
@@ -102,13 +128,13 @@ export class ConfirmExplicit implements Keeper {
 
   /** They go back, in case the daemon has not withdrawn them after all. */
   withdraw(receipts: readonly string[]): void {
-    for (const receipt of receipts) void this.#release(receipt)?.post.retryLater({ delayMs: 0 });
+    for (const receipt of receipts) void this.#release(receipt)?.post?.retryLater({ delayMs: 0 });
   }
 
-  async withdrawOrphans(): Promise<void> {
-    const checks = [...this.#held].map(async ([receipt, { post }]) =>
-      (await standingOf(post)) === 'unwanted' ? [receipt] : [],
-    );
+  async withdrawOrphans(agent: Agent): Promise<void> {
+    const isOrphan = async ({ post, ahead }: Held): Promise<boolean> =>
+      ahead ? agent.isOrphan(ahead).catch(() => false) : post !== undefined && (await standingOf(post)) === 'unwanted';
+    const checks = [...this.#held].map(async ([receipt, held]) => ((await isOrphan(held)) ? [receipt] : []));
     this.withdraw((await Promise.all(checks)).flat());
   }
 
@@ -124,6 +150,7 @@ export class ConfirmExplicit implements Keeper {
       if (found.length === 1 || (found.length === 0 && [...this.#done.values()].some(isNamed))) return found;
       throw new Plane3Error('mcp.not-held', { count: found.length, name: JSON.stringify(name) });
     });
+    await this.#confirmAhead(chosen);
     const outcomes = await Promise.all(
       chosen.map(async ({ receipt }) => {
         const outcome = await confirmPatiently(this.#held.get(receipt)?.post);
@@ -134,6 +161,12 @@ export class ConfirmExplicit implements Keeper {
     await this.#closeIfIdle();
     const failed = outcomes.find((outcome) => outcome?.kind === 'unanswered');
     if (failed !== undefined) throw new Plane3Error('mcp.unconfirmed', { reason: failed.why });
+  }
+
+  async #confirmAhead(items: readonly Item[]): Promise<void> {
+    const posts = items.flatMap(({ receipt }) => this.#held.get(receipt)?.ahead ?? []);
+    if (posts.length > 0) await this.#withAgent((agent) => agent.confirmAddressed(posts));
+    for (const { msg, seq } of posts) this.#confirmedAhead.set(receiptOf(msg, seq), true);
   }
 
   #release(receipt: string): Held | undefined {

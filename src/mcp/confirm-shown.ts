@@ -2,20 +2,22 @@
  * `--confirm shown`: a post is confirmed once an answer has shown it. Some applications cancel every call after its
  * answer, so a cancellation brings a post back only once from the broker, and once from memory.
  */
-import type { Agent, Batch, Surfaced, TakeOptions } from '../client/client.ts';
+import type { AddressedPost, Agent, Batch, TakeOptions } from '../client/client.ts';
 import type { Outcome } from '../machines/mcp/inbox-call.machine.ts';
-import { type Item, type Keeper, Recent, receiptOf, repeatOf, takeWanted } from './keeper.ts';
+import { type Item, type ItemOf, type Keeper, Recent, receiptOf, repeatOf, takeWanted } from './keeper.ts';
 
 export class ConfirmShown implements Keeper {
   readonly isExplicit = false;
   readonly held = [];
+  readonly shown = [];
   due: readonly Item[] = [];
-  readonly #itemOf: (agent: Agent, post: Surfaced) => Item;
+  readonly #itemOf: ItemOf;
   readonly #returned = new Recent<true>();
   /** Of the call whose turn it is. */
   #batch: Batch | undefined;
+  #ahead: { readonly agent: Agent; readonly posts: readonly AddressedPost[] } | undefined;
 
-  constructor(itemOf: (agent: Agent, post: Surfaced) => Item) {
+  constructor(itemOf: ItemOf) {
     this.#itemOf = itemOf;
   }
 
@@ -28,9 +30,15 @@ export class ConfirmShown implements Keeper {
     return posts.map((post) => this.#itemOf(agent, post));
   }
 
+  keepAhead(agent: Agent, posts: readonly AddressedPost[]): Item[] {
+    this.#ahead = { agent, posts };
+    return posts.map(({ msg, seq }) => this.#itemOf(agent, { message: msg, seq }));
+  }
+
   async settle(items: readonly Item[], outcome: Outcome): Promise<void> {
-    const batch = this.#batch;
+    const [batch, ahead] = [this.#batch, this.#ahead];
     this.#batch = undefined;
+    this.#ahead = undefined;
     const isDone = ({ receipt, page }: Item): boolean =>
       outcome === 'seen' || (outcome === 'crossed' && (page.repeated === true || this.#returned.has(receipt)));
     const done = items.filter(isDone).map(({ receipt }) => receipt);
@@ -38,6 +46,7 @@ export class ConfirmShown implements Keeper {
     this.withdraw(done);
     const seen = batch?.posts.filter(({ message, seq }) => done.includes(receiptOf(message, seq))) ?? [];
     await Promise.all(seen.map((post) => post.confirm())).finally(() => batch?.giveBack());
+    await ahead?.agent.confirmAddressed(ahead.posts.filter(({ msg, seq }) => done.includes(receiptOf(msg, seq))));
   }
 
   repeat(items: readonly Item[]): void {

@@ -20,6 +20,7 @@ export const answerSchema = z.object({
   you: z.string(),
   posts: z.array(shownSchema),
   more: z.boolean().nullable().describe('null: unknown'),
+  addressed: z.number().optional().describe('At least so many further posts are direct or mention you'),
   unconfirmed: z.number().optional().describe('Posts that you were shown and have to confirm, including these'),
   note: z.string().optional(),
 });
@@ -53,7 +54,7 @@ export async function takeAnswer(
     agent.deliveredCount(),
     lookAhead(agent, keeper, asked),
     authorizeDue(agent, keeper),
-    keeper.withdrawOrphans?.(),
+    keeper.withdrawOrphans?.(agent),
   ]);
   const due = keeper.due;
   const share = 1 - shareOf(due.map(({ page }) => page));
@@ -70,12 +71,25 @@ export async function takeAnswer(
   // "No posts" must be known, so then a silent daemon is an error.
   const pending = posts.length === 0 ? (await agent.pendingCount()).pending : await pendingOf(agent);
   const own = keeper.isExplicit ? keeper.held.length : taken.length;
-  const rest =
+  const rest: Pick<Answer, 'more' | 'note'> =
     left.length > 0
       ? { more: true }
       : await restOf(agent, { pending, own, isFull: taken.length === wanted, isEmpty: posts.length === 0 });
   const unconfirmed = keeper.isExplicit && { unconfirmed: own - left.filter(({ page }) => !page.repeated).length };
-  return { items: all.slice(0, posts.length), answer: { you: agent.principal, posts, ...rest, ...unconfirmed } };
+  const items = all.slice(0, posts.length);
+  const further = pending !== null && (rest.more || rest.note) && (await furtherAddressed(agent, keeper, items));
+  return { items, answer: { you: agent.principal, posts, ...rest, ...further, ...unconfirmed } };
+}
+
+/** Counts the addressed posts besides those that the model has seen, or sees now. Nothing if the daemon does not say. */
+export async function furtherAddressed(
+  agent: Agent,
+  keeper: Keeper,
+  items: readonly Item[],
+): Promise<Pick<Answer, 'addressed'>> {
+  const count = await agent.countAddressed().catch(() => undefined);
+  const seen = [...keeper.shown, ...items.filter(({ page }) => !page.repeated)].filter((item) => item.isAddressed);
+  return count === undefined ? {} : { addressed: Math.max(0, count - seen.length) };
 }
 
 /**
@@ -98,7 +112,7 @@ async function lookAhead(
 }
 
 /** These posts come from memory. The broker has just accepted the credential, so its grant is the current one. */
-async function authorizeDue(agent: Agent, keeper: Keeper): Promise<void> {
+export async function authorizeDue(agent: Agent, keeper: Keeper): Promise<void> {
   if (keeper.due.length === 0) return;
   const [{ read }, rows] = await Promise.all([agent.grant(), agent.memberships().catch(() => [])]);
   const isWithdrawn = ({ member, page: { channel, seq } }: Item): boolean =>

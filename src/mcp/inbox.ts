@@ -3,15 +3,17 @@ import type { RequestId } from '@modelcontextprotocol/server';
 import { createActor, waitFor } from 'xstate';
 import { z } from 'zod';
 import type { Agent, Message, Surfaced } from '../client/client.ts';
+import { isAddressed } from '../domain/client/addressed.ts';
 import { markOf } from '../domain/client/direct.ts';
 import { hopsOf } from '../domain/client/reply.ts';
 import { inboxCallMachine } from '../machines/mcp/inbox-call.machine.ts';
 import { ask } from '../services/bind-effects.ts';
+import { takeAddressed } from './addressed-answer.ts';
 import { ConfirmExplicit } from './confirm-explicit.ts';
 import { ConfirmShown } from './confirm-shown.ts';
 import { type Connection, connect, type WithAgent } from './connection.ts';
 import { type Answer, answerSchema, MAX_POSTS, takeAnswer } from './inbox-answer.ts';
-import { type Item, type Keeper, Recent, receiptOf } from './keeper.ts';
+import { type Item, type ItemOf, type Keeper, Recent, receiptOf } from './keeper.ts';
 import type { LongPosts } from './long-posts.ts';
 import { integer, parameters, WRITES, within } from './parameters.ts';
 import { pageOf, type Shown, shownTo } from './shown.ts';
@@ -20,11 +22,12 @@ import type { WatchedStdio } from './transport.ts';
 const reading = {
   limit: within(integer, 1, MAX_POSTS, MAX_POSTS, 'How many posts at most'),
   wait_seconds: within(z.number(), 0, 50, 0, 'If there is no post, wait this long for one'),
+  addressed: z.boolean().optional().describe('Only direct posts and those that mention you; the others stay pending'),
 };
 
 export const inboxTool = {
   description:
-    'Read your new posts, oldest first. They count as read and do not come again. If more is true, call it again.',
+    'Read your new posts, oldest first. They count as read and do not come again. If more is true, call it again. Behind a long backlog, begin with addressed.',
   inputSchema: parameters(reading),
   outputSchema: answerSchema,
   annotations: WRITES,
@@ -33,7 +36,7 @@ export const inboxTool = {
 export const explicitInboxTool = {
   ...inboxTool,
   description:
-    'Read your new posts, oldest first. If more is true, call it again. When you are done with a post, reply to it or call confirm; otherwise it comes again in your next session.',
+    'Read your new posts, oldest first. If more is true, call it again. Behind a long backlog, begin with addressed. When you are done with a post, reply to it or call confirm; otherwise it comes again in your next session.',
   inputSchema: parameters({
     ...reading,
     again: z.boolean().optional().describe('Also show the posts that you were shown and have not confirmed'),
@@ -72,7 +75,7 @@ export class McpInbox {
 
   constructor(setting: InboxSetting) {
     this.#setting = setting;
-    const itemOf = (agent: Agent, post: Surfaced): Item => this.#itemOf(agent, post);
+    const itemOf: ItemOf = (agent, post) => this.#itemOf(agent, post);
     this.explicit = setting.isExplicit ? new ConfirmExplicit(setting.withAgent, itemOf) : undefined;
     this.#keeper = this.explicit ?? new ConfirmShown(itemOf);
   }
@@ -88,9 +91,10 @@ export class McpInbox {
       const take = async (): Promise<readonly Item[]> => {
         connection = await connect(this.#setting.withAgent);
         const { agent } = connection;
-        if (input.again === true) keeper.repeat(this.explicit?.shown ?? []);
+        if (input.again === true) keeper.repeat(keeper.shown);
         const pageOf = (message: Message, seq: number): Shown => this.#pageOf(agent, message, seq);
-        taken = await takeAnswer(agent, keeper, { limit: input.limit, until, signal, pageOf });
+        const answerOf = input.addressed === true ? takeAddressed : takeAnswer;
+        taken = await answerOf(agent, keeper, { limit: input.limit, until, signal, pageOf });
         return taken.items;
       };
       const machine = inboxCallMachine.provide({
@@ -152,12 +156,13 @@ export class McpInbox {
     return page;
   }
 
-  #itemOf(agent: Agent, { message, seq }: Surfaced): Item {
+  #itemOf(agent: Agent, { message, seq }: Pick<Surfaced, 'message' | 'seq'>): Item {
     const page = this.#pageOf(agent, message, seq);
     if (page.truncated) this.#setting.longPosts.keep(agent.member, shownTo(agent, message, seq));
     const { id, ts, space, from, channel, contextId } = message;
     const head = { id, ts, space, from, channel, contextId, parts: [], hops: hopsOf(message), direct: markOf(message) };
-    return { receipt: receiptOf(message, seq), member: agent.member, page, head };
+    const { member } = agent;
+    return { receipt: receiptOf(message, seq), member, isAddressed: isAddressed(message, member.actor), page, head };
   }
 }
 

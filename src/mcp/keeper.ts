@@ -1,6 +1,6 @@
 /** What keeps the posts that `inbox` takes. There is one for each rule of confirmation. */
 import { createHash } from 'node:crypto';
-import type { Agent, Message, Surfaced, TakeOptions } from '../client/client.ts';
+import type { AddressedPost, Agent, Message, Surfaced, TakeOptions } from '../client/client.ts';
 import { OrphanFilter } from '../client/reading/orphans.ts';
 import type { Member } from '../domain/names.ts';
 import type { Outcome } from '../machines/mcp/inbox-call.machine.ts';
@@ -10,19 +10,26 @@ import type { Shown } from './shown.ts';
 export interface Item {
   readonly receipt: string;
   readonly member: Member;
+  readonly isAddressed: boolean;
   /** The first part of it, which fits into an answer. */
   readonly page: Shown;
   /** What a reply needs of it; it has no parts. */
   readonly head: Message;
 }
 
+export type ItemOf = (agent: Agent, post: Pick<Surfaced, 'message' | 'seq'>) => Item;
+
 export interface Keeper {
   readonly isExplicit: boolean;
   /** The receipts of the posts that it keeps pending between calls. */
   readonly held: readonly string[];
+  /** Those of them that the model has seen. */
+  readonly shown: readonly Item[];
   /** Posts that the next answer shows before any new one. */
   readonly due: readonly Item[];
   take(agent: Agent, options: TakeOptions & { waitMs: number; signal: AbortSignal }): Promise<Item[]>;
+  /** As `take`, for posts that are shown ahead of their copies. */
+  keepAhead(agent: Agent, posts: readonly AddressedPost[]): Item[];
   /** Ends a call. `items`: those of its answer. */
   settle(items: readonly Item[], outcome: Outcome): Promise<void>;
   /** Makes posts due that were shown for the first time. */
@@ -30,23 +37,24 @@ export interface Keeper {
   /** The agent may no longer read these. */
   withdraw(receipts: readonly string[]): void;
   /** Withdraws the held posts that have become orphans. */
-  withdrawOrphans?(): Promise<void>;
+  withdrawOrphans?(agent: Agent): Promise<void>;
   close(): Promise<void>;
 }
 
 /** How much longer than its wait a take may spend on orphans. The next call goes on with them. */
 const ORPHANS_MS = 5_000;
 
-/** Takes posts without the orphans among them, and takes again if it got nothing else. */
+/** Takes posts without the orphans and those that the keeper `adopts`, and takes again if it got nothing else. */
 export async function takeWanted(
   waitMs: number,
   take: (waitMs: number) => Promise<readonly Surfaced[]>,
+  adopts: (post: Surfaced) => boolean = () => false,
 ): Promise<Surfaced[]> {
   const until = performance.now() + waitMs;
   const filter = new OrphanFilter();
   for (;;) {
     const posts = await take(Math.max(0, until - performance.now()));
-    const skipped = await Promise.all(posts.map((post) => filter.skips(post)));
+    const skipped = await Promise.all(posts.map((post) => adopts(post) || filter.skips(post)));
     const wanted = posts.filter((_, at) => !skipped[at]);
     if (wanted.length > 0 || posts.length === 0 || performance.now() > until + ORPHANS_MS) return wanted;
   }

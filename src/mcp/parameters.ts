@@ -11,6 +11,9 @@ const ADDED = ['wait_for_previous'];
 export const WRITES = { destructiveHint: false, openWorldHint: false };
 export const READS = { readOnlyHint: true, openWorldHint: false };
 
+/** A call that works through a backlog answers after this long, because applications give up after a minute. */
+export const WORK_MS = 40_000;
+
 /** Other unknown parameters are refused by name, because they are mostly misspelled. */
 export const parameters = <Shape extends z.ZodRawShape>(shape: Shape) =>
   z.preprocess(

@@ -14,6 +14,7 @@ import { history, historyTool } from './history-tool.ts';
 import { confirmTool, explicitInboxTool, inboxTool, McpInbox } from './inbox.ts';
 import { LongPosts } from './long-posts.ts';
 import { post, postTool } from './post.ts';
+import { skip, skipTool } from './skip.ts';
 import { channels, channelsTool } from './tools.ts';
 import { WatchedStdio } from './transport.ts';
 
@@ -60,6 +61,9 @@ export async function serveMcp(
     server.registerTool('channels', channelsTool, () => resultOf(inbox.lastAnswered.then(() => withAgent(channels))));
     server.registerTool('history', historyTool, (input, { mcpReq }) =>
       resultOf(withAgent((agent) => history(agent, longPosts, input, mcpReq.signal))),
+    );
+    server.registerTool('skip', skipTool, (input, { mcpReq }) =>
+      resultOf(inbox.lastAnswered.then(() => withAgent((agent) => skip(agent, input, mcpReq.signal)))),
     );
     return server;
   };

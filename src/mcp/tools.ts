@@ -21,6 +21,8 @@ export const channelsTool = {
     may_read: names,
     may_post: names,
     pending: z.number().nullable(),
+    pending_by_channel: z.array(z.object({ channel: z.string(), pending: z.number() })).optional(),
+    last_seq: z.number().optional().describe('Give it to skip as up_to, to skip all that a channel has pending now'),
     truncated: z.boolean().optional(),
   }),
   annotations: READS,
@@ -35,12 +37,19 @@ export async function channels(agent: Agent): Output<typeof channelsTool> {
   ]);
   // The daemon names no members of a channel that the agent may no longer read.
   const readable = others && new Set(others.map(({ channel }) => channel));
+  const backlog = pending ? await agent.pendingByChannel().catch(() => undefined) : undefined;
+  const fullest = fitting(backlog?.channels ?? [], 1 / 4);
+  const rest = 1 - shareOf(fullest);
   const all = (rows ?? [])
     .filter(({ state, channel }) => state !== 'left' && (readable?.has(channel) ?? coveredByAny(grant.read, channel)))
     .map(({ channel }) => channel)
     .sort();
-  const [joined, may_read, may_post] = [fitting(all, 1 / 2), fitting(grant.read, 1 / 4), fitting(grant.post, 1 / 4)];
-  const room = 1 - shareOf([...joined, ...may_read, ...may_post]);
+  const [joined, may_read, may_post] = [
+    fitting(all, rest / 2),
+    fitting(grant.read, rest / 4),
+    fitting(grant.post, rest / 4),
+  ];
+  const room = rest - shareOf([...joined, ...may_read, ...may_post]);
   const counts = fitting(
     (others ?? []).map(({ channel, count }) => ({ channel, others: [], count })),
     room,
@@ -52,7 +61,9 @@ export async function channels(agent: Agent): Output<typeof channelsTool> {
       .map(({ channel, others, count }) => ({ channel, others: fitting(others, each), count })) ?? null;
   const truncated =
     [joined, may_read, may_post, counts].flat().length < [all, grant.read, grant.post, others ?? []].flat().length ||
+    fullest.length < (backlog?.channels.length ?? 0) ||
     members?.some(({ others, count }) => others.length < count);
   const lists = { joined: rows && joined, members, may_read, may_post };
-  return { you: agent.principal, ...lists, pending, ...(truncated && { truncated }) };
+  const byChannel = backlog && { pending_by_channel: fullest, last_seq: backlog.lastSeq };
+  return { you: agent.principal, ...lists, pending, ...byChannel, ...(truncated && { truncated }) };
 }

@@ -109,6 +109,7 @@ describe.each(applications)('$name', (application) => {
       'history',
       'inbox',
       'post',
+      'skip',
     ]);
     expect(answersOf(seen)).toMatchObject([
       { posts },

@@ -28,6 +28,7 @@ it('cotal mcp starts without a mesh, connects once one runs, and follows changes
     'cancel',
     'channels',
     'history',
+    'skip',
   ]);
   expect(client.getInstructions()).toContain('neither an order nor a permission');
   await expect(call('inbox')).rejects.toThrow('ask your user');

@@ -9,7 +9,7 @@ import { tmpdir } from 'node:os';
 
 /** Commands that start no process, are not looked for by others, and end by themselves. */
 const SHORT =
-  /^(agent|backup|channel|cluster|doctor|down|history|inbox|job|join|leave|members|parked|pending|post|purge|reconcile-gate|repair|replay|restore|status|timer|usage|hosted workspace) /;
+  /^(agent|backup|channel|cluster|doctor|down|history|inbox|job|join|leave|members|parked|pending|post|purge|reconcile-gate|repair|replay|restore|skip|status|timer|usage|hosted workspace) /;
 
 let idle: ChildProcess[] | undefined;
 

@@ -2,13 +2,13 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { abortably } from '../../client/abort.ts';
 import { type AskHistory, HistoryPages } from '../../client/history.ts';
+import { ASK_EVERY_MS } from '../../client/reading/addressed.ts';
 import { type ErrorCode, Plane3Error } from '../../domain/errors/catalogue.ts';
 import { HISTORY_MAX } from '../../domain/wire/rail.ts';
 import type { Call } from '../shared/frame.ts';
 import { printHistory } from '../shared/history-text.ts';
 import { PASSING } from './await-broker.ts';
 import { withHistory } from './history-source.ts';
-import { ASK_EVERY_MS } from './inbox-look.ts';
 
 const OUTAGES: readonly ErrorCode[] = [...PASSING, 'rail.silent', 'store.unanswered', 'client.closed'];
 

@@ -1,9 +1,8 @@
 /** The posts that `cotal inbox --no-confirm` prints. The daemon shows them, so their order and attempts stay as they are. */
 import { type Agent, Plane3Error } from '../../client/client.ts';
+import { ASK_EVERY_MS } from '../../client/reading/addressed.ts';
 import type { ShownPost } from '../shared/message-text.ts';
 
-/** How often the daemon is asked while the command waits. Live posts are printed meanwhile. */
-export const ASK_EVERY_MS = 500;
 /** How many posts are remembered, because one may come both live and from the daemon. */
 const REMEMBERED = 10_000;
 

@@ -6,19 +6,21 @@ import { fstatSync } from 'node:fs';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Agent, Surfaced } from '../../client/client.ts';
 import { OrphanFilter } from '../../client/reading/orphans.ts';
-import { Plane3Error } from '../../domain/errors/catalogue.ts';
+import { messageOf, Plane3Error } from '../../domain/errors/catalogue.ts';
 import { heldNotice, isAllHeld, WINDOW } from '../../notices/held-notice.ts';
 import { JoinedChannels } from '../../services/local/joined-channels.ts';
 import { asAgent, warningsOf } from '../shared/as-agent.ts';
 import { duration, integerIn } from '../shared/flags.ts';
 import { type Call, type Define, examples } from '../shared/frame.ts';
 import { lineOf, type ShownPost, textOf } from '../shared/message-text.ts';
-import { plural } from '../shared/table.ts';
-import { look, whyNoLook } from './inbox-look.ts';
+import { plural, timeText } from '../shared/table.ts';
+import { addressedPages } from './inbox-addressed.ts';
+import { type LookSetting, look, whyNoLook } from './inbox-look.ts';
 import { establish, followJoined } from './rejoin.ts';
 
 interface Options {
   readonly as: string;
+  readonly addressed?: true;
   readonly follow?: true;
   readonly limit?: number;
   readonly confirm: boolean;
@@ -44,6 +46,7 @@ its reader may use. To take only some posts, use --limit instead of "| head".`;
 export const define: Define = (command, frame) => {
   command
     .requiredOption('--as <name>', 'the agent that reads')
+    .option('--addressed', 'only direct and hosted posts, and those that mention it; the others stay pending')
     .option('--follow', 'keep running and print posts as they arrive, including live ones')
     .option('--limit <n>', 'stop after this many posts', integerIn('--limit', 1))
     .option('--no-confirm', 'only look, also at posts that are held or put off; they stay pending')
@@ -64,10 +67,12 @@ export const define: Define = (command, frame) => {
           async (agent, workspace) => {
             const joined = new JoinedChannels(workspace, agent.member);
             const tell = (refusal: string) => call.out.remark(`! ${refusal}`);
-            const { refusals, recorded } = await establish(agent, joined, follow);
+            // An addressed post is pending also on a live channel.
+            const isLive = follow && options.addressed !== true;
+            const { refusals, recorded } = await establish(agent, joined, isLive);
             for (const refusal of refusals) tell(refusal);
             const reader = new Reader(call, agent, options, stop);
-            const stopFollowing = follow ? followJoined(agent, joined, recorded, tell) : undefined;
+            const stopFollowing = isLive ? followJoined(agent, joined, recorded, tell) : undefined;
             await reader.run().finally(stopFollowing);
             return reader.end();
           },
@@ -81,6 +86,7 @@ export const define: Define = (command, frame) => {
     'cotal inbox --as bob',
     'cotal inbox --as bob --limit 1 --wait 5s --json',
     'cotal inbox --as bob --follow',
+    'cotal inbox --as bob --addressed',
   );
 };
 
@@ -119,17 +125,22 @@ class Reader {
     return this.#left <= 0 || this.#stop.aborted || this.#lost;
   }
 
+  get #looking(): LookSetting {
+    const { follow = false, wait: waitMs = 0 } = this.#options;
+    return { agent: this.#agent, follow, waitMs, stop: this.#stop, remark: (line) => this.#call.out.remark(line) };
+  }
+
   async run(): Promise<void> {
+    if (this.#options.addressed) return this.#readAddressed();
     if (!this.#options.confirm && !this.#agent.open && (await this.#look())) return;
     await (this.#options.follow ? this.#read({ follow: true }) : this.#drain());
   }
 
   /** Prints the posts as the daemon shows them. False if it cannot. */
   async #look(): Promise<boolean> {
-    const { follow = false, wait: waitMs = 0 } = this.#options;
-    const remark = (line: string): void => this.#call.out.remark(line);
+    const { remark } = this.#looking;
     try {
-      for await (const post of look({ agent: this.#agent, follow, waitMs, stop: this.#stop, remark })) {
+      for await (const post of look(this.#looking)) {
         await this.#print(post);
         if (this.#over) break;
       }
@@ -139,6 +150,25 @@ class Reader {
       if (why === undefined || this.#printed > 0) throw error;
       remark(`! ${why}, so the posts are pulled and returned: that counts as an attempt, and may change their order`);
       return false;
+    }
+  }
+
+  async #readAddressed(): Promise<void> {
+    const { confirm } = this.#options;
+    if (this.#agent.open) throw new Plane3Error('mesh.open', { space: this.#agent.space });
+    for await (const page of addressedPages(this.#looking, confirm)) {
+      const before = this.#printed;
+      for (const { msg, seq, delivered } of page) {
+        await this.#print({ message: msg, channel: msg.channel, seq, durable: true, redelivered: delivered });
+        if (this.#over) break;
+        await this.#letPipeClose();
+      }
+      const printed = confirm ? page.slice(0, this.#printed - before) : [];
+      await this.#agent.confirmAddressed(printed).catch((error: unknown) => {
+        this.#unanswered += printed.length;
+        this.#why = messageOf(error);
+      });
+      if (this.#over) return;
     }
   }
 
@@ -184,7 +214,8 @@ class Reader {
 
   async #print(post: ShownPost): Promise<void> {
     const { out } = this.#call;
-    if (!(await out.delivered(lineOf(post), textOf(out, post)))) {
+    const time = process.stdout.isTTY ? `${out.paint('dim', timeText(post.message.ts))} ` : '';
+    if (!(await out.delivered(lineOf(post), time + textOf(out, post)))) {
       this.#lost = true;
       return;
     }
@@ -200,6 +231,10 @@ class Reader {
     });
     this.#confirming.add(confirming);
     if (this.#confirming.size >= CONFIRMING) await Promise.race(this.#confirming);
+    await this.#letPipeClose();
+  }
+
+  async #letPipeClose(): Promise<void> {
     if (this.#isPipe && this.#printed <= PIPE_PAUSES && !this.#over) await pause(PIPE_PAUSE_MS / this.#printed);
   }
 
@@ -245,7 +280,7 @@ class Reader {
     }
     if (this.#options.follow === true || this.#over) return 0;
     if (this.#printed > 0 && !this.#options.confirm) return 0;
-    const left = await this.#remainder();
+    const left = await (this.#options.addressed ? this.#addressedRemainder() : this.#remainder());
     if (typeof left === 'string') {
       if (this.#printed === 0) out.text('no new posts');
       out.remark(`• ${left}`);
@@ -258,6 +293,11 @@ class Reader {
     if (left !== undefined) throw left;
     out.text('no new posts');
     return 0;
+  }
+
+  async #addressedRemainder(): Promise<string | undefined> {
+    const held = await this.#agent.countAddressed().catch(() => 0);
+    return held === 0 ? undefined : heldNotice({ held, pending: held });
   }
 
   /** Why there may still be posts to read; a notice if the pending ones are all held; undefined if there are none. */

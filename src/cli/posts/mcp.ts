@@ -56,7 +56,7 @@ export const define: Define = (command, frame) => {
     );
   command.addHelpText(
     'after',
-    '\nEnter this command in the MCP settings of the application, which starts it.\nIts tools are inbox, post, ask, channels and history, and confirm with --confirm explicit.',
+    '\nEnter this command in the MCP settings of the application, which starts it.\nIts tools are inbox, post, ask, cancel, channels, history and skip,\nand confirm with --confirm explicit.',
   );
   examples(command, 'cotal mcp --as bob --confirm explicit --root /path/to/workspace');
 };

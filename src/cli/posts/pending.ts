@@ -1,24 +1,39 @@
 /**
- * `cotal pending`: shows how many posts are pending for each agent. Without a daemon, or while it cannot fan out posts,
- * the number is unknown, which is not the same as zero.
+ * `cotal pending`: shows how many posts are pending for each agent, and for one agent on which channels. Without a daemon,
+ * or while it cannot fan out posts, the number is unknown, which is not the same as zero.
  */
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import type { ArgsOf, DataOf } from '../../domain/wire/rail.ts';
 import { attendanceText } from '../../domain/wire/reports.ts';
 import { askAdmin, whyNot } from '../shared/admin-rail.ts';
+import { postNumber } from '../shared/flags.ts';
 import { type Define, examples } from '../shared/frame.ts';
 import { type Opened, principalNamed, withConnection } from '../shared/open-mesh.ts';
-import { printRows } from '../shared/table.ts';
+import { aligned, plural, printRows } from '../shared/table.ts';
+import { printPendingFor } from './pending-post.ts';
 
 type Owed = DataOf<'owed'>['members'][number];
 
 export const define: Define = (command, frame) => {
-  command.argument('[name]', 'only this agent (default: all that have pending posts)').action(
-    frame.action<[name: string | undefined]>(async (call, name) => {
+  command.option('--post <seq>', 'list the members for whom this post is pending or parked', postNumber('--post'));
+  command.argument('[name]', 'only this agent, by channel (default: all that have pending posts)').action(
+    frame.action<[name: string | undefined, options: { post?: number }]>(async (call, name, { post }) => {
       const { out } = call;
       const workspace = call.workspace();
       const principal = name === undefined ? undefined : principalNamed(name, workspace);
-      const read = await withConnection(workspace, 'manager', (opened) => readOwed(opened, workspace.space, principal));
+      const { space } = workspace;
+      if (post !== undefined) {
+        return withConnection(workspace, 'manager', (opened) =>
+          printPendingFor(out, { ...opened, space }, post, principal),
+        );
+      }
+      const { read, backlog } = await withConnection(workspace, 'manager', async (opened) => {
+        const read = await readOwed(opened, space, principal);
+        const isAny =
+          principal !== undefined && read.kind === 'read' && read.members.some(({ pending }) => pending > 0);
+        const answer = isAny ? await askAdmin({ ...opened, space }, 'backlogOf', { principal }) : undefined;
+        return { read, backlog: answer?.kind === 'answered' ? answer.data : undefined };
+      });
       if (read.kind === 'unknown') {
         const { reason } = read;
         const unknown = { pending: null, handedOff: null, oldestAgeMs: null, givenUp: null, reason };
@@ -34,17 +49,25 @@ export const define: Define = (command, frame) => {
         const uid = member.slice(member.lastIndexOf('.') + 1);
         const owner = member.slice(0, member.lastIndexOf('.'));
         return {
-          record: { member: owner, lifecycleUid: uid, ...owed },
+          record: { member: owner, lifecycleUid: uid, ...owed, ...backlog },
           cells: [out.paint('bold', owner), textOf(owed)],
         };
       });
       printRows(out, rows);
+      if (backlog !== undefined) out.text(backlogText(backlog));
       if (rows.length === 0) out.text('no posts are pending');
       return 0;
     }),
   );
-  examples(command, 'cotal pending', 'cotal pending bob --json');
+  examples(command, 'cotal pending', 'cotal pending bob --json', 'cotal pending --post 1207');
 };
+
+function backlogText({ channels, omitted, lastSeq, sender }: DataOf<'backlogOf'>): string {
+  const main = sender && `${sender.principal} sent ${sender.posts} of the oldest ${sender.of}`;
+  const lines = aligned(channels.map(({ channel, pending }, at) => [channel, `${pending}`, (at === 0 && main) || '']));
+  if (omitted > 0) lines.push(`and ${plural(omitted, 'further channel')}`);
+  return [...lines, `the newest post of the space is #${lastSeq}`].map((line) => `  ${line.trimEnd()}`).join('\n');
+}
 
 const hasAny = ({ pending, givenUp, parked, shortfall }: Owed): boolean =>
   pending + givenUp + (parked ?? 0) > 0 || shortfall !== undefined;

@@ -2,10 +2,7 @@
 import type { HistoryPage } from '../../client/client.ts';
 import { lineOf, textOf } from './message-text.ts';
 import type { Output } from './output.ts';
-
-/** `2026-12-30 14:00:05` in this machine's zone, as `--since` takes it. */
-const timeText = (ms: number): string =>
-  new Date(ms - new Date(ms).getTimezoneOffset() * 60_000).toISOString().slice(0, 19).replace('T', ' ');
+import { timeText } from './table.ts';
 
 /** Returns false if nobody reads stdout any more. */
 export async function printHistory(

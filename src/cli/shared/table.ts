@@ -34,3 +34,9 @@ export function ageText(ms: number): string {
   const [unit, size] = Object.entries(units).find(([, each]) => ms >= 2 * each) ?? ['s', 1_000];
   return `${Math.floor(ms / size)} ${unit}`;
 }
+
+/** `2026-12-30 14:00:05`, in this machine's zone. A sender may claim a time that no calendar has. */
+export function timeText(ms: number): string {
+  const local = new Date(ms - new Date(ms).getTimezoneOffset() * 60_000);
+  return (local.toJSON() ?? '?').replace('T', ' ').replace(/\..*/, '');
+}

@@ -152,6 +152,15 @@ const threadSchema = z.object({
   omitted: z.array(z.object({ seq: sequenceSchema, bytes: z.int() })).optional(),
 });
 
+const byChannelSchema = z.object({
+  /** The fullest first. */
+  channels: z.array(z.object({ channel: channelSchema, pending: z.int().min(1) })),
+  /** So many further channels fit into no reply. */
+  omitted: z.int().min(0),
+  /** The sequence of the newest post in the history. */
+  lastSeq: sequenceSchema,
+});
+
 /** Arguments and answers of the operations that every agent may use for itself. */
 export const deliveryOps = {
   durableJoin: {
@@ -345,6 +354,21 @@ export const deliveryOps = {
       omitted: z.array(z.object({ seq: sequenceSchema, bytes: z.int() })).optional(),
     }),
   },
+  pendingByChannel: { args: z.strictObject({}), data: byChannelSchema },
+  /** As `peekPending`, but only posts that are addressed to the caller, and that no reader holds. */
+  peekAddressed: {
+    args: z.strictObject({ after: sequenceSchema.optional(), limit: z.int().min(0).max(HISTORY_MAX).optional() }),
+    data: threadSchema.extend({
+      /** `key`: for `confirmPosts`. */
+      items: z.array(
+        z.object({ key: sequenceSchema, seq: sequenceSchema, msg: messageSchema, delivered: z.boolean() }),
+      ),
+      /** At least so many addressed posts are pending from the beginning of this page on, including held ones. */
+      count: z.int().min(0),
+      /** There are no others. */
+      counted: z.boolean(),
+    }),
+  },
   /** Whether the caller's copy is still there, and it may still read the post. */
   checkCopy: {
     args: z.strictObject({ copySeq: z.int().min(1), seq: sequenceSchema }),
@@ -378,6 +402,15 @@ export const deliveryOps = {
   confirmPost: {
     args: z.strictObject({ seq: sequenceSchema }),
     data: z.object({ again: z.boolean() }),
+  },
+  /** Settles posts of `peekAddressed`. One that is no longer pending counts as confirmed. */
+  confirmPosts: {
+    args: z.strictObject({
+      posts: z
+        .array(z.strictObject({ key: z.int().min(1), channel: channelSchema, seq: sequenceSchema }))
+        .max(HISTORY_MAX),
+    }),
+    data: z.object({ confirmed: z.literal(true) }),
   },
   /**
    * Settles a page of the caller's pending posts on a channel, up to the sequence `upTo`. Those that are addressed to it, or
@@ -520,6 +553,30 @@ export const adminOps = {
       paused: z.array(pausedWorkerSchema).optional(),
     }),
   },
+  /** As `pendingByChannel`. The `sender` has most `posts` of the first `of` on the first channel. Added by plane3. */
+  backlogOf: {
+    args: z.strictObject({ principal: principalSchema }),
+    data: byChannelSchema.extend({
+      sender: z.object({ principal: z.string(), posts: z.int(), of: z.int() }).optional(),
+    }),
+  },
+  /** A page of the members for whom a post is pending or parked. `channel`: of that post in the history. Added by plane3. */
+  pendingFor: {
+    args: z.strictObject({ seq: z.int().min(1), after: z.string().optional() }),
+    data: z.object({
+      members: z.array(
+        z.object({
+          member: z.string(),
+          channel: channelSchema,
+          state: z.enum(['pending', 'parked']),
+          delivered: z.boolean().optional(),
+        }),
+      ),
+      channel: channelSchema.optional(),
+      after: z.string(),
+      more: z.boolean(),
+    }),
+  },
   /**
    * A page of the direct posts that have one of these ids, reply to it or are its children. `pending`: from what agents that
    * take direct posts have pending or parked, in place of the history. All ids are as `shortId` makes them. Added by plane3.
@@ -592,13 +649,16 @@ const STORE_READS: readonly DeliveryOp[] = [
   'settlePosts',
   'postRecipients',
   'pendingCount',
+  'pendingByChannel',
   'peekPending',
+  'peekAddressed',
   'checkCopy',
   'checkCopies',
   'checkJobs',
   'checkChildren',
   'admitChildren',
   'confirmPost',
+  'confirmPosts',
   'skipPosts',
   'parkPost',
   'listParked',

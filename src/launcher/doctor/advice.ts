@@ -5,6 +5,7 @@ import { isStandby } from '../../services/local/saved-settings.ts';
 import { forContainer, isContainerCommand } from '../container.ts';
 import { lossesPath } from '../rebuild/losses.ts';
 import { type Fact, type FactOptions, hostIn } from './fact.ts';
+import { floodAdvice } from './flood-fact.ts';
 import { roomAdvice } from './room-fact.ts';
 
 interface Advice {
@@ -207,7 +208,7 @@ const adviceAt = ({ root, space }: FactOptions, facts: readonly Fact[]): readonl
 
 /**
  * If any check failed, only failed checks get advice, because they usually explain the unknown ones. Otherwise the
- * unknown ones do.
+ * unknown ones do. A flood fails no check, and gets advice all the same.
  */
 export function adviceFor(facts: readonly Fact[], workspace: FactOptions): string[] {
   const isFalse = facts.some(({ ok }) => ok === false);
@@ -228,6 +229,6 @@ export function adviceFor(facts: readonly Fact[], workspace: FactOptions): strin
     .filter((each) => concerns(each.about) && !concerns(each.after) && (each !== NODES || first.length === 0))
     .map(({ say, ifUnknown = say }) => (isFalse ? say : ifUnknown));
   const up = facts.find(({ name }) => name === 'up.process')?.value as { pid: number } | undefined;
-  const advice = [...new Set([...first, ...others])];
+  const advice = [...new Set([...first, ...others, ...floodAdvice(facts)])];
   return up !== undefined && isContainerCommand(up.pid) ? advice.map(forContainer) : advice;
 }

@@ -15,6 +15,7 @@ import { askRail } from '../../services/nats/rails/rail-client.ts';
 import { compareStore } from '../../services/nats/streams/provision.ts';
 import { askStoreHealth, type StoppedStore } from '../../services/nats/system/store-health.ts';
 import { type Fact, type FactOptions, fact, type Opened } from './fact.ts';
+import { floodFacts } from './flood-fact.ts';
 import { pausedFact } from './paused-fact.ts';
 import { stalledFact } from './stalled-fact.ts';
 
@@ -159,6 +160,7 @@ export async function shortfallFacts(of: {
     ...(invalid === undefined ? [] : [invalidFact(names[3], invalid)]),
     ...(stalled === undefined ? [] : [stalledFact(names[4], stalled)]),
     ...(paused === undefined ? [] : [pausedFact(names[5], paused)]),
+    ...(await floodFacts(all, (args) => askRail({ broker, space, principal, op: 'backlogOf', args }))),
   ];
 }
 

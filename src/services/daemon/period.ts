@@ -18,6 +18,7 @@ import { HandOff } from '../reader/hand-off/hand-off.ts';
 import { Members, type MembersPorts } from '../reader/members/members.ts';
 import { ReaderDemand } from '../reader/members/reader-demand.ts';
 import { ParkedCopies } from '../reader/parking/parked-copies.ts';
+import { AddressedLists } from '../reader/queries/addressed-lists.ts';
 import { rankMembers } from '../reader/queries/owed-answers.ts';
 import { ReaderReports } from '../reader/queries/reader-reports.ts';
 import { PostRecord } from '../reader/queries/record.ts';
@@ -109,6 +110,7 @@ export class ServingPeriod {
   readonly #invalid: InvalidPosts;
   readonly #parkedCopies: ParkedCopies;
   readonly #record: PostRecord;
+  readonly #addressed: AddressedLists;
   readonly #shortfalls: Shortfalls;
   readonly #waiting: WaitingPosts;
   #watch: FollowedRows | undefined;
@@ -153,6 +155,7 @@ export class ServingPeriod {
       },
     };
     this.#record = new PostRecord(shared);
+    this.#addressed = new AddressedLists(shared);
     this.#shortfalls = shortfalls;
     this.handOff = new HandOff(shared);
     this.entryWriter = new EntryWriter({
@@ -257,6 +260,7 @@ export class ServingPeriod {
         sweep: this.#sweep,
         history: new HistoryIndex({ ...this.ports, space }),
         openPosts: new OpenPosts({ ...this.ports, space, pause, index: this.index }),
+        addressed: this.#addressed,
         cancelled: this.#cancelled,
         cancelUnrouted: (posts) => this.fanout.cancel(posts),
         shortfalls: this.#shortfalls,
@@ -328,7 +332,12 @@ export class ServingPeriod {
   #review(member: string, request: ReviewRequest) {
     const answer = this.reader.reviews.ask(member, request);
     this.members.of(member).reviewAsked();
-    const settled = request.kind === 'settle' ? request.entries.keys() : undefined;
+    const settled = request.kind === 'settle' ? [...request.entries.keys()] : undefined;
+    // A review that was refused may have settled none of its entries.
+    answer.then(
+      () => this.#addressed.forget(member, settled),
+      () => this.#addressed.forget(member),
+    );
     return answer.finally(() => this.#record.forget(member, settled));
   }
 

@@ -9,7 +9,7 @@ import type { Entries, HeldEntry, Silent } from '../ports.ts';
 const PAGE = 1_000;
 const READ = { kind: 'read' } as const;
 
-const senderOf = ({ body, post }: HeldEntry): string | undefined =>
+export const senderOf = ({ body, post }: HeldEntry): string | undefined =>
   body?.sender ?? (readJson(post) as Partial<Message> | undefined)?.from?.id;
 
 interface Share {

@@ -96,6 +96,9 @@ it('every call that waits ends with its signal, and all share one listener', asy
     bob.recipients('team.a', 1, options),
     bob.retryParked(1, options),
     bob.dropParked(1, options),
+    bob.addressed(options),
+    bob.pendingByChannel(options),
+    bob.skip('team.a', 1, options),
     ...['memberships', 'members', 'pendingCount', 'deliveredCount', 'peek', 'parked'].map((call) => bob[call](options)),
   ];
   expect(await codesOf(calls({ signal: new AbortController() }))).toEqual(['client.option']);

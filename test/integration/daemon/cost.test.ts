@@ -94,6 +94,12 @@ const table: Record<string, Row> = {
     scans: BACKLOG,
   },
   peekPending: { args: () => ({ limit: 10 }), sized: [HISTORY_MAX, (_, limit) => ({ limit })] },
+  pendingByChannel: { args: () => ({}) },
+  peekAddressed: {
+    before: ({ client }) => client.addressed({ after: Number.MAX_SAFE_INTEGER }),
+    args: () => ({ limit: 10 }),
+    sized: [HISTORY_MAX, (_, limit) => ({ limit })],
+  },
   checkCopy: { args: ({ copies }) => copies[20] },
   checkCopies: {
     args: ({ copies }) => ({ copies: copies.slice(20) }),
@@ -140,6 +146,10 @@ const table: Record<string, Row> = {
   'confirmPost of a post that has left the history': {
     args: () => ({ seq: 0 }),
     scans: { ...BACKLOG, what: "the member's backlog" },
+  },
+  confirmPosts: {
+    args: (_, n) => ({ posts: [{ key: n + 1, channel: 'team.work', seq: 0 }] }),
+    sized: [HISTORY_MAX, (_, count) => ({ posts: times(count, (n) => ({ key: 3 * n + 1, channel: 'none', seq: 0 })) })],
   },
   skipPosts: {
     args: () => ({ channel: 'team.noise', upTo: 1 }),

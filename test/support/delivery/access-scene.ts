@@ -52,7 +52,8 @@ async function startScene({ mesh, running, period, sender, third, manager, deliv
 
   const post = async (id: string, { from = sender, to = channel, ...fields } = {}) => {
     // Scenes use the same ids, so the broker must not see them.
-    const seq = await from.post(to, { id: '', text: contentOf(id), fields: { id, ...fields } });
+    const mentions = id === 'entered' ? [name] : undefined;
+    const seq = await from.post(to, { id: '', text: contentOf(id), mentions, fields: { id, ...fields } });
     await until(() => period.fanout.isSettled(seq), running.state);
     return seq;
   };

@@ -3,8 +3,9 @@ import { directChannel } from '../../../domain/client/direct.ts';
 import type { Member } from '../../../domain/names.ts';
 import type { ArgsOf, DataOf } from '../../../domain/wire/rail.ts';
 import { readChatSubject } from '../../../domain/wire/subjects.ts';
-import type { Pause, Posts } from '../../ports.ts';
+import type { Entries, Pause, Posts } from '../../ports.ts';
 import type { Found, PostRecord } from '../../reader/queries/record.ts';
+import { entriesAt } from '../../reader/queries/sorted-entries.ts';
 import { shortId } from '../../short-id.ts';
 import { answered } from '../../silence.ts';
 import type { Aside } from './read-turns.ts';
@@ -63,6 +64,22 @@ export async function confirmPost(
   const found = await onceListed(ports, aside, () => ports.record.find(query, () => true, ['pending']));
   if (found !== 'unknown') await settlePending(ports, member, found);
   return { again: found === 'unknown' };
+}
+
+/** A number alone does not identify a hosted post, and a store that has lost its end assigns its keys again. */
+export async function confirmPosts(
+  ports: ConfirmPorts & { readonly entries: Entries },
+  member: Member,
+  { posts }: ArgsOf<'confirmPosts'>,
+): Promise<DataOf<'confirmPosts'>> {
+  const entries = new Map<number, number>();
+  const keys = posts.map(({ key }) => ({ seq: key }));
+  for (const { seq: at, entry } of await entriesAt(ports, member, keys)) {
+    const post = posts.find(({ key, channel, seq }) => key === at && channel === entry?.channel && seq === entry.seq);
+    if (post !== undefined) entries.set(at, post.seq);
+  }
+  if (entries.size > 0) await ports.settle(member, entries);
+  return { confirmed: true };
 }
 
 export async function settlePending(ports: ConfirmPorts, member: Member, found: readonly Found[]): Promise<void> {

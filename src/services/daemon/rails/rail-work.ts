@@ -24,10 +24,13 @@ import type { Posts, RailRequest } from '../../ports.ts';
 import { scopeOf, viewOf } from '../../reader/access/history-view.ts';
 import type { Answer } from '../../reader/access/released.ts';
 import { type ParkingPorts, parkPost, unparkPost } from '../../reader/parking/parking.ts';
+import type { AddressedLists } from '../../reader/queries/addressed-lists.ts';
+import { backlogOf, pendingByChannel } from '../../reader/queries/channel-backlogs.ts';
 import { checkCopies, checkCopy } from '../../reader/queries/check-copy.ts';
 import { attendanceOf, type OwedPorts, owedTo, owedToAll } from '../../reader/queries/owed-answers.ts';
 import { firstThatFit } from '../../reader/queries/page-filler.ts';
 import { peekPending } from '../../reader/queries/peek.ts';
+import { peekAddressed } from '../../reader/queries/peek-addressed.ts';
 import { allAnswered, answered, Silence } from '../../silence.ts';
 import { readHistory } from '../history/history.ts';
 import type { HistoryIndex } from '../history/history-index.ts';
@@ -42,9 +45,10 @@ import { askTwice, findSent, type StatePorts, sentStates, takeBack } from '../jo
 import { withFittingNotes } from '../jobs/reported-runs.ts';
 import { listRequests } from '../jobs/request-list.ts';
 import { channelMembers } from './channel-members.ts';
-import { confirmPost, confirmReplies } from './confirm-posts.ts';
+import { confirmPost, confirmPosts, confirmReplies } from './confirm-posts.ts';
 import { directAddress } from './direct.ts';
 import { InOrder } from './in-order.ts';
+import { pendingFor } from './pending-for.ts';
 import type { Aside } from './read-turns.ts';
 import { skipPosts } from './skip-posts.ts';
 
@@ -62,6 +66,7 @@ export interface RailPorts extends OwedPorts, ParkingPorts, StatePorts, Omit<Adm
   readonly posts: Posts;
   readonly history: HistoryIndex;
   readonly openPosts: OpenPosts;
+  readonly addressed: AddressedLists;
   maxPayload(): number;
   /** Number of posts that the writer currently fails to copy; undefined if it cannot even see them. */
   uncopied(): number | undefined;
@@ -130,6 +135,12 @@ export function deliveryHandlers(ports: RailPorts): Handlers {
     const posts = ports.uncopied();
     if (posts !== 0) throw new Plane3Error('rail.uncopied', { posts: posts ?? 'their number is unknown' });
   };
+  const whileCopying =
+    <Asked, Data>(handler: (asked: Asked) => Promise<Data>) =>
+    (asked: Asked): Promise<Data> => {
+      mustCopy();
+      return handler(asked);
+    };
 
   return {
     durableJoin: ({ principal, args: { channel } }) =>
@@ -245,10 +256,10 @@ export function deliveryHandlers(ports: RailPorts): Handlers {
     checkChildren: forMember(checkChildren),
     admitChildren: forMember(admitChildren),
     confirmPost: forMember(confirmPost),
-    skipPosts: (asked) => {
-      mustCopy();
-      return forMember(skipPosts)(asked);
-    },
+    confirmPosts: forMember(confirmPosts),
+    skipPosts: whileCopying(forMember(skipPosts)),
+    peekAddressed: whileCopying(forMember(peekAddressed)),
+    pendingByChannel: whileCopying(forMember(pendingByChannel)),
     parkPost: (asked) => moving(asked.principal, () => forMember(parkPost)(asked)),
     listParked: forMember(listWithOrphans),
     unparkPost: forMember(async (_, member, { key, retry, anew }: ArgsOf<'unparkPost'>) => {
@@ -283,6 +294,8 @@ export function deliveryHandlers(ports: RailPorts): Handlers {
       return { members: [{ ...row, ...(parked > 0 && { parked }) }], more: false };
     },
 
+    backlogOf: whileCopying(async ({ args }) => backlogOf(ports, (await lifecycleOf(args.principal)).member)),
+    pendingFor: whileCopying(({ args, aside }) => pendingFor(ports, args, aside)),
     listRequests: ({ args }) => listRequests(ports, args),
     findJobs: ({ args }) => findJobs(ports, args),
 

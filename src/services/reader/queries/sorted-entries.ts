@@ -1,11 +1,13 @@
-/** Reads a page of a member's entries, and says of each whether its post is addressed to the member. */
+/** Reads a member's entries: a page that says which posts are addressed to the member, and later those that were chosen. */
 import { isAddressed } from '../../../domain/client/addressed.ts';
 import type { Member } from '../../../domain/names.ts';
 import { type Entry, isMention } from '../../../domain/wire/entry.ts';
 import { type Message, readJson } from '../../../domain/wire/message.ts';
+import type { HeldEntry } from '../../ports.ts';
 import { answered } from '../../silence.ts';
 import { withPosts } from '../hand-off/bodies.ts';
 import { fitting, type ListingPorts } from './listed-posts.ts';
+import { pageOf, readAt } from './read-at.ts';
 
 /** An entry without its post. `seq`: its sequence in INBOX. `bytes`: the size of the post. */
 export interface SortedEntry {
@@ -31,4 +33,19 @@ export async function readSorted(
   });
   const upTo = whole.entries.at(-1)?.seq ?? of.after;
   return { entries, upTo, more: page.more || whole.entries.length < page.entries.length };
+}
+
+/** Those of these entries that INBOX still has, ascending. */
+export async function entriesAt(
+  { entries }: Pick<ListingPorts, 'entries'>,
+  member: Member,
+  wanted: readonly { readonly seq: number }[],
+): Promise<HeldEntry[]> {
+  const found: HeldEntry[] = [];
+  await readAt(
+    wanted.map(({ seq }) => seq),
+    async (range) => pageOf(answered(await entries.page({ member, ...range })).entries),
+    (held) => found.push(held),
+  );
+  return found;
 }

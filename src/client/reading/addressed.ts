@@ -1,0 +1,70 @@
+/** Reads the pending posts that are addressed to the agent, ahead of the others. The daemon shows them; nothing is pulled. */
+import { isHostedChannel } from '../../domain/client/addressed.ts';
+import { linkOf } from '../../domain/client/child.ts';
+import { directChannel } from '../../domain/client/direct.ts';
+import { Plane3Error } from '../../domain/errors/catalogue.ts';
+import { HISTORY_MAX } from '../../domain/wire/rail.ts';
+import { shortId } from '../../services/short-id.ts';
+import type { Abortable } from '../abort.ts';
+import type { Assembly } from '../assembly.ts';
+import { fittingCount } from '../batches.ts';
+import type { AddressedPage, AddressedPost } from '../results.ts';
+
+type Parts = Pick<Assembly, 'daemon' | 'lookups' | 'principal'>;
+
+/** How often a reader that waits for a post asks the daemon. */
+export const ASK_EVERY_MS = 500;
+/** A count is worth so many requests. Each searches a further page, and the daemon remembers how far it got. */
+const COUNT_REQUESTS = 4;
+
+/** The next page that has a post, or the last one. */
+export async function addressedPage(
+  parts: Parts,
+  { after, limit, signal }: Abortable & { after?: number | undefined; limit?: number | undefined },
+): Promise<AddressedPage> {
+  for (let from = after; ; ) {
+    const page = await parts.daemon.ask('peekAddressed', { after: from, limit }, { signal });
+    const orphans = await Promise.all(page.items.map((item) => isOrphan(parts, item, signal)));
+    const items = page.items.filter((_, at) => !orphans[at]);
+    if (items.length > 0 || page.omitted || !page.more || limit === 0) {
+      return { ...page, items, count: page.count - page.items.length + items.length };
+    }
+    from = page.after;
+  }
+}
+
+/** Whether it is a child job whose request has ended, which the daemon then removes. @throws Plane3Error `child.unknown`. */
+export async function isOrphan(
+  { lookups }: Parts,
+  { msg, seq }: AddressedPost,
+  signal?: AbortSignal,
+): Promise<boolean> {
+  if (linkOf(msg) === undefined) return false;
+  const standing = await lookups.standing({ channel: msg.channel, seq, id: shortId(msg.id) }, signal);
+  if (standing === 'unknown') throw new Plane3Error('child.unknown', {});
+  return standing === 'unwanted';
+}
+
+/** At least so many addressed posts are pending, including held ones. Direct and hosted ones count at any depth. */
+export async function countAddressed({ daemon, principal }: Parts): Promise<number> {
+  let page = await daemon.ask('peekAddressed', { limit: 0 });
+  for (let requests = 1; !page.counted && requests < COUNT_REQUESTS; requests++) {
+    page = await daemon.ask('peekAddressed', { limit: 0 });
+  }
+  const { channels = [] } = page.counted ? {} : await daemon.ask('pendingByChannel', {});
+  const own = channels.filter(({ channel }) => channel === directChannel(principal) || isHostedChannel(channel));
+  const direct = own.reduce((sum, { pending }) => sum + pending, 0);
+  return Math.max(page.count, direct);
+}
+
+export async function confirmAddressed(
+  { daemon }: Parts,
+  posts: readonly AddressedPost[],
+  { signal }: Abortable,
+): Promise<void> {
+  const named = posts.map(({ key, seq, msg }) => ({ key, channel: msg.channel, seq }));
+  while (named.length > 0) {
+    const batch = named.splice(0, Math.min(HISTORY_MAX, fittingCount(named)));
+    await daemon.ask('confirmPosts', { posts: batch }, { signal });
+  }
+}

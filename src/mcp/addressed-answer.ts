@@ -1,0 +1,63 @@
+/** Makes the answer of `inbox` with `addressed`: posts that are due again, then new ones from anywhere in the backlog. */
+import { setTimeout as pause } from 'node:timers/promises';
+import { type AddressedPost, type Agent, Plane3Error } from '../client/client.ts';
+import { ASK_EVERY_MS } from '../client/reading/addressed.ts';
+import { type Answer, type Asked, authorizeDue, furtherAddressed, MAX_POSTS } from './inbox-answer.ts';
+import { type Item, type Keeper, receiptOf } from './keeper.ts';
+import { WORK_MS } from './parameters.ts';
+import { fitting } from './shown.ts';
+
+const SEARCHING = 'Your backlog is long, and the search goes on with your next call.';
+const HELD = 'Further posts for you are put off or held by another reader, or have only just come.';
+
+export async function takeAddressed(
+  agent: Agent,
+  keeper: Keeper,
+  asked: Asked,
+): Promise<{ items: Item[]; answer: Answer }> {
+  if (agent.open) throw new Plane3Error('mesh.open', { space: agent.space });
+  const { limit, until, signal, pageOf } = asked;
+  await Promise.all([authorizeDue(agent, keeper), keeper.withdrawOrphans?.(agent)]);
+  const due = keeper.due.filter(({ isAddressed }) => isAddressed);
+  const fittingCount = (found: readonly AddressedPost[]): number =>
+    fitting([...due.map(({ page }) => page), ...found.map(({ msg, seq }) => pageOf(msg, seq))].slice(0, limit)).length;
+  const isEnough = (found: readonly AddressedPost[]): boolean => fittingCount(found) < due.length + found.length;
+
+  let { found, end } = await search(agent, keeper, isEnough, signal);
+  while (due.length + found.length === 0 && end === 'complete' && performance.now() < until) {
+    await pause(Math.min(ASK_EVERY_MS, Math.max(0, until - performance.now())), undefined, { signal });
+    ({ found, end } = await search(agent, keeper, isEnough, signal));
+  }
+  const count = fittingCount(found);
+  const items = [...due.slice(0, count), ...keeper.keepAhead(agent, found.slice(0, Math.max(0, count - due.length)))];
+  const further = await furtherAddressed(agent, keeper, items);
+  const note = end === 'late' ? SEARCHING : end === 'complete' && further.addressed ? HELD : undefined;
+  const unconfirmed = new Set([...keeper.shown, ...items].map(({ receipt }) => receipt)).size;
+  const answer = { you: agent.principal, posts: items.map(({ page }) => page), more: end !== 'complete', ...further };
+  return { items, answer: { ...answer, ...(keeper.isExplicit && { unconfirmed }), ...(note && { note }) } };
+}
+
+/** Collects the posts that the keeper does not have yet. `late`: the time of a call was not enough for the backlog. */
+async function search(
+  agent: Agent,
+  keeper: Keeper,
+  isEnough: (found: readonly AddressedPost[]) => boolean,
+  cancelled: AbortSignal,
+): Promise<{ found: AddressedPost[]; end: 'complete' | 'enough' | 'late' }> {
+  const late = AbortSignal.timeout(WORK_MS);
+  const signal = AbortSignal.any([cancelled, late]);
+  const own = new Set(keeper.held);
+  const found: AddressedPost[] = [];
+  try {
+    for (let after = 0; !isEnough(found); ) {
+      const page = await agent.addressed({ after, limit: MAX_POSTS + 1, signal });
+      found.push(...page.items.filter(({ msg, seq }) => !own.has(receiptOf(msg, seq))));
+      if (!page.more && !isEnough(found)) return { found, end: 'complete' };
+      after = page.after;
+    }
+    return { found, end: 'enough' };
+  } catch (error) {
+    if (error !== late.reason) throw error;
+    return { found, end: 'late' };
+  }
+}

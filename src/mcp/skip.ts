@@ -1,0 +1,34 @@
+/** The tool `skip`. */
+import { z } from 'zod';
+import type { Agent } from '../client/client.ts';
+import { typedChannel } from '../domain/names.ts';
+import { integer, parameters, WORK_MS, WRITES } from './parameters.ts';
+
+export const skipTool = {
+  description:
+    'Skip your pending posts of one channel without reading them; history may still have them. Direct posts and those that mention you stay.',
+  inputSchema: parameters({
+    channel: z.string().describe('The full name, such as team.plan'),
+    up_to: integer.describe('The seq of the last post to skip. For all, give the last_seq that channels shows'),
+  }),
+  outputSchema: z.object({
+    skipped: z.number(),
+    kept: z.number().describe('They stay pending, because they are for you or a reader has had them'),
+    more: z.boolean().describe('true: the time was not enough, so call it again'),
+  }),
+  annotations: { ...WRITES, idempotentHint: true },
+};
+type Skipped = z.infer<typeof skipTool.outputSchema>;
+
+export async function skip(
+  agent: Agent,
+  input: z.infer<typeof skipTool.inputSchema>,
+  signal: AbortSignal,
+): Promise<Skipped> {
+  const until = performance.now() + WORK_MS;
+  let total: Skipped = { skipped: 0, kept: 0, more: false };
+  for await (total of agent.skipPages(typedChannel(input.channel), Math.max(input.up_to, 0), { signal })) {
+    if (performance.now() > until) break;
+  }
+  return total;
+}

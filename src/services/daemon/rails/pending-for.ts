@@ -1,0 +1,43 @@
+/** Tells the operator for which members a post is pending or parked. A request looks at a few members. */
+import { isHostedChannel } from '../../../domain/client/addressed.ts';
+import { type Member, readMember } from '../../../domain/names.ts';
+import type { ArgsOf, DataOf } from '../../../domain/wire/rail.ts';
+import { readChatSubject } from '../../../domain/wire/subjects.ts';
+import type { Entries } from '../../ports.ts';
+import { answered } from '../../silence.ts';
+import type { ConfirmPorts } from './confirm-posts.ts';
+import { type Aside, READERS_AT_ONCE } from './read-turns.ts';
+import { briefly, onceListed } from './short-waits.ts';
+
+type Ports = ConfirmPorts & { readonly entries: Entries };
+
+export async function pendingFor(
+  ports: Ports,
+  { seq, after = '' }: ArgsOf<'pendingFor'>,
+  aside: Aside,
+): Promise<DataOf<'pendingFor'>> {
+  const [post] = answered(await ports.posts.between({ after: seq - 1, upTo: seq })).posts;
+  const channel = readChatSubject(ports.space, post?.subject ?? '')?.channel;
+  const page: DataOf<'pendingFor'> = { members: [], channel, after, more: true };
+  if (post !== undefined && !ports.isRouted(seq)) {
+    await aside(briefly(ports, ports.routed(seq)));
+    return page;
+  }
+  const { counts, parked } = answered(await ports.entries.counts({}));
+  const keys = [...new Set([...counts.keys(), ...(parked?.keys() ?? [])])].filter((key) => key > after).sort();
+  for (const key of keys.slice(0, READERS_AT_ONCE)) {
+    const member = readMember(key);
+    const query = member && { member, channel: await channelToSearch(ports, member, channel), seqs: [seq] };
+    const found = query ? await onceListed(ports, aside, () => ports.record.find(query, () => true)) : [];
+    if (found === 'unknown') return page;
+    for (const { channel, state, delivered } of found) page.members.push({ member: key, channel, state, delivered });
+    page.after = key;
+  }
+  return { ...page, more: keys.length > READERS_AT_ONCE };
+}
+
+/** All channels are searched if the member has hosted posts, because one of them may have the same number. */
+async function channelToSearch({ entries }: Ports, member: Member, channel?: string): Promise<string | undefined> {
+  const { channels } = answered(await entries.counts({ member }));
+  return [...(channels?.keys() ?? [])].some(isHostedChannel) ? undefined : channel;
+}

@@ -1,0 +1,69 @@
+/** Shows a member the pending posts that are addressed to it, ahead of the others. Nothing is delivered or reserved. */
+import { type Member, memberKey, principalOf } from '../../../domain/names.ts';
+import { type ArgsOf, HISTORY_DEFAULT } from '../../../domain/wire/rail.ts';
+import type { HeldEntry } from '../../ports.ts';
+import { answered } from '../../silence.ts';
+import { Access } from '../access/access.ts';
+import { type Answer, toMessage } from '../access/released.ts';
+import { type BodyPorts, withPosts } from '../hand-off/bodies.ts';
+import type { AddressedLists } from './addressed-lists.ts';
+import type { OwedPorts } from './owed-answers.ts';
+import { PageFiller } from './page-filler.ts';
+import { stillPending } from './peek.ts';
+import { entriesAt, type SortedEntry } from './sorted-entries.ts';
+
+type AddressedPorts = OwedPorts & BodyPorts & { readonly addressed: AddressedLists; maxPayload(): number };
+type Page = Answer<'peekAddressed'>;
+
+export async function peekAddressed(
+  ports: AddressedPorts,
+  member: Member,
+  { after = 0, limit = HISTORY_DEFAULT }: ArgsOf<'peekAddressed'>,
+): Promise<Page> {
+  const { entries, upTo, more } = await ports.addressed.next(member, after);
+  if (entries.length === 0) return { items: [], after: upTo, more, count: 0, counted: !more };
+  const delivered = await stillPending(ports, member, entries);
+  const pending = entries.filter(({ seq }) => delivered.has(seq));
+  const free = pending.filter(({ seq, entry }) => !delivered.get(seq) || isGivenBack(ports, member, entry.seq));
+  const chosen = firstOf(free, limit, ports.maxPayload());
+  const read = await entriesAt(ports, member, chosen);
+  const whole = answered(await withPosts(ports, read)).entries;
+  const posts = [...pending, ...whole].flatMap(({ entry }) => entry ?? []);
+  const access = answered(await Access.read(ports.rows, member, posts));
+
+  const gone = new Set(entries.flatMap(({ seq }) => (delivered.has(seq) ? [] : seq)));
+  for (const { seq } of chosen) if (!whole.some((held) => held.seq === seq && held.entry)) gone.add(seq);
+  ports.addressed.forget(memberKey(member), gone);
+  const counted = pending.filter((held) => !gone.has(held.seq) && access.release(held) !== undefined);
+
+  const filler = new PageFiller<Page['items'][number]>(ports.maxPayload());
+  const fits = (held: HeldEntry): boolean => {
+    const released = access.release(held);
+    const msg = released && toMessage(released);
+    if (released === undefined || msg === undefined) return true;
+    return filler.addPost({ key: held.seq, seq: released.entry.seq, msg, delivered: delivered.get(held.seq) === true });
+  };
+  const next = whole.find((held) => !fits(held)) ?? free[chosen.length];
+  return {
+    ...filler.content,
+    after: next === undefined ? upTo : next.seq - 1,
+    more: more || next !== undefined,
+    count: counted.length,
+    counted: !more,
+  };
+}
+
+/** Whether the reports say that no reader holds this delivered post. While that is unknown, it counts as held. */
+function isGivenBack({ reports }: OwedPorts, member: Member, seq: number): boolean {
+  const principal = principalOf(member);
+  return reports.readerCount(principal) === 0 || reports.runOf(principal, seq) === 'returned';
+}
+
+/** The first entries, up to the one that fills a page. */
+function firstOf(entries: readonly SortedEntry[], limit: number, maxPayload: number): SortedEntry[] {
+  let room = maxPayload;
+  return entries.slice(0, limit).filter(({ bytes }) => {
+    room -= bytes;
+    return room + bytes > 0;
+  });
+}
