@@ -143,7 +143,7 @@ export const groups: readonly Group[] = [
     name: 'cli',
     long: true,
     bundled: true,
-    needs: [programs('git', 'openssl', 'prlimit', 'script')],
+    needs: [programs('git', 'openssl', 'prlimit', 'script', 'python3')],
     files: ['{cli,released}/**/*'],
   },
   { name: 'model', long: true, bundled: true, files: ['{model,torture}/**/*'] },

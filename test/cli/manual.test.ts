@@ -1,6 +1,8 @@
 /** Runs the examples of the guides and the reference as they are printed. */
 import { once } from 'node:events';
+import { writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
+import { join } from 'node:path';
 import { text as bodyOf } from 'node:stream/consumers';
 import { expect, it, onTestFinished } from 'vitest';
 import { textOf as textOfMessage } from '../../src/client/client.ts';
@@ -14,13 +16,21 @@ import { Workstation } from '../support/workstation.ts';
 const mesh = new RunningMesh();
 const { start, startWith, expectAgent } = examplesOn(mesh);
 
-it('the commands of concepts.md succeed, and print what the page shows', async () => {
-  const steps = blocksOf('docs/concepts.md', 'console').join('').split(/^\$ /m).slice(1);
-  expect(steps.length).toBeGreaterThan(10);
-  for (const step of steps) {
+it('the commands of team.md and concepts.md succeed, and print what the pages show', async () => {
+  writeFileSync(join(mesh.ws.root, 'bob.py'), blocksOf('docs/team.md', 'python')[0]);
+  const blocks = ['docs/team.md', 'docs/concepts.md'].flatMap((page) => blocksOf(page, 'console'));
+  const printed = {};
+  for (const step of blocks.join('').split(/^\$ /m).slice(1)) {
     const [line = '', ...shown] = step.split('\n');
-    expect(await mesh.shell(line), line).toEqual({ code: 0, output: shown.join('\n') || expect.any(String) });
+    const ran = await mesh.shell(line);
+    expect(ran, line).toEqual({ code: 0, output: shown.join('\n') || expect.any(String) });
+    printed[line] = ran.output;
   }
+  expect(printed).toMatchObject({
+    "cotal history 'team.>' --since 12h": expect.stringMatching(/deploy on Friday.*the build is red/s),
+    'cotal members team.plan': expect.stringContaining('local.alice, local.bob, local.cleo'),
+    'cotal pending --post 4': expect.stringContaining('local.cleo'),
+  });
 });
 
 it.each([

@@ -107,15 +107,15 @@ it('the installed package has every file that its README links to', () => {
 
 it.each([oldest, '24'])('the installed package runs the README’s first commands on Node.js %s', (release) => {
   const blocks = readFileSync(join(installed, 'README.md'), 'utf8').split('```');
-  const examples = blocks.filter((block) => /^sh\n.*cotal (ask|post)/s.test(block)).join('');
+  const examples = blocks.filter((block) => block.startsWith('sh\nbin/cotal') && !block.includes('agent.mjs')).join('');
   const lines = examples.match(/(?<=^(bin\/|npx )?)cotal .*/gm) ?? [];
   expect(lines.length).toBeGreaterThan(5);
-  const script = ['cotal --version', ...lines].join('\n').replace('cotal up', 'cotal up --port 0');
+  const script = ['cotal --version', ...lines, 'wait $!', 'cotal down'].join('\n').replace('cotal up', 'cotal up --port 0');
   const PATH = [join(folder, 'node_modules', '.bin'), dirname(findNode(release)), process.env.PATH].join(delimiter);
   const env = { ...process.env, PATH, COTAL_HOME: ws.home };
   const ran = spawnSync('sh', ['-ec', script], { cwd: ws.root, env, encoding: 'utf8' });
   expect(ran.status, ran.stderr).toBe(0);
-  expect(ran.stdout).toMatch(new RegExp(`^${version}\\n[^]*alice.*hello`));
+  expect(ran.stdout).toMatch(new RegExp(`^${version}\\n[^]*alice.*ship on Friday[^]*IS ANYBODY THERE`));
 });
 
 it('a project with version 1.9 of the OpenTelemetry API gets spans', () => {

@@ -1,10 +1,7 @@
 /** Runs the examples of the README as they are printed. */
-import { generateText, isStepCount, tool } from 'ai';
-import { MockLanguageModelV4 } from 'ai/test';
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { z } from 'zod';
-import { Plane3Error, textOf as textOfMessage } from '../../src/client/client.ts';
-import { addAgent } from '../../src/manager/embed.ts';
 import { readAll, textOf } from '../support/agents.ts';
 import { blocksOf, examplesOn } from '../support/examples.ts';
 import { RunningMesh } from '../support/running-mesh.ts';
@@ -12,58 +9,30 @@ import { until } from '../support/until.ts';
 import { Workstation } from '../support/workstation.ts';
 
 const mesh = new RunningMesh();
-const { start, expectAgent } = examplesOn(mesh);
+const { start } = examplesOn(mesh);
 
-it('the README’s cotal ask example is answered by a worker that is started later', async () => {
+it('the README’s examples run one after the other: the team, the question, and the agent', async () => {
   const station = new Workstation();
   onTestFinished(async () => void (await station.dispose()));
-  const block = blocksOf('README.md', 'sh').find((each) => each.includes('cotal work')) ?? '';
-  const lines = block.replaceAll('bin/', '').replace('cotal up', 'cotal up --port 0').trim().split('\n');
-  const [ask = '', work = ''] = lines.splice(-2);
-  expect(await station.shell(lines.join('\n'))).toMatchObject({ code: 0 });
+  const [team, question, agent] = blocksOf('README.md', 'sh')
+    .filter((block) => block.startsWith('bin/cotal'))
+    .map((block) => block.replaceAll('bin/', '').replace('cotal up', 'cotal up --port 0'));
+
+  const { code, stdout } = await station.shell(team);
+  expect(code).toBe(0);
+  expect(stdout.match(/(?<=local\.alice: ).*/g)).toEqual(['ship on Friday', 'ship on Friday', 'raises in May']);
+
+  const [ask, work] = question.split('\n');
   const answer = station.shell(`${ask}\nwait $!`);
   await until(async () => (await station.shell('cotal pending bob')).stdout.includes('1 pending'), 'no question waits');
   expect(await station.shell(work)).toMatchObject({ code: 0 });
   expect(await answer).toMatchObject({ code: 0, stdout: 'IS ANYBODY THERE?\n' });
-  const more = blocksOf('README.md', 'sh').find((each) => each.includes('cotal join')) ?? '';
-  const ran = await station.shell(more.replaceAll('bin/', '').replace(/^cotal status.*/m, ''));
-  expect(ran).toMatchObject({ code: 0, stdout: expect.stringContaining('local.alice: hello') });
-});
 
-it('the example agent in README.md joins, reads and confirms', async () => {
-  await expectAgent({ name: 'readme', page: 'README.md', module: 'plane3/client', says: 'noted' });
-});
-
-it('the README’s planner has its model’s tool call answered by a child job', async () => {
-  const direct = async (name) => mesh.connect(await addAgent(mesh.station, { name, direct: true }));
-  const [traveller, planner, flights] = [await direct('traveller'), await direct('planner'), await direct('flights')];
-  const result = (unified, part) => ({
-    content: [part],
-    finishReason: { unified },
-    usage: { inputTokens: {}, outputTokens: {} },
-    warnings: [],
-  });
-  const model = new MockLanguageModelV4({
-    async doGenerate({ prompt }) {
-      const { text, output } = prompt.at(-1).content[0];
-      if (output) return result('stop', { type: 'text', text: `take ${output.value}` });
-      return result('tool-calls', {
-        type: 'tool-call',
-        toolCallId: '1',
-        toolName: 'flights',
-        input: JSON.stringify({ text }),
-      });
-    },
-  });
-  const scope = { planner, model, generateText, isStepCount, tool, z, Plane3Error, textOf: textOfMessage };
-  const code = blocksOf('README.md', 'js').find((block) => block.includes('job.ask'));
-  const example = new Function(...Object.keys(scope), `return (async () => { ${code} })();`);
-  const working = [
-    example(...Object.values(scope)),
-    flights.work(async ({ message }) => `the flight to ${textOfMessage(message)}`),
-  ];
-  expect(textOfMessage(await traveller.ask({ to: 'planner', text: 'Lisbon' }))).toBe('take the flight to Lisbon');
-  await Promise.all([planner.close(), flights.close(), ...working]);
+  // Outside of the clone, the file would not find the package by its name.
+  const program = blocksOf('README.md', 'js')[0].replace('plane3/client', import.meta.resolve('plane3/client'));
+  writeFileSync(join(station.root, 'agent.mjs'), program);
+  const asked = await station.shell(`${agent.replace('npx node', process.execPath)}kill $!`);
+  expect(asked).toMatchObject({ code: 0, stdout: expect.stringMatching(/the build is red\nnoted\n$/) });
 });
 
 it('the README’s embedded daemon stands by, takes over from the mesh’s own, and ends on Ctrl-C', async () => {

@@ -131,7 +131,8 @@ it('Ctrl-C cancels the request, and ends the model call of its specialist', asyn
   await until(() => textIn('aborted') === '"work.withdrawn"\n', said, PATIENT);
 });
 
-async function isParkedUntilRetried(id: string, answer: string) {
+it('a parked specialist parks the request, and a retry answers it', async () => {
+  const id = 'parked';
   const line = request.replace('lisbon', id);
   for (const file of ['open', 'broken']) writeFileSync(join(root, file), '');
   const first = start(line);
@@ -141,20 +142,5 @@ async function isParkedUntilRetried(id: string, answer: string) {
   rmSync(join(root, 'broken'));
   expect(await mesh.shell(`cotal job ${id} --retry`)).toMatchObject({ code: 0 });
   const second = start(line);
-  expect([await second.ended, second.stdout], said()).toEqual([[0, null], answer]);
-}
-
-it('a parked specialist parks the request, and a retry answers it', () =>
-  isParkedUntilRetried('parked', 'TP 1 and TP 2; sunny\n'));
-
-it("so it does with the README's planner", async () => {
-  const [, printed] = /^```js\n(await planner\.work.*?)^```/ms.exec(readFileSync('README.md', 'utf8'));
-  const imports = block('js').match(/^import .*$/gm);
-  const connect = "const planner = await connectAgent({ creds: () => readFile('guide.creds') });";
-  const program = [...imports, connect, printed.replace("to: 'flights'", "to: 'weather'")];
-  writeFileSync(join(root, 'readme.mjs'), program.join('\n'));
-  planner.child.kill('SIGTERM');
-  await planner.ended;
-  start('node readme.mjs');
-  await isParkedUntilRetried('readme', 'sunny\n');
+  expect([await second.ended, second.stdout], said()).toEqual([[0, null], 'TP 1 and TP 2; sunny\n']);
 });

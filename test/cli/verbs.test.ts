@@ -223,6 +223,15 @@ describe('commands with a daemon', () => {
     await Promise.all(raw.map((connection) => connection.close()));
   });
 
+  it('cotal channel set --description leaves a channel with the class that it inherits', async () => {
+    await serve();
+    const described = await ran(0, 'channel', 'set', 'team.described', '--description', 'plans');
+    expect(described.last()).toMatchObject({ class: 'durable', seen: true });
+    const listed = (await ran(0, 'channel', 'list')).json();
+    expect(listed).toContainEqual(expect.objectContaining({ channel: 'team.described', own: false, description: 'plans' }));
+    await ran(64, 'channel', 'set', 'team.described');
+  });
+
   it('cotal channel set switches a channel between live and durable, and reports that the daemon has seen the change', async () => {
     await serve();
     expect(

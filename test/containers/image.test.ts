@@ -42,11 +42,12 @@ beforeEach(() => {
 });
 afterEach(() => engine.dispose());
 
-it('the README’s first example runs in the image, not as root', async () => {
+it('the README’s first examples run in the image, not as root', async () => {
   const example = readFileSync('README.md', 'utf8')
     .split('```')
-    .find((block) => /^sh\n.*cotal ask/s.test(block));
-  const script = `${example.replace(/^sh\n/, '').replaceAll('bin/cotal', 'cotal')}wait $!`;
+    .filter((block) => block.startsWith('sh\nbin/cotal') && !block.includes('agent.mjs'))
+    .join('');
+  const script = `${example.replace(/^sh\n/gm, '').replaceAll('bin/cotal', 'cotal')}wait $!`;
   const container = await engine.start('readme', { volumes: services.mesh.volumes, command: ['sh', '-ec', script] });
   expect(await container.succeeded()).toContain('IS ANYBODY THERE?');
   expect(container.stderr).not.toContain('downloading');

@@ -44,8 +44,7 @@ export function examplesOn(mesh: RunningMesh) {
     await peer.post({ channel: 'team.plan', text: 'are you there?' });
     await until(() => example.output().includes('are you there?'), example.output);
     await until(async () => (await same.pendingCount()).pending === 0, example.output);
-    // The README's worker goes on.
-    if (name !== 'readme') expect(await example.ended).toEqual([0, `${peer.principal}: are you there?\n`]);
+    expect(await example.ended).toEqual([0, `${peer.principal}: are you there?\n`]);
     expect((await readAll(peer, { limit: 1, idleMs: 30_000 })).map(textOf)).toEqual([says]);
   }
 

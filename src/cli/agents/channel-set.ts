@@ -1,4 +1,4 @@
-/** `cotal channel set`: changes a channel's class for later posts, and waits until the delivery daemon knows it. */
+/** `cotal channel set`: changes a channel's description, or its class for later posts, and waits until the delivery daemon knows it. */
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { typedChannel } from '../../domain/names.ts';
 import { readJson, shaped } from '../../domain/wire/message.ts';
@@ -12,9 +12,10 @@ import { askAdmin, gatedBroker, whyNot } from '../shared/admin-rail.ts';
 import { oneOf } from '../shared/flags.ts';
 import { type Define, examples } from '../shared/frame.ts';
 import { type Opened, withConnection } from '../shared/open-mesh.ts';
+import type { Output } from '../shared/output.ts';
 
 interface Options {
-  readonly class: DeliveryClass;
+  readonly class?: DeliveryClass;
   readonly description?: string;
 }
 
@@ -34,7 +35,7 @@ export const define: Define = (command, frame) => {
       `the channel, or ${CHANNEL_DEFAULTS} for all channels that were not set themselves`,
       (text) => (text === CHANNEL_DEFAULTS ? text : typedChannel(text)),
     )
-    .requiredOption(
+    .option(
       '--class <class>',
       'durable: members get every post, also later; live: only while they are connected',
       oneOf('--class', ['durable', 'live']),
@@ -43,6 +44,10 @@ export const define: Define = (command, frame) => {
     .action(
       frame.action<[channel: string, options: Options]>(async (call, channel, options) => {
         const { out } = call;
+        if (options.class === undefined && options.description === undefined) {
+          const reason = 'give --class, --description or both';
+          throw new Plane3Error('cli.usage', { reason, command: 'cotal channel set' });
+        }
         const workspace = call.workspace();
         const { space } = workspace;
         const { revision, answer } = await withConnection(workspace, 'manager', async (manager) => {
@@ -54,24 +59,32 @@ export const define: Define = (command, frame) => {
         });
         const seen = answer.kind === 'answered';
         const reason = seen ? {} : { reason: whyNot(answer) };
-        const name = channel === CHANNEL_DEFAULTS ? 'channels that were not set themselves are' : `${channel} is`;
-        out.answer(
-          { channel, class: options.class, revision, seen, ...reason },
-          seen
-            ? `${out.paint('green', '✓')} ${name} now ${options.class}\n  From now on, ${options.class === 'live' ? LIVE_MEANS : DURABLE_MEANS}.`
-            : `${out.paint('yellow', '!')} ${name} now ${options.class} for later posts, but the change was not seen yet: ${reason.reason}`,
-        );
+        const deliveryClass = options.class ?? (seen ? answer.data.class : null);
+        const text =
+          options.class === undefined
+            ? `${out.paint('green', '✓')} ${channel} has its new description`
+            : classText(out, channel, options.class, reason.reason);
+        out.answer({ channel, class: deliveryClass, revision, seen, ...reason }, text);
         return 0;
       }),
     );
   examples(
     command,
     'cotal channel set team.general --class durable',
+    "cotal channel set team.general --description 'news for everybody'",
     `cotal channel set ${CHANNEL_DEFAULTS} --class live`,
   );
 };
 
-/** Changes the class in the channel's row and keeps its other fields. Returns the row's revision. */
+function classText(out: Output, channel: string, deliveryClass: DeliveryClass, whyUnseen: string | undefined): string {
+  const name = channel === CHANNEL_DEFAULTS ? 'channels that were not set themselves are' : `${channel} is`;
+  const change = `${name} now ${deliveryClass}`;
+  return whyUnseen === undefined
+    ? `${out.paint('green', '✓')} ${change}\n  From now on, ${deliveryClass === 'live' ? LIVE_MEANS : DURABLE_MEANS}.`
+    : `${out.paint('yellow', '!')} ${change} for later posts, but the change was not seen yet: ${whyUnseen}`;
+}
+
+/** Changes the given fields of the channel's row and keeps the others. Returns the row's revision. */
 async function setRow(
   as: { manager: Opened; provisioner: Opened },
   space: string,
@@ -92,7 +105,7 @@ async function setRow(
     const chat = await new StreamStore(gatedBroker(as.manager), streams(space).chat).info();
     if (chat.kind !== 'reply') return fail(chat);
     const value = {
-      ...withClass(before, deliveryClass, chat.value.state.last_seq),
+      ...(deliveryClass === undefined ? before : withClass(before, deliveryClass, chat.value.state.last_seq)),
       ...(description === undefined ? {} : { description }),
     };
     const written = await writeRow({ connection, bucket, key: channel, value, expect: read.revision });

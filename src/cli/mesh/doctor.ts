@@ -9,6 +9,7 @@ import { finishAdds } from '../agents/finish-adds.ts';
 import { finishRotations } from '../agents/finish-rotations.ts';
 import { type Define, examples } from '../shared/frame.ts';
 import { factOptionsOf, printFacts } from './status.ts';
+import { checksText, problemsText } from './status-text.ts';
 
 export const define: Define = (command, frame) => {
   command.option(
@@ -23,7 +24,7 @@ export const define: Define = (command, frame) => {
       }
       const asked = factOptionsOf(workspace);
       const facts = await factsOf(asked);
-      printFacts(call.out, facts);
+      printFacts(call.out, facts, (process.stdout.isTTY ? problemsText : checksText)(call.out, facts));
       for (const advice of adviceFor(facts, asked)) call.out.remark(`→ ${advice}`);
       return facts.every(({ ok }) => ok === true) ? 0 : 1;
     }),

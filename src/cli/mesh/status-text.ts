@@ -1,4 +1,4 @@
-/** The checks of a mesh as text: all of them for `cotal doctor`, and summed up for `cotal status`. */
+/** The checks of a mesh as text: each of them or only the problems for `cotal doctor`, and summed up for `cotal status`. */
 import { sizeText } from '../../domain/sizes.ts';
 import { attendanceText } from '../../domain/wire/reports.ts';
 import { type Fact, hostIn } from '../../launcher/doctor/fact.ts';
@@ -18,6 +18,17 @@ export function checksText(out: Painter, lines: readonly Line[]): string {
   const mark = (ok: boolean | null) =>
     ok === null ? out.paint('yellow', '?') : ok ? out.paint('green', '✓') : out.paint('red', '✗');
   return lines.map(({ name, ok, words }) => `${mark(ok)} ${name.padEnd(width)}  ${words}`).join('\n');
+}
+
+/** A check that has passed may have a warning on a further line. */
+const warns = ({ words }: Line): boolean => words.includes('\n!');
+
+/** The checks that fail, warn or could not be made, and one line for the others. */
+export function problemsText(out: Painter, facts: readonly Fact[]): string {
+  const problems = facts.filter((fact) => fact.ok !== true || warns(fact));
+  const count = plural(facts.length - problems.length, problems.length === 0 ? 'check' : 'other check');
+  const passed = `${out.paint('green', '✓')} ${count} passed; "cotal doctor | cat" lists them`;
+  return problems.length === 0 ? passed : `${checksText(out, problems)}\n${passed}`;
 }
 
 /** What people ask first, then every other check that fails or warns. Failures explain what is unknown, so it is only counted then. */
@@ -42,7 +53,7 @@ export function statusText(out: Painter, facts: readonly Fact[]): string {
   const isFailing = facts.some(({ ok }) => ok === false);
   const rest = facts.filter(({ name }) => !summed.has(name));
   const unknown = rest.filter(({ ok }) => ok === null);
-  const shown = rest.filter(({ ok, words }) => ok === false || (ok === null ? !isFailing : words.includes('\n!')));
+  const shown = rest.filter((fact) => fact.ok === false || (fact.ok === null ? !isFailing : warns(fact)));
   const text = checksText(out, [delivery, ...summed.values(), ...shown]);
   if (!isFailing && unknown.length === 0) return text;
   const more = isFailing && unknown.length > 0 ? `${plural(unknown.length, 'check')} could not be made. ` : '';

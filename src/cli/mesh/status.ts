@@ -7,13 +7,13 @@ import { factsOf } from '../../launcher/doctor/facts.ts';
 import { duration } from '../shared/flags.ts';
 import { type Define, examples } from '../shared/frame.ts';
 import type { Output } from '../shared/output.ts';
-import { checksText, statusText } from './status-text.ts';
+import { statusText } from './status-text.ts';
 
 const WATCH_S = 2;
 const DAY_S = 86_400;
 
 /** With `--json`, every check, whatever `text` shows. */
-export function printFacts(out: Output, facts: readonly Fact[], text: string = checksText(out, facts)): void {
+export function printFacts(out: Output, facts: readonly Fact[], text: string): void {
   out.answer({ facts: facts.map(({ words, members, ...fact }) => fact) }, text);
 }
 

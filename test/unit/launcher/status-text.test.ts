@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { statusText } from '../../../src/cli/mesh/status-text.ts';
+import { problemsText, statusText } from '../../../src/cli/mesh/status-text.ts';
 import { fact } from '../../../src/launcher/doctor/fact.ts';
 
 const MIB = 2 ** 20;
@@ -70,4 +70,17 @@ it.each([
   [fact('delivery.process', true, { standby: true }, ''), '✓ delivery | delivering, through another daemon'],
 ])('status does not hide $name: $words', (changed, line) => {
   expect(status(changed)).toContain(line);
+});
+
+it('on a terminal, doctor prints the checks that fail, warn or are unknown, and counts the others', () => {
+  const lines = (facts) => problemsText({ paint: (_, text) => text }, facts).split('\n');
+  expect(lines(healthy)).toEqual([expect.stringContaining(`✓ ${healthy.length} checks passed`)]);
+  const problems = [fact('a', false, null, 'broken'), fact('b', null, null, 'unknown'), fact('c', true, null, 'x\n! y')];
+  expect(lines([...healthy, ...problems])).toEqual([
+    '✗ a  broken',
+    '? b  unknown',
+    '✓ c  x',
+    '! y',
+    expect.stringContaining(`✓ ${healthy.length} other checks passed`),
+  ]);
 });
