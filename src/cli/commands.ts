@@ -1,10 +1,10 @@
 /**
  * All commands, in the order of `cotal --help`. The file of a command is loaded only when needed. To add a command,
- * write a file that exports `define: Define` in the folder of its group, and list it here.
+ * write a file that exports `define: Define` in the folder of its subject, and list it here.
  */
 import type { CommandEntry } from './shared/frame.ts';
 
-const mesh: readonly CommandEntry[] = [
+const daily: readonly CommandEntry[] = [
   { name: 'up', summary: 'start the mesh: broker, delivery daemon and manager', load: () => import('./mesh/up.ts') },
   { name: 'down', summary: 'stop the mesh, or one part of it', load: () => import('./mesh/down.ts') },
   {
@@ -13,46 +13,25 @@ const mesh: readonly CommandEntry[] = [
     load: () => import('./mesh/status.ts'),
   },
   { name: 'doctor', summary: 'find problems, and say how to solve them', load: () => import('./mesh/doctor.ts') },
+  { name: 'post', summary: 'post to a channel', load: () => import('./posts/post.ts') },
   {
-    name: 'cluster',
-    summary: 'prepare and replace other machines: the nodes of a cluster, and a standby daemon',
-    commands: [
-      { name: 'init', summary: 'write the configuration of each node', load: () => import('./mesh/cluster-init.ts') },
-      {
-        name: 'replace',
-        summary: 'give the streams of a lost node to a new one',
-        load: () => import('./mesh/cluster-replace.ts'),
-      },
-      {
-        name: 'standby',
-        summary: 'write or renew the workspace of a standby daemon',
-        load: () => import('./mesh/cluster-standby.ts'),
-      },
-    ],
+    name: 'inbox',
+    summary: 'print the pending posts of an agent and confirm them',
+    load: () => import('./posts/inbox.ts'),
   },
-  { name: 'usage', summary: 'show the stored bytes by channel and sender', load: () => import('./mesh/usage.ts') },
+  { name: 'history', summary: 'show, search or follow what was said', load: () => import('./posts/history.ts') },
   {
-    name: 'purge',
-    summary: 'remove the posts of a sender or a channel, or one post',
-    load: () => import('./mesh/purge.ts'),
+    name: 'pending',
+    summary: 'show how many posts are pending for each agent',
+    load: () => import('./posts/pending.ts'),
   },
-  { name: 'backup', summary: 'save a running space in one file', load: () => import('./mesh/backup.ts') },
-  { name: 'restore', summary: 'make a workspace from a backup', load: () => import('./mesh/restore.ts') },
+  { name: 'skip', summary: "take a channel's backlog out of an inbox, unread", load: () => import('./posts/skip.ts') },
+  { name: 'ask', summary: 'post a question and print the first reply', load: () => import('./posts/ask.ts') },
+  { name: 'work', summary: 'run a command for each post of an agent', load: () => import('./posts/work.ts') },
   {
-    name: 'adopt',
-    summary: 'make a workspace for a space that lives on its servers',
-    load: () => import('./mesh/adopt.ts'),
-  },
-  {
-    name: 'deliver',
-    summary: 'run only a delivery daemon, in the foreground',
-    load: () => import('./mesh/deliver.ts'),
-  },
-  { name: 'manager', summary: 'run only a manager, in the foreground', load: () => import('./mesh/manager.ts') },
-  {
-    name: 'reconcile-gate',
-    summary: 'let a manager register again after another one crashed while registering',
-    load: () => import('./mesh/reconcile-gate.ts'),
+    name: 'mcp',
+    summary: 'let an AI application read and post as an agent, over MCP',
+    load: () => import('./posts/mcp.ts'),
   },
 ];
 
@@ -98,7 +77,11 @@ const agents: readonly CommandEntry[] = [
     name: 'channel',
     summary: 'configure and list channels, and show their posts',
     commands: [
-      { name: 'set', summary: 'make a channel durable or live', load: () => import('./agents/channel-set.ts') },
+      {
+        name: 'set',
+        summary: 'make a channel durable or live, or describe it',
+        load: () => import('./agents/channel-set.ts'),
+      },
       {
         name: 'list',
         summary: 'list all channels, whether they are durable, and how many posts they keep',
@@ -120,31 +103,11 @@ const agents: readonly CommandEntry[] = [
   { name: 'members', summary: 'list the members of a channel', load: () => import('./agents/members.ts') },
 ];
 
-const posts: readonly CommandEntry[] = [
-  { name: 'post', summary: 'post to a channel', load: () => import('./posts/post.ts') },
-  { name: 'ask', summary: 'post a question and print the first reply', load: () => import('./posts/ask.ts') },
+const jobs: readonly CommandEntry[] = [
   {
     name: 'job',
     summary: 'list the open requests, or show, cancel or retry one',
     load: () => import('./posts/job.ts'),
-  },
-  {
-    name: 'inbox',
-    summary: 'print the pending posts of an agent and confirm them',
-    load: () => import('./posts/inbox.ts'),
-  },
-  { name: 'skip', summary: "take a channel's backlog out of an inbox, unread", load: () => import('./posts/skip.ts') },
-  { name: 'history', summary: 'show, search or follow what was said', load: () => import('./posts/history.ts') },
-  { name: 'work', summary: 'run a command for each post of an agent', load: () => import('./posts/work.ts') },
-  {
-    name: 'mcp',
-    summary: 'let an AI application read and post as an agent, over MCP',
-    load: () => import('./posts/mcp.ts'),
-  },
-  {
-    name: 'pending',
-    summary: 'show how many posts are pending for each agent',
-    load: () => import('./posts/pending.ts'),
   },
   {
     name: 'parked',
@@ -160,6 +123,17 @@ const posts: readonly CommandEntry[] = [
       { name: 'list', summary: 'list all timers', load: () => import('./posts/timer-list.ts') },
     ],
   },
+];
+
+const store: readonly CommandEntry[] = [
+  { name: 'usage', summary: 'show the stored bytes by channel and sender', load: () => import('./mesh/usage.ts') },
+  {
+    name: 'purge',
+    summary: 'remove the posts of a sender or a channel, or one post',
+    load: () => import('./mesh/purge.ts'),
+  },
+  { name: 'backup', summary: 'save a running space in one file', load: () => import('./mesh/backup.ts') },
+  { name: 'restore', summary: 'make a workspace from a backup', load: () => import('./mesh/restore.ts') },
 ];
 
 const providers: readonly CommandEntry[] = [
@@ -210,17 +184,6 @@ const providers: readonly CommandEntry[] = [
       },
     ],
   },
-  {
-    name: 'repair',
-    summary: 'repair the database of a provider plane, step by step',
-    commands: [
-      {
-        name: 'default-provider',
-        summary: 'repair agents that were registered under the provider "default" by mistake',
-        load: () => import('./provider/repair-default-provider.ts'),
-      },
-    ],
-  },
 ];
 
 const tools: readonly CommandEntry[] = [
@@ -246,13 +209,62 @@ const tools: readonly CommandEntry[] = [
   },
 ];
 
+const rare: readonly CommandEntry[] = [
+  {
+    name: 'cluster',
+    summary: 'prepare and replace other machines: the nodes of a cluster, and a standby daemon',
+    commands: [
+      { name: 'init', summary: 'write the configuration of each node', load: () => import('./mesh/cluster-init.ts') },
+      {
+        name: 'replace',
+        summary: 'give the streams of a lost node to a new one',
+        load: () => import('./mesh/cluster-replace.ts'),
+      },
+      {
+        name: 'standby',
+        summary: 'write or renew the workspace of a standby daemon',
+        load: () => import('./mesh/cluster-standby.ts'),
+      },
+    ],
+  },
+  {
+    name: 'deliver',
+    summary: 'run only a delivery daemon, in the foreground',
+    load: () => import('./mesh/deliver.ts'),
+  },
+  { name: 'manager', summary: 'run only a manager, in the foreground', load: () => import('./mesh/manager.ts') },
+  {
+    name: 'adopt',
+    summary: 'make a workspace for a space that lives on its servers',
+    load: () => import('./mesh/adopt.ts'),
+  },
+  {
+    name: 'reconcile-gate',
+    summary: 'let a manager register again after another one crashed while registering',
+    load: () => import('./mesh/reconcile-gate.ts'),
+  },
+  {
+    name: 'repair',
+    summary: 'repair the database of a provider plane, step by step',
+    commands: [
+      {
+        name: 'default-provider',
+        summary: 'repair agents that were registered under the provider "default" by mistake',
+        load: () => import('./provider/repair-default-provider.ts'),
+      },
+    ],
+  },
+];
+
 const under = (group: string, entries: readonly CommandEntry[]): CommandEntry[] =>
   entries.map((entry) => ({ ...entry, group }));
 
 export const commands: readonly CommandEntry[] = [
-  ...under('Mesh:', mesh),
+  ...under('Every day:', daily),
   ...under('Agents and channels:', agents),
-  ...under('Posts and timers:', posts),
+  ...under('Jobs and timers:', jobs),
+  ...under('Store:', store),
   ...under('Provider plane:', providers),
   ...under('Tools:', tools),
+  ...under('Clusters and repairs:', rare),
 ];

@@ -110,7 +110,9 @@ it.each([oldest, '24'])('the installed package runs the README’s first command
   const examples = blocks.filter((block) => block.startsWith('sh\nbin/cotal') && !block.includes('agent.mjs')).join('');
   const lines = examples.match(/(?<=^(bin\/|npx )?)cotal .*/gm) ?? [];
   expect(lines.length).toBeGreaterThan(5);
-  const script = ['cotal --version', ...lines, 'wait $!', 'cotal down'].join('\n').replace('cotal up', 'cotal up --port 0');
+  const script = ['cotal --version', ...lines, 'wait $!', 'cotal down']
+    .join('\n')
+    .replace('cotal up', 'cotal up --port 0');
   const PATH = [join(folder, 'node_modules', '.bin'), dirname(findNode(release)), process.env.PATH].join(delimiter);
   const env = { ...process.env, PATH, COTAL_HOME: ws.home };
   const ran = spawnSync('sh', ['-ec', script], { cwd: ws.root, env, encoding: 'utf8' });

@@ -228,7 +228,9 @@ describe('commands with a daemon', () => {
     const described = await ran(0, 'channel', 'set', 'team.described', '--description', 'plans');
     expect(described.last()).toMatchObject({ class: 'durable', seen: true });
     const listed = (await ran(0, 'channel', 'list')).json();
-    expect(listed).toContainEqual(expect.objectContaining({ channel: 'team.described', own: false, description: 'plans' }));
+    expect(listed).toContainEqual(
+      expect.objectContaining({ channel: 'team.described', own: false, description: 'plans' }),
+    );
     await ran(64, 'channel', 'set', 'team.described');
   });
 

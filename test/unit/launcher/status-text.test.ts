@@ -75,7 +75,11 @@ it.each([
 it('on a terminal, doctor prints the checks that fail, warn or are unknown, and counts the others', () => {
   const lines = (facts) => problemsText({ paint: (_, text) => text }, facts).split('\n');
   expect(lines(healthy)).toEqual([expect.stringContaining(`✓ ${healthy.length} checks passed`)]);
-  const problems = [fact('a', false, null, 'broken'), fact('b', null, null, 'unknown'), fact('c', true, null, 'x\n! y')];
+  const problems = [
+    fact('a', false, null, 'broken'),
+    fact('b', null, null, 'unknown'),
+    fact('c', true, null, 'x\n! y'),
+  ];
   expect(lines([...healthy, ...problems])).toEqual([
     '✗ a  broken',
     '? b  unknown',
