@@ -45,9 +45,35 @@ function answer(world: JobWorld, { person, copy, job }): void {
   world.confirm(person, 1);
 }
 
+/** Now and then, the next call of one of these stays unanswered: those are the steps that have to follow each other. */
+function risk(world: JobWorld, ...verbs: string[]): void {
+  const { random, faults } = world;
+  if (!random.chance(0.3)) return;
+  const [verb, how] = [random.pick(verbs), random.pick(['silent', 'loseAnswer'] as const)];
+  world.say(`the next ${verb} fails: ${how}`);
+  faults[how](verb, 1);
+}
+
 function unparkOne(world: JobWorld, person: Person): void {
   const { random } = world;
-  world.listParked(person, (items) => items.length > 0 && world.unpark(random.pick(items), random.chance(0.85)));
+  world.listParked(person, (items) => {
+    if (items.length === 0) return;
+    risk(world, 'entries.storeAll', 'parked.remove');
+    world.unpark(random.pick(items), random.chance(0.85));
+  });
+}
+
+function cancel(world: JobWorld, job: Job): void {
+  if (job.isIn('parked')) risk(world, 'parked.remove');
+  world.cancel(batchOf(world, job));
+}
+
+/** Each survey starts a sweep of children. Many reads stay unanswered meanwhile. */
+async function survey(world: JobWorld): Promise<void> {
+  await world.network.quiesce();
+  world.unanswered.reads *= 20;
+  await wait(world, () => false, 60_000);
+  world.unanswered.reads /= 20;
 }
 
 const withParked = (world: JobWorld): Person[] =>
@@ -66,7 +92,8 @@ const actions: readonly (readonly [weight: number, deed: (world: JobWorld) => un
   [8, withOne((world) => runs(world).filter(({ job }) => job.parent), answer)],
   [9, withOne(runs, (world, { person, copy }) => world.park(person, copy))],
   [9, withOne(withParked, unparkOne)],
-  [3, withOne(questions, (world, job) => world.cancel(batchOf(world, job)))],
+  [2, withOne(questions, cancel)],
+  [2, withOne((world) => questions(world).filter((job) => job.isIn('parked')), cancel)],
   [
     12,
     withOne(
@@ -123,7 +150,7 @@ const actions: readonly (readonly [weight: number, deed: (world: JobWorld) => un
   [0.8, (world) => world.killDaemon().then(() => restart(world))],
   [0.2, (world) => restartBroker(world)],
   [8, (world) => world.time.advance(Math.min(2_000, world.time.untilNext()))],
-  [1, (world) => wait(world, () => false, 60_000)],
+  [1.5, survey],
 ];
 
 /** Lets time pass, and the daemons work, until it `is` so. */
@@ -153,8 +180,8 @@ async function restartBroker(world: JobWorld): Promise<void> {
 }
 
 /** A daemon serves, and each agent has joined its channels. */
-export async function startJobs(seed: number): Promise<JobWorld> {
-  const world = new JobWorld(seed);
+export async function startJobs(seed: number, numbers = {}): Promise<JobWorld> {
+  const world = new JobWorld(seed, numbers);
   const { people } = world;
   world.startDaemon();
   await wait(world, () => world.isServed);
@@ -167,9 +194,11 @@ export async function startJobs(seed: number): Promise<JobWorld> {
 export async function liveJobs(seed: number): Promise<JobWorld> {
   const world = await startJobs(seed);
   const { random, network, faults } = world;
-  const unanswered = random.pick([0, 0.05, 0.15]);
+  const share = random.pick([0, 0.05, 0.15]);
+  const unanswered = Object.assign(world.unanswered, { writes: share, reads: share / 10 });
   faults.atRandom((verb) => {
-    if (verb.startsWith('leaseRows.') || !random.chance(WRITES.test(verb) ? unanswered : unanswered / 10)) return;
+    if (verb.startsWith('leaseRows.') || !random.chance(WRITES.test(verb) ? unanswered.writes : unanswered.reads))
+      return;
     const kind = random.pick(['silent', 'lost'] as const);
     world.say(`${verb} is ${kind === 'lost' ? 'carried out, but not answered' : 'not carried out'}`);
     return { kind };

@@ -12,13 +12,15 @@ const PENDING = ['entry', 'copy'] as const;
 
 export class JobWorld extends World {
   readonly ledger = new Ledger(this.broker);
+  /** The shares of the daemons' calls that stay unanswered. */
+  readonly unanswered = { writes: 0, reads: 0 };
   /** How often each operation was answered. */
   readonly answered = new Map<string, number>();
   /** After a list that took too long, the daemon answers the next without a search for removed posts. */
   #wasListLate = false;
 
-  constructor(seed: number) {
-    super(seed, { people: 3, direct: true });
+  constructor(seed: number, numbers = {}) {
+    super(seed, { people: 3, direct: true, numbers });
   }
 
   override look(): void {
@@ -50,8 +52,8 @@ export class JobWorld extends World {
     this.say(`${job} is ${cause}`);
   }
 
-  #publish(from: Person, channel: string, { id = `p${this.posts.length}`, mentions = [], ...fields }) {
-    const text = CONTENT.padEnd(this.random.chance(0.1) ? INLINE_BYTES : 0);
+  #publish(from: Person, channel: string, { id = `p${this.posts.length}`, mentions = [], bytes = 0, ...fields }) {
+    const text = CONTENT.padEnd(this.random.chance(0.1) ? Math.max(bytes, INLINE_BYTES) : bytes);
     this.post(from, channel, { id, mentions, fields: { ...fields, parts: [{ kind: 'text', text }] } });
     return this.posts.at(-1);
   }
@@ -67,11 +69,12 @@ export class JobWorld extends World {
   postDirect(
     from: Person,
     to: Person,
-    { parent, answers, id }: { parent?: Job; answers?: Job; id?: string } = {},
+    { parent, answers, id, bytes }: { parent?: Job; answers?: Job; id?: string; bytes?: number } = {},
   ): Job {
     const above = parent && [...parent.above, parent].map((job) => job.to.principal);
     const post = this.#publish(from, channelOf(to), {
       id,
+      bytes,
       direct: { uid: from.member.uid, ...(answers && { reply: true }) },
       replyTo: answers?.id,
       parent: parent && { ...parent.key, above, request: 'request' },
@@ -199,7 +202,7 @@ export class JobWorld extends World {
       const child = asked();
       if (state === 'unwanted') return expect(!parent.mustStay, `${parent} is wanted`);
       if (seq !== undefined) expect(seq === child?.seq, `the child of ${parent} is not at ${seq}`);
-      const wasAsked = child?.stays.some(({ stored }) => stored < since) && parent.mustStay;
+      const wasAsked = child?.hadEntry(since) && parent.mustStay;
       if (wasAsked) expect(state === 'known' && seq !== undefined, `${child} is not known to be asked`);
       const others = this.people.filter((person) => person !== parent.to);
       if (child === undefined && this.broker.isUp) this.postDirect(parent.to, this.random.pick(others), { parent, id });
@@ -216,7 +219,7 @@ export class JobWorld extends World {
       (data, since, expect) => {
         const found = data.items.map(({ seq }) => this.ledger.of(from, seq));
         for (const reply of found) expect(reply.answers === child, `${reply} does not answer ${child}`);
-        const isKept = child.parent.mustStay && child.reply?.stays.some(({ stored }) => stored < since);
+        const isKept = child.parent.mustStay && child.reply?.hadEntry(since);
         if (isKept && !data.more) expect(found.includes(child.reply), `the outcome of ${child} is not found`);
       },
     );

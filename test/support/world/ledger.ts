@@ -71,13 +71,16 @@ export class Job {
   stayedIn(place: Place, since: number): boolean {
     return this.stays.some((stay) => stay.place === place && stay.stored < since && stay.stream.get(stay.at));
   }
+  hadEntry(by = Infinity): boolean {
+    return this.stays.some(({ place, stored }) => place === 'entry' && stored < by);
+  }
   /** Whether it had its entry by then, and nothing may have ended it. */
   wasOpen(since: number): boolean {
-    return this.mustStay && this.stays.some(({ stored }) => stored < since);
+    return this.mustStay && this.hadEntry(since);
   }
   /** Whether it has had its entry, and no store has had it since then. */
   wasGone(since: number): boolean {
-    return this.stays.length > 0 && !this.wasIn(OPEN, since);
+    return this.hadEntry() && !this.wasIn(OPEN, since);
   }
   /** Whether one of its messages was removed since then. */
   hasLeft(since: number): boolean {
@@ -132,9 +135,9 @@ export class Ledger {
   faults(): string[] {
     return this.all.flatMap((job) => {
       if (job.ended && job.isIn('copy', 'parked')) return `${job} was ${job.ended}, and has come again`;
-      if (job.stays.length === 0) return [];
+      if (!job.hadEntry()) return [];
       const what = job.parent === undefined ? job : `the wanted child ${job}`;
-      if (job.mustStay && !job.isIn(...OPEN) && job.stays.some(({ place }) => place === 'entry')) {
+      if (job.mustStay && !job.isIn(...OPEN)) {
         return `${what} has vanished without a cause`;
       }
       const isOutcome = job.answers?.reply === job && job.answers.parent?.mustStay;

@@ -58,7 +58,7 @@ export class World {
   /** Numbers of the daemons: small ones in most worlds, so that windows fill, batches split and lanes wait. */
   readonly #numbers: Partial<Numbers>;
 
-  constructor(seed: number, of: { people?: number; direct?: true } = {}) {
+  constructor(seed: number, of: { people?: number; direct?: true; numbers?: Partial<Numbers> } = {}) {
     this.#direct = of.direct;
     this.random = new Random(seed);
     this.#numbers = this.random.chance(0.7)
@@ -74,6 +74,7 @@ export class World {
           giveUpRetries: 1 + this.random.below(3),
         }
       : {};
+    Object.assign(this.#numbers, of.numbers);
     this.network = new Network(this.random);
     const { clock } = this.time;
     this.broker = new MemoryBroker({ clock, space: SPACE });

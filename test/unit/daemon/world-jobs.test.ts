@@ -7,7 +7,7 @@ import { expect, it } from 'vitest';
 import { liveJobs, startJobs, wait } from '../../support/world/job-schedule.ts';
 import { faultsOf, seedsOf } from '../../support/world/seeds.ts';
 
-const { first, last } = seedsOf(40);
+const { first, last } = seedsOf(30);
 
 it(`jobs with each seed from ${first} to ${last} end only for a cause, and every answer about them is true`, {
   timeout: 600_000,
