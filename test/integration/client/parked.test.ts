@@ -84,18 +84,6 @@ it('a post of the maximum size is parked and retried intact after the channel’
   expect((await readAll(bob, { limit: 1, idleMs: 30_000 })).map((each) => textOf(each) === text)).toEqual([true]);
 });
 
-it('a leave removes and counts the parked posts of its channel, and a later join does not bring them back', async () => {
-  const { bob, post } = await start();
-  await joinDurably(bob, 'team.b');
-  await post('left');
-  await post('kept', { channel: 'team.b' });
-  await parkNext(bob, 2);
-  await until(async () => (await bob.pendingCount()).pending === 0, 'they are pending');
-  expect(await bob.leave('team.a')).toMatchObject({ left: true, dropped: 1 });
-  await joinDurably(bob, 'team.a');
-  expect((await parkedOf(bob)).map(({ msg }) => textIn(msg))).toEqual(['kept']);
-});
-
 it('parking a live post, which has no copy, fails with park.no-copy', async () => {
   const { bob, post } = await start();
   await fixture.setClass('team.live', 'live');

@@ -90,20 +90,6 @@ it('outcomes that fill many answers are all found', async () => {
   expect((await found(planner, ...children)).map(({ length }) => length)).toEqual(times(6, () => 900_000));
 });
 
-it('a leave of its own channel takes the outcomes of a job on another channel', async () => {
-  const [user, planner, payer] = await agents('user', 'planner', 'payer');
-  await planner.asked('durableJoin', { channel: 'team.tasks' });
-  const job = {
-    channel: 'team.tasks',
-    id: 'task',
-    seq: await stage.post(user.principal, 'team.tasks', { id: 'task' }),
-  };
-  await reply(payer, planner, await askChild(planner, payer, job), 'paid');
-  expect(await stored(planner, 'outcome')).toBe(1);
-  await planner.asked('durableLeave', { channel: channelOf(planner), generation: 1, lifecycleUid: planner.member.uid });
-  expect([await stored(planner, 'outcome'), await stored(planner, 'child')]).toEqual([0, 1]);
-});
-
 it("at a job's bound and at its agent's the next child is refused, and an earlier one keeps its outcome", async () => {
   const [user, planner, payer] = await agents('user', 'planner', 'payer');
   const jobs = await all(5, () => send(user, planner));

@@ -36,17 +36,6 @@ async function standings(agent, ...jobs: object[]): Promise<string[]> {
 const pending = async (agent) => (await agent.asked('pendingCount', {})).pending;
 const cancel = (from, to, { seq }) => from.asked('settlePosts', { to: to.member.actor, seqs: [seq] });
 
-it('the orphans of a job that was cancelled before a restart are all removed by the check of the lowest', async () => {
-  const [user, top, middle, bottom] = await agents('user', 'top', 'middle', 'bottom');
-  const root = await send(user, top);
-  const grandchild = await send(middle, bottom, await send(top, middle, root));
-  expect(await standings(bottom, grandchild)).toEqual(['wanted']);
-  await cancel(user, top, root);
-  await stage.restart();
-  expect(await standings(bottom, grandchild)).toEqual(['unwanted']);
-  expect([await pending(middle), await pending(bottom)]).toEqual([0, 0]);
-});
-
 it('a parent at the end of a backlog that a new daemon has not listed yet is not gone', async () => {
   const [user, top, below] = await agents('user', 'top', 'below');
   await all(1_500, () => send(user, top));

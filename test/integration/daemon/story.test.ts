@@ -50,7 +50,8 @@ describe.concurrent('a post reaches a member that was away', () => {
     await stop();
   });
 
-  // Named points of the daemon's work; at each it is killed with SIGKILL, and in half of the runs the broker is killed too.
+  // Named points of the daemon's work; at each it is killed with SIGKILL, and so is the broker. `unit/daemon/world` kills
+  // the daemon alone, anywhere.
   const points = [
     ['before it stores the entries', 'before entries'],
     ['after it stores the entries', 'after entries'],
@@ -61,38 +62,31 @@ describe.concurrent('a post reaches a member that was away', () => {
     ['before it removes confirmed entries', 'before removal'],
     ['after it removes confirmed entries', 'after removal'],
   ] as const;
-  for (const broker of ['keeps running', 'is killed'] as const) {
-    it.for(points)(
-      `no post is lost if the daemon is killed just %s, and the broker ${broker}`,
-      async ([, killAt], test) => {
-        const { mesh, start, startOverDead, alice, bob } = await stage(test);
-        const dying = start({ killAt });
-        await dying.serving();
-        await until(() => bob.join(CHANNEL), dying.stderr);
-        for (const text of ['one', 'two', 'three']) await alice.post(CHANNEL, { text });
-        const read = killAt.endsWith('removal') ? await bob.read(3, 60_000) : [];
-        expect(await dying.exit, dying.stderr()).toBe('SIGKILL');
-        if (broker === 'is killed') {
-          await mesh.killBroker();
-          await mesh.startBroker();
+  it.for(points)('no post is lost if the daemon is killed just %s, and the broker too', async ([, killAt], test) => {
+    const { mesh, start, startOverDead, alice, bob } = await stage(test);
+    const dying = start({ killAt });
+    await dying.serving();
+    await until(() => bob.join(CHANNEL), dying.stderr);
+    for (const text of ['one', 'two', 'three']) await alice.post(CHANNEL, { text });
+    const read = killAt.endsWith('removal') ? await bob.read(3, 60_000) : [];
+    expect(await dying.exit, dying.stderr()).toBe('SIGKILL');
+    await mesh.killBroker();
+    await mesh.startBroker();
+    const last = await startOverDead();
+    const seen = new Set(texts(read));
+    await until(
+      async () => {
+        for (const { text, message } of await bob.take(3, 1_000)) {
+          seen.add(text);
+          await message.ackAck();
         }
-        const last = await startOverDead();
-        const seen = new Set(texts(read));
-        await until(
-          async () => {
-            for (const { text, message } of await bob.take(3, 1_000)) {
-              seen.add(text);
-              await message.ackAck();
-            }
-            return seen.size === 3 && (await bob.asked('pendingCount', {})).pending === 0;
-          },
-          async () => JSON.stringify([[...seen], last.state(), await bob.asked('pendingCount', {})]),
-          60_000,
-        );
-        expect([...seen].sort()).toEqual(['one', 'three', 'two']);
+        return seen.size === 3 && (await bob.asked('pendingCount', {})).pending === 0;
       },
+      async () => JSON.stringify([[...seen], last.state(), await bob.asked('pendingCount', {})]),
+      60_000,
     );
-  }
+    expect([...seen].sort()).toEqual(['one', 'three', 'two']);
+  });
 
   it('a copy pulled before the daemon died can be confirmed under the next daemon, and does not come again', async (test) => {
     const { mesh, start, startOverDead, alice, bob } = await stage(test);

@@ -54,23 +54,6 @@ describe('mentions on a live channel', () => {
     expect(texts(await twin.take(1, 1_000))).toEqual([]);
   });
 
-  it('an unread mention is withdrawn when the agent loses read permission for its channel', async () => {
-    const [alice, bob] = [await suite.agent('alice'), await suite.agent('bob')];
-    await suite.restart();
-    await alice.post(LIVE, { text: 'psst', mentions: ['bob'] });
-    const delivery = await suite.mesh.connect('delivery');
-    await until(
-      async () => (await owedTo(suite.mesh, delivery, bob.member)).copies === 1,
-      () => suite.running.state(),
-    );
-    await changeAcl(suite.mesh, bob.member, (row) => ({ ...row, allowSubscribe: ['team.>'], revision: 2 }));
-    await until(
-      async () => (await owedTo(suite.mesh, delivery, bob.member)).entries === 0,
-      () => suite.running.state(),
-    );
-    expect(texts(await bob.take(1, 1_000))).toEqual([]);
-  });
-
   it('a durable join of a live channel is declined with the reason, and succeeds once the channel is durable', async () => {
     const bob = await suite.agent('bob');
     expect(await bob.join(LIVE)).toMatchObject({

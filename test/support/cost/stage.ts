@@ -66,9 +66,8 @@ export async function startStage(env = {}) {
     guardHistory: (max_msgs_per_subject: number, more = {}) =>
       manager.streams.update(chat, { discard: 'new', discard_new_per_subject: true, max_msgs_per_subject, ...more }),
 
-    async restart(meanwhile = () => {}): Promise<void> {
+    async restart(): Promise<void> {
       await daemon.stop();
-      meanwhile();
       daemon = await startInProcess(mesh, { ...NO_SURVEY, ...env });
     },
 
