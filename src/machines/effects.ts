@@ -19,6 +19,12 @@ export const callbackEffect = <Fact extends EventObject, Input>(name: string) =>
     throw new Error(`effect "${name}" is not bound`);
   });
 
+/**
+ * Declares a delay whose length only the binding knows, for example because it differs between programs. Charts and
+ * tables show it without a time. Without a binding it is the longest timer that the platform supports.
+ */
+export const providedDelay = (): number => 2 ** 31 - 1;
+
 /** The fact that an effect has failed unexpectedly. */
 export interface EffectFailed {
   readonly type: 'effect.failed';

@@ -4,11 +4,14 @@
  */
 import { postingMachine } from '../../machines/client/posting.machine.ts';
 import { reconnectWaitMachine } from '../../machines/client/reconnect-wait.machine.ts';
-import { LEAST_PATIENCE_MS, roomWaitMachine } from '../../machines/client/room-wait.machine.ts';
+import { roomWaitMachine } from '../../machines/client/room-wait.machine.ts';
 import { ask, listen } from '../../services/bind-effects.ts';
 import type { Daemon } from '../daemon.ts';
 import type { Outbox } from './outbox.ts';
 import type { Tiers } from './tiers.ts';
+
+/** The shortest wait while nothing advances: a manager may be about to make room. */
+const LEAST_PATIENCE_MS = 2_500;
 
 export function bindPosting(outbox: Outbox, daemon: Pick<Daemon, 'request'>, timeoutMs: number): typeof postingMachine {
   const roomWait = roomWaitMachine.provide({

@@ -9,7 +9,15 @@
  *   N5  calls wait for a renewal while it has the tag `renewing`, and each of its steps has the timeout of a request
  */
 import { raise, sendParent, setup } from 'xstate';
-import { callbackEffect, type EffectFailed, effect, ignoreLateErrors, promiseEffect, reasonOf } from '../effects.ts';
+import {
+  callbackEffect,
+  type EffectFailed,
+  effect,
+  ignoreLateErrors,
+  promiseEffect,
+  providedDelay,
+  reasonOf,
+} from '../effects.ts';
 
 export type SocketFact =
   | { type: 'socket.lost' }
@@ -45,7 +53,7 @@ const connection = setup({
     broken: raise(({ event }): ConnectionEvent => ({ type: 'socket.closed', reason: reasonOf({ event }) })),
     report: sendParent((_, report: ConnectionReport) => report),
   },
-  delays: { pingAgain: 1_000, timeout: 5_000 },
+  delays: { pingAgain: 1_000, timeout: providedDelay },
 });
 
 const reportLost = { type: 'report', params: { type: 'connection.lost' } } as const;

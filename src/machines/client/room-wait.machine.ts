@@ -9,7 +9,15 @@
  *   RW5  it ends when no post has come for a while, and reports that
  */
 import { assign, sendParent, setup } from 'xstate';
-import { callbackEffect, type EffectFailed, effect, fact, ignoreLateErrors, promiseEffect } from '../effects.ts';
+import {
+  callbackEffect,
+  type EffectFailed,
+  effect,
+  fact,
+  ignoreLateErrors,
+  promiseEffect,
+  providedDelay,
+} from '../effects.ts';
 
 /** Who has to act before a post fits. `nobody`: no daemon tells. */
 export type Awaited = 'nobody' | 'writer' | 'manager';
@@ -45,9 +53,6 @@ export interface RoomWaitContext extends RoomWaitInput {
   readonly isOverdue: boolean;
 }
 
-/** The shortest wait while nothing advances: a manager may be about to make room. */
-export const LEAST_PATIENCE_MS = 2_500;
-
 const roomWait = setup({
   types: { context: {} as RoomWaitContext, events: {} as RoomWaitEvent, input: {} as RoomWaitInput },
   actors: {
@@ -70,7 +75,7 @@ const roomWait = setup({
     hasAdvanced: (_, { hasAdvanced }: { hasAdvanced: boolean }) => hasAdvanced,
     isOverdue: ({ context }) => context.isOverdue,
   },
-  delays: { askAgain: 100, tryAgain: 500, patience: LEAST_PATIENCE_MS, longestWait: 120_000 },
+  delays: { askAgain: 100, tryAgain: 500, patience: providedDelay, longestWait: 120_000 },
 });
 
 const itsLimit = ({ context }: { context: RoomWaitContext }): RoomWaitInput => ({ limit: context.limit });

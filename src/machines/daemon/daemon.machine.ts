@@ -36,7 +36,15 @@
  */
 import { assign, sendParent, sendTo, setup } from 'xstate';
 import type { Ask } from '../../domain/registry/membership.ts';
-import { type EffectFailed, effect, fact, ignoreLateErrors, ongoing, promiseEffect } from '../effects.ts';
+import {
+  type EffectFailed,
+  effect,
+  fact,
+  ignoreLateErrors,
+  ongoing,
+  promiseEffect,
+  providedDelay,
+} from '../effects.ts';
 import { handOffMachine } from '../reader/hand-off.machine.ts';
 import { type ReaderInput, type ReaderReport, readerMachine } from '../reader/reader.machine.ts';
 import { registryMachine } from '../registry/registry.machine.ts';
@@ -182,7 +190,7 @@ const daemon = setup({
     isCredentialLapsed: ({ context }) => context.end === 'credential-lapsed',
     isFaulted: ({ context }) => context.end === 'faulted',
   },
-  delays: { releaseLimit: 11_000, drainLimit: 2_000, askAgain: 500, dialAgain: 500 },
+  delays: { releaseLimit: 11_000, drainLimit: 2_000, askAgain: 500, dialAgain: providedDelay },
 });
 
 const begins = (phase: Phase) => ({ id: phase, tags: phase });

@@ -23,6 +23,7 @@ import {
   ignoreLateErrors,
   ongoing,
   promiseEffect,
+  providedDelay,
 } from '../effects.ts';
 
 type Denial = { subject: string; operation: string };
@@ -125,11 +126,11 @@ const lease = setup({
     isNews: ({ context }, row: { revision: number }) => row.revision > context.revision,
   },
   delays: {
-    renewEvery: 10_000,
+    renewEvery: providedDelay,
     askAgain: ({ context }) => backOff(context.misses - 1, 500, 1_000),
     standbyProbe: 1_000,
     claimGrace: 2_000,
-    releaseGrace: 11_000,
+    releaseGrace: providedDelay,
   },
 });
 

@@ -8,7 +8,7 @@
  * The result or error of the work itself is kept by whoever does it.
  */
 import { assign, setup } from 'xstate';
-import { type EffectFailed, effect, fact, ignoreLateErrors, promiseEffect } from '../effects.ts';
+import { type EffectFailed, effect, fact, ignoreLateErrors, promiseEffect, providedDelay } from '../effects.ts';
 import type { NameFact } from './daemon.machine.ts';
 
 export type WorkFact = { type: 'work.done' } | { type: 'work.failed' } | NameFact;
@@ -35,7 +35,7 @@ const nameWait = setup({
     isNameWorthWaiting: ({ context: { namelessSince, nameWaitMs } }, { at }: { at: number }) =>
       at - (namelessSince ?? at) < nameWaitMs,
   },
-  delays: { dialAgain: 500 },
+  delays: { dialAgain: providedDelay },
 });
 
 export const nameWaitMachine = nameWait.createMachine({

@@ -23,6 +23,7 @@ import {
   ignoreLateErrors,
   ongoing,
   promiseEffect,
+  providedDelay,
 } from '../effects.ts';
 import { type StopInput, type StopOutcome, stopMachine, type TurnFact } from './stop.machine.ts';
 
@@ -118,7 +119,7 @@ const child = setup({
     isUnderWay: (_, { end }: StopOutcome) => end === 'held',
     isOver: (_, { end }: StopOutcome) => end === 'stopped' || end === 'absent',
   },
-  delays: { patience: 20_000, turnPatience: 18_000, nextAttempt: ({ context }) => context.waitMs },
+  delays: { patience: providedDelay, turnPatience: 18_000, nextAttempt: ({ context }) => context.waitMs },
 });
 
 type At = { context: ChildContext };

@@ -11,7 +11,7 @@
  * Every run begins with what the cluster says, so an interrupted one can be repeated.
  */
 import { assign, setup } from 'xstate';
-import { type EffectFailed, effect, fact, ignoreLateErrors, promiseEffect } from '../effects.ts';
+import { type EffectFailed, effect, fact, ignoreLateErrors, promiseEffect, providedDelay } from '../effects.ts';
 
 type Done = { type: 'step.done' };
 /** It may succeed later, for example after an election. */
@@ -46,7 +46,7 @@ const replacement = setup({
     keepReason: assign((_, { message }: { message: string }) => ({ reason: message })),
   },
   guards: { isDue: ({ context }) => context.isDue },
-  delays: { askAgain: 250, joinLimit: 30_000, catchUpLimit: 600_000 },
+  delays: { askAgain: 250, joinLimit: providedDelay, catchUpLimit: providedDelay },
 });
 
 export const replacementMachine = replacement.createMachine({

@@ -23,6 +23,7 @@ import {
   ignoreLateErrors,
   ongoing,
   promiseEffect,
+  providedDelay,
 } from '../effects.ts';
 import { type AttachInput, attachMachine } from './attach.machine.ts';
 import { type GateRepairInput, gateRepairMachine, type RepairOutcome } from './gate-repair.machine.ts';
@@ -149,7 +150,7 @@ const manager = setup({
     isTask: ({ context }, { id }: { id: string }) => context.tasks.includes(id),
     isNewTask: ({ context }, { id }: { id: string }) => !context.tasks.includes(id),
   },
-  delays: { railAgain: 1_000, drain: 2_000 },
+  delays: { railAgain: 1_000, drain: providedDelay },
 });
 
 const failing = <E>(end: ManagerEnd, message: (event: E) => string, target = '#manager.Running.Ending') =>

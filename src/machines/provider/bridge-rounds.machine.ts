@@ -9,7 +9,7 @@
  *   BR5  a stop waits for the running round, and none starts afterwards
  */
 import { assign, setup } from 'xstate';
-import { type EffectFailed, effect, fact, ignoreLateErrors, promiseEffect } from '../effects.ts';
+import { type EffectFailed, effect, fact, ignoreLateErrors, promiseEffect, providedDelay } from '../effects.ts';
 
 /** `code`: what stays the same while the problem does. Its message may name a different file each time. */
 export interface Problem {
@@ -54,7 +54,7 @@ const rounds = setup({
     isLogged: ({ context }, problem: Problem) => context.why === kindOf(problem),
     isStopping: ({ context }) => context.isStopping,
   },
-  delays: { gatherFor: 40, tryAgain: 1_000, lookAgain: ({ context }) => context.waitMs },
+  delays: { gatherFor: 40, tryAgain: providedDelay, lookAgain: ({ context }) => context.waitMs },
 });
 
 const stops = { guard: 'isStopping', target: '#bridge-rounds.Stopped' } as const;

@@ -1,6 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { AnyMachineSnapshot } from 'xstate';
 import { pathOf as filesOf } from '../../../src/machines/catalogue.ts';
+import { providedDelay } from '../../../src/machines/effects.ts';
 import { eventName, pathOf } from './anatomy.ts';
 import { condition, few } from './condition.ts';
 import type { Effect } from './effects.ts';
@@ -30,6 +31,8 @@ interface Known {
   readonly now: Context;
   /** The short name of a spawned child. */
   readonly child: (id: string) => string;
+  /** Whether the machine itself knows the length of this delay. */
+  readonly hasLength: (delay: string) => boolean;
 }
 
 const repeats = (known: unknown, key: string, value: unknown): boolean =>
@@ -57,8 +60,10 @@ function effectText(effect: Effect, known: Known): string | undefined {
       return withNews(`▶ ${known.child(effect.id)}`, effect.input);
     case 'stop':
       return `■ ${known.child(effect.id)}`;
-    case 'arm':
-      return `⏱ ${eventName(effect.timer).replace('after ', '')} ${effect.ms} ms`;
+    case 'arm': {
+      const delay = eventName(effect.timer).replace('after ', '');
+      return known.hasLength(delay) ? `⏱ ${delay} ${effect.ms} ms` : `⏱ ${delay}`;
+    }
     case 'disarm':
       return undefined;
     case 'emit':
@@ -69,18 +74,17 @@ function effectText(effect: Effect, known: Known): string | undefined {
 }
 
 /** What the tables of a machine need to know of its samples. */
-interface Reading {
+interface Reading extends Pick<Known, 'child' | 'hasLength'> {
   readonly begun: (input: string) => Context;
-  readonly child: (id: string) => string;
 }
 
 /** What follows, without what is kept: edges with the same end share a row. */
-function endOf(edge: Edge, { begun, child }: Reading): readonly [to: string, effects: string] {
+function endOf(edge: Edge, { begun, ...reading }: Reading): readonly [to: string, effects: string] {
   if (!isReal(edge)) return ['(ignored)', ''];
   const { after, effects } = edge.move;
   const texts = effects
     .filter((effect) => effect.kind !== 'stop' || (effect.id !== edge.shot.child && after.status === 'active'))
-    .flatMap((effect) => effectText(effect, { begun: begun(edge.input), child, now: after.context }) ?? []);
+    .flatMap((effect) => effectText(effect, { ...reading, begun: begun(edge.input), now: after.context }) ?? []);
   const stays = standing(after) === standing(edge.from.snapshot);
   return [stays ? '·' : standing(after), texts.map(code).join(' ')];
 }
@@ -157,11 +161,12 @@ function section(state: string, edges: readonly Edge[], rows: readonly string[])
   return lines;
 }
 
-function readingOf({ samples, anatomy }: Exploration): Reading {
+function readingOf({ samples, anatomy, bench }: Exploration): Reading {
   const invoked = new Set(anatomy.invokes.map(({ id }) => id));
   return {
     begun: (input) => Object(samples.inputs[input]) as Context,
     child: (id) => (invoked.has(id) ? id : (samples.clampChild?.(id) ?? id)),
+    hasLength: (delay) => bench.machine.implementations.delays[delay] !== providedDelay,
   };
 }
 
