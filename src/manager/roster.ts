@@ -65,13 +65,13 @@ export async function readEach<T>(
 
 async function allPrincipals({ connection, space }: HeadsAddress): Promise<string[]> {
   const listed = await listKeys({ connection, bucket: buckets(space).auth, filter: headKey('*.*') });
-  if (listed.kind === 'failed') return fail('the heads', listed.failure);
+  if (listed.kind === 'failed') return fail('the list of agents', listed.failure);
   return listed.keys.map((key) => key.slice(headKey('').length));
 }
 
 async function livingPrincipals(of: HeadsAddress): Promise<string[]> {
   const listed = await livingHeads(of);
-  return listed.kind === 'failed' ? fail('the heads', listed.failure) : [...listed.heads.keys()];
+  return listed.kind === 'failed' ? fail('the list of agents', listed.failure) : [...listed.heads.keys()];
 }
 
 /** Undefined if there never was such an agent. @throws Plane3Error `agent.list` */

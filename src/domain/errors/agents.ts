@@ -77,9 +77,10 @@ export const agentErrors = defineErrors({
     template: 'this workspace has no credential for agent {principal} ({path})',
     help: 'Nothing was changed. Check the name with "cotal agent list", and run the command in the workspace where the agent was added, or give the agent a new key here with "cotal agent rotate {principal}".',
   },
+  // This is any failed read of an agent's rows. It has one code, because clients repeat only requests whose code they know.
   'agent.list': {
     kind: 'retry',
-    template: 'cannot list the agents: reading {what} failed: {reason}',
+    template: 'cannot read {what}: {reason}',
     help: 'Check the mesh with "cotal doctor", then try again.',
   },
   'channel.set': {

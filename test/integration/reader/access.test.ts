@@ -57,7 +57,7 @@ async function makeUnreadable({ mesh, member, key, index }, channel: string) {
 }
 
 const [GIVEN, NONE, DENIED, NO_AGENT] = ['given', 'not given', 'rail.not-readable', 'rail.no-lifecycle'];
-/** An answer without the outcome would have the child run again. */
+/** An answer without the outcome would have the child run again. So would a code that an older worker does not know. */
 const UNKNOWN = 'agent.list';
 /** A copy that was made before a row became unreadable is not taken back, and is still repaired. */
 const IF_COPIED = { before: NONE, after: GIVEN };
@@ -198,6 +198,9 @@ async function askAll(scene) {
       const reply = await scene.agent.ask(opOf(name), args(scene, post));
       return !reply.data?.more && reply;
     }, `a complete answer to ${name}`);
+    if (reply.error?.code === UNKNOWN) {
+      expect(reply.error.message).toBe(`cannot read the membership of ${scene.ownChannel}: the row is invalid`);
+    }
     column[name] = reply.error?.code ?? outcome(reply, post);
   }
   return column;
