@@ -68,6 +68,28 @@ function litArrows() {
   return lit.map((edge) => edge.querySelector('title').textContent);
 }
 
+function isLegible() {
+  const frame = document.querySelector('#viewport').getBoundingClientRect();
+  return [...document.querySelectorAll('#chart .node.lit')].some((state) => {
+    const { top, bottom, left, right, width } = state.getBoundingClientRect();
+    const isInView = top >= frame.top && bottom <= frame.bottom && left >= frame.left && right <= frame.right;
+    return isInView && width > 0.7 * state.getBBox().width;
+  });
+}
+
+/** The titles of the states and arrows that are not completely in view, in the map if there is one. */
+function croppedParts() {
+  const view = document.querySelector('#map:not([hidden]), #viewport');
+  const frame = view.getBoundingClientRect();
+  const parts = [...view.querySelectorAll('.node, .cluster, .edge')];
+  if (parts.length === 0) throw new Error('there is no chart');
+  const cropped = parts.filter((part) => {
+    const { top, bottom, left, right } = part.getBoundingClientRect();
+    return top < frame.top || bottom > frame.bottom || left < frame.left || right > frame.right;
+  });
+  return cropped.map((part) => part.querySelector('title')?.textContent);
+}
+
 it.each([
   ['rail-wait', /^Waiting.Asking\n(Waiting.Resting\nWaiting.Asking\n)+.*Silent$/s],
   ['eviction', /^Opening\n.*(Requesting\nRecording\n.*){3}Verified$/s],
@@ -77,14 +99,6 @@ it.each([
   'each step of the scene %s lights the arrows that XState took, and has its state legible and in view',
   async (machine, path) => {
     await openAtEnd(machine);
-    const isLegible = () => {
-      const frame = document.querySelector('#viewport').getBoundingClientRect();
-      return [...document.querySelectorAll('.node.lit')].some((state) => {
-        const { top, bottom, left, right, width } = state.getBoundingClientRect();
-        const isInView = top >= frame.top && bottom <= frame.bottom && left >= frame.left && right <= frame.right;
-        return isInView && width > 0.7 * state.getBBox().width;
-      });
-    };
     const states = [];
     const lit = [];
     const taken = arrowsByXState(machine);
@@ -104,12 +118,17 @@ it.each([
   ['eviction', 'Verified'],
   ['provider-link', 'Attempt.Ready'],
   ['daemon', 'BrokerGone'],
-])('the scene %s opens on %s', async (machine, state) => {
+])('the scene %s opens on %s, with its whole chart in view', async (machine, state) => {
   await openScene(machine);
   await page.locator('#chart .lit > title', { hasText: state }).first().waitFor({ state: 'attached' });
+  if (machine === 'daemon') await until(() => page.evaluate(isLegible), `${state} cannot be read beside the map`);
   await page.screenshot({ path: `test-artifacts/review-${machine}.png` });
   expect(await page.textContent('#standing')).toContain(state);
   expect(await page.isVisible('#phases')).toBe(machine === 'daemon');
+  await until(
+    async () => (await page.evaluate(croppedParts)).length === 0,
+    () => page.evaluate(croppedParts),
+  );
 });
 
 it('the eviction shows the size of each batch without scrolling', async () => {

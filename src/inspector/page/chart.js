@@ -5,6 +5,7 @@ import Panzoom from './panzoom.js';
 
 const viewport = the('viewport', HTMLElement);
 const container = the('chart', HTMLElement);
+const map = the('map', HTMLElement);
 /** At scale 1 the whole diagram fits. */
 const view = Panzoom(container, { canvas: true, minScale: 1, maxScale: 16, step: 0.5 });
 
@@ -12,8 +13,11 @@ const view = Panzoom(container, { canvas: true, minScale: 1, maxScale: 16, step:
 const charts = new Map();
 /** The machine that was asked for last. @type {string | undefined} */
 let wanted;
-/** Whether the view follows the current state. It stops when the user zooms or pans. */
-let isFollowing = true;
+/**
+ * The view follows the current state from the user's first step, until the user zooms or pans.
+ * @type {'whole' | 'following' | 'manual'}
+ */
+let framing = 'whole';
 
 /** The smallest share of its drawn size at which a chart can be read. */
 const READABLE = 0.75;
@@ -33,27 +37,43 @@ export async function drawChart({ machine, states, taken }) {
   if (machine !== undefined && !charts.has(machine)) charts.set(machine, load(machine));
   const chart = await charts.get(machine);
   if (wanted !== machine) return;
-  const isNew = container.firstChild !== chart;
-  if (isNew) {
-    container.replaceChildren(chart ?? '');
-    isFollowing = true;
-  }
+  if (container.firstChild !== chart) open(chart);
   const lit = states.flatMap(upward);
-  for (const group of container.querySelectorAll('g')) {
+  for (const group of document.querySelectorAll('#drawings g')) {
     const title = group.querySelector('title')?.textContent ?? '';
     group.classList.toggle('lit', lit.includes(title));
     group.classList.toggle('taken', taken.includes(title));
   }
   const lines = container.querySelectorAll('.node.lit [font-style="italic"]');
   the('description', HTMLElement).textContent = [...lines].map(({ textContent }) => textContent).join(' ');
-  if (isNew || (isFollowing && !isStateInView())) showState(READABLE);
+  if (framing === 'following' && !isStateReadable()) showState(READABLE);
 }
 
-function isStateInView() {
+/**
+ * Opens a chart whole. One that is twice as high as wide would be a thin strip that nobody can read, so that strip
+ * becomes a map, and the view beside it follows the current state.
+ * @param {Element | undefined} chart
+ */
+function open(chart) {
+  const isTall = chart instanceof SVGSVGElement && chart.viewBox.baseVal.height > 2 * chart.viewBox.baseVal.width;
+  container.replaceChildren(chart ?? '');
+  map.replaceChildren(isTall ? chart.cloneNode(true) : '');
+  map.hidden = !isTall;
+  framing = isTall ? 'following' : 'whole';
+  view.reset({ animate: false });
+}
+
+/** From the next drawing on, the view stays close to the current state, unless the user has zoomed or panned. */
+export function followState() {
+  if (framing === 'whole') framing = 'following';
+}
+
+function isStateReadable() {
   const frame = viewport.getBoundingClientRect();
   return [...container.querySelectorAll('.node.lit')].some((state) => {
-    const { left, right, top, bottom } = state.getBoundingClientRect();
-    return left >= frame.left && right <= frame.right && top >= frame.top && bottom <= frame.bottom;
+    const { left, right, top, bottom, width } = state.getBoundingClientRect();
+    const isLarge = state instanceof SVGGElement && Math.ceil(width) >= READABLE * state.getBBox().width;
+    return isLarge && left >= frame.left && right <= frame.right && top >= frame.top && bottom <= frame.bottom;
   });
 }
 
@@ -83,16 +103,16 @@ function shiftTo(point, length, visible) {
 }
 
 viewport.addEventListener('wheel', (event) => {
-  isFollowing = false;
+  framing = 'manual';
   view.zoomWithWheel(event);
 });
 container.addEventListener('panzoomstart', () => {
-  isFollowing = false;
+  framing = 'manual';
 });
 const buttons = { in: view.zoomIn, out: view.zoomOut, fit: view.reset, state: () => showState(1) };
 for (const [id, act] of Object.entries(buttons)) {
   the(`zoom-${id}`, HTMLButtonElement).addEventListener('click', () => {
-    isFollowing = id === 'state';
+    framing = id === 'state' ? 'following' : 'manual';
     act();
   });
 }

@@ -1,6 +1,6 @@
 // @ts-check
 /** The view of the machines: their tree, one chart, and the steps, at the selected moment. */
-import { drawChart } from './chart.js';
+import { drawChart, followState } from './chart.js';
 import { make, the, update } from './element.js';
 import { History } from './history.js';
 import { drawTimeline } from './timeline.js';
@@ -234,7 +234,8 @@ function choose({ target }) {
   if (!(item instanceof HTMLElement)) return;
   const { session, seq } = item.dataset;
   shown.chosen = session;
-  goTo(seq === undefined ? shown.moment : Number(seq));
+  if (seq === undefined) goTo(shown.moment);
+  else stepTo(Number(seq));
 }
 
 /** @param {number | undefined} seq undefined to follow the newest record */
@@ -244,6 +245,12 @@ function goTo(seq) {
   draw();
 }
 
+/** @param {number} seq */
+function stepTo(seq) {
+  followState();
+  goTo(seq);
+}
+
 /** Goes to the previous or next step that matches the filter. @param {-1 | 1} way */
 function walk(way) {
   const now = moment();
@@ -251,7 +258,7 @@ function walk(way) {
     way === -1
       ? history.steps.findLast((step) => step.seq < now && wantedStep(step))
       : history.steps.find((step) => step.seq > now && wantedStep(step));
-  if (next !== undefined) goTo(next.seq);
+  if (next !== undefined) stepTo(next.seq);
 }
 
 const togglePause = () => goTo(shown.moment === undefined ? history.last : undefined);
@@ -264,7 +271,7 @@ element.steps.addEventListener('click', choose);
 element.filter.addEventListener('input', draw);
 element.ignored.addEventListener('input', draw);
 element.all.addEventListener('input', draw);
-element.slider.addEventListener('input', () => goTo(Number(element.slider.value)));
+element.slider.addEventListener('input', () => stepTo(Number(element.slider.value)));
 element.pause.addEventListener('click', togglePause);
 the('back', HTMLButtonElement).addEventListener('click', () => walk(-1));
 the('forward', HTMLButtonElement).addEventListener('click', () => walk(1));
