@@ -53,9 +53,9 @@ function helpOf(error: Plane3Error): string {
   // This advice is pasted into a shell, and an id may be any text.
   if (error.is('ask.timeout')) return new Plane3Error('ask.timeout', { ...error.facts, id: word(error.facts.id) }).help;
   if (error.is('rail.refused') && error.facts.code === 'rail.not-readable') {
-    // The daemon sends only the message of its refusal.
+    // The daemon sends only the message of its refusal. It may name a pattern, which a shell needs in quotes.
     const [principal = '', channel = ''] = error.facts.reason.split(' may not read ');
-    return new Plane3Error('rail.not-readable', { principal, channel }).help;
+    return new Plane3Error('rail.not-readable', { principal, channel: word(channel) }).help;
   }
   const spelling = validSpelling(error);
   return spelling === undefined ? error.help : `Did you mean ${spelling}? ${error.help}`;
