@@ -11,6 +11,8 @@ const MENTION = /(?<![\w\p{Script=Latin}@])@(?:[Ll]ocal\.)?\w+(?:-\w+)*(?![\w\p{
 const ADDRESS = /(?::\/\/|\.[a-z]+\/|(?<![^\s("'`])[.~]*\/)[\w./~%:@+-]*/g;
 /** Underscores that stress a mention, as in `_@bob_` or `_@bob, stop_`. */
 const STRESSED = /(?<!\w)(_{1,3})(@[\w.-]+?)(?:\1)?(?![\w-])/g;
+/** Underscores that stress words of which the last is a mention, as in `_over to @bob_`. */
+const STRESSED_WORDS = /(?<!\w)(_{1,3})([^\s_][^\n_]*?@[\w.-]+?)\1(?![\w-])/g;
 /** A line end or tab that a shell has left as two signs. */
 const ESCAPE = /\\[nt]/g;
 
@@ -20,6 +22,7 @@ export function mentionsIn(text: string): string[] {
     .replaceAll('＠', '@')
     .replace(ESCAPE, ' ')
     .replace(ADDRESS, (address) => address.replaceAll('/@', '/'))
+    .replace(STRESSED_WORDS, '$2')
     .replace(STRESSED, '$2');
   return prose.match(MENTION) ?? [];
 }

@@ -63,6 +63,8 @@ it.each([
   ['talk w/@ann and/or @bob', 'ann bob'],
   ['_@ann_, __@bob__ and *@cy*', 'ann bob cy'],
   ['_@ann_lee, stop_', 'ann_lee'],
+  ['_over to you, @ann_ and __@bob and @cy_2__.', 'ann bob cy_2'],
+  ['my_var is for @ann_', 'ann_'],
   ['thanks @ann.Please look', 'ann'],
   ['＠ann さん', 'ann'],
   ['done\\n@ann look', 'ann'],
