@@ -21,7 +21,7 @@ import type { Journal, Stoppable } from '../../services/ports.ts';
 import type { Tally } from '../../services/tally.ts';
 import type { AgentConnection } from '../agent-connection.ts';
 import type { Daemon, RailAnswer } from '../daemon.ts';
-import { JoinWindow } from './join-window.ts';
+import { JoinWindow, UNREADABLE_ROW } from './join-window.ts';
 import { membershipLookup } from './list-memberships.ts';
 import { LIVE_CHANNEL, type PlaneWatch } from './plane-watch.ts';
 
@@ -56,7 +56,7 @@ export function bindMembership(services: MembershipServices) {
     const listed = await listMembership(channel);
     if (listed.kind !== 'answered') return { kind: 'no', why: whyNot(listed) };
     if (listed.data.unreadable?.includes(channel) === true) {
-      return { kind: 'no', why: 'the row of this membership cannot be read' };
+      return { kind: 'no', why: UNREADABLE_ROW };
     }
     return { kind: 'row', row: listed.data.memberships.find((row) => row.channel === channel) };
   };

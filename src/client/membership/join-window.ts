@@ -8,6 +8,9 @@ import type { AskFact } from '../../machines/client/durable-membership.machine.t
 /** Several processes of one agent share the daemon's limit. */
 export const JOINS_AT_ONCE = 128;
 
+/** This reason concerns one channel, and says nothing of the other joins. */
+export const UNREADABLE_ROW = 'the row of this membership cannot be read';
+
 export class JoinWindow {
   readonly #turns = new Turns(JOINS_AT_ONCE);
   #lastUnanswered: AskFact | undefined;
@@ -18,7 +21,7 @@ export class JoinWindow {
     return this.#turns.run(async () => {
       if (this.#lastUnanswered !== undefined && this.#lastUnanswered !== before) return this.#lastUnanswered;
       const fact = await join();
-      if (fact.type === 'durable.unanswered') this.#lastUnanswered = fact;
+      if (fact.type === 'durable.unanswered' && fact.reason !== UNREADABLE_ROW) this.#lastUnanswered = fact;
       return fact;
     }, signal);
   }
