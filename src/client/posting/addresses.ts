@@ -21,7 +21,7 @@ export interface AddressesSetting {
 
 /** For how long questions use an address again. If its agent is retired meanwhile, those questions end as `gone`. */
 const CACHED_MS = 1_000;
-/** A reply must not reach a later agent of its asker's name, so a lookup that began earlier than this is repeated. */
+/** A reply must not reach a later agent of its asker's name, so a lookup whose answer arrived earlier than this is repeated. */
 const AHEAD_MS = 100;
 
 export class Addresses {
@@ -62,11 +62,13 @@ export class Addresses {
   /** Begins the lookup that a reply will need, so that it runs beside the last check of the job. */
   lookAhead(asker: string): FindAsker {
     const lookUp: FindAsker = (signal) => this.#setting.lookups.address(nameOf(asker), signal);
-    const began = performance.now();
     const early = lookUp();
-    // A job that is withdrawn never asks for the answer.
-    early.catch(() => {});
-    return (signal) => (performance.now() - began <= AHEAD_MS ? orAborted(early, signal) : lookUp(signal));
+    let arrivedAt = Number.POSITIVE_INFINITY;
+    const noteArrival = (): void => {
+      arrivedAt = performance.now();
+    };
+    early.then(noteArrival, noteArrival);
+    return (signal) => (performance.now() - arrivedAt <= AHEAD_MS ? orAborted(early, signal) : lookUp(signal));
   }
 
   /** As `find`, but an address that the daemon has just confirmed is used again. */
