@@ -30,8 +30,6 @@ const AGAIN_MS = 3_000;
 /** A reply is heard before it is stored, so its confirmation is tried after each of these pauses. */
 const STORED_WAITS_MS = [0, 30, 300, 1_000];
 const REMEMBERED = 10_000;
-/** A reader that is further behind gets the help of a batch, because it would surface a reply that is no longer remembered. */
-const LEFT_TO_READER = REMEMBERED / 2;
 /** An earlier daemon confirms only posts that have a copy, and only so many of the oldest pending posts have one. */
 const COPIES = 256;
 
@@ -78,15 +76,8 @@ export class TakenReplies {
   has(message: Message, isCopy: boolean): boolean {
     if (this.#taken.size === 0) return false;
     const key = keyOf(message);
-    if (isCopy) this.#leaveToReader(key);
+    if (isCopy) this.#due.delete(key);
     return this.#taken.has(key);
-  }
-
-  /** While the reader confirms the oldest reply each time, it will reach the others too, and a batch would only race it. */
-  #leaveToReader(key: string): void {
-    const [oldest] = this.#due.keys();
-    if (key === oldest && this.#due.size <= LEFT_TO_READER) this.#timer?.refresh();
-    this.#due.delete(key);
   }
 
   /** Resolves when all replies that were taken so far are confirmed, or the daemon has failed to do that. */

@@ -40,33 +40,15 @@ it('replies are confirmed together, without a read of the history', async () => 
   expect(asked).toEqual(['settlePosts']);
 });
 
-it.each([
-  ['in order, the daemon is not asked', 0, 0],
-  ['but not the oldest, the daemon is still asked', 1, 1],
-])('while the reader confirms the replies %s', (_, first, batches) => {
+it('a reader that confirms the replies one by one does not put off the batch for the others', () => {
   vi.useFakeTimers();
   onTestFinished(() => vi.useRealTimers());
   const taken = new TakenReplies(daemon({}).ask, 'to.ann', { tell: expect.fail });
   const confirm = vi.spyOn(taken, 'confirm').mockResolvedValue();
   for (const id of ids.slice(0, 10)) taken.add(replyTo(id), { seq: undefined, asked: 1 });
-  for (const id of ids.slice(first, 9)) {
-    vi.advanceTimersByTime(150);
+  for (const id of ids.slice(0, 4)) {
     expect(taken.has(replyTo(id), true)).toBe(true);
-  }
-  expect(confirm).toHaveBeenCalledTimes(batches);
-  vi.advanceTimersByTime(200);
-  expect(confirm, 'once the reader has stopped').toHaveBeenCalledOnce();
-});
-
-it('a reader that falls behind does not put off the batch until taken replies are forgotten', () => {
-  vi.useFakeTimers();
-  onTestFinished(() => vi.useRealTimers());
-  const taken = new TakenReplies(daemon({}).ask, 'to.ann', { tell: expect.fail });
-  const confirm = vi.spyOn(taken, 'confirm').mockResolvedValue();
-  for (let read = 0; read < 200 && confirm.mock.calls.length === 0; read++) {
-    for (let n = 0; n < 100; n++) taken.add(replyTo(`${100 * read + n}`), { seq: undefined, asked: 1 });
-    vi.advanceTimersByTime(150);
-    expect(taken.has(replyTo(`${read}`), true), `reply ${read} is known as taken`).toBe(true);
+    vi.advanceTimersByTime(60);
   }
   expect(confirm).toHaveBeenCalledOnce();
 });
