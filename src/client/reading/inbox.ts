@@ -61,7 +61,9 @@ export interface OpenRead {
 /** The read of a worker. It surfaces only copies, because a live post would be lost if its run failed. */
 export interface SlotRead {
   /** Waits for the next post, and holds it. Undefined after `stopPulling`, and once the client closes. */
-  next(freeSlots: () => number): Promise<Surfaced | undefined>;
+  next(slots: () => number): Promise<Surfaced | undefined>;
+  /** Pulls for slots that are about to be free, if posts are known to wait. Only `next` surfaces them. */
+  pullEarly(slots: number): void;
   /** No further post surfaces. The posts that are held stay held. */
   stopPulling(): void;
   /** Returns the posts that are still held. */
@@ -185,11 +187,19 @@ export class Inbox {
     checkOptions(options, READ_OPTIONS);
     const { limit = Number.POSITIVE_INFINITY, idleMs = 0, follow = false } = options;
     const { loop, end } = this.#begin(options);
+    let current: Surfaced | undefined;
     try {
       for (let taken = 0; taken < limit; taken++) {
         const post = await loop.next(limit - taken, follow ? Number.POSITIVE_INFINITY : idleMs);
         if (post === undefined) return;
-        yield post;
+        const confirm = (): Promise<Confirmed> => {
+          const confirming = post.confirm();
+          if (post === current && !options.signal?.aborted) loop.pullEarly(limit - taken - 1);
+          return confirming;
+        };
+        current = post;
+        yield { ...post, confirm };
+        current = undefined;
       }
     } finally {
       await end();
@@ -235,10 +245,10 @@ export class Inbox {
   openForSlots(): SlotRead {
     const pulling = new AbortController();
     const { loop, end } = this.#begin({ follow: true, hasSlots: true, signal: pulling.signal });
-    const next = async (freeSlots: () => number): Promise<Surfaced | undefined> => {
-      const announcing = setTimeout(() => loop.announce(freeSlots()), ANNOUNCE_MS);
+    const next = async (slots: () => number): Promise<Surfaced | undefined> => {
+      const announcing = setTimeout(() => loop.announce(slots()), ANNOUNCE_MS);
       try {
-        const post = await loop.next(freeSlots(), Number.POSITIVE_INFINITY);
+        const post = await loop.next(slots(), Number.POSITIVE_INFINITY);
         post?.hold();
         return post;
       } finally {
@@ -249,7 +259,10 @@ export class Inbox {
       pulling.abort();
       loop.pause();
     };
-    return { next, stopPulling, end };
+    const pullEarly = (slots: number): void => {
+      if (!pulling.signal.aborted) loop.pullEarly(slots);
+    };
+    return { next, pullEarly, stopPulling, end };
   }
 
   /** Begins a read. Its `end` resolves when the copies have gone back, and may be called more than once. */

@@ -23,6 +23,14 @@ export class Pace {
     return this.#behind === 0;
   }
 
+  get hasBacklog(): boolean {
+    return (this.#behind ?? 0) > 0;
+  }
+
+  get isFast(): boolean {
+    return this.#posts >= FAST_POSTS;
+  }
+
   /** How many copies one pull may ask for, however fast the reader is. */
   get available(): number {
     return Math.max(1, Math.min(PAGE, this.#behind ?? 0));
@@ -30,7 +38,7 @@ export class Pace {
 
   /** How many copies to pull for a reader that handles one after the other. */
   get batch(): number {
-    if (this.#posts < FAST_POSTS) return 1;
+    if (!this.isFast) return 1;
     return Math.min(this.available, Math.ceil(BATCH_MS / this.#meanMs));
   }
 

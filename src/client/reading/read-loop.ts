@@ -1,6 +1,7 @@
 /**
- * One read of the inbox. Copies are pulled only when the caller asks for a post, so the others stay at the broker: in
- * order, free for other readers, and within reach of a leave. The machine `reading` says what may be done at each moment.
+ * One read of the inbox. Copies are pulled only when the caller asks for a post or is about to, so the others stay at the
+ * broker: in order, free for other readers, and within reach of a leave. The machine `reading` says what may be done at
+ * each moment.
  */
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { ActorRefFrom } from 'xstate';
@@ -42,10 +43,12 @@ export interface ReadLoopSetting {
 
 export class ReadLoop {
   readonly #setting: ReadLoopSetting;
-  /** The post that the caller has. `slow` fires when the copies behind it have waited too long. */
-  #current:
-    | { readonly since: number; readonly durable: boolean; readonly slow: NodeJS.Timeout | undefined }
-    | undefined;
+  /** The post that the caller has. */
+  #current: { readonly since: number; readonly durable: boolean } | undefined;
+  /** Fires when copies have waited too long for the caller. */
+  #slow: NodeJS.Timeout | undefined;
+  #isAsked = false;
+  #hasEnded = false;
   #wake: (() => void) | undefined;
 
   constructor(setting: ReadLoopSetting) {
@@ -65,9 +68,11 @@ export class ReadLoop {
   async next(wanted: number, idleMs: number): Promise<Surfaced | undefined> {
     const { demand } = this.#setting;
     demand?.want(wanted);
+    this.#isAsked = true;
     try {
       return await this.#next(wanted, idleMs);
     } finally {
+      this.#isAsked = false;
       demand?.rest();
     }
   }
@@ -94,6 +99,19 @@ export class ReadLoop {
     return undefined;
   }
 
+  /**
+   * Sends the pull of the caller's next request now, beside a confirmation. A copy that goes back counts as delivered, so
+   * this is only for slots, and for a reader that is fast enough to pull in batches. Live posts keep their turn between pulls.
+   */
+  pullEarly(wanted: number): void {
+    const { reading, puller, live, hasSlots } = this.#setting;
+    if (this.#hasEnded || wanted < 1 || puller === undefined || puller.isAhead || !puller.pace.hasBacklog) return;
+    if (!reading.getSnapshot().hasTag('pulling') || !(hasSlots || puller.pace.isFast) || live.isTimed) return;
+    // The time of a slot's run says nothing about the age of the copies that are pulled after it.
+    if (hasSlots) this.#handled();
+    this.#pull(wanted, Number.POSITIVE_INFINITY);
+  }
+
   /** Returns the copies that have not surfaced, because the caller keeps its posts for a while. */
   pause(): void {
     const { puller } = this.#setting;
@@ -118,7 +136,8 @@ export class ReadLoop {
   }
 
   end(): void {
-    clearTimeout(this.#current?.slow);
+    this.#hasEnded = true;
+    clearTimeout(this.#slow);
     this.#setting.demand?.end();
     this.#send('read.ended');
   }
@@ -133,16 +152,22 @@ export class ReadLoop {
     if (post === undefined) return undefined;
     if (post.durable) tookCopy();
     else turn.liveSince ??= now;
-    const slow = puller?.isAhead === true ? setTimeout(() => this.pause(), AHEAD_MS).unref() : undefined;
-    this.#current = { since: now, durable: post.durable, slow };
+    this.#current = { since: now, durable: post.durable };
+    this.#limitAhead();
     return post;
   }
 
+  #limitAhead(): void {
+    if (this.#hasEnded || this.#setting.puller?.isAhead !== true) return;
+    this.#slow ??= setTimeout(() => this.pause(), AHEAD_MS).unref();
+  }
+
   #handled(): void {
+    clearTimeout(this.#slow);
+    this.#slow = undefined;
     if (this.#current === undefined) return;
     const { puller } = this.#setting;
     const ms = performance.now() - this.#current.since;
-    clearTimeout(this.#current.slow);
     this.#current = undefined;
     puller?.pace.handled(ms);
     // A handler that blocks the event loop also delays the timer, and copies that wait in the socket.
@@ -170,6 +195,7 @@ export class ReadLoop {
     const batch = this.#setting.hasSlots ? puller.pace.available : puller.pace.batch;
     puller.pull(Math.min(wanted, batch), mayWait ? waitMs : 0, () => {
       turn.liveSince = undefined;
+      if (!this.#isAsked) this.#limitAhead();
     });
   }
 

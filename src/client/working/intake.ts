@@ -1,6 +1,6 @@
 /**
- * Takes the posts for all slots of a worker from one read. It pulls for all free slots at once and never ahead of them,
- * so the other posts stay in order and free for other workers.
+ * Takes the posts for all slots of a worker from one read. It pulls at once for all slots that are free or only wait for a
+ * confirmation, and for no others, so the other posts stay in order and free for other workers. Only a free slot gets a post.
  */
 import type { SlotRead } from '../reading/inbox.ts';
 import type { Surfaced } from '../reading/receiver.ts';
@@ -18,6 +18,8 @@ export class Intake {
   /** In the order in which they became free. */
   readonly #freeSlots = new Set<FreeSlot>();
   readonly #countFinishing: () => number;
+  /** The confirmations that slots wait for. */
+  readonly #confirmations = new Set<Promise<unknown>>();
   #remaining: number;
   #isFilling = false;
   /** While the next pull waits for so many free slots. */
@@ -52,6 +54,19 @@ export class Intake {
     return taken;
   }
 
+  /** A slot is free once this confirmation is answered, so its next post is pulled meanwhile. */
+  pullBeside(confirmation: Promise<unknown>): void {
+    const forget = (): void => void this.#confirmations.delete(confirmation);
+    this.#confirmations.add(confirmation);
+    confirmation.then(forget, forget);
+    // The confirmations of one turn of the event loop share a pull.
+    if (this.#confirmations.size === 1) setImmediate(() => this.#read.pullEarly(this.#wanted()));
+  }
+
+  #wanted(): number {
+    return Math.min(this.#freeSlots.size + this.#confirmations.size, this.#remaining);
+  }
+
   #giveUp(slot: FreeSlot): void {
     this.#freeSlots.delete(slot);
     slot.fill(undefined);
@@ -61,13 +76,12 @@ export class Intake {
   }
 
   async #fillSlots(): Promise<void> {
-    const wanted = (): number => Math.min(this.#freeSlots.size, this.#remaining);
     this.#isFilling = true;
     const slots = Math.min(this.#freeSlots.size + this.#countFinishing(), this.#remaining);
     if (this.#freeSlots.size < slots) await this.#gather(slots);
     try {
-      while (wanted() > 0) {
-        const post = await this.#read.next(wanted);
+      while (this.#freeSlots.size > 0 && this.#remaining > 0) {
+        const post = await this.#read.next(() => this.#wanted());
         if (post === undefined) break;
         this.#handOut(post);
       }

@@ -4,7 +4,7 @@ import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { WORK_POOL } from '../../machines/client/client.machine.ts';
 import { invokerOf, type Traced } from '../../machines/effects.ts';
 import { type WorkPoolEvent, workPoolMachine } from '../../machines/work/work-pool.machine.ts';
-import { type TakeFact, workerMachine } from '../../machines/work/worker.machine.ts';
+import { type SettleFact, type TakeFact, workerMachine } from '../../machines/work/worker.machine.ts';
 import { ask } from '../../services/bind-effects.ts';
 import { onAbort } from '../abort.ts';
 import type { Assembly } from '../assembly.ts';
@@ -94,6 +94,7 @@ class Pool {
         reportCrash: (_, { effect, message }) => {
           this.#fault ??= { error: new Error(`${effect} failed: ${message}`) };
         },
+        stopPulling: () => this.#read.stopPulling(),
         abandonRuns: () => {
           for (const job of this.#jobs.values()) job.abandon();
         },
@@ -117,7 +118,7 @@ class Pool {
         terminateRun: this.#onJob((job, { cause }, signal) => job.terminate(cause ?? 'stop', signal)),
         killRun: this.#onJob((job) => job.kill()),
         postReply: this.#onJob((job) => job.reply()),
-        confirmPost: this.#onJob((job) => job.confirm()),
+        confirmPost: this.#onJob((job) => this.#confirm(job)),
         parkPost: this.#onJob((job) => job.park()),
         releasePost: this.#onJob((job) => job.release()),
       },
@@ -171,6 +172,19 @@ class Pool {
     if (post === undefined) return { type: 'limit.reached' };
     this.#jobs.set(worker, new Job(this.#jobSetting, post, this.#chains.of(post, this.#client.principal)));
     return { type: 'post.taken', isSibling: this.#streaks.hasSibling(worker.id, post.message) };
+  }
+
+  /** A post that is pulled early and goes back has used up a delivery, and a `maxDeliveries` of 1 has none to spare. */
+  #confirm(job: Job): Promise<SettleFact> {
+    const { runner, rules } = this.#setting;
+    const confirmation = job.confirm();
+    if (rules.maxDeliveries > 1) {
+      void Promise.resolve(runner.ready?.()).then(
+        () => this.#intake.pullBeside(confirmation),
+        () => {},
+      );
+    }
+    return confirmation;
   }
 
   #countFinishing(): number {

@@ -1,7 +1,7 @@
 /**
  * work-pool: `agent.work()` or `cotal work`, below its client. It has one `worker` for each post that may run at a time.
  *
- *   J10  every worker hears of the limit, of a drain and of a stop
+ *   J10  every worker hears of the limit, of a drain and of a stop. After a drain or a stop nothing is pulled
  *   J11  a drain becomes a stop after `drainMs`, and a stop waits only so long for the mesh
  *   J12  after a fault no run starts, and the runs that have begun may finish
  *   J13  the read stays open until the last worker has ended, so no other reader gets a post that is still running
@@ -61,6 +61,7 @@ const pool = setup({
     }),
     raiseFault: raise({ type: 'fault.found' }),
     reportCrash: (_, _failure: EffectFailed) => {},
+    stopPulling: (_) => {},
     /** Ends the wait for handlers that ignore their signal. */
     abandonRuns: (_) => {},
     abortRequests: (_) => {},
@@ -117,16 +118,16 @@ export const workPoolMachine = pool.createMachine({
         },
         Failing: {
           description: 'Each run that has begun is bounded by its time-out.',
-          entry: ['abandonRuns', broadcast('drain.requested')],
+          entry: ['stopPulling', 'abandonRuns', broadcast('drain.requested')],
           on: drainOrStop,
         },
         Draining: {
-          entry: broadcast('drain.requested'),
+          entry: ['stopPulling', broadcast('drain.requested')],
           after: { drain: 'Stopping' },
           on: { 'stop.requested': 'Stopping' },
         },
         Stopping: {
-          entry: ['abandonRuns', broadcast('stop.requested')],
+          entry: ['stopPulling', 'abandonRuns', broadcast('stop.requested')],
           after: { lastTry: { actions: 'abortRequests' } },
         },
       },

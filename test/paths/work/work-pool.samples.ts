@@ -48,6 +48,16 @@ export const samples = samplesOf(workPoolMachine, {
       holds: (step) => allHear(step, 'limit.reached') || 'a paused worker delays the end',
     },
     {
+      clause: 'J10',
+      says: 'the pool stops pulling whenever it tells its workers to drain or to stop, and in no other case',
+      when: ({ after }) => after.is('Reading'),
+      holds: (step) => {
+        const isEntered = (state: string): boolean => step.after.is(state) && !step.before.is(state);
+        const isDue = ['Reading.Failing', 'Reading.Draining', 'Reading.Stopping'].some(isEntered);
+        return acted(step, 'stopPulling') === isDue || 'a post is pulled in vain, or none at all';
+      },
+    },
+    {
       clause: 'J11',
       says: 'every worker hears of a drain, and the time of the drain begins',
       when: (step) => isFirstDrain(step) && step.before.context.drainMs > 0,

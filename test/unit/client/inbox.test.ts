@@ -1,4 +1,4 @@
-/** A reader whose pull waits at the broker, and is never answered. */
+/** A reader whose broker hands out one copy for each pull, and never answers a pull that waits. */
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { createActor } from 'xstate';
 import type { AgentConnection } from '../../../src/client/agent-connection.ts';
@@ -10,8 +10,10 @@ import { copyOf, post, receiverOf, uncopied } from '../../support/receiver.ts';
 function reader() {
   const now = vi.spyOn(performance, 'now').mockReturnValue(1);
   const stored: [Message, PulledCopy][] = [];
+  const batches: number[] = [];
   let waits = 0;
-  const pull: OwnCopies['pull'] = ({ waitMs, copy, end }) => {
+  const pull: OwnCopies['pull'] = ({ batch, waitMs, copy, end }) => {
+    batches.push(batch);
     if (waitMs > 1_000) {
       waits++;
       return { taking: () => undefined, cancel: async () => end('cancelled') };
@@ -52,7 +54,7 @@ function reader() {
     await vi.waitUntil(() => waits > 0, { timeout: 60_000 });
     now.mockReturnValue(1 + ms);
   };
-  return { inbox, receiver, stored, hasWaited };
+  return { inbox, receiver, stored, batches, hasWaited };
 }
 
 it('the client’s inbox returns a live post at once, while its request for copies still waits at the broker', async () => {
@@ -70,4 +72,49 @@ it('the client’s inbox sends the broker a new pull request when an expected co
   stored.push([post('a'), copyOf(1)]);
   inbox.overdue();
   expect((await next).value).toMatchObject({ message: { id: 'a' }, durable: true });
+});
+
+/** A reader that has confirmed enough posts of a backlog to count as fast, and now has one more. */
+async function fastReader(options = {}) {
+  const scene = reader();
+  const copies = Array.from({ length: 30 }, (_, at) => Object.assign(copyOf(at + 1), { behind: 29 - at }));
+  scene.stored.push(...copies.map((copy, at) => [post(`p${at}`), copy]));
+  const posts = scene.inbox.read({ follow: true, ...options });
+  for (let taken = 0; taken < 16; taken++) await (await posts.next()).value.confirm();
+  const current = (await posts.next()).value;
+  scene.batches.length = 0;
+  return { ...scene, posts, current, nextCopy: copies[17] };
+}
+
+it.each([
+  [{}, [13]],
+  [{ limit: 19 }, [2]],
+  [{ limit: 17 }, []],
+])('a fast reader with %o pulls %j beside its confirmation, as it would after it', async (options, expected) => {
+  const { current, batches } = await fastReader(options);
+  void current.confirm();
+  void current.confirm();
+  expect(batches).toEqual(expected);
+});
+
+it('a live post keeps its turn between the pulls of a fast reader', async () => {
+  const { current, posts, receiver, batches } = await fastReader();
+  receiver.offerUncopied(uncopied(post('live')));
+  await current.confirm();
+  expect([batches, (await posts.next()).value.message.id]).toEqual([[], 'live']);
+});
+
+it('a copy that was pulled beside a confirmation goes back if the reader does not come for it', async () => {
+  const { current, nextCopy } = await fastReader();
+  await current.confirm();
+  await vi.waitUntil(() => nextCopy.givenBack > 0, { timeout: 60_000 });
+  expect(nextCopy).toMatchObject({ givenBack: 1, confirmed: 0 });
+});
+
+it('a confirmation after the end of its read pulls nothing', async () => {
+  const { current, posts, inbox, batches } = await fastReader();
+  await posts.return();
+  inbox.open();
+  await current.confirm();
+  expect(batches).toEqual([]);
 });
