@@ -1,7 +1,7 @@
 /** Looks at the agent's direct posts, and takes them back. */
 import { setTimeout as pause } from 'node:timers/promises';
 import { directChannel, markOf } from '../../domain/client/direct.ts';
-import { type JobEvidence, type JobState, judgeJob } from '../../domain/client/job.ts';
+import { isAnswer, type JobEvidence, type JobState, judgeJob } from '../../domain/client/job.ts';
 import { agentNamed, isNamed, nameOf } from '../../domain/client/thread.ts';
 import { messageOf, Plane3Error } from '../../domain/errors/catalogue.ts';
 import type { Message } from '../../domain/wire/message.ts';
@@ -94,6 +94,12 @@ export class Jobs {
       if (!isSilence(error)) throw error;
       return { ...job, seq: null, state: 'unknown', why: 'daemon' };
     }
+  }
+
+  /** The reply to a child at this sequence, if the daemon has it pending or kept. That takes one request, and a look six. */
+  async keptReply({ to, id }: JobRequest, seq: number, { signal }: Abortable): Promise<Message | undefined> {
+    const { items } = await this.#setting.lookups.pending(this.#ownChannel, { id, after: seq }, signal);
+    return items.find(({ msg }) => msg.replyTo === id && isNamed(msg.from.id, to) && isAnswer(msg))?.msg;
   }
 
   async cancel(request: JobRequest, options: Abortable): Promise<Cancelled> {

@@ -93,8 +93,10 @@ export class ChildSearch {
   /** @param seq Of the child's post, if the daemon knows that it was asked. */
   async #look(question: Question, seq: number | undefined, options: Abortable): Promise<Job> {
     const { jobs } = this.#client;
+    if (seq === undefined) return jobs.look(question, options);
+    const reply = await jobs.keptReply(question, seq, options);
+    if (reply !== undefined) return { to: question.to, id: question.id, seq, state: 'answered', reply };
     let job = await jobs.look(question, options);
-    if (seq === undefined) return job;
     // A look misses a post that gets its entry and leaves the history between two of its reads.
     if (job.state === 'gone' && job.seq === null) job = await jobs.look(question, options);
     if (job.why === 'daemon') {

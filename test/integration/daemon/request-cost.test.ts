@@ -1,6 +1,7 @@
 /** The messages of a whole request with children, the clients' and the daemon's. Timers only add to a count, so the least of several counts. */
 import { afterAll, beforeAll, expect, it, vi } from 'vitest';
 import { textOf } from '../../../src/client/client.ts';
+import { Daemon } from '../../../src/client/daemon.ts';
 import { GatedBroker } from '../../../src/services/nats/connection/gated-broker.ts';
 import { costOf, least } from '../../support/cost/meter.ts';
 import { all, startStage } from '../../support/cost/stage.ts';
@@ -58,4 +59,27 @@ it('repeated looks at 300 queued children read none of their bodies, also after 
   const costs = [];
   while (costs.length < 5) costs.push(await costOf(look));
   expect(least(costs).bytes).toBeLessThan(30_000);
+});
+
+it('a repeated run finds a finished child with no more messages than a new child takes', async () => {
+  const roles = ['user', 'chief', 'expert'];
+  const [user, chief, expert] = await all(3, async (n) => stage.client(await stage.agent(roles[n])));
+  const lookUps = vi.spyOn(Daemon.prototype, 'request');
+  const [costs, operations] = [{ 1: [], 2: [] }, []];
+  const plan = async ({ ask, attempt }) => {
+    for (const text of ['a', 'b', 'c', 'd', 'e']) {
+      lookUps.mockClear();
+      costs[attempt].push(await costOf(async () => expect(textOf(await ask({ to: 'expert', text }))).toBe(text)));
+      if (attempt === 2) operations.push(lookUps.mock.calls.map(([op]) => op));
+    }
+    if (attempt === 1) throw new Error('once more');
+    return 'done';
+  };
+  void expert.work(({ message }) => textOf(message));
+  void chief.work(plan, { backoffMs: 1 });
+  await user.ask({ to: 'chief', text: 'plan' }, { waitMs: 120_000 });
+  lookUps.mockRestore();
+  await Promise.all([user, chief, expert].map((client) => client.close()));
+  expect(operations).toContainEqual(['admitChildren', 'readThreads']);
+  expect(least(costs[2]).requests).toBeLessThan(least(costs[1]).requests);
 });
