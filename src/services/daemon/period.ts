@@ -193,7 +193,7 @@ export class ServingPeriod {
       moving: (agent, move) => moves.run(nameOf(agent), '', move),
     };
     this.#sweep = new ChildSweep({ ...shared, ...this.#jobPorts });
-    this.survey = new Survey({ ...shared, passedOver, review, bodies, sweep: () => void this.#sweep.run() });
+    this.survey = new Survey({ ...shared, passedOver, review, bodies, sweep: (of) => void this.#sweep.run(of) });
     this.memberships = new MembershipWork({
       ...shared,
       entryWriter: this.entryWriter,

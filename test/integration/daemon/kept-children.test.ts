@@ -1,7 +1,9 @@
 /** What the daemon keeps of child jobs, for whom, and for how long. */
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
 import { CHILDREN_MAX, keptSubject } from '../../../src/domain/wire/kept.ts';
 import { streams } from '../../../src/domain/wire/subjects.ts';
+import { Survey } from '../../../src/services/reader/recovery/survey.ts';
+import { costOf, least } from '../../support/cost/meter.ts';
 import { all, startStage, times } from '../../support/cost/stage.ts';
 import { until } from '../../support/until.ts';
 
@@ -47,6 +49,30 @@ async function stored({ member }, kept?: string): Promise<number> {
   });
   return Object.values(state.subjects ?? {}).reduce((sum, each) => sum + each, 0);
 }
+
+it('an idle daemon reads no post again, whether it is pending, parked or kept', async () => {
+  const [user, planner, payer] = await agents('user', 'planner', 'payer');
+  const text = 'x'.repeat(100_000);
+  const jobs = [await send(user, planner, { text }), await send(user, planner, { text })];
+  const children = await all(2, (n) => askChild(planner, payer, jobs[n]));
+  for (const child of children) await reply(payer, planner, child, text);
+  const batch = await (await stage.client(planner)).take({ limit: 1, waitMs: 60_000 });
+  await batch.posts[0].park('later');
+  await batch.giveBack();
+  await stage.restart();
+  const surveys = vi.spyOn(Survey.prototype, 'make');
+  onTestFinished(() => surveys.mockRestore());
+  const threeSurveys = () => {
+    surveys.mockClear();
+    return until(() => surveys.mock.calls.length > 3, 'no survey is made');
+  };
+  const costs = [];
+  await until(
+    async () => costs.push(await costOf(threeSurveys)) && least(costs).bytes < text.length,
+    () => costs,
+  );
+  expect(await found(planner, ...children)).toHaveLength(2);
+});
 
 it("only the recipient's first reply and first notice are kept, also at a quota and after the child's entry has gone", async () => {
   const [user, planner, payer, stranger] = await agents('user', 'planner', 'payer', 'stranger');

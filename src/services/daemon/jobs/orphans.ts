@@ -125,10 +125,13 @@ async function locateAll(ports: OrphanPorts, jobs: readonly JobRef[]): Promise<M
   return places;
 }
 
-/** For each job, whether it is known to be neither pending nor parked. */
-export async function areGone(ports: OrphanPorts, jobs: readonly JobRef[]): Promise<boolean[]> {
+/** For each job, whether it is itself pending or parked, whatever has become of the jobs above it. */
+export async function ownStandings(ports: OrphanPorts, jobs: readonly JobRef[]): Promise<JobStanding[]> {
   const places = await locateAll(ports, jobs);
-  return jobs.map((job) => places.get(keyOf(job)) === 'unwanted');
+  return jobs.map((job) => {
+    const place = places.get(keyOf(job)) ?? 'unknown';
+    return typeof place === 'string' ? place : 'wanted';
+  });
 }
 
 /** Walks up from all jobs together, one level at a time. Forged links may form a circle, so a walk is bounded. */

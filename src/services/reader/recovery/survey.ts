@@ -11,6 +11,9 @@ import type { BodyCollector } from '../removal/body-collector.ts';
 import { PassedOverDetector } from './passed-over.ts';
 import type { PostdatedPorts } from './postdated-copies.ts';
 
+/** A text that changes whenever an entry, a parked post or a copy of the member is stored or removed, and may change sooner. */
+export type StampOf = (member: string) => string;
+
 export interface SurveyPorts extends PostdatedPorts {
   readonly entries: Entries;
   readonly copies: Copies;
@@ -23,7 +26,7 @@ export interface SurveyPorts extends PostdatedPorts {
   readonly scanFrom: number;
   readonly bodies: Pick<BodyCollector, 'survey'>;
   /** Starts to remove what is kept for the children of jobs that have ended. */
-  readonly sweep: () => void;
+  readonly sweep: (stampOf: StampOf) => void;
   /** The member's consumer has passed over copies up to this sequence: the member's lane has to check them. */
   readonly passedOver: (member: string, upTo: number) => void;
   /** Has the member's lane check what the member may still get. */
@@ -62,7 +65,9 @@ export class Survey {
     await this.#removeForeign('INBOX', entries, owed);
     await this.#removeForeign('DLV', copies, held);
     this.#ports.bodies.survey({ all, isAny: owed.hasBodies === true });
-    this.#ports.sweep();
+    this.#ports.sweep((key) =>
+      [owed.lastSeq, owed.counts.get(key), owed.parked?.get(key), held.lastSeq, held.counts.get(key)].join(),
+    );
     // Their grants may have changed while no daemon ran.
     if (all) {
       const barred = [...owed.counts.keys()].filter((key) => this.#ports.index.hasBarredMembership(key));
