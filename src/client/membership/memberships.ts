@@ -122,7 +122,7 @@ export class Memberships {
   }
 
   /** Whether a leave that the daemon has not answered yet will withdraw the copy. Generation 0 is a mention. */
-  isLeaving({ channel, generation }: PulledCopy): boolean {
+  isLeaving({ channel, generation }: Pick<PulledCopy, 'channel' | 'generation'>): boolean {
     const snapshot = this.#actors.get(channel)?.getSnapshot();
     if (snapshot === undefined || generation === 0) return false;
     const { owedLeave } = snapshot.context.backstop;

@@ -60,6 +60,10 @@ export interface OpenRead {
 
 /** The read of a worker. It surfaces only copies, because a live post would be lost if its run failed. */
 export interface SlotRead {
+  /** Aborted by `stopPulling`. */
+  readonly stopped: AbortSignal;
+  /** Whether posts are known to wait, and none is pulled that has not surfaced. */
+  isBehind(): boolean;
   /** Waits for the next post, and holds it. Undefined after `stopPulling`, and once the client closes. */
   next(slots: () => number): Promise<Surfaced | undefined>;
   /** Pulls for slots that are about to be free, if posts are known to wait. Only `next` surfaces them. */
@@ -262,7 +266,7 @@ export class Inbox {
     const pullEarly = (slots: number): void => {
       if (!pulling.signal.aborted) loop.pullEarly(slots);
     };
-    return { next, pullEarly, stopPulling, end };
+    return { stopped: pulling.signal, isBehind: () => loop.isBehind, next, pullEarly, stopPulling, end };
   }
 
   /** Begins a read. Its `end` resolves when the copies have gone back, and may be called more than once. */

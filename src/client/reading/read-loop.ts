@@ -55,6 +55,13 @@ export class ReadLoop {
     this.#setting = setting;
   }
 
+  /** Whether the broker is known to have copies, and the client has none that has yet to surface. */
+  get isBehind(): boolean {
+    const { reading, puller } = this.#setting;
+    if (this.#hasEnded || puller === undefined) return false;
+    return !puller.isAhead && puller.pace.hasBacklog && reading.getSnapshot().hasTag('pulling');
+  }
+
   /** There is a new post, or something else changed. */
   wake(): void {
     this.#wake?.();
@@ -104,9 +111,8 @@ export class ReadLoop {
    * this is only for slots, and for a reader that is fast enough to pull in batches. Live posts keep their turn between pulls.
    */
   pullEarly(wanted: number): void {
-    const { reading, puller, live, hasSlots } = this.#setting;
-    if (this.#hasEnded || wanted < 1 || puller === undefined || puller.isAhead || !puller.pace.hasBacklog) return;
-    if (!reading.getSnapshot().hasTag('pulling') || !(hasSlots || puller.pace.isFast) || live.isTimed) return;
+    const { puller, live, hasSlots } = this.#setting;
+    if (wanted < 1 || !this.isBehind || !(hasSlots || puller?.pace.isFast) || live.isTimed) return;
     // The time of a slot's run says nothing about the age of the copies that are pulled after it.
     if (hasSlots) this.#handled();
     this.#pull(wanted, Number.POSITIVE_INFINITY);

@@ -149,6 +149,11 @@ export class Receiver {
     );
   }
 
+  /** Shows a post that was not pulled to the client's questions. Returns whether one of them has taken it as its reply. */
+  isTaken(message: Message, seq: number): boolean {
+    return this.#setting.isTaken?.(message, seq, false) === true;
+  }
+
   /** Queues a live post or backfill. A live post without an id cannot be matched with its copy, so it is dropped if it expects one. */
   offerUncopied(post: Uncopied, delayMs = 0): void {
     const { message, seq, copy } = post;

@@ -4,6 +4,7 @@
  */
 import type { SlotRead } from '../reading/inbox.ts';
 import type { Surfaced } from '../reading/receiver.ts';
+import type { Dismissal } from './dismissal.ts';
 
 interface FreeSlot {
   fill(post: Surfaced | undefined): void;
@@ -15,6 +16,7 @@ const GATHER_MS = 50;
 
 export class Intake {
   readonly #read: SlotRead;
+  readonly #dismissal: Dismissal;
   /** In the order in which they became free. */
   readonly #freeSlots = new Set<FreeSlot>();
   readonly #countFinishing: () => number;
@@ -22,6 +24,8 @@ export class Intake {
   readonly #confirmations = new Set<Promise<unknown>>();
   #remaining: number;
   #isFilling = false;
+  /** While a page of posts without a run is confirmed. */
+  #dismissing: Promise<number> | undefined;
   /** While the next pull waits for so many free slots. */
   #gathering: { readonly slots: number; end(): void } | undefined;
 
@@ -29,8 +33,9 @@ export class Intake {
    * @param limit How many posts to take in all.
    * @param countFinishing How many slots are about to be free.
    */
-  constructor(read: SlotRead, limit: number, countFinishing: () => number) {
+  constructor(read: SlotRead, dismissal: Dismissal, limit: number, countFinishing: () => number) {
     this.#read = read;
+    this.#dismissal = dismissal;
     this.#remaining = limit;
     this.#countFinishing = countFinishing;
   }
@@ -60,7 +65,24 @@ export class Intake {
     this.#confirmations.add(confirmation);
     confirmation.then(forget, forget);
     // The confirmations of one turn of the event loop share a pull.
-    if (this.#confirmations.size === 1) setImmediate(() => this.#read.pullEarly(this.#wanted()));
+    if (this.#confirmations.size === 1) setImmediate(() => this.#pullEarly());
+  }
+
+  /** Ends the read, once every post that it has confirmed has its outcome. */
+  async end(): Promise<void> {
+    await Promise.allSettled([this.#dismissing]);
+    await this.#read.end();
+  }
+
+  /** A post that is pulled would end the page of a dismissal. */
+  #pullEarly(): void {
+    if (!this.#dismissal.isDue && this.#dismissing === undefined) this.#read.pullEarly(this.#wanted());
+  }
+
+  async #dismissPage(): Promise<void> {
+    this.#dismissing = this.#dismissal.dismissPage(this.#remaining, this.#read.stopped);
+    this.#remaining -= await this.#dismissing;
+    this.#dismissing = undefined;
   }
 
   #wanted(): number {
@@ -81,6 +103,10 @@ export class Intake {
     if (this.#freeSlots.size < slots) await this.#gather(slots);
     try {
       while (this.#freeSlots.size > 0 && this.#remaining > 0) {
+        if (this.#dismissal.isDue && this.#read.isBehind()) {
+          await this.#dismissPage();
+          continue;
+        }
         const post = await this.#read.next(() => this.#wanted());
         if (post === undefined) break;
         this.#handOut(post);

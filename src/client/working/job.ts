@@ -28,7 +28,7 @@ import type { WorkListener, WorkOutcome } from './outcome.ts';
 import { commonReplyId, replyId, replyOf, type Unfit } from './reply.ts';
 import type { WorkRules } from './rules.ts';
 import type { Run, RunEnd, Runner } from './runner.ts';
-import { whyNoRun } from './selection.ts';
+import { notRun, whyNoRun } from './selection.ts';
 import { Standstill } from './standstill.ts';
 import { NO_BROKER, troubleOf } from './trouble.ts';
 
@@ -40,6 +40,8 @@ export interface JobSetting {
   readonly outages: Outages;
   /** Aborted when a stopping worker no longer waits for the mesh. */
   readonly deadline: AbortSignal;
+  /** Called whenever the worker has decided whether a post is one to run. */
+  judged(getsRun: boolean): void;
 }
 
 interface Attempt {
@@ -118,8 +120,9 @@ export class Job {
     const mayBeContested = redelivered && retries === 0 && !this.#hasYielded;
     return this.#unlessStalled(async () => {
       const reason = this.#lastAttempt === undefined ? await whyNoRun(message, client, rules) : undefined;
+      this.#setting.judged(reason === undefined);
       if (reason !== undefined) {
-        this.#details = { reason: `not run: ${reason}` };
+        this.#details = { reason: notRun(reason) };
         return { type: 'post.answered' };
       }
       const isContested = mayBeContested && (await this.#followsOutage());

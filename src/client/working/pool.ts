@@ -10,6 +10,7 @@ import { onAbort } from '../abort.ts';
 import type { Assembly } from '../assembly.ts';
 import type { SlotRead } from '../reading/inbox.ts';
 import { Chains } from './chains.ts';
+import { Dismissal } from './dismissal.ts';
 import { Intake } from './intake.ts';
 import { Job, type JobSetting } from './job.ts';
 import { Outages } from './outages.ts';
@@ -55,9 +56,18 @@ class Pool {
     this.#setting = setting;
     this.#outages = new Outages(client.daemon.ask);
     this.#read = client.inbox.openForSlots();
-    this.#intake = new Intake(this.#read, rules.limit, () => this.#countFinishing());
     const listener = { ...setting.listener, outcome: (outcome: WorkOutcome) => void this.#tellOutcome(outcome) };
-    this.#jobSetting = { client, runner, rules, listener, outages: this.#outages, deadline: this.#deadline.signal };
+    const shared = { client, runner, rules, deadline: this.#deadline.signal };
+    const dismissal = new Dismissal({
+      ...shared,
+      held: () => [...this.#jobs.values()].map(({ message }) => message),
+      dismissed: (outcome) => {
+        listener.outcome(outcome);
+        this.#countTaken();
+      },
+    });
+    this.#intake = new Intake(this.#read, dismissal, rules.limit, () => this.#countFinishing());
+    this.#jobSetting = { ...shared, listener, outages: this.#outages, judged: (getsRun) => dismissal.note(getsRun) };
 
     const { concurrency, drainMs, attempts, graceMs, backoffMs, pauseMs } = rules;
     const input = { concurrency, drainMs, attempts, graceMs, backOffMs: backoffMs, pauseMs };
@@ -86,7 +96,7 @@ class Pool {
       actors: {
         worker: this.#workerMachine(),
         endRead: ask(async () => {
-          await this.#read.end();
+          await this.#intake.end();
           return { type: 'read.ended' };
         }),
       },

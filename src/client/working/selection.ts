@@ -16,6 +16,9 @@ interface Worker {
 
 const REPLY = 'it is a reply';
 
+/** The reason in the outcome of a post that gets no run. */
+export const notRun = (why: string): string => `not run: ${why}`;
+
 /** Why the post gets no run, if it gets none. A direct question may be a reply too, and is still run. */
 export async function whyNoRun(
   message: Message,

@@ -341,12 +341,18 @@ export const deliveryOps = {
     args: z.strictObject({}),
     data: owedSchema,
   },
-  /** A page of the caller's pending posts, oldest first. Nothing is delivered. */
+  /** A page of the caller's pending posts, oldest first. Nothing is delivered. `keys`: each has a `key` for `confirmPosts`. */
   peekPending: {
-    args: z.strictObject({ after: sequenceSchema.optional(), limit: z.int().min(1).max(HISTORY_MAX).optional() }),
+    args: z.strictObject({
+      after: sequenceSchema.optional(),
+      limit: z.int().min(1).max(HISTORY_MAX).optional(),
+      keys: z.boolean().optional(),
+    }),
     data: z.object({
       /** `delivered`: a reader has had the post, and holds it, has put it off, or has returned it. */
-      items: z.array(z.object({ seq: sequenceSchema, msg: messageSchema, delivered: z.boolean() })),
+      items: z.array(
+        z.object({ key: sequenceSchema.optional(), seq: sequenceSchema, msg: messageSchema, delivered: z.boolean() }),
+      ),
       /** Where the next page begins. A page may be empty although there are `more`. */
       after: sequenceSchema,
       more: z.boolean(),
@@ -403,14 +409,21 @@ export const deliveryOps = {
     args: z.strictObject({ seq: sequenceSchema }),
     data: z.object({ again: z.boolean() }),
   },
-  /** Settles posts of `peekAddressed`. One that is no longer pending counts as confirmed. */
+  /**
+   * Settles posts that a peek has shown. One that is no longer pending counts as confirmed. `unread`: a post that a reader has
+   * had stays, and `states` says of each post whether this request has confirmed it.
+   */
   confirmPosts: {
     args: z.strictObject({
       posts: z
         .array(z.strictObject({ key: z.int().min(1), channel: channelSchema, seq: sequenceSchema }))
         .max(HISTORY_MAX),
+      unread: z.boolean().optional(),
     }),
-    data: z.object({ confirmed: z.literal(true) }),
+    data: z.object({
+      confirmed: z.literal(true),
+      states: z.array(z.enum(['confirmed', 'delivered', 'absent'])).optional(),
+    }),
   },
   /**
    * Settles a page of the caller's pending posts on a channel, up to the sequence `upTo`. Those that are addressed to it, or

@@ -1,4 +1,4 @@
-/** What an agent sends without waiting for the broker's answer. The tests hold its messages back, so that none is answered. */
+/** How many round trips an agent needs. Its messages are counted, and some are held back, so that they get no answer. */
 import { expect, it, onTestFinished } from 'vitest';
 import { connectAgent } from '../../../src/client/client.ts';
 import { keptCreds } from '../../../src/embedding/own-agent.ts';
@@ -42,7 +42,7 @@ const positionOf = (message): number => Number(message.parts[0].text);
 it('a worker pulls its next job beside a confirmation, and runs it only once that is answered', async () => {
   const { clerk, way, hold } = await clerkWith(plain(2));
   const events = [];
-  let release;
+  let release: (() => void) | undefined;
   const handler = ({ message }) => {
     events.push(`run ${positionOf(message)}`);
     release ??= hold();
@@ -68,7 +68,7 @@ it.each([
 it('a job that was pulled beside a confirmation goes back if the worker stops before its run', async () => {
   const { clerk, other, way, hold } = await clerkWith(plain(3));
   const [stop, runs] = [new AbortController(), []];
-  let release;
+  let release: (() => void) | undefined;
   const handler = ({ message }) => {
     runs.push(positionOf(message));
     release ??= hold();
@@ -90,4 +90,63 @@ it('a reader that has taken only a few posts pulls nothing beside a confirmation
     break;
   }
   expect(await pending()).toEqual([[1, false]]);
+});
+
+const chatter = (count: number) => upTo(count).map(() => ({ mentions: ['somebody'] }));
+const requestsOf = ({ pull = 0, ack = 0, peekPending = 0, confirmPosts = 0, channelMembers = 0 }) =>
+  pull + ack + peekPending + confirmPosts + channelMembers;
+
+/** Works with `onlyMine`, and lists the positions of the posts that were run, and all outcomes. */
+async function workThrough(agent, options, handler = () => {}) {
+  const [runs, outcomes] = [[], []];
+  const run = ({ message }) => {
+    runs.push(positionOf(message));
+    return handler(outcomes);
+  };
+  await agent.work(run, { onlyMine: true, ...options, onOutcome: (outcome) => outcomes.push(outcome) });
+  return { runs, outcomes };
+}
+
+it('100 posts without a run take at most 20 requests, and each has the outcome that a pulled one has', async () => {
+  const { clerk, way, pending } = await clerkWith([...chatter(100), {}]);
+  const { items } = await clerk.peek();
+  way.reset();
+  const { runs, outcomes } = await workThrough(clerk, { limit: 101 });
+  expect(requestsOf(way.sent())).toBeLessThanOrEqual(20);
+  const notRun = { outcome: 'confirmed', attempt: 1, reason: 'not run: it is for others' };
+  expect(outcomes.slice(0, 100)).toEqual(
+    items.map(({ seq, msg }) => ({ ...notRun, seq, channel: msg.channel, id: msg.id, from: msg.from.id })),
+  );
+  expect([runs, await pending()]).toEqual([[100], []]);
+});
+
+it('posts without a run count for the limit, and those behind it stay unread', async () => {
+  const { clerk, pending } = await clerkWith(chatter(22));
+  const { outcomes } = await workThrough(clerk, { limit: 20 });
+  expect(outcomes).toHaveLength(20);
+  expect(await pending()).toEqual([20, 21].map((position) => [position, false]));
+});
+
+it('among posts without a run, the others run once and in order', async () => {
+  const { clerk, pending } = await clerkWith([9, 0, 1, 2, 3, 20, 5].flatMap((count) => [...chatter(count), {}]));
+  const { items } = await clerk.peek();
+  const { runs, outcomes } = await workThrough(clerk, { limit: items.length });
+  expect([runs, await pending()]).toEqual([[9, 10, 12, 15, 19, 40, 46], []]);
+  expect(outcomes.map(({ seq, attempt }) => [seq, attempt])).toEqual(items.map(({ seq }) => [seq, 1]));
+});
+
+it('a free slot confirms pages behind the job that another slot runs', async () => {
+  const { clerk, way } = await clerkWith([{}, ...chatter(60)]);
+  const untilAlone = async (outcomes) => void (await until(() => outcomes.length === 60));
+  const { outcomes } = await workThrough(clerk, { limit: 61, concurrency: 2 }, untilAlone);
+  expect(outcomes.map(({ outcome }) => outcome)).toEqual(upTo(61).map(() => 'confirmed'));
+  expect(way.sent().ack).toBeLessThan(20);
+});
+
+it('no page takes a post that another reader holds, and ever fewer peeks are made in vain', async () => {
+  const { clerk, other, way, pending } = await clerkWith(chatter(31));
+  const batch = await other.take({ limit: 1 });
+  await workThrough(clerk, { limit: 30 });
+  expect([await pending(), way.sent().peekPending, way.sent().confirmPosts]).toEqual([[[0, true]], 3, undefined]);
+  await batch.confirm();
 });

@@ -140,3 +140,19 @@ it('a direct post is counted before the search has got to it', async () => {
   await stage.restart();
   expect(words(await agent.addressed())).toEqual(['mention', 'direct']);
 });
+
+it('only posts that no reader has had are confirmed as unread, and only one caller is told so', async () => {
+  const { wire, agent, channel, say, untilPending } = await member('fay');
+  for (const text of ['held', 'unread', 'misnamed']) await say(text);
+  await untilPending(3);
+  const batch = await agent.take({ limit: 1, waitMs: 60_000 });
+  const { items } = await wire.asked('peekPending', { keys: true });
+  const posts = items.map(({ key, seq }, at) => ({ key, channel, seq: at === 2 ? seq + 1 : seq }));
+  const answers = await all(2, () => wire.asked('confirmPosts', { posts, unread: true }));
+  expect(answers.map(({ states }) => states.join(' ')).sort()).toEqual([
+    'delivered absent absent',
+    'delivered confirmed absent',
+  ]);
+  expect(words(await agent.peek())).toEqual(['held', 'misnamed']);
+  await batch.giveBack();
+});

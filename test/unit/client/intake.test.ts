@@ -9,7 +9,7 @@ afterEach(() => vi.useRealTimers());
 function worker({ finishing, limit = Number.POSITIVE_INFINITY }) {
   const asked = [];
   const read = { next: async (wanted) => ({ seq: asked.push(wanted()) }), stopPulling: () => {} };
-  const intake = new Intake(read, limit, () => finishing);
+  const intake = new Intake(read, { isDue: false }, limit, () => finishing);
   return { asked, take: (signal = new AbortController().signal) => intake.take(signal) };
 }
 

@@ -1,9 +1,12 @@
 /** Confirms pending posts that their member is not going to pull, with or without a copy. */
 import { directChannel } from '../../../domain/client/direct.ts';
 import type { Member } from '../../../domain/names.ts';
+import type { Entry } from '../../../domain/wire/entry.ts';
 import type { ArgsOf, DataOf } from '../../../domain/wire/rail.ts';
 import { readChatSubject } from '../../../domain/wire/subjects.ts';
-import type { Entries, Pause, Posts } from '../../ports.ts';
+import type { Entries, HeldEntry, Pause, Posts } from '../../ports.ts';
+import type { OwedPorts } from '../../reader/queries/owed-answers.ts';
+import { stillPending } from '../../reader/queries/peek.ts';
 import type { Found, PostRecord } from '../../reader/queries/record.ts';
 import { entriesAt } from '../../reader/queries/sorted-entries.ts';
 import { shortId } from '../../short-id.ts';
@@ -25,6 +28,7 @@ export interface ConfirmPorts {
 }
 
 type Reply = { from: string; id: string; replyTo?: string | undefined };
+type NamedEntry = HeldEntry & { readonly entry: Entry };
 
 const keyOf = ({ from, id, replyTo }: Reply): string => JSON.stringify([from, id, replyTo]);
 
@@ -66,20 +70,46 @@ export async function confirmPost(
   return { again: found === 'unknown' };
 }
 
-/** A number alone does not identify a hosted post, and a store that has lost its end assigns its keys again. */
 export async function confirmPosts(
   ports: ConfirmPorts & { readonly entries: Entries },
   member: Member,
   { posts }: ArgsOf<'confirmPosts'>,
 ): Promise<DataOf<'confirmPosts'>> {
-  const entries = new Map<number, number>();
-  const keys = posts.map(({ key }) => ({ seq: key }));
-  for (const { seq: at, entry } of await entriesAt(ports, member, keys)) {
-    const post = posts.find(({ key, channel, seq }) => key === at && channel === entry?.channel && seq === entry.seq);
-    if (post !== undefined) entries.set(at, post.seq);
-  }
-  if (entries.size > 0) await ports.settle(member, entries);
+  await settleNamed(ports, member, await namedEntries(ports, member, posts));
   return { confirmed: true };
+}
+
+/** Run one at a time for a member, so that only one of its workers is told that it has confirmed a post. */
+export async function confirmUnread(
+  ports: ConfirmPorts & OwedPorts,
+  member: Member,
+  { posts }: ArgsOf<'confirmPosts'>,
+): Promise<DataOf<'confirmPosts'>> {
+  const named = await namedEntries(ports, member, posts);
+  const isDelivered = await stillPending(ports, member, named, { isForRemoval: true });
+  const unread = named.filter(({ seq }) => isDelivered.get(seq) === false);
+  await settleNamed(ports, member, unread);
+  const stateOf = (key: number) =>
+    !isDelivered.has(key) ? 'absent' : isDelivered.get(key) ? 'delivered' : 'confirmed';
+  return { confirmed: true, states: posts.map(({ key }) => stateOf(key)) };
+}
+
+/** A number alone does not identify a hosted post, and a store that has lost its end assigns its keys again. */
+async function namedEntries(
+  ports: { readonly entries: Entries },
+  member: Member,
+  posts: ArgsOf<'confirmPosts'>['posts'],
+): Promise<NamedEntry[]> {
+  const keys = posts.map(({ key }) => ({ seq: key }));
+  return (await entriesAt(ports, member, keys)).filter((held): held is NamedEntry =>
+    posts.some(
+      ({ key, channel, seq }) => key === held.seq && channel === held.entry?.channel && seq === held.entry.seq,
+    ),
+  );
+}
+
+async function settleNamed(ports: ConfirmPorts, member: Member, named: readonly NamedEntry[]): Promise<void> {
+  if (named.length > 0) await ports.settle(member, new Map(named.map(({ seq, entry }) => [seq, entry.seq])));
 }
 
 export async function settlePending(ports: ConfirmPorts, member: Member, found: readonly Found[]): Promise<void> {

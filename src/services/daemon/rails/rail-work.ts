@@ -45,7 +45,7 @@ import { askTwice, findSent, type StatePorts, sentStates, takeBack } from '../jo
 import { withFittingNotes } from '../jobs/reported-runs.ts';
 import { listRequests } from '../jobs/request-list.ts';
 import { channelMembers } from './channel-members.ts';
-import { confirmPost, confirmPosts, confirmReplies } from './confirm-posts.ts';
+import { confirmPost, confirmPosts, confirmReplies, confirmUnread } from './confirm-posts.ts';
 import { directAddress } from './direct.ts';
 import { InOrder } from './in-order.ts';
 import { pendingFor } from './pending-for.ts';
@@ -245,9 +245,9 @@ export function deliveryHandlers(ports: RailPorts): Handlers {
       return owedTo(ports, lifecycle.member);
     },
 
-    peekPending: async ({ principal, args: { after = 0, limit = HISTORY_DEFAULT } }) => {
+    peekPending: async ({ principal, args: { after = 0, limit = HISTORY_DEFAULT, keys = false } }) => {
       const lifecycle = await lifecycleOf(principal);
-      return peekPending(ports, lifecycle.member, { after, limit, maxPayload: ports.maxPayload() });
+      return peekPending(ports, lifecycle.member, { after, limit, keys, maxPayload: ports.maxPayload() });
     },
 
     checkCopy: forMember(checkCopy),
@@ -256,7 +256,10 @@ export function deliveryHandlers(ports: RailPorts): Handlers {
     checkChildren: forMember(checkChildren),
     admitChildren: forMember(admitChildren),
     confirmPost: forMember(confirmPost),
-    confirmPosts: forMember(confirmPosts),
+    confirmPosts: (asked) =>
+      asked.args.unread
+        ? moving(asked.principal, () => forMember(confirmUnread)(asked))
+        : forMember(confirmPosts)(asked),
     skipPosts: whileCopying(forMember(skipPosts)),
     peekAddressed: whileCopying(forMember(peekAddressed)),
     pendingByChannel: whileCopying(forMember(pendingByChannel)),

@@ -19,7 +19,7 @@ type Page = Answer<'peekPending'>;
 export async function peekPending(
   ports: OwedPorts & BodyPorts,
   member: Member,
-  { after, limit, maxPayload }: { after: number; limit: number; maxPayload: number },
+  { after, limit, maxPayload, keys }: { after: number; limit: number; maxPayload: number; keys?: boolean },
 ): Promise<Page> {
   const confirmed = [...collectedOf(ports, memberKey(member))].filter((seq) => seq > after).length;
   const read = answered(await ports.entries.page({ member, after, limit: limit + confirmed }));
@@ -52,7 +52,7 @@ export async function peekPending(
     const released = pending.has(seq) ? access.release(held) : undefined;
     const msg = released && toMessage(released);
     if (entry !== undefined && msg !== undefined) {
-      const item = { seq: entry.seq, msg, delivered: pending.get(seq) === true };
+      const item = { ...(keys && { key: seq }), seq: entry.seq, msg, delivered: pending.get(seq) === true };
       if (filler.items.length >= limit || !filler.addPost(item)) return { ...page, ...filler.content, more: true };
     }
     page.after = seq;

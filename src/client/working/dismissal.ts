@@ -1,0 +1,124 @@
+/**
+ * Confirms a backlog of posts that get no run, a page in two round trips. A pull for several would take the posts that do
+ * get a run as well, so the worker peeks instead, and the daemon removes the posts that it names.
+ *
+ *   N1  a page ends before the first post that gets a run, or that a reader has had, unless a slot of this worker holds it
+ *   N2  each post that is removed has its outcome, and counts for the limit
+ *   N3  if the daemon is away or too old, the posts are pulled one by one
+ */
+import { Plane3Error } from '../../domain/errors/catalogue.ts';
+import type { Message } from '../../domain/wire/message.ts';
+import { type DataOf, HISTORY_MAX } from '../../domain/wire/rail.ts';
+import { orAborted } from '../abort.ts';
+import { fittingCount } from '../batches.ts';
+import { isSilence } from '../daemon.ts';
+import type { JobSetting } from './job.ts';
+import type { WorkOutcome } from './outcome.ts';
+import { notRun, whyNoRun } from './selection.ts';
+
+export interface DismissalSetting extends Pick<JobSetting, 'client' | 'runner' | 'rules' | 'deadline'> {
+  /** The posts that the worker's slots hold. */
+  held(): Message[];
+  dismissed(outcome: WorkOutcome): void;
+}
+
+type Peeked = DataOf<'peekPending'>['items'][number];
+type Unwanted = Pick<Peeked, 'seq' | 'msg'> & { readonly key: number; readonly reason: string };
+
+/** A page takes a peek and a confirmation, so it can pay only where so many posts in a row get no run. */
+const ROUND_TRIPS = 2;
+
+const identityOf = ({ from, channel, id, ts }: Message): string => JSON.stringify([from.id, channel, id, ts]);
+
+export class Dismissal {
+  readonly #setting: DismissalSetting;
+  /** How many posts in a row have got no run. */
+  #streak = 0;
+  /** How many of those were pulled since the last page that had to end early. */
+  #pulled = 0;
+  /** How many of those make a peek due. It doubles with each peek in vain. */
+  #dueAfter = ROUND_TRIPS;
+
+  constructor(setting: DismissalSetting) {
+    this.#setting = setting;
+  }
+
+  get isDue(): boolean {
+    return this.#pulled >= this.#dueAfter;
+  }
+
+  /** A slot has judged a post that it pulled. */
+  note(getsRun: boolean): void {
+    this.#streak = getsRun ? 0 : this.#streak + 1;
+    this.#pulled = getsRun ? 0 : this.#pulled + 1;
+  }
+
+  /**
+   * Confirms up to `limit` posts, and resolves with their number.
+   * @param stopped The worker takes no further post. A confirmation that has been sent is still waited for.
+   */
+  async dismissPage(limit: number, stopped: AbortSignal): Promise<number> {
+    // Pages grow with the streak, so that little is read in vain where the two kinds of posts are mixed.
+    const size = Math.min(this.#streak ** 2, limit);
+    let confirmed: Unwanted[] = [];
+    let isWhole = false;
+    try {
+      const page = await orAborted(this.#peek(size, stopped), stopped);
+      confirmed = await this.#confirm(page.unwanted, stopped);
+      isWhole = page.goesOn && confirmed.length === page.unwanted.length;
+    } catch (error) {
+      if (!(error instanceof Plane3Error || stopped.aborted)) throw error;
+    }
+    this.#streak += confirmed.length;
+    if (!isWhole || confirmed.length === 0) this.#pulled = 0;
+    this.#dueAfter = confirmed.length > 0 ? ROUND_TRIPS : Math.min(2 * this.#dueAfter, HISTORY_MAX);
+    for (const { seq, msg, reason } of confirmed) {
+      const post = { channel: msg.channel, seq, id: msg.id, from: msg.from.id };
+      this.#setting.dismissed({ outcome: 'confirmed', ...post, attempt: 1, reason: notRun(reason) });
+    }
+    return confirmed.length;
+  }
+
+  /** The first posts that get no run. `goesOn`: the next page may begin with more of them. */
+  async #peek(size: number, signal: AbortSignal): Promise<{ unwanted: Unwanted[]; goesOn: boolean }> {
+    const { client, runner, rules } = this.#setting;
+    await runner.ready?.();
+    const held = new Set(this.#setting.held().map(identityOf));
+    const limit = Math.min(size + held.size, HISTORY_MAX);
+    const page = await client.daemon.ask('peekPending', { limit, keys: true }, { signal });
+    // The place of a post that is too large to show is unknown.
+    const items = page.omitted ? [] : page.items.filter(({ msg }) => !held.has(identityOf(msg))).slice(0, size);
+    const reasons = await Promise.all(
+      items.map((item) => (this.#mustBePulled(item) ? undefined : whyNoRun(item.msg, client, rules))),
+    );
+    const unwanted: Unwanted[] = [];
+    for (const [at, { key, seq, msg }] of items.entries()) {
+      const reason = reasons[at];
+      if (reason === undefined || key === undefined) return { unwanted, goesOn: false };
+      // A reply that a question of this client takes is confirmed with that question's others, and has no outcome.
+      if (!client.receiver.isTaken(msg, seq)) unwanted.push({ key, seq, msg, reason });
+    }
+    return { unwanted, goesOn: page.more };
+  }
+
+  /** Only its copy says whether a post belongs to a membership that is being left, so the oldest one is assumed. */
+  #mustBePulled({ msg: { channel }, delivered }: Peeked): boolean {
+    return delivered || this.#setting.client.memberships.isLeaving({ channel, generation: 1 });
+  }
+
+  /** Resolves with the posts that this worker has confirmed. Another reader may have been faster with the others. */
+  async #confirm(unwanted: Unwanted[], stopped: AbortSignal): Promise<Unwanted[]> {
+    if (unwanted.length === 0) return [];
+    const { client, deadline } = this.#setting;
+    const named = unwanted.map(({ key, seq, msg }) => ({ key, channel: msg.channel, seq }));
+    const args = { posts: named.slice(0, fittingCount(named)), unread: true };
+    let mayBeDone = false;
+    const attempt = () =>
+      client.daemon.askWhileClosing('confirmPosts', args, { signal: deadline }).catch((error: unknown) => {
+        mayBeDone ||= isSilence(error);
+        throw error;
+      });
+    const { states = [] } = await client.patience.repeat(attempt, { signal: stopped });
+    return unwanted.filter((_, at) => states[at] === 'confirmed' || (mayBeDone && states[at] === 'absent'));
+  }
+}

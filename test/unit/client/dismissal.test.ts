@@ -1,0 +1,76 @@
+/** What a worker makes of the daemon's answers when it confirms posts without a run by the page. */
+import { expect, it, vi } from 'vitest';
+import { Patience } from '../../../src/client/patience.ts';
+import { Dismissal } from '../../../src/client/working/dismissal.ts';
+import { Plane3Error } from '../../../src/domain/errors/catalogue.ts';
+import { post } from '../../support/receiver.ts';
+
+const silence = () => new Plane3Error('rail.silent', { op: 'any', rail: 'ctl.delivery', reason: 'no daemon' });
+const tooOld = () => new Plane3Error('rail.refused', { op: 'peekPending', reason: 'keys', code: 'rail.bad-args' });
+const items = ['a', 'b', 'c'].map((id, at) => ({ key: at + 1, seq: at + 11, msg: post(id), delivered: false }));
+
+/** A worker with `addressed` that has pulled two posts without a run. The daemon gives these answers in turn. */
+function worker(answers, { taken = [], isLeaving = false } = {}) {
+  const ask = vi.fn(async () => {
+    const answer = await answers.shift();
+    if (answer instanceof Error) throw answer;
+    return answer;
+  });
+  const client = {
+    principal: 'local.bob',
+    daemon: { ask, askWhileClosing: ask },
+    patience: new Patience(vi.fn(), () => false),
+    receiver: { isTaken: ({ id }) => taken.includes(id) },
+    memberships: { isLeaving: () => isLeaving },
+  };
+  const told = [];
+  const dismissed = ({ id }) => told.push(id);
+  const dismissal = new Dismissal({ client, runner: {}, rules: { addressed: true }, held: () => [], dismissed });
+  dismissal.note(false);
+  dismissal.note(false);
+  const stop = new AbortController();
+  return { dismissal, ask, told, stop, page: () => dismissal.dismissPage(100, stop.signal) };
+}
+
+it.each([
+  ['is too old', [tooOld()], {}],
+  ['is away', [silence()], {}],
+  ['leaves a post out', [{ items, omitted: [{ seq: 10 }], more: true }], {}],
+  ['shows a channel that is being left', [{ items, more: true }], { isLeaving: true }],
+])('if the daemon %s, the posts are pulled', async (_, answers, setting) => {
+  const { dismissal, ask, told, page } = worker(answers, setting);
+  expect([dismissal.isDue, await page(), dismissal.isDue, told]).toEqual([true, 0, false, []]);
+  expect(ask).toHaveBeenCalledOnce();
+});
+
+it.each([
+  ['another reader has confirmed it', [], ['c']],
+  ['the first request may have done so', [silence()], ['a', 'c']],
+])('a post that is absent has an outcome only if it is the worker’s: %s', async (_, before, expected) => {
+  const { told, page } = worker([{ items }, ...before, { states: ['absent', 'delivered', 'confirmed'] }]);
+  expect([await page(), told]).toEqual([expected.length, expected]);
+});
+
+it('a reply that a question takes is left to that question', async () => {
+  const { ask, told, page } = worker([{ items }, { states: ['confirmed', 'confirmed'] }], { taken: ['b'] });
+  await page();
+  expect([ask.mock.lastCall[1].posts.map(({ key }) => key), told.join()]).toEqual([[1, 3], 'a,c']);
+});
+
+it('a stop during the peek confirms nothing', async () => {
+  const { ask, stop, page } = worker([new Promise(() => {})]);
+  const paging = page();
+  await vi.waitUntil(() => ask.mock.calls.length === 1, { timeout: 60_000 });
+  stop.abort();
+  expect(await paging).toBe(0);
+});
+
+it('a stop during the confirmation still tells the outcomes', async () => {
+  const answer = Promise.withResolvers();
+  const { ask, told, stop, page } = worker([{ items }, answer.promise]);
+  const paging = page();
+  await vi.waitUntil(() => ask.mock.calls.length === 2, { timeout: 60_000 });
+  stop.abort();
+  answer.resolve({ states: items.map(() => 'confirmed') });
+  expect([await paging, told]).toEqual([3, ['a', 'b', 'c']]);
+});
