@@ -11,33 +11,23 @@ interface FreeSlot {
   fail(error: unknown): void;
 }
 
-/** The longest that a free slot waits for others. */
-const GATHER_MS = 50;
-
 export class Intake {
   readonly #read: SlotRead;
   readonly #dismissal: Dismissal;
   /** In the order in which they became free. */
   readonly #freeSlots = new Set<FreeSlot>();
-  readonly #countFinishing: () => number;
   /** The confirmations that slots wait for. */
   readonly #confirmations = new Set<Promise<unknown>>();
   #remaining: number;
   #isFilling = false;
   /** While a page of posts without a run is confirmed. */
   #dismissing: Promise<number> | undefined;
-  /** While the next pull waits for so many free slots. */
-  #gathering: { readonly slots: number; end(): void } | undefined;
 
-  /**
-   * @param limit How many posts to take in all.
-   * @param countFinishing How many slots are about to be free.
-   */
-  constructor(read: SlotRead, dismissal: Dismissal, limit: number, countFinishing: () => number) {
+  /** @param limit How many posts to take in all. */
+  constructor(read: SlotRead, dismissal: Dismissal, limit: number) {
     this.#read = read;
     this.#dismissal = dismissal;
     this.#remaining = limit;
-    this.#countFinishing = countFinishing;
   }
 
   /**
@@ -55,7 +45,6 @@ export class Intake {
       });
     });
     if (!this.#isFilling) void this.#fillSlots();
-    if (this.#freeSlots.size === this.#gathering?.slots) this.#gathering.end();
     return taken;
   }
 
@@ -94,13 +83,10 @@ export class Intake {
     slot.fill(undefined);
     // Slots are given up only in a drain or at the limit, so no slot will ask for a post again.
     this.#read.stopPulling();
-    this.#gathering?.end();
   }
 
   async #fillSlots(): Promise<void> {
     this.#isFilling = true;
-    const slots = Math.min(this.#freeSlots.size + this.#countFinishing(), this.#remaining);
-    if (this.#freeSlots.size < slots) await this.#gather(slots);
     try {
       while (this.#freeSlots.size > 0 && this.#remaining > 0) {
         if (this.#dismissal.isDue && this.#read.isBehind()) {
@@ -117,20 +103,6 @@ export class Intake {
     }
     this.#freeSlots.clear();
     this.#isFilling = false;
-  }
-
-  /**
-   * Jobs that begin together share one pull, and one request for each check. But the broker confirms them one by one,
-   * so their slots would drift apart without this wait.
-   */
-  async #gather(slots: number): Promise<void> {
-    let timer: NodeJS.Timeout | undefined;
-    await new Promise<void>((end) => {
-      this.#gathering = { slots, end };
-      timer = setTimeout(end, GATHER_MS);
-    });
-    clearTimeout(timer);
-    this.#gathering = undefined;
   }
 
   #handOut(post: Surfaced): void {

@@ -57,8 +57,6 @@ const REPLY_SETTLED = { type: 'reply.settled' } as const;
 const RUN_GONE = { type: 'run.gone' } as const;
 /** How often the daemon is asked whether a post is still pending. */
 const WATCH_MS = 2_000;
-/** A job whose reply and confirmation take longer may be stuck. */
-const FINISHING_MS = 250;
 
 export class Job {
   readonly #setting: JobSetting;
@@ -68,7 +66,6 @@ export class Job {
   readonly #isChild: boolean;
   readonly #note: JobNote;
   #lastAttempt: Attempt | undefined;
-  #succeededAt = Number.NEGATIVE_INFINITY;
   /** What the next outcome says about the last run, or about why there was none. */
   #details: Pick<WorkOutcome, 'reason' | 'exitCode' | 'error' | 'replySeq'> = {};
   /** The outcome that is told when the post is released. */
@@ -92,11 +89,6 @@ export class Job {
 
   get message(): Message {
     return this.#post.message;
-  }
-
-  /** Whether the run has just succeeded, so that the slot is likely to be free in a moment. */
-  get isFinishing(): boolean {
-    return performance.now() - this.#succeededAt < FINISHING_MS;
   }
 
   /** The machine repeats what the mesh does not answer, so the client is not to do that too. */
@@ -205,8 +197,7 @@ export class Job {
     signal.throwIfAborted();
     attempt.end = end;
     const { type, delayMs, ...failure } = end;
-    if (type === 'run.succeeded') this.#succeededAt = performance.now();
-    else this.#details = failure;
+    if (type !== 'run.succeeded') this.#details = failure;
     return type === 'run.deferred' && delayMs !== undefined ? { type, delayMs } : { type };
   }
 

@@ -66,7 +66,7 @@ class Pool {
         this.#countTaken();
       },
     });
-    this.#intake = new Intake(this.#read, dismissal, rules.limit, () => this.#countFinishing());
+    this.#intake = new Intake(this.#read, dismissal, rules.limit);
     this.#jobSetting = { ...shared, listener, outages: this.#outages, judged: (getsRun) => dismissal.note(getsRun) };
 
     const { concurrency, drainMs, attempts, graceMs, backoffMs, pauseMs } = rules;
@@ -195,10 +195,6 @@ class Pool {
       );
     }
     return confirmation;
-  }
-
-  #countFinishing(): number {
-    return [...this.#jobs.values()].filter((job) => job.isFinishing).length;
   }
 
   #countTaken(): void {
