@@ -161,7 +161,8 @@ it('a run gets COTAL_SPACE, and cotal warns inside a run whose space is not the 
 
 it('cotal work does not reply with output that exceeds the broker’s lowered max_payload', () => {
   const post = { channel: 'team.a', seq: 1, message: { id: 'q', ts: 1, from: { id: 'local.ann' } } };
-  const reply = (bytes: number) => replyOf(post, { text: 'x'.repeat(bytes) }, { ...bounds, maxPayload: 65_536 });
+  const reply = (bytes: number) =>
+    replyOf(post, 'local.bob', { text: 'x'.repeat(bytes) }, { ...bounds, maxPayload: 65_536 });
   expect(reply(70_000)).toEqual({ unfit: 'its output exceeds the 61440 bytes of a reply' });
   expect(reply(60_000)).toMatchObject({ replyTo: 'q' });
 });
@@ -205,7 +206,7 @@ it('stopping cotal work ends the command and gives the post back, even if the co
 it('cotal work confirms a post whose reply is already in the history without running the command again', async () => {
   const { agent } = await member('fay', 'question');
   const { posts, giveBack } = await agent.take();
-  await agent.post(replyOf(posts[0], { text: 'stored before a crash' }, bounds));
+  await agent.post(replyOf(posts[0], agent.principal, { text: 'stored before a crash' }, bounds));
   await giveBack();
   expect(await worked('fay', '--reply --limit 1', 'touch fay')).toMatchObject([{ outcome: 'confirmed' }]);
   expect(existsSync(join(ws.root, 'fay'))).toBe(false);
