@@ -314,6 +314,7 @@ it.each(columns)('%s %s the post: every way gives what its cell says', async (ch
     ...columnOf(answers, unchanged),
     ...(when === 'before' && { listParked: NONE }),
     'peekPending of a mention': cells.mention[at] === GIVEN ? NONE : mention,
+    'peekAddressed of a mention': cells.mention[at] === GIVEN ? NONE : mention,
   };
   expect(await askAll(scene), 'with the row mended').toEqual(mended);
   expect(copiesAmong([...read, ...(await scene.readCopies())])).toEqual({
