@@ -66,6 +66,23 @@ describe('the limit on concurrent requests', () => {
     expect(served.length).toBeLessThan(60);
   });
 
+  it('a search that asks for page after page rests between them, but only beside another agent', async () => {
+    const clock = new ManualClock();
+    const rests: number[] = [];
+    const requestLimit = new RequestLimit({ tally: new Tally(), clock, pause: async (ms) => void rests.push(ms) });
+    const page = async () => {
+      await requestLimit.take({ rail: RAIL, principal: 'local.eve', body: { op: 'readHistory' } }, async () =>
+        clock.advance(40),
+      );
+      await new Promise(setImmediate);
+    };
+    await page();
+    expect(rests).toEqual([]);
+    await requestLimit.take({ rail: RAIL, principal: 'local.bob' }, async () => {});
+    await page();
+    expect(rests).toEqual([80]);
+  });
+
   it('a request whose handler fails frees its slot in the request limit', async () => {
     const tally = new Tally();
     const requestLimit = new RequestLimit({ tally, clock: new ManualClock() });

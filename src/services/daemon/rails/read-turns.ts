@@ -52,10 +52,11 @@ export class ReadTurns {
     this.#active = [{ principal, at: this.#clock.now().monotonicMs }, ...(other === undefined ? [] : [other])];
   }
 
-  run(principal: string, read: (aside: Aside) => Promise<void>): Promise<void> {
+  /** @param isPage The agent may ask for the next page as soon as it has this one, so it rests also if no read waits yet. */
+  run(principal: string, read: (aside: Aside) => Promise<void>, { isPage = false } = {}): Promise<void> {
     let endTurn = (): void => {};
     const inNextTurn = (begin: () => void): void => {
-      void this.#queueUp(principal, () => {
+      void this.#queueUp(principal, isPage, () => {
         const ended = new Promise<void>((end) => {
           endTurn = end;
         });
@@ -71,10 +72,12 @@ export class ReadTurns {
     return new Promise<void>((done) => inNextTurn(() => done(read(aside)))).finally(() => endTurn());
   }
 
-  async #queueUp(principal: string, read: () => Promise<void>): Promise<void> {
+  async #queueUp(principal: string, isPage: boolean, read: () => Promise<void>): Promise<void> {
     const inTurn = (): Promise<number> => this.#inTurn(read);
     const earlier = this.#last.get(principal);
-    const done = earlier?.then((tookMs) => this.#rest(principal, tookMs)).then(inTurn, inTurn) ?? inTurn();
+    const rest = (tookMs: number): Promise<void> => this.#rest(principal, tookMs);
+    const ended = earlier?.then(rest).then(inTurn, inTurn) ?? inTurn();
+    const done = isPage ? ended.then(rest).then(() => 0) : ended;
     this.#last.set(principal, done);
     try {
       await done;

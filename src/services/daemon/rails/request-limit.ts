@@ -65,7 +65,7 @@ export class RequestLimit {
     const ifAwaited = async (aside: Aside): Promise<void> =>
       this.#clock.now().monotonicMs > until ? this.#tally.add('requests.not-taken', rail) : work(aside);
     try {
-      if (kind === 'read') await this.#turns.run(principal, ifAwaited);
+      if (kind === 'read') await this.#turns.run(principal, ifAwaited, { isPage: read === 'readHistory' });
       // A list is made from memory, so only this wait lets the daemon hear other requests between two lists.
       else if (kind === 'list') await this.#lists.run(principal, rail, () => nextTurn().then(() => ifAwaited(inPlace)));
       else await work(inPlace);
