@@ -12,7 +12,7 @@ interface Watch {
   readonly listener: () => void;
 }
 
-/** All calls with one signal share one listener, because Node.js warns of a leak at the eleventh. */
+/** All calls that use the same signal share one listener, because Node.js warns of a leak when a signal has more than ten. */
 const watches = new WeakMap<AbortSignal, Watch>();
 
 function watchOf(signal: AbortSignal): Watch {
@@ -44,7 +44,7 @@ export function onAbort(signal: AbortSignal | undefined, callback: () => void): 
   };
 }
 
-/** The result of the work, unless the signal aborts first. The work itself goes on. */
+/** Returns the result of `work`, or rejects if the signal aborts first. An abort does not stop the work itself. */
 export function orAborted<T>(work: Promise<T>, signal: AbortSignal | undefined): Promise<T> {
   if (!signal) return work;
   return new Promise((resolve, reject) => {
@@ -53,7 +53,7 @@ export function orAborted<T>(work: Promise<T>, signal: AbortSignal | undefined):
   });
 }
 
-/** @throws the reason of an aborted signal; Plane3Error `client.option` if it is no signal. */
+/** @throws the signal's reason if it has aborted; Plane3Error `client.option` if the value is not an AbortSignal. */
 export function mustNotBeAborted(signal: AbortSignal | undefined): void {
   if (!signal) return;
   if (typeof signal.throwIfAborted !== 'function') {
@@ -68,7 +68,10 @@ export async function abortably<T>(signal: AbortSignal | undefined, begin: () =>
   return orAborted(begin(), signal);
 }
 
-/** A pause that usually ends by its signal. It rejects with the signal's reason, where Node's would make another error. */
+/**
+ * Waits for `ms`, or rejects with the signal's reason. Node's own timer would create a new error at each abort, which is the
+ * usual end of this pause.
+ */
 export function pauseUnlessAborted(ms: number, signal: AbortSignal): Promise<void> {
   let timer: NodeJS.Timeout | undefined;
   const elapsed = new Promise<void>((resolve) => {

@@ -34,14 +34,14 @@ export type Connection = ActorRefFrom<typeof connectionMachine>;
 export class AgentConnection {
   readonly connection: NatsConnection;
   readonly broker: GatedBroker;
-  /** Known to this agent alone, and the same for its whole lifecycle. Empty in open mode. */
+  /** The seed of the agent's key. Only this agent knows it, and it never changes while the agent exists. Empty in open mode. */
   readonly secret: string;
-  /** How long to repeat what is safe to repeat; 0 unless the agent was given several servers. */
+  /** How long an unanswered request is retried, if that is safe, while a cluster elects a leader. 0 with a single server. */
   readonly patienceMs: number;
   /** Undefined in open mode. */
   readonly credentials: Credentials | undefined;
   readonly #traffic: Traffic;
-  /** Undefined if the credential cannot change. */
+  /** Waits for a new credential while the broker refuses the current one. Undefined if the credential cannot change. */
   readonly #renewalWait: RenewalWait | undefined;
   #actor!: Connection;
 
@@ -63,7 +63,7 @@ export class AgentConnection {
       gate: () =>
         this.isUp() ? undefined : this.causeOf(`the connection is ${connection.isClosed() ? 'closed' : 'down'}`),
     });
-    // Starts to follow the connection, so that `isUp` misses nothing.
+    // The first call of `watchOf` starts to track the connection's status. It is made here so that `isUp` misses no change.
     watchOf(connection);
     this.#traffic = watchTraffic(connection);
     renewalWait?.follow(connection);
@@ -84,7 +84,10 @@ export class AgentConnection {
     }
   }
 
-  /** @param quiet Resolves when nothing is on its way that a reconnect would lose. */
+  /**
+   * Returns the state machine that supervises this connection.
+   * @param quiet Resolves when no message is in flight that a reconnect would lose.
+   */
   machine(quiet: () => Promise<void>): typeof connectionMachine {
     const { connection } = this;
     return connectionMachine.provide({
@@ -118,17 +121,20 @@ export class AgentConnection {
     });
   }
 
-  /** @param actor The actor of `machine()`. */
+  /** @param actor The actor that runs the machine which `machine()` returned. */
   attach(actor: Connection): void {
     this.#actor = actor;
   }
 
-  /** Whether the credential that the broker was last shown allows the subject. */
+  /** Whether the credential `by` allows the subject. By default that is the credential last presented to the broker. */
   allows(action: 'pub' | 'sub', subject: string, by = this.credentials?.shown): boolean {
     return allows(by?.claims.nats[action]?.allow ?? [], subject);
   }
 
-  /** Asks for a renewal if only a newer credential allows the subject. Undefined if there is nothing to wait for. */
+  /**
+   * Reconnects with the newest credential (a renewal) if that allows the subject and the current one does not.
+   * @returns A promise to await before using the subject, or undefined if there is nothing to wait for.
+   */
   renewFor(action: 'pub' | 'sub', subject: string): Promise<unknown> | undefined {
     if (!this.credentials?.mayChange) return undefined;
     if (this.allows(action, subject)) return this.renewed();
@@ -139,14 +145,14 @@ export class AgentConnection {
     });
   }
 
-  /** During a renewal: resolves when it has ended, in whatever way. */
+  /** While the agent reconnects with a newer credential, returns a promise of the end of that attempt. Otherwise undefined. */
   renewed(): Promise<unknown> | undefined {
     const now = this.#actor.getSnapshot();
     if (now.status !== 'active' || !now.hasTag('renewing')) return undefined;
     return waitFor(this.#actor, (later) => !later.hasTag('renewing')).catch(() => {});
   }
 
-  /** The outcome of a request, or silence as soon as the connection is down. The request itself would wait out its timeout. */
+  /** Returns the request's result, or a `silent` outcome as soon as the connection is down, without waiting for the timeout. */
   whileUp<T>(request: Promise<T>): Promise<T | Silent> {
     return new Promise((resolve, reject) => {
       const look = (): void => {
@@ -158,7 +164,7 @@ export class AgentConnection {
     });
   }
 
-  /** Why the connection is down or closed, if more is known than this. */
+  /** Explains why the connection is down or closed. Returns `reason` itself unless a more specific cause is known. */
   causeOf(reason: string): string {
     const watch = watchOf(this.connection);
     if (watch.isRefused()) return REFUSED;
@@ -170,13 +176,13 @@ export class AgentConnection {
     return watchOf(this.connection).isUp();
   }
 
-  /** True when the broker has received everything that was sent; false if nothing has moved for the request timeout. */
+  /** Waits until the broker has received all that was sent. Returns false if the connection stalls for the request timeout. */
   async flush(): Promise<boolean> {
     const { timeoutMs } = this.broker;
     return (await this.#traffic.ping(timeoutMs, timeoutMs)) === 'answered';
   }
 
-  /** As `flush`, but it waits for a broker that pauses. False once the connection is down, or was dropped as dead. */
+  /** Like `flush`, but without a timeout, so it outlasts a broker that pauses. Returns false if the connection is or goes down. */
   async flushWhileUp(): Promise<boolean> {
     if (!this.isUp()) return false;
     return this.connection.flush().then(

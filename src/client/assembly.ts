@@ -66,7 +66,7 @@ export type Connected = AgentOptions & {
   readonly tracing: Tracing;
 };
 
-/** What all parts of a client use. */
+/** The dependencies that all parts of a client share. */
 interface Shared {
   readonly link: AgentConnection;
   readonly broker: AgentConnection['broker'];
@@ -83,11 +83,14 @@ interface Shared {
   readonly ignored: Ignored;
   readonly tracing: Tracing;
   readonly tally: Tally;
-  /** Why the client closes; null while it is open. */
+  /** Returns why the client is closing or closed, or null while it is open. */
   closed(): ClientContext['closed'];
   /** @throws Plane3Error `client.closed` after `close()`, or if the connection was closed for good. */
   mustBeOpen(): void;
-  /** Whether calls may wait for the mesh: until a fault, or until a close has flushed the posts or given them up. */
+  /**
+   * Whether calls may still wait for an offline broker or daemon. This turns false after a fatal error, and once `close()` has
+   * sent the remaining posts or given up on them.
+   */
   isPatient(): boolean;
 }
 
@@ -149,13 +152,13 @@ export async function connect(options: AgentOptions): Promise<Connected> {
     const link = await orAborted(opening, options.signal);
     return { ...options, ...identity, name, link, tracing };
   } catch (error) {
-    // A dial cannot be stopped, so a connection that opens after an abort is closed again.
+    // A connection attempt cannot be cancelled, so a connection that opens after the abort is closed here.
     opening.then((link) => link.close()).catch(() => undefined);
     throw error;
   }
 }
 
-/** OpenTelemetry's API is loaded only here, so that a command, which makes no span, does not start more slowly. */
+/** Loads OpenTelemetry's API on demand. The `cotal` command creates no spans, and would start more slowly if it loaded the API. */
 async function spansOf(principal: string): Promise<Tracing> {
   const { Spans } = await import('./tracing/spans.ts');
   return new Spans(principal);

@@ -1,4 +1,4 @@
-/** Lets calls share a request: those of one turn of the event loop, or all that are made while the last one is under way. */
+/** Batches calls into one request: those made in the same turn of the event loop, or while the previous request is in flight. */
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { NAMED_MAX, REPLY_FRAME, REQUEST_MAX } from '../domain/wire/rail.ts';
 import { onAbort } from './abort.ts';
@@ -18,7 +18,7 @@ const bytesOf = (item: unknown): number => Buffer.byteLength(JSON.stringify(item
 /** Whether the item fits into a request at all. A post's id may be too long for that. */
 export const fits = (item: unknown): boolean => bytesOf(item) <= ROOM;
 
-/** How many of the first items fit into one request; at least one. */
+/** Counts how many items from the start of the list fit into one request. The first item always counts. */
 export function fittingCount(items: readonly unknown[]): number {
   let room = ROOM;
   const beyond = items.findIndex((item, at) => {
@@ -28,12 +28,15 @@ export function fittingCount(items: readonly unknown[]): number {
   return beyond < 0 ? items.length : beyond;
 }
 
-/** Answers the items of one key, in their order. `isAwaited` says whether a caller still waits for the item at an index. */
+/**
+ * Handles one batch, and returns a result for each item, in order. `isAwaited(at)` says whether the caller of the item at that
+ * index is still waiting.
+ */
 type Work<In, Out> = (key: string, items: In[], isAwaited: (at: number) => boolean) => Promise<readonly Out[]>;
 
 /**
- * Calls with the same key share a request, which always begins after the call. A call rejects as soon as its signal
- * aborts, and its item is then left out of later requests.
+ * Wraps `work` so that calls with the same key are batched into one request. A call never joins a request that is already in
+ * flight. A call rejects as soon as its signal aborts, and its item is then left out of later requests.
  */
 export function batched<In, Out>(work: Work<In, Out>): (key: string, item: In, signal?: AbortSignal) => Promise<Out> {
   /** A key has a queue for as long as `serve` runs for that key. */

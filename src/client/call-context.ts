@@ -1,10 +1,10 @@
 /**
- * The calls of a client share subscriptions, requests and timers, which have the asynchronous context of whichever call made
- * them. A callback has to see the `AsyncLocalStorage` of its own call.
+ * Makes a callback see the `AsyncLocalStorage` of the call that it was passed to. This is needed because calls share
+ * subscriptions, requests and timers, which keep the asynchronous context of whichever call created them.
  */
 import { AsyncResource } from 'node:async_hooks';
 
-/** The function runs in the present context, wherever it is called. */
+/** Wraps a function so that it always runs in the current asynchronous context, wherever it is called from later. */
 export function inThisContext<Args extends unknown[], Result>(
   call: (...args: Args) => Result,
 ): (...args: Args) => Result {
@@ -12,7 +12,7 @@ export function inThisContext<Args extends unknown[], Result>(
   return (...args) => context.runInAsyncScope(call, undefined, ...args);
 }
 
-/** Binds every callback of these options to the present context. @param options A copy, which is changed. */
+/** Binds every callback in the options to the current asynchronous context. The object is modified, so pass a copy. */
 export function bindCallbacks<Options extends object>(options: Options): Options {
   for (const [name, value] of Object.entries(options)) {
     if (typeof value === 'function') Object.assign(options, { [name]: inThisContext(value) });

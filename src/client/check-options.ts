@@ -1,10 +1,10 @@
-/** Checks what a program passes to the client. Types stop neither JavaScript nor a NaN. */
+/** Checks at run time what a program passes to the client. Types do not protect against JavaScript callers, or against NaN. */
 import { inspect } from 'node:util';
 import { Plane3Error } from '../domain/errors/catalogue.ts';
 
 /** The values that an option may have. */
 export interface Expected {
-  /** Completes "it must be …". */
+  /** Describes the valid values in an error message, where it follows "it must be". */
   readonly words: string;
   accepts(value: unknown): boolean;
 }
@@ -18,13 +18,13 @@ export const anObject: Expected = {
   accepts: (value) => typeof value === 'object' && value !== null,
 };
 
-/** A signal of another realm or of a polyfill is no instance of AbortSignal. As for `fetch`, null means none. */
+/** Checks the shape, because a signal of another realm or a polyfill fails `instanceof`. As for `fetch`, null means no signal. */
 export const aSignal: Expected = {
   words: 'an AbortSignal',
   accepts: (value) => value === null || typeof Object(value).addEventListener === 'function',
 };
 
-/** A wait below zero, such as the time until a deadline that has passed, is no wait. */
+/** Negative values are accepted and mean "do not wait". They arise as the time left until a deadline that has passed. */
 export const aWait: Expected = {
   words: 'a number of milliseconds',
   accepts: (value) => value === null || (typeof value === 'number' && !Number.isNaN(value)),
@@ -44,7 +44,7 @@ export const aWholeNumber = (least: number, most = Number.POSITIVE_INFINITY): Ex
   accepts: (value) => aNumber(least, most).accepts(value) && Math.floor(Number(value)) === value,
 });
 
-/** Also accepts the number's digits, as from `process.argv`. Some released options have always worked with them. */
+/** Extends a check to accept a number as a string of digits, as in `process.argv`. Some options have always accepted that. */
 export const orDigits = ({ words, accepts }: Expected): Expected => ({
   words,
   accepts: (value) => accepts(typeof value === 'string' && /^\d+$/.test(value) ? Number(value) : value),

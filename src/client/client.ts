@@ -10,7 +10,7 @@
  * ```
  *
  * The client reports only what it knows: `durable` means that the daemon granted the membership, `confirmed` that the
- * broker acknowledged it. No answer never counts as a refusal or as "none".
+ * broker acknowledged the confirmation. A request without an answer never counts as a refusal or as an empty result.
  */
 
 import { toPromise } from 'xstate';
@@ -149,14 +149,14 @@ export async function connectAgent(options: AgentOptions): Promise<Agent> {
 
 export class Agent implements AsyncDisposable {
   readonly space: string;
-  /** The agent's lifecycle: owner, actor, uid. */
+  /** The agent's identity: its owner, its name (`actor`), and a uid that tells it from other agents that had this name. */
   readonly member: Member;
-  /** `owner.actor` */
+  /** The agent's full name, in the form `owner.actor`. */
   readonly principal: string;
   readonly name: string;
-  /** Open mode: live messages only. */
+  /** Whether the agent is connected to an open mesh, which stores nothing and delivers only live messages. */
   readonly open: boolean;
-  /** Counts of events by name, such as invalid posts and foreign copies. */
+  /** Counts of events by name, such as invalid posts, and copies that were meant for another agent. */
   readonly tally: Tally;
   readonly #parts: Assembly;
 
@@ -189,9 +189,9 @@ export class Agent implements AsyncDisposable {
   }
 
   /**
-   * Leaves a channel. Posts of the channel that were not read yet are dropped and never surface, whether they are
-   * pending, live or backfill. `left` is false if the daemon refused or did not answer, as `reason` says. If it did not
-   * answer, the client keeps asking.
+   * Leaves a channel. Posts of the channel that were not read yet are dropped, whether they are pending, live
+   * or backfill. `left` is false if the daemon refused or did not answer, as `reason` says. If the daemon did
+   * not answer, the client keeps asking.
    * @throws Plane3Error `name.channel…`, `client.closed`.
    */
   async leave(channel: string, options: Abortable = {}): Promise<Left> {
@@ -234,8 +234,9 @@ export class Agent implements AsyncDisposable {
   }
 
   /**
-   * Answers a post on `replyChannel(message)`: the reply names its id, keeps its context and mentions its sender.
-   * It waits for a daemon or broker that is offline, until `waitMs`, the signal or `close()` ends that.
+   * Answers a post on `replyChannel(message)`. The reply has the post's id as `replyTo`, keeps its `contextId`
+   * and mentions its sender. If the daemon or the broker is offline, the call waits until `waitMs` has passed,
+   * the signal aborts or `close()` is called.
    * @throws as `post`; for a direct post `direct.unknown` if its sender is gone, and `rail.silent` after `waitMs`.
    */
   reply(message: Message, request: ReplyRequest, options: WaitOptions = {}): Promise<Posted> {
@@ -243,14 +244,14 @@ export class Agent implements AsyncDisposable {
     return this.#parts.replies.reply(message, request, options);
   }
 
-  /** The sender's own channel if it is a direct post for this agent, otherwise that of the post. */
+  /** The channel for a reply to this post: the sender's direct channel if it is a direct post to this agent, else its channel. */
   replyChannel(message: Message): Promise<string> {
     return this.#parts.direct.replyChannel(message);
   }
 
   /**
-   * Tells the sender of a direct post that no reply will come, unless this agent has sent one. Call it before `confirm`.
-   * It does nothing for other posts. It waits as `reply` does.
+   * Tells the sender of a direct post that no reply will come, unless this agent has already replied. Call it before `confirm`.
+   * It does nothing for other posts. Like `reply`, it waits for a daemon or broker that is offline.
    * @throws as `reply`.
    */
   noReply(post: Pick<Surfaced, 'message' | 'seq'>, options: NoReplyOptions = {}): Promise<void> {
@@ -259,13 +260,15 @@ export class Agent implements AsyncDisposable {
   }
 
   /**
-   * Posts a question and returns the first post of another agent on that channel whose `replyTo` is its id. It needs no
-   * membership and pulls nothing, so it works inside a handler, and a member still gets the reply in its inbox. With the
-   * same `id` it waits again without asking twice. With `to` it is a direct post, and only that agent's reply counts;
-   * that reply or outcome is confirmed and not read again, unless `keepPending` is set. That is done a moment later, and
-   * before `close`, `pendingCount` or `peek` return.
-   * @throws Plane3Error `ask.timeout`, whose `facts.id` is that id; `ask.denied` if the agent may not read the channel;
-   *   `ask.unanswered` if a direct post gets no reply, with `facts.outcome` (`parked`, `no-reply` or `gone`) and
+   * Posts a question, and returns the first post of another agent on that channel whose `replyTo` is the question's id. The
+   * call needs no membership and does not read the inbox, so it works inside a handler, and a member still gets the reply in
+   * its inbox. Calling again with the same `id` resumes the wait without posting the question twice.
+   *
+   * With `to`, the question is a direct post, and only that agent's reply counts. Unless `keepPending` is set, the client
+   * confirms that reply, or the notice that none will come, so that it is not read again. The confirmation is sent a moment
+   * later, and always before `close`, `pendingCount` or `peek` return.
+   * @throws Plane3Error `ask.timeout`, whose `facts.id` is the question's id; `ask.denied` if the agent may not read the
+   *   channel; `ask.unanswered` if a direct post gets no reply, with `facts.outcome` (`parked`, `no-reply` or `gone`) and
    *   `facts.exitCode`; `ask.deaf`, `ask.wait`, and as `post`.
    */
   async ask(request: PostRequest | DirectRequest, options: AskOptions = {}): Promise<Message> {
@@ -276,8 +279,8 @@ export class Agent implements AsyncDisposable {
   }
 
   /**
-   * The state of a direct post of this agent. That of another agent is `gone`, like one that was never sent. Without a
-   * daemon it is `unknown`.
+   * Returns the state of a direct post that this agent has sent. A post of another agent is reported as `gone`, like one that
+   * was never sent. Without a daemon the state is `unknown`.
    * @throws Plane3Error `job.malformed`, `name.token`, `direct.off`, `rail.refused`, `client.closed`.
    */
   job(request: JobRequest, options: Abortable = {}): Promise<Job> {
@@ -287,9 +290,9 @@ export class Agent implements AsyncDisposable {
   }
 
   /**
-   * Takes back a direct post of this agent that is queued, running or parked, and returns its state afterwards. A reply
-   * may still follow, and then counts.
-   * @throws as `job`; `rail.silent` without a daemon, after which the post may or may not have been taken back.
+   * Cancels a direct post of this agent that is queued, running or parked, and returns its state afterwards. If a reply still
+   * arrives later, the post counts as answered.
+   * @throws as `job`; `rail.silent` without a daemon, after which the post may or may not have been cancelled.
    */
   cancel(request: JobRequest, options: Abortable = {}): Promise<Cancelled> {
     warnOfJob(this.#parts.ignored, 'cancel()', request, options);
@@ -303,9 +306,8 @@ export class Agent implements AsyncDisposable {
   }
 
   /**
-   * A page of the posts that have this id or reply to it, oldest first, from the whole history of the channel. Of the
-   * channel of another agent's direct posts, it has this agent's own.
-   * `after` may be any sequence.
+   * Returns a page of the posts that have this id or reply to it, oldest first, from the whole history of the channel. On
+   * another agent's direct channel, only the posts that this agent sent are returned. `after` may be any sequence.
    * @throws as `history`.
    */
   thread(channel: string, id: string, options: Omit<PageOptions, 'limit'> = {}): Promise<ThreadPage> {
@@ -314,7 +316,7 @@ export class Agent implements AsyncDisposable {
     return this.#parts.daemon.ask('readThread', { channel: parseChannel(channel), id, after }, { signal });
   }
 
-  /** @internal All pages of `thread`, read together with those of other calls. */
+  /** @internal Reads all pages of `thread`. Concurrent calls share their requests. */
   wholeThread(channel: string, id: string, after: number): Promise<ThreadRead> {
     return this.#parts.lookups.history(channel, { id, after });
   }
@@ -327,8 +329,9 @@ export class Agent implements AsyncDisposable {
   }
 
   /**
-   * For how many agents a stored post of this agent is copied, and which of its mentions reach nobody.
-   * @throws Plane3Error `rail.silent` without a daemon, `rail.refused` if it is not such a post, `client.closed`.
+   * Returns how many agents get a copy of a post that this agent has sent, and which of its mentions reach nobody.
+   * @throws Plane3Error `rail.silent` without a daemon, `rail.refused` unless `seq` is a stored post of this
+   *   agent, `client.closed`.
    */
   recipients(channel: string, seq: number, options?: Abortable): Promise<Recipients> {
     this.#warnOfOptions('recipients', options);
@@ -355,12 +358,12 @@ export class Agent implements AsyncDisposable {
     return readHistoryPage(this.historyRequests({ signal }), wanted);
   }
 
-  /** @internal Sends single requests for the history. */
+  /** @internal Returns a function that sends one `readHistory` request, for callers that do their own paging. */
   historyRequests(options?: Abortable): AskHistory {
     return (args) => askWithNewArgs(this.#parts.daemon.ask, 'readHistory', args, options);
   }
 
-  /** @internal Why the broker cannot be asked now; undefined if it can. */
+  /** @internal The reason why no request can be sent to the broker now, or undefined while the connection is up. */
   get whyCutOff(): string | undefined {
     return this.#parts.link.broker.shut()?.why;
   }
@@ -383,8 +386,8 @@ export class Agent implements AsyncDisposable {
   }
 
   /**
-   * How many pending posts a reader has had and not confirmed. After a read that found nothing, these are put off or
-   * held by another reader. Undefined if the broker does not say.
+   * Counts the pending posts that were delivered to a reader and are not confirmed yet. If a read has just found nothing, these
+   * posts are delayed by `retryLater` or held by another reader. Undefined if the broker does not report the number.
    * @throws Plane3Error `client.closed`.
    */
   async deliveredCount(options: Abortable = {}): Promise<number | undefined> {
@@ -397,9 +400,9 @@ export class Agent implements AsyncDisposable {
   }
 
   /**
-   * A page of the pending posts, oldest first, including those that are held or put off. It changes neither their order
-   * nor their attempts.
-   * @throws Plane3Error `rail.silent` without a daemon, `rail.refused` by one of an earlier version, `client.closed`.
+   * Returns a page of the pending posts, oldest first, including those that a reader holds or has delayed. Peeking changes
+   * neither their order nor their count of attempts.
+   * @throws Plane3Error `rail.silent` without a daemon, `rail.refused` if the daemon is too old for this, `client.closed`.
    */
   async peek(options: PageOptions = {}): Promise<PendingPage> {
     this.#warnOfOptions('peek', options, 'after', 'limit');
@@ -408,7 +411,11 @@ export class Agent implements AsyncDisposable {
     return this.#parts.daemon.ask('peekPending', { after, limit }, { signal });
   }
 
-  /** The pending posts of each channel, the fullest first. `skip` takes `lastSeq` to skip all that were counted. @throws as `peek`. */
+  /**
+   * Counts the pending posts of each channel, the largest count first. Pass a channel's `lastSeq` to `skip` to skip all the
+   * posts that were counted.
+   * @throws as `peek`.
+   */
   async pendingByChannel(options: Abortable = {}): Promise<PendingByChannel> {
     this.#warnOfOptions('pendingByChannel', options);
     const { signal } = options;
@@ -417,9 +424,12 @@ export class Agent implements AsyncDisposable {
   }
 
   /**
-   * A page of the pending posts that are direct, hosted or mention this agent, oldest first, however many others are before
-   * them. Orphans and posts that a reader holds are left out. Nothing is reserved: until `confirmAddressed`, each post stays
-   * pending in its place, and any reader may get it. `count` includes later and held posts, and is a lower bound unless `counted`.
+   * Returns a page of the pending posts that are addressed to this agent, oldest first, however many other posts are ahead of
+   * them. These are direct posts, messages of hosted agents, and posts that mention this agent. Posts that a reader holds are
+   * left out, and so are orphans (child jobs whose parent has ended).
+   *
+   * The call reserves nothing: until `confirmAddressed`, each post stays pending in its place, and any reader may get it.
+   * `count` includes held posts and those on later pages, and is only a lower bound unless `counted` is true.
    * @throws Plane3Error `child.unknown`, and as `peek`.
    */
   async addressed(options: PageOptions = {}): Promise<AddressedPage> {
@@ -428,26 +438,26 @@ export class Agent implements AsyncDisposable {
     return addressedPage(this.#parts, options);
   }
 
-  /** Confirms items of `addressed`. Confirming again is safe. @throws as `peek`. */
+  /** Confirms posts that `addressed` has returned. Confirming a post twice is safe. @throws as `peek`. */
   confirmAddressed(posts: readonly AddressedPost[], options: Abortable = {}): Promise<void> {
     this.#warnOfOptions('confirmAddressed', options);
     return confirmAddressed(this.#parts, posts, options);
   }
 
-  /** @internal At least so many addressed posts are pending, including held ones. */
+  /** @internal Returns a lower bound for the number of pending posts that are addressed to this agent, including held ones. */
   countAddressed(): Promise<number> {
     return countAddressed(this.#parts);
   }
 
-  /** @internal Whether an item of `addressed` has become an orphan. */
+  /** @internal Whether a post that `addressed` returned is a child job whose parent has ended since. */
   isOrphan(post: AddressedPost): Promise<boolean> {
     return isOrphan(this.#parts, post);
   }
 
   /**
    * Skips the pending posts of a channel up to the sequence `upTo`: they count as confirmed, and stay in the history. Posts
-   * that are addressed to this agent stay pending, and so do those that a reader has had.
-   * @throws Plane3Error `name.channel…`, `client.option`, and as `peek`. Some posts may be skipped then; call it again.
+   * that are addressed to this agent stay pending, and so do those that were already delivered to a reader.
+   * @throws Plane3Error `name.channel…`, `client.option`, and as `peek`. Some posts may be skipped by then; call it again.
    */
   async skip(channel: string, upTo: number, options: Abortable = {}): Promise<Skipped> {
     this.#warnOfOptions('skip', options);
@@ -456,7 +466,7 @@ export class Agent implements AsyncDisposable {
     return total;
   }
 
-  /** @internal As `skip`, with the counts so far after each request. */
+  /** @internal Like `skip`, but yields the running totals after each request. */
   skipPages(channel: string, upTo: number, { signal }: Abortable = {}): ReturnType<typeof skipPages> {
     return skipPages(this.#parts.daemon, channel, upTo, { signal });
   }
@@ -468,7 +478,11 @@ export class Agent implements AsyncDisposable {
     return this.#parts.daemon.ask('listParked', { after, limit }, { signal });
   }
 
-  /** Makes a parked post pending again, behind the others, or drops an orphan. False if it is no longer parked. @throws as `peek`. */
+  /**
+   * Makes a parked post pending again, at the end of the queue. A child job whose parent has ended is dropped instead. Returns
+   * false if the post is no longer parked.
+   * @throws as `peek`.
+   */
   async retryParked(key: number, options?: Abortable): Promise<boolean> {
     this.#warnOfOptions('retryParked', options);
     const { found } = await this.#parts.daemon.ask('unparkPost', { key, retry: true }, options);
@@ -483,9 +497,9 @@ export class Agent implements AsyncDisposable {
   }
 
   /**
-   * Surfaces each post once: durable copies in order, backfill, and the live posts of joined channels that get no copy
-   * now. Call `confirm` on each post after handling it, or `retryLater`. When the loop ends, for whatever reason, the
-   * other copies that it surfaced go back to the broker.
+   * Yields each post once: durable copies in order, backfill, and those live posts of joined channels for which no copy is
+   * being made now. Call `confirm` on each post after handling it, or `retryLater`. When the loop ends, for whatever reason,
+   * the copies that got neither call go back to the broker.
    * @throws Plane3Error `client.reading` if this client already has a reader, `client.closed`, `client.pull-lost`.
    */
   read(options: ReadOptions = {}): AsyncGenerator<Surfaced, void, void> {
@@ -493,13 +507,13 @@ export class Agent implements AsyncDisposable {
     return this.#parts.inbox.read(options);
   }
 
-  /** The posts that are there now, or the first that come within `waitMs`. @throws as `read`. */
+  /** Returns the posts that are available now, or else the first that arrive within `waitMs`. @throws as `read`. */
   take(options: TakeOptions = {}): Promise<Batch> {
     this.#warnOfOptions('take', options, 'limit', 'waitMs');
     return this.#parts.inbox.take(options);
   }
 
-  /** For a caller that takes further batches while it still works on earlier ones. @throws as `read`. */
+  /** Opens a read from which the caller can take further batches while it still works on earlier ones. @throws as `read`. */
   openRead(): OpenRead {
     return this.#parts.inbox.open();
   }
@@ -514,23 +528,26 @@ export class Agent implements AsyncDisposable {
     return work(this.#parts, handler, options);
   }
 
-  /** @internal `work` with any runner, such as that of `cotal work`. */
+  /** @internal Like `work`, but the caller supplies the runner that executes each job, as `cotal work` does. */
   workWith(setting: PoolSetting): Promise<void> {
     return runPool(this.#parts, setting);
   }
 
-  /** @internal As `retryParked`; the post's next run asks anew for its `silentChildren`. */
+  /** @internal Like `retryParked`, but the child jobs that gave no output (`silentChildren`) are run again too. */
   async retryAnew(key: number): Promise<boolean> {
     const { found } = await this.#parts.daemon.ask('unparkPost', { key, retry: true, anew: true });
     return found;
   }
 
-  /** @internal The children of a job that another process of this agent works on. */
+  /** @internal Gives access to the child jobs of a job that another process of this agent is running. */
   childrenOf(parent: Parent): Children {
     return new Children(this.#parts, parent);
   }
 
-  /** @internal Sends a waiting pull anew whenever the listener is called. The listener is removed at the close. */
+  /**
+   * @internal Registers a listener that sends the waiting pull request to the broker again. It is removed when
+   * the agent closes.
+   */
   pullAgainOn(listen: (listener: () => void) => () => void): void {
     const { actor, inbox } = this.#parts;
     if (actor.getSnapshot().status !== 'active') return;
@@ -546,15 +563,16 @@ export class Agent implements AsyncDisposable {
     presence.say(status);
   }
 
-  /** @param used The options of the call besides `signal`. */
+  /** Warns of options that the call ignores. @param used The options that the call uses, besides `signal`. */
   #warnOfOptions(call: string, options: unknown, ...used: string[]): void {
     this.#parts.ignored.options(`${call}()`, options, [...used, 'signal']);
   }
 
   /**
    * Disconnects. Unconfirmed copies go back to the broker; memberships remain. A running `work()` is stopped first, and posts
-   * the results that it has. Each post, question, reply and park that was called before gets its first attempt. Posts and
-   * replies wait up to 30 s for a lost connection. Then open questions, other requests and joins fail with `client.closed`.
+   * the results that it has. Each `post`, `ask`, `reply` and `park` that was called before `close` is still attempted once. If
+   * the connection is down, posts and replies wait up to 30 s for it to return. After that, open questions, other requests and
+   * joins fail with `client.closed`.
    */
   async close(): Promise<void> {
     if (this.#parts.actor.getSnapshot().status !== 'active') return;

@@ -4,18 +4,18 @@ import type { Credential } from '../services/credential.ts';
 import { onAbort } from './abort.ts';
 
 export interface CredentialSource {
-  /** Reads the credential anew. Undefined if it cannot change. With `manager.no-keys` it says that none will follow. */
+  /** Reads the credential again. It rejects with `manager.no-keys` if no newer one will ever come. Unset for a fixed credential. */
   readonly reread?: () => Promise<Credential | undefined>;
   /** Timeout of a request, in milliseconds. */
   readonly timeoutMs: number;
 }
 
 export class Credentials {
-  /** What the broker was last shown. */
+  /** The credential that was last presented to the broker. */
   shown: Credential;
   /** The source has said that it has no further credential for this agent. */
   isLast = false;
-  /** With the number of the read that gave it. */
+  /** The newest known credential, and the serial number of the read that returned it. */
   #newest: { readonly credential: Credential; readonly read: number };
   #reads = 0;
   readonly #source: CredentialSource;
@@ -32,15 +32,16 @@ export class Credentials {
     return this.#source.reread !== undefined;
   }
 
-  /** For a new connection. */
+  /** Returns the newest credential for a new connection, and remembers it as `shown`. */
   show(): Credential {
     this.shown = this.#newest.credential;
     return this.shown;
   }
 
   /**
-   * Waits for a read, at most for the request timeout. A read that ends later counts for the next call.
-   * @param purpose Calls with the same one share a read, so that a burst reads once.
+   * Reads the credential again and returns the newest one known. It waits at most for the request timeout; the result of a
+   * slower read is kept for the next call.
+   * @param purpose Concurrent calls with the same purpose share one read, so that a burst of calls reads only once.
    */
   async newest(purpose: string): Promise<Credential> {
     if (this.mayChange && !this.#waits.has(purpose)) {
@@ -51,7 +52,10 @@ export class Credentials {
     return this.#newest.credential;
   }
 
-  /** A read counts for nothing if it fails, gives the credential of another agent, or was overtaken by a later one. */
+  /**
+   * Reads the credential again. The result is ignored if the read fails, is another agent's, or a later read
+   * has finished first.
+   */
   async read(): Promise<void> {
     const read = ++this.#reads;
     this.isLast = false;

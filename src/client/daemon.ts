@@ -28,7 +28,7 @@ export class Daemon {
   }
 
   /**
-   * Sends a request, also while the client closes. A refusal and silence are outcomes like an answer.
+   * Sends a request, even while the client is closing. A refusal or a missing answer is returned as an outcome, not thrown.
    * @throws the reason of the signal.
    */
   request<O extends DeliveryOp>(op: O, args: ArgsOf<O>, { signal }: Abortable = {}): Promise<RailAnswer<O>> {
@@ -42,10 +42,13 @@ export class Daemon {
    */
   readonly ask: AskDaemon = (op, args, options) => this.dataFrom(op, () => this.request(op, args, options));
 
-  /** As `ask`, for the work that a client finishes while it closes. */
+  /** Like `ask`, but still allowed while the client is closing, so that it can finish its work. */
   readonly askWhileClosing: AskDaemon = async (op, args, options) => dataOf(op, await this.request(op, args, options));
 
-  /** As `ask`, for a read that a post may depend on. It waits for a renewal, and is also sent while a close flushes the posts. */
+  /**
+   * Like `ask`, for a lookup that a post may need before it is sent. It waits while the agent reconnects with a newer
+   * credential, and is still allowed while `close()` sends the remaining posts.
+   */
   readonly lookUp: AskDaemon = async (op, args) => {
     const { link, isPatient, mustBeOpen } = this.#setting;
     await link.renewed();
@@ -59,7 +62,7 @@ export class Daemon {
   async dataFrom<O extends DeliveryOp>(op: O, request: () => Promise<RailAnswer<O>>): Promise<DataOf<O>> {
     this.#setting.mustBeOpen();
     const answer = await request();
-    // If the client has closed meanwhile, that is the cause of the silence.
+    // If the client was closed while it waited, report that instead of the missing answer.
     if (answer.kind === 'silent') this.#setting.mustBeOpen();
     return dataOf(op, answer);
   }
@@ -83,7 +86,7 @@ function dataOf<O extends DeliveryOp>(op: O, answer: RailAnswer<O>): DataOf<O> {
   }
 }
 
-/** As `ask`, with arguments that an earlier release may not know. Its refusal of valid ones then says so. */
+/** Like `ask`, for arguments that an older daemon may not know. If it refuses valid arguments, the error advises an upgrade. */
 export async function askWithNewArgs<O extends DeliveryOp>(
   ask: AskDaemon,
   op: O,
@@ -99,7 +102,7 @@ export async function askWithNewArgs<O extends DeliveryOp>(
   }
 }
 
-/** Whether no daemon has answered a request. The request may have been carried out all the same. */
+/** Whether the error means that no daemon answered. The request may have been carried out all the same. */
 export function isSilence(error: unknown): boolean {
   return error instanceof Plane3Error && error.is('rail.silent');
 }

@@ -1,4 +1,4 @@
-/** Reads the history page by page, from the daemon or from whatever answers as it does. */
+/** Reads the history page by page, from the daemon or from any other source that answers `readHistory` requests. */
 import { continuedAt, goesForwards, type HistoryQuery } from '../domain/client/history-query.ts';
 import { Plane3Error } from '../domain/errors/catalogue.ts';
 import { type ArgsOf, type DataOf, HISTORY_MAX, NAMED_MAX, REQUEST_MAX } from '../domain/wire/rail.ts';
@@ -14,7 +14,7 @@ export class HistoryPages {
   readonly #query: HistoryQuery;
   #filter: PostFilter;
 
-  /** @param channel It may be a pattern. */
+  /** @param channel The name of a channel, or a pattern with wildcards. */
   constructor(channel: string, query: HistoryQuery) {
     this.#channel = channel;
     this.#query = query;
@@ -22,9 +22,9 @@ export class HistoryPages {
   }
 
   /**
-   * The pages in the query's direction, until they have `limit` posts. A page may be empty although there are more.
-   * @param perRequest Without it, the daemon refuses a limit that is too large for it.
-   * @throws as `ask`; Plane3Error `history.no-post` for a thread.
+   * Yields pages in the query's direction, until they hold `limit` posts in total. A page may be empty although more follow.
+   * @param perRequest The most posts to ask for in one request. The default is `limit`, which the daemon refuses if too large.
+   * @throws as `ask`; Plane3Error `history.no-post` if the first post of a thread does not exist.
    */
   read(ask: AskHistory, limit: number, perRequest: number = limit): AsyncGenerator<HistoryPage> {
     return this.#query.thread === undefined
@@ -32,7 +32,7 @@ export class HistoryPages {
       : this.#thread(ask, limit, perRequest);
   }
 
-  /** Whether the query has this post. It has to come after all that were read. */
+  /** Whether the post matches the query. Pass posts in order, after all that were read: a thread's filter remembers their ids. */
   takes(item: Item): boolean {
     return this.#filter.takes(item.msg) && this.#isInRange(item);
   }
@@ -49,7 +49,10 @@ export class HistoryPages {
     } while (left > 0);
   }
 
-  /** A reply is known only by the ids above it, so a thread is always read from its first post. The daemon keeps nothing. */
+  /**
+   * Always reads a thread from its first post. A reply can be recognized only by the ids of the thread's earlier posts, and the
+   * daemon does not remember those between requests.
+   */
   async *#thread(ask: AskHistory, limit: number, perRequest: number): AsyncGenerator<HistoryPage> {
     const [channel, query] = [this.#channel, this.#query];
     const { thread: root = 0 } = query;
@@ -82,14 +85,14 @@ export class HistoryPages {
   }
 }
 
-/** If the ids do not fit into a request, the daemon sends all posts, and they are chosen here. */
+/** Returns the thread's ids as a filter for the daemon. If they do not fit into a request, the client filters all posts itself. */
 function belowOf({ thread: below }: PostFilter): { below?: string[] } {
   return below.length <= NAMED_MAX && Buffer.byteLength(JSON.stringify(below)) <= REQUEST_MAX / 2 ? { below } : {};
 }
 
 /**
- * Up to `limit` posts as one page. It ends sooner where a reply was full.
- * @param isLate Ends a search with what it has found.
+ * Reads up to `limit` posts, and returns them as one page. It stops early if a reply of the daemon reached its size limit.
+ * @param isLate When this returns true, a search stops and returns what it has found so far.
  */
 export async function readHistoryPage(
   ask: AskHistory,

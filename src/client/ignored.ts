@@ -1,17 +1,17 @@
-/** Warns of what a caller has passed to no effect. Released calls cannot refuse it, because programs rely on them. */
+/** Warns of options and fields that a call ignores. Refusing them instead would break programs written for earlier releases. */
 import { terminalLine } from '../domain/terminal-text.ts';
 import { guardedJournal } from '../services/log/guarded-journal.ts';
 import { rateBound } from '../services/log/rate-bound.ts';
 import type { Journal } from '../services/ports.ts';
 
-/** So many different warnings are remembered, so that none of them is repeated. */
+/** How many distinct warnings are remembered, in order not to repeat them. */
 const REMEMBERED = 1_000;
 const NAMES_SHOWN = 8;
 const NAME_CHARS = 40;
 
 const ofJournals = new WeakMap<object, Ignored>();
 
-/** Clients with the same journal share their bounds, so a program with a client for each request is warned once. */
+/** Clients with the same journal share one `Ignored`, so a program that creates a client for each request is warned only once. */
 export function ignoredFor(journal: Journal): Ignored {
   // A program may pass anything as its journal, and only an object can be a key.
   const key: object = Object(journal);
@@ -28,7 +28,7 @@ export class Ignored {
     this.#journal = rateBound(journal, (facts) => journal.tell('client.lines-omitted', facts));
   }
 
-  /** @param what Completes "CALL ignores …". It must hold no value that the caller has passed, except for names and ids. */
+  /** Logs the warning "`call` ignores `what`", once. `what` must contain none of the caller's values, except names and ids. */
   tell(call: string, what: string): void {
     const key = `${call} ${what}`;
     if (this.#told.has(key)) return;
@@ -45,7 +45,7 @@ export class Ignored {
     this.tell(call, `${listOf('field', names)}${hints.join('')}`);
   }
 
-  /** Warns of the options that are not `used`. The fields of an instance of a class are its own affair. */
+  /** Warns of the options that are not in `used`. An instance of a class is not checked, since it may have fields of its own. */
   options(call: string, given: unknown, used: readonly string[]): void {
     if (given == null) return;
     if (typeof given !== 'object') this.tell(call, `a ${typeof given} in place of its options`);
@@ -62,7 +62,7 @@ const HINTS = {
   signal: 'a signal goes into the options, which are the last argument',
 };
 
-/** Also an object of another realm, as under Jest. */
+/** Whether this is a plain object and no instance of a class. It also works for objects of another realm, as under Jest. */
 function isPlain(given: object): boolean {
   const prototype: object | null = Object.getPrototypeOf(given);
   return prototype === null || Object.getPrototypeOf(prototype) === null;

@@ -11,7 +11,7 @@ export interface ThreadRead {
   readonly items: { seq: number; msg: Message }[];
   /** The sequence up to which the channel was read. */
   after: number;
-  /** A post may be missing, because the post or its id is too large for the daemon to handle. */
+  /** True if a post may be missing from `items`, because the post or its id is too large for the daemon to handle. */
   isCut: boolean;
 }
 /** `upTo`: no further page is needed once the read has reached this sequence. */
@@ -19,7 +19,7 @@ type Wanted = { readonly id: string; readonly after: number; readonly upTo?: num
 type ChildToAdmit = ArgsOf<'admitChildren'>['children'][number];
 type Page = DataOf<'readThread'>;
 
-/** One caller's part in a shared read. */
+/** One caller's search for a thread. Several searches share the same requests. */
 interface Search {
   readonly id: string;
   readonly read: ThreadRead;
@@ -29,7 +29,7 @@ interface Search {
 type ChildCopy = ArgsOf<'checkChildren'>['children'][number];
 
 const NEWEST = 16;
-/** The daemon may take a second before it says that it does not know yet whether a child is wanted. */
+/** How often to ask whether a child job is still wanted while the daemon answers `unknown`. Each answer may take a second. */
 const CHILD_CHECKS = 10;
 const CHECK_AGAIN_MS = 100;
 
@@ -40,7 +40,7 @@ export class Lookups {
     this.#ask = ask;
   }
 
-  /** Who takes direct posts under this name. */
+  /** Asks the daemon which agent receives direct posts under this name. */
   address(name: string, signal?: AbortSignal): Promise<DataOf<'directAddress'>> {
     return this.#address(name, undefined, signal);
   }
@@ -50,7 +50,7 @@ export class Lookups {
     return calls.map(() => answer);
   });
 
-  /** The state of a direct post to this name. An earlier daemon knows only whether its recipient is gone. */
+  /** Looks up the state of a direct post by recipient and sequence. An older daemon can only say whether the recipient is gone. */
   readonly state = batched<number, PostState>(async (to, seqs) => {
     const answer = await ifKnown(this.#ask('postStates', { to, seqs }));
     if (answer !== undefined) return answer.states;
@@ -59,7 +59,7 @@ export class Lookups {
     return seqs.map((seq) => (seq <= joinCursor ? { state: 'gone', why: 'recipient' } : { state: 'absent' }));
   });
 
-  /** The progress of a direct post whose state says `hasNote`. A note is worth no error, so a failure gives none. */
+  /** Looks up the progress note of a direct post whose state has `hasNote`. Notes are optional, so a failure gives undefined. */
   readonly note = batched<number, string | undefined>(async (to, seqs) => {
     const notes = new Map<number, string | undefined>();
     let left = [...new Set(seqs)];
@@ -68,7 +68,7 @@ export class Lookups {
       for (const [at, { hasNote, note }] of answer?.states.entries() ?? []) {
         if (note !== undefined || !hasNote) notes.set(left[at] as number, note);
       }
-      // The notes that did not fit into this answer are asked for again, for as long as that brings any.
+      // Ask again for the notes that did not fit into this answer, unless this answer brought no new ones.
       const waiting = left.filter((seq) => !notes.has(seq));
       left = waiting.length < left.length ? waiting : [];
     }
@@ -114,7 +114,10 @@ export class Lookups {
     return calls.map(() => items);
   });
 
-  /** Reads a thread from the agent's pending and parked posts of a channel, and its children's outcomes. An earlier daemon shows none. */
+  /**
+   * Reads a thread from the agent's pending and parked posts on a channel, and from the stored outcomes of its child jobs. With
+   * an older daemon the result is empty.
+   */
   readonly pending = batched<Wanted, ThreadRead>(async (channel, wanted, isAwaited) => {
     const { reads, searches } = searchesFor(wanted, isAwaited);
     await this.#readTogether(searches, { channel, pending: true });
@@ -137,7 +140,8 @@ export class Lookups {
   });
 
   /**
-   * Whether the copy of a child job is still pending, and the child is no orphan. The daemon removes an orphan.
+   * Whether the copy of a child job is still pending, and its parent still wants it. If the parent has ended, the child is an
+   * orphan, and the daemon removes it.
    * @throws Plane3Error `child.unknown`.
    */
   async isChildPending(child: ChildCopy, signal?: AbortSignal): Promise<boolean> {
@@ -154,13 +158,13 @@ export class Lookups {
     return answer?.standings ?? Promise.all(children.map((child) => this.#standingInTwoSteps(child)));
   });
 
-  /** For a daemon before 0.9.0. One before 0.8.0 knows no orphans. */
+  /** The fallback for a daemon before 0.9.0, which lacks `checkChildren`. One before 0.8.0 treats every pending child as wanted. */
   async #standingInTwoSteps({ copySeq, ...job }: ChildCopy): Promise<JobStanding> {
     if (!(await this.isPending({ copySeq, seq: job.seq }))) return 'unwanted';
     return (await ifKnown(this.standing(job))) ?? 'wanted';
   }
 
-  /** Whether one of the agent's jobs, and every job above it, is pending or parked. The daemon removes an orphan. */
+  /** Checks whether a job of this agent and all its ancestors are still pending or parked. The daemon removes an orphaned job. */
   standing(job: JobKey, signal?: AbortSignal): Promise<JobStanding> {
     return this.#standing('', job, signal);
   }
@@ -170,7 +174,7 @@ export class Lookups {
     return standings;
   });
 
-  /** What the daemon knows of a child that is about to be asked. Undefined with a daemon before 0.9.0. */
+  /** Asks what the daemon knows of a child job before that job is posted. Undefined with a daemon before 0.9.0. */
   admission(child: ChildToAdmit, signal?: AbortSignal): Promise<Admission | undefined> {
     return this.#admission('', child, signal);
   }
@@ -187,7 +191,7 @@ export class Lookups {
   }
 }
 
-/** An empty read for each caller. A bad id gets no search, because the daemon would refuse the whole batch for it. */
+/** Prepares an empty result and a search for each caller. An invalid id gets no search: the daemon would refuse the whole batch. */
 function searchesFor(
   wanted: Wanted[],
   isAwaited: (at: number) => boolean,
@@ -201,7 +205,7 @@ function searchesFor(
 }
 
 /**
- * Fills the reads of the searches page by page, while a caller waits for any of them.
+ * Fetches pages and adds their posts to each search's result, for as long as any caller is still waiting.
  * @returns False if the daemon does not know the operation.
  */
 async function readPages(
@@ -223,7 +227,7 @@ async function readPages(
   return true;
 }
 
-/** The posts of a page by thread. A reply belongs to its own thread, and to the thread of the post that it names. */
+/** Groups the posts of a page by thread id. A reply is listed twice: under its own id, and under its `replyTo`. */
 function threadsOf(page: Page): Map<string, Page['items']> {
   const threads = new Map<string, Page['items']>();
   for (const item of page.items) {

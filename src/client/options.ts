@@ -15,12 +15,12 @@ import type { Tracing } from './tracing/tracing.ts';
 type CredsText = string | Uint8Array;
 
 export interface AgentOptions {
-  /** URL of the broker: `nats://host:port`, or several with commas. Default: those in an exported `creds`. */
+  /** URL of the broker: `nats://host:port`, or several separated by commas. Default: the URLs in an exported `creds`. */
   readonly url?: string;
   /**
-   * Content of the creds file that `cotal agent add` or `export` wrote. It also identifies the space and the lifecycle.
-   * A function is called again when the broker refuses the credential or it lacks a permission, so the agent follows
-   * its grants.
+   * Content of the creds file that `cotal agent add` or `export` wrote. It also identifies the space and the agent. If you pass
+   * a function, it is called again whenever the broker refuses the credential or a permission is missing, so the agent picks up
+   * changes of its grant.
    */
   readonly creds?: CredsText | (() => CredsText | Promise<CredsText>);
   /**
@@ -28,39 +28,40 @@ export interface AgentOptions {
    * nothing is stored, and there is no delivery daemon.
    */
   readonly open?: { readonly space: string; readonly name: string };
-  /** Requires TLS: a plaintext broker is refused. Default: as in an exported `creds`, with its CA. */
+  /** Requires TLS: a plaintext broker is refused. Default: the TLS setting and the CA in an exported `creds`. */
   readonly tls?: { readonly caFile?: string };
   /** Name shown with posts and in presence. Default: the actor's name. */
   readonly name?: string;
-  /** Announces the agent every 2 s, as this kind. Default: no presence. */
+  /** Publishes the agent's presence every 2 s, with this `kind`, such as agent or person. Default: no presence. */
   readonly presence?: { readonly kind: string };
   /** Receives log events; `openJournal` creates one. Default: warnings and errors go to stderr. */
   readonly journal?: Journal;
   /** Called whenever the state of a membership changes. */
   readonly onStanding?: (standing: Standing) => void;
-  /** Timeout of a request in milliseconds, without its time on a slow line. Default: 5000. */
+  /** Timeout of a request in milliseconds. The time to transfer data over a slow connection does not count. Default: 5000. */
   readonly timeoutMs?: number;
   /**
-   * A post of a durable channel surfaces as its copy, or live if no daemon makes copies. In that case it still waits
-   * this long for a copy, in milliseconds. Default: 0.
+   * A post on a durable channel is normally read as its durable copy. While no daemon makes copies, it is read as a live
+   * message instead, after waiting this many milliseconds for a copy. Default: 0.
    */
   readonly preferDurableMs?: number;
   /**
-   * How often to check the lease and channel rows. Default: every second while a membership is not durable yet,
-   * otherwise every 10 s. During a read, the daemon's answers replace checks that are 10 s or more apart.
+   * How often to poll whether a daemon is ready, and whether each joined channel is durable or live. Default: every second
+   * while a membership is not durable yet, otherwise every 10 s. During a read the daemon reports the same facts, which
+   * replaces polls that are 10 s or more apart.
    */
   readonly watch?: WatchIntervals;
-  /** How many posts are remembered to recognize duplicates, and as many that await their copies. Default: 10,000. */
+  /** How many posts are remembered to recognize duplicates. As many live posts may wait for their copies. Default: 10,000. */
   readonly remembered?: number;
   /** Receives every XState inspection event of the client's actors. They hold no post and no credential. */
   readonly inspect?: ((event: InspectionEvent) => void) | Observer<InspectionEvent>;
-  /** Ends the wait of `connectAgent`. It has no effect on an agent that is connected. */
+  /** Aborts `connectAgent` while it connects. It has no effect once the agent is connected. */
   readonly signal?: AbortSignal | undefined;
-  /** @internal A `PassingOn`, in place of OpenTelemetry's spans. Any other value is a program's own, and is ignored. */
+  /** @internal A `PassingOn` to use instead of OpenTelemetry's spans. Any other value is ignored. */
   readonly tracing?: Tracing;
 }
 
-/** Node.js fires a longer timer at once. */
+/** The longest delay that a timer can have. Node.js fires a timer with a longer delay at once. */
 export const LONGEST_TIMER_MS = 2 ** 31 - 1;
 
 /** @throws Plane3Error `client.option`. */
@@ -75,7 +76,7 @@ export function checkAgentOptions(options: AgentOptions): void {
   }
 }
 
-/** Open mode has no lifecycles, so every agent has the same uid. */
+/** Open mode does not tell apart agents that have the same name, so every agent has this uid. */
 const OPEN_UID = 'open'.padEnd(26, '0');
 
 /** @throws Plane3Error `client.credential` or `credential.unreadable` if the text is not an agent's credential. */

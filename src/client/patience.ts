@@ -1,4 +1,4 @@
-/** Repeats the calls that end a job while the daemon or the broker is away, so that finished work is not done again. */
+/** Retries the calls that finish a job, such as its reply, while the daemon or broker is offline, so the job need not run again. */
 import { setTimeout as pause } from 'node:timers/promises';
 import { Plane3Error } from '../domain/errors/catalogue.ts';
 import { type Abortable, mustNotBeAborted, orAborted } from './abort.ts';
@@ -12,7 +12,7 @@ export interface WaitOptions extends Abortable {
   readonly waitMs?: number | undefined;
 }
 
-/** A standby takes over within 32 s, and a cluster may have to elect its leaders first. */
+/** The default wait covers a failover: a standby daemon takes over within 32 s, and a cluster may have to elect leaders first. */
 const WAIT_MS = 120_000;
 const PAUSE_MS = 250;
 
@@ -39,7 +39,7 @@ export function checkedWait({ waitMs = WAIT_MS, signal }: WaitOptions): Abortabl
 export class Patience {
   readonly #mustBeOpen: () => void;
   readonly #awaitsConnection: () => boolean;
-  /** All waiting calls share one pause, so that their next attempts share their requests. */
+  /** All waiting calls share one pause, so that they retry at the same moment and their requests can be batched. */
   #pause: Promise<void> | undefined;
 
   /**

@@ -9,7 +9,7 @@ const HEARTBEAT_MS = 2_000;
 
 export interface PresenceCard {
   readonly name: string;
-  /** What it is, such as agent, person or service. */
+  /** The kind of participant, such as agent, person or service. */
   readonly kind: string;
 }
 

@@ -1,6 +1,7 @@
 /**
- * The wait for a new credential while the broker refuses the present one. A narrowed grant revokes the credential before
- * it writes the next one. The wait is a time, because the pace of the dials depends on TLS, the servers and the network.
+ * Waits for a new credential while the broker refuses the current one. That happens when a grant is narrowed, because the old
+ * credential is revoked before the new one is written. The wait is limited by time and not by a number of attempts, because the
+ * pace of reconnects depends on TLS, the servers and the network.
  */
 import type { NatsConnection } from '@nats-io/nats-core';
 import type { Credential } from '../services/credential.ts';
@@ -11,7 +12,7 @@ import type { Credentials } from './credentials.ts';
 
 const WAIT_MS = 15_000;
 
-/** Refusals in a row. */
+/** A series of consecutive refusals of the credential. */
 interface Streak {
   readonly timer: NodeJS.Timeout;
   count: number;
@@ -20,7 +21,7 @@ interface Streak {
 }
 
 export class RenewalWait {
-  /** The broker's last refusal, once the wait has closed the connection. */
+  /** The broker's last refusal. It is set when this class gives up waiting and closes the connection. */
   refusal: Error | undefined;
   readonly #credentials: Credentials;
   #connection!: NatsConnection;
@@ -30,7 +31,7 @@ export class RenewalWait {
     this.#credentials = credentials;
   }
 
-  /** Afterwards, refusals end the connection as those of a fixed credential do. */
+  /** True until refusals have lasted for `WAIT_MS`. After that they close the connection, as they do with a fixed credential. */
   get isPatient(): boolean {
     return this.#streak?.isOverdue !== true;
   }

@@ -1,8 +1,8 @@
-/** The names of what the daemon answers to an agent's calls. */
+/** Type names for the daemon's answers to an agent's calls. */
 import type { HistoryQuery } from '../domain/client/history-query.ts';
 import type { DataOf } from '../domain/wire/rail.ts';
 
-/** A durable membership as the daemon has it. */
+/** A durable membership, as the daemon reports it. */
 export type Membership = DataOf<'listMemberships'>['memberships'][number];
 /** The other members of one channel. */
 export type ChannelMembers = DataOf<'channelMembers'>['channels'][number];

@@ -10,7 +10,7 @@ import type { DirectRequest, ReplyRequest } from './posting/direct.ts';
 import type { PostRequest } from './posting/posting.ts';
 import { PassingOn } from './tracing/tracing.ts';
 
-/** The compiler demands every name of the type, so that no new option is warned of. */
+/** Lists the keys of `T`. The compiler requires all of them, so a new option cannot be forgotten and then reported as ignored. */
 const namesOf = <T>(names: Record<keyof T, true>): string[] => Object.keys(names);
 
 const REPLY_FIELDS = POST_FIELDS.filter((name) => !['channel', 'to', 'replyTo'].includes(name));
@@ -77,13 +77,16 @@ export function warnOfAsk(ignored: Ignored, request: PostRequest | DirectRequest
   if (to === undefined && options.onProgress) ignored.tell('ask()', 'the option "onProgress" without "to"');
 }
 
-/** A job is often named by the request that has sent it, so only a signal is out of place there. */
+/** Callers often identify a job by passing the request that sent it, so extra fields are fine. Only a `signal` gets a warning. */
 export function warnOfJob(ignored: Ignored, call: string, request: unknown, options: unknown): void {
   ignored.fields(call, { signal: Object(request).signal }, []);
   ignored.options(call, options, ['signal']);
 }
 
-/** @param earlier The question that has used the id; undefined if it cannot be read. */
+/**
+ * Warns that a question is not sent because its id was used before, unless both questions have the same content.
+ * @param earlier The question that first used the id; undefined if it cannot be read.
+ */
 export function warnOfUsedId(ignored: Ignored, message: Message, earlier: Message | undefined): void {
   const contentOf = ({ parts, contextId }: Message): unknown => JSON.parse(JSON.stringify({ parts, contextId }));
   if (earlier !== undefined && isDeepStrictEqual(contentOf(message), contentOf(earlier))) return;

@@ -1,6 +1,6 @@
 /**
- * Connects the membership machine to the agent's connection: the live subscription, the requests to the daemon, and the
- * watched rows.
+ * Connects the membership machine to the agent's connection: the live subscription, the requests to the daemon, and the polling
+ * of the daemon's lease and the channel's settings.
  */
 
 import { type Member, principalOf } from '../../domain/names.ts';
@@ -36,7 +36,7 @@ export interface MembershipServices {
   readonly tally: Tally;
   /** Open mode: there is no daemon that could make a membership durable. */
   readonly open: boolean;
-  /** A live post of a joined channel. `copied` is false if it is too large for a durable copy. */
+  /** Receives each live post of a joined channel. `copied` is false if the post is too large for a durable copy. */
   live(message: Message, copied: boolean): void;
 }
 
@@ -49,7 +49,7 @@ export function bindMembership(services: MembershipServices) {
   const listMembership = membershipLookup(daemon, member.uid);
   const joins = new JoinWindow();
 
-  /** This member's row for a channel, from the daemon; undefined if there certainly is none. */
+  /** Asks the daemon for this agent's membership of a channel. `row` is undefined only if there certainly is none. */
   const rowOf = async (
     channel: string,
   ): Promise<{ kind: 'row'; row: Row | undefined } | { kind: 'no'; why: string }> => {
@@ -62,8 +62,8 @@ export function bindMembership(services: MembershipServices) {
   };
 
   /**
-   * Leaves a membership. Generation 0 stands for the current one. The daemon answers only after it has carried out every
-   * join that was sent earlier, even if nobody waits for that join any more.
+   * Ends a membership. Each new join of a channel has a higher generation, and 0 stands for the current one. The daemon answers
+   * only after it has carried out every join that was sent earlier, even if nobody waits for that join any more.
    */
   const leave = async ({ channel, generation }: Known, signal: AbortSignal): Promise<CloseFact> => {
     if (services.open) return { type: 'leave.absent' };
@@ -107,7 +107,7 @@ export function bindMembership(services: MembershipServices) {
         return { type: 'membership.closed', generation: row.generation };
       }
     }
-    // The agent may have left in the meantime.
+    // Do not join if the agent has left the channel during the lookups above.
     signal.throwIfAborted();
     const answer = await daemon.request('durableJoin', { channel });
     if (answer.kind !== 'answered') {
@@ -134,7 +134,8 @@ export function bindMembership(services: MembershipServices) {
 
       closeDurable: ask(async (known, signal) => {
         const left = await leave(known, signal);
-        // Another process or a restore has changed the generation. The agent leaves the one that the daemon has.
+        // A refusal may mean that another process or a restore has changed the generation, so retry with the
+        // daemon's current one.
         return left.type === 'leave.refused' && known.generation > 0
           ? leave({ ...known, generation: 0 }, signal)
           : left;
@@ -167,7 +168,7 @@ function whyNot(answer: Exclude<RailAnswer<'durableJoin'>, { kind: 'answered' }>
   }
 }
 
-/** Subscribes to a channel. If the broker refuses, it says so before it answers the ping that follows. */
+/** Subscribes to a channel. The subscription counts as accepted once a flush returns, since a refusal would arrive before that. */
 function subscribe(of: MembershipServices, channel: string, tell: (fact: LiveFact) => void): Stoppable {
   const { link, space, member, journal, tally, live } = of;
   const { connection } = link;

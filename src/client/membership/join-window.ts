@@ -1,21 +1,21 @@
 /**
- * Bounds the joins that a client has under way. After a reconnect all memberships ask at once. The daemon drops an agent's
- * requests beyond 1,024, and those in a long queue would time out and be sent again.
+ * Limits how many join requests a client has in flight, since all memberships send one at once after a reconnect. The daemon
+ * drops an agent's requests beyond 1,024, and requests in a long queue would time out and be sent again.
  */
 import { Turns } from '../../domain/turns.ts';
 import type { AskFact } from '../../machines/client/durable-membership.machine.ts';
 
-/** Several processes of one agent share the daemon's limit. */
+/** This is well below the daemon's limit, because several processes of one agent share that limit. */
 export const JOINS_AT_ONCE = 128;
 
-/** This reason concerns one channel, and says nothing of the other joins. */
+/** A join that fails with this reason has a problem with its own channel only, so the other waiting joins still go ahead. */
 export const UNREADABLE_ROW = 'the row of this membership cannot be read';
 
 export class JoinWindow {
   readonly #turns = new Turns(JOINS_AT_ONCE);
   #lastUnanswered: AskFact | undefined;
 
-  /** If a join gets no answer, those that wait end in the same way, so that they do not time out one window after another. */
+  /** Runs a join when a slot is free. If one join gets no answer, all waiting joins fail with it instead of timing out in turn. */
   run(join: () => Promise<AskFact>, signal: AbortSignal): Promise<AskFact> {
     const before = this.#lastUnanswered;
     return this.#turns.run(async () => {

@@ -1,4 +1,4 @@
-/** The steps of `agent.join()`: a credential that allows the channel, the membership, and the backfill. */
+/** Implements `agent.join()`: renews the credential if the channel needs that, joins, and then fetches the backfill. */
 import { parseChannel } from '../../domain/names.ts';
 import { chatOfChannel } from '../../domain/wire/subjects.ts';
 import type { Abortable } from '../abort.ts';
@@ -7,7 +7,7 @@ import { aWholeNumber, checkArgument, orDigits } from '../check-options.ts';
 import type { Standing } from './memberships.ts';
 
 export interface JoinOptions extends Abortable {
-  /** How many older posts to surface too, marked `backfill`; at most 200. Needs a daemon. */
+  /** How many posts from the channel's history to deliver too, marked as `backfill`; at most 200. Needs a daemon. */
   readonly backfill?: number;
 }
 

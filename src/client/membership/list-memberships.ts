@@ -6,8 +6,8 @@ import type { Daemon, RailAnswer } from '../daemon.ts';
 type Listed = RailAnswer<'listMemberships'>;
 
 /**
- * Makes a function that lists at least the membership of one channel. Its calls share their requests. A daemon before
- * 0.10.0 refuses to choose channels, and lists them all.
+ * Returns a function that looks up the membership of one channel; concurrent calls share a request. The answer may list other
+ * channels too. A daemon before 0.10.0 refuses the filter by channel, and is then asked for all memberships.
  */
 export function membershipLookup(daemon: Daemon, lifecycleUid: string): (channel: string) => Promise<Listed> {
   const lookUp = batched<string, Listed>(async (_, channels) => {
@@ -18,7 +18,7 @@ export function membershipLookup(daemon: Daemon, lifecycleUid: string): (channel
   return (channel) => lookUp('', channel);
 }
 
-/** Lists them all. Pages are asked for only if need be: older daemons know none. */
+/** Lists all memberships. Paging is used only if the whole list is too large, because older daemons do not support it. */
 export async function listMemberships(daemon: Daemon, lifecycleUid: string, options?: Abortable): Promise<Listed> {
   const ask = (page: { after?: string }) => daemon.request('listMemberships', { lifecycleUid, ...page }, options);
   const whole = await ask({});

@@ -61,7 +61,7 @@ export interface MembershipsSetting extends Omit<MembershipServices, 'live'> {
 export class Memberships {
   readonly #setting: MembershipsSetting;
   #client!: ActorRefFrom<typeof clientMachine>;
-  /** They are kept when the client has closed, for their last state. */
+  /** The actor of each channel's membership. They are kept after the client has closed, so that their last state can be read. */
   readonly #actors = new Map<string, Membership>();
 
   constructor(setting: MembershipsSetting) {
@@ -121,7 +121,10 @@ export class Memberships {
     return [...this.#actors.values()].map((actor) => standingOf(actor.getSnapshot()));
   }
 
-  /** Whether a leave that the daemon has not answered yet will withdraw the copy. Generation 0 is a mention. */
+  /**
+   * Whether this copy will be withdrawn by a leave that the daemon has not answered yet. A copy of generation 0 was made for a
+   * mention and not for a membership, so it stays.
+   */
   isLeaving({ channel, generation }: Pick<PulledCopy, 'channel' | 'generation'>): boolean {
     const snapshot = this.#actors.get(channel)?.getSnapshot();
     if (snapshot === undefined || generation === 0) return false;
@@ -134,7 +137,10 @@ export class Memberships {
     return snapshot !== undefined && !isLeft(snapshot);
   }
 
-  /** The daemon says that this generation was left, by whichever process. A join that is under way overrules that. */
+  /**
+   * Handles the daemon's report that some process of this agent has left the channel. It is ignored while a
+   * join is in progress.
+   */
   closed(channel: string, generation: number): void {
     const actor = this.#actors.get(channel);
     const snapshot = actor?.getSnapshot();
@@ -154,7 +160,7 @@ export class Memberships {
       told = lasting(standing);
       this.#tell(standing);
     };
-    // A failure reaches the parent, which closes the client.
+    // An error of this actor is ignored here, because its parent gets it too and closes the client.
     actor.subscribe({ next: changed, error: () => {} });
   }
 
@@ -168,7 +174,8 @@ export class Memberships {
   }
 
   /**
-   * Queues a live post with what is known about its copy. A post that is too large for a copy still waits for those before it.
+   * Queues a live post for the reader, and notes whether a durable copy of it will follow. A post that is too large for a copy
+   * still waits for the posts before it.
    */
   #live(message: Message, copied: boolean): void {
     const { receiver, preferDurableMs, open, member } = this.#setting;
@@ -183,10 +190,10 @@ export class Memberships {
   }
 }
 
-/** Left or leaving: nothing of the channel surfaces any more. */
+/** Whether the agent has left the channel or is leaving it. The reader then gets no more posts of that channel. */
 const isLeft = (snapshot: Snapshot): boolean => snapshot.matches('Closing') || snapshot.hasTag('left');
 
-/** The parts of a standing whose change is reported: all but its age. */
+/** Serializes a membership's state to detect changes. It omits `unestablishedMs`, which changes all the time. */
 function lasting({ unestablishedMs: _age, ...rest }: Standing): string {
   return JSON.stringify(rest);
 }

@@ -1,7 +1,7 @@
 /**
- * Polls the lease row and the channel rows for all memberships, because an agent may read these rows but not watch the
- * buckets. A round reads each row once; without followers, nothing is read. Nor is anything read for durable memberships
- * while the daemon's answers to a reader's reports say the same as the rows would.
+ * Polls the daemon's lease and the channels' settings for all memberships, because an agent may read these keys but not watch
+ * their buckets. Each round of polling reads a key once. Nothing is read while no membership is subscribed (a "follower").
+ * Durable memberships need no polling while the daemon gives the same facts in its answers to the reader's reports.
  */
 import { REPORT_MS } from '../../domain/wire/reports.ts';
 import type { PlaneFact } from '../../machines/client/durable-membership.machine.ts';
@@ -10,7 +10,7 @@ import type { Stoppable } from '../../services/ports.ts';
 
 export const LIVE_CHANNEL = 'the channel is live: it has no durable backstop';
 
-/** An answer to a report does not name its daemon. */
+/** Stands in for the lease when the daemon has answered a report. Such an answer does not say which daemon process sent it. */
 const ANSWERING: LeaseStatus = { kind: 'ready', incarnation: 'answering' };
 
 export interface WatchIntervals {
@@ -23,7 +23,7 @@ interface Follower {
   readonly channel: string;
   readonly urgent: boolean;
   tell(fact: PlaneFact): void;
-  /** The incarnation of the daemon that was last seen ready; undefined if none is. */
+  /** The id of the daemon process that was ready at the last poll; undefined if none was. */
   ready?: string | undefined;
   class?: 'durable' | 'live';
 }
@@ -32,9 +32,9 @@ export class PlaneWatch {
   readonly #rows: PlaneRows;
   readonly #intervals: WatchIntervals;
   readonly #followers = new Set<Follower>();
-  /** The timer of the next round, or `looking` during a round; undefined while nobody needs one. */
+  /** The timer of the next poll, or `looking` while a poll runs; undefined while no polling is needed. */
   #round: NodeJS.Timeout | 'looking' | undefined;
-  /** When the calm followers last had news, from a round or from the daemon. */
+  /** When the followers that are not urgent were last updated, by a poll or by an answer of the daemon. */
   #calmAt = 0;
   #isAssured = false;
 
@@ -56,9 +56,9 @@ export class PlaneWatch {
     };
   }
 
-  /** Whether the daemon says with every report that all channels of the agent are durable. */
+  /** Notes whether the daemon's answers to the reader's reports confirm that all channels are durable, which replaces polling. */
   assured(isAssured: boolean): void {
-    // Reports are too rare for an agent that wants to know sooner.
+    // Keep polling if the configured interval is shorter than the time between two reports.
     if (this.#intervals.calmMs < REPORT_MS.idle.every) return;
     this.#isAssured = isAssured;
     if (isAssured) {
@@ -79,7 +79,7 @@ export class PlaneWatch {
     }
   }
 
-  /** Each round reads the rows for urgent followers, and for the others only once `calmMs` has passed. */
+  /** Polls once. Urgent followers are updated every time, and the others only once `calmMs` has passed. */
   async #look(): Promise<void> {
     this.#round = 'looking';
     const now = performance.now();

@@ -19,7 +19,7 @@ export interface AddressesSetting {
   readonly lookups: Lookups;
 }
 
-/** For how long questions use an address again. If its agent is retired meanwhile, those questions end as `gone`. */
+/** How long questions reuse a cached address. If the recipient is retired in that time, those questions end as `gone`. */
 const CACHED_MS = 1_000;
 /** A reply must not reach a later agent of its asker's name, so a lookup whose answer arrived earlier than this is repeated. */
 const AHEAD_MS = 100;
@@ -38,7 +38,11 @@ export class Addresses {
     return credential !== undefined && isDirectCredential(credential.claims);
   }
 
-  /** @throws Plane3Error `name.token`, `direct.off`, `direct.unknown`; `rail.silent` only without a connection that it needs. */
+  /**
+   * Looks up the recipient of a direct post. If no daemon answers, the address has only a channel and a name.
+   * @throws Plane3Error `name.token`, `direct.off`, `direct.unknown`; `rail.silent` only if `needsConnection` is set and the
+   *   connection is down.
+   */
   async find(to: string, { signal, needsConnection }: Abortable & { needsConnection?: true } = {}): Promise<Address> {
     const { link, principal, lookups } = this.#setting;
     const name = agentNamed(to);
@@ -71,7 +75,7 @@ export class Addresses {
     return (signal) => (performance.now() - arrivedAt <= AHEAD_MS ? orAborted(early, signal) : lookUp(signal));
   }
 
-  /** As `find`, but an address that the daemon has just confirmed is used again. */
+  /** Like `find`, but reuses an address for `CACHED_MS` after the daemon has confirmed it. */
   findCached(to: string): Promise<Address> {
     const cached = this.#cached.get(to);
     if (cached !== undefined) return cached;

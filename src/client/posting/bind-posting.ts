@@ -1,6 +1,6 @@
 /**
- * Connects the machines `posting`, `room-wait` and `reconnect-wait` with the outbox. They get counts and the names of limits,
- * and no post.
+ * Connects the machines `posting`, `room-wait` and `reconnect-wait` with the outbox. The machines see only counts and the names
+ * of limits, never a post.
  */
 import { postingMachine } from '../../machines/client/posting.machine.ts';
 import { reconnectWaitMachine } from '../../machines/client/reconnect-wait.machine.ts';
@@ -10,7 +10,7 @@ import type { Daemon } from '../daemon.ts';
 import type { Outbox } from './outbox.ts';
 import type { Tiers } from './tiers.ts';
 
-/** The shortest wait while nothing advances: a manager may be about to make room. */
+/** The least time that posts wait at a storage limit without any progress, since a manager may be about to free space. */
 const LEAST_PATIENCE_MS = 2_500;
 
 export function bindPosting(outbox: Outbox, daemon: Pick<Daemon, 'request'>, timeoutMs: number): typeof postingMachine {
@@ -36,7 +36,7 @@ export function bindPosting(outbox: Outbox, daemon: Pick<Daemon, 'request'>, tim
     actions: {
       allow: (_, { posts }) => outbox.allow(posts),
       allowAll: () => outbox.allow(Number.POSITIVE_INFINITY),
-      // Only a wait that has failed leaves posts in its line.
+      // Posts are still queued at the limit only if the `room-wait` machine has failed. They are refused with this reason.
       lift: (_, { limit }) => outbox.lift(limit, 'the wait for room has failed'),
     },
   });

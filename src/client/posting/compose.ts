@@ -1,4 +1,4 @@
-/** Checks what a caller wants to post, and makes the message of it. */
+/** Validates a request to post, and builds the message from it. */
 import { randomUUID } from 'node:crypto';
 import { z } from 'zod';
 import { isHostedDirect } from '../../domain/client/direct.ts';
@@ -18,8 +18,8 @@ export interface PostRequest {
   /** Names of agents; case and a leading @ are ignored. */
   readonly mentions?: readonly string[];
   /**
-   * Further mentions, which were only found in the text and may be words such as `@dataclass`. A worker with `onlyMine` takes
-   * one for another agent only if that is a member of the channel.
+   * Further mentions that were detected in the text, and so may be no names at all, such as `@dataclass`. A worker with
+   * `onlyMine` treats one as addressing another agent only if that agent is a member of the channel.
    */
   readonly foundMentions?: readonly string[];
   /**
@@ -33,7 +33,7 @@ export interface PostRequest {
   readonly hops?: number;
 }
 
-/** The fields of a request, for a channel or an agent. The compiler demands every one. */
+/** The names of all fields of a request to post, to a channel or to an agent. The compiler checks that none is missing. */
 export const POST_FIELDS: readonly string[] = Object.keys({
   text: true,
   parts: true,
@@ -55,7 +55,7 @@ export interface Sender {
   readonly name: string;
 }
 
-/** The fields that are used before the message is checked as a whole. */
+/** Validates the fields that `compose` reads before it validates the finished message. */
 const requestSchema = z.object({
   channel: z.string(),
   text: z.string().optional(),

@@ -1,4 +1,4 @@
-/** Addresses posts. Each is composed at its call, and published when its recipient has been looked up. */
+/** Routes posts to channels and agents. A message is built at the call, and published once its recipient has been looked up. */
 import { type DirectMark, directChannel, markOf, recipientOf } from '../../domain/client/direct.ts';
 import { hopsOf } from '../../domain/client/reply.ts';
 import { agentNamed, isNamed, nameOf } from '../../domain/client/thread.ts';
@@ -33,14 +33,14 @@ export interface DirectRequest extends Omit<PostRequest, 'channel'> {
 export type ReplyRequest = Omit<PostRequest, 'channel' | 'replyTo'>;
 
 interface SendOptions extends PostOptions {
-  /** The fields of the post's mark, apart from the sender's lifecycle. */
+  /** Fields for the post's `direct` field, which marks it as a direct post. The sender's uid is added when it is sent. */
   readonly mark?: Omit<DirectMark, 'uid'>;
 }
 
-/** A reply, with all that is needed of the post that it answers. */
+/** A reply, together with what is needed to send it to the author of the original post. */
 export interface Reply {
   readonly message: Message;
-  /** Undefined unless that post is marked as a direct post for this agent. */
+  /** The sender of the original post. Undefined unless that post is a direct post to this agent. */
   readonly asker: { readonly principal: string; readonly mark: DirectMark } | undefined;
 }
 
@@ -56,7 +56,10 @@ export interface DirectSetting extends PostingSetting {
 const ASKER_GONE = 'the agent that asked no longer takes direct posts';
 const isAskerGone = (error: Plane3Error): boolean => error.is('direct.unknown') && error.facts.reason === ASKER_GONE;
 
-/** How long a post waits for the check of its asker. A standby takes over within 32 s, and the caller cannot set a bound. */
+/**
+ * How long a post with `replyTo` waits for a daemon to check who sent the original post. The caller cannot set a limit, so this
+ * one is long enough for a standby daemon to take over, which takes up to 32 s.
+ */
 const CHECK_MS = 45_000;
 
 /** @throws Plane3Error `post.malformed` unless the request is an object with a channel or `to`. */
@@ -108,12 +111,15 @@ export class Direct {
     return { message: withMention(message, from.id), asker: mark && { principal: from.id, mark } };
   }
 
-  /** The channel in whose line a post stands from its call. A reply by id has none until its recipient is known. */
+  /**
+   * Returns the channel in whose queue the post waits to keep the order of calls. Undefined for a reply on the agent's own
+   * channel, whose real recipient has yet to be looked up.
+   */
   lineOf({ channel, replyTo }: Message): string | undefined {
     return channel === this.#ownChannel && replyTo ? undefined : channel;
   }
 
-  /** `agent.post()`. */
+  /** Implements `agent.post()`. */
   async post(request: PostRequest | DirectRequest, options: Abortable): Promise<Posted> {
     const message = this.compose(request);
     return this.#setting.tracing.sending({ operation: 'send', post: message, signal: options?.signal }, (trace) =>
@@ -129,11 +135,11 @@ export class Direct {
       const mark = onlyFailures === true ? { onlyFailures } : {};
       return this.#postTo(await this.addressFor(to, message, { ticket, signal }), message, { ticket, signal, mark });
     });
-    // Only an earlier attempt of this call can have had a random id.
+    // With a random id, a duplicate can only be a retry within this call, so it is not reported as a duplicate.
     return id === undefined ? { ...posted, duplicate: false } : posted;
   }
 
-  /** Posts a record on the agent's own channel. */
+  /** Posts on the agent's own direct channel, to keep a durable record such as that of a cancellation. */
   async postToSelf(request: Omit<PostRequest, 'channel'>, mark: Omit<DirectMark, 'uid'>): Promise<Posted> {
     const { entrance, principal } = this.#setting;
     const channel = this.#ownChannel;
@@ -141,7 +147,7 @@ export class Direct {
     return entrance.enter({ channel }, (ticket) => this.send({ channel, name: principal }, message, { ticket, mark }));
   }
 
-  /** A post on the channel of an agent that takes direct posts is a direct post too. */
+  /** Sends a post that was addressed by channel. If that is an agent's direct channel, it is sent as a direct post. */
   async sendOnChannel(message: Message, options: PostOptions): Promise<Posted> {
     const { addresses } = this.#setting;
     const name = recipientOf(message.channel);
@@ -176,15 +182,19 @@ export class Direct {
     return isDirect ? directChannel(message.from.id) : message.channel;
   }
 
-  /** The mark of a post on this agent's own channel. It counts only if the agent takes direct posts. */
+  /**
+   * Returns the `direct` field of a post on this agent's own channel. Callers must also check that the agent
+   * takes direct posts.
+   */
   markOfReceived(message: Message): DirectMark | undefined {
     return message.channel === this.#ownChannel ? markOf(message) : undefined;
   }
 
   /**
-   * If the post names another post, the daemon tells who has sent that one. A lost connection does not skip this check. A
-   * mesh without a daemon does: programs rely on direct posts being stored there.
-   * @throws as `Addresses.find`; `direct.unknown` also if that was an earlier agent of the recipient's name.
+   * Looks up the recipient. For a post with `replyTo`, it also asks the daemon who sent the original post, so that the reply
+   * does not reach a newer agent with the same name. While the connection is down, this check waits. In a mesh without a daemon
+   * it is skipped, because programs rely on direct posts being stored there.
+   * @throws as `Addresses.find`; `direct.unknown` also if the original post came from an earlier agent of the recipient's name.
    */
   addressFor(to: string, message: Message, options: PostOptions): Promise<Address> {
     const { addresses, lookups } = this.#setting;
@@ -211,7 +221,7 @@ export class Direct {
     return { ...posted, direct: { channel, to: principal } };
   }
 
-  /** Unlike a question, a post that names another post counts as a reply. */
+  /** Sends a direct post for `post()`, and marks it as a reply if it has `replyTo`. Questions are never marked that way. */
   #postTo(address: Address, message: Message, options: SendOptions): Promise<Posted> {
     if (!message.replyTo) return this.send(address, message, options);
     return this.send(address, message, { ...options, mark: { reply: true, ...options.mark } });
@@ -228,7 +238,7 @@ export class Direct {
     return this.#setting.patience.repeat(attempt, { waitMs: Math.min(CHECK_MS, leftMs), signal }, isDaemonAway);
   }
 
-  /** On the agent's own channel a reply would reach nobody, so the reply goes to the sender of the post that it names. */
+  /** Redirects a reply on the agent's own channel, where it would reach nobody, to the sender of the post with this id. */
   async #replyById(id: string, message: Message, options: PostOptions): Promise<Posted> {
     const channel = this.#ownChannel;
     const received = await findReceived(this.#setting.lookups, { channel, id, signal: options.signal });
@@ -247,7 +257,7 @@ export class Direct {
   }
 }
 
-/** Adds the recipient, because a live channel keeps a post only for the agents that the post mentions. */
+/** Adds the recipient to the mentions, because on a live channel only the mentioned agents get a durable copy. */
 function withMention(message: Message, recipient: string): Message {
   return { ...message, mentions: [...new Set(message.mentions).add(nameOf(recipient))] };
 }

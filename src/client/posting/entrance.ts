@@ -1,23 +1,26 @@
-/** The entrance of the outbox. Every call that may post takes a ticket before its first `await`, and a close waits for all tickets. */
+/**
+ * Tracks the calls that may still send a post. Each takes a ticket before its first `await`, which fixes the order of its post,
+ * and `close()` waits until all tickets have ended.
+ */
 import { Lines, type Place } from './lines.ts';
 
 export interface Ticket {
-  /** From this time of `performance.now()` on, the call's post is not retried, and does not wait for a connection. */
+  /** After this `performance.now()` time, the call's post is no longer retried, and no longer waits for a connection. */
   readonly deadline: number;
-  /** Whether the call was made without a connection. */
+  /** Whether the connection was down when the call was made. */
   readonly wasOffline: boolean;
-  /** Takes the last place in the line of this channel, unless the call has a place or has ended. */
+  /** Reserves a place at the end of this channel's queue. Does nothing if the call already has a place, or has ended. */
   lineUp(channel: string): void;
-  /** Hands the call's place to its post. A post that is tried again gets a new one. */
+  /** Returns the reserved place, to send the post from. A later attempt of the same call gets a new place at the end. */
   usePlace(channel: string): Place;
-  /** The call will post nothing more. */
+  /** Releases the ticket and its place, because the call will post nothing more. */
   end(): void;
 }
 
 export interface Entry {
-  /** Undefined if the call lines up later. */
+  /** The channel in whose queue the call reserves a place. Undefined if it is not known yet; see `Ticket.lineUp`. */
   readonly channel: string | undefined;
-  /** The caller's own bound, if it has one. */
+  /** The caller's time limit in milliseconds, if it has set one. */
   readonly waitMs?: number;
 }
 
@@ -37,7 +40,7 @@ export class Entrance {
   }
 
   /**
-   * Runs a call at once. Its ticket ends with it, or sooner.
+   * Runs `call` at once with a new ticket. The ticket ends when the call settles, unless the call ends it earlier.
    * @throws Plane3Error `client.closed` once the client has begun to close.
    */
   async enter<T>({ channel, waitMs }: Entry, call: (ticket: Ticket) => Promise<T>): Promise<T> {

@@ -1,6 +1,7 @@
 /**
- * A limit of CHAT at which the broker has refused a post: the room that is known to be left, and the line of the posts that
- * wait for more. It tells its machine, `room-wait`, how the line does, and asks the daemon for it.
+ * Tracks a storage limit of the stream CHAT at which the broker has refused a post: how much space is known to be left, and the
+ * queue (`line`) of posts that wait for more. It reports the queue's progress to the machine `room-wait`, and asks the daemon
+ * for free space on that machine's behalf.
  */
 import type { DataOf } from '../../domain/wire/rail.ts';
 import type { Awaited, LineFact, Room, RoomFact } from '../../machines/client/room-wait.machine.ts';
@@ -9,18 +10,18 @@ import type { Stoppable } from '../../services/ports.ts';
 import type { Daemon } from '../daemon.ts';
 import { PostQueue, type QueuedPost } from './post-queue.ts';
 
-/** The name of the store's limit, which all posts meet. */
+/** The name of the limit on the size of the whole store, which applies to all posts. */
 export const STORE = 'store';
-/** The name of the limit of the agent's history on a channel. */
+/** The name of the limit on how many posts this agent may have stored on one channel. */
 export const historyOf = (channel: string): string => `history.${channel}`;
 
-/** The broker's code for a failed store, such as at `max_bytes`. */
+/** The broker's error code for a message that it could not store, for example because the stream is at `max_bytes`. */
 const STORE_FAILED = 10077;
-/** Its code for a message above `max_msg_size`. */
+/** The broker's error code for a message that is larger than `max_msg_size`. */
 const TOO_LARGE = 10054;
-/** The most posts under way at a limit. All of them are sent in vain if another sender has taken the room. */
+/** The most posts in flight at a limit. It is small because all of them are refused if another sender has used up the space. */
 const MOST_AT_ONCE = 32;
-/** A line is idle when it has had no post for this long. */
+/** A limit is reported as idle once no post has been queued or in flight at it for this long. */
 const IDLE_MS = 500;
 const UNBOUNDED = Number.POSITIVE_INFINITY;
 
@@ -36,7 +37,7 @@ type Writer = NonNullable<DataOf<'roomFor'>['writer']>;
 export function limitReached(outcome: EachOutcome, channel: string): string | undefined {
   if (outcome.kind !== 'refused' || !outcome.message.includes('maximum')) return undefined;
   if (outcome.code !== STORE_FAILED && outcome.code !== TOO_LARGE) return undefined;
-  // The broker has one code for both limits.
+  // The broker uses the same error code for both limits, so only its message tells them apart.
   return outcome.message.includes('per subject') ? historyOf(channel) : STORE;
 }
 
@@ -45,10 +46,13 @@ export const noRoom = (message: string): EachOutcome => ({ kind: 'refused', code
 export class Limit {
   readonly line = new PostQueue();
   readonly #name: string;
-  /** What is left of the last admission, how many of its posts were stored, and whether its end was told. */
+  /**
+   * The current allowance from `admit`: how many posts and bytes may still be sent, how many posts were stored under it, and
+   * whether the machine was told that it is used up.
+   */
   #admission = { posts: 0, bytes: 0, stored: 0, isEndTold: false };
   readonly #underWay = new Set<QueuedPost>();
-  /** The writer's last floor, and where CHAT ended when the wait began. */
+  /** The sequence up to which the daemon had last fanned out posts (`floor`), and CHAT's last sequence when the wait began. */
   #writer: Writer | undefined;
   #watcher: { tell(fact: LineFact): void; readonly idle: NodeJS.Timeout } | undefined;
 
@@ -72,13 +76,16 @@ export class Limit {
     this.#admission = { posts, bytes, stored: 0, isEndTold: false };
   }
 
-  /** Whether the post has to join the line. */
+  /** Whether the post must wait at this limit, because others already wait or the allowance does not cover it. */
   holds(post: QueuedPost): boolean {
     const { posts, bytes } = this.#admission;
     return this.line.first !== undefined || posts < 1 || bytes < post.bytes;
   }
 
-  /** Whether the next post has to wait for an answer. An admission begins with one post, in case its room is gone. */
+  /**
+   * Whether the next post must wait for the broker to answer an earlier one. A new allowance starts with a single post in
+   * flight, in case the space is already gone, and permits one more for each post that is stored.
+   */
   get isBusy(): boolean {
     return this.#underWay.size >= Math.min(MOST_AT_ONCE, this.#admission.stored + 1);
   }
@@ -100,26 +107,29 @@ export class Limit {
     this.#watcher?.tell({ type: 'line.moved' });
   }
 
-  /** The broker has refused the post, so no room is left, whatever the daemon has said. */
+  /** Queues a post that the broker has refused. The refusal shows that no space is left, whatever the daemon said before. */
   putBack(post: QueuedPost): void {
     this.#admission.posts = 0;
     this.line.add(post);
   }
 
-  /** The daemon is asked only when no post is under way, because its answer would not count that post. */
+  /**
+   * Tells the machine that posts wait for space, so that it asks the daemon. This is put off while a post is in flight, because
+   * the daemon's answer would not include that post.
+   */
   tellIfBlocked(): void {
     if (this.#admission.isEndTold || this.#underWay.size > 0 || this.line.first === undefined) return;
     this.#admission.isEndTold = true;
     this.#watcher?.tell({ type: 'line.blocked' });
   }
 
-  /** Asks whether the first post of the line fits, and how many can follow it. */
+  /** Asks the daemon whether the first waiting post fits into the store, and how many more can follow it. */
   async askRoom(daemon: Pick<Daemon, 'request'>): Promise<RoomFact> {
     const { first } = this.line;
     if (first === undefined) return { type: 'room.unknown' };
     const answer = await daemon.request('roomFor', { bytes: first.bytes });
     const fact: RoomFact = answer.kind === 'answered' ? this.#factOf(answer.data, first) : { type: 'room.unknown' };
-    // A post that may not be sent again has only waited to learn the cause.
+    // A refused post that may not be sent again was kept only to learn the cause of the refusal, so it fails now.
     const reason =
       fact.type === 'room.denied' ? fact.reason : this.#causeOf('awaited' in fact ? fact.awaited : 'nobody');
     this.refuse(reason, (post) => post.phase === 'refused' && !post.mayRepeat);
@@ -128,10 +138,10 @@ export class Limit {
 
   #factOf({ fits, refusal, writer, left, nearlyFull }: DataOf<'roomFor'>, first: QueuedPost): RoomFact {
     if (refusal !== undefined) return { type: 'room.denied', bytes: first.bytes, reason: refusal };
-    // A daemon before 0.5.0 tells neither of its writer nor of the history.
+    // A daemon before 0.5.0 reports neither its progress in fanning out nor the space left on each channel.
     if (writer === undefined) return { type: 'room.unknown' };
     const { floor, end } = this.#writer ?? writer;
-    // The writer's work on posts that came after the wait began brings no room.
+    // Only the fan-out of posts stored before the wait began counts as progress, since later posts free no space for this one.
     const hasAdvanced = this.#writer === undefined || (writer.floor > floor && floor < end);
     this.#writer = { floor: writer.floor, end };
     const awaited = writer.floor < end ? 'writer' : 'manager';
@@ -141,7 +151,10 @@ export class Limit {
     return { type: 'room.found', awaited, ...room };
   }
 
-  /** Refuses the line. Posts that are smaller than the first may still fit into the store, and stay to be tried. */
+  /**
+   * Fails the waiting posts. At the store's limit, untried posts that are smaller than the first stay, since
+   * they may still fit.
+   */
   giveUp(awaited: Awaited): void {
     const leastBytes = this.#name === STORE ? (this.line.first?.bytes ?? 0) : 0;
     this.refuse(this.#causeOf(awaited), (post) => post.phase === 'refused' || post.bytes >= leastBytes);

@@ -1,23 +1,24 @@
 /**
- * Keeps posts in the order of their calls while some are not ready: they lack an address, a wider credential, or a
- * subscription to replies. Each recipient has a line of its own, and all ordinary channels share one.
+ * Keeps posts in the order of their calls while some are not ready to be sent, because they still need an
+ * address, a wider credential, or a subscription to replies. Each recipient of direct posts has its own queue
+ * (a "line"), and all ordinary channels share one.
  */
 import { recipientOf } from '../../domain/client/direct.ts';
 
 export interface Place {
-  /** Leaves the line as soon as all earlier places have, and calls `pass` then. */
+  /** Gives up this place in the queue as soon as all earlier places are given up, and then calls `pass`. */
   leave(pass?: () => void): void;
 }
 
 interface Link {
   isFirst: boolean;
-  /** Undefined while its post is not ready. */
+  /** The callback that was given to `leave`. Undefined while the post at this place is not ready. */
   pass?: () => void;
   next?: Link;
 }
 
 export class Lines {
-  /** The last place of each line that is not empty. */
+  /** The last place of each non-empty queue, by recipient. The key `undefined` stands for all ordinary channels. */
   readonly #last = new Map<string | undefined, Link>();
 
   join(channel: string): Place {

@@ -1,14 +1,14 @@
 /**
  * Sends an agent's posts in the order of their calls. Five things can make a post wait:
  *
- *   its line     an earlier call is not ready
- *   the window   only so many posts and bytes are under way; more would wait in the broker until they time out
- *   the pacer    a burst stays only a little ahead of the writer
- *   a limit      the broker has no room; the post steps aside into that limit's line, so other channels can go on
- *   a hold       the connection is lost; the posts that were under way go back to their places
+ *   the order    an earlier call is not ready to send its post (see `lines.ts`)
+ *   the window   only so many posts and bytes may be in flight; more would wait in the broker until they time out
+ *   the pacer    a burst of posts may get only a little ahead of the daemon, which fans them out
+ *   a limit      the broker has no space; the post moves to that limit's own queue, so other channels can go on
+ *   a hold       the connection is lost; the posts that were in flight return to their places in the queue
  *
- * An answer of the broker makes room in the window. The machines `posting`, `room-wait` and `reconnect-wait` end the other waits.
- * A post's own deadline ends its wait in a line or a hold.
+ * Each answer of the broker frees a window slot. The machines `posting`, `room-wait` and `reconnect-wait` end the other waits.
+ * A post that waits for an earlier call or for the connection also fails when its own deadline has passed.
  */
 import type { OutboxFact } from '../../machines/client/posting.machine.ts';
 import type { Room } from '../../machines/client/room-wait.machine.ts';
@@ -26,10 +26,16 @@ export const WINDOW = { posts: 128, bytes: 1024 * 1024 } as const;
 
 const CLOSED = 'the client was closed while the post waited for room';
 const CUT_OFF = { kind: 'unanswered', why: 'disconnected' } as const;
-/** A post that was cut off this often fails. It may be too large for its line, and would hold up the others for ever. */
+/**
+ * A post fails once the connection was lost this many times while it was in flight. The post may be too large for a slow
+ * connection, and would otherwise block the others forever.
+ */
 const MOST_CUT_OFFS = 3;
 
-/** A refusal promises that nothing was stored. That is not known of a post that was cut off before. */
+/**
+ * A refusal tells the caller that nothing was stored. If an earlier attempt lost its connection, that attempt may have been
+ * stored, so the post is reported as unanswered instead.
+ */
 function outcomeOfAllTurns({ cutOffs }: QueuedPost, last: EachOutcome): EachOutcome {
   const isRefusal = last.kind === 'refused' || last.kind === 'denied';
   return isRefusal && cutOffs > 0 ? CUT_OFF : last;
@@ -37,9 +43,9 @@ function outcomeOfAllTurns({ cutOffs }: QueuedPost, last: EachOutcome): EachOutc
 
 export interface OutboxSetting {
   readonly daemon: Pick<Daemon, 'request'>;
-  /** Sends a fact to the machine `posting`. */
+  /** Sends an event to the machine `posting`. */
   tell(fact: OutboxFact): void;
-  /** Whether the machine `client` still lets a post be sent again. */
+  /** Whether posts may still be retried. False after a fatal error, and once `close()` has waited long enough. */
   isPatient(): boolean;
   readonly timeoutMs: number;
 }
@@ -51,7 +57,7 @@ export class Outbox {
   readonly #limits = new Map<string, Limit>();
   readonly #setting: OutboxSetting;
   #waitsForRoom = true;
-  /** What the machine `reconnect-wait` has ordered last. */
+  /** Set by the machine `reconnect-wait`: `holding` while the connection is down, `recovering` just after it is back. */
   #mode: 'plain' | 'holding' | 'recovering' = 'plain';
   readonly #isRecovering = (): boolean => this.#mode === 'recovering';
   #bytesUnderWay = 0;
@@ -65,8 +71,8 @@ export class Outbox {
   }
 
   /**
-   * Sends a post in its turn, and again if it had to wait for room.
-   * @throws the reason of the signal, if it aborts while the post waits. A post that is under way gets its outcome.
+   * Queues a post and sends it when its turn comes. If the broker has no space, the post is sent again once there is some.
+   * @throws the reason of the signal, if it aborts while the post waits. An abort does not affect a post that is in flight.
    */
   send(outgoing: OutgoingPost, { place, signal }: Abortable & { place: Place }): Promise<EachOutcome> {
     return new Promise((resolve, reject) => {
@@ -105,7 +111,10 @@ export class Outbox {
     this.#sendWaiting();
   }
 
-  /** The connection, or a reply ahead that waits for a daemon, may take longer than the post's own caller would wait. */
+  /**
+   * Fails a post that still waits for the connection or for an earlier call, one request timeout after its deadline. Those
+   * waits can last longer than the post's caller wants to wait, for example behind a reply that needs a daemon.
+   */
   #watchDeadline(post: QueuedPost): void {
     const ms = Math.max(0, post.deadline - performance.now()) + this.#setting.timeoutMs;
     if (ms > LONGEST_TIMER_MS) return;
@@ -121,14 +130,14 @@ export class Outbox {
     this.#sendWaiting();
   }
 
-  /** A limit that was reported as reached, and is not lifted yet. */
+  /** Returns the limit with this name. A post must have reached it, and it must not have been lifted since. */
   limit(name: string): Limit {
     const limit = this.#limits.get(name);
     if (limit === undefined) throw new Error(`no post has reached the limit ${name}`);
     return limit;
   }
 
-  /** Lets as many posts pass a limit as fit into this room. */
+  /** Lets posts that wait at a limit be sent again, as many as fit into the free space `room`. */
   admit(name: string, room: Room): void {
     const limit = this.limit(name);
     limit.admit(room);
@@ -136,13 +145,13 @@ export class Outbox {
     this.#sendWaiting();
   }
 
-  /** Forgets a limit, and refuses the posts that are still in its line. */
+  /** Forgets a limit, and fails the posts that still wait at it. */
   lift(name: string, reason: string): void {
     this.#limits.get(name)?.refuse(reason);
     this.#limits.delete(name);
   }
 
-  /** Takes back the posts that are under way, so that no later post overtakes their repeats, and sends no others. */
+  /** Stops sending, because the connection is lost. Posts in flight return to the queue, so that no later post overtakes them. */
   hold(): void {
     this.#mode = 'holding';
     for (const post of this.#underWay) {
@@ -154,7 +163,7 @@ export class Outbox {
     }
   }
 
-  /** Ends a hold, because the connection is back. */
+  /** Resumes sending after `hold`, because the connection is back. */
   resume(): void {
     this.#mode = 'recovering';
     this.#sendWaiting();
@@ -164,7 +173,7 @@ export class Outbox {
     this.#mode = 'plain';
   }
 
-  /** Ends a hold, and fails the posts that have waited for the connection. */
+  /** Stops waiting for a lost connection, and fails the posts that were queued for it. */
   giveUp(): void {
     if (this.#mode !== 'holding') return;
     this.#mode = 'plain';
@@ -172,7 +181,10 @@ export class Outbox {
     for (const post of [this.#queue, ...lines].flatMap((queue) => queue.all)) post.end(NOT_SENT);
   }
 
-  /** For the time after the machine `posting`: no post is paced, and one that finds no room is refused. */
+  /**
+   * Called at the close, when the machine `posting` has stopped. Posts are no longer paced, and fail if the
+   * broker has no space.
+   */
   stopWaitingForRoom(): void {
     this.#waitsForRoom = false;
     for (const name of this.#limits.keys()) this.lift(name, CLOSED);
@@ -191,7 +203,7 @@ export class Outbox {
     for (const limit of this.#limits.values()) limit.tellIfBlocked();
   }
 
-  /** Sends the first post of the queue, or puts it into a line. False if it has to stay. */
+  /** Sends the first post of the queue, or moves it to the queue of a limit. Returns false if the post has to stay where it is. */
   #moveOn(post: QueuedPost): boolean {
     const limits = this.#limitsOf(post);
     const holding = limits.find((limit) => limit.holds(post));

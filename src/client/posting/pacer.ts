@@ -1,9 +1,12 @@
-/** Counts an agent's posts against what the machine `posting` allows, and finds out for it where the writer is. */
+/**
+ * Slows a burst of posts to the pace at which the daemon's writer fans them out. It counts posts against an allowance that the
+ * machine `posting` grants, and asks the daemon for the writer's progress on that machine's behalf.
+ */
 import { LEAST_LEAD, Lead, type WriterFact } from '../../domain/client/lead.ts';
 import type { BurstFact } from '../../machines/client/posting.machine.ts';
 import type { Daemon } from '../daemon.ts';
 
-/** An allowance that lasts this long is replaced by the least one. So a sender that is in no burst never asks the daemon. */
+/** After this time an allowance is reset to `LEAST_LEAD` posts. A slow sender never uses that up, so it never asks the daemon. */
 const ALLOWANCE_MS = 1_000;
 
 interface Allowance {
@@ -38,7 +41,7 @@ export class Pacer {
     this.#allowance = allowanceOf(posts, { isFromMachine: true });
   }
 
-  /** Counts one post if it may be sent now. Otherwise the machine hears of it, once. */
+  /** Counts one post against the allowance. If that is used up, it returns false and notifies the machine, once per allowance. */
   take(): boolean {
     if (this.#allowance.isReported) return false;
     this.#renewIfOld();
@@ -55,7 +58,7 @@ export class Pacer {
   #renewIfOld(): void {
     const { posts, since, isFromMachine } = this.#allowance;
     if (!Number.isFinite(posts) || performance.now() - since < ALLOWANCE_MS) return;
-    // Even the least allowance was enough, so there is no burst whose lead has to be known.
+    // Even the minimal allowance was not used up, so there is no burst, and the posts sent so far need not be tracked.
     if (!isFromMachine) this.#lead = new Lead();
     this.#allowance = allowanceOf(LEAST_LEAD);
   }
@@ -67,12 +70,12 @@ export class Pacer {
   async askWriter(): Promise<WriterFact> {
     const answer = await this.#daemon.request('writerFloor', {});
     if (answer.kind === 'answered') return this.#lead.judge(answer.data.floor, performance.now());
-    // A daemon of an earlier release never tells, and the lead would grow without end.
+    // An older daemon never reports its progress, so forget the tracked posts, whose list would otherwise grow without end.
     this.#lead = new Lead();
     return { type: 'writer.unknown' };
   }
 
-  /** For a sender that is not paced: asks for the writer only if its burst has gone on since the last check. */
+  /** Used while pacing is off. Asks the daemon for the writer's progress only if the burst has continued since the last check. */
   async checkBurst(): Promise<BurstFact> {
     const sent = this.#allowance.used;
     this.#allowance.used = 0;

@@ -4,9 +4,9 @@ import type { EachOutcome } from '../../services/nats/streams/batch.ts';
 /** The outcome of a post that was not sent, or not again. */
 export const NOT_SENT = { kind: 'unanswered', why: 'not-sent' } as const;
 
-/** One turn of a post to be sent. It can take several attempts. */
+/** The period in which a post is in flight, from leaving the queue to its outcome. It can include several attempts to send. */
 export interface Turn {
-  /** Whether the connection was lost during this turn. The outbox has then taken the post back, and ignores the outcome. */
+  /** Whether the connection was lost during this turn. If so, the outbox has taken the post back, and ignores this outcome. */
   isCutOff(): boolean;
   /** Whether the connection came back a moment ago, so that the broker may not answer yet. */
   isRecovering(): boolean;
@@ -14,31 +14,34 @@ export interface Turn {
   isPatient(): boolean;
 }
 
-/** What the outbox knows of a post. Its content stays with `send`. */
+/** What the outbox needs to know about a post. The content is not here: only the function `send` has it. */
 export interface OutgoingPost {
   readonly channel: string;
-  /** At least what the post takes in the store. */
+  /** An upper bound for the bytes that the post takes up in the store. */
   readonly bytes: number;
-  /** False for a post without an id, which a live subscriber could not recognize a second time. */
+  /** Whether the post may be sent twice. False without an id, since a live subscriber could not recognize the duplicate. */
   readonly mayRepeat: boolean;
-  /** That of its ticket. */
+  /** After this `performance.now()` time, the post is no longer retried. It is the deadline of the call's `Ticket`. */
   readonly deadline: number;
-  /** It goes ahead of the other posts, and is not paced. */
+  /** An urgent post is sent ahead of the other queued posts, and is not slowed by the pacer. */
   readonly isUrgent: boolean;
   /** Sends the post, and waits for the broker's answer. */
   send(turn: Turn): Promise<EachOutcome>;
 }
 
 export interface QueuedPost extends OutgoingPost {
-  /** Counts the posts as they leave their lines. */
+  /** The post's position in the sending order. Posts are numbered as they enter the outbox's queue. */
   place: number;
   readonly signal: AbortSignal | undefined;
   /**
-   * `in line`: an earlier call is not ready. `refused`: the broker had no room for it, and it waits again. `cut off`: it lost its
-   * connection, may have been stored, and waits again. `over`: its caller has the outcome.
+   * Where the post is on its way:
+   * - `in line`: it waits for an earlier call that is not ready.
+   * - `refused`: the broker had no space for it, and it is queued again.
+   * - `cut off`: the connection was lost while it was in flight. It may have been stored, and is queued again.
+   * - `over`: its caller has the outcome.
    */
   phase: 'in line' | 'new' | 'under way' | 'refused' | 'cut off' | 'over';
-  /** How often its connection was lost while it was under way. */
+  /** How often the connection was lost while this post was in flight. */
   cutOffs: number;
   timer?: NodeJS.Timeout;
   end(outcome: EachOutcome): void;
@@ -47,10 +50,10 @@ export interface QueuedPost extends OutgoingPost {
 
 const byTurn = (a: QueuedPost, b: QueuedPost): number => Number(b.isUrgent) - Number(a.isUrgent) || a.place - b.place;
 
-/** A post that is aborted or refused while it waits is not searched for. It is dropped when it comes to the front. */
+/** A queue of posts in sending order. A post that ends while it waits is removed only when it reaches the front. */
 export class PostQueue {
   #posts: (QueuedPost | undefined)[] = [];
-  /** `Array.shift` would copy a long queue for each post. */
+  /** The index of the first post. It replaces `Array.shift`, which would copy a long queue for each post. */
   #front = 0;
 
   get first(): QueuedPost | undefined {
@@ -62,7 +65,7 @@ export class PostQueue {
     return this.#posts.filter((post): post is QueuedPost => post !== undefined && post.phase !== 'over');
   }
 
-  /** Puts a post in its place, which is nearly always the end. */
+  /** Inserts a post at its position in the sending order, which is nearly always the end. */
   add(post: QueuedPost): void {
     const before = this.#posts.findLastIndex((each) => each === undefined || byTurn(each, post) < 0);
     this.#posts.splice(before + 1, 0, post);

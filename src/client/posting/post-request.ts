@@ -1,7 +1,7 @@
 /**
- * Sends a post and waits for its acknowledgement. Every live subscriber sees the reply subject of a post, and can make
- * the broker send the answer to a request of its own there. So that subject is random, which gives away no other reply
- * subject of this agent, and only an acknowledgement of the stream of posts is taken from it.
+ * Sends a post and waits for the broker's acknowledgement, in a way that other agents cannot forge. Every live subscriber sees
+ * a post's reply subject, and could make the broker send the answer to some other request there. So the reply subject is
+ * random, which reveals no other reply subject of this agent, and only an answer that names the stream of posts is accepted.
  */
 import { randomUUID } from 'node:crypto';
 import type { Msg } from '@nats-io/nats-core';
@@ -11,7 +11,7 @@ import type { GatedBroker } from '../../services/nats/connection/gated-broker.ts
 import { requestWithReply } from '../../services/nats/connection/reply-request.ts';
 import type { Request } from '../../services/nats/streams/batch.ts';
 
-/** A stream's refusal names the stream too. */
+/** Matches both an acknowledgement and a refusal, since each has the name of the stream. */
 const ackSchema = z.object({ stream: z.string() });
 
 export const postRequest =

@@ -1,6 +1,6 @@
 /**
- * Publishes posts. A post is stored before the call returns, and one that is sent again with the same id is recognized.
- * It is composed at the call, waits for its turn in the outbox, and is timed from its sending.
+ * Publishes posts. A post is stored before the call returns, and one that is sent again with the same id is recognized as a
+ * duplicate. A post waits for its turn in the outbox, and its timeout starts only when it is sent.
  */
 import { createHmac } from 'node:crypto';
 import { markOf } from '../../domain/client/direct.ts';
@@ -24,9 +24,9 @@ import type { DeliveryTier, Reading, Tiers } from './tiers.ts';
 
 export type { PostRequest };
 
-/** The broker keeps every message id in memory for two hours. */
+/** The length of the id by which the broker detects duplicates. It is short, as the broker keeps each in memory for two hours. */
 export const MSG_ID_BYTES = 12;
-/** More than the headers and the frame of a stored post take. */
+/** An upper bound for the bytes that headers and framing add to a stored post. */
 const FRAME_BYTES = 128;
 
 export interface Posted {
@@ -37,13 +37,13 @@ export interface Posted {
    */
   readonly seq: number | null;
   /**
-   * A post with this id was stored within the last two hours, so this one was not, whatever its text. `seq` is
-   * that of the stored post, which may be an earlier attempt whose answer was lost. In a cluster, and after a reconnect,
-   * it may even be an attempt of this call.
+   * True if a post with this id was stored within the last two hours, so this one was not stored, even if its text differs.
+   * `seq` is then that of the stored post, which may be an earlier attempt whose answer was lost. In a cluster, and after a
+   * reconnect, it may even be an attempt of this call.
    */
   readonly duplicate: boolean;
   readonly delivery: DeliveryTier;
-  /** Of a direct post. `to`: the recipient's principal; null if no daemon said whether there is one. */
+  /** Set for a direct post. `to` is the recipient's principal, or null if no daemon confirmed that the recipient exists. */
   readonly direct?: { readonly channel: string; readonly to: string | null };
 }
 
@@ -51,7 +51,7 @@ export interface PostingSetting extends Sender {
   readonly link: Pick<AgentConnection, 'renewFor'>;
   readonly broker: GatedBroker;
   readonly secret: string;
-  /** How long an unanswered post is sent again with its id. 0 on a single server, where only a reconnect causes repeats. */
+  /** For how long an unanswered post is retried with the same id. 0 on a single server, where only a reconnect causes retries. */
   readonly patienceMs: number;
   readonly tiers: Tiers;
   readonly outbox: Outbox;
@@ -61,7 +61,7 @@ export interface PostingSetting extends Sender {
 
 export interface PostOptions extends Abortable {
   readonly ticket: Ticket;
-  /** Nobody looks at the post's `delivery`, so its rows are not read, and it is `unknown`. */
+  /** Set if the caller does not use the result's `delivery`. That saves the reads to determine it, and it is `unknown`. */
   readonly skipsTier?: boolean | undefined;
 }
 
@@ -79,7 +79,8 @@ function encode({ space, principal, secret }: PostingSetting, message: Message):
   const data = new TextEncoder().encode(JSON.stringify(message));
   const key = duplicateKey(message);
   if (key === undefined) return { subject, data };
-  // All senders share the broker's memory of message ids: whoever could guess this one could use it up beforehand.
+  // The broker detects duplicates across all senders. The id depends on a secret, so that no other agent can guess it and send
+  // it first, which would suppress this post.
   const msgId = createHmac('sha256', secret).update(key).digest().toString('base64url', 0, MSG_ID_BYTES);
   return { subject, data, msgId };
 }
@@ -125,7 +126,7 @@ async function store(setting: PostingSetting, message: Message, options: PostOpt
   const mayRepeat = id !== '';
   let reading: Reading | undefined;
   const attempt = async (turn: Turn): Promise<EachOutcome> => {
-    // Each of these can happen in the pause between two attempts.
+    // Check before every attempt, since an abort or a lost connection can happen in the pause between two attempts.
     if (signal?.aborted || turn.isCutOff() || broker.shut() !== undefined) return NOT_SENT;
     if (!skipsTier) reading = tiers.of(channel, calledAt);
     return sendOnce(setting, outgoing);
@@ -134,7 +135,8 @@ async function store(setting: PostingSetting, message: Message, options: PostOpt
     if (kind !== 'unanswered' || !turn.isPatient() || turn.isCutOff() || signal?.aborted) return false;
     return patienceMs > 0 || turn.isRecovering();
   };
-  // A frozen node looks like a slow upload. The time allowed for that must not use up the patience for the next node.
+  // An attempt on a frozen server looks like a slow upload, and is given extra time. That extra time must not count against the
+  // time for retries, or none would be left for the next server.
   const send = (turn: Turn): Promise<EachOutcome> =>
     repeated(
       patienceMs || ELECTIONS_MS,
@@ -143,7 +145,7 @@ async function store(setting: PostingSetting, message: Message, options: PostOpt
       broker.timeoutMs,
     );
   const bytes = subject.length + data.length + FRAME_BYTES;
-  // A cancel must not wait for the burst of jobs that it belongs to.
+  // A cancellation is sent first, so that it does not wait behind the burst of jobs that it is meant to stop.
   const isUrgent = markOf(message)?.cancelled !== undefined;
   const place = ticket.usePlace(channel);
   const outcome = await outbox.send({ channel, bytes, mayRepeat, deadline, isUrgent, send }, { place, signal });
@@ -157,13 +159,16 @@ async function store(setting: PostingSetting, message: Message, options: PostOpt
   return { ...stored, delivery };
 }
 
-/** Another node may soon take the connection. A single server that is down may stay so, and the caller hears of it at once. */
+/**
+ * Fails a post at once if it was made while the only server is down, which may last long. In a cluster the post waits instead,
+ * because the client may soon connect to another server.
+ */
 export function mustNotBeOffline(setting: PostingSetting, message: Message, { wasOffline }: Ticket): void {
   const { patienceMs, broker } = setting;
   if (patienceMs === 0 && wasOffline && broker.shut() !== undefined) throw errorOf(setting, message, NOT_SENT);
 }
 
-/** Subscribers alone can get a post that leaves no room for the envelope of a copy. */
+/** Refuses a post that is too large for a durable copy, unless it needs none: its channel is live, and it mentions nobody. */
 async function mustNeedNoCopy({ broker, tiers }: PostingSetting, message: Message, data: Uint8Array): Promise<void> {
   const { id, channel, mentions } = message;
   const shut = broker.shut();

@@ -1,4 +1,4 @@
-/** Finds the direct posts that this agent has got, for a reply that names one only by its id. */
+/** Finds the direct posts with a given id that this agent has received, so that a reply by id can be sent to their sender. */
 import { markOf } from '../../domain/client/direct.ts';
 import type { Message } from '../../domain/wire/message.ts';
 import type { Abortable } from '../abort.ts';
@@ -8,14 +8,14 @@ interface Search extends Abortable {
   /** The agent's own channel. */
   readonly channel: string;
   readonly id: string;
-  /** Ends the search early. Without it the whole history is read. */
+  /** The search stops at the first post for which this returns true. Without it, the whole history is read. */
   isEnough?(question: Message): boolean;
 }
 
-/** Each read of the history reaches this many times as far back as the one before, and ends where that began. */
+/** Each read of the history starts this many times further back than the previous one, and stops where that one started. */
 const GROWTH = 16;
 
-/** Oldest first. A post that several reads have found is there several times. */
+/** Returns the matching posts, oldest first. A post appears more than once if several reads have found it. */
 export async function findReceived(lookups: Lookups, search: Search): Promise<Message[]> {
   const found: ThreadRead['items'] = [];
   for await (const { items } of readsFor(lookups, search)) {
@@ -25,7 +25,7 @@ export async function findReceived(lookups: Lookups, search: Search): Promise<Me
   return found.sort((a, b) => a.seq - b.seq).map(({ msg }) => msg);
 }
 
-/** The pending posts, and then the history from its end, so that a search costs by the age of its post. */
+/** Reads the pending posts, and then the history backwards in growing steps, so that a recent post is found quickly. */
 async function* readsFor(lookups: Lookups, search: Search): AsyncGenerator<Pick<ThreadRead, 'items'>> {
   const { channel, id, signal, isEnough } = search;
   yield lookups.pending(channel, { id, after: 0 }, signal);

@@ -1,4 +1,4 @@
-/** Ends a post for its sender: with a reply, or with a notice that no reply will come. */
+/** Answers the sender of a post, with a reply or with a notice that no reply will come. */
 import { createHash } from 'node:crypto';
 import { type DirectMark, type DirectOutcome, isReply, markOf } from '../../domain/client/direct.ts';
 import { type Trace, traceOf, withTrace } from '../../domain/client/trace.ts';
@@ -15,7 +15,7 @@ import type { Entrance } from './entrance.ts';
 import type { Posted, PostOptions } from './posting.ts';
 
 interface NoticeOptions extends Abortable {
-  /** The exit code of the run. */
+  /** The exit code of the command that handled the post. */
   readonly exitCode?: number | undefined;
   /** The id of the notice. Default: the same for every notice about this post. */
   readonly id?: string | undefined;
@@ -47,8 +47,8 @@ export class Replies {
   }
 
   /**
-   * All attempts have one id, so the reply is stored once.
-   * @param run The worker's run whose result this is.
+   * Posts a reply, and retries while the mesh is offline. All attempts use the same id, so the reply is stored once.
+   * @param run Given if the reply is the result of a worker's run.
    */
   async reply(
     message: Message,
@@ -71,7 +71,7 @@ export class Replies {
       const posted = await this.#enter(reply, options, (attempt) =>
         direct.sendReply(reply, { ...attempt, skipsTier: run !== undefined }, run?.findAsker),
       );
-      // Only an earlier attempt of this call can have used a random id.
+      // With a random id, a duplicate can only be a retry within this call, so it is not reported as a duplicate.
       return id === undefined ? { ...posted, duplicate: false } : posted;
     });
   }
@@ -87,7 +87,7 @@ export class Replies {
   }
 
   /**
-   * Tells the sender of a direct post that the post is parked. This is one attempt: `park` repeats all of its steps.
+   * Tells the sender of a direct post that the post is parked. It tries only once, because `park` retries all of its steps.
    * @returns Whether the notice was sent.
    */
   async tellParked(post: Pick<Surfaced, 'message' | 'isPending'>, options: NoticeOptions): Promise<boolean> {
@@ -102,8 +102,8 @@ export class Replies {
   }
 
   /**
-   * The call keeps its place while it waits for a daemon. A post that the broker has not acknowledged is sent again only
-   * if the broker would recognize it.
+   * Runs `attempt` with retries, and keeps the reply's place in the sending order while it waits for a daemon. A reply that the
+   * broker has not acknowledged is sent again only if the broker can detect the duplicate by its id.
    */
   #enter<T>({ message }: Reply, options: WaitOptions, attempt: (options: PostOptions) => Promise<T>): Promise<T> {
     const { entrance, patience, open } = this.#setting;
@@ -114,7 +114,7 @@ export class Replies {
     );
   }
 
-  /** Undefined unless the post is marked as a direct post for this agent that expects a reply. */
+  /** Builds the notice about a post. Returns undefined unless that is a direct post to this agent which expects a reply. */
   #composeNotice(job: Message, outcome: DirectOutcome, { id, exitCode }: NoticeOptions): Notice | undefined {
     const { principal, direct } = this.#setting;
     const mark = direct.markOfReceived(job);
@@ -149,7 +149,10 @@ export class Replies {
   }
 }
 
-/** Some notices can never be posted: the sender is gone, or the ids of its post leave no room. The job ends without them. */
+/**
+ * Ignores errors that no retry can fix, such as a sender that is gone or ids that make the notice too large.
+ * The job then ends without a notice.
+ */
 const ignoreIfLasting = lastingAs(undefined);
 
 function noticeId({ from, id, ts }: Message, { uid }: DirectMark, outcome: DirectOutcome): string {

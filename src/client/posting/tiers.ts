@@ -1,4 +1,4 @@
-/** Finds out how the posts to a channel are delivered, from the lease row and the channel rows. */
+/** Finds out how the posts to a channel are delivered, by reading the daemon's lease and the channel's settings. */
 import { setImmediate } from 'node:timers';
 import type { PlaneRows } from '../../services/nats/rows/plane-rows.ts';
 
@@ -8,7 +8,7 @@ import type { PlaneRows } from '../../services/nats/rows/plane-rows.ts';
  *   durable   a daemon is ready: every member gets a copy, redelivered until it is confirmed
  *   queued    no daemon is ready: the copies are made once there is one
  *   live      the channel is live: only current subscribers get it, and the agents that it mentions
- *   unknown   the lease row or the channel row could not be read
+ *   unknown   the daemon's lease or the channel's settings could not be read
  *
  * A daemon that was killed counts as ready until its lease expires. Posts made meanwhile are delivered later.
  */
@@ -23,7 +23,10 @@ export interface Reading {
   readonly tier: Promise<DeliveryTier>;
 }
 
-/** A burst shares a reading for `SHARED_MS`. A sender that waits for anything else between two posts gets a new one. */
+/**
+ * Looks up a channel's delivery tier. Back-to-back posts share one lookup (a `Reading`) for up to `SHARED_MS`. A sender that
+ * waits for anything else between two posts gets a fresh lookup.
+ */
 export class Tiers {
   readonly #rows: Pick<PlaneRows, 'lease' | 'classOf'>;
   #offered: Reading | undefined;
@@ -33,7 +36,7 @@ export class Tiers {
     this.#rows = rows;
   }
 
-  /** @param calledAt When the post was made. If it has waited since, it shares a reading that began meanwhile. */
+  /** @param calledAt When `post` was called. A post that was queued since then may share a lookup that began after that time. */
   of(channel: string, calledAt: number = Number.POSITIVE_INFINITY): Reading {
     const at = performance.now();
     const offered = this.#offered;
@@ -45,7 +48,7 @@ export class Tiers {
     return this.#latest;
   }
 
-  /** The post of this reading has begun or ended. One that follows in the same turn of the event loop may use it too. */
+  /** Lets other posts reuse this lookup until the current turn of the event loop ends. Called when a post starts and ends. */
   offer(reading: Reading): void {
     this.#offered = reading;
     setImmediate(() => {
@@ -53,7 +56,7 @@ export class Tiers {
     });
   }
 
-  /** Shares no reading that began before now. One that began before a reconnect may never be answered. */
+  /** Stops sharing the lookups made so far, because one that began before a reconnect may never be answered. */
   forget(): void {
     this.#offered = undefined;
     this.#latest = undefined;

@@ -1,6 +1,7 @@
 /**
- * The client's spans, by OpenTelemetry's conventions for messaging. They have ids, names and outcomes, and never a post's
- * content or an error's message. Contexts are written and read here, not by the host's propagator, which would add baggage.
+ * Creates the client's spans, by OpenTelemetry's conventions for messaging. They have ids, names and outcomes, and never a
+ * post's content or an error's message. Trace contexts are written and read here, because the application's propagator would
+ * add its baggage to the posts.
  */
 import {
   type Attributes,
@@ -20,7 +21,7 @@ import type { Message } from '../../domain/wire/message.ts';
 import { isError } from '../reading/thrown.ts';
 import { NO_SPAN, type RunSpan, type Sending, type TracedPost, type Tracing } from './tracing.ts';
 
-/** Senders choose their ids, which may be as long as a post. */
+/** Ids are cut to this length in a span, because a sender may choose an id that is as long as a post. */
 const ID_CHARS = 256;
 
 export class Spans implements Tracing {
@@ -52,7 +53,7 @@ export class Spans implements Tracing {
 
   running(message: Message, attempt: number): RunSpan {
     const remote = traceOf(message);
-    // The active span is that in which the worker was started, and has nothing to do with this post.
+    // Do not use the active span as the parent: the worker was started in that span, which has nothing to do with this post.
     const parent = remote === undefined ? ROOT_CONTEXT : contextOf(remote);
     const span = this.#start('process', message, parent, { 'plane3.from': message.from.id, 'plane3.attempt': attempt });
     if (span === undefined) return NO_SPAN;
@@ -63,7 +64,7 @@ export class Spans implements Tracing {
     };
   }
 
-  /** Undefined unless an SDK is registered. */
+  /** Starts a span. Returns undefined if the application has registered no OpenTelemetry SDK. */
   #start(operation: string, post: TracedPost, parent: Context, more: Attributes = {}): Span | undefined {
     const isRun = operation === 'process';
     const attributes: Attributes = {
@@ -72,7 +73,7 @@ export class Spans implements Tracing {
       'messaging.operation.type': isRun ? 'process' : 'send',
       'messaging.destination.name': post.channel,
       'messaging.client.id': this.#principal,
-      // A call that only waits has no message, so nothing has checked its id yet.
+      // The id may be no string: a call that only waits for a reply builds no message, so its id has not been validated.
       'messaging.message.id': String(post.id).slice(0, ID_CHARS),
       ...(post.contextId && { 'messaging.message.conversation_id': post.contextId.slice(0, ID_CHARS) }),
       ...more,
@@ -99,10 +100,13 @@ function end(span: Span, outcome: string, failure?: { readonly error: unknown },
 
 const outcomeOfPost = (posted: unknown): string => (Object(posted).duplicate ? 'duplicate' : 'sent');
 
-/** The end of `waitMs`, or of `AbortSignal.timeout()`. */
+/** Whether the error comes from an expired `waitMs` or `AbortSignal.timeout()`. */
 const isTimeout = (error: unknown): boolean => ['ask.timeout', 'TimeoutError'].includes(typeOf(error));
 
-/** Undefined unless the caller has given up. If that was because its run has failed, the run's span has the error. */
+/**
+ * Returns the span's outcome if the caller aborted the call, and otherwise undefined. An abort is no error of this span: if a
+ * failed run caused it, the run's own span has the error.
+ */
 function outcomeOfAbort(error: unknown, signal: AbortSignal | undefined): string | undefined {
   if (!signal?.aborted || error !== signal.reason || isTimeout(error)) return undefined;
   if (typeOf(error) === 'work.withdrawn') return 'withdrawn';

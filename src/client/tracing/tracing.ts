@@ -1,44 +1,48 @@
-/** What the client needs of tracing. A program gets spans from `spans.ts`; a command only passes a context on. */
+/**
+ * The client's interface to tracing. Programs get real spans from `spans.ts`; the `cotal` command only forwards
+ * a trace context.
+ */
 import type { Trace } from '../../domain/client/trace.ts';
 import type { Message } from '../../domain/wire/message.ts';
 
-/** What a span may say about a post. It has nothing of the content. */
+/** The fields of a post that a span may record. They include none of its content. */
 export type TracedPost = Pick<Message, 'channel' | 'id' | 'contextId'>;
 
 export interface Sending {
   readonly operation: 'send' | 'ask' | 'reply';
   readonly post: TracedPost;
-  /** Default: the caller's active span. */
+  /** The parent of the new span. Default: the caller's active span. */
   readonly parent?: Trace | undefined;
-  /** The parent if there is no other. */
+  /** The parent to use if `parent` is not given and no span is active. */
   readonly fallback?: Trace | undefined;
-  /** That of the call. An end by its reason is no failure of the post. */
+  /** The call's abort signal. If the call ends because this signal aborts, the span is not marked as failed. */
   readonly signal?: AbortSignal | undefined;
-  /** The outcome that an error stands for, if it is no failure either. */
+  /** Maps an expected error to the span's outcome, so that the span is not marked as failed. Returns undefined for other errors. */
   outcomeOf?(error: unknown): string | undefined;
 }
 
 export interface RunSpan {
-  /** The parent of the run's reply. */
+  /** This span's trace context, which becomes the parent of the span of the run's reply. */
   readonly trace: Trace | undefined;
   /** Calls the function with this span as the active one. */
   enter<T>(call: () => T): T;
   /**
+   * Ends the span.
    * @param failure Given if the outcome is an error.
-   * @param at By `performance.now()`. Default: now.
+   * @param at The end time, by `performance.now()`. Default: now.
    */
   end(outcome: string, failure?: { readonly error: unknown }, at?: number): void;
 }
 
 export interface Tracing {
-  /** Calls `send` at once, with the context that its post is to carry. */
+  /** Traces the sending of a post. It calls `send` at once, with the trace context to put into the post. */
   sending<T>(sending: Sending, send: (trace: Trace | undefined) => Promise<T>): Promise<T>;
   running(message: Message, attempt: number): RunSpan;
 }
 
 export const NO_SPAN: RunSpan = { trace: undefined, enter: (call) => call(), end: () => {} };
 
-/** Makes no span, and gives every post one context. */
+/** Creates no spans, and puts the same given trace context into every post. */
 export class PassingOn implements Tracing {
   readonly #trace: Trace | undefined;
 
