@@ -30,7 +30,7 @@ const WHY_GONE: Readonly<Record<string, string>> = {
   removed: 'it is neither pending nor in the history, as after a purge',
 };
 
-/** `parent` makes the question a child of that job. */
+/** Posts a question and waits for its reply. With `parent`, the question is a child job of that job. */
 export async function ask(
   asker: Asker,
   request: PostRequest | DirectRequest,
@@ -55,7 +55,8 @@ function enter(asker: Asker, request: PostRequest | DirectRequest, call: Checked
   const { signal } = call.options;
   const { message, named, channel, waitMs } = call;
   const isDirect = isDirectRequest(request);
-  // The daemon is asked about a chosen id first, and no post to an ordinary channel may have to wait for the daemon.
+  // A question with a caller's id first waits for the daemon to look that id up. On an ordinary channel it therefore reserves
+  // no place in the sending order, where it would make all other posts wait for the daemon too.
   const line = message === undefined || (named && !isDirect) ? undefined : direct.lineOf(message);
   return entrance.enter({ channel: line, waitMs }, async (ticket) => {
     const find = (to: string) =>

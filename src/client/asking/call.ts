@@ -1,4 +1,4 @@
-/** What a call of `ask` is given, by its caller and by the client. */
+/** The types of a call of `ask`: the caller's options, and the parts of the client that the call uses. */
 import type { AnyActorRef } from 'xstate';
 import type { Message } from '../../domain/wire/message.ts';
 import type { AgentConnection } from '../agent-connection.ts';
@@ -16,32 +16,32 @@ import type { TakenReplies } from './taken-replies.ts';
 export interface AskOptions {
   /** How long to wait for a reply once the question is stored, in milliseconds. Default: 5 minutes. */
   readonly waitMs?: number;
-  /** Ends the wait with its reason. A question that was sent stays, and one that was not is never sent. */
+  /** Aborting rejects the call with the signal's reason. A question that was already sent stays posted; any other is never sent. */
   readonly signal?: AbortSignal | undefined;
   /** Called when the question is stored, or known to have been asked before; `earlier` is that post, if it was found. */
   readonly onAsked?: (question: Posted, earlier?: Message) => void;
-  /** Called when the recipient of a direct question asks back. Its question is no answer, and stays pending. */
+  /** Called when the recipient of a direct question asks a question in return. That is not the answer, and stays pending. */
   readonly onQuestion?: (question: Message) => void;
   /** Called once if a direct question is pending while no reader of its recipient is connected. */
   readonly onNoReader?: () => void;
-  /** Called with the latest note of the handler that works on a direct question, within 5 s of a change. */
+  /** Called with the latest progress note of the handler that works on a direct question, within 5 s of a change. */
   readonly onProgress?: (text: string) => void;
-  /** The `id` was never used before, so the history is not searched for it. */
+  /** Promises that the `id` was never used before, so that the history need not be searched for it. */
   readonly isNewId?: boolean;
-  /** Only a reply of this agent counts: a name or a principal. */
+  /** Accepts only a reply from this agent, given by its name or principal. */
   readonly from?: string;
-  /** The reply to a direct question also stays in the agent's inbox. */
+  /** Leaves the reply to a direct question pending in the agent's inbox, instead of confirming it. */
   readonly keepPending?: boolean;
   /** Called during the wait when the broker or the daemon stops answering, and with undefined when both are back. */
   readonly onAway?: (what: 'broker' | 'daemon' | undefined) => void;
 }
 
-/** What the questions of a client share. */
+/** The parts of the client that all calls of `ask` share. */
 export interface Asker {
   readonly space: string;
   readonly principal: string;
   readonly open: boolean;
-  /** The client's root. */
+  /** The client's root actor, which is the parent of each question's actor. */
   readonly actor: AnyActorRef;
   readonly entrance: Entrance;
   readonly link: AgentConnection;
@@ -53,11 +53,11 @@ export interface Asker {
   readonly taken: TakenReplies;
   readonly ignored: Ignored;
   readonly tracing: Tracing;
-  /** `asked`: the program has closed the client. */
+  /** Null while the client is open. `asked` is true if the program closed it, and false if an error did. */
   closed(): { readonly asked: boolean } | null;
 }
 
-/** A checked call of `ask`. */
+/** A call of `ask` whose arguments have been validated. */
 export interface Call {
   readonly ticket: Ticket;
   /** Undefined if the call has no content, and only waits again for an earlier question. */
@@ -65,7 +65,7 @@ export interface Call {
   readonly hasRandomId: boolean;
   /** The caller chose the id, and may have used it before. */
   readonly named: boolean;
-  /** The sequence of the question, if the caller knows that it was asked. It may have left the history. */
+  /** The sequence of the question, if the caller knows that it was posted before. The history may no longer have that post. */
   readonly askedSeq?: number | undefined;
   readonly options: AskOptions;
   readonly id: string;

@@ -1,4 +1,4 @@
-/** Looks at the agent's direct posts, and takes them back. */
+/** Implements `agent.job()` and `agent.cancel()`: looks up the state of the agent's direct posts, and cancels them. */
 import { setTimeout as pause } from 'node:timers/promises';
 import { directChannel, markOf } from '../../domain/client/direct.ts';
 import { isAnswer, type JobEvidence, type JobState, judgeJob } from '../../domain/client/job.ts';
@@ -25,9 +25,9 @@ export interface Job extends JobRequest, JobState {
 }
 
 export interface Cancelled extends Job {
-  /** Whether this call has taken the job back. The job may have a reply all the same, as `state` shows. */
+  /** Whether this call has cancelled the job. The job may still have got a reply, as `state` shows. */
   readonly cancelled: boolean;
-  /** Why the cancel could not be recorded. The daemon then knows of it only until it restarts. */
+  /** Why the cancellation could not be stored. The daemon then remembers it only until it restarts. */
   readonly unrecorded?: string;
 }
 
@@ -38,7 +38,7 @@ export interface JobsSetting {
   readonly ask: AskDaemon;
 }
 
-/** The daemon may take a second before it says that it does not know yet. */
+/** How often a request is sent while the daemon answers that it does not know yet. Each such answer may take a second. */
 const ATTEMPTS = 10;
 const AGAIN_MS = 100;
 
@@ -52,7 +52,7 @@ async function untilKnown<T>(ask: () => Promise<T>, isKnown: (answer: T) => bool
 
 const isKnown = (record: PostState): boolean => record.state !== 'unknown';
 
-/** The id of the post with which a sender records a cancel on its own channel. */
+/** The id of the post that a sender stores on its own channel as the record of a cancellation. */
 const cancelId = ({ to }: JobRequest, seq: number): string => `cancelled-${nameOf(to)}-${seq}`;
 
 /** The sequence of a job's post. `gone`: there is no such post. `unknown`: there may be one. */
@@ -62,7 +62,10 @@ export class Jobs {
   readonly #setting: JobsSetting;
   readonly #ownChannel: string;
 
-  /** Finds a job in the daemon's record. `again`: the daemon does not know yet. An earlier daemon never knows. */
+  /**
+   * Asks the daemon for the sequence of a pending or parked job. The result is `again` if the daemon does not know yet, and
+   * `unknown` if it is too old for this request.
+   */
   readonly #findSent = batched<string, Found | 'again'>(async (to, ids) => {
     const answer = await ifKnown(this.#setting.ask('findSent', { to, ids }));
     if (answer === undefined) return ids.map(() => 'unknown');
@@ -70,8 +73,8 @@ export class Jobs {
   });
 
   /**
-   * Removes a job, and answers with the state that the job had. An abort keeps a request from being sent. But the answer
-   * to a sent request is awaited even then, so that the cancel is recorded.
+   * Removes a job, and returns the state that it had. An abort prevents a request that is not sent yet. Once it is sent, its
+   * answer is awaited despite an abort, so that the cancellation still gets recorded.
    */
   readonly #takeBack = batched<{ seq: number } & Abortable, PostState>(async (to, calls) => {
     const wanted = calls.filter(({ signal }) => !signal?.aborted);
@@ -96,7 +99,10 @@ export class Jobs {
     }
   }
 
-  /** The reply to a child at this sequence, if the daemon has it pending or kept. That takes one request, and a look six. */
+  /**
+   * Returns the reply to the child job at `seq`, if it is pending or the daemon has kept it. One request, where
+   * `look` takes six.
+   */
   async keptReply({ to, id }: JobRequest, seq: number, { signal }: Abortable): Promise<Message | undefined> {
     const { items } = await this.#setting.lookups.pending(this.#ownChannel, { id, after: seq }, signal);
     return items.find(({ msg }) => msg.replyTo === id && isNamed(msg.from.id, to) && isAnswer(msg))?.msg;
@@ -122,7 +128,7 @@ export class Jobs {
     return { ...job, seq, ...state, cancelled, ...(unrecorded !== undefined && { unrecorded }) };
   }
 
-  /** The sequence of the job's post while that is pending or parked. A daemon that does not know yet is asked until it does. */
+  /** Returns the sequence of the job's post if that is pending or parked. It keeps asking while the daemon does not know yet. */
   async openSeq({ to, id }: JobRequest, { signal }: Abortable): Promise<number | undefined> {
     for (; ; await pause(AGAIN_MS)) {
       const found = await this.#findSent(nameOf(to), id, signal);
@@ -130,7 +136,7 @@ export class Jobs {
     }
   }
 
-  /** The agents that have sent this one a direct post with this id, each with its lifecycle. Undefined if that is unknown. */
+  /** Returns the agents that have sent this one a direct post with this id, each with its uid. Undefined if that is unknown. */
   async sendersOf(id: string): Promise<{ principal: string; uid: string }[] | undefined> {
     const { thread, isCut } = await this.#readThread(id, 0, {});
     const uids = new Map<string, string>();
@@ -143,8 +149,8 @@ export class Jobs {
   }
 
   /**
-   * A cancel is recorded after the removal, so that no post claims what has not happened. A repeated cancel makes up for
-   * a missing post.
+   * Stores a post that records the cancellation. This comes after the job's removal, so that the record is never false. If it
+   * fails, cancelling again stores the missing record.
    * @returns Why the post was not stored; undefined if it was.
    */
   async #recordCancel(job: JobRequest, seq: number): Promise<string | undefined> {
@@ -158,7 +164,7 @@ export class Jobs {
     }
   }
 
-  /** The daemon's record has the jobs that are pending or parked. Other jobs are searched for in the history. */
+  /** Finds the sequence of a job's post. The daemon knows the pending and parked jobs; others are searched for in the history. */
   async #find({ to, id }: JobRequest, { signal }: Abortable): Promise<Found> {
     const { lookups, principal } = this.#setting;
     const findSent = () => this.#findSent(nameOf(to), id, signal);
@@ -198,17 +204,18 @@ export class Jobs {
     const posts = thread.filter(({ replyTo }) => replyTo === job.id);
     const replies = posts.filter(({ from }) => from.id !== principal && isNamed(from.id, recipient));
     const isCancelled = posts.some((post) => {
-      // If the job's own post has left the history, any cancel of this id and recipient counts.
+      // If the job's own post is no longer in the history, any cancellation with this id and recipient counts.
       const cancelledSeq = seq ?? markOf(post)?.cancelled ?? 0;
       return post.from.id === principal && post.id === cancelId(job, cancelledSeq);
     });
     return { replies, isCancelled, isCut };
   }
 
-  /** A thread on the agent's own channel, oldest first. It includes pending posts, which may have left the history. */
+  /** Reads a thread on the agent's own channel, oldest first. It includes pending posts, which the history may no longer have. */
   async #readThread(id: string, after: number, { signal }: Abortable): Promise<{ thread: Message[]; isCut: boolean }> {
     const { history, pending } = this.#setting.lookups;
-    // A post is pending before it can leave the history, so in this order one of the reads has it.
+    // Read the history first. A post becomes pending before it can be trimmed from the history, so one of the
+    // two reads finds it.
     const reads: ThreadRead[] = [];
     for (const read of [history, pending]) reads.push(await read(this.#ownChannel, { id, after }, signal));
     const items = reads.flatMap((read) => read.items).sort((a, b) => a.seq - b.seq);

@@ -1,10 +1,10 @@
-/** Tells the caller of `ask` what happens during the wait, and each thing only once. */
+/** Calls the progress callbacks of `ask` during the wait, and makes sure that each event is reported only once. */
 import type { Message } from '../../domain/wire/message.ts';
 import type { AskOptions } from './call.ts';
 
 export class Progress {
   readonly #options: AskOptions;
-  /** The ids of the recipient's questions in return. */
+  /** The ids of the questions that the recipient has asked in return, and that were already reported. */
   readonly #askedBack: string[] = [];
   #note: string | undefined;
   #hadNoReader = false;

@@ -1,4 +1,7 @@
-/** The work of the machine `question`. It reports facts to the machine, and keeps the posts and errors that the machine must not hold. */
+/**
+ * Implements the effects of the machine `question`, and sends it their results as events. Posts and errors are kept here,
+ * because everything that the machine holds is visible to inspectors.
+ */
 import { type Actor, createActor, fromCallback, fromPromise, type SnapshotFrom } from 'xstate';
 import { markOf } from '../../domain/client/direct.ts';
 import { Findings } from '../../domain/client/question.ts';
@@ -21,13 +24,14 @@ import { Progress } from './progress.ts';
 import { ReplySearch } from './reply-search.ts';
 
 /**
- * The more children a job asks, the longer each waits, so their looks grow with the square of their number. Among more than
- * so many open questions, a child rests for as long as the 10 s of a cancel allow.
+ * With more than `MANY_OPEN` open questions, a child job is polled only every `LONG_REST_MS`. The more children a job has, the
+ * longer each waits, so the number of polls would grow with the square of their number. The longer interval still notices a
+ * cancellation within the promised 10 s.
  */
 const MANY_OPEN = 500;
 const LONG_REST_MS = 8_000;
 
-/** An effect finds its question by the actor that invoked it. As an input, the question would be shown to the inspector. */
+/** Maps each actor to its `Question`, so that effects can find it. Passing it as input would expose the post to inspectors. */
 const questions = new WeakMap<object, Question>();
 const questionOf = (input: Traced): Question => questions.get(invokerOf(input)) as Question;
 
@@ -42,7 +46,7 @@ function effectOf<Fact>(work: (question: Question, signal: AbortSignal) => Promi
   });
 }
 
-/** All questions share one definition, which is costly to make. */
+/** All questions share one machine definition, because `provide` is too expensive to call for each. */
 const machine = questionMachine.provide({
   actors: {
     hearReplies: fromCallback(({ input, sendBack }) => questionOf(input).listen(sendBack)),
@@ -50,7 +54,7 @@ const machine = questionMachine.provide({
     postQuestion: effectOf((question, signal) => question.post(signal)),
     findReply: effectOf((question, signal) => question.look(signal)),
     timeWait: fromCallback(({ input, sendBack }) => after(input.waitMs, () => sendBack({ type: 'wait.ended' }))),
-    // Each rest ends at a whole second, so that the looks of many questions share their requests.
+    // The pause between polls ends on a whole second, so that many questions poll at once and their requests are batched.
     timeRest: fromCallback(({ input, sendBack }) =>
       after(questionOf(input).restMs - (performance.now() % 1_000), () => sendBack({ type: 'rest.ended' })),
     ),
@@ -89,7 +93,7 @@ export class Question {
     questions.set(this.#actor, this);
   }
 
-  /** The time until the next look. Replies are heard live, but notes of progress come only with a look. */
+  /** The time until the next poll. Replies arrive by subscription, but progress notes are only found by polling. */
   get restMs(): number {
     const { message, channel, options } = this.#call;
     if (message?.parent === undefined || options.onProgress !== undefined) return LOOK_MS;
@@ -143,20 +147,20 @@ export class Question {
     const posted = await (address ? direct.send(address, message, how) : direct.sendOnChannel(message, how));
     ticket.end();
     this.findings.thread.seq = posted.seq;
-    // Only an earlier attempt of this call can have used a random id.
+    // With a random id, a duplicate can only be a retry within this call, so it is not reported as a duplicate.
     const duplicate = !hasRandomId && posted.duplicate;
     if (duplicate) this.#warnOfUsedId(undefined);
     options.onAsked?.({ ...posted, duplicate });
 
     const mayHaveOutcome = duplicate || this.findings.outcome() !== undefined;
-    // The first look tells the caller that no daemon answers, so that look must not wait.
+    // If the daemon seems to be down, poll at once instead of waiting, because the first poll is what tells the caller so.
     const isDaemonAway = posted.delivery === 'queued' || posted.direct?.to === null;
     return { type: mayHaveOutcome || isDaemonAway ? 'question.known' : 'question.stored' };
   }
 
   #warnOfUsedId(earlier: Message | undefined): void {
     const { message } = this.#call;
-    // The id of a child derives from its content.
+    // A child job needs no warning: its id is derived from its content, so the same id always means the same content.
     if (message !== undefined && message.parent === undefined) warnOfUsedId(this.#asker.ignored, message, earlier);
   }
 
@@ -177,12 +181,12 @@ export class Question {
     if (text !== undefined) this.#progress.noted(text).catch((error: unknown) => this.#fail(error));
   }
 
-  /** @param seq Undefined for a live post. */
+  /** Handles a post of the question's thread. @param seq The post's sequence; undefined if it arrived live. */
   #hear(message: Message, seq: number | undefined): void {
     const { findings } = this;
     if (seq !== undefined && !this.#isAfterQuestion(seq)) return;
     if (!this.#actor.getSnapshot().hasTag('asked')) {
-      // A notice may be about an older question with this id. If it is about this question, a look finds it again.
+      // The question is not sent yet, so a notice may belong to an older one with this id. If not, a later poll finds it again.
       if (!findings.isNotice(message)) findings.addPost(message, seq);
       return;
     }
@@ -193,11 +197,11 @@ export class Question {
       return;
     }
     this.#actor.send({ type: 'outcome.found', outcome });
-    // While the machine waits for the question's acknowledgement, the reader must not surface the reply.
+    // The machine may still be waiting for the question's acknowledgement. Claim the reply now, so no reader delivers it.
     if (this.#actor.getSnapshot().status === 'active') this.#takeOutcome();
   }
 
-  /** Until the question's sequence is known, only a random id proves that a stored reply is not an older one. */
+  /** Whether a stored post is newer than the question. Until the question's sequence is known, only a random id proves that. */
   #isAfterQuestion(seq: number): boolean {
     const questionSeq = this.findings.thread.seq;
     return questionSeq === undefined ? this.#call.hasRandomId : seq > (questionSeq ?? 0);
@@ -205,7 +209,7 @@ export class Question {
 
   #tellIfAskingBack(message: Message): void {
     if (!this.findings.isAskingBack(message)) return;
-    // The callback may call the client, so it must not run in the middle of the reader's step.
+    // Defer the callback, because it may call the client while the reader is still in the middle of handling this post.
     Promise.resolve()
       .then(() => this.#progress.askedBack(message))
       .catch((error: unknown) => this.#fail(error));
@@ -217,7 +221,7 @@ export class Question {
     this.#actor.send({ type: 'call.failed' });
   }
 
-  /** Once the machine has an outcome, the answer is fixed. A direct question's answer and notices are then confirmed. */
+  /** Fixes the answer once the machine has an outcome. For a direct question, it queues the answer and notices for confirmation. */
   #takeOutcome(): void {
     const { outcome } = this.#actor.getSnapshot().context;
     if (outcome === null) return;

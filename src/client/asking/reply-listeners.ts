@@ -1,4 +1,4 @@
-/** Hears the replies to all open questions of a client, with one subscription for each channel. */
+/** Listens for the replies to all open questions of a client, with one subscription for each channel. */
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { type LiveMessage, type Message, readLivePost } from '../../domain/wire/message.ts';
 import { chatOfChannel } from '../../domain/wire/subjects.ts';
@@ -6,18 +6,18 @@ import { listen } from '../../services/nats/connection/listening.ts';
 import type { AgentConnection } from '../agent-connection.ts';
 
 export interface Listener {
-  /** The broker has the subscription. */
+  /** Called once the broker has registered the subscription. */
   bound(): void;
-  /** A post that has the question's id, or replies to it. `seq` is undefined for a live post. */
+  /** Called for a post that has the question's id, or replies to it. `seq` is undefined for a live post. */
   heard(message: Message, seq: number | undefined): void;
   lost(failure: Error): void;
 }
 
 interface Subscription {
   readonly byId: Map<string, Set<Listener>>;
-  /** Whether the broker has the subscription. After a lost connection, the next question checks that anew. */
+  /** Resolves with whether the broker has registered the subscription. A lost connection clears it, so it is checked again. */
   bound: Promise<boolean> | undefined;
-  /** Runs while no question listens. */
+  /** The timer that ends the subscription. It runs while no question is listening. */
   idle: NodeJS.Timeout | undefined;
   /** Ends the subscription, and fails its questions. */
   lose(reason: string): void;
@@ -29,11 +29,11 @@ export interface ListenersSetting {
   /** The agent's principal. */
   readonly member: string;
   readonly open: boolean;
-  /** Why the client closes; null while it is open. */
+  /** Returns why the client is closing or closed, or null while it is open. */
   closed(): { readonly reason: string } | null;
 }
 
-/** A subscription outlasts its last question, so that the next one need not wait for the broker. */
+/** How long a subscription stays open after its last question, so that the next question need not wait for a new one. */
 const IDLE_MS = 2_000;
 
 export class ReplyListeners {
@@ -53,7 +53,7 @@ export class ReplyListeners {
     listeners.add(listener);
     byId.set(id, listeners);
     subscription.bound ??= this.#setting.link.flushWhileUp();
-    // A connection that is down fails only the questions that have not been asked yet.
+    // If the connection is down, only this new question fails. Questions that were already sent keep waiting.
     void subscription.bound.then((isBound) => {
       if (isBound) return listener.bound();
       subscription.bound = undefined;
@@ -71,7 +71,7 @@ export class ReplyListeners {
     return this.#byChannel.get(channel)?.byId.size ?? 0;
   }
 
-  /** Shows a post to the questions that it belongs to. The client's reader does so too, before it surfaces a reply. */
+  /** Passes a post to the questions whose thread it belongs to. The client's reader also calls this before it delivers a reply. */
   offer(message: Message, seq?: number): void {
     const { channel, id, replyTo = id } = message;
     const byId = this.#byChannel.get(channel)?.byId;

@@ -1,4 +1,4 @@
-/** Searches the stores for one question and its replies. It never pulls, so it uses up no post. */
+/** Searches the history and the pending posts for one question and its replies. It only reads, and consumes no post. */
 import type { Findings } from '../../domain/client/question.ts';
 import { nameOf } from '../../domain/client/thread.ts';
 import { messageOf, Plane3Error } from '../../domain/errors/catalogue.ts';
@@ -12,7 +12,7 @@ import type { Progress } from './progress.ts';
 interface SearchSetting {
   readonly asker: Asker;
   readonly call: Call;
-  /** Gets every post that the search finds. */
+  /** Collects every post that the search finds. */
   readonly findings: Findings;
   readonly progress: Progress;
 }
@@ -26,7 +26,7 @@ interface Look {
 
 export class ReplySearch {
   readonly #setting: SearchSetting;
-  /** The sequence up to which the history was searched for replies; undefined before the first look. */
+  /** The sequence up to which the history was searched for replies; undefined before the first search. */
   #readUpTo: number | undefined;
   /** Why the last read has failed. */
   #whyUnread: string | undefined;
@@ -49,24 +49,28 @@ export class ReplySearch {
       const history = await asker.lookups.history(address?.channel ?? channel, { id, after: 0 }, signal);
       this.#keep(history);
       const isFound = findings.thread.seq !== undefined;
-      // A question on a channel and its replies share one history.
+      // On an ordinary channel the replies are in the same history as the question, so this read has covered them too.
       if (isFound && address === undefined) this.#readUpTo = history.after;
       if (isFound || address === undefined) return;
 
       findings.thread.seq = await finding;
       if (findings.thread.seq !== undefined) return;
 
-      // The reply may be pending although its question has left the history. It is stored before the question is confirmed.
+      // The question may have been trimmed from the history while its reply is still pending. A reply is stored before its
+      // question is confirmed, so it is there if the question is no longer open.
       this.#keep(await asker.lookups.pending(channel, { id, after: 0 }, signal));
       if (message !== undefined) return;
 
-      // A question without content cannot be sent again, so only the daemon's record can tell its sequence.
+      // This call has no content and cannot send the question again, so ask the daemon for the question's sequence.
       const job = await asker.jobs.look({ to: address.name, id }, { signal });
       findings.thread.seq = job.seq ?? undefined;
     });
   }
 
-  /** The sequence of a direct question that is pending or parked. Undefined also if no daemon says. A child was searched for before. */
+  /**
+   * Returns the sequence of a direct question that is pending or parked; otherwise, or if no daemon answers, undefined. Child
+   * jobs are skipped, because `ChildSearch` has already looked them up.
+   */
   async #findOpen(signal: AbortSignal): Promise<number | undefined> {
     const { asker, call } = this.#setting;
     const { id, address, message } = call;
@@ -74,14 +78,14 @@ export class ReplySearch {
     return asker.jobs.openSeq({ to: address.name, id }, { signal }).catch(() => undefined);
   }
 
-  /** Searches for replies. Undefined if the answer is found early, or if the stores cannot be read. */
+  /** Polls once for replies. Returns undefined if it stopped early because the answer was found, or if a read failed. */
   look(signal: AbortSignal): Promise<Look | undefined> {
     const { asker, call, findings } = this.#setting;
     const { id, channel } = call;
     const questionSeq = findings.thread.seq ?? 0;
     return this.#tryToRead(signal, async () => {
       if (findings.answer !== undefined) return undefined;
-      // The record is read before the posts, so that a reply which was the recipient's last act is still found.
+      // Read the question's state before the replies. Otherwise a reply sent just before the job ended could be missed.
       const record = await this.#readRecord(questionSeq, signal);
 
       const history = await asker.lookups.history(channel, { id, after: this.#readUpTo ?? questionSeq }, signal);
@@ -108,13 +112,13 @@ export class ReplySearch {
     try {
       return await asker.lookups.state(nameOf(call.address.name), seq, signal);
     } catch (error) {
-      // The daemon refuses an asker that no longer takes direct posts. That asker's replies must still be read.
+      // The daemon refuses this request if the asking agent no longer takes direct posts. Its replies must still be read.
       if (error instanceof Plane3Error && error.is('rail.refused')) return { state: 'absent' };
       throw error;
     }
   }
 
-  /** A failed read does not end the question, because live replies are heard without a daemon too. */
+  /** Runs a read, and returns undefined if it fails. The question stays open, since live replies arrive even without a daemon. */
   async #tryToRead<T>(signal: AbortSignal, read: () => Promise<T>): Promise<T | undefined> {
     const { asker, progress } = this.#setting;
     if (asker.open) return undefined;

@@ -1,4 +1,4 @@
-/** Confirms the replies and outcomes that have ended direct questions, in batches and after `ask` has returned. */
+/** Confirms the replies and notices that `ask` has consumed for direct questions. It does so in batches, after `ask` returns. */
 import { setTimeout as pause } from 'node:timers/promises';
 import { messageOf } from '../../domain/errors/catalogue.ts';
 import type { Message } from '../../domain/wire/message.ts';
@@ -27,15 +27,15 @@ type States = Map<Due, PostState['state'] | undefined>;
 /** How long replies are gathered for one batch. */
 const GATHER_MS = 200;
 const AGAIN_MS = 3_000;
-/** A reply is heard before it is stored, so its confirmation is tried after each of these pauses. */
+/** A reply can arrive live before it is stored and can be confirmed, so the confirmation is tried after each of these pauses. */
 const STORED_WAITS_MS = [0, 30, 300, 1_000];
 const REMEMBERED = 10_000;
-/** An earlier daemon confirms only posts that have a copy, and only so many of the oldest pending posts have one. */
+/** How many pending posts to search for a reply. An older daemon can confirm only posts that have a copy: the oldest 256. */
 const COPIES = 256;
 
 const replyOf = ({ from, id, replyTo = '' }: Message): Reply => ({ from: from.id, id, replyTo });
 const keyOf = (message: Message): string => JSON.stringify([replyOf(message), message.ts]);
-/** A repeated reply is stored once, with its first time. Replies without an id differ only in their times. */
+/** Identifies a reply by its id and not its time, since a resent reply is stored with its first time. Without an id, by time. */
 const identityOf = (message: Message): string => JSON.stringify([replyOf(message), message.id || message.ts]);
 
 export class TakenReplies {
@@ -43,7 +43,7 @@ export class TakenReplies {
   readonly #journal: Journal;
   readonly #lookups: Lookups;
   readonly #channel: string;
-  /** The latest replies, whether confirmed or not. */
+  /** The keys of the replies that `ask` has consumed most recently, whether confirmed or not. */
   readonly #taken = new Set<string>();
   readonly #due = new Map<string, Due>();
   #timer: NodeJS.Timeout | undefined;
@@ -70,8 +70,8 @@ export class TakenReplies {
   }
 
   /**
-   * Whether a question has taken this reply.
-   * @param isCopy The client's reader has the reply's copy, and confirms that copy itself.
+   * Whether a call of `ask` has consumed this reply.
+   * @param isCopy True if the client's reader has the reply's copy. The reader then confirms it, so this class does not.
    */
   has(message: Message, isCopy: boolean): boolean {
     if (this.#taken.size === 0) return false;
@@ -100,11 +100,11 @@ export class TakenReplies {
     }, ms).unref();
   }
 
-  /** One round of confirmations runs at a time. */
+  /** Runs one round of confirmations. `batched` makes sure that only one round runs at a time. */
   readonly #inTurn = batched<void, void>(async () => {
     await this.#confirmDue().catch((error: unknown) => {
       this.#whyUnconfirmed = messageOf(error);
-      // A retired agent has nothing pending.
+      // The agent was retired, so it has no pending posts left to confirm.
       if (isRefusal(error, 'rail.no-lifecycle')) this.#due.clear();
     });
     if (this.#due.size > 0) this.#confirmAfter(AGAIN_MS);
@@ -138,7 +138,10 @@ export class TakenReplies {
     }
   }
 
-  /** Leaves out a reply whose id is empty or fits into no request, and all replies if the daemon is an earlier one. */
+  /**
+   * Confirms replies by id. The result omits a reply whose id is empty or too long for a request, and is empty
+   * with an older daemon.
+   */
   async #confirmById(batch: readonly Due[]): Promise<States> {
     const named = batch.filter(({ reply }) => reply.id !== '' && fits(reply));
     if (named.length === 0) return new Map();
@@ -161,7 +164,7 @@ export class TakenReplies {
     return states;
   }
 
-  /** Notes the sequence of a reply if the history has it. */
+  /** Looks for the reply in the history, and records its sequence if it is found. */
   async #findInHistory(due: Due): Promise<void> {
     if (due.seq !== undefined) return;
     const { items } = await this.#lookups.history(this.#channel, { id: due.reply.replyTo, after: due.asked });

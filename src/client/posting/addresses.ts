@@ -21,7 +21,10 @@ export interface AddressesSetting {
 
 /** How long questions reuse a cached address. If the recipient is retired in that time, those questions end as `gone`. */
 const CACHED_MS = 1_000;
-/** A reply must not reach a later agent of its asker's name, so a lookup whose answer arrived earlier than this is repeated. */
+/**
+ * The longest time for which a prefetched address is used for a reply. After that it is looked up again, because the reply must
+ * not reach a newer agent that has taken the name of the one that asked.
+ */
 const AHEAD_MS = 100;
 
 export class Addresses {
@@ -63,7 +66,7 @@ export class Addresses {
     return { channel, name, ...agent };
   }
 
-  /** Begins the lookup that a reply will need, so that it runs beside the last check of the job. */
+  /** Prefetches the address for a reply, so that the lookup overlaps with the check whether the job is still pending. */
   lookAhead(asker: string): FindAsker {
     const lookUp: FindAsker = (signal) => this.#setting.lookups.address(nameOf(asker), signal);
     const early = lookUp();

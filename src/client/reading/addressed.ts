@@ -1,4 +1,7 @@
-/** Reads the pending posts that are addressed to the agent, ahead of the others. The daemon shows them; nothing is pulled. */
+/**
+ * Reads the pending posts that are addressed to the agent, ahead of its other posts. They are fetched from the daemon without
+ * being reserved, and nothing is pulled from the broker.
+ */
 import { isHostedChannel } from '../../domain/client/addressed.ts';
 import { linkOf } from '../../domain/client/child.ts';
 import { directChannel } from '../../domain/client/direct.ts';
@@ -14,10 +17,10 @@ type Parts = Pick<Assembly, 'daemon' | 'lookups' | 'principal'>;
 
 /** How often a reader that waits for a post asks the daemon. */
 export const ASK_EVERY_MS = 500;
-/** A count is worth so many requests. Each searches a further page, and the daemon remembers how far it got. */
+/** The most requests that one count sends. Each searches one more page, because the daemon remembers how far it got. */
 const COUNT_REQUESTS = 4;
 
-/** The next page that has a post, or the last one. */
+/** Returns the next page of addressed posts, without orphaned child jobs. Empty pages are skipped, except for the last one. */
 export async function addressedPage(
   parts: Parts,
   { after, limit, signal }: Abortable & { after?: number | undefined; limit?: number | undefined },
@@ -33,7 +36,10 @@ export async function addressedPage(
   }
 }
 
-/** Whether it is a child job whose request has ended, which the daemon then removes. @throws Plane3Error `child.unknown`. */
+/**
+ * Whether the post is an orphan: a child job whose parent has ended. The daemon then removes it.
+ * @throws Plane3Error `child.unknown`.
+ */
 export async function isOrphan(
   { lookups }: Parts,
   { msg, seq }: AddressedPost,
@@ -45,7 +51,10 @@ export async function isOrphan(
   return standing === 'unwanted';
 }
 
-/** At least so many addressed posts are pending, including held ones. Direct and hosted ones count at any depth. */
+/**
+ * Returns a lower bound for the number of pending posts that are addressed to the agent, including those that a reader holds.
+ * Direct posts and messages of hosted agents are always counted, however long the backlog ahead of them is.
+ */
 export async function countAddressed({ daemon, principal }: Parts): Promise<number> {
   let page = await daemon.ask('peekAddressed', { limit: 0 });
   for (let requests = 1; !page.counted && requests < COUNT_REQUESTS; requests++) {

@@ -1,6 +1,6 @@
 /**
- * Pulls copies from the agent's durable consumer and validates each of them. Anything that is not a copy for this
- * member is terminated and counted, never surfaced.
+ * Pulls durable copies of posts from the agent's JetStream consumer, and validates each. A message that is no valid copy for
+ * this agent is counted and terminated (`+TERM`), and never reaches the caller.
  */
 import type { Msg } from '@nats-io/nats-core';
 import { z } from 'zod';
@@ -24,11 +24,11 @@ export type Confirmed =
   /** The broker acknowledged it and will not redeliver the copy. */
   | { kind: 'confirmed' }
   /**
-   * There was no copy to confirm: the post arrived live or as backfill, or its copy is gone, as after a rebuild. A copy
-   * that arrives later is confirmed automatically.
+   * There was no copy to confirm: the post arrived live or as backfill, or its copy is gone, for example after the store was
+   * rebuilt. A copy that arrives later is confirmed automatically.
    */
   | { kind: 'noted' }
-  /** The broker did not answer. The copy will be redelivered, and then confirmed without being surfaced again. */
+  /** The broker did not answer. It will redeliver the copy, which the client then confirms without showing it again. */
   | { kind: 'unanswered'; why: string };
 
 /** A durable copy that was pulled and not confirmed yet. */
@@ -44,14 +44,14 @@ export interface PulledCopy {
   readonly copySeq: number;
   /** How often the broker has delivered it, including this time. */
   readonly deliveries: number;
-  /** How many copies the broker had not delivered yet. */
+  /** How many more copies were waiting at the broker when it delivered this one. */
   readonly behind: number;
-  /** The mark of the store's latest restore. Absent if there was none, or if the daemon is older than 0.10.0. */
+  /** Identifies the latest restore of the store from a backup. Absent if there was none, or the daemon is older than 0.10.0. */
   readonly restore?: string | undefined;
   confirm(): Promise<Confirmed>;
   /** Returns the copy to the broker, which redelivers it after `delayMs`. Resolves with its answer or a timeout. */
   giveBack(delayMs: number): Promise<unknown>;
-  /** Starts the broker's ack wait anew. */
+  /** Restarts the broker's redelivery timer (ack wait) for this copy. */
   extend(): void;
 }
 
@@ -86,7 +86,7 @@ export class OwnCopies {
   readonly stream: string;
   /** How long the broker waits for the confirmation of a copy before it delivers the copy again. */
   ackWaitMs = 60_000;
-  /** Called when the broker turns out to have forgotten that it delivered this copy. */
+  /** Called when the broker has lost its record of delivering this copy, as it can after a crash or a restore. */
   onForgotten: (copySeq: number) => void = () => {};
   #isMissed = false;
   readonly #deliveries = new Deliveries();
@@ -101,7 +101,7 @@ export class OwnCopies {
     this.#ackHead = `$JS.ACK.${this.stream}.${this.durable}.`;
   }
 
-  /** How often to extend the ack wait of a copy, so that two extensions in a row may be lost. */
+  /** How often to extend a copy's ack wait. A quarter of the wait leaves enough time even if two extensions in a row are lost. */
   get extendEveryMs(): number {
     return this.ackWaitMs / 4;
   }
@@ -126,8 +126,9 @@ export class OwnCopies {
   }
 
   /**
-   * Why the broker says that the consumer is missing; undefined if it does not.
-   * @param mayReturn The caller waits for the consumer to be created again. Otherwise, or for a retired agent, it is final.
+   * Checks whether the durable consumer is missing. Returns the reason if it certainly is, and otherwise undefined.
+   * @param mayReturn Whether the caller will wait for the consumer to be created again. If not, or if the agent was retired,
+   *   the result is marked `isFinal`.
    */
   async missing({ mayReturn }: { mayReturn: boolean }): Promise<{ why: string; isFinal: boolean } | undefined> {
     const { daemon, journal } = this.#setting;
@@ -168,7 +169,7 @@ export class OwnCopies {
     }
   }
 
-  /** Pulls up to `batch` copies. With `waitMs` 0 it takes only what is there. */
+  /** Pulls up to `batch` copies. With `waitMs` 0 it takes only those that the broker has now. */
   pull(asked: {
     batch: number;
     waitMs: number;
@@ -227,8 +228,9 @@ export class OwnCopies {
   }
 
   /**
-   * A restarted broker may have a rebuilt or restored store, of which a reader that has pulled nothing since has no sign.
-   * So the daemon is asked. Without an answer the confirmation goes out, because a reader needs no daemon.
+   * Confirms a copy. If the server has changed or restarted since the delivery, the store may have been rebuilt or restored,
+   * and the same sequence may now belong to another post. So the daemon is first asked whether the copy still exists. If it
+   * does not answer, the confirmation is sent anyway, because reading must work without a daemon.
    */
   async #confirm(copy: Delivered): Promise<Confirmed> {
     const { broker, daemon } = this.#setting;
@@ -240,7 +242,7 @@ export class OwnCopies {
     return this.#acknowledge(copy, '+ACK');
   }
 
-  /** Waits for the broker's answer: an acknowledgement without one may never leave the process. */
+  /** Sends an acknowledgement and waits for the broker's answer. Without that wait, the process might exit before it is sent. */
   async #acknowledge(copy: Delivered, how: string): Promise<Confirmed> {
     const { broker, journal, tally } = this.#setting;
     const { reply, delivery } = copy;
@@ -261,7 +263,10 @@ export class OwnCopies {
     }
   }
 
-  /** Undefined if the store still has the copy; otherwise the outcome that takes the place of its acknowledgement. */
+  /**
+   * Asks the daemon whether the copy still exists. If so, returns undefined; if not, the outcome to report
+   * without acknowledging.
+   */
   async #verify({ copySeq, seq, delivery }: Delivered): Promise<Confirmed | undefined> {
     if (delivery.standing() === 'replaced') return { kind: 'noted' };
     try {
@@ -274,7 +279,10 @@ export class OwnCopies {
     return undefined;
   }
 
-  /** The broker never answers the confirmation of a copy beyond its consumer's position, and only a pull moves that. */
+  /**
+   * Checks whether a confirmation went unanswered because the broker has forgotten the delivery. The broker ignores
+   * confirmations of copies beyond the consumer's position, so such a copy has to be pulled again first.
+   */
   async #checkPosition({ copySeq }: Delivered): Promise<void> {
     const found = await this.#info();
     if (found.kind !== 'reply' || found.value.delivered.stream_seq >= copySeq) return;

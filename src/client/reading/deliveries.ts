@@ -1,20 +1,22 @@
 /**
- * Knows whether a delivery can still be acknowledged. An acknowledgement names only the sequence of a copy in DLV, so
- * after a rebuild or restore it could settle another post.
+ * Tracks whether a delivery can still be acknowledged safely. An acknowledgement identifies a copy only by its sequence in the
+ * stream DLV, so after a rebuild or restore of the store it could confirm a different post.
  *
- * A consumer numbers its deliveries, so a number that does not rise shows that the broker has gone back. That also happens
- * after a crash, which keeps the copies but loses the last 100 ms of deliveries. If other readers got the low numbers, the
- * only sign is a newer copy with a known sequence. That also happens after the broker's clock was set back.
+ * There are two signs that the broker's state was rolled back, and neither is proof alone. The first is a delivery number that
+ * does not rise. That also happens after a crash, which keeps the copies but loses the last 100 ms of deliveries. The second is
+ * a newer copy with a sequence that was seen before, which is the only sign if other readers got the low delivery numbers. That
+ * also happens after the broker's clock was set back.
  */
 
 export interface Delivery {
   /**
-   *   valid      there was no sign since that the broker has gone back
-   *   doubtful   there was one; only the store can tell whether the copy is the same
-   *   replaced   there were both: it has given a known sequence to a newer copy
+   * Whether this delivery can still be acknowledged:
+   * - `valid`: there has been no sign of a rollback of the broker since the delivery.
+   * - `doubtful`: there was one of the two signs, so the daemon must check whether the copy is still the same.
+   * - `replaced`: there were both signs, so the copy's sequence may now belong to a newer copy.
    */
   standing(): 'valid' | 'doubtful' | 'replaced';
-  /** The store still has this copy. */
+  /** Records that the store still has this copy, which makes the delivery `valid` again. */
   verified(): void;
 }
 

@@ -1,6 +1,7 @@
 /**
- * Announces one read to the daemon. The daemon holds back the large posts of a member that is away, and it never hears a
- * pull. So an empty pull ends a read only after the daemon has said that no more copies are coming, or has not answered.
+ * Tells the daemon that a read is in progress, and how many posts it wants. The daemon needs that because it holds back large
+ * posts while a member is away, and cannot see pulls, which go to the broker. For the same reason, an empty pull ends a read
+ * only once the daemon has said that no more copies are coming, or has not answered.
  */
 import type { Member } from '../../domain/names.ts';
 import { READING_MS } from '../../domain/wire/rail.ts';
@@ -8,12 +9,12 @@ import type { Announcement } from '../../domain/wire/reports.ts';
 import type { AgentConnection } from '../agent-connection.ts';
 import type { Daemon } from '../daemon.ts';
 
-/** How long a read waits for the daemon's first answer, if the read has had no copy either. */
+/** How long a read waits for the daemon's first answer, if it has not received any copy yet. */
 const ANSWER_GRACE_MS = 1_000;
-/** How long a read waits for copies that the daemon has promised, in timeouts of a request. */
+/** How long a read waits for copies that the daemon has promised, as a multiple of the request timeout. */
 const COMING_TIMEOUTS = 2;
 
-/** Sends the reader's report. Resolves with true if the report has carried the announcement. */
+/** Sends the reader's periodic report to the daemon. Resolves with true if the report included this announcement of the read. */
 export type Beat = (read: Announcement) => Promise<boolean>;
 
 export class Demand {
@@ -22,15 +23,15 @@ export class Demand {
   readonly #member: Member;
   readonly #changed: () => void;
   readonly #beat: Beat;
-  /** How many more posts the reader takes. */
+  /** How many more posts the reader wants. */
   #wanted = 0;
   #isAnnounced = false;
   #heartbeat: NodeJS.Timeout | undefined;
-  /** The announcement that the daemon has not answered yet, with the time of its sending. */
+  /** The request that the daemon has not answered yet, with the time when it was sent. */
   #open: { readonly at: number } | undefined;
   /** When the reader last took a copy. */
   #copyAt = Number.NEGATIVE_INFINITY;
-  /** Since when the daemon has promised a copy that has not come. */
+  /** When the daemon first promised a copy that has not arrived yet. */
   #comingSince: number | undefined;
   #noneSince: number | undefined;
   #daemonIs: 'unknown' | 'answers' | 'deaf' = 'unknown';
@@ -43,7 +44,7 @@ export class Demand {
     this.#beat = of.beat;
   }
 
-  /** Since when the daemon has no further copy to hand off; undefined while it may have one. */
+  /** The time since which no more copies are expected from the daemon; undefined while it may still have some. */
   get noneSince(): number | undefined {
     return this.#noneSince;
   }
@@ -56,7 +57,7 @@ export class Demand {
     return this.#open !== undefined;
   }
 
-  /** The reader waits for a post, and takes at most this many more. */
+  /** Notes that the reader is waiting for at most `wanted` more posts, and announces the read to the daemon if that is new. */
   want(wanted: number): void {
     this.#wanted = wanted;
     if (this.#isAnnounced) return;
@@ -65,7 +66,7 @@ export class Demand {
     this.ask();
   }
 
-  /** The read goes on after a pause, so the daemon's earlier answers no longer count. */
+  /** Forgets the daemon's earlier answers, which are out of date when a read continues after a pause. */
   renew(): void {
     this.#isAnnounced = false;
     this.#open = undefined;
@@ -75,19 +76,19 @@ export class Demand {
     this.#daemonIs = 'unknown';
   }
 
-  /** The reader has stopped waiting. A reader with a limit wants no further copy until it waits again. */
+  /** Notes that the reader has stopped waiting. If it has a limit, it wants no further copy until it waits again. */
   rest(): void {
     if (Number.isFinite(this.#wanted)) this.#wanted = 0;
   }
 
-  /** The reader has taken a copy. Once that copy is confirmed, the daemon may hand off another. */
+  /** Notes that the reader has taken a copy. More may then come, since confirming it lets the daemon release another. */
   tookCopy(): void {
     this.#copyAt = performance.now();
     this.#comingSince = undefined;
     if (this.#daemonIs !== 'deaf') this.#noneSince = undefined;
   }
 
-  /** Asks the daemon whether more copies are coming, unless it is being asked or has said no. */
+  /** Asks the daemon whether more copies are coming, unless a request is in flight or the daemon has already said no. */
   ask(): void {
     if (this.#open !== undefined || this.#noneSince !== undefined) return;
     const open = { at: performance.now() };
@@ -103,7 +104,7 @@ export class Demand {
       if (more === undefined || isOverdue || (!more && this.#copyAt < open.at)) this.#noneSince = now;
       this.#changed();
     };
-    // The daemon never holds back a member's first copy. So a read that found none need not wait for a daemon that hangs.
+    // The daemon never holds back a member's first copy, so a read that found no copy at all need not wait for a hung daemon.
     const doubt = setTimeout(
       () => this.#daemonIs === 'unknown' && this.#copyAt < 0 && hear(undefined),
       ANSWER_GRACE_MS,
@@ -127,7 +128,7 @@ export class Demand {
     return { lifecycleUid: this.#member.uid, ...(Number.isFinite(wanted) && { wanted: Math.ceil(wanted) }) };
   }
 
-  /** Announces the read. Resolves with whether more copies are coming; undefined if no daemon answers, or an earlier one refuses. */
+  /** Announces the read, and returns whether more copies are coming; undefined if no daemon answers, or an older one refuses. */
   async #say(wanted: number): Promise<boolean | undefined> {
     const answer = await this.#daemon.request('reading', this.#announcement(wanted)).catch(() => undefined);
     return answer?.kind === 'answered' ? answer.data.more : undefined;

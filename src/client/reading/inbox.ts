@@ -1,6 +1,6 @@
 /**
- * Surfaces posts to the agent, as a loop or as a batch, and does the work of the machine `reading`. When a read ends
- * (limit, break, error or abort), unconfirmed copies go back to the broker, so the next reader gets them at once.
+ * Delivers posts to the agent's code, in a loop or as a batch, and implements the effects of the machine `reading`. When a read
+ * ends (limit, break, error or abort), unconfirmed copies go back to the broker, so the next reader gets them at once.
  */
 import { waitFor } from 'xstate';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
@@ -27,7 +27,7 @@ export interface ReadOptions {
   readonly idleMs?: number;
   /** Keeps waiting for new posts. */
   readonly follow?: boolean;
-  /** Pulls no copy: only posts that get none now surface. */
+  /** Pulls no durable copies, and yields only the live posts for which no copy is being made now. */
   readonly liveOnly?: boolean;
   readonly signal?: AbortSignal;
 }
@@ -41,43 +41,43 @@ export interface TakeOptions {
   readonly signal?: AbortSignal;
 }
 
-/** Posts that are kept from other readers. Unless the batch is empty, call `confirm` or `giveBack` before you read again. */
+/** Posts that are reserved for this reader. Unless the batch is empty, call `confirm` or `giveBack` before you read again. */
 export interface Batch {
   readonly posts: readonly Surfaced[];
   /** Confirms all of its posts. */
   confirm(): Promise<Confirmed[]>;
-  /** Returns the posts that were not confirmed or put off one by one. */
+  /** Gives back to the broker all posts of the batch on which neither `confirm` nor `retryLater` was called. */
   giveBack(): Promise<void>;
 }
 
-/** A read that outlasts its batches. Their posts are kept from other readers until each is confirmed or put off. */
+/** A read that stays open across several batches. Each post is reserved for it until `confirm` or `retryLater` is called. */
 export interface OpenRead {
   /** The next posts. Make one call at a time. While the connection is lost, the call waits until `signal` aborts. */
   take(options?: TakeOptions): Promise<Surfaced[]>;
-  /** Returns the posts that are still kept. */
+  /** Ends the read, and gives the posts that are still reserved back to the broker. */
   end(): Promise<void>;
 }
 
-/** The read of a worker. It surfaces only copies, because a live post would be lost if its run failed. */
+/** The read that feeds a worker's slots. It yields only durable copies, because a live post would be lost if its run failed. */
 export interface SlotRead {
   /** Aborted by `stopPulling`. */
   readonly stopped: AbortSignal;
-  /** Whether posts are known to wait, and none is pulled that has not surfaced. */
+  /** Whether the broker is known to have more posts, while the client has no pull in flight and no prefetched post. */
   isBehind(): boolean;
-  /** Waits for the next post, and holds it. Undefined after `stopPulling`, and once the client closes. */
+  /** Waits for the next post, and reserves it for the caller. Undefined after `stopPulling`, and once the client closes. */
   next(slots: () => number): Promise<Surfaced | undefined>;
-  /** Pulls for slots that are about to be free, if posts are known to wait. Only `next` surfaces them. */
+  /** Prefetches posts for slots that are about to be free, if the broker is known to have some. `next` then returns them. */
   pullEarly(slots: number): void;
-  /** No further post surfaces. The posts that are held stay held. */
+  /** Stops fetching posts. The posts that the caller already holds stay reserved. */
   stopPulling(): void;
-  /** Returns the posts that are still held. */
+  /** Ends the read, and gives the posts that are still held back to the broker. */
   end(): Promise<void>;
 }
 
 export interface InboxSetting {
   readonly link: AgentConnection;
   readonly daemon: Daemon;
-  /** Undefined in open mode, where only live posts surface. */
+  /** Undefined in open mode, which has no durable copies and only live posts. */
   readonly copies: OwnCopies | undefined;
   readonly receiver: Receiver;
   readonly reporter?: Reporter;
@@ -89,7 +89,7 @@ export interface InboxSetting {
 }
 
 const SETTLED = { type: 'copies.settled' } as const;
-/** The daemon holds large posts back until they are wanted. When a slot has waited this long, the read is announced again. */
+/** When a slot has waited this long, the daemon is told again how many posts are wanted, as it holds large ones back until then. */
 const ANNOUNCE_MS = 50;
 /** An empty queue, for a read that takes no live posts. */
 const NO_LIVE_POSTS = new LiveQueue({ limit: 0, dropped: () => {} });
@@ -151,41 +151,44 @@ export class Inbox {
     reading.subscribe({ next: wake, error: wake });
   }
 
-  /** Has the read loop look again: there is a new post, or a pull or the machine has moved on. */
+  /** Wakes the read loop, because a post has arrived, a pull has ended or the machine has changed its state. */
   wake(): void {
     this.#loop?.wake();
   }
 
-  /** The daemon has withdrawn copies, maybe some that were pulled already. Those go back, and the valid ones come again. */
+  /**
+   * Called when the daemon has withdrawn copies. All prefetched copies are given back, and the broker
+   * redelivers the valid ones.
+   */
   withdrawn(): void {
     this.#loop?.pause();
   }
 
-  /** Sends the pull anew, because a copy is late. The broker stops answering waiting pulls when its accounts are updated. */
+  /** Sends the pull again, because a copy is late. The broker stops answering waiting pulls when its accounts are updated. */
   overdue(): void {
     this.#loop?.endWait(EVERY_MS);
   }
 
-  /** As `overdue`, for an update that is known to have happened. */
+  /** Sends a waiting pull again at once, because the broker's accounts were updated, after which it no longer answers that pull. */
   pullAgain(): void {
     this.#loop?.endWait();
   }
 
-  /** While a copy is on its way from the broker: resolves when its pull has ended. */
+  /** If a copy is in transit from the broker, a promise that resolves when its pull has ended. Otherwise undefined. */
   get comingCopy(): Promise<void> | undefined {
     return this.#puller?.comingCopy;
   }
 
-  /** Resolves when no copy and no confirmation is on its way. */
+  /** Gives back the prefetched copies, and resolves when no copy and no confirmation is in flight. */
   async quiet(): Promise<void> {
     await this.#puller?.giveBack('ahead');
     await this.#setting.receiver.answered();
   }
 
   /**
-   * Surfaces live, backfilled and durable posts, each once. The caller confirms each post after showing it.
-   * @throws Plane3Error `client.reading` if there is a reader already, `client.closed`, `client.no-durable` if the
-   *   consumer is gone (with `follow`: for good), `client.pull-lost`.
+   * Yields live, backfilled and durable posts, each once. The caller confirms each post after handling it.
+   * @throws Plane3Error `client.reading` if there is a reader already, `client.closed`, `client.no-durable` if the consumer is
+   *   gone (with `follow`, only if it is gone for good), `client.pull-lost`.
    */
   async *read(options: ReadOptions = {}): AsyncGenerator<Surfaced, void, void> {
     checkOptions(options, READ_OPTIONS);
@@ -220,7 +223,7 @@ export class Inbox {
       throw error;
     });
     const isOver = signal?.aborted === true || this.#setting.closed() !== null;
-    // A batch that was cut short goes back as a whole.
+    // If an abort or a close has cut the batch short, all of its posts go back to the broker.
     if (isOver && posts.length < limit) posts.length = 0;
     if (posts.length === 0) await end();
     else loop.pause();
@@ -315,7 +318,7 @@ export class Inbox {
   }
 }
 
-/** Holds the posts that are there now, or the first that come within `waitMs`. */
+/** Collects and reserves up to `limit` posts: those that are available now, or else the first that arrive within `waitMs`. */
 async function gather(loop: ReadLoop, limit: number, waitMs: number): Promise<Surfaced[]> {
   const posts: Surfaced[] = [];
   while (posts.length < limit) {
@@ -323,7 +326,7 @@ async function gather(loop: ReadLoop, limit: number, waitMs: number): Promise<Su
     if (post === undefined) break;
     post.hold();
     posts.push(post);
-    // If the first post came live, the pull still waits for the rest of `waitMs`, and would delay the batch.
+    // Cancel the waiting pull. If the first post arrived live, that pull would delay the batch for the rest of `waitMs`.
     if (posts.length === 1) loop.endWait();
   }
   return posts;

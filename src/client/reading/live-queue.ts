@@ -1,7 +1,7 @@
 /**
- * The posts that arrived without a copy, live or as backfill, until they surface or their copies replace them.
+ * Buffers the posts that arrived live or as backfill, until they surface (go to the caller) or their durable copies replace them.
  *
- *   Q1  The posts of a channel surface in the order in which they were queued, except for those that were put off.
+ *   Q1  The posts of a channel surface in the order in which they were queued, except for those that are delayed.
  *   Q2  A post that gets a copy surfaces from here only while no daemon makes copies, and only when no copy is waiting.
  *   Q3  A post that may get a copy waits until it is clear that it gets none: a later post's copy has come, or no copy
  *       has come for a second.
@@ -20,7 +20,7 @@ import type { Message } from '../../domain/wire/message.ts';
 export type CopyOutlook = 'expected' | 'possible' | 'none' | 'precedes';
 
 /**
- * How a channel's posts reach the agent now.
+ * How a channel's posts currently reach the agent.
  *
  *   copies     a daemon makes a copy of each post
  *   live       the channel is live; a daemon copies only mentions
@@ -40,7 +40,10 @@ interface Queued extends Uncopied {
   readonly queuedAt: number;
   readonly notBefore: number;
   copy: CopyOutlook;
-  /** The channel's route by the last request since the post was queued, and when that route was first found. */
+  /**
+   * How the channel is delivered, according to the daemon's last answer since the post was queued, and since
+   * when that is known.
+   */
   route?: { readonly is: Route; readonly since: number };
 }
 
@@ -49,7 +52,7 @@ interface Channel {
   lastCopyAt: number;
 }
 
-/** How long a channel must be without a copy before a post that may get one surfaces (Q3). */
+/** A live post that may still get a durable copy is delivered once its channel has had no copy for this long (rule Q3 above). */
 const QUIET_MS = 1_000;
 
 export class LiveQueue {
@@ -68,13 +71,16 @@ export class LiveQueue {
     return this.#all.size === 0;
   }
 
-  /** Whether a post may become due just because time passes. A post that expects a copy needs the copy or a route first. */
+  /**
+   * Whether some post may become deliverable just because time passes. A post that expects a durable copy cannot, until the
+   * daemon has been asked how its channel is delivered.
+   */
   get isTimed(): boolean {
     for (const { copy, route } of this.#all) if (copy !== 'expected' || route !== undefined) return true;
     return false;
   }
 
-  /** Whether a post is about to surface or to be replaced by its copy, so that a reader should not end yet. */
+  /** Whether some post is about to be delivered or replaced by its durable copy, in which case a read should not end yet. */
   get isUndecided(): boolean {
     const now = performance.now();
     return [...this.#all].some(
@@ -99,8 +105,10 @@ export class LiveQueue {
   }
 
   /**
-   * A copy replaces its post. Copies come in order, so an older post that only may get a copy gets none.
-   * @param copy `heardAt`: when the copy's post arrived live, if it did. Live posts have no sequence, but they come in order too.
+   * Removes the queued post that this durable copy replaces. Copies arrive in order, so an older post whose copy was uncertain
+   * is now known to get none.
+   * @param copy Its `heardAt` is when the same post arrived live, if it did. That orders it among live posts,
+   *   which have no sequence.
    */
   copyArrived(copy: { channel: string; key: string; seq: number; heardAt: number | undefined }): void {
     const channel = this.#channels.get(copy.channel);
@@ -121,7 +129,7 @@ export class LiveQueue {
     });
   }
 
-  /** Applies a route to the posts that were queued before this time. A post whose copy will come leaves the queue. */
+  /** Records how the channel is delivered on its posts queued up to `before`. A post whose copy is sure to come is removed. */
   routed(channel: string, route: Route, before: number): void {
     for (const post of this.#channels.get(channel)?.posts.values() ?? []) {
       if (post.queuedAt > before) return;
@@ -137,8 +145,9 @@ export class LiveQueue {
   }
 
   /**
-   * Removes and returns the oldest post that may surface.
-   * @param copies `next`: a copy is to surface next. `unknown`: the broker may have a copy. `none`: the broker has none.
+   * Removes and returns the oldest post that may be delivered now.
+   * @param copies `next` if a durable copy is to be delivered next, `unknown` if the broker may have one,
+   *   `none` if it has none.
    */
   take(copies: 'next' | 'unknown' | 'none'): (Uncopied & { readonly key: string }) | undefined {
     const now = performance.now();

@@ -1,13 +1,16 @@
-/** For readers that show posts to somebody who cannot ask whether they are still wanted. */
+/** Filters out orphans (child jobs whose parent has ended) for `cotal inbox` and MCP, whose users cannot check that themselves. */
 import { linkOf } from '../../domain/client/child.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import type { JobStanding } from '../../domain/wire/rail.ts';
 import type { Surfaced } from './receiver.ts';
 
-/** After a check without an answer, posts pass unchecked for this share of the time that it took. */
+/** After a check that the daemon did not answer, posts are not checked for this fraction of the time that the check took. */
 const UNCHECKED_SHARE = 0.1;
 
-/** `unwanted`: a child job that the daemon has removed. `silent`: no daemon answers. */
+/**
+ * Checks whether a post is still wanted. `unwanted` means that the daemon has removed this child job; `silent`,
+ * that none answers.
+ */
 export async function standingOf(post: Surfaced): Promise<JobStanding | 'silent'> {
   if (!post.durable || linkOf(post.message) === undefined) return 'wanted';
   try {
@@ -18,11 +21,11 @@ export async function standingOf(post: Surfaced): Promise<JobStanding | 'silent'
   }
 }
 
-/** While no daemon answers, every post passes, and not each after a timeout of its own. */
+/** Skips orphaned child jobs. While no daemon answers, all posts are let through, without each waiting for its own timeout. */
 export class OrphanFilter {
   #uncheckedUntil = 0;
 
-  /** Puts off a post that may be an orphan, so that it comes again if the daemon has kept it. @returns Whether it did. */
+  /** Returns true for a post that is or may be an orphan. It calls `retryLater`, so the post comes again if the daemon keeps it. */
   async skips(post: Surfaced): Promise<boolean> {
     const began = performance.now();
     if (began < this.#uncheckedUntil) return false;

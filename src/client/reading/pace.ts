@@ -1,11 +1,11 @@
 /**
- * Decides how many copies a reader pulls at a time: one, unless it has shown that it works through a backlog quickly.
- * A post's time includes the wait for its confirmation, which is longer on a busy broker. The limit for a fast reader is
- * generous for that reason, since single pulls would make the broker busier still.
+ * Decides how many copies a reader pulls at a time: one, unless it has shown that it works through a backlog quickly. The time
+ * measured for a post includes the wait for its confirmation, which is longer on a busy broker. The threshold for "fast" is
+ * therefore generous, since falling back to single pulls would make the broker busier still.
  */
 import type { PulledCopy } from './copies.ts';
 
-/** A reader is fast after so many posts in a row, none of which took longer than this. */
+/** A reader counts as fast after `FAST_POSTS` posts in a row, none of which took longer than `FAST_MS`. */
 const FAST_POSTS = 16;
 const FAST_MS = 250;
 /** A fast reader pulls as many copies as it handles in this time, and at most `PAGE`. */
@@ -36,18 +36,24 @@ export class Pace {
     return Math.max(1, Math.min(PAGE, this.#behind ?? 0));
   }
 
-  /** How many copies to pull for a reader that handles one after the other. */
+  /** How many copies to pull at once for a reader that handles posts one at a time. */
   get batch(): number {
     if (!this.isFast) return 1;
     return Math.min(this.available, Math.ceil(BATCH_MS / this.#meanMs));
   }
 
-  /** Redeliveries are pulled one by one: a copy that went back a second time would queue behind the others. */
+  /**
+   * Notes the broker's backlog. After a redelivery it counts as unknown, so that copies are pulled one by one: a prefetched
+   * copy that had to be given back a second time would lose its place in the order.
+   */
   pulled({ deliveries, behind }: PulledCopy): void {
     this.#behind = deliveries === 1 ? behind : undefined;
   }
 
-  /** Copies went back, so the broker's count is unknown again. `all` ends a read, and the next read starts with single pulls. */
+  /**
+   * Forgets the broker's backlog, because copies were given back. `all` means that the read has ended, so the next one starts
+   * with single pulls again.
+   */
   gaveBack(which: 'ahead' | 'all'): void {
     this.#behind = undefined;
     if (which === 'all') this.#posts = 0;

@@ -20,7 +20,10 @@ export interface ParkDetails {
 
 const givenSchema = noteSchema.extend({ reason: z.string(), stderr: z.string().optional() });
 
-/** Keeps the start of the reason and the end of stderr. @throws Plane3Error `park.note`. */
+/**
+ * Builds the note for a parked post. Long texts are cut: it keeps the start of the reason and the end of stderr.
+ * @throws Plane3Error `park.note`.
+ */
 export function noteOf(why: string | Error, details: ParkDetails = {}): Note {
   const { data, error } = givenSchema.safeParse({ ...plainCopy(details), reason: isError(why) ? reasonOf(why) : why });
   if (data === undefined) throw new Plane3Error('park.note', { reason: firstIssue(error) });
@@ -33,7 +36,10 @@ export function noteOf(why: string | Error, details: ParkDetails = {}): Note {
   };
 }
 
-/** Sends as much of the note as the daemon takes: one before 0.9.0 refuses `silentChildren`. False if the copy is gone. */
+/**
+ * Asks the daemon to park a post, and returns false if its copy is gone. A daemon before 0.9.0 refuses `silentChildren`, so the
+ * request is then repeated without that field.
+ */
 export async function parkCopy(daemon: Daemon, args: ArgsOf<'parkPost'>, options: Abortable): Promise<boolean> {
   try {
     return (await daemon.askWhileClosing('parkPost', args, options)).parked;

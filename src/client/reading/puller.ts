@@ -1,8 +1,9 @@
 /**
- * Pulls copies for the receiver, one pull at a time, and returns those that do not surface.
+ * Pulls copies from the broker for the receiver, one pull at a time, and gives back those that the caller does not take.
  *
- * The broker keeps returned copies in a queue, and puts one at its end whenever it is returned again or ends a waiting
- * pull. So that they keep their order, the rest of that queue is then taken too, and sorted.
+ * The broker keeps returned copies in a redelivery queue. It moves a copy to the end of that queue when the
+ * copy is returned again, or is delivered to a waiting pull. To keep the order, the puller then fetches the
+ * rest of that queue too, and sorts it.
  */
 import type { Message } from '../../domain/wire/message.ts';
 import type { Pull, PullEnd } from '../../services/nats/streams/pull.ts';
@@ -11,9 +12,9 @@ import type { OwnCopies, PulledCopy } from './copies.ts';
 import { Pace } from './pace.ts';
 import type { Receiver } from './receiver.ts';
 
-/** A copy that has not surfaced this long after it arrived goes back: it may have been withdrawn since. */
+/** A prefetched copy that the caller has not taken within this time is given back, since it may have been withdrawn meanwhile. */
 export const AHEAD_MS = 500;
-/** An empty pull proves for this long that there is no copy, and so does a pull that has waited this long. */
+/** The broker is assumed to have no copy for this long after an empty pull, and also once a pull has waited this long. */
 const EMPTY_MS = 250;
 
 export type PullTrouble = 'pull.lost' | 'copies.shuffled' | 'copies.forgotten';
@@ -22,7 +23,7 @@ export interface PullerSetting {
   readonly link: AgentConnection;
   readonly copies: OwnCopies;
   readonly receiver: Receiver;
-  /** Something arrived, or a pull ended. */
+  /** Called when a copy has arrived or a pull has ended. `trouble` is an event for the machine `reading`, if it has to react. */
   changed(trouble?: PullTrouble): void;
 }
 
@@ -30,15 +31,15 @@ export class Puller {
   readonly pace = new Pace();
   readonly #setting: PullerSetting;
   #pull: (Pull & { readonly waitingSince: number }) | undefined;
-  /** When the broker last had no copy. */
+  /** When a pull last came back empty. */
   #emptyAt = Number.NEGATIVE_INFINITY;
-  /** The earliest time for which the broker's last "no copy" holds. */
+  /** A lower bound for the moment at which the broker found no copy: when the last empty pull was sent, plus its wait. */
   #emptyFrom = Number.NEGATIVE_INFINITY;
-  /** Until when the copies that have not surfaced may do so. */
+  /** The time at which the prefetched copies become too old to deliver. 0 after `expire()`. */
   #freshUntil = Number.POSITIVE_INFINITY;
-  /** Whether the last copy was a returned one, so that more of them may wait. */
+  /** Whether the last copy was a redelivery, in which case the broker may have more to redeliver. */
   #isRedelivering = false;
-  /** The last copy whose delivery the broker has forgotten; 0 once it has come again. */
+  /** The highest sequence of a copy whose delivery the broker has forgotten; 0 once that copy has been delivered again. */
   #forgottenSeq = 0;
   #lastTask: Promise<unknown> = Promise.resolve();
 
@@ -54,17 +55,17 @@ export class Puller {
     return this.#pull !== undefined;
   }
 
-  /** For how long the pull has waited at the broker; negative if none does. */
+  /** How long the current pull has been waiting at the broker; negative if no pull is waiting. */
   get waitedMs(): number {
     return performance.now() - (this.#pull?.waitingSince ?? Number.POSITIVE_INFINITY);
   }
 
-  /** While a copy is on its way from the broker: resolves when its pull has ended. */
+  /** If a copy is in transit from the broker, a promise that resolves when its pull has ended. Otherwise undefined. */
   get comingCopy(): Promise<void> | undefined {
     return this.#pull?.taking();
   }
 
-  /** Whether the client has copies that have not surfaced, or may be about to get some. */
+  /** Whether the client has prefetched copies that the caller has not taken, or a pull in flight that may bring some. */
   get isAhead(): boolean {
     return this.isPulling || this.#setting.receiver.isAhead;
   }
@@ -80,7 +81,7 @@ export class Puller {
     return performance.now() - this.#emptyAt <= EMPTY_MS;
   }
 
-  /** Whether the broker has said that it has no copy, at this time or later. */
+  /** Whether a recent pull shows that the broker had no copy at `time` or later. */
   isEmptySince(time: number): boolean {
     return this.isEmpty && this.#emptyFrom >= time;
   }
@@ -90,12 +91,12 @@ export class Puller {
     return this.isEmpty || this.waitedMs > EMPTY_MS;
   }
 
-  /** What was pulled so far may have been withdrawn. */
+  /** Marks all prefetched copies as stale, so that they are given back. The daemon may have withdrawn some of them. */
   expire(): void {
     if (this.isAhead) this.#freshUntil = 0;
   }
 
-  /** Pulls up to `wanted` copies. It waits for one only with `waitMs`; `ended` is not called for a cancelled pull. */
+  /** Pulls up to `wanted` copies, or with `waitMs` waits for a single one. `ended` is not called if the pull is cancelled. */
   pull(wanted: number, waitMs: number, ended: () => void): void {
     const { copies, receiver, changed } = this.#setting;
     const batch = waitMs > 0 ? 1 : wanted;
@@ -134,12 +135,12 @@ export class Puller {
     receiver.offerCopy(message, copy);
   }
 
-  /** Takes all returned copies, and puts them in order. */
+  /** Pulls all copies that the broker has queued for redelivery, and sorts them into their original order. */
   sort(): Promise<void> {
     return this.#inTurn(() => this.#gather(() => this.#isRedelivering, 0));
   }
 
-  /** Returns the copies that have not surfaced, and with `all` also those that the caller has not confirmed. */
+  /** Gives the prefetched copies back to the broker, and with `all` also those that the caller has taken but not confirmed. */
   giveBack(which: 'ahead' | 'all'): Promise<void> {
     const { receiver } = this.#setting;
     return this.#inTurn(async () => {
@@ -152,8 +153,8 @@ export class Puller {
   }
 
   /**
-   * Confirms the copies of posts that were confirmed before their copies came, which the next client would surface
-   * again. Stops at the first new copy of another post.
+   * Pulls and confirms the copies of posts that the caller has already confirmed as live posts. Otherwise the next client would
+   * get those posts again. Stops at the first copy of a post that the caller has not seen.
    */
   async confirmLateCopies(): Promise<void> {
     const { receiver } = this.#setting;
@@ -161,14 +162,20 @@ export class Puller {
     await this.giveBack('ahead');
   }
 
-  /** Pulls up to the copies whose delivery the broker has forgotten. The receiver knows those, and the others go back. */
+  /**
+   * Pulls again up to the last copy whose delivery the broker has forgotten, so that the broker accepts its confirmation. Any
+   * new copies that arrive on the way are given back.
+   */
   async reclaim(): Promise<void> {
     await this.#inTurn(() => this.#gather(() => this.#forgottenSeq > 0, 0));
     this.#forgottenSeq = 0;
     await this.giveBack('ahead');
   }
 
-  /** Checks the consumer after a lost pull. One that is missing has no copy. Answers why, if reading cannot go on. */
+  /**
+   * After a lost pull, checks whether the consumer still exists. Returns a reason if it is gone for good, so
+   * the read must fail.
+   */
   async checkConsumer(mayReturn: boolean): Promise<string | undefined> {
     await this.giveBack('ahead');
     const missing = await this.#setting.copies.missing({ mayReturn });
@@ -179,7 +186,7 @@ export class Puller {
     return missing?.isFinal === true ? missing.why : undefined;
   }
 
-  /** Pulls copies one by one while `more` holds and there are any. */
+  /** Pulls copies one by one, for as long as `more()` is true and the broker has any, and then sorts them. */
   async #gather(more: () => boolean, waitMs: number): Promise<void> {
     const { link, copies, receiver } = this.#setting;
     while (link.isUp() && more()) {
@@ -193,7 +200,7 @@ export class Puller {
     receiver.sortAhead();
   }
 
-  /** Runs a task after the earlier ones, and after the pull has ended. */
+  /** Cancels the current pull, and runs the task once that pull and all earlier tasks have ended. */
   #inTurn(task: () => Promise<void>): Promise<void> {
     const done = Promise.allSettled([this.#lastTask, this.#pull?.cancel()]).then(task);
     this.#lastTask = done;

@@ -1,7 +1,7 @@
 /**
- * One read of the inbox. Copies are pulled only when the caller asks for a post or is about to, so the others stay at the
- * broker: in order, free for other readers, and within reach of a leave. The machine `reading` says what may be done at
- * each moment.
+ * One read of the inbox. Copies are pulled only when the caller asks for a post or is about to. The rest stay at the broker,
+ * where they keep their order, other readers can get them, and leaving the channel can still withdraw them. The state of the
+ * machine `reading` decides whether the loop may pull or deliver at any moment.
  */
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { ActorRefFrom } from 'xstate';
@@ -14,7 +14,10 @@ import type { Receiver, Surfaced } from './receiver.ts';
 
 /** Live posts and copies take turns at this interval, so that neither starves the other. */
 const TURN_MS = 250;
-/** How often a reader looks at the live posts that wait, and how much longer than a request they may delay its end. */
+/**
+ * `LOOK_MS` is how often a reader checks whether a queued live post has become deliverable. Such a post may delay the end of a
+ * read by at most the request timeout plus `UNDECIDED_MS`.
+ */
 const LOOK_MS = 50;
 const UNDECIDED_MS = 2_000;
 /** The longest time that a pull waits at the broker. */
@@ -24,28 +27,31 @@ export type Reading = ActorRefFrom<typeof readingMachine>;
 
 export interface ReadLoopSetting {
   readonly reading: Reading;
-  /** Undefined if only live posts surface. */
+  /** Undefined if this read takes only live posts. */
   readonly puller: Puller | undefined;
   readonly demand: Demand | undefined;
   readonly receiver: Receiver;
   readonly live: LiveQueue;
-  /** The caller starts work on all the posts that it wants at once, and takes only copies. */
+  /** True for a worker's read. A worker starts all the posts that it asks for in parallel, and takes only durable copies. */
   readonly hasSlots: boolean;
-  /** Since when only live posts have surfaced, without a pull. It outlasts a read, which may be for a single post. */
+  /**
+   * Since when only live posts were delivered, with no pull in between. It is shared between reads, since one
+   * may take one post.
+   */
   readonly turn: { liveSince: number | undefined };
   /** Undefined in open mode, where nothing depends on the connection. */
   readonly consumer: { readonly durable: string; readonly space: string } | undefined;
   /** Timeout of a request. */
   readonly timeoutMs: number;
-  /** Whether the read is to end now. @throws Plane3Error `client.closed` if the client broke down. */
+  /** Whether the read must end now. @throws Plane3Error `client.closed` if the client was closed by an error. */
   isOver(): boolean;
 }
 
 export class ReadLoop {
   readonly #setting: ReadLoopSetting;
-  /** The post that the caller has. */
+  /** The post that the caller is handling now. */
   #current: { readonly since: number; readonly durable: boolean } | undefined;
-  /** Fires when copies have waited too long for the caller. */
+  /** Gives the prefetched copies back if the caller does not ask for its next post in time. */
   #slow: NodeJS.Timeout | undefined;
   #isAsked = false;
   #hasEnded = false;
@@ -55,14 +61,14 @@ export class ReadLoop {
     this.#setting = setting;
   }
 
-  /** Whether the broker is known to have copies, and the client has none that has yet to surface. */
+  /** Whether the broker is known to have more copies, while the client has no pull in flight and no prefetched copy. */
   get isBehind(): boolean {
     const { reading, puller } = this.#setting;
     if (this.#hasEnded || puller === undefined) return false;
     return !puller.isAhead && puller.pace.hasBacklog && reading.getSnapshot().hasTag('pulling');
   }
 
-  /** There is a new post, or something else changed. */
+  /** Wakes a waiting call of `next`, because a post has arrived or something else has changed. */
   wake(): void {
     this.#wake?.();
     this.#wake = undefined;
@@ -86,7 +92,7 @@ export class ReadLoop {
 
   async #next(wanted: number, idleMs: number): Promise<Surfaced | undefined> {
     const { reading, puller, demand, consumer, isOver } = this.#setting;
-    // Timers and answers that are due come first, also if the caller never lets the event loop turn.
+    // Let timers and I/O run between live posts, even if the caller itself never yields to the event loop.
     if (this.#current?.durable === false) await nextTurn();
     this.#handled();
     const since = performance.now();
@@ -107,36 +113,37 @@ export class ReadLoop {
   }
 
   /**
-   * Sends the pull of the caller's next request now, beside a confirmation. A copy that goes back counts as delivered, so
-   * this is only for slots, and for a reader that is fast enough to pull in batches. Live posts keep their turn between pulls.
+   * Prefetches the next posts while a confirmation is still in flight, which saves a round trip. A prefetched copy that is
+   * given back has used up a delivery, so this is done only for workers, and for readers fast enough to pull in batches. It is
+   * skipped while live posts are waiting, so that they still get their turn.
    */
   pullEarly(wanted: number): void {
     const { puller, live, hasSlots } = this.#setting;
     if (wanted < 1 || !this.isBehind || !(hasSlots || puller?.pace.isFast) || live.isTimed) return;
-    // The time of a slot's run says nothing about the age of the copies that are pulled after it.
+    // End the timing of the last post now. Otherwise a worker's long run would mark the copies pulled after it as stale.
     if (hasSlots) this.#handled();
     this.#pull(wanted, Number.POSITIVE_INFINITY);
   }
 
-  /** Returns the copies that have not surfaced, because the caller keeps its posts for a while. */
+  /** Gives the prefetched copies back to the broker, because the caller will not ask for more for a while. */
   pause(): void {
     const { puller } = this.#setting;
     puller?.expire();
     if (puller?.isStale === true) this.#send('copies.stale');
   }
 
-  /** The caller asks for another batch. */
+  /** Called when the caller asks for another batch, so that the daemon is asked again whether copies are coming. */
   resume(): void {
     this.#setting.demand?.renew();
   }
 
-  /** Tells the daemon anew how many posts the waiting caller takes. */
+  /** Tells the daemon again how many posts the waiting caller wants. */
   announce(wanted: number): void {
     this.resume();
     this.#setting.demand?.want(wanted);
   }
 
-  /** Ends a pull that has waited at least this long, so that the broker is asked anew. */
+  /** Cancels the current pull if it has waited at least `leastMs`, so that the loop sends a new one. */
   endWait(leastMs = 0): void {
     if ((this.#setting.puller?.waitedMs ?? -1) >= leastMs) this.pause();
   }
@@ -176,22 +183,25 @@ export class ReadLoop {
     const ms = performance.now() - this.#current.since;
     this.#current = undefined;
     puller?.pace.handled(ms);
-    // A handler that blocks the event loop also delays the timer, and copies that wait in the socket.
+    // Check the time here too, because a handler that blocks the event loop also keeps the timer `#slow` from firing.
     if (ms > AHEAD_MS) puller?.expire();
   }
 
-  /** Whether nothing more is to come now: the broker has no copy and gets none, and no live post is about to surface. */
+  /** Whether the read has nothing more to deliver: the broker has no copy, none is coming, and no live post is about to be due. */
   #isDrained(overdueMs: number): boolean {
     const { puller, demand, live, timeoutMs } = this.#setting;
     const isEmpty = puller?.isEmptySince(demand?.noneSince ?? Number.POSITIVE_INFINITY) ?? true;
     return isEmpty && (!live.isUndecided || overdueMs > timeoutMs + UNDECIDED_MS);
   }
 
-  /** If something may be there, or it matters whether anything is, it first asks without waiting. */
+  /**
+   * Starts a pull, unless one is in flight. The pull waits at the broker only if the broker is known to be empty. Otherwise it
+   * returns at once, so that the loop learns whether there is a copy.
+   */
   #pull(wanted: number, leftMs: number): void {
     const { puller, demand, live, turn } = this.#setting;
     if (puller === undefined || puller.isPulling) return;
-    // At the end of a read, the daemon's answer and one more pull decide.
+    // Before a read ends, it waits for the daemon to say that no copy is coming, and then checks with one last pull.
     const isEnding = leftMs <= 0 && puller.isEmpty;
     if (isEnding && demand?.isAsking === true && !demand.isComing) return;
     const isLast = isEnding && !puller.isEmptySince(demand?.noneSince ?? 0);
@@ -205,7 +215,10 @@ export class ReadLoop {
     });
   }
 
-  /** Resolves at the next change, or when it is time to look again. A pull ends by itself. */
+  /**
+   * Waits until `wake` is called, or until it is time to check the live posts again. A pull needs no timer,
+   * since its end wakes.
+   */
   #changed(leftMs: number): Promise<void> {
     const { puller, live } = this.#setting;
     const isLooking = leftMs === Number.POSITIVE_INFINITY ? live.isTimed : !live.isEmpty;

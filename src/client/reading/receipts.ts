@@ -1,12 +1,12 @@
 /**
- * What the client remembers of posts, to recognize them when they come again.
+ * Remembers which posts the client has seen (a "receipt" for each), to recognize them when they come again.
  *
- *   T1  Two copies are one post if sequence and body agree. A live post is that of a copy if id and body agree.
- *   T2  A live post is a retry if one with its id and content came in the last two hours: the broker passes on what it
- *       does not store. An empty id matches nothing.
- *   T3  The memory is bounded; a forgotten post surfaces again. Posts that still await their copies have a bound of
+ *   T1  Two copies are the same post if sequence and body agree. A live post matches a copy if id and body agree.
+ *   T2  A live post is a sender's retry if one with its id and content came in the last two hours: the broker forwards
+ *       duplicates to subscribers, although it does not store them. An empty id matches nothing.
+ *   T3  The memory is bounded; a forgotten post is delivered again. Posts that still await their copies have a bound of
  *       their own, so that those copies do not push them out.
- *   T4  A post that a restore has brought back after its confirmation is a new one: its reply has gone with the old store.
+ *   T4  A confirmed post that a restore brings back counts as new, because the reply to it was lost with the old store.
  */
 import { digestOf } from '../../domain/client/digest.ts';
 import type { Message } from '../../domain/wire/message.ts';
@@ -19,57 +19,58 @@ export interface Receipt {
   /** Sequence of the post in the stream CHAT; null while it is only known live. */
   seq: number | null;
   /**
-   *   new         it has not surfaced, or went back
-   *   current     it is the post that the loop is at
-   *   held        the caller works on it beside the loop
-   *   passed      the loop went on without confirming it
-   *   confirmed   the caller is done with it
+   * What the caller has done with the post:
+   * - `new`: it has not been delivered to the caller, or was given back.
+   * - `current`: the read loop has just yielded it.
+   * - `held`: the caller has called `hold()`, and works on it while the loop goes on.
+   * - `passed`: the loop has moved on, and the post was not confirmed.
+   * - `confirmed`: the caller is done with it.
    */
   state: 'new' | 'current' | 'held' | 'passed' | 'confirmed';
   /** Unconfirmed copies of the post, by their sequence. */
   readonly copies: Map<number, PulledCopy>;
   attempt: number;
-  /** Deliveries that went back without surfacing; they are no attempts. */
+  /** How often a copy was given back before the caller saw it. Those deliveries do not count as attempts. */
   unseen: number;
-  /** Until when it was put off. */
+  /** The post is not delivered again before this time, as `retryLater` has asked. */
   notBefore: number;
-  /** When it last surfaced. */
+  /** When the post was last delivered to the caller. */
   surfacedAt?: number;
-  /** It surfaced without a copy, and one may still come. */
+  /** The post was delivered to the caller live or as backfill, and its durable copy may still arrive. */
   awaitsCopy: boolean;
-  /** The mark of a restore on its latest copy; null if that had none, undefined before the first copy. */
+  /** The id of the store's restore that the post's latest copy carried; null if it had none, undefined before the first copy. */
   restore?: string | null;
-  /** The last answered confirmation. */
+  /** The result of the last confirmation that the broker answered. A repeated `confirm` returns it. */
   settled: Confirmed;
 }
 
-/** A post as it arrives. */
+/** What is known about a post when it arrives. */
 export interface Arrival {
-  /** The same for the live post and its copy. */
+  /** Identifies the post. A live post and its durable copy have the same key. */
   readonly key: string;
   /**
-   * When it, or an earlier attempt to send it, arrived live; undefined if none has before. A copy, backfill or a retry
-   * can arrive at any time, and so does not tell the post's place among the live ones. A retry is told by its later `ts`.
+   * When this post, or an earlier attempt to send it, first arrived live; undefined if none did. Only that time shows its order
+   * among the live posts, since a copy, backfill or a retry can arrive at any time. A retry has a later `ts`.
    */
   readonly heardAt: number | undefined;
-  /** It was sent anew, after one with this id and content. */
+  /** Whether the sender has sent it again: a post with the same id and content has arrived before. */
   readonly isRetry: boolean;
 }
 
 export interface ReceiptsSetting {
   /** How many posts are remembered. */
   readonly remembered: number;
-  /** Whether the post has a copy that still has to surface or go back. It is not forgotten then. */
+  /** Whether the post has a copy that must still be delivered or given back. Such a post is never forgotten. */
   isNeeded(receipt: Receipt): boolean;
   forgotten(receipt: Receipt): void;
 }
 
 export class Receipts {
   readonly #setting: ReceiptsSetting;
-  /** Both are in the order of their last use. */
+  /** The receipts of posts that still await their copy, and all other receipts. Each map has the least recently used first. */
   readonly #awaiting = new Map<string, Receipt>();
   readonly #others = new Map<string, Receipt>();
-  /** The first arrival of each content. `ts` is its sender's, `at` by our monotonic clock. */
+  /** When each distinct content first arrived. `ts` is the sender's timestamp, and `at` is by our monotonic clock. */
   readonly #arrivals = new Map<string, { readonly ts: number; readonly at: number; readonly isLive: boolean }>();
 
   constructor(setting: ReceiptsSetting) {
@@ -96,12 +97,12 @@ export class Receipts {
     return { key, heardAt: undefined, isRetry: false };
   }
 
-  /** The key of the post with this sequence. The same bytes may have been stored twice. */
+  /** Returns the post's key, with the sequence appended if an identical post is already known under a different sequence. */
   keyAt(key: string, seq: number | null): string {
     return seq === null || (this.get(key)?.seq ?? seq) === seq ? key : `${key} ${seq}`;
   }
 
-  /** The receipt of a copy's post. */
+  /** Returns the receipt of the post that this copy belongs to, and creates it if needed. */
   openFor(arrival: Arrival, { seq, restore }: PulledCopy): Receipt {
     let key = this.keyAt(arrival.key, seq);
     const isUndone = (known: Receipt | undefined): boolean =>
@@ -135,7 +136,7 @@ export class Receipts {
     return receipt;
   }
 
-  /** Makes this the newest post, and forgets the oldest ones. */
+  /** Marks the receipt as the most recently used, and forgets the oldest receipts beyond the limit. */
   remember(receipt: Receipt): void {
     const { remembered, isNeeded, forgotten } = this.#setting;
     const receipts = receipt.awaitsCopy ? this.#awaiting : this.#others;

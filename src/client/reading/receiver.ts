@@ -1,10 +1,10 @@
 /**
- * Merges live posts, backfill and durable copies, and keeps track of what the caller does with each post.
+ * Merges live posts, backfill and durable copies, surfaces them (hands them to the caller), and tracks what the caller does.
  *
  *   V1  A post surfaces once, however it arrives. `receipts.ts` says what counts as the same post.
  *   V2  A redelivered copy surfaces again, unless the caller has confirmed the post or still holds it.
- *   V3  A copy is confirmed only after the caller has said that the post was surfaced. Later copies of the same post
- *       are then confirmed without surfacing.
+ *   V3  A copy is confirmed only after the caller has confirmed the post. Later copies of the same post are then
+ *       confirmed without surfacing.
  *   V4  No copy is skipped: it surfaces, belongs to a post that has surfaced, or goes back to the broker.
  */
 import { linkOf } from '../../domain/client/child.ts';
@@ -21,7 +21,7 @@ import { type Receipt, Receipts } from './receipts.ts';
 
 export type Source = 'live' | 'backfill' | 'durable';
 
-/** A post as it is surfaced to the agent. */
+/** A post as the agent's code receives it, with the methods to settle it. */
 export interface Surfaced {
   readonly message: Message;
   readonly channel: string;
@@ -40,28 +40,30 @@ export interface Surfaced {
    */
   confirm(): Promise<Confirmed>;
   /**
-   * Puts the post off: later posts go ahead, and it surfaces again after `delayMs`. The default is 1 s, doubled with
-   * each attempt up to 5 minutes. A post without a copy comes again only to this client. Does nothing once the post is
-   * confirmed.
+   * Delays the post: later posts go ahead, and it is delivered again after `delayMs`. The default is 1 s,
+   * doubled with each attempt up to 5 minutes. A post without a durable copy comes again only to this client.
+   * Does nothing once the post is confirmed.
    * @throws Plane3Error `client.delay` unless `delayMs` is between 0 and 30 days.
    */
   retryLater(options?: { readonly delayMs?: number }): Promise<void>;
   /**
-   * Sets a durable post aside, with the reason: it blocks nothing and does not surface again until it is retried, as by
-   * `cotal parked`. The sender of a direct post is told that first, with the exit code but not the reason. False if it was no
-   * longer pending. It waits for a daemon or broker that is offline. After an error it may be called again.
+   * Sets a durable post aside with a reason, like a dead letter: it blocks nothing, and is not delivered again until it is
+   * retried, for example by `cotal parked`. The sender of a direct post is notified first, with the exit code but not the
+   * reason. Returns false if the post was no longer pending. The call waits for a daemon or broker that is offline, and may be
+   * repeated after an error.
    * @throws Plane3Error `rail.silent` after `waitMs`, `rail.refused`, `park.no-copy`, `park.unanswered`, `park.note`.
    */
   park(reason: string | Error, options?: ParkDetails & WaitOptions): Promise<boolean>;
   /**
-   * False once the post was purged or withdrawn, or any reader of the agent has confirmed or parked it. Also false for
-   * a child job whose request has ended, which the daemon then removes. Always false for a post without a copy.
+   * Asks whether the post is still pending. False once it was purged or withdrawn, or any reader of the agent has confirmed or
+   * parked it. Also false for a child job whose parent has ended, which the daemon then removes. Always false for a post
+   * without a durable copy.
    * @throws Plane3Error `rail.silent` without a daemon, `rail.refused`, `client.closed`, `child.unknown`.
    */
   isPending(options?: Abortable): Promise<boolean>;
   /**
-   * A post is kept from the agent's other readers until the loop asks for the next one. Call this to work on it beside
-   * the loop: it is then kept until it is confirmed or put off, or the loop ends.
+   * Keeps the post reserved for this reader while the loop goes on, until `confirm` or `retryLater` is called or the loop ends.
+   * Without this, a post is reserved only until the loop asks for the next one.
    */
   hold(): void;
 }
@@ -76,25 +78,25 @@ export interface ReceiverSetting {
   runsChanged?(returned?: number): void;
   /** Whether posts of this channel may still be queued. */
   isJoined(channel: string): boolean;
-  /** Whether the copy is of a membership whose leave the daemon has not answered yet. */
+  /** Whether the agent is leaving the copy's channel, and the daemon has not answered that request yet. */
   isLeaving(copy: PulledCopy): boolean;
   isPending(copy: PulledCopy, signal?: AbortSignal): Promise<boolean>;
-  /** As `isPending`, and false for an orphan. */
+  /** Like `isPending`, but also false for a child job whose parent has ended. */
   isChildPending(copy: PulledCopy, id: string, signal?: AbortSignal): Promise<boolean>;
-  /** Whether a question of this client takes the post as its reply. Such a post is confirmed without surfacing. */
+  /** Whether the post is the reply that an `ask` of this client was waiting for. If so, it is confirmed and not delivered. */
   isTaken?(message: Message, seq: number | null, isCopy: boolean): boolean;
   /** Asks the daemon to park the post of this copy. False if the copy is gone. */
   park(copy: PulledCopy, note: Note, signal?: AbortSignal): Promise<boolean>;
   /**
-   * Called before `park`. A park removes the copy, so work that came after it would not be repeated after a crash.
-   * @returns Whether the sender was told of the park.
+   * Notifies the sender before `park`. Parking removes the copy, so after a crash nothing would repeat a step that came later.
+   * @returns Whether the sender was notified.
    */
   beforePark?(
     post: Pick<Surfaced, 'message' | 'seq' | 'isPending'>,
     note: Note,
     signal?: AbortSignal,
   ): Promise<boolean>;
-  /** Runs an attempt, for whose end a close waits. @throws Plane3Error `client.closed` once the client has begun to close. */
+  /** Runs `attempt`, and makes `close()` wait for it. @throws Plane3Error `client.closed` once the client has begun to close. */
   beforeClose(attempt: () => Promise<void>): Promise<void>;
   readonly patience: Patience;
   readonly ignored?: Ignored;
@@ -102,8 +104,8 @@ export interface ReceiverSetting {
 
 const LONGEST_DELAY_MS = 30 * 24 * 3_600_000;
 /**
- * How long a copy is put off while the leave of its channel is unanswered. The leave withdraws the copy. If the leave is
- * never carried out, the copy is still there for the next client.
+ * How long a copy is delayed while the daemon has not answered a request to leave its channel. Leaving withdraws the copy. If
+ * the daemon never carries out the request, the copy is still there for the next client.
  */
 const LEAVING_MS = 10_000;
 const backOffMs = (attempt: number): number => Math.min(1_000 * 2 ** (attempt - 1), 300_000);
@@ -111,13 +113,16 @@ const backOffMs = (attempt: number): number => Math.min(1_000 * 2 ** (attempt - 
 export class Receiver {
   readonly #setting: ReceiverSetting;
   readonly #receipts: Receipts;
-  /** Copies that were pulled and have not surfaced, in order. */
+  /** Copies that were pulled but not yet delivered to the caller, in order. */
   readonly #ahead = new Map<Receipt, { message: Message; copy: PulledCopy }>();
-  /** Posts that have surfaced and were neither confirmed nor returned, in order. */
+  /** Posts that were delivered to the caller and were neither confirmed nor given back, in order. */
   readonly #open = new Set<Receipt>();
-  /** The attempts to park a post that are in flight. `isReadOver`: the post goes back unless the attempt parks it. */
+  /**
+   * The attempts to park a post that are in flight. If the read ends meanwhile (`isReadOver`), a failed one
+   * gives its post back.
+   */
   readonly #parks = new Set<{ readonly receipt: Receipt; isReadOver: boolean }>();
-  /** The post that surfaced last. */
+  /** The post that was last delivered to the caller. */
   #current: Receipt | undefined;
   #anonymousCount = 0;
   /** The confirmations, returns and parks that are in progress. */
@@ -132,7 +137,7 @@ export class Receiver {
     });
   }
 
-  /** Whether a copy was pulled and has not surfaced. */
+  /** Whether a copy was pulled but not yet delivered to the caller. */
   get isAhead(): boolean {
     return this.#ahead.size > 0;
   }
@@ -142,19 +147,22 @@ export class Receiver {
     return this.#receipts.awaitsCopies;
   }
 
-  /** The durable posts that the caller works on, each with its sequence and the time at which it surfaced. */
+  /** The durable posts that the caller is working on, each with its sequence and the time at which the caller got it. */
   get runs(): [seq: number, since: number][] {
     return [...this.#open].flatMap(({ state, copies, seq, surfacedAt = 0 }) =>
       state !== 'passed' && copies.size > 0 && seq !== null ? [[seq, surfacedAt]] : [],
     );
   }
 
-  /** Shows a post that was not pulled to the client's questions. Returns whether one of them has taken it as its reply. */
+  /** Offers a post that was only peeked at to the client's open `ask` calls. Returns whether one of them takes it as its reply. */
   isTaken(message: Message, seq: number): boolean {
     return this.#setting.isTaken?.(message, seq, false) === true;
   }
 
-  /** Queues a live post or backfill. A live post without an id cannot be matched with its copy, so it is dropped if it expects one. */
+  /**
+   * Queues a post that arrived live or as backfill. A live post without an id cannot be matched with its durable copy, so it is
+   * dropped if a copy is expected.
+   */
   offerUncopied(post: Uncopied, delayMs = 0): void {
     const { message, seq, copy } = post;
     const arrival = this.#receipts.arrived(message, { isLive: seq === null });
@@ -178,7 +186,8 @@ export class Receiver {
     const arrival = this.#receipts.arrived(message, { isLive: false });
     const receipt = this.#receipts.openFor(arrival, copy);
     this.#setting.live.copyArrived({ channel, seq, key: receipt.key, heardAt: arrival.heardAt });
-    // A stream that was created anew assigns its sequences again. The confirmation of an older post must not settle this copy.
+    // A recreated stream reuses sequences. Drop older copies with this sequence, so that confirming them cannot
+    // confirm this one.
     for (const other of this.#open) other.copies.delete(copy.copySeq);
     receipt.copies.set(copy.copySeq, copy);
     const { state, notBefore } = receipt;
@@ -189,7 +198,7 @@ export class Receiver {
     else if (state === 'new' || (state === 'passed' && !isFirst)) this.#ahead.set(receipt, { message, copy });
   }
 
-  /** Puts the copies that have not surfaced into the order in which they were handed off. */
+  /** Sorts the prefetched copies into the order in which the daemon stored them. */
   sortAhead(): void {
     const sorted = [...this.#ahead].sort(([, a], [, b]) => a.copy.copySeq - b.copy.copySeq);
     this.#ahead.clear();
@@ -197,9 +206,9 @@ export class Receiver {
   }
 
   /**
-   * The next post to surface, or undefined.
+   * Returns the next post for the caller, or undefined if none is ready.
    * @param copies What is known about the copies at the broker; see `LiveQueue.take`.
-   * @param skipped Called for a copy that is confirmed without surfacing.
+   * @param skipped Called for a copy that is confirmed without being delivered to the caller.
    */
   take(copies: 'next' | 'unknown' | 'none', skipped?: () => void): Surfaced | undefined {
     const { live, isTaken } = this.#setting;
@@ -220,7 +229,7 @@ export class Receiver {
     return this.takeCopy(skipped);
   }
 
-  /** As `take`, but it surfaces only copies. A caller that uses it directly holds every post that it gets. */
+  /** Like `take`, but returns only durable copies. A caller that uses it directly must call `hold()` on every post that it gets. */
   takeCopy(skipped?: () => void): Surfaced | undefined {
     const { isLeaving, isTaken } = this.#setting;
     for (const [receipt, { message, copy }] of this.#ahead) {
@@ -266,9 +275,9 @@ export class Receiver {
       }
       if (copy === undefined || receipt.state === 'confirmed') return isParked;
       await this.#whileParking(receipt, async () => {
-        // An orphan is parked like any other post, because its reason may still be of use.
+        // This check ignores the parent: an orphaned child job is parked like any other post, since its reason may be of use.
         const isTold = !isParked && (await this.#setting.beforePark?.({ ...post, isPending }, note, signal));
-        // An abort after the notice would make the notice untrue, so only the request's timeout ends this wait.
+        // Once the sender was told that the post is parked, an abort would make that untrue, so the signal is ignored.
         const ending = isTold ? undefined : signal;
         if (!isParked && (await this.#track(this.#setting.park(copy, note, ending)))) isParked = true;
         await this.#forget(receipt, isParked ? copies : []);
@@ -312,7 +321,7 @@ export class Receiver {
     };
   }
 
-  /** The sender is told before the post is parked. So neither a close nor the end of the read may come between the two. */
+  /** Runs the steps of parking: notifying the sender, and then parking. Neither a close nor the end of the read interrupts them. */
   #whileParking(receipt: Receipt, steps: () => Promise<void>): Promise<void> {
     return this.#setting.beforeClose(async () => {
       const park = { receipt, isReadOver: false };
@@ -333,7 +342,7 @@ export class Receiver {
     }
   }
 
-  /** Returns the copies that have not surfaced, and with `all` also those that the caller has not confirmed. */
+  /** Gives the prefetched copies back to the broker, and with `all` also those that the caller has taken but not confirmed. */
   async giveBack(which: 'ahead' | 'all'): Promise<void> {
     for (const receipt of this.#ahead.keys()) receipt.unseen++;
     const receipts = new Set([...(which === 'all' ? this.#open : []), ...this.#ahead.keys()]);
@@ -359,8 +368,8 @@ export class Receiver {
   }
 
   /**
-   * Acknowledges the copies of a parked post, because the daemon removes only one of them, and an older daemon none. The
-   * post does not count as confirmed, so it surfaces again when it is retried.
+   * Acknowledges all copies of a parked post, because the daemon removes only one of them, and an older daemon none. The post
+   * is not remembered as confirmed, so it is delivered again when it is retried.
    */
   async #forget(receipt: Receipt, copies: readonly PulledCopy[]): Promise<void> {
     for (const copy of copies) {
@@ -380,7 +389,7 @@ export class Receiver {
     this.#setting.runsChanged?.((isReturned && receipt.seq) || undefined);
   }
 
-  /** Confirms all copies of a post. A post has several only if the daemon handed it off again after a crash. */
+  /** Confirms all copies of a post. A post has several only if the daemon copied it again after a crash. */
   #confirmCopies(receipt: Receipt): Promise<Confirmed> {
     let all: Promise<Confirmed> | undefined;
     for (const copy of receipt.copies.values()) {

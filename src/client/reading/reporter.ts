@@ -1,10 +1,10 @@
 /**
- * Tells the daemon that this connection reads, and on which posts the caller works. Changes are gathered for a moment, so a
- * post that is handled quickly is never reported and costs no request. A lost or refused report does no harm, because
- * each report lists all runs again.
+ * Reports to the daemon that this connection is reading, and which posts the caller is working on ("runs"). Changes are
+ * collected for a moment, so a post that is handled quickly is never reported and costs no request. A lost or refused report
+ * does no harm, because each report lists all runs again.
  *
- * The report is all that an idle reader sends to the daemon. The report also renews the announcement of the read, and
- * the daemon's answer tells the memberships what they would otherwise read from the rows.
+ * An idle reader sends the daemon nothing else. The report also renews the announcement of the read (see `demand.ts`), and the
+ * daemon's answer says whether all channels are durable, which saves the memberships from polling.
  */
 import { randomUUID } from 'node:crypto';
 import { hostname } from 'node:os';
@@ -14,11 +14,11 @@ import type { RailAnswer } from '../daemon.ts';
 import { type NoteContent, type NotedPost, RunNotes } from './run-notes.ts';
 
 const GATHER_MS = 200;
-/** An idle reporter's own timer is this much slower than the read's heartbeat, so that the heartbeat sends the report. */
+/** An idle reporter's timer fires this much later than the read's heartbeat, so that normally one request serves both. */
 const BEAT_FIRST_MS = 1_000;
 
 export interface ReporterSetting {
-  /** The posts that the caller works on, each with its sequence and the monotonic time at which it surfaced. */
+  /** The posts that the caller is working on, each with its sequence and the monotonic time at which the caller got it. */
   runs(): (readonly [seq: number, since: number])[];
   send(report: Report): Promise<RailAnswer<'reportReader'>>;
   /** The broker's limit for a message, in bytes. */
@@ -27,10 +27,10 @@ export interface ReporterSetting {
   assured(isAssured: boolean): void;
 }
 
-/** A post that a worker cannot settle. */
+/** A post on which a worker is stuck, unable to finish or confirm it. */
 export interface Stall {
   readonly seq: number;
-  /** By the monotonic clock. */
+  /** When the worker got stuck, by the monotonic clock. */
   readonly since: number;
   reason: string;
 }
@@ -43,21 +43,21 @@ export class Reporter {
   #isReading = false;
   #heartbeat: NodeJS.Timeout | undefined;
   #gathering: NodeJS.Timeout | undefined;
-  /** The runs of the last report, as text for a comparison. */
+  /** The posts in progress that the last report listed, serialized so that a change is easy to detect. */
   #reported = '';
   /** Whether the daemon that answered last accepts the announcement of a read inside a report. */
   #takesReading = false;
-  /** The same for a stall. */
+  /** Whether the daemon accepts the field `stalled` in a report. */
   #takesStalled = false;
-  /** The same for notes. */
+  /** Whether the daemon accepts progress notes in a report. */
   #takesNotes = false;
-  /** The same for a pause. */
+  /** Whether the daemon accepts the field `pausedMs` in a report. */
   #takesPaused = false;
   /** When the last pause of each slot ends, by the monotonic clock. */
   readonly #pauses = new Map<string, number>();
   #reportedPauseEnd: number | undefined;
   readonly #notes = new RunNotes();
-  /** The oldest first. */
+  /** The posts on which the worker is stuck, the oldest first. */
   readonly #stalls = new Set<Stall>();
 
   constructor(setting: ReporterSetting) {
@@ -70,7 +70,7 @@ export class Reporter {
   }
 
   /**
-   * The runs may have changed.
+   * Schedules a report, which is sent if the posts in progress have changed by then.
    * @param returned The sequence of a post that goes back to the broker.
    */
   changed(returned?: number): void {
@@ -87,26 +87,26 @@ export class Reporter {
     return (this.#takesNotes && this.#notes.isDue) || this.#pauseEnd() !== this.#reportedPauseEnd;
   }
 
-  /** A slot of the worker starts no run for so long, because its posts keep failing. */
+  /** Records that a slot of the worker starts no run for `waitMs`, because its posts keep failing. */
   paused(slot: string, waitMs: number): void {
     this.#pauses.set(slot, performance.now() + waitMs);
     this.changed();
   }
 
-  /** When the first of the paused slots goes on; undefined if there is nothing to report. */
+  /** When the first of the paused slots resumes; undefined if none is paused, or the daemon does not accept that field. */
   #pauseEnd(): number | undefined {
     const now = performance.now();
     const ends = [...this.#pauses.values()].filter((end) => end > now);
     return this.#takesPaused && ends.length > 0 ? Math.min(...ends) : undefined;
   }
 
-  /** Replaces what the sender of a post may see of its run. */
+  /** Replaces the progress note that the post's sender can see. */
   note(post: NotedPost, content: NoteContent): void {
     this.#notes.set(post, content);
     this.changed();
   }
 
-  /** Every report names the oldest stall, until that is `resumed`. */
+  /** Records that the worker is stuck on a post. Every report includes the oldest such post, until `resumed` is called for it. */
   stalled(stall: Stall): void {
     this.#stalls.add(stall);
     if (this.#isReading && this.#stalls.size === 1) void this.#report();
@@ -117,16 +117,16 @@ export class Reporter {
     if (this.#isReading && wasLast) void this.#report();
   }
 
-  /** Reports at the read's heartbeat. Resolves with false if the read has to be announced in a request of its own. */
+  /** Sends a report at the read's heartbeat. Returns false if the daemon needs the read announced in a separate request. */
   async beat(reading: Announcement): Promise<boolean> {
     if (this.#isReading && this.#takesReading) await this.#report(reading);
-    // If a daemon of an earlier release has taken over, it has refused the report with the announcement.
+    // Check again: an older daemon may have taken over, and refused the report because it contained the announcement.
     if (this.#takesReading) return true;
     if (this.#isReading) void this.#report();
     return false;
   }
 
-  /** Signs the reader off. Call it after the unconfirmed posts have gone back, so that the last report names them. */
+  /** Reports that the read has ended. Call it after the unconfirmed posts were given back, so that this last report lists them. */
   end(): void {
     if (!this.#isReading) return;
     this.#isReading = false;

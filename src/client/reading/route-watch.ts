@@ -1,7 +1,7 @@
 /**
- * Asks the daemon about every channel whose live posts or backfill wait in the client: whether copies replace them, and
- * whether the agent has left the channel or lost its grant meanwhile. A reader that keeps up causes no request, and nor does
- * one whose copy is on its way from a busy broker.
+ * Asks the daemon about each channel whose live posts or backfill are waiting in the client: whether durable copies will
+ * replace them, and whether the agent has left the channel or lost its grant meanwhile. No request is sent while the reader
+ * keeps up, or while a copy is still in transit from a busy broker.
  */
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { Member } from '../../domain/names.ts';
@@ -10,9 +10,9 @@ import type { AgentConnection } from '../agent-connection.ts';
 import type { Daemon } from '../daemon.ts';
 import type { LiveQueue } from './live-queue.ts';
 
-/** The daemon is asked about a post that has waited this long. Rounds follow each other at this interval too. */
+/** The daemon is asked about a live post that has waited this long, and again at this interval while posts are waiting. */
 export const EVERY_MS = 250;
-/** The first round after a quiet time is as late as it may be: without a daemon, a post must surface within 500 ms. */
+/** The first check is as late as possible, to save requests. The limit is that without a daemon, a post is due within 500 ms. */
 const FIRST_MS = 450;
 
 export interface RouteWatchSetting {
@@ -20,13 +20,13 @@ export interface RouteWatchSetting {
   readonly daemon: Daemon;
   readonly member: Member;
   readonly queue: LiveQueue;
-  /** The daemon says that this generation of the membership was left. */
+  /** Called when the daemon says that the agent has left the channel. `generation` identifies the membership that has ended. */
   closed(channel: string, generation: number): void;
-  /** Posts may surface now, or have left the queue. */
+  /** Called after each check, since waiting posts may have become deliverable or been removed from the queue. */
   routed(): void;
-  /** A copy is late, and the cause may be a pull that the broker no longer answers. */
+  /** Called when a copy is late, which may mean that the broker no longer answers the waiting pull. */
   overdue(): void;
-  /** While a copy is on its way from the broker: resolves when its pull has ended. */
+  /** If a copy is in transit from the broker, returns a promise that resolves when its pull has ended. */
   comingCopy(): Promise<void> | undefined;
 }
 
@@ -36,11 +36,11 @@ export class RouteWatch {
   readonly #asking = new Set<string>();
   #isStarted = false;
   /**
-   * Set by a reconnect. A restarted manager updates the accounts after the agents have reconnected, and the broker then
-   * stops answering the pulls that wait.
+   * Set after a reconnect, when the waiting pull may need to be sent again. A restarted manager updates the broker's accounts
+   * after the agents have reconnected, and the broker then stops answering waiting pulls.
    */
   #isPullInDoubt = false;
-  /** Undefined while no post waits. */
+  /** The timer of the next check; undefined while no post is waiting. */
   #nextRound: NodeJS.Timeout | undefined;
 
   constructor(setting: RouteWatchSetting) {
@@ -61,16 +61,16 @@ export class RouteWatch {
     this.#isPullInDoubt = true;
   }
 
-  /** A post has begun to wait. */
+  /** Schedules a check, because a post was added to the live queue. */
   queued(): void {
     if (this.#isStarted) this.#nextRound ??= this.#roundAfter(FIRST_MS);
   }
 
   #roundAfter(ms: number): NodeJS.Timeout {
     return setTimeout(async () => {
-      // In a busy process, timers run before the socket is read, which may hold news of a copy.
+      // Let the socket be read first. In a busy process timers run before I/O, and a copy may already have arrived.
       await nextTurn();
-      // The copy is likely to replace the post that waits. If it is another post's copy, it surfaces first anyway.
+      // Wait for a copy in transit, which probably replaces the waiting post. Any other copy is delivered first anyway.
       await this.#setting.comingCopy();
       if (this.#isStarted) this.#round();
     }, ms).unref();

@@ -1,10 +1,10 @@
 /**
- * The notes about a worker's runs, until reports have carried them to the daemon. A note that does not fit into a report
+ * Holds the progress notes of a worker's runs until a report sends them to the daemon. A note that does not fit into a report
  * waits for the next one. Each is sent again every few seconds, because a report can be lost and a daemon can restart.
  */
 import { NOTE_CHARS, REPORT_MS, type RunNote } from '../../domain/wire/reports.ts';
 
-/** Shorter than the interval of a busy reader's reports, so that each of those repeats the notes. */
+/** A note is due again after this time. It is shorter than a busy reader's report interval, so every report repeats the notes. */
 const REPEAT_MS = REPORT_MS.busy.every - 1_000;
 
 export interface NotedPost {
@@ -12,23 +12,23 @@ export interface NotedPost {
   readonly seq: number;
 }
 
-/** With neither field, it withdraws the post's earlier note. */
+/** The content of a progress note. If both fields are missing, the post's earlier note is removed. */
 export interface NoteContent {
   readonly text?: string | undefined;
-  /** By the monotonic clock. */
+  /** When the post's next run starts, by the monotonic clock. */
   readonly nextRunAt?: number;
 }
 
 interface Entry extends NotedPost, NoteContent {
   readonly dueAt: number;
-  /** The daemon may have a note about this post. */
+  /** Whether a note about this post was sent before, so that removing it has to be reported too. */
   readonly wasSent: boolean;
 }
 
 const isEmpty = ({ text, nextRunAt }: NoteContent): boolean => !text && nextRunAt === undefined;
 
 export class RunNotes {
-  /** The entry that was sent last is at the end, so that none waits for ever. */
+  /** The notes by post. A note moves to the end when it is sent, so that every note gets its turn when not all fit. */
   readonly #entries = new Map<string, Entry>();
 
   get isDue(): boolean {
@@ -44,7 +44,7 @@ export class RunNotes {
     else this.#entries.set(key, { channel, seq, ...content, dueAt: 0, wasSent });
   }
 
-  /** The notes that are due, as far as their JSON fits into so many bytes. They count as sent. */
+  /** Returns the notes that are due, as many as fit into `bytes` of JSON, and marks them as sent. */
   take(bytes: number): RunNote[] {
     const now = performance.now();
     const taken: RunNote[] = [];
@@ -70,5 +70,5 @@ const noteOf = ({ channel, seq, text, nextRunAt }: Entry, now: number): RunNote 
   ...(nextRunAt !== undefined && { nextRunMs: Math.max(0, Math.round(nextRunAt - now)) }),
 });
 
-/** Never splits a character, which has one or two code units. */
+/** Cuts a text to `NOTE_CHARS` code points, so that no surrogate pair is split. */
 const cut = (text: string): string => [...text.slice(0, 2 * NOTE_CHARS)].slice(0, NOTE_CHARS).join('');

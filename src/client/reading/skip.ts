@@ -5,13 +5,13 @@ import { aWholeNumber, checkArgument } from '../check-options.ts';
 import type { Daemon } from '../daemon.ts';
 
 export interface Skipped {
-  /** Posts that are no longer pending. */
+  /** How many posts were skipped, and so are no longer pending. */
   readonly skipped: number;
-  /** Posts in the range that stay pending, because they are addressed to the agent or a reader has had them. */
+  /** How many posts in the range stay pending, because they are addressed to the agent or were already delivered to a reader. */
   readonly kept: number;
 }
 
-/** Yields the counts so far after each page. The first answer fixes the end, so a sender that goes on cannot prolong it. */
+/** Yields the running totals after each page. The daemon's first answer fixes the last sequence, so new posts cannot prolong it. */
 export async function* skipPages(
   daemon: Daemon,
   typed: string,

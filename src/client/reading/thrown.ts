@@ -1,12 +1,12 @@
 /**
- * Says why a handler failed, from whatever it threw. An error's message alone is often no help: that of `fetch` is "fetch
- * failed". Only known fields of an error are read, because HTTP clients attach their request, with its keys.
+ * Describes why a handler failed, from whatever it threw. An error's message alone is often no help: that of `fetch` is just
+ * "fetch failed". Only known fields of an error are read, because HTTP clients attach their request, which may hold API keys.
  */
 import { inspect, types } from 'node:util';
 
 const MOST_CAUSES = 4;
 
-/** Also an error of another realm, as under Jest. */
+/** Whether the value is an Error. This also recognizes errors of another realm, as under Jest, where `instanceof` fails. */
 export const isError = (thrown: unknown): thrown is Error => thrown instanceof Error || types.isNativeError(thrown);
 
 export function reasonOf(thrown: unknown): string {
@@ -37,12 +37,12 @@ function describe(thrown: unknown, depth: number): string {
   return text;
 }
 
-/** The fields of an `Error`, an `AggregateError`, a `SuppressedError` and a result of `Promise.allSettled`. */
+/** The fields in which an `Error`, `AggregateError`, `SuppressedError` or result of `Promise.allSettled` wraps other errors. */
 const WRAPPING_FIELDS = ['cause', 'errors', 'error', 'suppressed', 'reason'];
-/** A getter could make up causes without end. */
+/** Limits the search for wrapped errors, because a getter could produce new causes without end. */
 const MOST_WRAPPED = 100_000;
 
-/** What was thrown, and all that it wraps at any depth. */
+/** Returns the thrown value together with every value that it wraps, at any depth. */
 export function unwrap(thrown: unknown): unknown[] {
   const found = new Set([thrown]);
   for (const each of found) {

@@ -1,6 +1,6 @@
 /**
- * Counts a worker's replies to all that follows from one question. Hops bound only the length of a chain: among three
- * or more workers it branches at every reply.
+ * Counts a worker's replies in each chain: all the posts that follow from one question. The limit on hops bounds only a chain's
+ * length, and with three or more workers a chain also branches at every reply.
  */
 import { createHash } from 'node:crypto';
 import { hopsOf } from '../../domain/client/reply.ts';
@@ -16,7 +16,7 @@ const REMEMBERED_IDS = 20_000;
 export class Chains {
   readonly #byId = new Map<string, Chain>();
 
-  /** A post without hops begins a chain. */
+  /** Returns the chain that the post belongs to. A post that is no worker's reply (it has no hops) starts a new chain. */
   of(post: Surfaced, principal: string): Chain {
     const { id, replyTo } = post.message;
     const keyOf = (each: string): string => createHash('sha256').update(`${post.channel} ${each}`).digest('base64');

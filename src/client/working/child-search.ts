@@ -1,4 +1,4 @@
-/** Finds the child job that an earlier run has asked, or asks it, and waits for its reply. */
+/** Finds the child job that an earlier run of the parent has posted, or else posts it, and waits for its reply. */
 import { setTimeout as pause } from 'node:timers/promises';
 import { directChannel } from '../../domain/client/direct.ts';
 import { isNamed } from '../../domain/client/thread.ts';
@@ -17,7 +17,7 @@ import type { DirectRequest } from '../posting/direct.ts';
 
 export type Question = DirectRequest & { readonly id: string };
 
-/** A worker ends the run of a withdrawn job well within this time. */
+/** How long to wait for the worker to end a run whose job was withdrawn. It normally takes much less. */
 const WITHDRAWAL_MS = 10_000;
 const WATCH_MS = 5_000;
 
@@ -27,7 +27,7 @@ export const isUnanswered = (
 ): error is Plane3Error<'ask.unanswered'> =>
   error instanceof Plane3Error && error.is('ask.unanswered') && error.facts.outcome === outcome;
 
-/** One serves all questions of a run. */
+/** One instance handles all the child jobs of one run. */
 export class ChildSearch {
   readonly #client: Assembly;
   readonly #link: Link;
@@ -42,8 +42,9 @@ export class ChildSearch {
   }
 
   /**
-   * An id stays used after its post has gone, so a child that is asked anew gets the next number behind its id.
-   * @param question Its id is a stem.
+   * Returns the reply of a child job. If an earlier child with this id was lost, it is posted again with the next number
+   * appended to its id, because an id cannot be reused even after its post is gone.
+   * @param question Its id is the stem, to which the number is appended.
    */
   async answerTo(question: Question, options: AskOptions): Promise<Message> {
     const admission = await this.#admit({ id: question.id }, options);
@@ -58,7 +59,7 @@ export class ChildSearch {
     }
   }
 
-  /** Waits for the child with this id, which is not asked anew. Undefined if the job has no such child. */
+  /** Waits for an existing child with this id, without starting a new one. Returns undefined if the job has no such child. */
   async waitAgain(question: Question, options: AskOptions): Promise<Message | undefined> {
     const admission = await this.#admit({ id: question.id, onlyKnown: true }, options);
     if (admission === undefined) {
@@ -71,7 +72,7 @@ export class ChildSearch {
     return this.#await(child, await this.#look(child, admission.seq, options), options);
   }
 
-  /** Rejects some time after the parent has ended, or at the signal. */
+  /** Polls the parent job. Rejects some time after that job has ended, or when the signal aborts. */
   async watchParent(signal: AbortSignal): Promise<never> {
     for (;;) {
       await pause(WATCH_MS, undefined, { signal, ref: false });
@@ -80,7 +81,10 @@ export class ChildSearch {
     }
   }
 
-  /** Undefined with a daemon of 0.8.0, which keeps nothing of a child. */
+  /**
+   * Registers a child with the daemon, and returns what it knows of it. Undefined with a daemon of 0.8.0, which
+   * tracks no children.
+   */
   async #admit(child: { id: string; onlyKnown?: true }, options: Abortable): Promise<Admission | undefined> {
     const admission = await this.#client.lookups.admission({ ...child, parent: this.#parent }, options.signal);
     if (admission === undefined) await this.#mustBeWanted(options);
@@ -90,14 +94,14 @@ export class ChildSearch {
     throw new Plane3Error(bound === 'job' ? 'child.too-many' : 'child.no-room', { most: CHILDREN_MAX[bound] });
   }
 
-  /** @param seq Of the child's post, if the daemon knows that it was asked. */
+  /** Looks up the state of a child. @param seq The sequence of the child's post, if the daemon knows that it was posted. */
   async #look(question: Question, seq: number | undefined, options: Abortable): Promise<Job> {
     const { jobs } = this.#client;
     if (seq === undefined) return jobs.look(question, options);
     const reply = await jobs.keptReply(question, seq, options);
     if (reply !== undefined) return { to: question.to, id: question.id, seq, state: 'answered', reply };
     let job = await jobs.look(question, options);
-    // A look misses a post that gets its entry and leaves the history between two of its reads.
+    // Look again: a lookup misses a post that becomes pending and is trimmed from the history between two of its reads.
     if (job.state === 'gone' && job.seq === null) job = await jobs.look(question, options);
     if (job.why === 'daemon') {
       const reason = `the state of ${question.id} is not known yet`;
@@ -106,13 +110,19 @@ export class ChildSearch {
     return { ...job, seq: job.seq ?? seq };
   }
 
-  /** Whether the child was asked, and no reply will come. A reader that has confirmed it may reply while this run lasts. */
+  /**
+   * Whether the child was posted, but no reply will come. A child that was confirmed without a notice is not lost if this run
+   * is already waiting for it, because its reader may still reply.
+   */
   #isLost({ id, state, why, seq }: Job): boolean {
     if (why === 'no-notice') return !this.#awaited.has(id);
     return why === 'cancelled' || (state === 'gone' && seq !== null);
   }
 
-  /** Posts the question unless it was asked. Undefined if that shows that it was asked before, and is lost. */
+  /**
+   * Posts the child if that was not done before, and waits for its reply. Undefined if it turns out to be an
+   * earlier, lost child.
+   */
   async #await(question: Question, earlier: Job | undefined, options: AskOptions): Promise<Message | undefined> {
     const { reply, state = 'gone', seq = null } = earlier ?? {};
     if (reply !== undefined) {
@@ -121,7 +131,7 @@ export class ChildSearch {
     }
     this.#awaited.add(question.id);
 
-    // Of a purged child that has no row, only the broker's memory of ids shows that it was asked before.
+    // If a child was purged and the daemon has no record of it, only the broker's duplicate detection shows that it was posted.
     let isDuplicate = false;
     const onAsked: AskOptions['onAsked'] = (posted, post) => {
       isDuplicate = posted.duplicate;
@@ -146,7 +156,10 @@ export class ChildSearch {
     if (standing === 'unwanted') await this.#awaitWithdrawal(options);
   }
 
-  /** The run of a job that is no longer wanted is about to be ended. An error before that would count as its failure. */
+  /**
+   * Waits for the worker to abort this run, whose job is no longer wanted. Throwing at once would count as a
+   * failure of the job.
+   */
   async #awaitWithdrawal({ signal }: Abortable): Promise<never> {
     const { channel, seq } = this.#parent;
     await orAborted(pause(WITHDRAWAL_MS, undefined, { ref: false }), signal);

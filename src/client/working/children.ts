@@ -1,6 +1,6 @@
 /**
- * Names the child jobs of one run. A child's id derives from its parent and its content, so a repeated run finds the replies
- * that an earlier run got.
+ * Derives the ids of one run's child jobs. An id depends only on the parent and the child's content, so a repeated run finds
+ * the replies that an earlier run got.
  */
 
 import { mustBeBelow } from '../../domain/client/child.ts';
@@ -31,9 +31,9 @@ import { ChildSearch, isUnanswered, type Question } from './child-search.ts';
 import { digestOf, type Parent } from './parent.ts';
 
 /**
- * An `id` names a step: it tells equal questions apart, in place of their count. The id of one of the job's children, as an
- * error names it, means that child, and needs no text. Without a `contextId`, the child gets one that derives from the sender
- * and the `contextId` of its parent.
+ * A request for a child job. Identical requests in one run are told apart by their order, or by `id`, which is a name of your
+ * choice for this step. If `id` is that of an existing child, as reported in an error, the call waits for that child and needs
+ * no text. The default `contextId` is derived from the sender and the `contextId` of the parent.
  */
 export type ChildRequest = Pick<DirectRequest, 'to' | 'id' | 'text' | 'parts' | 'mentions' | 'contextId'>;
 
@@ -63,25 +63,25 @@ const CHILD_OPTIONS: Readonly<Record<keyof ChildOptions, Expected>> = {
   onAway: aFunction,
 };
 
-/** Whether another run of the parent would end with the same error of `Children.ask`. */
+/** Whether this error of `Children.ask` is permanent, so that running the parent again would fail in the same way. */
 export const isHopeless = (error: unknown): boolean =>
   isUnanswered(error, 'parked') ||
   (error instanceof Plane3Error && ['child.circle', 'child.depth', 'child.too-many'].includes(error.code));
 
-/** The child whose lack of output is this error of `Children.ask`. */
+/** If this error of `Children.ask` says that a child finished without output, returns that child. */
 export const silentChildOf = (error: unknown): SilentChild | undefined =>
   isUnanswered(error, 'no-reply') ? { to: nameOf(error.facts.name), id: error.facts.id } : undefined;
 
 const isOutage = (error: unknown): boolean =>
   isMeshAway(error) || (error instanceof Plane3Error && error.is('ask.deaf'));
 
-/** What a request may mean. It has a `child`, a `step`, or both. */
+/** The two ways to read a request: as waiting for an existing `child`, or as a `step` to post. One or both are set. */
 interface Meanings {
-  /** If its id has the form of a child's. It may still be the name of a step, as when a job passes its own id on. */
+  /** Set if the request's id looks like a child's id. It may still be a step's name, as when a job passes on its own id. */
   readonly child: Question | undefined;
-  /** If it has content. */
+  /** The question to post. Set if the request has content. */
   readonly step: Question | undefined;
-  /** The name of that step. */
+  /** The step's name, which the caller passed as `id`. */
   readonly label?: string | undefined;
 }
 
@@ -90,14 +90,14 @@ export class Children {
   readonly #parent: Parent;
   readonly #search: ChildSearch;
   readonly #run: AbortSignal | undefined;
-  /** How many equal questions the run has asked, by their digest. */
+  /** How often the run has asked each question, by the digest of its content. */
   readonly #counts = new Map<string, number>();
-  /** By the ids that the run has derived. The daemon may not have heard of them. */
+  /** The recipient of each child whose id this run has derived. The daemon may not know these children yet. */
   readonly #recipients = new Map<string, string>();
-  /** By their ids, the questions whose wait has ended in an outage. They may still have to be sent. */
+  /** The questions whose wait timed out during an outage, by id. They may never have been sent, so they are kept for a retry. */
   readonly #unsent = new Map<string, Question>();
 
-  /** @param run Aborts when the run is over. Without it, as in another process, the daemon is asked whether the job has ended. */
+  /** @param run Aborts when the parent's run is over. Another process has no such signal, and polls the daemon instead. */
   constructor(client: Assembly, parent: Parent, run?: AbortSignal) {
     this.#client = client;
     this.#parent = parent;
@@ -129,9 +129,10 @@ export class Children {
     }
   }
 
-  /** The child may have been asked, so the caller needs its id to ask again. */
+  /** Builds the timeout error. The child may have been posted, so the error has the id with which the caller can wait again. */
   #timedOut({ child, step, label }: Meanings, waitMs: number, cause: unknown): Error {
-    // The next command knows nothing of this one, and the daemon may not either. It can derive the id from the step's name.
+    // For `cotal ask`, report the step's name. The next command shares no memory with this one, and the daemon may not know the
+    // child's id, but that id can be derived from the name again.
     const id = this.#run === undefined && label ? label : (child ?? (step as Question)).id;
     if (step !== undefined) this.#unsent.set(id, step);
     const facts = { id, channel: directChannel(this.#client.principal), seconds: waitMs / 1_000 };
@@ -159,7 +160,8 @@ export class Children {
     const { parts, mentions = [], contextId = this.#parent.contextId } = this.#client.direct.compose(rest);
     const content = digestOf(nameOf(to), parts, mentions, contextId);
     const idOf = (name: string | number): string => `child-${digestOf(member, seed, content, name)}`;
-    // A command has no memory of its earlier questions, but those without `--id` have the empty name.
+    // Recognize an id that this run derived itself. `cotal ask` cannot remember its earlier ids, but without `--id` it always
+    // uses the empty name, so that id can be derived again.
     const isOwn = label !== undefined && (this.#recipients.get(label) === nameOf(to) || label === idOf(''));
     const id = isOwn ? label : idOf(label ?? this.#count(content));
     this.#recipients.set(id, nameOf(to));

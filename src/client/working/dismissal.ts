@@ -1,9 +1,9 @@
 /**
- * Confirms a backlog of posts that get no run, a page in two round trips. A pull for several would take the posts that do
- * get a run as well, so the worker peeks instead, and the daemon removes the posts that it names.
+ * Confirms a backlog of posts that the worker does not run, at two round trips for a page. Pulling several at once would also
+ * take the posts that do need a run, so the worker peeks at them instead, and tells the daemon which ones to remove.
  *
- *   N1  a page ends before the first post that gets a run, or that a reader has had, unless a slot of this worker holds it
- *   N2  each post that is removed has its outcome, and counts for the limit
+ *   N1  a page ends before the first post that needs a run, or that was delivered to a reader other than this worker's slots
+ *   N2  each removed post is reported as an outcome, and counts towards the worker's limit
  *   N3  if the daemon is away or too old, the posts are pulled one by one
  */
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
@@ -25,18 +25,18 @@ export interface DismissalSetting extends Pick<JobSetting, 'client' | 'runner' |
 type Peeked = DataOf<'peekPending'>['items'][number];
 type Unwanted = Pick<Peeked, 'seq' | 'msg'> & { readonly key: number; readonly reason: string };
 
-/** A page takes a peek and a confirmation, so it can pay only where so many posts in a row get no run. */
+/** A page costs two round trips, a peek and a confirmation, so it pays off only after this many skipped posts in a row. */
 const ROUND_TRIPS = 2;
 
 const identityOf = ({ from, channel, id, ts }: Message): string => JSON.stringify([from.id, channel, id, ts]);
 
 export class Dismissal {
   readonly #setting: DismissalSetting;
-  /** How many posts in a row have got no run. */
+  /** How many posts in a row were confirmed without being run. */
   #streak = 0;
-  /** How many of those were pulled since the last page that had to end early. */
+  /** How many posts in a row were pulled singly and not run, since the last page that had to end early. */
   #pulled = 0;
-  /** How many of those make a peek due. It doubles with each peek in vain. */
+  /** The value of `#pulled` at which the next page is tried. It doubles after each peek that confirmed nothing. */
   #dueAfter = ROUND_TRIPS;
 
   constructor(setting: DismissalSetting) {
@@ -47,18 +47,19 @@ export class Dismissal {
     return this.#pulled >= this.#dueAfter;
   }
 
-  /** A slot has judged a post that it pulled. */
+  /** Records whether a post that a slot has pulled needs a run. */
   note(getsRun: boolean): void {
     this.#streak = getsRun ? 0 : this.#streak + 1;
     this.#pulled = getsRun ? 0 : this.#pulled + 1;
   }
 
   /**
-   * Confirms up to `limit` posts, and resolves with their number.
-   * @param stopped The worker takes no further post. A confirmation that has been sent is still waited for.
+   * Confirms up to `limit` posts that need no run, and resolves with their number.
+   * @param stopped Aborts when the worker stops taking posts. A confirmation that was already sent is still waited for.
    */
   async dismissPage(limit: number, stopped: AbortSignal): Promise<number> {
-    // Pages grow with the streak, so that little is read in vain where the two kinds of posts are mixed.
+    // The page size grows with the run of skipped posts, so that little is read in vain when wanted and
+    // unwanted posts are mixed.
     const size = Math.min(this.#streak ** 2, limit);
     let confirmed: Unwanted[] = [];
     let isWhole = false;
@@ -79,14 +80,14 @@ export class Dismissal {
     return confirmed.length;
   }
 
-  /** The first posts that get no run. `goesOn`: the next page may begin with more of them. */
+  /** Returns the oldest pending posts, up to the first that needs a run. `goesOn` says that the next page may begin with more. */
   async #peek(size: number, signal: AbortSignal): Promise<{ unwanted: Unwanted[]; goesOn: boolean }> {
     const { client, runner, rules } = this.#setting;
     await runner.ready?.();
     const held = new Set(this.#setting.held().map(identityOf));
     const limit = Math.min(size + held.size, HISTORY_MAX);
     const page = await client.daemon.ask('peekPending', { limit, keys: true }, { signal });
-    // The place of a post that is too large to show is unknown.
+    // If a post was omitted for its size, its position is unknown and it may need a run, so the whole page is ignored.
     const items = page.omitted ? [] : page.items.filter(({ msg }) => !held.has(identityOf(msg))).slice(0, size);
     const reasons = await Promise.all(
       items.map((item) => (this.#mustBePulled(item) ? undefined : whyNoRun(item.msg, client, rules))),
@@ -95,13 +96,17 @@ export class Dismissal {
     for (const [at, { key, seq, msg }] of items.entries()) {
       const reason = reasons[at];
       if (reason === undefined || key === undefined) return { unwanted, goesOn: false };
-      // A reply that a question of this client takes is confirmed with that question's others, and has no outcome.
+      // Leave out a reply that an `ask` of this client consumes. `TakenReplies` confirms it, and it is not
+      // reported as an outcome.
       if (!client.receiver.isTaken(msg, seq)) unwanted.push({ key, seq, msg, reason });
     }
     return { unwanted, goesOn: page.more };
   }
 
-  /** Only its copy says whether a post belongs to a membership that is being left, so the oldest one is assumed. */
+  /**
+   * Whether the post must be pulled and not removed here: it was delivered before, or the agent is leaving its channel. A peek
+   * does not show which membership a post belongs to, so the oldest one (generation 1) is assumed.
+   */
   #mustBePulled({ msg: { channel }, delivered }: Peeked): boolean {
     return delivered || this.#setting.client.memberships.isLeaving({ channel, generation: 1 });
   }

@@ -1,4 +1,4 @@
-/** `job.ask` for one call of a handler. A handler that asks nothing pays for nothing. */
+/** Provides `job.ask` for one call of a handler. Its state is created on first use, so it costs nothing if it is not used. */
 
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import type { Message } from '../../domain/wire/message.ts';
@@ -14,13 +14,13 @@ export class HandlerChildren {
   readonly #client: Assembly;
   readonly #post: Surfaced;
   readonly #signal: AbortSignal;
-  /** Made at the first question. */
+  /** Created at the first call of `ask`. */
   #asking: { readonly children: Children; readonly over: AbortController } | undefined;
-  /** The errors of `ask` that every run would get. */
+  /** The errors of `ask` that would recur in every run, such as that of a parked child or of a child without output. */
   readonly #errors = new Set<unknown>();
   #isOver = false;
 
-  /** @param signal That of the handler. */
+  /** @param signal The abort signal that the handler is given. */
   constructor(client: Assembly, post: Surfaced, signal: AbortSignal) {
     this.#client = client;
     this.#post = post;
@@ -29,7 +29,7 @@ export class HandlerChildren {
 
   readonly ask = (request: ChildRequest, options?: ChildOptions): Promise<Message> => {
     const asking = this.#children().ask(request, options);
-    // This also keeps a question that the handler has left behind from ending the process.
+    // Catching also prevents an unhandled rejection, which would end the process, if the handler does not await the question.
     asking.catch((error: unknown) => (isHopeless(error) || silentChildOf(error)) && this.#errors.add(error));
     return asking;
   };
@@ -39,7 +39,7 @@ export class HandlerChildren {
     return this.#errorsIn(thrown).some(isHopeless);
   }
 
-  /** The children without output whose errors the handler has let through. */
+  /** Returns the children that finished without output, if their errors are, or are wrapped in, what the handler threw. */
   silentChildren(thrown: unknown): SilentChild[] {
     return this.#errorsIn(thrown)
       .flatMap((error) => silentChildOf(error) ?? [])
@@ -50,7 +50,7 @@ export class HandlerChildren {
     return this.#errors.size === 0 ? [] : unwrap(thrown).filter((error) => this.#errors.has(error));
   }
 
-  /** Ends the waits that the handler has left behind. Their children go on. */
+  /** Aborts the calls of `ask` that are still waiting when the handler has ended. The child jobs themselves keep running. */
   end(): void {
     const { channel, seq } = this.#post;
     this.#isOver = true;

@@ -1,4 +1,7 @@
-/** One call of a handler. A function cannot be killed, so one that ignores its signal is waited for until the worker stops. */
+/**
+ * Runs one call of a handler. A function cannot be killed, so a handler that ignores its signal is awaited
+ * until the worker stops.
+ */
 import type { Trace } from '../../domain/client/trace.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { type SilentChild, STDERR_CHARS } from '../../domain/wire/parked.ts';
@@ -30,7 +33,7 @@ export class HandlerRun implements Run {
   silentChildren: SilentChild[] = [];
   abandon: () => void = () => {};
   judged: (verdict: Verdict) => void = () => {};
-  /** A handler that has returned may still have worked in vain, so its span waits for this. */
+  /** What became of the handler's result. The span stays open until then, since a result can still be rejected or withdrawn. */
   readonly #verdict = new Promise<Verdict>((resolve) => {
     this.judged = resolve;
   });
@@ -50,7 +53,8 @@ export class HandlerRun implements Run {
     this.#note = note;
     this.#span = setting.client.tracing.running(post.message, attempt);
     this.#place = { channel: post.channel, seq: post.seq ?? 0 };
-    // The handler may stop the worker in its first line, so it is called only when the worker knows of this run.
+    // Call the handler in a microtask, after the worker has registered this run, since it may stop the worker
+    // in its first line.
     this.ended = Promise.resolve().then(() => this.#call(post, attempt));
     const abandoned = new Promise<void>((resolve) => {
       this.abandon = resolve;
@@ -62,7 +66,10 @@ export class HandlerRun implements Run {
     return this.#span.trace;
   }
 
-  /** @param end Undefined if the run is abandoned. Once the run has been told to end, its own result does not count. */
+  /**
+   * Ends the run's span. If the run was aborted, the abort's reason is the outcome, whatever the handler returned.
+   * @param end Undefined if the run was abandoned.
+   */
   #endSpan(end: RunEnd | undefined): void {
     const reason: Plane3Error | undefined = this.#abort.signal.reason;
     if (reason?.is('work.timeout')) this.#span.end('timeout', { error: reason });
@@ -83,7 +90,8 @@ export class HandlerRun implements Run {
     const { client, handler, ignored } = this.#setting;
     const progress = (text: string): void => this.#progress(text);
     const children = new HandlerChildren(client, post, signal);
-    // The reply and the next attempt need the message as it came, whatever the handler does to its own.
+    // The handler gets a clone, because the reply and the next attempt need the original message even if the
+    // handler changes it.
     const item = { message: structuredClone(message), channel, seq, attempt, signal, progress, ask: children.ask };
     try {
       const returned = await this.#span.enter(() => handler(item));
@@ -110,7 +118,7 @@ export class HandlerRun implements Run {
 
   #progress(text: unknown): void {
     const { ignored } = this.#setting;
-    // The post may have its next run by now.
+    // Ignore a note from a run that is over, because it could overwrite a note of the post's next run.
     if (this.#endedAt !== undefined || this.#abort.signal.aborted) return;
     if (typeof text !== 'string') ignored.tell('progress()', 'a note that is no string');
     else if (!this.#note.isVisible) ignored.tell('progress()', 'the notes of a job that is no direct post');
@@ -154,7 +162,7 @@ export class HandlerRun implements Run {
   }
 }
 
-/** A bad delay, as from a missing header, must not make a failed attempt of a rate limit. */
+/** Reads the delay of a `NotNowError`. An invalid one, such as NaN from a missing header, is ignored and does not fail the run. */
 function delayOf(error: NotNowError, ignored: Ignored): Pick<RunEnd, 'delayMs'> {
   const options = optionsOf(error);
   ignored.options('NotNowError', options, ['cause', 'delayMs']);

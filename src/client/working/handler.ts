@@ -7,10 +7,13 @@ import type { Message } from '../../domain/wire/message.ts';
 import type { ChildOptions, ChildRequest } from './children.ts';
 import type { ReplyContent, Unfit } from './reply.ts';
 
-/** A registered symbol, so that every copy of this package finds them. */
+/**
+ * The key under which a `NotNowError` keeps its options. `Symbol.for` makes it the same in every installed copy
+ * of this package.
+ */
 const GIVEN_OPTIONS = Symbol.for('plane3.NotNowError.options');
 
-/** The post of a run. A handler that needs no more is easy to call in a test. */
+/** The post that a handler is called for. A handler that needs only these fields is easy to call in a test. */
 export interface WorkItem {
   readonly message: Message;
   readonly channel: string;
@@ -28,11 +31,11 @@ export interface WorkItem {
 /** What `agent.work()` gives its handler. */
 export interface RunningJob extends WorkItem {
   /**
-   * Asks another agent for a child job, and waits for its reply for as long as this run lasts. A repeated run that asks the same
-   * gets the same child. The child is removed once this job is neither pending nor parked.
+   * Sends a child job to another agent, and waits for its reply for as long as this run lasts. A repeated run that sends the
+   * same request gets the same child. The child is removed once this job is neither pending nor parked.
    * @throws as `agent.ask()`; Plane3Error `child.circle`, `child.depth`, `child.too-many`, `child.no-room`, `child.old-daemon`,
-   *   `child.run-over`; the reason of `signal`. If the handler lets the error of a parked child or one of the first three through,
-   *   also inside another error, this job is parked at once.
+   *   `child.run-over`; the reason of `signal`. This job is parked at once if the handler throws the error of a parked child,
+   *   `child.circle`, `child.depth` or `child.too-many`, even wrapped in another error.
    */
   readonly ask: (request: ChildRequest, options?: ChildOptions) => Promise<Message>;
   /**
@@ -61,7 +64,7 @@ export interface NotNowOptions extends ErrorOptions {
   readonly delayMs?: number | undefined;
 }
 
-/** A handler throws this to be run again later, as at a rate limit. No attempt is counted. */
+/** A handler throws this to be run again later, for example after hitting a rate limit. It does not count as a failed attempt. */
 export class NotNowError extends Error {
   override readonly name = 'NotNowError';
 
@@ -72,10 +75,10 @@ export class NotNowError extends Error {
 }
 brand(NotNowError, 'NotNowError');
 
-/** The options of the error as they were given, so they may hold anything. */
+/** Returns the options that were passed to the error's constructor. They are not validated. */
 export const optionsOf = (error: NotNowError): unknown => Reflect.get(error, GIVEN_OPTIONS);
 
-/** The reply in what a handler has returned. It is a copy, so later changes do not reach a reply that has to wait. */
+/** Converts a handler's return value into the content of a reply. It is copied, so later changes do not affect a queued reply. */
 export function contentOf(returned: unknown): ReplyContent | Unfit | undefined {
   if (returned === undefined || returned === null || returned === '') return undefined;
   if (typeof returned === 'string') return { text: returned };

@@ -1,6 +1,7 @@
 /**
- * Takes the posts for all slots of a worker from one read. It pulls at once for all slots that are free or only wait for a
- * confirmation, and for no others, so the other posts stay in order and free for other workers. Only a free slot gets a post.
+ * Fetches the posts for all slots of a worker from one read. One pull covers all slots that are free or only wait for a
+ * confirmation. It never pulls more, so the remaining posts keep their order and stay available to other workers. A post is
+ * handed only to a free slot.
  */
 import type { SlotRead } from '../reading/inbox.ts';
 import type { Surfaced } from '../reading/receiver.ts';
@@ -14,13 +15,13 @@ interface FreeSlot {
 export class Intake {
   readonly #read: SlotRead;
   readonly #dismissal: Dismissal;
-  /** In the order in which they became free. */
+  /** The slots that wait for a post, in the order in which they became free. */
   readonly #freeSlots = new Set<FreeSlot>();
   /** The confirmations that slots wait for. */
   readonly #confirmations = new Set<Promise<unknown>>();
   #remaining: number;
   #isFilling = false;
-  /** While a page of posts without a run is confirmed. */
+  /** Set while a page of posts that need no run is being confirmed. */
   #dismissing: Promise<number> | undefined;
 
   /** @param limit How many posts to take in all. */
@@ -31,8 +32,8 @@ export class Intake {
   }
 
   /**
-   * Waits for a post, behind the earlier callers. Undefined at the limit, and once the read is over.
-   * @param signal The slot is given up. If it has just got a post, that post goes back.
+   * Waits for a post, after the earlier callers got theirs. Undefined once the worker's limit is reached or the read is over.
+   * @param signal Aborts when the slot no longer wants a post. If it has just got one, that post goes back to the broker.
    */
   take(signal: AbortSignal): Promise<Surfaced | undefined> {
     signal.throwIfAborted();
@@ -48,7 +49,7 @@ export class Intake {
     return taken;
   }
 
-  /** A slot is free once this confirmation is answered, so its next post is pulled meanwhile. */
+  /** Prefetches a slot's next post while its confirmation is in flight, since the slot is free as soon as that is answered. */
   pullBeside(confirmation: Promise<unknown>): void {
     const forget = (): void => void this.#confirmations.delete(confirmation);
     this.#confirmations.add(confirmation);
@@ -57,13 +58,13 @@ export class Intake {
     if (this.#confirmations.size === 1) setImmediate(() => this.#pullEarly());
   }
 
-  /** Ends the read, once every post that it has confirmed has its outcome. */
+  /** Ends the read. It first waits for a page that is being confirmed, so that the outcomes of those posts are reported. */
   async end(): Promise<void> {
     await Promise.allSettled([this.#dismissing]);
     await this.#read.end();
   }
 
-  /** A post that is pulled would end the page of a dismissal. */
+  /** Prefetches posts, unless a page is to be confirmed in bulk: that page would have to stop at the first prefetched post. */
   #pullEarly(): void {
     if (!this.#dismissal.isDue && this.#dismissing === undefined) this.#read.pullEarly(this.#wanted());
   }
@@ -81,7 +82,7 @@ export class Intake {
   #giveUp(slot: FreeSlot): void {
     this.#freeSlots.delete(slot);
     slot.fill(undefined);
-    // Slots are given up only in a drain or at the limit, so no slot will ask for a post again.
+    // A slot stops waiting only when the worker drains or has reached its limit, so no slot will ask for a post again.
     this.#read.stopPulling();
   }
 

@@ -21,7 +21,7 @@ export class JobNote {
     this.#show({ text });
   }
 
-  /** The last run's progress stays in view during the wait. */
+  /** Publishes when the next run starts. The last run's progress note stays visible during the wait. */
   waiting(waitMs: number): void {
     this.#show({ text: this.#text, nextRunAt: performance.now() + waitMs });
   }

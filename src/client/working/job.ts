@@ -1,4 +1,4 @@
-/** The work on one post. Each public method is an effect or an action of the machine `worker`. */
+/** Handles one post for a worker. Each public method implements an effect or an action of the machine `worker`. */
 import { linkOf } from '../../domain/client/child.ts';
 import { markOf } from '../../domain/client/direct.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
@@ -38,7 +38,7 @@ export interface JobSetting {
   readonly rules: WorkRules;
   readonly listener: WorkListener;
   readonly outages: Outages;
-  /** Aborted when a stopping worker no longer waits for the mesh. */
+  /** Aborts when a worker that is stopping gives up waiting for the broker or the daemon. */
   readonly deadline: AbortSignal;
   /** Called whenever the worker has decided whether a post is one to run. */
   judged(getsRun: boolean): void;
@@ -48,7 +48,7 @@ interface Attempt {
   readonly number: number;
   readonly run: Run;
   end?: RunEnd;
-  /** Whether an outcome has told the duration of the run. */
+  /** Whether the run's duration was already reported in an outcome. */
   isTold: boolean;
 }
 
@@ -66,15 +66,15 @@ export class Job {
   readonly #isChild: boolean;
   readonly #note: JobNote;
   #lastAttempt: Attempt | undefined;
-  /** What the next outcome says about the last run, or about why there was none. */
+  /** Details for the next outcome that is reported: how the last run ended, or why the post was not run. */
   #details: Pick<WorkOutcome, 'reason' | 'exitCode' | 'error' | 'replySeq'> = {};
-  /** The outcome that is told when the post is released. */
+  /** The outcome to report when the post is released. */
   #fate: 'returned' | 'confirmed' | 'parked' | 'withdrawn' = 'returned';
-  /** Why the mesh has not taken the last request. */
+  /** Why the last request to the broker or daemon failed, with its numbers removed; undefined after a success. */
   #stalledBy: string | undefined;
-  /** Whether another worker has had time to settle the post since the mesh was last away. */
+  /** Whether this worker has already waited, since the last outage, for another worker that may have the post to finish it. */
   #hasYielded = false;
-  /** The history has no reply to the post up to this sequence. */
+  /** The history was searched up to this sequence without finding a reply to the post. */
   #searchedTo: number;
 
   constructor(setting: JobSetting, post: Surfaced, chain: Chain) {
@@ -91,7 +91,7 @@ export class Job {
     return this.#post.message;
   }
 
-  /** The machine repeats what the mesh does not answer, so the client is not to do that too. */
+  /** Options that turn off the client's own retries, because the machine `worker` retries unanswered requests itself. */
   get #oneTry(): WaitOptions {
     return { waitMs: 0, signal: this.#setting.deadline };
   }
@@ -102,8 +102,8 @@ export class Job {
   }
 
   /**
-   * A post that was kept through a wait may have been withdrawn since, and a child may be an orphan. A post that came before
-   * may have its reply.
+   * Decides whether the post should be run now. It may have been withdrawn while the worker waited, or be a child job whose
+   * parent has ended. A post that is retried or redelivered may already have its reply.
    */
   check(retries: number): Promise<CheckFact> {
     const { client, runner, rules } = this.#setting;
@@ -134,11 +134,11 @@ export class Job {
     });
   }
 
-  /** Whether the post may have come again because the mesh was away, so that another worker may still have it. */
+  /** Whether the post may have been redelivered because of an outage, in which case another worker may still be working on it. */
   async #followsOutage(): Promise<boolean> {
     const { client, runner, outages } = this.#setting;
     const ageMs = Date.now() - this.#post.message.ts;
-    // The date is the sender's. One in the future leaves the age unknown.
+    // The timestamp comes from the sender's clock. If it is in the future, the age is unknown, so assume that the post is old.
     const mayHaveExpired = ageMs < 0 || ageMs >= (client.copies?.ackWaitMs ?? 0);
     if (outages.isRecent || !mayHaveExpired) return outages.isRecent;
     try {
@@ -158,7 +158,10 @@ export class Job {
     return this.#withdrawn();
   }
 
-  /** @param whileAway What to do while the mesh is away. With a daemon that is too old to know, the work goes on. */
+  /**
+   * Asks the daemon whether the post is no longer pending. If the daemon is too old to know, the post counts as pending.
+   * @param whileAway What to do during an outage: `wait` throws, so that the check is retried; `go on` returns false.
+   */
   async #isWithdrawn(whileAway: 'wait' | 'go on'): Promise<boolean> {
     try {
       return !(await this.#post.isPending());
@@ -186,7 +189,10 @@ export class Job {
     return false;
   }
 
-  /** The fact holds only the kind of the end, and its wait: `inspect` sees it, and a handler's error may quote the post. */
+  /**
+   * Runs the post once. The returned event has only the kind of result and a requested delay, because `inspect` sees every
+   * event, and a handler's error may quote the post.
+   */
   async run(number: number, signal: AbortSignal): Promise<RunFact> {
     this.#note.clear();
     const run = this.#setting.runner.start(this.#post, number, this.#note);
@@ -303,7 +309,7 @@ export class Job {
     });
   }
 
-  /** Tells what became of the post. Unless it is confirmed or parked, it goes back. */
+  /** Reports the post's outcome, and gives the post back to the broker unless it was confirmed or parked. */
   async release(): Promise<{ type: 'post.released' }> {
     this.#standstill.end();
     this.#lastAttempt?.run.judged?.(this.#fate === 'withdrawn' ? 'withdrawn' : 'stopped');
@@ -332,7 +338,10 @@ export class Job {
     this.#setting.listener.outcome({ outcome, ...post, ...this.#details, ...duration, ...rest });
   }
 
-  /** A daemon, or room on the disk, may come back. Any other error is a fault of the worker, and ends it. */
+  /**
+   * Runs a request, and returns `mesh.stalled` after a temporary error, such as a missing daemon or a full disk, so that it is
+   * retried. Any other error is thrown, and ends the worker.
+   */
   async #unlessStalled<Fact>(request: () => Promise<Fact>): Promise<Fact | Stalled> {
     const { deadline } = this.#setting;
     this.#standstill.waiting();
@@ -350,7 +359,7 @@ export class Job {
 
   #stalled(why: string): Stalled {
     const { listener, outages } = this.#setting;
-    // The figures in a reason change all the time, and make it no other reason.
+    // Compare reasons without their numbers, which change all the time, so that the same reason is reported only once.
     const kind = why.replace(/[\d.]+/g, '');
     if (kind !== this.#stalledBy) listener.stalled(this.#post, why);
     this.#stalledBy = kind;

@@ -1,16 +1,16 @@
 /**
- * Knows when the mesh was last away. During a long outage nobody can tell the broker that a post is still being worked on,
- * so the broker delivers it again although another worker may hold its result.
+ * Tracks when the broker or the daemon was last unreachable. During a long outage no worker can tell the broker that it is
+ * still working on a post, so the broker redelivers the post although another worker may already have its result.
  */
 import { type AskDaemon, ifKnown } from '../daemon.ts';
 
-/** Within this time after an outage, the other workers have reconnected and posted their results. */
+/** An outage counts as recent for this long, which is enough for the other workers to reconnect and post their results. */
 const RECENT_MS = 15_000;
 
 export class Outages {
   readonly #ask: AskDaemon;
   #lastAt = Number.NEGATIVE_INFINITY;
-  /** The request about the time before the worker's start, unless it has failed. All slots share it. */
+  /** The request for outages before the worker started. All slots share it, and it is repeated only if it fails. */
   #asking: Promise<void> | undefined;
 
   constructor(ask: AskDaemon) {
@@ -21,7 +21,7 @@ export class Outages {
     return performance.now() - this.#lastAt < RECENT_MS;
   }
 
-  /** The worker has found the mesh away. */
+  /** Records that the broker or the daemon is unreachable now. */
   note(): void {
     this.#lastAt = performance.now();
   }

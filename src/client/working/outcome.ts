@@ -1,4 +1,4 @@
-/** What a worker tells its owner. */
+/** The outcomes and events that a worker reports to the code that started it. */
 import type { Surfaced } from '../reading/receiver.ts';
 
 /** What became of a run or a post. */
@@ -19,14 +19,14 @@ export interface WorkOutcome {
   readonly replySeq?: number | null;
   /** The time until the next run. */
   readonly waitMs?: number;
-  /** How long the run took, in the first outcome after it. */
+  /** How long the run took. Only the first outcome that is reported after a run has it. */
   readonly durationMs?: number;
 }
 
 export interface WorkListener {
   outcome(outcome: WorkOutcome): void;
-  /** The work on a post waits for the mesh. Called again only if the reason changes. */
+  /** Called when the work on a post has to wait for the broker or the daemon, and again only if the reason changes. */
   stalled(post: Surfaced, why: string): void;
-  /** The next post waits, because `streak` posts in a row have failed. */
+  /** Called when the worker pauses before its next post, because `streak` posts in a row have failed. */
   paused(pause: { waitMs: number; streak: number }): void;
 }

@@ -1,4 +1,7 @@
-/** What the children of a job take from it. It is the same in every run, and small enough for a command's environment. */
+/**
+ * Describes a job as the parent of child jobs. The description is the same in every run, and small enough to pass to a command
+ * in an environment variable.
+ */
 import { hash } from 'node:crypto';
 import { z } from 'zod';
 import { linkOf } from '../../domain/client/child.ts';
@@ -11,10 +14,10 @@ import { commonReplyId } from './reply.ts';
 export const parentSchema = z.object({
   /** The key of the agent that works on the job. */
   member: z.string(),
-  /** The children's ids derive from it. */
+  /** The value from which the ids of the children are derived. */
   seed: z.string(),
   link: linkSchema,
-  /** That of the children. A job outside of any conversation gives them none. */
+  /** The default `contextId` of the children. Absent if the parent's post has no `contextId`. */
   contextId: z.string().optional(),
 });
 export type Parent = z.infer<typeof parentSchema>;
@@ -35,7 +38,8 @@ export function parentOf(post: Surfaced, member: Member): Parent {
     member: memberKey(member),
     seed: commonReplyId(post),
     link: { ...jobKeyOf(post), above: [...above, principalOf(member)], request },
-    // Senders choose their context ids, and two of them must not meet in one session of the child's agent.
+    // Include the sender in the hash: two senders may choose the same `contextId`, and must not share a session
+    // of the child's agent.
     ...(contextId && { contextId: `context-${digestOf(from.id, contextId)}` }),
   };
 }

@@ -1,4 +1,7 @@
-/** Runs the machine `work-pool` on a client. `agent.work()` and `cotal work` give it a runner each. */
+/**
+ * Runs a pool of worker slots (the machine `work-pool`) on a client. `agent.work()` and `cotal work` each
+ * supply their own runner.
+ */
 import { type Actor, type AnyActorRef, createActor, type EventObject, fromPromise, toPromise } from 'xstate';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { WORK_POOL } from '../../machines/client/client.machine.ts';
@@ -18,15 +21,15 @@ import type { WorkOutcome } from './outcome.ts';
 import { Streaks } from './streaks.ts';
 
 export interface PoolSetting extends Pick<JobSetting, 'runner' | 'rules' | 'listener'> {
-  /** No further run begins, and the runs are ended after `rules.drainMs`. */
+  /** When this aborts, no further run starts, and the current runs are ended after `rules.drainMs`. */
   readonly drain?: AbortSignal | undefined;
-  /** The runs are ended now. */
+  /** When this aborts, the current runs are ended at once. */
   readonly stop?: AbortSignal | undefined;
 }
 
 /**
- * Works until a stop, a drain, the last post or `close()`.
- * @throws Plane3Error `mesh.open`, what ends a read, and the first fault of the runner or the listener.
+ * Runs the worker until it is stopped or drained, reaches its limit of posts, or the client is closed.
+ * @throws Plane3Error `mesh.open`; the errors of `read`; the first error that the runner or the listener throws.
  */
 export async function runPool(client: Assembly, setting: PoolSetting): Promise<void> {
   if (client.open) throw new Plane3Error('mesh.open', { space: client.space });
@@ -45,7 +48,7 @@ class Pool {
   readonly #streaks = new Streaks();
   readonly #outages: Outages;
   readonly #deadline = new AbortController();
-  /** The job of each actor of the machine `worker`. The machines hold no post, so `inspect` sees none. */
+  /** The current job of each `worker` actor. Posts are kept here and not in the machines, so that `inspect` never sees them. */
   readonly #jobs = new Map<AnyActorRef, Job>();
   #takenCount = 0;
   #fault: { readonly error: unknown } | undefined;
@@ -148,7 +151,7 @@ class Pool {
     });
   }
 
-  /** An effect of a worker. The machine hears only the message of an error, so the error itself is kept here. */
+  /** Wraps an effect of a `worker` actor. The machine gets only an error's message, so the error itself is kept to be rethrown. */
   #effect<Fact extends EventObject, Input extends Traced>(
     work: (worker: AnyActorRef, input: NoInfer<Input>, signal: AbortSignal) => Promise<NoInfer<Fact>>,
   ) {
@@ -184,7 +187,10 @@ class Pool {
     return { type: 'post.taken', isSibling: this.#streaks.hasSibling(worker.id, post.message) };
   }
 
-  /** A post that is pulled early and goes back has used up a delivery, and a `maxDeliveries` of 1 has none to spare. */
+  /**
+   * Confirms the post, and prefetches the next one meanwhile. There is no prefetch with a `maxDeliveries` of 1: a prefetched
+   * post that is given back has used up a delivery, and would be parked without a run.
+   */
   #confirm(job: Job): Promise<SettleFact> {
     const { runner, rules } = this.#setting;
     const confirmation = job.confirm();
@@ -200,7 +206,7 @@ class Pool {
   #countTaken(): void {
     this.#takenCount++;
     if (this.#takenCount < this.#setting.rules.limit) return;
-    // This is an action of a worker, and XState warns if the pool's actions run inside it.
+    // Send the event later: this code runs inside a worker's action, and XState warns if the pool's actions run inside that.
     queueMicrotask(() => this.#send({ type: 'limit.reached' }));
   }
 

@@ -1,4 +1,4 @@
-/** The reply to a post, made of the result of a run. */
+/** Builds the reply to a post from the result of a run. */
 import { createHash } from 'node:crypto';
 import { directChannel, markOf } from '../../domain/client/direct.ts';
 import { hopsOf } from '../../domain/client/reply.ts';
@@ -12,9 +12,12 @@ export interface Unfit {
   readonly unfit: string;
 }
 
-/** The largest reply as JSON, with the ids that it repeats. The rest of the broker's 1 MiB is for the envelopes. */
+/**
+ * The most bytes of a reply as JSON, including the ids that it copies from the post. The rest of the broker's 1
+ * MiB is overhead.
+ */
 export const REPLY_BYTES = 1_000_000;
-/** The room that is left for the envelopes if the broker has a lower `max_payload`. */
+/** The bytes to reserve for the mesh's own fields if the broker has a lower `max_payload`. */
 const ENVELOPE_BYTES = 4_096;
 
 export const tooLargeReason = (bytes = REPLY_BYTES): string => `its output exceeds the ${bytes} bytes of a reply`;
@@ -22,17 +25,18 @@ export const tooLargeReason = (bytes = REPLY_BYTES): string => `its output excee
 const idOf = (identity: readonly unknown[]): string =>
   `re-${createHash('sha256').update(JSON.stringify(identity)).digest('base64url').slice(0, 32)}`;
 
-/** Whether a worker has made this id for its reply. */
+/** Whether the id has the form that workers generate for their replies. */
 export const isAutomaticId = (id: string): boolean => /^re-[\w-]{32}$/.test(id);
 
 /**
- * An id that derives from the post alone. A sender may use an id again after two hours, or give none, so the post's time and
- * sequence count too. It seeds the ids of children, and before 0.10.0 it was the id of every worker's reply: it must not change.
+ * Derives an id from the post alone. It includes the post's time and sequence, because a sender may reuse an id after two
+ * hours, or give none. The derivation must never change: the ids of child jobs are based on it, and before 0.10.0 it was the id
+ * of every worker's reply.
  */
 export const commonReplyId = ({ message: { from, channel, id, ts }, seq }: Surfaced): string =>
   idOf([from.id, channel, id, ts, id === '' ? seq : 0]);
 
-/** The id of an agent's reply to a post, which is the same for every run. Several agents may answer a post on a channel. */
+/** The id of this agent's reply to a post, the same in every run. On a channel it includes the agent, since several may reply. */
 export function replyId(post: Surfaced, principal: string): string {
   const isDirect = post.channel === directChannel(principal) && markOf(post.message) !== undefined;
   return isDirect ? commonReplyId(post) : idOf([commonReplyId(post), principal]);
@@ -56,7 +60,7 @@ export function replyOf(post: Surfaced, principal: string, content: ReplyContent
     id: replyId(post, principal),
     ...content,
     hops,
-    // On a live channel, only a mention is kept for an asker who is away.
+    // Mention the sender, because on a live channel an offline agent gets a post only if it is mentioned.
     mentions: from.id.split('.').slice(1),
     ...(id !== '' && { replyTo: id }),
     ...(contextId !== undefined && { contextId }),

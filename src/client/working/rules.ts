@@ -9,11 +9,14 @@ export interface WorkRules {
   readonly timeoutMs: number;
   /** The first wait before a run is repeated. It doubles each time, up to 5 minutes. Default: 1 s. */
   readonly backoffMs: number;
-  /** The first pause once three posts in a row have failed. Default: 1 minute. */
+  /** How long the worker first pauses once three posts in a row have failed. Default: 1 minute. */
   readonly pauseMs: number;
   /** How long runs may go on once the worker is asked to stop. Default: 0. */
   readonly drainMs: number;
-  /** How long a run has to end once it is told to. Then a command is killed, and a handler is logged. Default: 5 s. */
+  /**
+   * How long a run may take to end once it is told to. After that a command is killed, and a handler is logged
+   * as stuck. Default: 5 s.
+   */
   readonly graceMs: number;
   /** The longest chain of replies between workers. Default: 8. */
   readonly maxHops: number;
@@ -21,20 +24,21 @@ export interface WorkRules {
   readonly maxDeliveries: number;
   /** The worker ends after this many posts. Default: no limit. */
   readonly limit: number;
-  /** Confirms replies, and posts that mention only other agents, without a run. Default: false. */
+  /** If true, replies and posts that mention only other agents are confirmed without a run. Default: false. */
   readonly onlyMine: boolean;
   /**
-   * Runs only direct questions and posts that mention the agent, also in a thread. It confirms all else without a run, and also
-   * the replies of workers and the answers to the agent's own `ask`. Not with `onlyMine`. Default: false.
+   * If true, only direct questions and posts that mention the agent are run, including those in a thread. All other posts are
+   * confirmed without a run, as are the replies of workers and the answers to the agent's own `ask`. It cannot be combined with
+   * `onlyMine`. Default: false.
    */
   readonly addressed: boolean;
 }
 
 export type GivenRules = { readonly [Name in keyof WorkRules]?: WorkRules[Name] | undefined };
 
-/** A member can have no more unconfirmed posts than this. */
+/** The highest `concurrency`, because a member cannot have more unconfirmed posts than this. */
 export const MAX_CONCURRENCY = 256;
-/** The bound of each duration: a day. */
+/** The largest value of any duration in the rules: one day. */
 export const LONGEST_MS = 86_400_000;
 
 export function withDefaults(given: GivenRules): WorkRules {

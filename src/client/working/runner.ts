@@ -27,36 +27,36 @@ export interface RunEnd {
   readonly delayMs?: number;
 }
 
-/** `rejected`: the result is unfit for a reply. `stopped`: the post has gone back without one. */
+/** What became of a run's result. `rejected`: it cannot be posted as a reply. `stopped`: the post was given back unanswered. */
 export type Verdict = 'succeeded' | 'rejected' | 'withdrawn' | 'stopped';
 
 /** One attempt at a post. */
 export interface Run {
-  /** A rejection is a fault of the worker, and no failed attempt. */
+  /** Resolves when the run has ended, even if it failed. A rejection means an error of the worker itself, not a failed attempt. */
   readonly ended: Promise<RunEnd>;
   /** How long the run took, or has taken so far. */
   readonly durationMs: number;
-  /** What a parked post keeps of the run: the end of its output, or a stack trace. */
+  /** The text that is stored with the post if it is parked: the end of the command's output, or a stack trace. */
   readonly diagnostics: string;
   /** The child jobs whose lack of output has made the run fail. */
   readonly silentChildren: readonly SilentChild[];
-  /** The context of the run's span, if it has one. */
+  /** The trace context of the run's span, if it has one. */
   readonly trace?: Trace | undefined;
-  /** Resolves when the run has outlasted its time-out, with the words for that failure. */
+  /** Resolves with a description of the failure once the run has exceeded its timeout. */
   overdue(signal: AbortSignal): Promise<string>;
-  /** Asks the run to end. Resolves when nothing of it is left, or at the signal. */
+  /** Asks the run to end. Resolves when it has ended completely, or when the signal aborts. */
   terminate(cause: EndCause, signal: AbortSignal): Promise<void>;
-  /** The run has not ended within the grace period. Resolves when its slot is free. */
+  /** Called when the run has not ended within the grace period, to end it by force if possible. Resolves when its slot is free. */
   kill(): Promise<void>;
-  /** The worker stops or has failed. A run that cannot be killed is not waited for once it is asked to end. */
+  /** Called when the worker stops or fails. From then on, `terminate` and `kill` do not wait for a run that cannot be killed. */
   abandon?(): void;
   /** The result of a successful run; undefined if it has nothing to say. */
   result(): ReplyContent | Unfit | undefined;
-  /** What has become of the result of a successful run. Only the first call counts. */
+  /** Tells a successful run what became of its result. Only the first call counts. */
   judged?(verdict: Verdict): void;
   /**
-   * The result is not posted, and the post is confirmed once this resolves.
-   * @param refusal Why the mesh does not take the reply; undefined if the sender wants none.
+   * Called when the run's result will not be posted. The post is confirmed once this resolves.
+   * @param refusal Why the reply cannot be posted; undefined if the sender wants no reply.
    */
   unposted(refusal?: string): Promise<void>;
 }

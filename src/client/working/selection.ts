@@ -1,4 +1,4 @@
-/** Decides which posts a worker runs. It confirms the others. A post is run whenever the daemon cannot tell whose it is. */
+/** Decides which posts a worker runs; it confirms the others. If the daemon cannot say whom a post is for, the post is run. */
 import { namesAgent } from '../../domain/client/addressed.ts';
 import { directChannel, isHostedDirect, markOf } from '../../domain/client/direct.ts';
 import { explicitMentionsOf } from '../../domain/client/mentions.ts';
@@ -16,10 +16,10 @@ interface Worker {
 
 const REPLY = 'it is a reply';
 
-/** The reason in the outcome of a post that gets no run. */
+/** Formats the `reason` in the outcome of a post that is confirmed without a run. */
 export const notRun = (why: string): string => `not run: ${why}`;
 
-/** Why the post gets no run, if it gets none. A direct question may be a reply too, and is still run. */
+/** Returns why the post should not be run, or undefined if it should. A direct question is run even if it has `replyTo`. */
 export async function whyNoRun(
   message: Message,
   worker: Worker,

@@ -1,4 +1,4 @@
-/** Tells the worker's log and the daemon when a post has waited for a minute to be settled, whatever it waits for. */
+/** Reports to the worker's log and to the daemon when a worker has been stuck on a post for a minute, for whatever reason. */
 import { STALLED_MS } from '../../domain/wire/reports.ts';
 import type { Journal } from '../../services/ports.ts';
 import type { Surfaced } from '../reading/receiver.ts';
@@ -15,7 +15,7 @@ export class Standstill {
     this.#post = post;
   }
 
-  /** A wait begins, or goes on. @param reason What it waits for, if that is known. */
+  /** Starts timing a wait, unless one is being timed. @param reason What the worker is waiting for, if that is known. */
   waiting(reason?: string): void {
     if (this.#hasEnded) return;
     if (this.#wait === undefined) {
@@ -32,7 +32,7 @@ export class Standstill {
     this.#wait = undefined;
   }
 
-  /** The post is released. A request that fails later begins no wait. */
+  /** Called when the post is released. Later calls of `waiting`, from requests that fail late, are ignored. */
   end(): void {
     this.over();
     this.#hasEnded = true;

@@ -1,11 +1,20 @@
-/** The requests whose children have failed in each slot since it last confirmed a post. */
+/**
+ * Remembers, for each slot, the top-level requests whose child jobs have failed since the slot last confirmed a post. That lets
+ * a worker recognize a post as the sibling of one that has just failed.
+ */
 import { linkOf } from '../../domain/client/child.ts';
 import type { Message } from '../../domain/wire/message.ts';
 
-/** For each slot. The children of a request arrive close together, so the oldest request is forgotten. */
+/**
+ * How many requests are remembered for each slot. The oldest can be forgotten, since a request's children
+ * arrive close together.
+ */
 const MOST_REQUESTS = 64;
 
-/** Undefined if the post is no child. A link names the parent exactly, and a job further up only by its id. */
+/**
+ * Returns a key for the top-level request that a child job belongs to; undefined if the post is no child. A child's link
+ * identifies its parent exactly, but a request further up only by its id.
+ */
 function requestOf(message: Message): string | undefined {
   const link = linkOf(message);
   if (link === undefined) return undefined;

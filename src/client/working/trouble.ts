@@ -1,4 +1,4 @@
-/** What keeps a worker from going on, in the words of its user. */
+/** Turns the errors that block a worker into explanations for its user. */
 import type { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { REFUSED } from '../agent-connection.ts';
 
@@ -6,7 +6,7 @@ export const NO_BROKER = 'the broker does not answer';
 const DEADLOCK =
   'The reply waits for room, and the post frees its own only once it is answered: raise --max-store ("cotal up --detach --max-store SIZE"), or free some of the disk';
 
-/** Why a request is repeated. */
+/** Explains to the user why the worker has to retry a request. */
 export function troubleOf(error: Plane3Error): string {
   if (Object(error.facts).reason === REFUSED) return REFUSED;
   if (error.is('rail.silent')) {

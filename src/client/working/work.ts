@@ -27,7 +27,7 @@ import type { Runner } from './runner.ts';
 export interface WorkOptions extends GivenRules {
   /** Stops the worker: it takes no further post, and gives the running handlers `drainMs` to finish. */
   readonly signal?: AbortSignal | undefined;
-  /** Called with what became of each run and each post. If it throws, the worker drains and rejects with that error. */
+  /** Called with the outcome of each run and each post. If it throws, the worker drains and rejects with that error. */
   readonly onOutcome?: ((outcome: WorkOutcome) => void) | undefined;
 }
 
@@ -69,7 +69,7 @@ export async function work(client: Assembly, handler: JobHandler, options: WorkO
   };
   const listener: WorkListener = {
     outcome: inThisContext((outcome) => {
-      // Attempts bound the failures of a post, but nothing bounds its deferrals.
+      // Rate-limit the log for deferrals. A post can fail only `attempts` times, but can be deferred without end.
       logOutcome(outcome.outcome === 'deferred' ? bounded : journal, outcome);
       return options.onOutcome?.(outcome);
     }),
@@ -81,7 +81,7 @@ export async function work(client: Assembly, handler: JobHandler, options: WorkO
 
 function logOutcome(journal: Journal, { outcome, channel, seq, attempt, reason = '', waitMs = 0 }: WorkOutcome): void {
   if (outcome !== 'failed' && outcome !== 'deferred' && outcome !== 'parked') return;
-  // The message of a handler's error may quote what a sender wrote.
+  // Sanitize the reason for the terminal, because a handler's error may quote what a sender wrote.
   const oneLine = terminalText(reason.slice(0, REASON_CHARS)).replaceAll('\n', ' ');
   const facts = { channel, seq: seq ?? 0, reason: oneLine };
   if (outcome === 'failed') journal.tell('client.work-failed', { ...facts, attempt, waitMs });
