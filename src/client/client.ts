@@ -412,7 +412,7 @@ export class Agent implements AsyncDisposable {
   }
 
   /**
-   * Counts the pending posts of each channel, the largest count first. Pass a channel's `lastSeq` to `skip` to skip all the
+   * Counts the pending posts of each channel, the largest count first. Pass the result's `lastSeq` to `skip` to skip all the
    * posts that were counted.
    * @throws as `peek`.
    */

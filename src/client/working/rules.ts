@@ -24,7 +24,7 @@ export interface WorkRules {
   readonly maxDeliveries: number;
   /** The worker ends after this many posts. Default: no limit. */
   readonly limit: number;
-  /** If true, replies and posts that mention only other agents are confirmed without a run. Default: false. */
+  /** If true, replies are confirmed without a run, and so are posts that mention only other agents. Default: false. */
   readonly onlyMine: boolean;
   /**
    * If true, only direct questions and posts that mention the agent are run, including those in a thread. All other posts are
