@@ -41,7 +41,8 @@ export class HistoryPages {
     const { after, before, since, until, ...filters } = this.#query;
     let [query, left] = [this.#query, limit];
     do {
-      const { next, ...page } = await ask({ channel: this.#channel, ...query, limit: Math.min(left, perRequest) });
+      const answer = await ask({ channel: this.#channel, ...query, limit: Math.min(left, perRequest) });
+      const { next, readTo: _, ...page } = answer;
       if (next === undefined) return yield page;
       query = { ...filters, ...next };
       yield { ...page, next: query };

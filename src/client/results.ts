@@ -8,7 +8,7 @@ export type Membership = DataOf<'listMemberships'>['memberships'][number];
 export type ChannelMembers = DataOf<'channelMembers'>['channels'][number];
 export type Recipients = DataOf<'postRecipients'>;
 /** `next`: the filters for the next page, if there is `more`. */
-export type HistoryPage = Omit<DataOf<'readHistory'>, 'next'> & { next?: HistoryQuery };
+export type HistoryPage = Omit<DataOf<'readHistory'>, 'next' | 'readTo'> & { next?: HistoryQuery };
 export type ThreadPage = DataOf<'readThread'>;
 export type PendingCount = DataOf<'pendingCount'>;
 export type PendingPage = DataOf<'peekPending'>;

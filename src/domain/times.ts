@@ -59,7 +59,7 @@ export function readPastTime(typed: string, now: number): { at: number } | { why
   const text = typed.trim();
   const ago = readDuration(text.toLowerCase().replace(/ +ago$/, ''));
   if (!Number.isNaN(ago)) return { at: now - ago };
-  if (/^[1-9]\d{0,2}$/.test(text)) return { why: `it needs a unit, such as ${text}h` };
+  if (/^[1-9]\d{0,7}$/.test(text)) return { why: 'it needs a unit, such as 12h, or the dashes of a date' };
   const daysAgo = ['today', 'yesterday'].indexOf(text.toLowerCase());
   const today = new Date(now);
   if (daysAgo >= 0) return { at: new Date(today.getFullYear(), today.getMonth(), today.getDate() - daysAgo).getTime() };

@@ -91,7 +91,7 @@ export class McpInbox {
       const take = async (): Promise<readonly Item[]> => {
         connection = await connect(this.#setting.withAgent);
         const { agent } = connection;
-        if (input.again === true) keeper.repeat(keeper.shown);
+        if (input.again === true) keeper.repeat(keeper.shown.filter((item) => item.isAddressed || !input.addressed));
         const pageOf = (message: Message, seq: number): Shown => this.#pageOf(agent, message, seq);
         const answerOf = input.addressed === true ? takeAddressed : takeAnswer;
         taken = await answerOf(agent, keeper, { limit: input.limit, until, signal, pageOf });

@@ -79,7 +79,7 @@ it('with --confirm explicit, a post that was shown ahead stays pending, and is n
     rest.push(...answer.posts.map(({ seq, repeated }) => repeated ?? seq));
     return answer.more === false;
   }, 'the inbox does not end');
-  expect(rest.filter((each) => each !== true)).toEqual([seq]);
+  expect(rest).toEqual([seq]);
   expect(await call('confirm', { receipts: [open.receipt] })).toEqual({ unconfirmed: 3 });
   await untilConfirmed(agent, 3);
 });

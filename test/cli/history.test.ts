@@ -72,6 +72,7 @@ it('the operator sees direct posts only by naming them, and an agent only what i
   expect(await history('to.*')).toEqual(['for di', 'for ed']);
   expect(await history('--as', 'di')).toEqual(['for di', 'open']);
   expect(await ws.run(['history', 'to.ed', '--as', 'di'])).toMatchObject({ code: 1, stdout: '' });
+  expect((await ws.run(['history', 'ops.>', '--as', 'di'])).stderr).toContain(`--add-read 'ops.>'"`);
 });
 
 it.each([

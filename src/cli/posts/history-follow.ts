@@ -73,11 +73,13 @@ async function printNew(
   { channel, pages }: Following,
   position: Position,
 ): Promise<void> {
-  const fresh = new HistoryPages(channel, { after: position.seq });
-  for await (const page of fresh.read(ask, Number.POSITIVE_INFINITY, HISTORY_MAX)) {
+  for (let more = true; more; ) {
+    const page = await ask({ channel, after: position.seq, limit: HISTORY_MAX });
     await printHistory(out, { ...page, items: page.items.filter((item) => pages.takes(item)) });
     const last = page.items.at(-1);
-    position.seq = Math.max(position.seq, last?.seq ?? 0, page.omitted?.at(-1)?.seq ?? 0, page.next?.after ?? 0);
+    const passed = page.next?.after ?? page.readTo ?? 0;
+    position.seq = Math.max(position.seq, last?.seq ?? 0, page.omitted?.at(-1)?.seq ?? 0, passed);
     position.storedAt = last?.storedAt ?? position.storedAt;
+    more = page.more === true;
   }
 }

@@ -31,7 +31,7 @@ export const nameErrors = defineErrors({
     kind: 'refuse',
     exit: 64,
     template: '"{input}" is a pattern, but a single channel is needed here',
-    help: 'Nothing was sent. Patterns are for permissions (--read and --post).',
+    help: 'Nothing was changed. Patterns are for permissions (--read and --post) and for searching the history.',
   },
   'name.pattern': {
     kind: 'refuse',

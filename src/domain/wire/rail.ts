@@ -220,6 +220,8 @@ export const deliveryOps = {
       /** There is a further match, or there are posts that were not looked at. `next` replaces the sequences and times. */
       more: z.boolean().optional(),
       next: rangeSchema.optional(),
+      /** The last post that was read, if a page that goes forwards has reached the end and that post is not in it. */
+      readTo: sequenceSchema.optional(),
       omitted: z.array(z.object({ seq: sequenceSchema, bytes: z.int() })).optional(),
     }),
   },

@@ -136,6 +136,15 @@ it('invalid messages are passed over, and do not count towards the limit', async
   expect((await agent.history('junk', { search: '"a":' })).items).toEqual([]);
 });
 
+it('a reader that follows a channel is told how far a request has read, so it reads invalid messages only once', async () => {
+  const agent = await reader('follower', ['tail']);
+  const seq = await stage.post('local.ann', 'tail', { text: 'valid' });
+  await stage.store.publish(chatSubject(stage.mesh.space, 'local.eve', 'tail'), 'junk');
+  const page = await agent.historyRequests()({ channel: 'tail', after: seq });
+  expect(page).toEqual({ items: [], complete: true, more: false, readTo: seq + 1 });
+  expect(await agent.history('tail', { after: seq })).toEqual({ items: [], complete: true, more: false });
+});
+
 it('a thread has its post and all replies below it, also across channels and pages', async () => {
   const agent = await reader('threads', ['t.>']);
   const post = (id, replyTo, channel = 't.a') => stage.post('local.ann', channel, { id, replyTo, text: id });

@@ -69,6 +69,8 @@ describe('the filters of the history', () => {
   it.each([
     [{ since: 'soon' }, '--since cannot be "soon"'],
     [{ since: '12' }, '--since cannot be "12": it needs a unit'],
+    [{ since: '2026' }, '--since cannot be "2026": it needs a unit'],
+    [{ since: '20261230' }, 'or the dashes of a date'],
     [{ until: '2026-02-30' }, 'that month has 28 days'],
     [{ until: '2026-12-30 25:00' }, 'its time of day is not valid'],
     [{ since: new Date(Number.NaN) }, '--since cannot be "Invalid Date"'],

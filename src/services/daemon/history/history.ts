@@ -6,7 +6,7 @@ import { goesForwards } from '../../../domain/client/history-query.ts';
 import { readJson, readPost } from '../../../domain/wire/message.ts';
 import { type ArgsOf, HISTORY_DEFAULT } from '../../../domain/wire/rail.ts';
 import type { DatedPost, Posts, Walk } from '../../ports.ts';
-import type { Scope } from '../../reader/access/history-view.ts';
+import type { Scope, View } from '../../reader/access/history-view.ts';
 import type { Answer } from '../../reader/access/released.ts';
 import { PageFiller } from '../../reader/queries/page-filler.ts';
 import { allAnswered, answered } from '../../silence.ts';
@@ -58,14 +58,22 @@ export async function readHistory(ports: HistoryPorts, scope: Scope, args: Args)
     if (!page.addPost({ seq, storedAt, msg })) return answer(taken.seq, false);
     Object.assign(taken, { posts: taken.posts + 1, seq });
   }
-  return answer();
+  return { ...answer(), ...(forwards && read.seq > taken.seq && { readTo: read.seq }) };
+}
+
+/** The first post of a view that was stored at or after this time. Posts below its floor give no sequence away. */
+async function firstOf({ posts }: HistoryPorts, { channel, floor }: View, time: number): Promise<number | undefined> {
+  const { seq } = answered(await posts.firstSince({ channel, time }));
+  if (seq === undefined || seq > floor) return seq;
+  const { value } = await posts.walk({ channel, after: floor, forwards: true, limit: 1 }).next();
+  return answered(value ?? [])[0]?.seq;
 }
 
 /** Turns the times into sequences. There is no `after` if no post is as late as `since`. */
-async function rangeOf({ posts }: HistoryPorts, { views }: Scope, args: Args): Promise<Pick<Args, 'after' | 'before'>> {
+async function rangeOf(ports: HistoryPorts, { views }: Scope, args: Args): Promise<Pick<Args, 'after' | 'before'>> {
   const firstSince = async (time: number): Promise<number> => {
-    const firsts = await allAnswered(views.map(({ channel }) => posts.firstSince({ channel, time })));
-    return Math.min(...firsts.map(({ seq }) => seq ?? Number.POSITIVE_INFINITY));
+    const firsts = await allAnswered(views.map((view) => firstOf(ports, view, time)));
+    return Math.min(...firsts.map((seq) => seq ?? Number.POSITIVE_INFINITY));
   };
   const { since, until } = args;
   const after = Math.max(args.after ?? 0, since === undefined ? 0 : (await firstSince(since)) - 1);
