@@ -539,6 +539,14 @@ export class Agent implements AsyncDisposable {
     return found;
   }
 
+  /** @internal How many children of a parked post had no output, by recipient. Those of the agents in `anew` are asked again. */
+  async silentChildren(key: number, anew: readonly string[] = []): Promise<{ to: string; count: number }[]> {
+    for (;;) {
+      const { agents } = await this.#parts.daemon.ask('silentChildren', { key, ...(anew[0] && { anew: [...anew] }) });
+      if (agents !== undefined) return agents;
+    }
+  }
+
   /** @internal Gives access to the child jobs of a job that another process of this agent is running. */
   childrenOf(parent: Parent): Children {
     return new Children(this.#parts, parent);

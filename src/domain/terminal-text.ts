@@ -29,3 +29,6 @@ export function idText(id: string): string {
   const shown = id.length > ID_CHARS ? `${id.slice(0, ID_CHARS)}…` : id;
   return `id ${/^[\w.:@-]+$/.test(shown) ? shown : terminalText(JSON.stringify(shown)).replaceAll('\n', ' ')}`;
 }
+
+/** As one word of a command that is printed for the user to run. */
+export const word = (text: string): string => (/^[\w.:@/=-]+$/.test(text) ? text : quoted(terminalText(text)));

@@ -18,6 +18,8 @@ const { team, tree, startWorker } = teamsOn(mesh);
 const parked = { facts: { outcome: 'parked' } };
 const paid = (payer) => payer.runs.filter((text) => !text.startsWith('other'));
 const isOther = ({ message }) => textOf(message).startsWith('other');
+const succeed = async (...words) => expect(await ws.run(words)).toMatchObject({ code: 0 });
+const up = () => succeed('up', '--detach', '--port', new URL(mesh.url).port);
 
 /** Other requests pass until the history between planner and payer has nothing else. */
 async function traffic(user, planner, payer, count = 2 * HISTORY) {
@@ -38,7 +40,8 @@ async function halfDone(pay = echo, others = undefined) {
     return isOther(job) ? receipt : `${receipt}, ${await passTo(approver)(job)}`;
   };
   const stop = planner.serve(plan, { concurrency: 8 });
-  const answer = user.ask({ to: planner.name, text: 'refund' });
+  const id = `refund-of-${user.name}`;
+  const answer = user.ask({ to: planner.name, id, text: 'refund' });
   await hasPending(approver, 1);
   await traffic(user, planner, payer, others);
   await stop();
@@ -47,7 +50,7 @@ async function halfDone(pay = echo, others = undefined) {
     if (!hasApprover) approver.serve(() => 'approved');
     return textOf(await answer);
   };
-  return { planner, payer, approver, finish };
+  return { id, planner, payer, approver, finish };
 }
 
 it('a refund is paid once, although 100 other requests pass and the planner is deployed', async () => {
@@ -217,6 +220,42 @@ it.each(['handler', 'script'])('--retry asks anew only for the child whose silen
   expect([payer.runs.length, writer.runs.length]).toEqual([1, 2]);
 });
 
+it('--retry --anew renews all silent children of that agent and of no other, also after a restart, and --retry names it', async () => {
+  const [user, planner, payer, writer] = await team('user', 'planner', 'payer', 'writer');
+  payer.serve(() => '');
+  let isMended = false;
+  writer.serve((job) => (isMended || textOf(job.message) === '0' ? echo(job) : ''));
+  const plan = async (job) => {
+    await passTo(payer)(job).catch(() => {});
+    const asked = Array.from({ length: 11 }, (_, n) => job.ask({ to: writer.name, text: `${n}` }));
+    await Promise.allSettled(asked);
+    return `${(await Promise.all(asked)).length} parts`;
+  };
+  planner.serve(plan, { attempts: 1 });
+  const question = { to: planner.name, id: 'many silent', text: 'plan' };
+  await expect(user.ask(question)).rejects.toMatchObject(parked);
+  const retry = async (...flags) => {
+    await hasParked(planner);
+    await hasPending(planner, 0);
+    return ws.run(['job', question.id, '--retry', ...flags]);
+  };
+  expect((await retry()).stderr).toMatch(new RegExp(`9 children for ${writer.name} .* --anew ${writer.name}\n`));
+  expect(await retry('--anew', 'nobody')).toMatchObject({ code: 64, stderr: expect.stringContaining(writer.name) });
+  isMended = true;
+  await succeed('down', 'delivery');
+  await up();
+  expect((await retry('--anew', writer.name)).stdout).toContain(`asked anew: 10 children for ${writer.name}`);
+  expect(textOf(await user.ask(question))).toBe('11 parts');
+  expect([payer.runs.length, writer.runs.length, planner.runs.length]).toEqual([1, 11 + 1 + 10, 3]);
+});
+
+it('the tree says how many children have left the history', async () => {
+  const { id, finish } = await halfDone();
+  expect((await tree(id)).text).toMatch(/\n├─ 1 earlier job left out: no longer in the history\n└─ approver/);
+  expect((await tree(id, '--json')).text).toContain('"leftOut":1');
+  await finish();
+});
+
 it('--retry leaves the parked children of an answered request as they are', async () => {
   const [user, planner, expert] = await team('user', 'planner', 'expert');
   expert.serve(() => Promise.reject(new ParkNowError('the reason')));
@@ -250,9 +289,6 @@ it('a parked child\'s error parks its parent at once inside any other error, but
     await expect(user.ask({ to: planner.name, text })).rejects.toMatchObject(parked);
   expect(planner.runs).toEqual([...Object.keys(wrappers), 'later']);
 });
-
-const succeed = async (...words) => expect(await ws.run(words)).toMatchObject({ code: 0 });
-const up = () => succeed('up', '--detach', '--port', new URL(mesh.url).port);
 
 it('asking with the id of a retried request waits for it, although the history and the broker have forgotten it', async () => {
   const [user, planner, payer] = await team('user', 'planner', 'payer');

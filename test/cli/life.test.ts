@@ -146,6 +146,7 @@ describe('one mesh, of which one part after the other fails', () => {
       'delivery.invalid',
       'delivery.stalled',
       'delivery.paused',
+      'delivery.outcomes',
       'store.writes',
       'store.space',
       'store.layout',

@@ -1,19 +1,20 @@
-/** `cotal job` for the operator of a workspace: finds the jobs of an id with all their children, and prints or retries them. */
+/** `cotal job` for the operator of a workspace: finds the jobs of an id with all their children, and prints them. */
 import { fittingCount } from '../../client/batches.ts';
 import { jobTextWithNote } from '../../domain/client/job.ts';
-import { bottomUp, type FoundPost, JobTrees, type TreeJob, toRetry } from '../../domain/client/job-tree.ts';
+import { bottomUp, type FoundPost, JobTrees, type TreeJob } from '../../domain/client/job-tree.ts';
 import { nameOf } from '../../domain/client/thread.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { groupedBy } from '../../domain/grouped.ts';
 import { idText, terminalLine } from '../../domain/terminal-text.ts';
+import { unkeptText } from '../../domain/wire/kept.ts';
 import { DEPTH_MAX } from '../../domain/wire/link.ts';
 import type { ArgsOf } from '../../domain/wire/rail.ts';
 import { shortId } from '../../services/short-id.ts';
 import { askAdmin, whyNot } from '../shared/admin-rail.ts';
-import { forAgent } from '../shared/for-agent.ts';
 import type { Call } from '../shared/frame.ts';
 import { type Opened, withConnection } from '../shared/open-mesh.ts';
 import type { Output } from '../shared/output.ts';
+import { plural } from '../shared/table.ts';
 
 async function readAll(daemon: Opened & { space: string }, search: ArgsOf<'findJobs'>): Promise<FoundPost[]> {
   const posts: FoundPost[] = [];
@@ -102,33 +103,18 @@ export function printTree(out: Output, top: TreeJob): void {
     const finished = out.json ? [] : children.filter(isFinished);
     const isFolded = finished.length >= FOLDED_FROM;
     const shown = isFolded ? children.filter((child) => !isFinished(child)) : children;
-    if (isFolded) out.text(`${indent}${shown.length > 0 ? '├─' : '└─'} ${foldedText(out, finished)}`);
+    const summaries = [
+      job.unkept && `! ${unkeptText(job.unkept)}`,
+      job.leftOut && `${plural(job.leftOut, 'earlier job')} left out: no longer in the history`,
+      isFolded && foldedText(out, finished),
+    ].filter(Boolean);
+    for (const line of summaries) {
+      out.text(`${indent}${shown.length > 0 || line !== summaries.at(-1) ? '├─' : '└─'} ${line}`);
+    }
     for (const child of shown) {
       const [fork, stem] = child === shown.at(-1) ? ['└─ ', '   '] : ['├─ ', '│  '];
       print(child, { depth: place.depth + 1, parent: job.id }, indent + fork, indent + stem);
     }
   };
   print(top, { depth: 0 }, '', '');
-}
-
-/** @returns Whether there was anything to retry. */
-export async function retryTrees(call: Call, trees: readonly TreeJob[]): Promise<boolean> {
-  const { out } = call;
-  const parked = toRetry(trees);
-  for (const { key, id, from, to, seq, silentChildren } of parked) {
-    const isFound = await forAgent(call, to, (agent) =>
-      silentChildren ? agent.retryAnew(key) : agent.retryParked(key),
-    );
-    const job = `${nameOf(to)} (${idText(id)})`;
-    if (!isFound) {
-      out.answer({ id, from, to, seq, outcome: 'gone' }, `• ${job} is no longer parked`);
-      continue;
-    }
-    const anew = silentChildren?.map((child) => `; ${child.to} (${idText(child.id)}) had no output, and is asked anew`);
-    out.answer(
-      { id, from, to, seq, outcome: 'retried', ...(silentChildren && { askedAnew: silentChildren }) },
-      `${out.paint('green', '✓')} ${job} is pending again${anew?.join('') ?? ''}`,
-    );
-  }
-  return parked.length > 0;
 }

@@ -10,18 +10,20 @@ import { idText } from '../../domain/terminal-text.ts';
 import { NAMED_MAX } from '../../domain/wire/rail.ts';
 import { isAgentFile, warningsBesidesDaemon } from '../shared/as-agent.ts';
 import type { ExitCode } from '../shared/failure.ts';
-import { integerIn, nonEmpty } from '../shared/flags.ts';
+import { integerIn, names, nonEmpty } from '../shared/flags.ts';
 import { forAgent } from '../shared/for-agent.ts';
 import { type Call, type Define, examples } from '../shared/frame.ts';
 import { LISTED_DEFAULT, listRequests } from './job-list.ts';
 import { advisePurge } from './job-purge.ts';
-import { findOnChannels, findTrees, printTree, retryTrees } from './job-tree.ts';
+import { retryTrees } from './job-retry.ts';
+import { findOnChannels, findTrees, printTree } from './job-tree.ts';
 
 interface Options {
   readonly to?: string;
   readonly as?: string;
   readonly cancel?: true;
   readonly retry?: true;
+  readonly anew?: readonly string[];
   readonly limit?: number;
 }
 
@@ -51,6 +53,7 @@ export const define: Define = (command, frame) => {
     .option('--as <name>', 'the agent that sent it (default: any of this workspace)')
     .option('--cancel', 'take it back, if it is queued, running or parked')
     .addOption(new Option('--retry', 'retry its parked jobs, from the bottom up').conflicts('cancel'))
+    .option('--anew <names>', 'with --retry: ask anew for all children that these agents ended without output', names)
     .option(
       '--limit <n>',
       `how many requests to list, oldest first (default: ${LISTED_DEFAULT})`,
@@ -58,7 +61,9 @@ export const define: Define = (command, frame) => {
     )
     .action(
       frame.action<[id: string | undefined, options: Options]>((call, typed, options) => {
-        const { to, as, cancel, retry, limit } = options;
+        const { to, as, cancel, retry, anew, limit } = options;
+        if (anew !== undefined && !retry) throw refuse('--anew needs --retry');
+        if (anew?.length === 0) throw new Plane3Error('flag.empty', { name: '--anew' });
         if (typed === undefined) {
           if ((to ?? as ?? cancel ?? retry) !== undefined)
             throw refuse('--to, --as, --cancel and --retry need the id of a job');
@@ -75,6 +80,7 @@ export const define: Define = (command, frame) => {
     'cotal job',
     'cotal job review-17',
     'cotal job review-17 --retry',
+    'cotal job review-17 --retry --anew writer',
     'cotal job review-17 --to bob --as alice',
     'cotal job review-17 --to bob --as alice --cancel',
     'cotal job review-17 --to bob --json',
@@ -119,7 +125,8 @@ async function asOperator(call: Call, id: string, options: Options): Promise<Exi
   if (names.size > 1)
     throw refuse(`there are jobs with this id ${[...names].join(' and ')}; --as and --to say which is meant`);
   if (cancel) return asSender(call, id, { to: nameOf(first.to), as: first.from, cancel });
-  if (await retryTrees(call, meant)) return 0;
+  const anew = (options.anew ?? []).map((name) => nameOf(agentNamed(name)));
+  if (await retryTrees(call, meant, anew)) return 0;
   const hasOrphans = bottomUp(trees).some(({ state }) => state === 'parked');
   out.remark(
     hasOrphans

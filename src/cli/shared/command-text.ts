@@ -1,7 +1,7 @@
 /** The parts of a command that is printed for the user to run. */
-import { quoted, terminalText } from '../../domain/terminal-text.ts';
+import { word } from '../../domain/terminal-text.ts';
 
-export const word = (text: string): string => (/^[\w.:@/=-]+$/.test(text) ? text : quoted(terminalText(text)));
+export { word };
 
 /** Each option that has a value, such as `--as bob`. */
 export const optionWords = (options: Record<string, string | undefined>): string[] =>

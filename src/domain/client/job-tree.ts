@@ -1,5 +1,6 @@
 /** Puts the posts that the daemon has found together into trees of jobs. All ids are as the daemon shortens them. */
 import { groupedBy } from '../grouped.ts';
+import { readChildId } from '../wire/link.ts';
 import type { DataOf } from '../wire/rail.ts';
 import { linkOf } from './child.ts';
 import { directChannel, isReply, markOf, recipientOf } from './direct.ts';
@@ -10,7 +11,7 @@ export type FoundPost = DataOf<'findJobs'>['items'][number];
 
 export interface TreeJob
   extends Omit<JobState, 'reply'>,
-    Pick<FoundPost, 'to' | 'seq' | 'key' | 'reason' | 'silentChildren' | 'orphan'> {
+    Pick<FoundPost, 'to' | 'seq' | 'key' | 'reason' | 'silentChildren' | 'orphan' | 'unkept'> {
   readonly id: string;
   readonly from: string;
   /** Of a job that is no direct post. */
@@ -21,6 +22,8 @@ export interface TreeJob
   readonly backlog?: number;
   /** Of a child: the id of the job at the top of its tree. */
   readonly request?: string;
+  /** How many more children it has asked, which have ended and left the history. */
+  readonly leftOut?: number;
   readonly children: TreeJob[];
 }
 
@@ -70,7 +73,12 @@ export class JobTrees {
         if (shown.has(job)) return [];
         shown.add(job);
         const below = treesOf(children.get(keyOf(job)) ?? []);
-        return { ...describe(job, replies.get(job.msg.id) ?? [], now), children: below };
+        const leftOut = (job.asked ?? 0) - new Set(below.map((child) => readChildId(child.id)?.stem)).size;
+        return {
+          ...describe(job, replies.get(job.msg.id) ?? [], now),
+          ...(leftOut > 0 && { leftOut }),
+          children: below,
+        };
       });
     const named = treesOf(jobs.filter(({ msg }) => msg.id === id));
     return [...named, ...treesOf(jobs.filter(({ msg }) => linkOf(msg)?.id === id))];
@@ -78,7 +86,7 @@ export class JobTrees {
 }
 
 function describe(job: FoundPost, thread: readonly FoundPost[], now: number): Omit<TreeJob, 'children'> {
-  const { to, seq, msg, record, key, reason, silentChildren, orphan, backlog } = job;
+  const { to, seq, msg, record, key, reason, silentChildren, orphan, unkept, backlog } = job;
   const from = msg.from.id;
   const later = thread.filter((post) => post.seq > seq && post.msg.channel === directChannel(from));
   const posts = later.map((post) => post.msg);
@@ -91,6 +99,7 @@ function describe(job: FoundPost, thread: readonly FoundPost[], now: number): Om
     ...(state.state === 'queued' && backlog !== undefined && { backlog }),
     ...(state.state === 'parked' && { key, reason, ...(silentChildren && { silentChildren }) }),
     ...(orphan && { orphan }),
+    ...(unkept && { unkept }),
     ...(recipientOf(msg.channel) === undefined && { channel: msg.channel }),
     ...(request !== undefined && { request }),
   };

@@ -81,6 +81,11 @@ export const deliveryEvents = defineEvents({
     line: '! delivery: post {seq} of {sender} on {channel} was not fanned out: with its envelope it has {bytes} bytes, more than max_payload ({limit})',
     meaning: 'Only agents that were subscribed at the time received the post.',
   },
+  'outcomes.unkept': {
+    level: 'warn',
+    line: '! delivery: job {seq} of {member} on {channel} goes on, but {reason}',
+    meaning: 'Logged once for each job. `cotal doctor` names its request. What was kept before stays.',
+  },
   'quota.reached': {
     level: 'warn',
     line: '! delivery: {member} misses posts: it is at its quota of {quota} pending posts, and {count} are from {filledBy}',

@@ -82,7 +82,7 @@ export interface Room extends RoomNotice {
   readonly posts: number;
 }
 
-const LOW_SHARE = 0.75;
+export const LOW_SHARE = 0.75;
 /** What an entry or a copy adds to its post, without the names. */
 const ENVELOPE_BYTES = 320;
 

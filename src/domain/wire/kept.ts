@@ -13,9 +13,21 @@ import { readJson, shaped } from './message.ts';
 import type { StoredMessage } from './stored.ts';
 import { entrySubject } from './subjects.ts';
 
-/** How many children are kept for one job, and for all jobs of one agent. */
+/** How many children are kept for one job, and for all jobs of one agent. Further ones have only the history. */
 export const CHILDREN_MAX = { job: 25_000, agent: 100_000 } as const;
 export type ChildBound = keyof typeof CHILDREN_MAX;
+
+/** Why some outcomes of a job are only in the history: the store lacks `room`, or its children exceed a `count`. */
+export const unkeptSchema = z.enum(['room', 'count']);
+export type Unkept = z.infer<typeof unkeptSchema>;
+
+const UNKEPT: Readonly<Record<Unkept, string>> = {
+  room: 'the store has too little room for its large outcomes',
+  count: 'it or its agent has too many children',
+};
+
+export const unkeptText = (why: Unkept): string =>
+  `${UNKEPT[why]}, so further ones are only in the history, and a repeated run may ask those children again`;
 
 /** Without `seq`, the child has not been asked yet, and replaces the one with the number before it. */
 const childRowSchema = z.object({
@@ -24,6 +36,8 @@ const childRowSchema = z.object({
   seq: sequenceSchema.optional(),
   /** The agent whose reply counts. */
   to: principalSchema.optional(),
+  /** The sequence of its reply, if the store had no room to keep that. */
+  unkeptReply: sequenceSchema.optional(),
 });
 export type ChildRow = z.infer<typeof childRowSchema>;
 

@@ -15,6 +15,7 @@ import {
   tokenSchema,
   uidSchema,
 } from '../names.ts';
+import { unkeptSchema } from './kept.ts';
 import { childIdSchema, jobKeySchema } from './link.ts';
 import { firstIssue, messageSchema } from './message.ts';
 import { noteSchema } from './parked.ts';
@@ -135,6 +136,7 @@ const admissionSchema = z.discriminatedUnion('state', [
     seq: sequenceSchema.optional(),
     to: principalSchema.optional(),
   }),
+  /** Only a daemon of 0.9.0 refuses a child. */
   z.object({ state: z.literal('full'), bound: z.enum(['job', 'agent']) }),
 ]);
 export type Admission = z.infer<typeof admissionSchema>;
@@ -464,6 +466,14 @@ export const deliveryOps = {
       more: z.boolean(),
     }),
   },
+  /**
+   * How many children of a parked post have ended without output, for each recipient. Those of the agents in `anew` are
+   * replaced, so that its next run asks them again. Without `agents`: ask again.
+   */
+  silentChildren: {
+    args: z.strictObject({ key: z.int().min(1), anew: several(tokenSchema).optional() }),
+    data: z.object({ agents: z.array(z.object({ to: z.string(), count: z.int() })).optional() }),
+  },
   /** Makes a parked post pending again, or drops it. An orphan is always dropped. `anew`: its `silentChildren` are replaced. */
   unparkPost: {
     args: z.strictObject({ key: z.int().min(1), retry: z.boolean(), anew: z.boolean().optional() }),
@@ -491,6 +501,9 @@ const openRequestSchema = z.object({
   record: postStateSchema,
   /** How many jobs below it are pending or parked. */
   open: z.int(),
+  /** With `kept`: the bytes of the outcomes that it and those jobs have. */
+  keptBytes: z.int().optional(),
+  unkept: unkeptSchema.optional(),
 });
 
 /** Arguments and answers of the operations for managers. */
@@ -615,6 +628,9 @@ export const adminOps = {
           record: postStateSchema,
           /** Of a pending post: how many its agent has. */
           backlog: z.int().optional(),
+          /** Of a pending or parked post: how many children the daemon has rows of, and why it keeps not all outcomes. */
+          asked: z.int().optional(),
+          unkept: unkeptSchema.optional(),
           /** Of a parked post, as in `listParked`. */
           key: sequenceSchema.optional(),
           reason: z.string().optional(),
@@ -626,9 +642,12 @@ export const adminOps = {
       more: z.boolean(),
     }),
   },
-  /** The oldest pending or parked jobs that are nobody's children. Without a `list`: ask again. Added by plane3. */
+  /**
+   * The oldest pending or parked jobs that are nobody's children. With `kept`, those whose outcomes take most room: of `all`,
+   * or of those that have `unkept` ones. Without a `list`: ask again. Added by plane3.
+   */
   listRequests: {
-    args: z.strictObject({ limit: z.int().min(1).max(NAMED_MAX) }),
+    args: z.strictObject({ limit: z.int().min(1).max(NAMED_MAX), kept: z.enum(['all', 'unkept']).optional() }),
     data: z.object({
       /** `omitted`: further requests. `others`: the posts of agents that take no direct posts, which are not looked at. */
       list: z.object({ requests: z.array(openRequestSchema), omitted: z.int(), others: z.int() }).optional(),
@@ -677,6 +696,7 @@ const STORE_READS: readonly DeliveryOp[] = [
   'skipPosts',
   'parkPost',
   'listParked',
+  'silentChildren',
   'unparkPost',
 ];
 

@@ -188,6 +188,12 @@ const adviceAt = ({ root, space }: FactOptions, facts: readonly Fact[]): readonl
       say: '"cotal parked" shows why their posts fail: mend that, and restart the worker if it is not to wait for the end of its pause',
     },
     {
+      about: /^delivery\.outcomes$/,
+      after: /^(broker\.|cluster\.|delivery\.(process|lease|responder|rail))/,
+      say: 'these requests go on, and this is reported until they end; to have later outcomes kept, give the store more room, or split the work into several jobs',
+      ifUnknown: 'it is unknown whether the outcomes of child jobs are kept: check again',
+    },
+    {
       about: /^delivery\.parked$/,
       say: 'the work on these posts has failed: "cotal parked" shows why, and retries or drops them',
     },

@@ -49,6 +49,7 @@ import { type Fact, type FactOptions, fact, type Opened } from './fact.ts';
 import { keyFacts } from './key-facts.ts';
 import { leaseFact } from './lease-fact.ts';
 import { linkFacts } from './link-fact.ts';
+import { OUTCOMES_FACT, outcomesFact, withHolders } from './outcomes-fact.ts';
 import { parkedFact } from './parked-fact.ts';
 import { recordFact } from './record-fact.ts';
 import { roomFacts } from './room-fact.ts';
@@ -116,6 +117,11 @@ export async function factsOf(options: FactOptions): Promise<Fact[]> {
     const scheduler = () => open({ address: address ?? '', tls, keys, space, profile: 'scheduler' });
     const ofTimers = canAsk ? timersFacts(space, scheduler, ASK_MS) : [];
     const hasManager = isManaged(options, settings);
+    const ofRoom = async (): Promise<Fact[]> => {
+      const room = await roomFacts(options, hasManager, canAsk && keys ? { keys, dial, timeoutMs: ASK_MS } : undefined);
+      const asking = canAsk && { ...opened, space, principal: PRINCIPAL, timeoutMs: ASK_MS };
+      return asking ? Promise.all(room.map((each) => withHolders(each, asking))) : room;
+    };
     if (hasManager) {
       const operator = () => open({ address: address ?? '', tls, keys, space, profile: 'operator' });
       facts.push(...ofProcess('manager').slice(0, 1));
@@ -128,7 +134,7 @@ export async function factsOf(options: FactOptions): Promise<Fact[]> {
         account: keys && accountsOf(keys.space).plane,
         health: () => open({ address: address ?? '', tls, keys, space, profile: 'health' }),
       }),
-      ...(await roomFacts(options, hasManager, canAsk && keys ? { keys, dial, timeoutMs: ASK_MS } : undefined)),
+      ...(await ofRoom()),
       await layoutFact({
         options,
         settings,
@@ -271,6 +277,7 @@ const PLANE_FACTS = [
   'delivery.invalid',
   'delivery.stalled',
   'delivery.paused',
+  OUTCOMES_FACT,
 ] as const;
 const MANAGER_FACTS = ['manager.lease', 'manager.rail'] as const;
 const unknownFacts = (names: readonly string[]): Fact[] =>
@@ -278,6 +285,7 @@ const unknownFacts = (names: readonly string[]): Fact[] =>
 
 async function planeFacts(options: FactOptions, { connection, publicKey = '' }: Opened): Promise<Fact[]> {
   const { space, numbers } = options;
+  const ofOutcomes = outcomesFact({ connection, publicKey, space, principal: PRINCIPAL, timeoutMs: ASK_MS });
   const plane = await probePlane({ connection, publicKey, space, principal: PRINCIPAL, timeoutMs: ASK_MS });
   return [
     leaseFact('delivery.lease', plane.lease, numbers.leaseTtlMs),
@@ -300,6 +308,7 @@ async function planeFacts(options: FactOptions, { connection, publicKey = '' }: 
     await owedFact(connection, space),
     (await parkedFact(connection, space, ASK_MS)).fact,
     ...(await shortfallFacts({ connection, publicKey, space, principal: PRINCIPAL, timeoutMs: ASK_MS })),
+    await ofOutcomes,
   ];
 }
 

@@ -1,12 +1,13 @@
 /**
  * What the writer stores for a child job or its reply, beside the post's entries. A post can be routed more than once, and then
- * gives the same messages. A quota has no say in them.
+ * gives the same messages. A quota has no say in them, but the room of the store has (`outcome-room.ts`).
  */
 import { hash } from 'node:crypto';
 import { linkOf } from '../../domain/client/child.ts';
 import { directChannel, markOf } from '../../domain/client/direct.ts';
 import { isAnswer } from '../../domain/client/job.ts';
 import { principalOf, readMember } from '../../domain/names.ts';
+import { INLINE_BYTES } from '../../domain/wire/body.ts';
 import { encodeEntry } from '../../domain/wire/entry.ts';
 import type { ChildRow, KeptToStore } from '../../domain/wire/kept.ts';
 import type { Message } from '../../domain/wire/message.ts';
@@ -25,7 +26,12 @@ export interface RoutedPost {
   readonly targets: readonly Target[];
 }
 
-export function keptOf(ports: KeepPorts, post: RoutedPost): KeptToStore[] {
+export interface ToKeep extends KeptToStore {
+  /** Only a large reply has it. Notes that the reply is not kept, and returns the row that says so. */
+  readonly giveUp?: () => KeptToStore;
+}
+
+export function keptOf(ports: KeepPorts, post: RoutedPost): ToKeep[] {
   const { message, targets } = post;
   if (message.parent === undefined && message.replyTo === undefined) return [];
   const owners = targets.filter(({ member }) => directChannel(member.actor) === message.channel);
@@ -39,6 +45,7 @@ function rowOf({ index, children }: KeepPorts, post: RoutedPost, owners: readonl
   const asker = link && readMember(`${message.from.id}.${markOf(message)?.uid}`);
   // A sender could make up lifecycles, each with a bound of its own.
   if (link === undefined || asker === undefined || index.acl(asker) === undefined) return undefined;
+  if (children.latest(asker, message.id) === undefined && children.passesOver(asker, link, seq)) return undefined;
   // An agent of another owner may have the same name, and merely read the channel.
   const recipient = owners.find(({ member }) => Object(index.acl(member)).direct) ?? owners[0];
   const row = { id: message.id, seq, to: recipient && principalOf(recipient.member) };
@@ -48,7 +55,7 @@ function rowOf({ index, children }: KeepPorts, post: RoutedPost, owners: readonl
   return childRow(child.parent, row);
 }
 
-function outcomeOf({ children }: KeepPorts, post: RoutedPost, asker: Target): KeptToStore | undefined {
+function outcomeOf({ children }: KeepPorts, post: RoutedPost, asker: Target): ToKeep | undefined {
   const { seq, message, data } = post;
   const child = children.child(asker.member, message.replyTo);
   if (child?.to !== message.from.id || child.parent.hasEnded) return undefined;
@@ -58,7 +65,14 @@ function outcomeOf({ children }: KeepPorts, post: RoutedPost, asker: Target): Ke
   if (seq !== child.reply && seq !== child.notice) return undefined;
   child.parent.lastPost = Math.max(child.parent.lastPost, seq);
   const { reason, generation } = asker;
-  return toStore('outcome', child.parent, encodeEntry(data, { channel: message.channel, seq, reason, generation }));
+  const { parent } = child;
+  const outcome = toStore('outcome', parent, encodeEntry(data, { channel: message.channel, seq, reason, generation }));
+  if (seq !== child.reply || data.length <= INLINE_BYTES) return outcome;
+  const giveUp = (): KeptToStore => {
+    children.noteUnkept(parent, 'room');
+    return childRow(parent, { id: message.replyTo as string, seq: child.seq, to: child.to, unkeptReply: seq });
+  };
+  return { ...outcome, giveUp };
 }
 
 export const childRow = (parent: ParentJob, row: Omit<ChildRow, 'parent'>): KeptToStore =>

@@ -1,4 +1,5 @@
 /** Finds the kept outcomes of children. Those of a job are listed only once one of them is searched for. */
+import { isAnswer } from '../../domain/client/job.ts';
 import type { Member } from '../../domain/names.ts';
 import type { KeptOutcome } from '../../domain/wire/kept.ts';
 import { type Message, readJson } from '../../domain/wire/message.ts';
@@ -34,7 +35,7 @@ export class KeptOutcomes {
       const seq = child.reply ?? child.notice;
       return child.parent.isInherited || (seq !== undefined && !listed(child).some((hint) => hint.seq === seq));
     });
-    const extended = await this.#extend(new Set(unlisted.map(({ parent }) => parent)));
+    const extended = await this.list(new Set(unlisted.map(({ parent }) => parent)));
     return extended === 'listed' ? wanted.flatMap(listed) : extended;
   }
 
@@ -52,7 +53,13 @@ export class KeptOutcomes {
     return outcomes;
   }
 
-  async #extend(parents: Iterable<ParentJob>): Promise<'listed' | 'unknown'> {
+  /** Of the job's outcomes that are listed. */
+  bytesOf(parent: ParentJob): number {
+    return this.#lists.get(parent)?.bytes ?? 0;
+  }
+
+  /** Lists the outcomes that these jobs have by now, and notes each with its child. `unknown`: ask again. */
+  async list(parents: Iterable<ParentJob>): Promise<'listed' | 'unknown'> {
     let pages = 0;
     for (const parent of parents) {
       const list = this.#lists.get(parent) ?? new PostList();
@@ -62,16 +69,21 @@ export class KeptOutcomes {
         const { member, digest: job } = parent;
         const page = answered(await this.#kept.outcomes({ member, job, after: list.readTo, limit: PAGE }));
         if (page.items.length > 0) pages++;
-        list.addPage(page.items.map(indexed), page.upTo);
+        list.addPage(
+          page.items.map((outcome) => this.#note(member, outcome)),
+          page.upTo,
+        );
         more = page.more;
       }
       parent.isInherited = false;
     }
     return 'listed';
   }
-}
 
-function indexed({ at, entry, post }: KeptOutcome): Indexed {
-  const { replyTo }: Message = Object(readJson(post));
-  return { at, seq: entry.seq, bytes: post.length, id: '', replyTo };
+  #note(member: Member, { at, entry: { seq }, post }: KeptOutcome): Indexed {
+    const message: Message = Object(readJson(post));
+    const child = this.#children.child(member, message.replyTo);
+    if (child !== undefined) child[isAnswer(message) ? 'reply' : 'notice'] ??= seq;
+    return { at, seq, bytes: post.length, id: '', replyTo: message.replyTo };
+  }
 }

@@ -103,7 +103,7 @@ export class ServingPeriod {
   readonly #tell: (news: PeriodEvent) => void;
   readonly #revisions = new RevisionWaiters((channel) => this.index.classRevision(channel));
   readonly #cancelled: CancelledPosts;
-  readonly #children = new ChildIndex();
+  readonly #children: ChildIndex;
   /** What the rails and the sweep find jobs with. */
   readonly #jobPorts: OrphanPorts;
   readonly #sweep: ChildSweep;
@@ -136,7 +136,8 @@ export class ServingPeriod {
     const owed = new OwedCounts();
     const shortfalls = new Shortfalls({ ...setting, rows: ports.rows });
     const { index } = this;
-    const children = this.#children;
+    const children = new ChildIndex(setting.journal);
+    this.#children = children;
     const reports = new ReaderReports(setting);
     const demand = new ReaderDemand({ ...ports, ...setting, active: (principal) => reports.noteActivity(principal) });
     const scan: Scan = new Scan({ ...ports, ...setting, isActive: (key) => members.find(key) !== undefined });

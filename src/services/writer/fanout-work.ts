@@ -3,8 +3,8 @@
  */
 
 import { BATCH_BYTES } from '../../domain/wire/batches.ts';
-import type { KeptToStore } from '../../domain/wire/kept.ts';
-import { type KeepPorts, keptOf } from '../children/keep.ts';
+import { type KeepPorts, keptOf, type ToKeep } from '../children/keep.ts';
+import { isLarge, type OutcomeRoomPorts, withinRoom } from '../children/outcome-room.ts';
 import type {
   Clock,
   DeliveredPost,
@@ -26,7 +26,7 @@ import { type Gap, RetentionLosses } from './retention-losses.ts';
 import { type DeferredReport, type Routed, type RoutingPorts, routePost } from './route-post.ts';
 import { StoredBefore } from './stored-before.ts';
 
-export interface FanoutPorts extends RoutingPorts, KeepPorts {
+export interface FanoutPorts extends RoutingPorts, KeepPorts, OutcomeRoomPorts {
   readonly posts: Posts;
   readonly entries: Entries;
   readonly rows: Rows;
@@ -47,7 +47,7 @@ const AUDIT_EVERY_MS = 5_000;
 const BUFFER_BYTES = 2 * BATCH_BYTES;
 
 interface Round extends Omit<Routed, 'post'> {
-  readonly kept: readonly KeptToStore[];
+  readonly kept: readonly ToKeep[];
   readonly posts: readonly DeliveredPost[];
 }
 const EMPTY_ROUND: Round = { posts: [], kept: [], entries: [], reports: [] };
@@ -281,6 +281,7 @@ export class FanoutWork {
       if (read.kind === 'silent') return read;
     }
     if (ready === undefined) return undefined;
+    if (ready.kept.some(isLarge)) ready = { ...ready, kept: await withinRoom(this.#ports, ready.kept) };
     // The pull was lost while this call waited, and a later call has begun a round. That round must not be replaced.
     if (call !== this.#routeCalls) return { kind: 'silent', why: 'a later round was begun' };
     this.#round = ready;
@@ -304,7 +305,7 @@ export class FanoutWork {
     const posts: DeliveredPost[] = [];
     const entries: SentEntry[] = [];
     const reports: DeferredReport[] = [];
-    const kept: KeptToStore[] = [];
+    const kept: ToKeep[] = [];
     let bytes = 0;
     for (const post of this.#buffer.slice(from, from + this.#ports.batchSize)) {
       const copies = this.#routePost(post, (entry) => admission.check(entry));

@@ -120,6 +120,7 @@ const table: Record<string, Row> = {
     args: (_, n) => ({ children: [childOf(n)] }),
     sized: [500, (_, count) => ({ children: times(count, childOf) })],
   },
+  silentChildren: { args: ({ parked }) => ({ key: parked.at(-1) }) },
   listParked: { args: () => ({ limit: 5 }), sized: [HISTORY_MAX, (_, limit) => ({ limit })] },
 
   'history()': { call: ({ client }) => client.history('team.talk', { limit: 10 }) },

@@ -1,5 +1,6 @@
 /** What the daemon keeps of child jobs, for whom, and for how long. */
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
+import { textOf } from '../../../src/client/client.ts';
 import { CHILDREN_MAX, keptSubject } from '../../../src/domain/wire/kept.ts';
 import { streams } from '../../../src/domain/wire/subjects.ts';
 import { Survey } from '../../../src/services/reader/recovery/survey.ts';
@@ -116,30 +117,50 @@ it('outcomes that fill many answers are all found', async () => {
   expect((await found(planner, ...children)).map(({ length }) => length)).toEqual(times(6, () => 900_000));
 });
 
-it("at a job's bound and at its agent's the next child is refused, and an earlier one keeps its outcome", async () => {
+it("beyond a job's bound and its agent's, children are searched for in the history, and an earlier one keeps its outcome", async () => {
   const [user, planner, payer] = await agents('user', 'planner', 'payer');
   const jobs = await all(5, () => send(user, planner));
   const first = await askChild(planner, payer, jobs[0]);
-  const admit = async (parent, ids = [newId()]) =>
-    (await planner.asked('admitChildren', { children: ids.map((id) => ({ parent, id })) })).admissions.at(-1);
+  const admit = async (parent, ids = [newId()], more = {}) =>
+    (await planner.asked('admitChildren', { children: ids.map((id) => ({ parent, id, ...more })) })).admissions.at(-1);
   const fill = async (job) => {
     for (let n = 0; n < CHILDREN_MAX.job; n += 400) await admit(job, times(400, newId));
   };
+  const search = { state: 'known', number: 1 };
   await fill(jobs[0]);
-  expect([await admit(jobs[0]), await admit(jobs[1])]).toEqual([{ state: 'full', bound: 'job' }, { state: 'new' }]);
+  expect([await admit(jobs[0]), await admit(jobs[1])]).toEqual([search, { state: 'new' }]);
+  expect(await admit(jobs[0], [`${newId()}-2`], { onlyKnown: true })).toEqual({ state: 'known', number: 2 });
   for (const job of jobs.slice(1, 4)) await fill(job);
-  expect(await admit(jobs[4])).toEqual({ state: 'full', bound: 'agent' });
+  expect(await admit(jobs[4])).toEqual(search);
 
   expect(await admit(jobs[0], [first.id])).toMatchObject({ state: 'known', seq: first.seq });
   await cancel(payer, planner, await reply(payer, planner, first, 'paid'));
   expect(await found(planner, first)).toEqual(['paid']);
+  await cancel(planner, payer, first);
 
-  const codes = [];
-  const handler = ({ ask }) => ask({ to: payer.member.actor, text: 'more' }).catch(({ code }) => void codes.push(code));
-  const client = await stage.client(planner);
-  const beforeAnyEnds = (job) => handler(job).then(() => until(() => codes.length === 5 && 'done', 'a run is missing'));
-  await client.work(beforeAnyEnds, { limit: 5, concurrency: 5 });
-  expect(codes.sort()).toEqual(['child.no-room', ...times(4, () => 'child.too-many')]);
-  const later = await send(user, planner);
-  await until(async () => (await admit(later)).state === 'new', 'ended jobs keep their places');
+  // The places of the other jobs are free again, but the last one may have children that are not known.
+  await cancel(user, planner, ...jobs.slice(1, 4));
+  const hasPlace = async () => {
+    const later = await send(user, planner);
+    const { state } = await admit(later);
+    await cancel(user, planner, later);
+    return state === 'new';
+  };
+  await until(hasPlace, 'ended jobs keep their places');
+  expect(await admit(jobs[4])).toEqual(search);
+  await cancel(user, planner, jobs[4]);
+
+  let payments = 0;
+  const stop = new AbortController();
+  const paying = (await stage.client(payer)).work(() => `payment ${++payments}`, { signal: stop.signal });
+  const replies = [];
+  const handler = async ({ ask }) => {
+    replies.push(textOf(await ask({ to: payer.member.actor, text: 'more' })));
+    if (replies.length === 1) throw new Error('once more');
+    expect(await stored(planner, 'outcome')).toBe(1);
+  };
+  await (await stage.client(planner)).work(handler, { limit: 1, backoffMs: 10 });
+  stop.abort();
+  await paying;
+  expect(replies).toEqual(['payment 1', 'payment 1']);
 });

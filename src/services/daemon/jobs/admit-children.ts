@@ -1,12 +1,9 @@
 /** Tells a run what is known of the children that it is about to ask, and keeps a place for the new ones. */
 
 import type { Member } from '../../../domain/names.ts';
-import { type ChildId, childId, readChildId } from '../../../domain/wire/link.ts';
+import { type ChildId, type JobKey, readChildId } from '../../../domain/wire/link.ts';
 import type { Admission, ArgsOf, DataOf } from '../../../domain/wire/rail.ts';
 import type { ChildIndex } from '../../children/child-index.ts';
-import { childRow } from '../../children/keep.ts';
-import { unstored } from '../../reader/parking/parking.ts';
-import { type ListingPorts, readListed } from '../../reader/queries/listed-posts.ts';
 import type { Aside } from '../rails/read-turns.ts';
 import { briefly } from '../rails/short-waits.ts';
 import type { ChildSweep } from './child-sweep.ts';
@@ -20,6 +17,9 @@ export interface AdmissionPorts extends OrphanPorts, Pick<StatePorts, 'cancelled
 
 type Wanted = ArgsOf<'admitChildren'>['children'][number];
 
+/** It has a client search the history. */
+const MAY_BE_ASKED: Admission = { state: 'known', number: 1 };
+
 export async function admitChildren(
   ports: AdmissionPorts,
   member: Member,
@@ -28,8 +28,10 @@ export async function admitChildren(
 ): Promise<DataOf<'admitChildren'>> {
   const jobs = children.map(({ parent }) => parent);
   // The agent's places may be taken by jobs that have ended.
-  if (jobs.some((job) => ports.children.boundOf(member, job) === 'agent'))
-    await aside(briefly(ports, ports.sweep.run()));
+  const index = ports.children;
+  const meetsBound = (job: JobKey): boolean =>
+    index.boundOf(member, job) === 'agent' && index.parent(member, job)?.unkept !== 'count';
+  if (jobs.some(meetsBound)) await aside(briefly(ports, ports.sweep.run()));
   const checked = await checkJobs(ports, member, { jobs }, aside);
   const admissions = children.map((child, position): Admission => {
     return checked.standings[position] === 'unwanted' ? { state: 'unwanted' } : admit(ports, member, child);
@@ -40,34 +42,17 @@ export async function admitChildren(
 function admit({ children, sweep, isRouted }: AdmissionPorts, member: Member, wanted: Wanted): Admission {
   const { parent, id, onlyKnown } = wanted;
   const known = children.latest(member, id);
-  if (onlyKnown && (known === undefined || known.parent !== children.parent(member, parent))) return { state: 'none' };
+  const job = children.parent(member, parent);
+  if (onlyKnown && known === undefined && job?.unkept === 'count') {
+    const { stem, number } = readChildId(id) as ChildId;
+    // A job that is a child itself may name a step after its own id.
+    return stem === readChildId(parent.id)?.stem ? { state: 'none' } : { state: 'known', number };
+  }
+  if (onlyKnown && (known === undefined || known.parent !== job)) return { state: 'none' };
   if (known !== undefined) return { state: 'known', number: known.number, seq: known.seq, to: known.to };
-  const bound = children.boundOf(member, parent);
-  if (bound !== undefined) return { state: 'full', bound };
+  if (children.passesOver(member, parent, parent.seq)) return MAY_BE_ASKED;
   children.add(member, { parent, id });
   sweep.noteAdmitted();
   // A sequence that the writer has not reached is from a lost CHAT.
-  return children.isComplete(parent) && isRouted(parent.seq) ? { state: 'new' } : { state: 'known', number: 1 };
-}
-
-/**
- * Has the next run of a parked job ask anew for the children whose lack of output has parked it. It can be repeated.
- * @throws Plane3Error `park.refused`.
- */
-export async function replaceSilentChildren(
-  ports: ListingPorts & Pick<AdmissionPorts, 'children'>,
-  member: Member,
-  key: number,
-): Promise<void> {
-  const page = await readListed(ports, { member, state: 'parked' }, { after: key - 1, limit: 1 });
-  const parent = page.posts.find(({ at }) => at === key);
-  if (parent === undefined) return;
-  for (const silent of parent.silentChildren ?? []) {
-    const { stem, number } = readChildId(silent.id) as ChildId;
-    const id = childId({ stem, number: number + 1 });
-    const child = ports.children.add(member, { parent, id });
-    if (child === undefined) continue;
-    const stored = await ports.entries.storeAll({ entries: [childRow(child.parent, { id })] });
-    if (stored.kind !== 'stored' && stored.kind !== 'duplicate') throw unstored(stored);
-  }
+  return children.isComplete(member, parent) && isRouted(parent.seq) ? { state: 'new' } : MAY_BE_ASKED;
 }

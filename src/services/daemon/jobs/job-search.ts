@@ -7,6 +7,7 @@ import { DIRECT_CHANNELS, directChannel, markOf, recipientOf } from '../../../do
 import { type Member, memberKey, memberOf, principalOf } from '../../../domain/names.ts';
 import { type Message, messageSchema, readJson, shaped } from '../../../domain/wire/message.ts';
 import type { ArgsOf, DataOf, PostState } from '../../../domain/wire/rail.ts';
+import type { ChildIndex } from '../../children/child-index.ts';
 import type { StoredPost } from '../../ports.ts';
 import { type OwedPorts, owedTo } from '../../reader/queries/owed-answers.ts';
 import { firstThatFit } from '../../reader/queries/page-filler.ts';
@@ -22,7 +23,12 @@ import { reportedRun } from './reported-runs.ts';
 
 type Ports = StatePorts &
   OrphanPorts &
-  OwedPorts & { readonly history: HistoryIndex; readonly openPosts: OpenPosts; maxPayload(): number };
+  OwedPorts & {
+    readonly history: HistoryIndex;
+    readonly openPosts: OpenPosts;
+    readonly children: ChildIndex;
+    maxPayload(): number;
+  };
 type Page = DataOf<'findJobs'>;
 type Item = Page['items'][number];
 
@@ -109,6 +115,14 @@ async function findInRecord(ports: Ports, ids: ReadonlySet<string>, after: numbe
   return pageOf(ports, items, { after: first.at(-1)?.post.at ?? after, more: first.length < found.length });
 }
 
+/** A child without a sequence has only its place so far, unless it replaces one. */
+function childrenOf({ children }: Ports, member: Member, job: Found): Pick<Item, 'asked' | 'unkept'> {
+  const parent = children.parent(member, job);
+  if (parent === undefined) return {};
+  const asked = children.childrenOf(parent).filter(([, { seq, number }]) => seq !== undefined || number > 1);
+  return { asked: asked.length, unkept: parent.unkept };
+}
+
 async function describe(ports: Ports, found: readonly { member: Member; post: Found }[]): Promise<[number, Item][]> {
   const orphans = await areOrphans(
     ports,
@@ -124,7 +138,13 @@ async function describe(ports: Ports, found: readonly { member: Member; post: Fo
     if (message === undefined) continue;
     const { at, seq, channel, state, delivered, exitCode, whyParked, silentChildren } = post;
     const to = principalOf(member);
-    const item = { to, seq, msg: outlineOf(message), ...(orphans[position] && { orphan: true as const }) };
+    const item = {
+      to,
+      seq,
+      msg: outlineOf(message),
+      ...childrenOf(ports, member, post),
+      ...(orphans[position] && { orphan: true as const }),
+    };
     if (state === 'parked') {
       items.push([at, { ...item, record: { state, exitCode }, key: at, reason: whyParked, silentChildren }]);
     } else {

@@ -1,8 +1,10 @@
-/** Answers `listRequests`: the oldest pending or parked jobs that are nobody's children. An answer has no content of any post. */
+/** Answers `listRequests`: pending or parked jobs that are nobody's children. An answer has no content of any post. */
 import { Plane3Error } from '../../../domain/errors/catalogue.ts';
 import { groupedBy } from '../../../domain/grouped.ts';
 import { memberKey, memberOf, principalOf } from '../../../domain/names.ts';
 import type { ArgsOf, DataOf, PostState } from '../../../domain/wire/rail.ts';
+import type { ChildIndex, ParentJob } from '../../children/child-index.ts';
+import type { KeptOutcomes } from '../../children/outcomes.ts';
 import { collectedOf, type OwedPorts } from '../../reader/queries/owed-answers.ts';
 import { firstThatFit } from '../../reader/queries/page-filler.ts';
 import { stillPending } from '../../reader/queries/peek.ts';
@@ -11,17 +13,27 @@ import type { OpenPost, Place } from './open-post.ts';
 import type { OpenPosts, Shelf } from './open-posts.ts';
 import { reportedRun } from './reported-runs.ts';
 
-type Ports = OwedPorts & { readonly openPosts: OpenPosts; maxPayload(): number };
+type Ports = OwedPorts & {
+  readonly openPosts: OpenPosts;
+  readonly children: ChildIndex;
+  readonly outcomes: KeptOutcomes;
+  maxPayload(): number;
+};
 type List = DataOf<'listRequests'>;
+type Held = Pick<NonNullable<List['list']>['requests'][number], 'keptBytes' | 'unkept'>;
 
 /** `key`: that of the member whose job it is. */
 type OpenJob = { readonly key: string; readonly place: Place; readonly post: OpenPost };
+type ByParent = ReadonlyMap<string | undefined, OpenJob[]>;
 
 const nameOf = (key: string, { seq, id }: { seq: number; id: string }): string => `${key} ${seq} ${id}`;
 const parentNameOf = ({ post: { from, parent } }: OpenJob): string | undefined =>
   parent && nameOf(`${from}.${parent.uid}`, parent);
 
-export async function listRequests(ports: Ports, { limit }: ArgsOf<'listRequests'>): Promise<List> {
+export async function listRequests(ports: Ports, { limit, kept }: ArgsOf<'listRequests'>): Promise<List> {
+  const holders = kept && ports.children.parents.flat().filter(({ unkept }) => kept === 'all' || unkept);
+  if (holders?.length === 0) return { list: { requests: [], omitted: 0, others: 0 } };
+  if (holders && (await ports.outcomes.list(holders)) === 'unknown') return {};
   const inventory = await ports.openPosts.inventory('dropped');
   if (inventory === 'unknown') return {};
   if (inventory.kind === 'too-many') throw new Plane3Error('job.too-many', {});
@@ -30,14 +42,17 @@ export async function listRequests(ports: Ports, { limit }: ArgsOf<'listRequests
     inventory.shelves.flatMap((shelf) => jobsOn(ports, shelf)),
     parentNameOf,
   );
-  const all = (byParent.get(undefined) ?? []).sort((a, b) => a.post.ts - b.post.ts || a.post.seq - b.post.seq);
+  const tops = (byParent.get(undefined) ?? []).sort((a, b) => a.post.ts - b.post.ts || a.post.seq - b.post.seq);
+  const held = holders && heldBy(ports, tops, byParent, holders);
+  const all = held === undefined ? tops : [...held.keys()];
   // A post that is being parked or retried is in both places.
-  const oldest = [...new Map(all.slice(0, limit).map((job) => [nameOf(job.key, job.post), job])).values()];
-  const states = await statesOf(ports, oldest);
-  const items = oldest.flatMap((job) => {
+  const first = [...new Map(all.slice(0, limit).map((job) => [nameOf(job.key, job.post), job])).values()];
+  const states = await statesOf(ports, first);
+  const items = first.flatMap((job) => {
     const { shownId: id, from, channel, seq, ts } = job.post;
     const [to, record] = [principalOf(memberOf(job.key)), states.get(job)];
-    return record === undefined ? [] : { id, from, to, channel, seq, ts, record, open: countBelow(job, byParent) };
+    const open = treeOf(job, byParent).size - 1;
+    return record === undefined ? [] : { id, from, to, channel, seq, ts, record, open, ...held?.get(job) };
   });
 
   const requests = firstThatFit(items, ports.maxPayload());
@@ -51,13 +66,26 @@ function jobsOn(ports: Ports, { member, place, posts }: Shelf): OpenJob[] {
   return [...posts.values()].flatMap((post) => (post?.isJob && !confirmed.has(post.at) ? { key, place, post } : []));
 }
 
-function countBelow({ key, post }: OpenJob, byParent: ReadonlyMap<string | undefined, OpenJob[]>): number {
+/** The requests that are or have one of these jobs, in the order of their outcomes' bytes. */
+function heldBy(ports: Ports, tops: OpenJob[], byParent: ByParent, holders: ParentJob[]): Map<OpenJob, Held> {
+  const named = new Map(holders.map((holder) => [nameOf(memberKey(holder.member), holder.key), holder]));
+  const held = tops.flatMap((job) => {
+    const own = [...treeOf(job, byParent)].flatMap((name) => named.get(name) ?? []);
+    const keptBytes = own.reduce((sum, holder) => sum + ports.outcomes.bytesOf(holder), 0);
+    const unkept = own.find((holder) => holder.unkept)?.unkept;
+    return keptBytes > 0 || unkept ? { job, keptBytes, unkept } : [];
+  });
+  return new Map(held.sort((a, b) => b.keptBytes - a.keptBytes).map(({ job, ...rest }) => [job, rest]));
+}
+
+/** The names of a job and of all below it. */
+function treeOf({ key, post }: OpenJob, byParent: ByParent): Set<string> {
   // The loop also visits the names that it adds.
   const names = new Set([nameOf(key, post)]);
   for (const name of names) {
     for (const child of byParent.get(name) ?? []) names.add(nameOf(child.key, child.post));
   }
-  return names.size - 1;
+  return names;
 }
 
 /** A job that was confirmed meanwhile has none. */

@@ -35,7 +35,7 @@ import { allAnswered, answered, Silence } from '../../silence.ts';
 import { readHistory } from '../history/history.ts';
 import type { HistoryIndex } from '../history/history-index.ts';
 import { readPendingThreads, readThreads } from '../history/thread.ts';
-import { type AdmissionPorts, admitChildren, replaceSilentChildren } from '../jobs/admit-children.ts';
+import { type AdmissionPorts, admitChildren } from '../jobs/admit-children.ts';
 import { checkChildren } from '../jobs/check-children.ts';
 import { findJobs } from '../jobs/job-search.ts';
 import type { OpenPosts } from '../jobs/open-posts.ts';
@@ -44,6 +44,7 @@ import { isParkedOrphan, listWithOrphans } from '../jobs/parked-orphans.ts';
 import { askTwice, findSent, type StatePorts, sentStates, takeBack } from '../jobs/post-states.ts';
 import { withFittingNotes } from '../jobs/reported-runs.ts';
 import { listRequests } from '../jobs/request-list.ts';
+import { replaceSilentChildren, silentChildren } from '../jobs/silent-children.ts';
 import { channelMembers } from './channel-members.ts';
 import { confirmPost, confirmPosts, confirmReplies, confirmUnread } from './confirm-posts.ts';
 import { directAddress } from './direct.ts';
@@ -265,6 +266,7 @@ export function deliveryHandlers(ports: RailPorts): Handlers {
     pendingByChannel: whileCopying(forMember(pendingByChannel)),
     parkPost: (asked) => moving(asked.principal, () => forMember(parkPost)(asked)),
     listParked: forMember(listWithOrphans),
+    silentChildren: forMember(silentChildren),
     unparkPost: forMember(async (_, member, { key, retry, anew }: ArgsOf<'unparkPost'>) => {
       // The check takes the turns of the agents above the post, so it must not hold this agent's.
       const isOrphan = retry && (await isParkedOrphan(ports, member, key));

@@ -71,6 +71,11 @@ export class PostList {
     return this.#numbers.length / 3;
   }
 
+  /** Of all its posts, including those that are gone. */
+  get bytes(): number {
+    return this.#numbers.reduce((sum, number, offset) => (offset % 3 === 2 ? sum + number : sum), 0);
+  }
+
   /** Adds a page that was read above an earlier `readTo`, and covers everything up to `upTo`. */
   addPage(posts: readonly Indexed[], upTo: number): void {
     for (const { at, seq, bytes, id, replyTo, parent } of posts) {

@@ -1,0 +1,69 @@
+/** Finds the children of a parked job that had no output, and has its next run ask them anew. Each step can be repeated. */
+import { nameOf } from '../../../domain/client/thread.ts';
+import { groupedBy } from '../../../domain/grouped.ts';
+import type { Member } from '../../../domain/names.ts';
+import { type ChildId, childId, readChildId } from '../../../domain/wire/link.ts';
+import { type ArgsOf, type DataOf, NAMED_MAX } from '../../../domain/wire/rail.ts';
+import type { ChildIndex, ParentJob } from '../../children/child-index.ts';
+import { childRow } from '../../children/keep.ts';
+import type { KeptOutcomes } from '../../children/outcomes.ts';
+import { unstored } from '../../reader/parking/parking.ts';
+import { type ListingPorts, readListed } from '../../reader/queries/listed-posts.ts';
+
+type Ports = ListingPorts & { readonly children: ChildIndex; readonly outcomes: KeptOutcomes };
+
+async function parkedJob(ports: Ports, member: Member, key: number) {
+  const page = await readListed(ports, { member, state: 'parked' }, { after: key - 1, limit: 1 });
+  return page.posts.find(({ at }) => at === key);
+}
+
+const nextId = ({ stem, number }: ChildId): string => childId({ stem, number: number + 1 });
+
+/** The index follows the store, so that a repeated call still finds what is not stored. @throws Plane3Error `park.refused`. */
+async function replace({ entries, children }: Ports, parent: ParentJob, silent: readonly ChildId[]): Promise<void> {
+  for (const ids = silent.map(nextId); ids.length > 0; ) {
+    const part = ids.splice(0, NAMED_MAX);
+    const stored = await entries.storeEach({ entries: part.map((id) => childRow(parent, { id })) });
+    if (stored.kind !== 'stored') throw unstored(stored);
+    const [refused] = stored.refused;
+    if (refused !== undefined) throw unstored({ kind: 'refused', code: refused.code, message: refused.code });
+    for (const id of part) children.add(parent.member, { parent: parent.key, id });
+  }
+}
+
+/** Replaces the children whose lack of output has parked the job. @throws Plane3Error `park.refused`. */
+export async function replaceSilentChildren(ports: Ports, member: Member, key: number): Promise<void> {
+  const parent = await parkedJob(ports, member, key);
+  if (parent === undefined) return;
+  for (const silent of parent.silentChildren ?? []) {
+    const id = nextId(readChildId(silent.id) as ChildId);
+    const child = ports.children.add(member, { parent, id });
+    if (child === undefined) continue;
+    const stored = await ports.entries.storeAll({ entries: [childRow(child.parent, { id })] });
+    if (stored.kind !== 'stored' && stored.kind !== 'duplicate') throw unstored(stored);
+  }
+}
+
+/** @throws Plane3Error `park.refused`. */
+export async function silentChildren(
+  ports: Ports,
+  member: Member,
+  { key, anew = [] }: ArgsOf<'silentChildren'>,
+): Promise<DataOf<'silentChildren'>> {
+  const job = await parkedJob(ports, member, key);
+  const parent = job && ports.children.parent(member, job);
+  if (parent === undefined) return { agents: [] };
+  if (parent.isInherited && (await ports.outcomes.list([parent])) === 'unknown') return {};
+  const silent = ports.children
+    .childrenOf(parent)
+    .flatMap(([stem, { number, to, reply, notice }]) =>
+      to === undefined || notice === undefined || reply !== undefined ? [] : { stem, number, to: nameOf(to) },
+    );
+  await replace(
+    ports,
+    parent,
+    silent.filter(({ to }) => anew.includes(to)),
+  );
+  const agents = [...groupedBy(silent, ({ to }) => to)].map(([to, { length }]) => ({ to, count: length }));
+  return { agents: agents.slice(0, NAMED_MAX) };
+}
