@@ -173,6 +173,7 @@ const WITHOUT_CONTENT = {
   listRequests: () => ({ limit: 1_000 }),
   readersOf: ({ principal }) => ({ principals: [principal] }),
   parkPost: ({ copy }) => ({ ...copy, reason: 'it failed' }),
+  silentChildren: ({ parkedKey }) => ({ key: parkedKey }),
   unparkPost: ({ parkedKey }) => ({ key: parkedKey, retry: true }),
   confirmPost: ({ copy }) => ({ seq: copy.seq }),
   confirmPosts: ({ channel, copy }) => ({ posts: [{ key: 1, channel, seq: copy.seq }] }),
