@@ -75,6 +75,12 @@ export const noticeSchema = z.object({
 export type RoomNotice = z.infer<typeof noticeSchema>;
 export const ROOM_METADATA = 'plane3-room';
 
+export interface StoreSize {
+  readonly bytes: { readonly history: number; readonly pending: number; readonly copies: number };
+  /** Undefined if the store has no limit. */
+  readonly notice: RoomNotice | undefined;
+}
+
 export interface Room extends RoomNotice {
   /** By how many bytes CHAT may grow. */
   readonly allowance: number;

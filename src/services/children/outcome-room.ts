@@ -1,8 +1,7 @@
 /** Keeps the large outcomes of children from filling the store. The broker limits only CHAT, and they are in INBOX. */
 import { numbers } from '../../domain/daemon/numbers.ts';
-import { LOW_SHARE } from '../../domain/storage/room.ts';
+import { LOW_SHARE, type StoreSize } from '../../domain/storage/room.ts';
 import type { KeptToStore } from '../../domain/wire/kept.ts';
-import type { StoreSize } from '../storage/store-size.ts';
 import type { ToKeep } from './keep.ts';
 
 export interface OutcomeRoomPorts {

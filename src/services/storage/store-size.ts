@@ -2,17 +2,13 @@
 import { z } from 'zod';
 import { limitIn, type StreamRoom, streamRoomSchema, takenNow } from '../../domain/storage/chat-limit.ts';
 import type { Backlog } from '../../domain/storage/history-limit.ts';
-import type { RoomNotice } from '../../domain/storage/room.ts';
+import type { StoreSize } from '../../domain/storage/room.ts';
 import { FANOUT_CONSUMER, readChatSubject, streams } from '../../domain/wire/subjects.ts';
 import type { GatedBroker } from '../nats/connection/gated-broker.ts';
 import { StreamStore } from '../nats/streams/stream-store.ts';
 import { must } from './must.ts';
 
-export interface StoreSize {
-  readonly bytes: { readonly history: number; readonly pending: number; readonly copies: number };
-  /** Undefined if the store has no limit. */
-  readonly notice: RoomNotice | undefined;
-}
+export type { StoreSize };
 
 /** @throws Plane3Error `store.unanswered` */
 export const readStreamRoom = async (broker: GatedBroker, stream: string): Promise<StreamRoom> =>
