@@ -1,4 +1,7 @@
-/** Binds the credential machine to the credential keeper, the test login at the broker, and the resident connection. */
+/**
+ * Binds the credential machine to the credential keeper, the test login at the broker, and the daemon's main ("resident")
+ * connection.
+ */
 import type { Numbers } from '../../domain/daemon/numbers.ts';
 import type { Answered } from '../../domain/daemon/reload.ts';
 import { backOff } from '../../domain/pacing.ts';
@@ -15,12 +18,12 @@ export interface CredentialServices {
   readonly journal: Journal;
   readonly numbers: Numbers;
   nextLook(): { isDue: boolean; waitMs: number };
-  /** Reads the source again. A credential found there becomes the candidate. */
+  /** Reads the credential from its source again. If it is usable, it becomes the candidate for replacing the current one. */
   look(): Promise<{ kind: 'found' | 'unchanged'; fingerprint: string } | { kind: 'unusable'; why: string }>;
-  /** Tests the candidate against the broker. */
+  /** Tests whether the broker accepts the newly read credential. */
   prove(): Promise<{ kind: 'proved'; fingerprint: string } | { kind: 'unproved'; fingerprint: string; why: string }>;
   adopt(): void;
-  /** Opens the next resident connection. It replaces the current one only with `moveIn`. */
+  /** Opens a new main connection. The daemon keeps using the old one until `moveIn` is called. */
   dialNext(): Promise<
     | { kind: 'opened'; connection: number; at: number }
     | { kind: 'unreachable'; connection: number; at: number; why: string }

@@ -77,7 +77,8 @@ const step = (work: Step) =>
   });
 
 /**
- * Binds a start step that dials the broker. If the host name does not resolve, the step's fact lets the machine retry.
+ * Binds a start step that connects to the broker. If the host name does not resolve, the step reports `name.unresolved`
+ * instead of refusing the start, so that the machine can retry.
  */
 const dialling = (work: Step, nowMs: () => number) =>
   ask<StepFact | NameFact, undefined>(async (_, signal) => {
@@ -183,7 +184,7 @@ export function bindSystem(services: SystemServices, machine = systemMachine) {
   });
 }
 
-/** The name under which every delivery daemon connects, and holds the lease. */
+/** The principal name that every delivery daemon uses for its connection, and writes into the lease row as the holder. */
 export const HOLDER = 'local.delivery';
 
 /** The input of the daemon's root state machine: its identity, limits and timeouts. */

@@ -1,4 +1,7 @@
-/** Binds the lease machine to the lease row, and tells the fence about successful renewals. */
+/**
+ * Implements the lease machine's effects as reads and writes of the lease row. Each successful write also extends the fence,
+ * the local deadline until which this daemon may work on the store.
+ */
 import { type Claimant, isAbandoned, isOurs, type Sighting, sighted } from '../../domain/daemon/lease.ts';
 import type { Numbers } from '../../domain/daemon/numbers.ts';
 import { FORMAT } from '../../domain/wire/format.ts';
@@ -16,17 +19,20 @@ import { version } from '../local/version.ts';
 import type { Clock, LeaseRows } from '../ports.ts';
 
 export interface LeaseServices {
-  /** The lease row, over the current resident connection. */
+  /** Gives access to the lease row over the daemon's current main connection. */
   rows(): LeaseRows;
   readonly fence: Fence;
   readonly clock: Clock;
   /** `releaseMs`: how long a stop waits for the lease to be released. */
   readonly numbers: Pick<Numbers, 'leaseTtlMs' | 'leaseRenewMs' | 'standbyProbeMs'> & { readonly releaseMs: number };
-  /** What the row contains so that other processes can verify this daemon's answers. */
+  /** The fields of the lease row with which other processes can verify this daemon's signed answers. */
   proof(): Pick<LeaseRow, 'proofKey' | 'proofAttestation'>;
 }
 
-/** `abandonedAt`: the revision of a row that a standby may replace. */
+/**
+ * The result of reading the lease row. `abandonedAt` is the row's revision if its holder has stopped renewing it, so that a
+ * standby may replace it.
+ */
 type Look = { fact: InquiryFact | Extract<ClaimFact, { type: 'write.denied' }>; abandonedAt?: number };
 
 const UNREADABLE = '(an unreadable row)';
@@ -48,8 +54,9 @@ export function bindLease({ rows, fence, clock, numbers, proof }: LeaseServices)
     };
   };
   /**
-   * The broker removes an expired row up to two seconds late, after its own start for example. That is waited for. The
-   * row is not replaced for its age, because the broker's clock may have jumped; then its holder renews it, and the wait ends.
+   * The revision of a lease row that has expired but is still there. The broker removes expired rows up to two seconds late,
+   * for example after its own start, and the daemon waits for that. It does not replace a row just because the row looks old:
+   * the broker's clock may have jumped. In that case the holder renews the row, and the new revision ends the wait.
    */
   let overdueRevision: number | undefined;
   const isOverdue = ({ ageMs, revision }: { ageMs: number; revision: number }): boolean => {
@@ -86,7 +93,7 @@ export function bindLease({ rows, fence, clock, numbers, proof }: LeaseServices)
     if (outcome.kind === 'stored') fence.renewed(sentAt);
     return outcome;
   };
-  /** @param replacing The revision of an abandoned row; 0 creates one. */
+  /** @param replacing The revision of the abandoned row to overwrite, or 0 to create a new row. */
   const claim = async (us: Asker, signal: AbortSignal, replacing = 0): Promise<ClaimFact> => {
     const outcome = await write(us, replacing, false);
     if (outcome.kind === 'stored') return { type: 'row.stored', revision: outcome.revision };

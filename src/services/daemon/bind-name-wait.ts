@@ -10,7 +10,7 @@ import type { Clock } from '../ports.ts';
 export interface NameWaitOptions {
   readonly clock: Clock;
   readonly numbers: Pick<Numbers, 'nameWaitMs' | 'nameRetryMs' | 'nameRetryLimitMs'>;
-  /** The host name that could not be resolved; undefined if the error has another cause. */
+  /** Extracts from an error the host name that could not be resolved. Returns undefined if the error has another cause. */
   unresolved(error: unknown): { host: string; reason: string } | undefined;
   tell(facts: { host: string; reason: string; seconds: number }): void;
   /** Aborting ends the wait. The promise then rejects with the signal's reason. */

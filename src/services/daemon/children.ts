@@ -1,7 +1,10 @@
-/** Finds the children of the daemon's root, which have no system ids in an actor system that is shared. */
+/**
+ * Finds the child actors of the daemon's root actor. They cannot be looked up by system id, because they have none when the
+ * daemon runs inside another program's actor system.
+ */
 import type { AnyActorRef } from 'xstate';
 
-/** Undefined unless the child runs. */
+/** Returns the child actor with this id, or undefined if it is not running. */
 export function childOf(root: AnyActorRef, id: 'daemon' | 'credential'): AnyActorRef | undefined {
   const child: AnyActorRef | undefined = root.getSnapshot().children?.[id];
   return child?.getSnapshot().status === 'active' ? child : undefined;

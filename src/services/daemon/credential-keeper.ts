@@ -1,7 +1,7 @@
 /**
- * Keeps the delivery credential of this process. Everything that dials the broker asks here each time, so that it uses
- * the freshest credential and never an expired one. A credential is expired by its own date, or if the broker
- * has rejected it as expired.
+ * Keeps the delivery credential of this process. Everything that dials the broker asks here each time, so that it uses the
+ * freshest credential and never an expired one. A credential counts as expired if its expiry date has passed, or if the
+ * broker has rejected it as expired.
  */
 import { accountOf } from '../../domain/auth/claims.ts';
 import { isExpired, nextLook } from '../../domain/daemon/credential-life.ts';
@@ -17,7 +17,7 @@ export interface CredentialSource {
 }
 
 export type Look =
-  /** A credential other than the current one. It becomes the candidate. */
+  /** The source has a credential other than the current one. It becomes the candidate for replacing the current one. */
   | { kind: 'found'; fingerprint: string }
   | { kind: 'unchanged'; fingerprint: string }
   | { kind: 'unusable'; why: string };
@@ -83,7 +83,10 @@ export class CredentialKeeper {
     return nextLook(this.current.claims, this.#clock.now().wallMs);
   }
 
-  /** Reads the source again. A usable credential becomes the candidate, unless another look has begun meanwhile. */
+  /**
+   * Reads the credential from its source again. If it is usable, it becomes the candidate for replacing the current one,
+   * unless a later call of this method has begun meanwhile.
+   */
   async look(): Promise<Look> {
     const look = ++this.#looks;
     this.#candidate = undefined;
@@ -105,7 +108,7 @@ export class CredentialKeeper {
     }
   }
 
-  /** The credential that the last `look` found. */
+  /** The credential that the last call of `look()` has read. `adopt()` makes it the current one. */
   get candidate(): Credential {
     if (this.#candidate === undefined) throw new Error('no candidate was found');
     return this.#candidate;

@@ -1,4 +1,7 @@
-/** Renews the daemon's credential: the services of the credential machine, and the rail operation `reloadCreds`. */
+/**
+ * Renews the daemon's credential. This file implements the services of the credential machine, and handles the request
+ * `reloadCreds`.
+ */
 import type { AnyActorRef } from 'xstate';
 import { allows, inboxPrefix } from '../../domain/auth/permissions.ts';
 import type { Numbers } from '../../domain/daemon/numbers.ts';
@@ -43,7 +46,10 @@ export class CredentialRenewal {
     };
   }
 
-  /** `credential` returns the credential machine, which decides and answers. */
+  /**
+   * The handler of `reloadCreds`. It passes the request to the actor that `credential` returns, and replies with its
+   * decision.
+   */
   handlers(credential: () => AnyActorRef | undefined): Handlers {
     return {
       reloadCreds: async ({ args: { expected } }) => {
@@ -71,9 +77,9 @@ function adopted(answer: ReloadAnswer): DataOf<'reloadCreds'> {
 }
 
 /**
- * Tests a credential on a connection of its own, before the daemon uses it. The broker must accept it and let it
- * read pending entries, which only the daemon of this space may do. Writing the lease row is not tried; for that, the
- * permissions in the credential are checked.
+ * Tests a credential on a connection of its own, before the daemon uses it. The broker must accept it and let it read pending
+ * entries, which only the daemon of this space may do. The test does not write the lease row; it only checks that the
+ * permissions in the credential allow that.
  */
 
 export type Proof = { kind: 'proved' } | { kind: 'unproved'; why: string };

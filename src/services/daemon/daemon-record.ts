@@ -1,4 +1,7 @@
-/** The daemon's process record, by which `cotal down` finds it. A daemon without a workspace that it can write has none. */
+/**
+ * The file in the workspace that identifies the daemon's process, so that `cotal down` can find it. No file is written if the
+ * daemon has no workspace, or a read-only one.
+ */
 import type { Fence } from '../fence.ts';
 import { processRecord } from '../local/process-record.ts';
 import { isReadOnly } from '../local/workspace.ts';
@@ -7,8 +10,8 @@ import type { Start } from './start.ts';
 
 export interface DaemonRecord extends Omit<ProcessRecord, 'write'> {
   /**
-   * Writes only while the lease is held: a daemon that was frozen past its lease must not overwrite the record of its
-   * successor.
+   * Writes the file only while the lease is held: a daemon that was frozen until its lease expired must not overwrite the
+   * file of its successor.
    */
   write(): void;
 }

@@ -1,4 +1,4 @@
-/** When the credentials and certificates expire on which a daemon depends, for its metrics. */
+/** Collects the expiry times of the credentials and certificates that the daemon depends on, for its metrics. */
 import type { NatsConnection } from '@nats-io/nats-core';
 import type { Expiry } from '../../domain/inspector/metrics.ts';
 import { type Credential, readCreds } from '../credential.ts';
@@ -12,7 +12,10 @@ async function stored({ store }: Start, name: 'observer' | 'evictor'): Promise<C
   return text === undefined ? undefined : readCreds(text, `${name}.creds`);
 }
 
-/** @throws without the credential, or while the broker does not answer. */
+/**
+ * Runs `ask` on a temporary connection with the observer's credential.
+ * @throws If that credential is missing, or the broker does not answer.
+ */
 export async function asObserver<T>(start: Start, ask: (connection: NatsConnection) => Promise<T>): Promise<T> {
   const credential = await stored(start, 'observer');
   if (credential === undefined) throw new Error('observer.creds is missing');
@@ -20,7 +23,10 @@ export async function asObserver<T>(start: Start, ask: (connection: NatsConnecti
   return ask(connection).finally(() => connection.close());
 }
 
-/** Leaves out what cannot be read now. @throws before the daemon has found its broker. */
+/**
+ * Lists the expiry times. A credential or certificate that cannot be read now is left out.
+ * @throws If the daemon has not found its broker yet.
+ */
 export async function expiriesOf(start: Start): Promise<Expiry[]> {
   const { broker } = start;
   const [observer, evictor] = await Promise.all([stored(start, 'observer'), stored(start, 'evictor')].map(orNothing));

@@ -3,7 +3,7 @@ export class PendingRequests<Answer> {
   readonly #waiting = new Map<string, { key: string; settle(answer: Answer): void; refuse(error: Error): void }>();
   #next = 0;
 
-  /** `key`: for `refuse`. */
+  /** Registers a waiting request. All requests with the same `key` can be rejected together with `refuse`. */
   open(key = ''): { ticket: string; answer: Promise<Answer> } {
     const ticket = String(++this.#next);
     const answer = new Promise<Answer>((settle, refuse) => this.#waiting.set(ticket, { key, settle, refuse }));

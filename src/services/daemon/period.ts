@@ -1,7 +1,8 @@
 /**
- * One serving period: everything that has effects, from the moment the lease is held until it is in doubt. A period is
- * opened and closed as a whole. Work that outlives it finds its gate closed. The next period reads everything
- * from the store again, except for posts that were delivered but not acknowledged, which it takes over.
+ * A serving period is the time in which the daemon is sure that it holds the lease. `ServingPeriod` owns all the parts that
+ * work on the store during that time, and they are opened and closed together. Work that is still running after the close can
+ * no longer send requests to the broker. The next period reads everything from the store again. It takes over only the posts
+ * that the broker has delivered to the writer and that are not acknowledged yet.
  */
 
 import { nameOf } from '../../domain/client/thread.ts';
@@ -57,30 +58,33 @@ export interface PeriodSetting {
   readonly space: string;
   readonly writerIdentity: string;
   readonly window: number;
-  /** Bytes of copies that a member may have while it reads. Default: any number. */
+  /** How many bytes of copies a member may have in DLV while it is reading. Default: no limit. */
   readonly readerBytes?: () => number;
-  /** Default: the store has no limit. */
+  /** Reads the size and the limit of the store. If this is left out, the store counts as unlimited. */
   readonly storeSize?: () => Promise<StoreSize>;
   readonly batchSize: number;
-  /** In place of the stored one. */
+  /** The most posts that may be pending for a member. If set, it overrides the quota that is stored in the broker. */
   readonly quota: number | undefined;
-  /** Of the store (`src/domain/wire/format.ts`). Nothing of a later format may be written. */
+  /** The version of the store's format (`src/domain/wire/format.ts`). The daemon must not write data of a later version. */
   format(): number;
-  /** If at least this many members need a new lane, both stores are read once for all of them. */
+  /**
+   * If the state of at least this many members has to be recovered, INBOX and DLV are read once for all of them, instead of
+   * once for each.
+   */
   readonly scanFrom: number;
   readonly numbers: MembersPorts['numbers'];
   readonly clock: Clock;
   readonly pause: Pause;
   readonly journal: Journal;
   readonly tally: Tally;
-  /** Operations on the rails that other parts of the daemon handle. */
+  /** Handlers of the requests that other parts of the daemon answer. The period serves them beside its own. */
   readonly handlers: Handlers;
 }
 
 /** What a period reports to the daemon. */
 export type PeriodEvent = { type: 'membership.asked'; key: string; ask: Ask } | { type: 'stores.lost'; why: string };
 
-/** How long a sender that asks about its post waits for the writer. */
+/** When a sender asks who gets its post, the answer waits at most this long for the writer to fan the post out. */
 const ROUTED_MS = 3_000;
 const NOT_FOLLOWED: Silent = { kind: 'silent', why: 'no rows are followed' };
 
@@ -93,7 +97,7 @@ export class ServingPeriod {
   readonly members: Members;
   readonly scan: Scan;
   readonly handOff: HandOff;
-  /** What lanes and removals work with. */
+  /** The dependencies of the reader's lanes (the machines that do slow work for one member) and of its removal of entries. */
   readonly reader: LanePorts;
   readonly memberships: MembershipWork;
   readonly survey: Survey;
@@ -104,7 +108,7 @@ export class ServingPeriod {
   readonly #revisions = new RevisionWaiters((channel) => this.index.classRevision(channel));
   readonly #cancelled: CancelledPosts;
   readonly #children: ChildIndex;
-  /** What the rails and the sweep find jobs with. */
+  /** The dependencies with which request handlers and `ChildSweep` look up jobs. */
   readonly #jobPorts: OrphanPorts;
   readonly #sweep: ChildSweep;
   readonly #invalid: InvalidPosts;
@@ -126,7 +130,7 @@ export class ServingPeriod {
     const bodies = new BodyCollector({ entries: of.ports.entries, journal: setting.journal });
     this.#parkedCopies = new ParkedCopies(of.ports.copies);
     const ports = { ...of.ports, entries: bodies.entries, copies: this.#parkedCopies.copies };
-    // Work that outlives the period must not ask anything of the next one.
+    // Events are dropped once this period is closed, so that its leftover work cannot affect the next period.
     const tell = (news: PeriodEvent) => {
       if (!this.#isOver) of.tell(news);
     };
@@ -183,7 +187,8 @@ export class ServingPeriod {
     );
     const passedOver = (member: string, upTo: number) => void this.#review(member, { kind: 'repair', upTo });
     const review = (member: string) => void this.#review(member, { kind: 'grant' }).catch(() => {});
-    // By name: a post must not be parked or retried while its sender takes it back, or while it is searched for.
+    // Serializes work by agent name: a post must not be parked or retried while its sender cancels it, or while a search for
+    // it is running.
     const moves = new InOrder();
     this.#jobPorts = {
       ...shared,
@@ -203,9 +208,12 @@ export class ServingPeriod {
     });
   }
 
-  /** Starts to follow the rows that posts are routed by. Resolves once all existing rows are known. */
+  /**
+   * Starts to watch the rows that decide who gets a post: channels, memberships and grants. Resolves once all existing rows
+   * are loaded.
+   */
   async open(): Promise<{ kind: 'open' } | Silent> {
-    // Before the reader runs, because it removes entries.
+    // The writer has to read the stored entries before the reader starts, because the reader removes entries.
     await this.fanout.readStoredEntries();
     const loaded = await this.#children.load(this.ports);
     if (loaded.kind === 'silent') return loaded;
@@ -228,7 +236,7 @@ export class ServingPeriod {
         if (before?.kind === 'grant' && acl.kind === 'retired') this.reports.retired(principalOf(member));
         const key = memberKey(member);
         this.members.of(key).doubt();
-        // A review without a row to judge by is not complete.
+        // A review of the member's copies cannot finish while its grant is unknown, so waiting reviews are run again now.
         if (this.reader.reviews.of(key).length > 0) this.members.of(key).reviewAsked();
       },
       lost: (why) => this.#tell({ type: 'stores.lost', why }),
@@ -302,7 +310,10 @@ export class ServingPeriod {
     });
   }
 
-  /** The members that are furthest behind. As for `cotal pending`, that is unknown while posts are not copied. */
+  /**
+   * Lists the members with the largest backlogs. While posts cannot be fanned out, the result is `unknown`, as it is for
+   * `cotal pending`.
+   */
   async ranking(search: string): Promise<RankingAnswer> {
     if (this.fanout.uncopied !== 0) return { kind: 'unknown', why: 'posts cannot be fanned out' };
     const ranking = await orSilent(
@@ -314,7 +325,7 @@ export class ServingPeriod {
     return ranking === 'silent' ? { kind: 'unknown', why: 'the broker does not answer' } : ranking;
   }
 
-  /** Undefined while the store does not answer. */
+  /** Measures the posts that wait for their members. Resolves with undefined if the broker does not answer. */
   waiting(): Promise<Waiting | undefined> {
     return this.#waiting.look();
   }
@@ -334,7 +345,7 @@ export class ServingPeriod {
     const answer = this.reader.reviews.ask(member, request);
     this.members.of(member).reviewAsked();
     const settled = request.kind === 'settle' ? [...request.entries.keys()] : undefined;
-    // A review that was refused may have settled none of its entries.
+    // If the review fails, it is unknown which entries it has settled, so all that is cached for the member is dropped.
     answer.then(
       () => this.#addressed.forget(member, settled),
       () => this.#addressed.forget(member),
@@ -355,7 +366,7 @@ export class ServingPeriod {
   }
 }
 
-/** What the machines of a serving period are bound to. */
+/** The services that the machines of a serving period use. */
 export interface DeliveryServices {
   /** The current serving period. Machines that use it run only while there is one. */
   period(): ServingPeriod;

@@ -1,4 +1,4 @@
-/** Whether the daemon serves, and why not: for liveness requests and health checks. */
+/** Works out whether the daemon is serving, and if not, why. Liveness requests and health checks are answered from this. */
 import type { Actor } from 'xstate';
 import type { systemMachine } from '../../machines/daemon/system.machine.ts';
 import type { Fence } from '../fence.ts';
@@ -9,9 +9,12 @@ import type { ServingPeriods } from './serving-periods.ts';
 export interface Readiness {
   responder(): ResponderState;
   /**
-   * Also false while posts cannot be fanned out, as when INBOX has stopped on a full disk. The lease row and the liveness
-   * answer stay ready then, because joins, leaves and existing entries still work, and the lease is kept, because another
-   * daemon would find the same store. A stream that stops while nobody posts, or a stopped DLV, shows only in `doctor`.
+   * True if the daemon is serving and can fan posts out. It cannot if, for example, INBOX has stopped on a full disk.
+   *
+   * In that case the lease row and the liveness answer still say "ready", because joins, leaves and existing entries still
+   * work. The daemon also keeps the lease, because another daemon would find the same broken store.
+   *
+   * This check does not notice a stopped DLV, or a stream that stops while nobody posts. Only `cotal doctor` reports those.
    */
   isReady(): boolean;
   why(): string | undefined;

@@ -7,11 +7,11 @@ import type { DaemonParts } from './system-services.ts';
 export interface Ended {
   readonly end: DaemonEnd;
   readonly message: string;
-  /** 0 if it was asked to stop, otherwise 1. */
+  /** The exit code: 0 if the daemon was asked to stop, otherwise 1. */
   readonly code: 0 | 1;
 }
 
-/** Ends whose reason was not logged yet. */
+/** The ways to end for which the machines do not log the reason, so that `runDaemon` has to log it. */
 const REFUSALS: ReadonlySet<DaemonEnd> = new Set(['refused', 'lease-refused', 'lease-denied', 'lease-taken']);
 
 export function runDaemon(

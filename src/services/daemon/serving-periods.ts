@@ -1,4 +1,7 @@
-/** Opens and closes a daemon's serving periods, one at a time, and keeps what one of them leaves to the next. */
+/**
+ * Opens and closes a daemon's serving periods (`period.ts`), one at a time. The posts that one period has received but not
+ * acknowledged are passed on to the next.
+ */
 import { type Fence, PeriodGate } from '../fence.ts';
 import { systemPause } from '../local/clock.ts';
 import { GatedBroker } from '../nats/connection/gated-broker.ts';
@@ -24,7 +27,7 @@ interface PeriodParts extends DaemonSetting {
 }
 
 export class ServingPeriods {
-  /** The format of the store, which is read together with the lease. */
+  /** The version of the store's format. The code that claims the lease reads it, and fills it in here. */
   readonly known: KnownFormat = {};
   readonly #of: PeriodParts;
   #open: { serving: ServingPeriod; gate: PeriodGate } | undefined;
@@ -38,17 +41,22 @@ export class ServingPeriods {
     return this.#open?.serving;
   }
 
-  /** Why the daemon may have no effects now; undefined if it may. */
+  /** Returns the reason why the daemon may not send requests to the broker now, or undefined if it may. */
   readonly gate = (): string | undefined =>
     this.#open === undefined ? 'no serving period is open' : this.#open.gate.why();
 
-  /** The broker on the current connection. Its requests pass `gate`. */
+  /**
+   * Returns a client for requests on the current connection. It sends a request only if `gate` returns no reason against it.
+   */
   broker(gate = this.gate): GatedBroker {
     const { connection, inboxPrefix } = this.#of.start.connections.current;
     return new GatedBroker({ connection, inboxPrefix, gate, timeoutMs: this.#of.numbers.effectTimeoutMs });
   }
 
-  /** `handlers`: the operations on the rails that other parts of the daemon handle. */
+  /**
+   * Closes the current period, if there is one, and opens a new one.
+   * @param handlers Handlers of the requests that other parts of the daemon answer. The period serves them beside its own.
+   */
   async open(handlers: Handlers): Promise<{ kind: 'open' } | Silent> {
     const { space, incarnation, numbers, quota, clock, journal, tally, start, fence, record, tell } = this.#of;
     this.close();

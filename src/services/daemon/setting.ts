@@ -1,4 +1,4 @@
-/** What every part of a daemon is given: its checked options, with their defaults. */
+/** The daemon's options, validated and with defaults filled in. Every part of the daemon gets them. */
 import { randomBytes } from 'node:crypto';
 import { readNumbers, variableOf } from '../../domain/config.ts';
 import type { Numbers } from '../../domain/daemon/numbers.ts';
@@ -12,7 +12,7 @@ export interface DaemonSetting {
   readonly space: string;
   readonly incarnation: string;
   readonly numbers: Numbers;
-  /** In place of the stored one. */
+  /** The most posts that may be pending for a member. If set, it overrides the quota that is stored in the broker. */
   readonly quota: number | undefined;
   readonly clock: Clock;
   readonly journal: Journal;

@@ -35,17 +35,20 @@ export interface StartRequest {
   /** Broker URL. Refused if this machine's mesh registry has another one for the space. */
   readonly server?: string;
   readonly tls?: { readonly caFile?: string };
-  /** A broker that the caller has found. The mesh registry is not asked then. */
+  /** The broker to connect to, if the caller knows it already. This machine's registry of meshes is then not read. */
   readonly broker?: Pick<Dial, 'url' | 'tls'> | undefined;
-  /** File of the delivery credential, instead of the one in the store. */
+  /** The path of a file with the daemon's credential. It is used instead of the credential in the secret store. */
   readonly creds?: string;
-  /** An injected store. Needs no workspace root and ignores the mesh registry. */
+  /** A secret store that the caller supplies. With it, the daemon needs no workspace root, and ignores the mesh registry. */
   readonly store?: SecretStore;
   readonly numbers: Numbers;
   readonly clock: Clock;
 }
 
-/** Part of the message, because a program learns nothing else about the end of its daemon. */
+/**
+ * This advice is appended to the error's message, because the message is all that an embedding program gets when its daemon
+ * ends.
+ */
 const REMEDY = '; "cotal doctor --fix" issues a new one, and so does openManager({ daemon: true }) at each start';
 const GREETING_MS = 1_000;
 const LOCAL_DEFAULT = 'nats://127.0.0.1:4222';
@@ -66,7 +69,7 @@ export class Start {
     this.connections = new CurrentConnection({ clock, ...numbers, presenter: this.keeper });
   }
 
-  /** Undefined if the store was injected. */
+  /** The workspace root. Undefined if the caller has supplied its own secret store. */
   get root(): string | undefined {
     return this.#root;
   }
@@ -117,7 +120,8 @@ export class Start {
     if (record !== undefined && server !== undefined && !areAmong(server, record.url)) {
       throw new Plane3Error('start.server', { input: server, space, recorded: record.url });
     }
-    // A workspace with a broker of its own must not serve a restored backup of its space, which takes the same keys.
+    // If this workspace has its own broker, refuse a broker that is registered for another workspace. That one may run a
+    // restored backup of the space, and would accept our credential, because it has the same keys.
     if (
       record !== undefined &&
       root !== undefined &&
@@ -137,7 +141,10 @@ export class Start {
     };
   }
 
-  /** The specified default is for a daemon that was only given credentials. A workspace with a broker uses that one. */
+  /**
+   * The broker's URL if none was given or registered: that of the workspace's own broker. The specification's default address
+   * is used only if the workspace has no broker, as for a daemon that was given nothing but credentials.
+   */
   #localBroker(): string {
     const root = this.#root;
     if (root === undefined || ![brokerFolder(root), authFolder(root)].some(existsSync)) return LOCAL_DEFAULT;
@@ -147,18 +154,19 @@ export class Start {
   }
 
   /**
-   * Checks on a temporary connection that the broker accepts the credential, and that the lease bucket keeps rows for a
-   * suitable time.
+   * Checks on a temporary connection that the broker accepts the credential, and that the maximum age of rows in the lease's
+   * bucket suits the lease's timing.
    */
   async reachBroker(): Promise<void> {
     const { space, numbers } = this.#asked;
     const bucket = bucketStream(buckets(space).delivery);
     const { maxAgeMs, hasJetStream } = await this.#dialled(async (dial) => {
       const connection = await connectOnce(dial);
-      // A connection that is lost forgets this.
+      // Read the server's info now, because the client library clears it if the connection is lost.
       const { info } = connection;
       const age = await readMaxAge({ connection, stream: bucket, timeoutMs: numbers.dialTimeoutMs });
-      // A node that has shut JetStream down passes requests on to the others.
+      // A cluster node that has shut its JetStream down forwards requests to the other nodes, so an answer also proves that
+      // JetStream is there.
       const hasJetStream = info?.jetstream === true || typeof age === 'number';
       await connection.close();
       return { maxAgeMs: age, hasJetStream };
@@ -202,7 +210,8 @@ export class Start {
         const path = this.#asked.creds ?? 'delivery.creds';
         throw new Plane3Error('start.unauthorized', { url: dial.url, path, reason }, { cause: error });
       }
-      // A server with default limits hangs up on a credential of this size.
+      // A nats-server with default limits closes the connection when it gets a credential as large as ours. So check each
+      // server's greeting, to report an unsuitable server instead of an unreachable one.
       for (const url of kind === 'timeout' || /tls|certificate/.test(reason) ? [] : splitServers(dial.url)) {
         const greeting = await greetingOf(url, GREETING_MS);
         if ('line' in greeting) fitServer(url, greeting.line);
@@ -216,12 +225,12 @@ export class Start {
   }
 }
 
-/** The daemon never writes a credential, so it does not get the means to. */
+/** Strips the store of its write methods, because the daemon never writes a credential. */
 const readOnly = ({ identity, read }: SecretStore): SecretStore => ({ identity, read });
 
 /**
- * The store with its delivery credential replaced by a file. It has an identity of its own, because whoever renews the
- * credential has to know about the file.
+ * Wraps a secret store so that the delivery credential is read from the file at `path`. The wrapper's identity includes that
+ * path, because whoever renews the credential has to know about the file.
  */
 const withCreds = (store: SecretStore, path: string): SecretStore => ({
   identity: () => ({ kind: 'injected', coordinate: `${storeName(store.identity())} with ${resolve(path)}` }),

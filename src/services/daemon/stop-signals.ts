@@ -8,7 +8,10 @@ export interface StopSignals {
 
 const ours = new WeakSet<object>();
 
-/** Whether the program itself listens. Ours go first, so they also see a listener that was added with `once`. */
+/**
+ * Whether the embedding program has its own listener for the signal. Our listeners run first, so when they call this, a
+ * listener that was added with `once` has not been removed yet.
+ */
 export const hasOtherListener = (signal: string): boolean =>
   process.listeners(signal as NodeJS.Signals).some((listener) => !ours.has(listener));
 

@@ -1,4 +1,4 @@
-/** Gives the daemon's machines their services, from the daemon's parts. */
+/** Assembles the daemon's parts into the services that its machines call. */
 import { releaseLimit } from '../../domain/daemon/lease.ts';
 import type { Fence } from '../fence.ts';
 import type { StallRecorder } from '../local/clock.ts';

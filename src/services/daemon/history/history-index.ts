@@ -1,7 +1,8 @@
 /**
- * Finds posts in the history by their ids, by the ids that they reply to, and by those of their parents. CHAT can only be read
- * in order, so a search lists the pages that it reads, and the next search reads only what the list points to and what is
- * new. The store says what is there: a listed post may have been removed since.
+ * Finds posts in the history by their own id, by the id that they reply to, or by the id of their parent job. CHAT can only
+ * be read in order, so a search keeps an in-memory list of the ids on the pages that it reads. The next search reads only the
+ * posts that match in that list, and those that are new. Matches are always read from CHAT, because a listed post may have
+ * been removed.
  */
 import { linkOf } from '../../../domain/client/child.ts';
 import { type Message, readPost } from '../../../domain/wire/message.ts';
@@ -13,16 +14,24 @@ import { pageOf, readAt } from '../../reader/queries/read-at.ts';
 import { shortId } from '../../short-id.ts';
 import { answered } from '../../silence.ts';
 
-/** In all lists together. */
+/** The most posts that the index holds, in all its lists together. */
 const MOST_INDEXED = 500_000;
-/** A shorter tail is cheap to read again, and most searches for a recent reply have one. */
+/**
+ * A search that starts near the end of the history keeps its list only if it has read at least this many posts. Fewer are
+ * cheap to read again, and most searches for a recent reply read that few.
+ */
 const LEAST_TAIL = 16;
-/** A gap of fewer sequences needs no whole page. */
+/**
+ * If the unread gap before the tail list spans fewer sequences than this, only that many posts are requested, not a whole
+ * page.
+ */
 const SHORT_GAP = 256;
 
 type Keyed = { readonly key: string; readonly list: PostList };
 
-/** It covers everything up to `upTo`, and has at least the posts that name one of the ids. */
+/**
+ * The result of a search up to the sequence `upTo`. It has every post that refers to one of the ids, and may have others too.
+ */
 export interface Candidates {
   readonly posts: readonly { readonly stored: StoredPost; readonly message: Message }[];
   readonly upTo: number;
@@ -46,9 +55,10 @@ export class HistoryIndex {
   }
 
   /**
-   * Reads a page of the listed posts, and once those are exhausted, a page of the history.
-   * @param history Its channel may be a pattern.
-   * @param ids As `shortId` makes them.
+   * Reads one page of the posts that match in the index. Once no such posts are left, it reads and indexes a further page of
+   * the history.
+   * @param history The part of the history to search. Its channel may be a pattern.
+   * @param ids The ids to search for, shortened with `shortId`.
    */
   async search(history: View, ids: readonly string[], from: number): Promise<Candidates> {
     const { floor, ...filter } = history;
@@ -87,8 +97,10 @@ export class HistoryIndex {
   }
 
   /**
-   * A list that reaches `after`. A history has one from its start, and one of its tail for searches that begin beyond that
-   * list, as for the reply to an old job. A search that begins between the two lists the gap before the `tail`, which then grows by it.
+   * Chooses the list for a search that starts after the sequence `after`. A history has one list that begins at its start. It
+   * has a second one, the tail, for searches that start beyond the end of the first, such as for the reply to an old job. A
+   * search that starts between the two gets a list for that gap, which `search` joins to the front of the tail once the gap
+   * is read.
    */
   #listFor({ channel, sender, floor }: View, after: number): Keyed & { isNewTail: boolean; tail?: Keyed } {
     const wholeKey = `${channel} ${sender} ${floor}`;
@@ -121,7 +133,10 @@ export class HistoryIndex {
     });
   }
 
-  /** Nobody reports removals, so a list that has outgrown half of the index is dropped. The next search begins it anew. */
+  /**
+   * Caches the list, unless it has outgrown half of the index. The index is not told when posts leave the history, so lists
+   * only grow. The next search rebuilds a dropped list from the posts that still exist.
+   */
   #keep(key: string, list: PostList): void {
     if (list.size > this.#lists.most / 2) this.#lists.drop(key);
     else this.#lists.keep(key, list);

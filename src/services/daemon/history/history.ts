@@ -1,6 +1,6 @@
 /**
- * Answers `readHistory` with one page. Only the channels of the caller's scope are read, so nothing in the answer depends on
- * any other: neither its cursor, nor `more`, nor how far a request gets.
+ * Answers `readHistory` with one page. Only channels that the caller may see are read, so the answer reveals nothing about
+ * other channels: not through its cursor, not through `more`, and not through how far a request gets.
  */
 import { goesForwards } from '../../../domain/client/history-query.ts';
 import { readJson, readPost } from '../../../domain/wire/message.ts';
@@ -21,10 +21,10 @@ export interface HistoryPorts {
   maxPayload(): number;
 }
 
-/** A request ends after so many posts, or after as many bytes as a reply can have. */
+/** A request stops after it has read this many posts, or as many bytes as fit into a reply. */
 const MOST_READ = 4_000;
 
-/** Its posts are oldest first. For one that fits into no reply, only its size is given. */
+/** Returns one page of posts, oldest first. If a post is too large for any reply, the page gives only its size. */
 export async function readHistory(ports: HistoryPorts, scope: Scope, args: Args): Promise<History> {
   const { limit = HISTORY_DEFAULT, until } = args;
   const [forwards, filter] = [goesForwards(args), new PostFilter(args)];
@@ -42,7 +42,8 @@ export async function readHistory(ports: HistoryPorts, scope: Scope, args: Args)
   const walks = scope.views.map(({ channel, floor }) =>
     ports.posts.walk({ channel, after: Math.max(after, floor), before, forwards, limit: wanted }),
   );
-  // Large or invalid posts must not end the newest page early: a client of an earlier release reads no other.
+  // For the newest page without a filter, read at least `limit` posts, however large or invalid they are. Clients of earlier
+  // releases read only that page, and would miss the posts beyond an early end.
   const leastRead = filter.chooses || forwards || before !== undefined ? 0 : limit;
   const read = { posts: 0, bytes: 0, seq: 0 };
   const taken = { posts: 0, seq: 0 };
@@ -69,7 +70,7 @@ async function firstOf({ posts }: HistoryPorts, { channel, floor }: View, time: 
   return answered(value ?? [])[0]?.seq;
 }
 
-/** Turns the times into sequences. There is no `after` if no post is as late as `since`. */
+/** Converts `since` and `until` into a range of sequences. The result has no `after` if all posts are older than `since`. */
 async function rangeOf(ports: HistoryPorts, { views }: Scope, args: Args): Promise<Pick<Args, 'after' | 'before'>> {
   const firstSince = async (time: number): Promise<number> => {
     const firsts = await allAnswered(views.map((view) => firstOf(ports, view, time)));
@@ -82,7 +83,10 @@ async function rangeOf(ports: HistoryPorts, { views }: Scope, args: Args): Promi
   return { ...(Number.isFinite(after) && { after }), ...(Number.isFinite(before) && { before }) };
 }
 
-/** The posts of all walks in their common order. Patterns may overlap, so a post can be in several. */
+/**
+ * Merges the posts of several iterators in the order of their sequences. Channel patterns may overlap, so a post that comes
+ * from several iterators is yielded only once.
+ */
 async function* merged(walks: readonly Walk[], forwards: boolean): AsyncGenerator<DatedPost> {
   const lanes = walks.map((walk) => ({ walk, posts: [] as DatedPost[], at: 0, hasEnded: false }));
   const refill = async (lane: (typeof lanes)[number]): Promise<void> => {

@@ -7,12 +7,12 @@ import { shortId } from '../../short-id.ts';
 interface Wanted {
   readonly from?: string | undefined;
   readonly search?: string | undefined;
-  /** Only replies to these ids, and the replies below those. The ids are as `shortId` makes them. */
+  /** Only replies to these ids, and the replies below those. The ids must be shortened with `shortId`. */
   readonly below?: readonly string[] | undefined;
 }
 
 export class PostFilter {
-  /** False if it lets every post pass. */
+  /** False if no criterion was given, so that the filter lets every post pass. */
   readonly chooses: boolean;
   readonly #from: string | undefined;
   readonly #hasText: ((parts: unknown) => boolean) | undefined;
@@ -25,18 +25,24 @@ export class PostFilter {
     this.#thread = below && new Set(below);
   }
 
-  /** The ids of the thread's posts, as far as they were seen. */
+  /** The ids of the thread's posts that the filter has seen so far. */
   get thread(): string[] {
     return [...(this.#thread ?? [])];
   }
 
-  /** Whether a body may be a post that `takes` needs. It is not validated yet, which costs more than this test. */
+  /**
+   * A quick test of a post's unvalidated JSON. If it is false, `takes` does not need the post, which saves the cost of
+   * validating it.
+   */
   mayMatter(body: unknown): boolean {
     const { from, parts, replyTo } = Object(body);
     return this.#thread ? this.#isReply(replyTo) : typeof from?.id === 'string' && this.matches({ from, parts });
   }
 
-  /** For a thread, it has to see the posts in order. A reply that does not match still leads to those below it. */
+  /**
+   * Whether the post passes the filter. To follow a thread, call this with the posts in order. A reply joins the thread even
+   * if its sender or text does not match, so that the replies to it are still found.
+   */
   takes(message: Message): boolean {
     if (this.#thread === undefined) return this.matches(message);
     if (!this.#isReply(message.replyTo)) return false;
@@ -44,7 +50,7 @@ export class PostFilter {
     return this.matches(message);
   }
 
-  /** By sender and text alone. */
+  /** Whether the post's sender and text match. The thread is not checked. */
   matches({ from, parts }: Pick<Message, 'from' | 'parts'>): boolean {
     return (this.#from === undefined || isNamed(from.id, this.#from)) && (this.#hasText?.(parts) ?? true);
   }

@@ -1,4 +1,7 @@
-/** Searches the history of a channel, or a member's record, for posts and their replies. A request reads one page. */
+/**
+ * Searches for posts and their replies, either in a channel's history or among a member's pending and parked posts. Each
+ * request reads one page.
+ */
 
 import { directChannel } from '../../../domain/client/direct.ts';
 import { Plane3Error } from '../../../domain/errors/catalogue.ts';
@@ -40,8 +43,10 @@ export async function readThreads(
 }
 
 /**
- * It has only what a hand-off would give the member now.
- * @throws Plane3Error `agent.list` if that is unknown for a child's outcome, whose lack would have the child run again.
+ * Searches the member's pending and parked posts, and the kept outcomes of its child jobs. Returns only those that the member
+ * may read now.
+ * @throws Plane3Error if an invalid membership row leaves it unknown whether the member may read a child's outcome. Leaving
+ *   the outcome out would make the child run again.
  */
 export async function readPendingThreads(
   ports: { record: PostRecord; outcomes: KeptOutcomes; rows: Rows; pause: Pause; maxPayload(): number },

@@ -11,8 +11,8 @@ import { answered } from '../../silence.ts';
 import type { Handlers } from './rail-work.ts';
 
 /**
- * Proves which store this process reads. The key pair is new in every process; the lease row publishes its public key,
- * signed by the daemon's credential.
+ * Signs this process's statement of which secret store it reads. The key pair is new in every process. The lease row
+ * publishes the public key, signed with the daemon's credential, so that a manager can verify the statement.
  */
 export class ProcessProof {
   readonly #pair = newPair('user');

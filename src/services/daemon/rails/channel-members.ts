@@ -1,10 +1,10 @@
-/** Tells an agent who else is a member of its channels. Of other channels it learns nothing. */
+/** Answers `channelMembers`: lists the other members of the caller's channels, and reveals nothing about any other channel. */
 import { type Member, memberKey, principalOf } from '../../../domain/names.ts';
 import type { DataOf } from '../../../domain/wire/rail.ts';
 import { type AclState, mayRead } from '../../../domain/wire/rows.ts';
 import type { RoutingIndex } from '../../../domain/writer/routing.ts';
 
-/** Names in one reply. The channels share them, and each has at least one. */
+/** The most member names in one reply. They are divided evenly among the channels, with at least one for each. */
 const MAX_NAMES = 2_000;
 
 export function channelMembers(

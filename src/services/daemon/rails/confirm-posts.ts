@@ -1,4 +1,7 @@
-/** Confirms pending posts that their member is not going to pull, with or without a copy. */
+/**
+ * Confirms pending posts on a member's request, without the member pulling them from DLV. That works whether or not a post
+ * has a copy there yet.
+ */
 import { directChannel } from '../../../domain/client/direct.ts';
 import type { Member } from '../../../domain/names.ts';
 import type { Entry } from '../../../domain/wire/entry.ts';
@@ -21,9 +24,12 @@ export interface ConfirmPorts {
   readonly record: PostRecord;
   /** Whether the writer has stored the entries of this post. */
   isRouted(seq: number): boolean;
-  /** Resolves once it has, or fails to copy posts. */
+  /** Resolves once the writer has stored the entries of this post, or as soon as the writer fails to fan posts out. */
   routed(seq: number): Promise<void>;
-  /** Has the member's lane remove these entries and their copies: INBOX sequence → sequence of the post. */
+  /**
+   * Removes these entries of the member, and their copies. `entries` maps an entry's sequence in INBOX to its post's
+   * sequence.
+   */
   settle(member: Member, entries: ReadonlyMap<number, number>): Promise<unknown>;
 }
 
@@ -54,7 +60,10 @@ export async function confirmReplies(
   return { states: named.map((reply) => ({ state: settled.has(keyOf(reply)) ? 'pending' : missing })) };
 }
 
-/** The history says on which channel to look. If the post has left the history, all channels are searched. */
+/**
+ * Confirms the post with this sequence. Its channel is looked up in the history, to narrow the search of the member's pending
+ * posts. If the history no longer has the post, all channels are searched.
+ */
 export async function confirmPost(
   ports: ConfirmPorts,
   member: Member,
@@ -94,7 +103,11 @@ export async function confirmUnread(
   return { confirmed: true, states: posts.map(({ key }) => stateOf(key)) };
 }
 
-/** A number alone does not identify a hosted post, and a store that has lost its end assigns its keys again. */
+/**
+ * Confirms each post whose key (its sequence in INBOX), channel and sequence all match an entry. Neither number is enough
+ * alone: posts from the hosted server are numbered separately, and an INBOX that has lost its newest messages reuses their
+ * keys.
+ */
 async function namedEntries(
   ports: { readonly entries: Entries },
   member: Member,

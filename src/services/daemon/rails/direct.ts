@@ -1,4 +1,4 @@
-/** Tells agents that take direct posts who has a name. */
+/** Answers `directAddress`: resolves an agent's name to its address. Only agents that take direct posts may ask. */
 import { directChannel } from '../../../domain/client/direct.ts';
 import { nameOf } from '../../../domain/client/thread.ts';
 import { Plane3Error } from '../../../domain/errors/catalogue.ts';
@@ -16,7 +16,10 @@ export interface DirectPorts {
   grantsIndexed(): Promise<{ kind: 'told' } | Silent>;
 }
 
-/** A post that follows this answer is routed with the membership that it names. */
+/**
+ * Looks up the agent with this name. Its membership is also loaded into the routing index, so that a post that is sent after
+ * this answer is routed by that membership.
+ */
 export async function directAddress(
   { index, rows, grantsIndexed }: DirectPorts,
   principal: string,
@@ -34,7 +37,10 @@ export async function directAddress(
   return { agent: { principal: principalOf(member), lifecycleUid: member.uid, joinCursor } };
 }
 
-/** @throws Plane3Error `agent.list` if there is none, but a row cannot be read: such an agent is not gone. */
+/**
+ * The agents with this name that take direct posts.
+ * @throws Plane3Error if none is found but a grant of this name cannot be read, because that agent may still exist.
+ */
 function holders(index: RoutingIndex, agent: string): Member[] {
   const named = index.named(nameOf(agent));
   const found = named.filter(({ acl }) => acl.kind === 'grant' && acl.direct && mayRead(acl, directChannel(agent)));

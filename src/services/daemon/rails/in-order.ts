@@ -1,10 +1,10 @@
 /**
- * Carries out the joins and leaves of each principal in the order in which it asked for them, separately for each
- * channel. The sender of a request may have given up waiting while it is still in progress, for example because the
- * broker does not answer. What it asks for next must not overtake that request.
+ * Carries out the joins and leaves of each principal in the order in which it asked for them, separately for each channel.
+ * The sender of a request may have given up waiting while it is still in progress, for example because the broker does not
+ * answer. The sender's next request must not overtake the unfinished one.
  */
 export class InOrder {
-  /** The last change of each channel that is in progress, by principal. */
+  /** For each principal and channel, the promise of the last change that is queued or running. */
   readonly #last = new Map<string, Map<string, Promise<unknown>>>();
 
   async run<T>(principal: string, channel: string, change: () => Promise<T>): Promise<T> {

@@ -1,4 +1,7 @@
-/** Tells the operator for which members a post is pending or parked. A request looks at a few members. */
+/**
+ * Answers `pendingFor`: lists for the operator the members for which a post is pending or parked. Each request checks one
+ * page of members.
+ */
 import { isHostedChannel } from '../../../domain/client/addressed.ts';
 import { type Member, readMember } from '../../../domain/names.ts';
 import type { ArgsOf, DataOf } from '../../../domain/wire/rail.ts';
@@ -36,7 +39,10 @@ export async function pendingFor(
   return { ...page, more: keys.length > READERS_AT_ONCE };
 }
 
-/** All channels are searched if the member has hosted posts, because one of them may have the same number. */
+/**
+ * Returns the channel on which to search for the post, or undefined for all channels. All are searched if the member has
+ * posts from the hosted server: those are numbered separately, so one of them may have the requested number too.
+ */
 async function channelToSearch({ entries }: Ports, member: Member, channel?: string): Promise<string | undefined> {
   const { channels } = answered(await entries.counts({ member }));
   return [...(channels?.keys() ?? [])].some(isHostedChannel) ? undefined : channel;

@@ -1,6 +1,7 @@
 /**
- * The operations of the rails. A handler returns the operation's data, refuses by throwing a `Plane3Error`, or throws
- * `Silence` because the broker did not answer. The caller then gets no reply and may ask again.
+ * The handlers of the requests that the daemon answers on its control subjects, the rails. A handler returns the data of the
+ * reply, or refuses by throwing a `Plane3Error`. If the broker does not answer, the handler throws `Silence`; the caller then
+ * gets no reply, and may ask again.
  */
 
 import { describeError, Plane3Error } from '../../../domain/errors/catalogue.ts';
@@ -56,7 +57,7 @@ import { skipPosts } from './skip-posts.ts';
 type Handler<O extends DeliveryOp | AdminOp> = (asked: {
   principal: string;
   args: ArgsOf<O>;
-  /** For waits that must not hold up the agent's other reads. */
+  /** Awaits a promise while letting the agent's other reads go ahead (`read-turns.ts`). */
   aside: Aside;
 }) => Promise<O extends DeliveryOp ? Answer<O> : DataOf<O>>;
 export type Handlers = { [O in DeliveryOp | AdminOp]?: Handler<O> };
@@ -69,20 +70,23 @@ export interface RailPorts extends OwedPorts, ParkingPorts, StatePorts, Omit<Adm
   readonly openPosts: OpenPosts;
   readonly addressed: AddressedLists;
   maxPayload(): number;
-  /** Number of posts that the writer currently fails to copy; undefined if it cannot even see them. */
+  /** How many posts the writer currently fails to fan out. Undefined if it cannot even read them from CHAT. */
   uncopied(): number | undefined;
-  /** Whether the reader's work explains why the member has not got its next copy. */
+  /** Whether the member's next copy is late only because the daemon's reader is still working on it. */
   isDelivering(member: string): boolean;
   invalid(): InvalidPost[];
-  /** How many of these members get no entry of the post, because of their quota. */
+  /** How many of these members do not get the post, because they have reached their quota of pending posts. */
   overQuota(seq: number, members: readonly string[], aside: Aside): Promise<number>;
-  /** Sends a request to the actor of this membership. Resolves with its answer, or never. */
+  /**
+   * Sends a join or leave to the actor of this membership, and resolves with its answer. If none comes, the promise never
+   * settles.
+   */
   ask(key: string, ask: { kind: 'join' } | { kind: 'leave'; generation: number }): Promise<JoinAnswer | LeaveAnswer>;
   /** Resolves once posts are routed with this revision of the channel's row. */
   channelSeen(channel: string, revision: number): Promise<void>;
-  /** Somebody else has stored entries for the member. */
+  /** Makes the reader look for entries of the member that another process has stored in INBOX, and turn them into copies. */
   handOff(member: string): void;
-  /** Has the member's lane review its copies. */
+  /** Checks the member's copies against its current grant, and takes back those that it may no longer read. */
   review(member: string): Promise<{ withdrawn: number; removed: number }>;
 }
 
@@ -108,7 +112,10 @@ export function deliveryHandlers(ports: RailPorts): Handlers {
   const { rows, posts, index, space, moving } = ports;
   const changes = new InOrder();
 
-  /** The only live lifecycle of a principal. Callers can never choose one themselves. */
+  /**
+   * Finds the principal's current lifecycle (the agent from its creation to its retirement), and refuses unless there is
+   * exactly one. It is looked up here so that a caller cannot choose a lifecycle itself.
+   */
   const lifecycleOf = async (principal: string): Promise<{ member: Member; acl: AclState }> => {
     const found = answered(await rows.lifecycles({ principal }));
     const [only, ...others] = found.members;
@@ -117,7 +124,7 @@ export function deliveryHandlers(ports: RailPorts): Handlers {
     return only;
   };
 
-  /** A handler that works for the caller's lifecycle. */
+  /** Makes a handler that looks up which member the caller is, and passes that member to `work`. */
   const forMember =
     <Args, Data>(work: (ports: RailPorts, member: Member, args: Args, aside: Aside) => Promise<Data>) =>
     async ({ principal, args, aside }: { principal: string; args: Args; aside: Aside }): Promise<Data> => {
@@ -131,7 +138,7 @@ export function deliveryHandlers(ports: RailPorts): Handlers {
     return args.pending ? readPendingThreads(ports, lifecycle.member, args, aside) : readThreads(ports, args, view);
   };
 
-  /** Refuses to answer while the writer fails to copy posts: the entries then do not show all that is pending. */
+  /** Throws while the writer fails to fan posts out, because INBOX then lacks some of the posts that are pending. */
   const mustCopy = (): void => {
     const posts = ports.uncopied();
     if (posts !== 0) throw new Plane3Error('rail.uncopied', { posts: posts ?? 'their number is unknown' });
@@ -268,7 +275,8 @@ export function deliveryHandlers(ports: RailPorts): Handlers {
     listParked: forMember(listWithOrphans),
     silentChildren: forMember(silentChildren),
     unparkPost: forMember(async (_, member, { key, retry, anew }: ArgsOf<'unparkPost'>) => {
-      // The check takes the turns of the agents above the post, so it must not hold this agent's.
+      // The orphan check takes the `moving` lock of the agents that own the post's ancestor jobs, so it has to run before
+      // this agent's lock is taken.
       const isOrphan = retry && (await isParkedOrphan(ports, member, key));
       if (anew && retry && !isOrphan) await replaceSilentChildren(ports, member, key);
       return moving(member.actor, () => unparkPost(ports, member, { key, retry: retry && !isOrphan }));
@@ -315,7 +323,7 @@ export function deliveryHandlers(ports: RailPorts): Handlers {
   };
 }
 
-/** Both arguments were validated with the request. */
+/** Builds a member without checking the arguments, because both were validated when the request was parsed. */
 function memberOf(principal: string, uid: string): Member {
   const [owner = '', actor = ''] = principal.split('.');
   return { owner, actor, uid };

@@ -1,31 +1,37 @@
 /**
- * Lets agents take turns at reading the store. Each agent has one read in progress and then goes to the end of the line,
- * so that its number of requests delays only itself. A large read also keeps the daemon's only thread busy, so while
- * other agents ask for something too, an agent with many large reads rests between them.
+ * Lets agents take turns at reading the store. An agent has at most one read in progress, and its next read goes to the end
+ * of the queue, so an agent that sends many requests delays only itself. A large read also keeps the daemon's only thread
+ * busy. So while other agents are sending requests too, the daemon pauses between the large reads of one agent.
  */
 import type { Clock, Pause } from '../../ports.ts';
 
-/** Agents whose reads are in progress at a time. Each holds a few pages in memory. */
+/** How many agents may have a read in progress at the same time. Each read holds a few pages in memory. */
 export const READERS_AT_ONCE = 16;
-/** A rest is this many times as long as the read before it. */
+/** The pause after a large read is this many times as long as the read took. */
 const REST_FACTOR = 2;
-/** A shorter read hinders nobody, and a longer one mostly waited for the broker. */
+/**
+ * No pause follows a read that took less than `least`, because it delayed nobody. A read that took more than `most` counts as
+ * `most`, because it spent the remaining time mainly waiting for the broker.
+ */
 const RESTS_AFTER_MS = { least: 10, most: 100 };
-/** A read is small if no more than this has come from the broker meanwhile. It is then slow only because the daemon is busy. */
+/**
+ * A read counts as small if the daemon received at most this many bytes from the broker while it ran. No pause follows a
+ * small read: if it was slow, that is only because the daemon was busy.
+ */
 const SMALL_BYTES = 65_536;
 /** How long after its request an agent counts as active. */
 const ACTIVE_MS = 250;
 
 /**
- * Gives up the turn until `awaited` has settled, and then queues for the next one. Whoever calls it must hold nothing that
- * another read may wait for.
+ * Gives up the agent's turn at reading until `awaited` has settled, and then queues for a new turn. The caller must not hold
+ * a lock or anything else that another read may wait for, or the two would deadlock.
  */
 export type Aside = (awaited: Promise<unknown>) => Promise<unknown>;
 
 export interface TurnPorts {
   readonly clock: Clock;
   readonly pause: Pause;
-  /** Without it, no read counts as small. */
+  /** The total bytes received from the broker so far. If this is left out, every read is treated as large. */
   readonly receivedBytes?: () => number;
 }
 
@@ -33,7 +39,10 @@ export class ReadTurns {
   readonly #clock: Clock;
   readonly #pause: Pause;
   readonly #receivedBytes: (() => number) | undefined;
-  /** The last read that each principal has asked for, which resolves with its duration, or with 0 if it was small. */
+  /**
+   * For each principal, the promise of its last queued read. It resolves with the read's duration, or with 0 if the read was
+   * small.
+   */
   readonly #last = new Map<string, Promise<number>>();
   readonly #queue: (() => void)[] = [];
   #free = READERS_AT_ONCE;
@@ -46,7 +55,7 @@ export class ReadTurns {
     this.#pause = pause;
   }
 
-  /** Notes a request of any kind. */
+  /** Records that the principal is active. Call it for every request, not only for reads. */
   noteRequest(principal: string): void {
     const other = this.#active.find((each) => each.principal !== principal);
     this.#active = [{ principal, at: this.#clock.now().monotonicMs }, ...(other === undefined ? [] : [other])];

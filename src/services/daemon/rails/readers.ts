@@ -1,4 +1,7 @@
-/** What requests on `ctl.delivery` tell about an agent's client, and the operations about its readers. */
+/**
+ * Handles the requests in which a client announces a read or reports on its readers. Also works out, from the requests on
+ * `ctl.delivery`, whether an agent's client is of a kind that announces its reads.
+ */
 import { setTimeout as pause } from 'node:timers/promises';
 import { memberKey } from '../../../domain/names.ts';
 import { clientOf } from '../../../domain/wire/rail.ts';
@@ -9,7 +12,10 @@ import type { ReaderDemand } from '../../reader/members/reader-demand.ts';
 import type { ReaderReports } from '../../reader/queries/reader-reports.ts';
 import type { Handlers } from './rail-work.ts';
 
-/** An answer waits for the hand-offs that its request has allowed, but far less than the sender waits. */
+/**
+ * `trackClient` delays a reply until the copies that were held back are stored. It polls at most this often, which takes far
+ * less time than the client waits for the reply.
+ */
 const MAX_POLLS = 100;
 const POLL_MS = 20;
 
@@ -17,11 +23,14 @@ export interface ReaderPorts {
   readonly demand: ReaderDemand;
   readonly reports: ReaderReports;
   readonly index: Pick<RoutingIndex, 'classOf'>;
-  /** Has the reader hand off what it may now. False if no copy is to come. */
+  /**
+   * Asks the daemon's reader to store as many of the member's copies as are allowed now. Returns whether more copies will
+   * follow.
+   */
   readonly requestHandOff: (key: string) => boolean;
 }
 
-/** Returns whether a copy is to come. */
+/** Records that the agent is about to read, and has its copies prepared. Returns whether it should expect another copy. */
 function announce({ demand, requestHandOff }: ReaderPorts, principal: string, read: Announcement): boolean {
   const { lifecycleUid, wanted = Number.POSITIVE_INFINITY } = read;
   demand.announce(principal, wanted);
@@ -42,8 +51,9 @@ export const readerHandlers = (ports: ReaderPorts): Handlers => ({
 });
 
 /**
- * Notes what kind of client has sent the request, and answers it with `answer`. A client that announces no reads may read
- * as soon as it has the reply, so the copies that were held back are handed off first.
+ * Records what kind of client has sent the request, and answers the request with `answer`. For a client that announces its
+ * reads, the daemon holds copies back until it does so. Any other client may read as soon as it has the reply, so when an
+ * agent changes to such a client, the reply waits until the held-back copies are stored.
  */
 export async function trackClient(
   { demand, requestHandOff }: ReaderPorts,

@@ -1,11 +1,15 @@
 /**
- * Limits how many requests each principal may have in progress. While the broker is silent, a request can wait for a
- * long time, and its sender may ask again. Reads of the store take turns, and are refused above the limit. The other
- * requests are counted apart, so that no number of reads keeps out a join or leave. Above their limit they get no reply,
- * and the sender may repeat them. A read is dropped if its turn comes after its sender has stopped waiting.
+ * Limits how many requests each principal may have in progress. They can pile up while the broker does not answer, because a
+ * request then waits for a long time and its sender may ask again. Three kinds of request are counted separately, so that no
+ * number of reads keeps out a join or leave.
  *
- * Lists of memberships are counted apart too, and have a queue of their own. After a reconnect, a client before 0.10.0 asks for
- * the whole list once for each of its channels, and its joins wait for those lists.
+ * Reads of the store take turns (`read-turns.ts`), and are refused with an error above the limit. A read is dropped if its
+ * turn comes after its sender has stopped waiting.
+ *
+ * Requests for the list of memberships have a queue of their own. After a reconnect, a client before 0.10.0 asks for the
+ * whole list once for each of its channels, and its joins wait for those lists.
+ *
+ * The third kind is all other requests. Above the limit, these and the lists get no reply, and the sender may repeat them.
  */
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { describeError, Plane3Error } from '../../../domain/errors/catalogue.ts';
@@ -15,7 +19,10 @@ import type { Tally } from '../../tally.ts';
 import { InOrder } from './in-order.ts';
 import { type Aside, ReadTurns, type TurnPorts } from './read-turns.ts';
 
-/** Per principal and rail. This is more than a client with very many channels asks at once. */
+/**
+ * The most requests of one kind that a principal may have in progress on one control subject. Even a client with very many
+ * channels sends fewer at once.
+ */
 export const IN_FLIGHT_MAX = 1_024;
 
 interface Outline {
@@ -31,7 +38,7 @@ function outlineOf({ body }: RailRequest): Outline {
   return { kind, read, waitsMs: typeof waitsMs === 'number' ? waitsMs : Number.POSITIVE_INFINITY };
 }
 
-/** A request without a turn has none to give up. */
+/** The `Aside` of requests that do not take turns: it simply waits. */
 const inPlace: Aside = (awaited) => awaited;
 
 export class RequestLimit {
@@ -66,7 +73,8 @@ export class RequestLimit {
       this.#clock.now().monotonicMs > until ? this.#tally.add('requests.not-taken', rail) : work(aside);
     try {
       if (kind === 'read') await this.#turns.run(principal, ifAwaited, { isPage: read === 'readHistory' });
-      // A list is made from memory, so only this wait lets the daemon hear other requests between two lists.
+      // Listing memberships needs no I/O, so yield to the event loop first. Otherwise a series of lists would block all other
+      // requests.
       else if (kind === 'list') await this.#lists.run(principal, rail, () => nextTurn().then(() => ifAwaited(inPlace)));
       else await work(inPlace);
     } finally {

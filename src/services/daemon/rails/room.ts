@@ -1,4 +1,7 @@
-/** The operation `roomFor`. Agents may not ask for the info of CHAT themselves: it names all channels and senders. */
+/**
+ * Answers `roomFor`: whether CHAT has space for an agent's post. Agents may not read the stream info of CHAT themselves,
+ * because it lists all channels and senders.
+ */
 import { setTimeout as pause } from 'node:timers/promises';
 import { leftIn } from '../../../domain/storage/chat-limit.ts';
 import { historyIn } from '../../../domain/storage/history-limit.ts';
@@ -8,15 +11,19 @@ import type { GatedBroker } from '../../nats/connection/gated-broker.ts';
 import { readStreamRoom, sendersAbove, writerBacklog } from '../../storage/store-size.ts';
 import type { Handlers } from './rail-work.ts';
 
-/** After a read, the next one for the same agent waits so many times as long, up to a limit. */
+/** After a read, the next read for the same agent waits `factor` times as long as that read took, but at most `mostMs`. */
 const REST = { factor: 3, mostMs: 300 };
 
 /**
- * Lets the requests of an agent share reads: a client asks once for each channel on which its posts wait. An agent has one
- * read in progress, and each request gets a read that began after it.
+ * Lets concurrent requests of one agent share a read, because a client sends a request for each channel on which it has posts
+ * waiting. An agent has at most one read in progress. Each request gets the result of a read that began after the request
+ * arrived.
  */
 class SharedReads<T> {
-  /** By principal: the read that has not begun yet, and the end of the rest after the last read. */
+  /**
+   * For each principal, `#next` has the read that has not begun yet, and `#rested` resolves when the pause after its last
+   * read ends.
+   */
   readonly #next = new Map<string, Promise<T>>();
   readonly #rested = new Map<string, Promise<unknown>>();
 
@@ -50,7 +57,7 @@ export function roomHandlers(broker: () => GatedBroker, space: string): Handlers
       const answer = roomFor(chat, args.bytes);
       const filter = chatSubject(space, principal, '>');
       const listSubjects = () => sendersAbove(broker(), { space, chat, filter }, historyIn(chat.config));
-      // A post that does not fit into the store fits on no channel.
+      // If the store has no space for the post, the limits of the single channels do not matter, so they are not read.
       const senders = answer.fits ? await histories.join(principal, listSubjects) : [];
       return {
         ...answer,

@@ -1,4 +1,4 @@
-/** The waits of requests that may answer `unknown`. They are short, and take place outside of the agent's turn. */
+/** Short waits that a request makes before it gives up and answers `unknown`. The agent's other reads go ahead meanwhile. */
 import type { Pause } from '../../ports.ts';
 import type { PostRecord } from '../../reader/queries/record.ts';
 import type { Aside } from './read-turns.ts';
@@ -11,7 +11,10 @@ export const briefly = (
   mostMs: number = WAIT_MS,
 ): Promise<unknown> => Promise.race([awaited, pause(mostMs)]);
 
-/** Reads the record, and once more after a short wait if a long backlog is still being listed. */
+/**
+ * Calls `read`, which looks up pending or parked posts. If the result is `unknown`, because a long backlog is still being
+ * indexed, this waits briefly and calls `read` once more.
+ */
 export async function onceListed<T>(
   ports: { record: Pick<PostRecord, 'listed'>; pause: Pause },
   aside: Aside,

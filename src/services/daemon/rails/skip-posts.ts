@@ -1,9 +1,10 @@
 /**
- * Skips a member's backlog on one channel: its posts are settled unread, a page in each request.
+ * Skips a member's backlog on one channel: its pending posts are removed unread, one page in each request.
  *
- *   K1  a post stays if it is addressed to the member, if a reader has had it, or if the member's rows do not release it
- *   K2  each post is named to the lane, so an interruption leaves the others pending and in order
- *   K3  a post that is made after the first request stays, whatever sequence was named
+ *   K1  a post is kept if it is addressed to the member, if it was already delivered to one of the member's readers, or if
+ *       the member's grant and membership do not let the member read it
+ *   K2  posts are removed by listing each one, so after an interruption the others are still pending and in order
+ *   K3  a post that is made after the first request is kept, even if the caller has asked to skip up to a higher sequence
  */
 import type { Member } from '../../../domain/names.ts';
 import type { ArgsOf, DataOf } from '../../../domain/wire/rail.ts';
@@ -33,13 +34,17 @@ export async function skipPosts(
   const released = inRange.filter((held) => pending.has(held.seq) && access.release(held) !== undefined);
   const skipped = released.filter(({ seq, isAddressed }) => !isAddressed && pending.get(seq) === false);
   if (skipped.length > 0) await ports.settle(member, new Map(skipped.map(({ seq, entry }) => [seq, entry.seq])));
-  // A retried post is behind later ones, so the range ends only with a page that has none of it.
+  // In INBOX, a retried post comes after newer posts. So one post beyond `upTo` does not end the skip; only a whole page of
+  // such posts does.
   const isPast = inRange.length === 0 && page.entries.length > 0;
   const more = !isPast && (page.more || isComing);
   return { skipped: skipped.length, kept: released.length - skipped.length, upTo, after: page.upTo, more };
 }
 
-/** Whether the writer has yet to fan out this post. It never gets to one that has left the history. */
+/**
+ * Whether the writer has yet to fan out this post. False if the post has left the history, since the writer will never see
+ * it.
+ */
 async function awaitsWriter(ports: ConfirmPorts, seq: number): Promise<boolean> {
   if (ports.isRouted(seq)) return false;
   return answered(await ports.posts.between({ after: seq - 1, upTo: seq })).posts.length > 0;
