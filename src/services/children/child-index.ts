@@ -1,6 +1,8 @@
 /**
- * The children of all jobs that have not been swept, in memory. A serving period reads their rows from INBOX before the writer
- * starts, and the writer adds each child that it routes. So it knows a reply's parent, although the reply does not name it.
+ * An in-memory index of child jobs, by their parent job. A parent stays here until `ChildSweep` finds that it has ended. Each
+ * serving period loads the children's rows from INBOX before the writer starts, and the writer adds each child that it fans
+ * out. With this index the writer can find the parent job that a reply belongs to, although the reply refers only to the
+ * child.
  */
 import { hash } from 'node:crypto';
 import { type Member, memberKey, principalOf } from '../../domain/names.ts';
@@ -12,40 +14,61 @@ import type { Journal, Kept, Posts, Silent } from '../ports.ts';
 export interface ParentJob {
   readonly member: Member;
   readonly key: JobKey;
-  /** Names the job in the subjects of INBOX. */
+  /** A hash of `key`, which identifies the job in the subjects of INBOX. */
   readonly digest: string;
   readonly stems: string[];
-  /** What it counts against the bounds: each of its children, also those that were replaced. */
+  /** How much the job counts against the limits on children (`CHILDREN_MAX`). Each child counts, also one that was replaced. */
   weight: number;
-  /** The last post for which the writer of this period stores something under the job. */
+  /**
+   * The sequence of the last post for which the writer has stored, or will store, a row or an outcome of this job. Only the
+   * current serving period counts.
+   */
   lastPost: number;
-  /** An earlier period may have stored outcomes that no `Child` knows of. */
+  /**
+   * True if the job was loaded from the store and its outcomes were not read yet, so that `reply` and `notice` of its
+   * children may be missing.
+   */
   isInherited: boolean;
-  /** The sweep is removing its rows. An outcome that is stored now would outlast them, and no later period would find it. */
+  /**
+   * True once the sweep is removing the job's rows. No further outcome may be stored then: without those rows, nothing would
+   * ever find and remove it.
+   */
   hasEnded?: boolean;
   unkept?: Unkept;
 }
 
-/** The latest child with one stem. */
+/**
+ * A child job. Its id consists of a stem and a `number`, which rises when the same question is asked anew. Only the child
+ * with the highest number is indexed.
+ */
 export interface Child extends Pick<ChildRow, 'seq' | 'to'> {
   readonly parent: ParentJob;
   readonly number: number;
-  /** The sequences of the first reply and the first notice `no-reply` that the writer has routed, or that were found kept. */
+  /**
+   * The sequences of the child's first reply and of its first notice `no-reply`, as the writer saw them or as they were read
+   * from the store.
+   */
   reply?: number;
   notice?: number;
 }
 
 interface Asker {
   readonly parents: Map<string, ParentJob>;
-  /** By their stems. */
+  /** The agent's children, by the stems of their ids. */
   readonly children: Map<string, Child>;
   weight: number;
 }
 
 const PAGE = 1_000;
-/** Senders choose the channel in a link, so a long one counts as the children that its memory would hold. */
+/**
+ * A parent job counts as one more child for each so many characters of its channel's name. Senders choose that name, so long
+ * names could otherwise use memory beyond the limits.
+ */
 const CHANNEL_CHARS_PER_CHILD = 256;
-/** The index goes so far beyond an agent's bound, for children that are asked anew and for rows that 0.9.0 has stored. */
+/**
+ * How far the index may exceed an agent's limit of children, to hold children that are asked anew and rows that 0.9.0 has
+ * stored.
+ */
 const SLACK = CHILDREN_MAX.job;
 
 const digestOf = ({ channel, seq, id }: JobKey): string =>
@@ -54,7 +77,7 @@ const digestOf = ({ channel, seq, id }: JobKey): string =>
 export class ChildIndex {
   readonly #askers = new Map<string, Asker>();
   readonly #journal: Journal | undefined;
-  /** Jobs up to this sequence may have children of which nothing is known. */
+  /** Jobs up to this sequence of CHAT may have children that are missing from the index. */
   #doubtfulTo = Number.POSITIVE_INFINITY;
 
   constructor(journal?: Journal) {
@@ -82,7 +105,10 @@ export class ChildIndex {
     return { kind: 'read' };
   }
 
-  /** Whether the index has all children of the job. Those of a job from before this period may have no rows, as after 0.8.0. */
+  /**
+   * Whether the index is sure to have all children of the job. A job from before this serving period may have children
+   * without stored rows, for example because a daemon of 0.8.0 stored none.
+   */
   isComplete(member: Member, key: JobKey): boolean {
     return key.seq > this.#doubtfulTo && this.parent(member, key)?.unkept !== 'count';
   }
@@ -99,7 +125,7 @@ export class ChildIndex {
     return this.#askers.get(memberKey(member))?.parents.get(digestOf(key));
   }
 
-  /** The latest child of each stem, by that stem. */
+  /** The job's children, each with the stem of its id. Children that were replaced are left out. */
   childrenOf({ member, stems }: ParentJob): [stem: string, Child][] {
     const children = this.#askers.get(memberKey(member))?.children;
     return stems.flatMap((stem): [string, Child][] => {
@@ -108,26 +134,30 @@ export class ChildIndex {
     });
   }
 
-  /** The latest child with the stem of this id. */
+  /** The child with this id, or the child that has replaced it: the latest one whose id has the same stem. */
   latest(member: Member, id: string | undefined): Child | undefined {
     return this.#askers.get(memberKey(member))?.children.get(readChildId(id)?.stem ?? '');
   }
 
-  /** The child with this very id, unless it was replaced. */
+  /** The child with exactly this id. Undefined if it was replaced by a child that was asked anew. */
   child(member: Member, id: string | undefined): Child | undefined {
     const child = this.latest(member, id);
     return child?.number === readChildId(id)?.number ? child : undefined;
   }
 
-  /** The bound that another child of the job would pass. */
+  /**
+   * The limit that one more child of this job would exceed: that of the job or that of its agent. Undefined if there is room.
+   */
   boundOf(member: Member, key: JobKey): ChildBound | undefined {
     if ((this.parent(member, key)?.weight ?? 0) >= CHILDREN_MAX.job) return 'job';
     return (this.#askers.get(memberKey(member))?.weight ?? 0) >= CHILDREN_MAX.agent ? 'agent' : undefined;
   }
 
   /**
-   * Whether another child of the job is beyond a bound, which is then noted with the job.
-   * @param asOf A sequence of CHAT that the job is not above. A link may name any.
+   * Returns whether one more child of the job would exceed a limit. If so, it records that the job has children that are not
+   * indexed.
+   * @param asOf A sequence of CHAT at or after the job's own. It is used instead of `key.seq`, which a sender can set to
+   *   anything.
    */
   passesOver(member: Member, key: JobKey, asOf: number): boolean {
     const asker = this.#askers.get(memberKey(member));
@@ -152,8 +182,9 @@ export class ChildIndex {
   }
 
   /**
-   * Adds a child, or notes that a known one is asked. The first post with an id counts.
-   * @returns Undefined if the child was replaced, or its agent has far too many.
+   * Adds a child. If the child is known but had not been posted, this records its sequence and recipient. Later posts with
+   * the same id change nothing.
+   * @returns Undefined if the child was replaced by a later one, or if its agent is too far beyond its limit of children.
    */
   add(member: Member, { parent: key, id, seq, to }: ChildRow): Child | undefined {
     const { stem, number = 0 } = readChildId(id) ?? {};
@@ -182,7 +213,7 @@ export class ChildIndex {
   }
 }
 
-/** @param own What a job counts that has no child in the index. */
+/** @param own The job's initial weight, so that a job without any indexed child also counts against the agent's limit. */
 function addParent(asker: Asker, member: Member, { channel, seq, id }: JobKey, own = 0): ParentJob {
   const key = { channel, seq, id };
   const weight = own + Math.floor(channel.length / CHANNEL_CHARS_PER_CHILD);

@@ -1,6 +1,7 @@
 /**
- * What the writer stores for a child job or its reply, beside the post's entries. A post can be routed more than once, and then
- * gives the same messages. A quota has no say in them, but the room of the store has (`outcome-room.ts`).
+ * Builds the extra messages that the writer stores in INBOX beside a post's entries: a row for a child job, and an outcome
+ * for the reply to one. If a post is fanned out again, the same messages result. They do not count against a member's quota,
+ * but a large outcome needs free space in the store (`outcome-room.ts`).
  */
 import { hash } from 'node:crypto';
 import { linkOf } from '../../domain/client/child.ts';
@@ -27,7 +28,10 @@ export interface RoutedPost {
 }
 
 export interface ToKeep extends KeptToStore {
-  /** Only a large reply has it. Notes that the reply is not kept, and returns the row that says so. */
+  /**
+   * Set only for a large reply. Call it if the reply cannot be kept: it records that, and returns a small row to store
+   * instead.
+   */
   readonly giveUp?: () => KeptToStore;
 }
 
@@ -43,10 +47,10 @@ function rowOf({ index, children }: KeepPorts, post: RoutedPost, owners: readonl
   const { seq, message } = post;
   const link = linkOf(message);
   const asker = link && readMember(`${message.from.id}.${markOf(message)?.uid}`);
-  // A sender could make up lifecycles, each with a bound of its own.
+  // Ignore a lifecycle id that has no grant. A sender could otherwise invent ids, and get a new limit of children with each.
   if (link === undefined || asker === undefined || index.acl(asker) === undefined) return undefined;
   if (children.latest(asker, message.id) === undefined && children.passesOver(asker, link, seq)) return undefined;
-  // An agent of another owner may have the same name, and merely read the channel.
+  // Prefer the member that takes direct posts. An agent of another owner may have the same name, and merely read the channel.
   const recipient = owners.find(({ member }) => Object(index.acl(member)).direct) ?? owners[0];
   const row = { id: message.id, seq, to: recipient && principalOf(recipient.member) };
   const child = children.add(asker, { ...row, parent: link });
@@ -59,7 +63,7 @@ function outcomeOf({ children }: KeepPorts, post: RoutedPost, asker: Target): To
   const { seq, message, data } = post;
   const child = children.child(asker.member, message.replyTo);
   if (child?.to !== message.from.id || child.parent.hasEnded) return undefined;
-  // A reply may still follow a notice.
+  // The first reply and the first notice are tracked separately, because a reply may still come after a notice `no-reply`.
   if (isAnswer(message)) child.reply ??= seq;
   else if (markOf(message)?.outcome === 'no-reply') child.notice ??= seq;
   if (seq !== child.reply && seq !== child.notice) return undefined;

@@ -1,11 +1,14 @@
-/** Keeps the large outcomes of children from filling the store. The broker limits only CHAT, and they are in INBOX. */
+/**
+ * Prevents large outcomes of child jobs from filling the store. They are stored in INBOX, and the broker limits only the size
+ * of CHAT.
+ */
 import { numbers } from '../../domain/daemon/numbers.ts';
 import { LOW_SHARE, type StoreSize } from '../../domain/storage/room.ts';
 import type { KeptToStore } from '../../domain/wire/kept.ts';
 import type { ToKeep } from './keep.ts';
 
 export interface OutcomeRoomPorts {
-  /** Default: the store has no limit. */
+  /** Reads the size and the limit of the store. If this is left out, the store counts as unlimited. */
   readonly storeSize?: (() => Promise<StoreSize>) | undefined;
   maxPayload(): number;
 }
@@ -13,8 +16,9 @@ export interface OutcomeRoomPorts {
 export const isLarge = ({ giveUp }: ToKeep): boolean => giveUp !== undefined;
 
 /**
- * What to store of these. A large outcome has to leave other work the share at which a store counts as low, or in a large store
- * the room for a window of the largest posts. If the room is unknown, all are kept.
+ * Returns the messages to store, with each large outcome that does not fit replaced by a row that says so. An outcome fits if
+ * it leaves enough free for other work: the share of the store below which space counts as low, or, if that is less, enough
+ * for a member's full window of posts of the largest size. If the store's size is unknown, all outcomes are kept.
  */
 export async function withinRoom(ports: OutcomeRoomPorts, kept: readonly ToKeep[]): Promise<readonly KeptToStore[]> {
   const size = await ports.storeSize?.().catch(() => undefined);

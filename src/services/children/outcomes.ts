@@ -1,4 +1,7 @@
-/** Finds the kept outcomes of children. Those of a job are listed only once one of them is searched for. */
+/**
+ * Finds the stored outcomes of child jobs: their replies, and notices that there was no output. A job's outcomes are indexed
+ * in memory only once one of them is searched for.
+ */
 import { isAnswer } from '../../domain/client/job.ts';
 import type { Member } from '../../domain/names.ts';
 import type { KeptOutcome } from '../../domain/wire/kept.ts';
@@ -10,7 +13,7 @@ import { answered } from '../silence.ts';
 import type { ChildIndex, ParentJob } from './child-index.ts';
 
 const PAGE = 256;
-/** A request reads so many pages that have outcomes. The next request goes on from there. */
+/** One request reads at most this many non-empty pages of outcomes. The next request continues from there. */
 const PAGES_PER_REQUEST = 4;
 
 export class KeptOutcomes {
@@ -23,7 +26,10 @@ export class KeptOutcomes {
     this.#children = children;
   }
 
-  /** Where the outcomes of the children with these ids may be. `unknown`: ask again. */
+  /**
+   * Returns the positions in INBOX at which the outcomes of these children may be. `unknown` means that indexing is not
+   * finished, and the caller should ask again.
+   */
   async hints(member: Member, ids: readonly string[]): Promise<Hint[] | 'unknown'> {
     const wanted = ids.flatMap((id) => {
       const child = this.#children.child(member, id);
@@ -39,7 +45,7 @@ export class KeptOutcomes {
     return extended === 'listed' ? wanted.flatMap(listed) : extended;
   }
 
-  /** Those that have gone meanwhile are left out. */
+  /** Reads the outcomes at these positions. Outcomes that were removed in the meantime are left out. */
   async read(member: Member, hints: readonly Hint[]): Promise<KeptOutcome[]> {
     const outcomes: KeptOutcome[] = [];
     await readAt(
@@ -53,12 +59,15 @@ export class KeptOutcomes {
     return outcomes;
   }
 
-  /** Of the job's outcomes that are listed. */
+  /** The total size of the job's outcomes, as far as `list` has indexed them. */
   bytesOf(parent: ParentJob): number {
     return this.#lists.get(parent)?.bytes ?? 0;
   }
 
-  /** Lists the outcomes that these jobs have by now, and notes each with its child. `unknown`: ask again. */
+  /**
+   * Indexes the outcomes that are stored for these jobs, and records each one's sequence in its `Child`. Returns `unknown` if
+   * pages are left, so that the caller has to ask again.
+   */
   async list(parents: Iterable<ParentJob>): Promise<'listed' | 'unknown'> {
     let pages = 0;
     for (const parent of parents) {

@@ -1,4 +1,4 @@
-/** Removes the kept outcomes that their agent may no longer read. */
+/** Removes the stored outcomes of child jobs once the agent that asked them may no longer read those outcomes. */
 import type { Member } from '../../domain/names.ts';
 import type { Entry } from '../../domain/wire/entry.ts';
 import type { Entries, Kept, Rows } from '../ports.ts';
@@ -15,9 +15,10 @@ export interface OutcomePorts {
 const PAGE = 256;
 
 /**
- * All of them are of the agent's own channel, so if it may keep the oldest, it may keep the others.
- * @param isClosed By a leave, which also ends the channel's mentions.
- * @returns False if some may be left.
+ * Checks the oldest outcome first. All of an agent's outcomes are posts on its own direct channel, so if it may keep the
+ * oldest, it may keep the others.
+ * @param isClosed Whether the agent has lost an entry by leaving the channel. A leave also ends its access to mentions there.
+ * @returns False if the broker has failed, so that some outcomes may still have to be removed.
  */
 export async function withdrawOutcomes(
   { kept, children, entries, rows }: OutcomePorts,

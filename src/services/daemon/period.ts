@@ -325,7 +325,7 @@ export class ServingPeriod {
     return ranking === 'silent' ? { kind: 'unknown', why: 'the broker does not answer' } : ranking;
   }
 
-  /** Measures the posts that wait for their members. Resolves with undefined if the broker does not answer. */
+  /** Collects figures about the posts that are pending for members. Resolves with undefined if the broker does not answer. */
   waiting(): Promise<Waiting | undefined> {
     return this.#waiting.look();
   }

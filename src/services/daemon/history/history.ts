@@ -62,7 +62,10 @@ export async function readHistory(ports: HistoryPorts, scope: Scope, args: Args)
   return { ...answer(), ...(forwards && read.seq > taken.seq && { readTo: read.seq }) };
 }
 
-/** The first post of a view that was stored at or after this time. Posts below its floor give no sequence away. */
+/**
+ * The sequence of the first post that the caller may see and that was stored at or after this time. Posts up to the view's
+ * `floor` are hidden from the caller, so their sequences must not be returned.
+ */
 async function firstOf({ posts }: HistoryPorts, { channel, floor }: View, time: number): Promise<number | undefined> {
   const { seq } = answered(await posts.firstSince({ channel, time }));
   if (seq === undefined || seq > floor) return seq;

@@ -1,4 +1,7 @@
-/** Tells a run what is known of the children that it is about to ask, and keeps a place for the new ones. */
+/**
+ * Answers `admitChildren`, which a running job sends before it asks child jobs. The answer says which of them were asked
+ * before. New children are added to the index.
+ */
 
 import type { Member } from '../../../domain/names.ts';
 import { type ChildId, type JobKey, readChildId } from '../../../domain/wire/link.ts';
@@ -17,7 +20,7 @@ export interface AdmissionPorts extends OrphanPorts, Pick<StatePorts, 'cancelled
 
 type Wanted = ArgsOf<'admitChildren'>['children'][number];
 
-/** It has a client search the history. */
+/** The answer if it is unknown whether a child was asked before. It makes the client search the history for that child. */
 const MAY_BE_ASKED: Admission = { state: 'known', number: 1 };
 
 export async function admitChildren(
@@ -27,7 +30,7 @@ export async function admitChildren(
   aside: Aside,
 ): Promise<DataOf<'admitChildren'>> {
   const jobs = children.map(({ parent }) => parent);
-  // The agent's places may be taken by jobs that have ended.
+  // Jobs that have ended may still count against the agent's limit of children, so sweep them first if the limit is reached.
   const index = ports.children;
   const meetsBound = (job: JobKey): boolean =>
     index.boundOf(member, job) === 'agent' && index.parent(member, job)?.unkept !== 'count';
@@ -45,7 +48,7 @@ function admit({ children, sweep, isRouted }: AdmissionPorts, member: Member, wa
   const job = children.parent(member, parent);
   if (onlyKnown && known === undefined && job?.unkept === 'count') {
     const { stem, number } = readChildId(id) as ChildId;
-    // A job that is a child itself may name a step after its own id.
+    // A job that is a child itself may use its own id as the id of a step. That id does not refer to one of its children.
     return stem === readChildId(parent.id)?.stem ? { state: 'none' } : { state: 'known', number };
   }
   if (onlyKnown && (known === undefined || known.parent !== job)) return { state: 'none' };
@@ -53,6 +56,7 @@ function admit({ children, sweep, isRouted }: AdmissionPorts, member: Member, wa
   if (children.passesOver(member, parent, parent.seq)) return MAY_BE_ASKED;
   children.add(member, { parent, id });
   sweep.noteAdmitted();
-  // A sequence that the writer has not reached is from a lost CHAT.
+  // A parent whose sequence the writer has not reached dates from before CHAT was lost, so it may have children that are not
+  // indexed.
   return children.isComplete(member, parent) && isRouted(parent.seq) ? { state: 'new' } : MAY_BE_ASKED;
 }

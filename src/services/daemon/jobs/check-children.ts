@@ -1,4 +1,7 @@
-/** Answers `checkChildren`: whether the caller still has the copy of each child job, and whether that child is wanted. */
+/**
+ * Answers `checkChildren`. A child job is still wanted if the caller still has its copy, and every job above it is pending or
+ * parked.
+ */
 import type { Member } from '../../../domain/names.ts';
 import type { ArgsOf, DataOf } from '../../../domain/wire/rail.ts';
 import { findCopies } from '../../reader/queries/check-copy.ts';

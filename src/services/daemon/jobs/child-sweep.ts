@@ -1,7 +1,10 @@
 /**
- * Removes what is kept for the children of jobs that are neither pending nor parked. It runs with each of the reader's surveys,
- * and sooner if many children are asked. What the broker does not answer is left to the next sweep. To look a job up may
- * read its post, so a survey's sweep does not repeat what an earlier one has done while the stores were the same.
+ * Removes the stored rows and outcomes of child jobs once their parent has ended (is neither pending nor parked). A sweep
+ * runs with each of the reader's periodic surveys, and sooner if many children are asked. If the broker does not answer, the
+ * work is left to the next sweep.
+ *
+ * Looking a job up may mean reading its post. So a periodic sweep skips a job that an earlier sweep has found open, unless
+ * the stored posts of the job's agent have changed since.
  */
 
 import { messageOf } from '../../../domain/errors/catalogue.ts';
@@ -15,17 +18,19 @@ import { type OrphanPorts, ownStandings } from './orphans.ts';
 
 type Ports = OrphanPorts & OutcomePorts & { readonly journal: Journal };
 
-/** Jobs that are looked up together. Their agent cannot park or retry a post meanwhile. */
+/** How many jobs are looked up together. During the lookup, their agent cannot park or retry a post. */
 const PAGE = 128;
-/** Of an agent's jobs that an earlier sweep has found open, each sweep checks so many, in turn. */
+/** For each agent, a sweep checks again at most this many jobs that were open before, starting with the longest unchecked. */
 const OPEN_PER_SWEEP = 512;
 const CHILDREN_PER_SWEEP = 1_000;
 
 export class ChildSweep {
   readonly #ports: Ports;
-  /** The number of the last sweep that has found a job open. */
+  /** For each job, the number of the last sweep that has found it open (pending or parked). */
   readonly #seenOpen = new WeakMap<ParentJob, number>();
-  /** The stamp that its agent had when a job was last found open. */
+  /**
+   * For each job, its agent's stamp when the job was last found open. The stamp changes whenever the agent's stored posts do.
+   */
   readonly #openAt = new WeakMap<ParentJob, string | undefined>();
   #sweeps = 0;
   #admitted = 0;
@@ -62,19 +67,24 @@ export class ChildSweep {
       if (parents.length === 0) continue;
       const unseen = parents.filter((parent) => seenAt(parent) === 0).length;
       const due = parents.sort((a, b) => seenAt(a) - seenAt(b)).slice(0, unseen + OPEN_PER_SWEEP);
-      // The agent's grant may have changed while no daemon ran, or while the writer stored an outcome.
+      // Remove outcomes that the agent may no longer read. Its grant may have changed while no daemon ran, or just as the
+      // writer stored an outcome.
       let isAnswered = await withdrawOutcomes(this.#ports, member);
       while (isAnswered && due.length > 0) isAnswered = await this.#removeEnded(member, due.splice(0, PAGE), stamp);
     }
   }
 
-  /** @returns False if the broker has not done it. */
+  /**
+   * Removes what is kept for those of the jobs that have ended. Returns false if the broker has failed to answer or to remove
+   * it.
+   */
   async #removeEnded(member: Member, parents: readonly ParentJob[], stamp: string | undefined): Promise<boolean> {
     const { entries, kept, children, isRouted } = this.#ports;
     const jobs = parents.map(({ key }) => ({ ...key, member }));
     const standings = await orSilent(ownStandings(this.#ports, jobs));
     if (standings === 'silent') return false;
-    // A job is forgotten only if the purge covers all that the writer stores for it.
+    // An ended job is purged and forgotten only once the writer has stored everything for it, so that the purge misses
+    // nothing.
     const ended = new Map<ParentJob, number>();
     for (const [position, parent] of parents.entries()) {
       parent.hasEnded = standings[position] === 'unwanted';

@@ -1,6 +1,7 @@
 /**
- * Answers `findJobs`: the posts that have one of some ids, reply to it or are its children, among all direct posts of the
- * history, or among what agents that take direct posts have pending or parked. An answer has no content of any post.
+ * Answers `findJobs`: finds the posts that have one of the given ids, reply to such a post, or are its child jobs. It
+ * searches either all direct posts in the history, or the pending and parked posts of the agents that take direct posts. The
+ * answer never includes a post's content.
  */
 import { linkOf } from '../../../domain/client/child.ts';
 import { DIRECT_CHANNELS, directChannel, markOf, recipientOf } from '../../../domain/client/direct.ts';
@@ -32,7 +33,7 @@ type Ports = StatePorts &
 type Page = DataOf<'findJobs'>;
 type Item = Page['items'][number];
 
-/** Each takes a request. */
+/** The most pending or parked posts in one answer. Each of them costs a request to the broker. */
 const PENDING_PAGE = 256;
 
 const namesAny = (ids: ReadonlySet<string>, ...named: (string | undefined)[]): boolean =>
@@ -50,7 +51,10 @@ function outlineOf(message: Message): Message {
   };
 }
 
-/** As many of the items as fit into an answer. Each is given with its place in the stream that was read. */
+/**
+ * Builds a page from as many items as fit into an answer. Each item comes with its sequence in the stream that was read,
+ * which becomes the cursor if the page ends there.
+ */
 function pageOf(ports: Ports, items: readonly [at: number, Item][], end: Omit<Page, 'items'>): Page {
   const all = items.map(([, item]) => item);
   const page = firstThatFit(all, ports.maxPayload());
@@ -72,7 +76,10 @@ async function findInHistory(ports: Ports, ids: ReadonlySet<string>, after: numb
   return pageOf(ports, items, { after: found.upTo, more: found.more });
 }
 
-/** The state of a direct post, unless the record has it. */
+/**
+ * The state of a direct post as far as the history shows it. It is valid only if the post is not also found as pending or
+ * parked.
+ */
 function stateInHistory(ports: Ports, stored: StoredPost, message: Message): PostState {
   if (ports.cancelled.isFinal(printOf(stored))) return { state: 'gone', why: 'cancelled' };
   const { targets } = ports.index.route(message, message.from.id, stored.seq);
@@ -81,7 +88,7 @@ function stateInHistory(ports: Ports, stored: StoredPost, message: Message): Pos
   return ports.isRouted(stored.seq) ? withoutEntry(ports, recipient, stored.seq) : { state: 'pending' };
 }
 
-/** Where the record may have posts that name one of the ids. */
+/** The members and channels whose pending or parked posts may refer to one of the ids, and so have to be searched. */
 function scopesOf(inventory: Inventory, ids: ReadonlySet<string>): Pick<Query, 'member' | 'channel'>[] {
   if (inventory.kind === 'too-many') return inventory.members.map((member) => ({ member, channel: undefined }));
   const scopes = new Map<string, Pick<Query, 'member' | 'channel'>>();
@@ -115,7 +122,10 @@ async function findInRecord(ports: Ports, ids: ReadonlySet<string>, after: numbe
   return pageOf(ports, items, { after: first.at(-1)?.post.at ?? after, more: first.length < found.length });
 }
 
-/** A child without a sequence has only its place so far, unless it replaces one. */
+/**
+ * Counts the children that the job has asked. A child without a sequence was admitted but not posted yet, so it counts only
+ * if it replaces an earlier child.
+ */
 function childrenOf({ children }: Ports, member: Member, job: Found): Pick<Item, 'asked' | 'unkept'> {
   const parent = children.parent(member, job);
   if (parent === undefined) return {};

@@ -13,9 +13,9 @@ import { answered } from '../../silence.ts';
 
 export type Place = 'pending' | 'parked';
 
-/** `id` and `replyTo` are as `shortId` makes them. */
+/** What the searches need to know of a pending or parked post. `id` and `replyTo` are shortened with `shortId`. */
 export interface OpenPost {
-  /** Its sequence in INBOX. */
+  /** The sequence of the post's entry in INBOX. */
   readonly at: number;
   readonly storedAt: number;
   readonly channel: string;
@@ -23,23 +23,26 @@ export interface OpenPost {
   readonly ts: number;
   readonly from: string;
   readonly id: string;
-  /** The id itself, cut to `REQUEST_CHARS`. */
+  /** The post's original id, for display, cut to `REQUEST_CHARS` characters. */
   readonly shownId: string;
   readonly replyTo: string | undefined;
   readonly isJob: boolean;
-  /** Of a child job. `uid`: the lifecycle of the child's sender, whose job it is. */
+  /**
+   * Set if the post is a child job: identifies its parent job. `uid` is the lifecycle id of the child's sender, who runs the
+   * parent.
+   */
   readonly parent: { readonly uid: string; readonly seq: number; readonly id: string } | undefined;
   readonly exitCode: number | undefined;
 }
 
-/** A message of the member with this key. */
+/** A message in INBOX, with the key of the member that it belongs to. */
 export type Stored = { readonly key: string; readonly held: HeldEntry; readonly exitCode?: number | undefined };
-/** It covers everything up to the sequence `upTo` of INBOX. */
+/** A page of messages, which is complete up to the sequence `upTo` of INBOX. */
 type Page = { readonly stored: readonly Stored[]; readonly upTo: number; readonly more: boolean };
 
 export const PAGE = 1_000;
 
-/** @param member Default: all. */
+/** Reads a page of pending or parked posts: those of `member`, or by default those of all members. */
 export async function readPage(
   { entries, parked }: ListingPorts,
   place: Place,
@@ -69,7 +72,10 @@ export async function readPage(
   };
 }
 
-/** The posts of one member's messages, by their sequences in INBOX. A foreign message has none. */
+/**
+ * Parses one member's messages, and returns their posts by sequence in INBOX. A message that is no valid entry maps to
+ * undefined.
+ */
 export async function openPostsOf(
   ports: ListingPorts,
   key: string,
@@ -102,7 +108,7 @@ function openPostOf(
     ts,
     from: from.id,
     id: shortId(id),
-    // A slice would keep the whole string in memory.
+    // The cut id is cloned, because V8 keeps the whole string in memory for as long as a slice of it exists.
     shownId: id.length > REQUEST_CHARS ? structuredClone(id.slice(0, REQUEST_CHARS)) : id,
     replyTo: replyTo ? shortId(replyTo) : undefined,
     isJob: isJob({ to, msg }),

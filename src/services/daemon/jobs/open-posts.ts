@@ -1,6 +1,7 @@
 /**
- * What the agents that take direct posts have pending or parked, for the operator's searches. The first search reads those
- * posts, and each later one reads what is new, for all agents at once. Nobody reports removals: the store's counts show them.
+ * An in-memory list of the open (pending or parked) posts of all agents that take direct posts, for the operator's job
+ * searches. The first search reads all those posts, and each later one reads only the new ones, for all agents at once. The
+ * list is not told when a post is removed; it finds that out by comparing its size with the counts in the store.
  */
 
 import { groupedBy } from '../../../domain/grouped.ts';
@@ -18,17 +19,17 @@ export interface OpenPostsPorts extends ListingPorts {
   readonly pause: Pause;
 }
 
-/** One member's messages in one place, in the order of INBOX. */
+/** One member's pending posts, or its parked posts, keyed and ordered by their sequences in INBOX. */
 export interface Shelf {
   readonly member: Member;
   readonly place: Place;
   readonly posts: Map<number, OpenPost | undefined>;
 }
 
-/** The members that have posts and take no direct ones. */
+/** The members that have open posts but do not take direct posts, and the number of their posts. These posts are not listed. */
 type Others = { readonly keys: readonly string[]; readonly posts: number };
 
-/** `too-many`: the posts of these members do not fit. */
+/** The open posts of all members that take direct posts, or `too-many` if they do not fit into the memory limit. */
 export type Inventory =
   | { readonly kind: 'listed'; readonly shelves: readonly Shelf[]; readonly others: Others }
   | { readonly kind: 'too-many'; readonly members: readonly Member[]; readonly others: Others };
@@ -36,9 +37,9 @@ export type Inventory =
 type Counts = Readonly<Record<Place, ReadonlyMap<string, number>>>;
 
 const MOST_BYTES = 128 * 2 ** 20;
-/** What a post takes besides its texts. */
+/** The estimated memory of one listed post, without its strings. */
 const POST_BYTES = 300;
-/** Half of what the operator's command waits for an answer. */
+/** How long a request waits for the list to be updated: half as long as the operator's command waits for the answer. */
 const WAIT_MS = 5_000;
 const PLACES = ['pending', 'parked'] as const;
 
@@ -55,13 +56,13 @@ export class OpenPosts {
   readonly #mostBytes: number;
   readonly #shelves = { pending: new Map<string, Shelf>(), parked: new Map<string, Shelf>() };
   #readTo = { pending: 0, parked: 0 };
-  /** The members whose messages were passed by, because they took no direct posts. */
+  /** The members whose posts were skipped, because they did not take direct posts at that time. */
   #passed = new Set<string>();
   #bytes = 0;
-  /** So many posts have not fitted, or cannot. */
+  /** A number of posts that is known to exceed the memory limit. With this many or more, listing is not even tried. */
   #tooMany: number;
   #updating: Promise<unknown> = Promise.resolve();
-  /** Whether a search for removed posts has outlasted its caller, and still goes on. */
+  /** Whether a search for removed posts is still running after its caller has stopped waiting. */
   #isOverdue = false;
 
   constructor(ports: OpenPostsPorts) {
@@ -71,11 +72,13 @@ export class OpenPosts {
   }
 
   /**
-   * It has every post that was stored before the call. `unknown`: a long backlog is still being read.
-   * @param removed `dropped` costs a read for each member that has lost a post.
+   * Updates and returns the list, which then has every open post that was stored before the call. Returns `unknown` if a long
+   * backlog is still being read.
+   * @param removed With `dropped`, posts that have left the store also leave the list, which costs a read for each member
+   *   that has lost one. With `tolerated`, some may stay in the list.
    */
   async inventory(removed: 'dropped' | 'tolerated'): Promise<Inventory | 'unknown'> {
-    // The caller of an overdue search asks again. If each call began a search of its own, none might get an answer.
+    // A caller that got `unknown` asks again. If each such call began a new search for removed posts, all might time out.
     const how = this.#isOverdue ? 'tolerated' : removed;
     const updated = this.#updating.then(() => this.#update(how));
     const ended = updated.catch(() => {});
@@ -103,7 +106,8 @@ export class OpenPosts {
 
     if (total < this.#tooMany) {
       const wasEmpty = this.#bytes === 0;
-      // A page for each agent is cheaper than a long backlog of the others.
+      // If the other members have a long backlog, it is cheaper to read a page for each listed agent than to read all of
+      // INBOX.
       const isCrowded = Math.min(others.posts, read.lastSeq - this.#readTo.pending) > PAGE * direct.length;
       await this.#addNew(read.lastSeq, isCrowded ? direct : undefined);
       if (this.#bytes <= this.#mostBytes) {
@@ -125,18 +129,22 @@ export class OpenPosts {
     this.#bytes = 0;
   }
 
-  /** @param oneByOne The keys of the members, if their entries up to `lastSeq` are to be read separately. */
+  /**
+   * Adds the posts that were stored since the last update.
+   * @param oneByOne If given, the entries up to `lastSeq` are read separately for each of these members, not for all at once.
+   */
   async #addNew(lastSeq: number, oneByOne: readonly string[] | undefined): Promise<void> {
     for (const key of oneByOne ?? []) await this.#addPages('pending', memberOf(key));
     if (oneByOne !== undefined) this.#readTo.pending = lastSeq;
-    // A post moves to its new place before it leaves the old one, so one of three reads finds it.
+    // A post that is being parked or retried is stored in its new place before it leaves the old one. So reading pending,
+    // parked and again pending posts cannot miss it.
     for (const place of [...PLACES, 'pending'] as const) {
       const upTo = await this.#addPages(place);
       this.#readTo[place] = Math.max(upTo, lastSeq);
     }
   }
 
-  /** @returns The sequence up to which it has read. */
+  /** Reads and adds the new posts of one place, page by page. Returns the sequence in INBOX up to which it has read. */
   async #addPages(place: Place, member?: Member): Promise<number> {
     for (let after = this.#readTo[place]; ; ) {
       const page = await readPage(this.#ports, place, after, member);
@@ -162,7 +170,10 @@ export class OpenPosts {
     }
   }
 
-  /** @param counts Of the messages up to `lastSeq`. */
+  /**
+   * Drops the listed posts that are no longer in the store.
+   * @param counts How many messages the store has for each member, up to the sequence `lastSeq`.
+   */
   async #dropRemoved(counts: Counts, lastSeq: number, removed: 'dropped' | 'tolerated'): Promise<void> {
     for (const [key, shelf] of PLACES.flatMap((place) => [...this.#shelves[place]])) {
       const count = this.#passed.has(key) ? 0 : (counts[shelf.place].get(key) ?? 0);
@@ -178,8 +189,9 @@ export class OpenPosts {
   }
 
   /**
-   * Reads until so many of the known messages were missed. Most removals are at the front, where the member works, or at
-   * the end, where it takes the replies to its questions.
+   * Finds which of the `known` posts have left the store, and stops once it has found `count`. It reads the first and the
+   * last page before the middle, because most removals are at the front, where the member works, or at the end, where it
+   * takes the replies to its questions.
    */
   async #findRemoved({ member, place }: Shelf, known: readonly number[], count: number): Promise<number[]> {
     const [front, rest] = [known.slice(0, PAGE), known.slice(PAGE)];

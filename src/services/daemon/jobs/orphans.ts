@@ -1,11 +1,13 @@
 /**
- * A child job is wanted only while every job above it is pending or parked. No end of a job is passed down: a check follows
- * the links upwards through the record, and removes the orphans that it meets.
+ * Finds and removes orphans. A child job is wanted only while every job above it is pending or parked; otherwise it is an
+ * orphan. When a job ends, its children are not told. Instead, a check follows the links from child to parent through the
+ * pending and parked posts, and removes the orphans that it meets.
  *
- *   O1  a parent is searched for only among the jobs of the child's sender, so a link tells nothing about jobs of others
- *   O2  a job is gone only if a complete listing has neither its entry, its copy nor a parked post
+ *   O1  a parent is searched for only among the jobs of the child's sender, so a forged link reveals nothing about the jobs
+ *       of others
+ *   O2  a job counts as ended only if a complete listing has no entry, no copy and no parked post for it
  *   O3  a check reads each job once, however many of its descendants are checked
- *   O4  a job is pending if it has a copy, which one read shows. Only the others are searched for
+ *   O4  a job that has a copy in DLV is pending, which one read shows. Only jobs without a copy are searched for in INBOX
  */
 import { directChannel } from '../../../domain/client/direct.ts';
 import { type Member, memberKey, readMember } from '../../../domain/names.ts';
@@ -26,7 +28,10 @@ export interface OrphanPorts extends ConfirmPorts, CopiesPorts {
 
 export type JobRef = JobKey & { readonly member: Member };
 
-/** Senders choose the channels in their links, and each takes about ten requests. More are searched for together. */
+/**
+ * A member's jobs are searched for channel by channel, up to this many channels; beyond that, one search covers all channels.
+ * Each channel costs about ten requests, and a sender can put any channel into a link.
+ */
 const MOST_CHANNELS = 8;
 
 /** The jobs of one member on one channel, or on any. */
@@ -36,12 +41,12 @@ interface Group {
   readonly jobs: JobKey[];
 }
 
-/** A job that the record has, or else what is known about it. */
+/** The result of looking a job up: its pending or parked post if that was found, or else only whether the job is wanted. */
 type Place = Found | JobStanding;
 
-/** The way from a job upwards. */
+/** The progress of following the parent links upwards from one job. */
 interface Walk {
-  /** The jobs that the record has, from the bottom. */
+  /** The pending or parked jobs that the walk has found so far, lowest first. */
   readonly passed: (JobRef & Pick<Found, 'state'>)[];
   next: JobRef | undefined;
   standing: JobStanding;
@@ -71,7 +76,7 @@ function parentOf(member: Member, { parent, channel, from, uid }: Found): JobRef
   return sender && { ...parent, member: sender };
 }
 
-/** Where each job of the group is. */
+/** Looks up each job of the group: first among the member's copies, and then among its pending and parked posts. */
 async function locate(ports: OrphanPorts, group: Group): Promise<Place[]> {
   const { member, jobs } = group;
   const copies = await knownCopies(ports, member);
@@ -108,7 +113,8 @@ async function searchAnywhere(ports: OrphanPorts, { member, channel, jobs }: Gro
   return jobs.map((job) => {
     const post = found.find((each) => isSame(each, job));
     if (post !== undefined) return post;
-    // A copy has no id, but it is known to be another post's if the record has that post.
+    // A copy does not carry its post's id. So a copy with the job's sequence and channel counts as the job, unless its entry
+    // was found above and belongs to another post.
     const copies = held.copies.filter((copy) => copy.post === job.seq && copy.channel === job.channel);
     if (held.damaged || copies.some((copy) => !found.some(({ at }) => at === copy.entrySeq))) return 'wanted';
     return unrouted.has(job.seq) && job.seq <= frontier.seq ? 'unknown' : 'unwanted';
@@ -125,7 +131,7 @@ async function locateAll(ports: OrphanPorts, jobs: readonly JobRef[]): Promise<M
   return places;
 }
 
-/** For each job, whether it is itself pending or parked, whatever has become of the jobs above it. */
+/** For each job, whether it is itself pending or parked (`wanted`), regardless of the jobs above it. */
 export async function ownStandings(ports: OrphanPorts, jobs: readonly JobRef[]): Promise<JobStanding[]> {
   const places = await locateAll(ports, jobs);
   return jobs.map((job) => {
@@ -134,7 +140,10 @@ export async function ownStandings(ports: OrphanPorts, jobs: readonly JobRef[]):
   });
 }
 
-/** Walks up from all jobs together, one level at a time. Forged links may form a circle, so a walk is bounded. */
+/**
+ * Follows the parent links of all jobs together, one level at a time. The depth is limited, because forged links may form a
+ * cycle.
+ */
 async function walkUp(
   ports: OrphanPorts,
   jobs: readonly JobRef[],
@@ -165,8 +174,9 @@ export async function areOrphans(ports: OrphanPorts, jobs: readonly JobRef[]): P
 }
 
 /**
- * A parked orphan stays, because its reason may still be of use.
- * @param proven Those of the jobs that this request has found pending already.
+ * Says for each job whether it is still wanted, and removes the pending orphans that it finds. A parked orphan is not
+ * removed, because the reason for its failure may still be of use.
+ * @param proven The jobs that the caller has already found to be pending. They are not looked up again.
  */
 export async function checkJobs(
   ports: OrphanPorts & Pick<StatePorts, 'cancelled'>,

@@ -1,4 +1,7 @@
-/** A parked child job whose parent has ended is marked in the list, and is never made pending again. */
+/**
+ * Handles parked orphans: child jobs whose parent has ended. The list of parked posts marks them, and a retry never makes
+ * them pending again.
+ */
 import { linkOf } from '../../../domain/client/child.ts';
 import type { Member } from '../../../domain/names.ts';
 import type { ArgsOf } from '../../../domain/wire/rail.ts';

@@ -1,4 +1,7 @@
-/** Says what has become of a sender's direct posts, and takes them back. No answer waits for the writer's backlog. */
+/**
+ * Tells a sender the states of its direct posts, and cancels them on request. If the writer is behind, the answer does not
+ * wait until it has caught up.
+ */
 import { directChannel, markOf } from '../../../domain/client/direct.ts';
 import { type Member, memberKey, memberOf, principalOf } from '../../../domain/names.ts';
 import { readPost } from '../../../domain/wire/message.ts';
@@ -27,7 +30,10 @@ export interface StatePorts extends DirectPorts, ConfirmPorts {
     'attendance' | 'readerCount' | 'runOf' | 'noteOf' | 'stalled' | 'paused' | 'pausedMs'
   >;
   readonly shortfalls: Pick<Shortfalls, 'hasMissed'>;
-  /** Has the writer pass these posts, and stores that. Returns the sequences of those for which it was not too late. */
+  /**
+   * Makes the writer skip these posts, and stores that decision. Returns the sequences of those that it had not begun to fan
+   * out.
+   */
   cancelUnrouted(posts: readonly PostPrint[]): Promise<ReadonlySet<number> | 'silent'>;
 }
 
@@ -36,12 +42,12 @@ type Sent = ArgsOf<'postStates'>;
 type States = DataOf<'postStates'>;
 
 interface Look {
-  /** By sequence. A post that is left out is `unknown`. */
+  /** The state of each post, by its sequence. A post that is missing here is `unknown`. */
   readonly states: Map<number, PostState>;
   readonly recipient?: Member;
-  /** The posts that the record has. */
+  /** The posts that were found among the recipient's pending and parked posts. */
   readonly found: readonly Found[];
-  /** The pending posts that wait for the writer. */
+  /** The posts that the writer has not fanned out yet. They count as pending. */
   readonly unrouted: readonly PostPrint[];
 }
 
@@ -49,7 +55,7 @@ const inOrder = (seqs: readonly number[], states: Look['states']): States => ({
   states: seqs.map((seq) => states.get(seq) ?? { state: 'unknown' }),
 });
 
-/** Another agent may have had the sender's name before. */
+/** Returns a test of whether a post is from this sender, and not from an earlier agent that had the same name. */
 function ownPosts({ index }: StatePorts, sender: Sender): (seq: number, uid: string | undefined) => boolean {
   const { floor } = viewOf(index, sender, directChannel(sender.member.actor));
   return (seq, uid) => (uid ? uid === sender.member.uid : seq > floor);
@@ -81,7 +87,7 @@ async function lookAtSent(
     if (recorded === 'unknown') return recorded;
     found.push(...recorded);
     for (const { seq, state, delivered, exitCode } of recorded) {
-      // A post that is being parked or retried is in both places, and counts as pending.
+      // A post that is just being parked or retried is found both as pending and as parked. It counts as pending.
       if (state === 'pending') {
         const run = reportedRun(ports, { principal, channel, seq }, notes);
         states.set(seq, { state, delivered, readers, ...run });
@@ -106,13 +112,14 @@ async function lookAtSent(
       unrouted.push(post.print);
     }
   }
-  // A rebuilt CHAT assigns its sequences anew, so the record may have a post that lies beyond its end.
+  // A rebuilt CHAT numbers its posts from the start again, so an older post can be pending or parked with a sequence beyond
+  // CHAT's end.
   const beyond = [...rest].filter((seq) => !routed.has(seq) && !history.has(seq));
   await lookInRecord(beyond);
   return { states, recipient, found, unrouted };
 }
 
-/** The state of a routed post that only the history has. */
+/** The state of a post that was fanned out and is in the history, but is neither pending nor parked for the member. */
 export function withoutEntry({ index, shortfalls }: StatePorts, member: Member, seq: number): PostState {
   const channel = directChannel(member.actor);
   const row = index.membership(channel, member);
@@ -120,7 +127,10 @@ export function withoutEntry({ index, shortfalls }: StatePorts, member: Member, 
   return isMissed ? { state: 'gone', why: 'quota' } : { state: 'absent' };
 }
 
-/** Those of these sequences that are the sender's own posts on the recipient's channel. */
+/**
+ * Reads these sequences from the history, and returns those that are the sender's own posts on the recipient's direct
+ * channel.
+ */
 async function inHistory(ports: StatePorts, sender: Sender, recipient: Member, seqs: Iterable<number>) {
   const of = { channel: directChannel(recipient.actor), sender: principalOf(sender.member) };
   const isOwn = ownPosts(ports, sender);
@@ -136,7 +146,10 @@ async function inHistory(ports: StatePorts, sender: Sender, recipient: Member, s
   return kept;
 }
 
-/** A post may be pending for longer than the history has it. */
+/**
+ * Finds the sequences of the sender's posts by their ids. It searches the recipient's pending and parked posts, because a
+ * post can still be there after it has left the history.
+ */
 export async function findSent(
   ports: StatePorts,
   sender: Sender,
@@ -163,13 +176,16 @@ export async function sentStates(ports: StatePorts, sender: Sender, sent: Sent):
   return inOrder(sent.seqs, look.states);
 }
 
-/** A post that is answered as `pending` or `parked` is taken back, and stays so if the daemon crashes. */
+/**
+ * Cancels the sender's posts, and returns the states that they had before. Each post that is reported as `pending` or
+ * `parked` is cancelled, and stays cancelled even if the daemon crashes.
+ */
 export async function takeBack(ports: StatePorts, sender: Sender, sent: Sent): Promise<States> {
   const look = await lookAtSent(ports, sender, { ...sent, isForRemoval: true });
   const { states, recipient, found, unrouted } = look;
   if (recipient === undefined) return inOrder(sent.seqs, states);
   const passed = answered(await ports.cancelUnrouted(unrouted));
-  // The writer is storing the entries of the other posts just now.
+  // A post that could not be cancelled is being fanned out just now. Its state becomes `unknown`, so it is asked for again.
   for (const [seq] of unrouted) if (!passed.has(seq)) states.delete(seq);
   await settlePending(ports, recipient, found);
   for (const { at, state } of found) {
@@ -179,12 +195,18 @@ export async function takeBack(ports: StatePorts, sender: Sender, sent: Sent): P
   return inOrder(sent.seqs, states);
 }
 
-/** A sequence that the writer has not reached is from a lost CHAT, and another post will get it. */
+/**
+ * Remembers that these posts were cancelled. A post whose sequence the writer has not reached is left out: it dates from
+ * before CHAT was lost, and a new post will get the same sequence.
+ */
 export function noteCancelled(ports: Pick<StatePorts, 'cancelled' | 'isRouted'>, removed: readonly Found[]): void {
   ports.cancelled.noteFinal(removed.filter(({ seq }) => ports.isRouted(seq)).map(({ seq }) => [seq]));
 }
 
-/** Asks once more for the posts whose state is `unknown`, after a short wait for the writer and the record. */
+/**
+ * Calls `ask`, and calls it once more for the posts whose state is `unknown`. In between, it waits briefly for the writer to
+ * fan them out, and for long backlogs to be indexed.
+ */
 export async function askTwice(
   ports: StatePorts,
   aside: Aside,
@@ -196,7 +218,7 @@ export async function askTwice(
   if (unknown.length === 0) return first;
   const frontier = await ports.posts.frontier();
   if (frontier.kind === 'silent') return first;
-  // The writer would remember a wait for a sequence that does not exist.
+  // Wait only for a sequence that exists. The writer would keep a wait for a higher one in memory indefinitely.
   const last = Math.min(Math.max(...unknown), frontier.seq);
   await aside(briefly(ports, Promise.all([ports.routed(last), ports.record.listed()])));
   const second = await orSilent(ask(unknown));

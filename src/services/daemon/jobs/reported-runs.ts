@@ -1,4 +1,4 @@
-/** What the state of a pending post says about its run, from the reports of the recipient's readers. */
+/** Adds to the state of a pending post what the recipient's clients have reported about running it, such as its progress. */
 
 import type { DataOf, PostState } from '../../../domain/wire/rail.ts';
 import { PageFiller } from '../../reader/queries/page-filler.ts';
@@ -18,7 +18,7 @@ export function reportedRun(
   return { runningMs: run, nextRunMs, ...(text !== undefined && { hasNote: true, ...(withNote && { note: text }) }) };
 }
 
-/** Leaves out the notes that would make the answer too large. */
+/** Leaves out the progress notes that would make the answer larger than `maxPayload`. */
 export function withFittingNotes({ states }: States, maxPayload: number): States {
   const bare = states.map(({ note: _, ...state }) => state);
   const page = new PageFiller(maxPayload, bare);

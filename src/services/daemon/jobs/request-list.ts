@@ -1,4 +1,7 @@
-/** Answers `listRequests`: pending or parked jobs that are nobody's children. An answer has no content of any post. */
+/**
+ * Answers `listRequests`: lists the pending or parked jobs that have no parent job. The answer never includes a post's
+ * content.
+ */
 import { Plane3Error } from '../../../domain/errors/catalogue.ts';
 import { groupedBy } from '../../../domain/grouped.ts';
 import { memberKey, memberOf, principalOf } from '../../../domain/names.ts';
@@ -22,7 +25,7 @@ type Ports = OwedPorts & {
 type List = DataOf<'listRequests'>;
 type Held = Pick<NonNullable<List['list']>['requests'][number], 'keptBytes' | 'unkept'>;
 
-/** `key`: that of the member whose job it is. */
+/** A pending or parked job. `key` identifies the member that has to run it. */
 type OpenJob = { readonly key: string; readonly place: Place; readonly post: OpenPost };
 type ByParent = ReadonlyMap<string | undefined, OpenJob[]>;
 
@@ -45,7 +48,7 @@ export async function listRequests(ports: Ports, { limit, kept }: ArgsOf<'listRe
   const tops = (byParent.get(undefined) ?? []).sort((a, b) => a.post.ts - b.post.ts || a.post.seq - b.post.seq);
   const held = holders && heldBy(ports, tops, byParent, holders);
   const all = held === undefined ? tops : [...held.keys()];
-  // A post that is being parked or retried is in both places.
+  // Remove duplicates: a post that is just being parked or retried is listed both as pending and as parked.
   const first = [...new Map(all.slice(0, limit).map((job) => [nameOf(job.key, job.post), job])).values()];
   const states = await statesOf(ports, first);
   const items = first.flatMap((job) => {
@@ -66,7 +69,10 @@ function jobsOn(ports: Ports, { member, place, posts }: Shelf): OpenJob[] {
   return [...posts.values()].flatMap((post) => (post?.isJob && !confirmed.has(post.at) ? { key, place, post } : []));
 }
 
-/** The requests that are or have one of these jobs, in the order of their outcomes' bytes. */
+/**
+ * Selects the top-level jobs whose tree includes one of `holders`, with the bytes of the outcomes that are kept for that
+ * tree. The largest come first.
+ */
 function heldBy(ports: Ports, tops: OpenJob[], byParent: ByParent, holders: ParentJob[]): Map<OpenJob, Held> {
   const named = new Map(holders.map((holder) => [nameOf(memberKey(holder.member), holder.key), holder]));
   const held = tops.flatMap((job) => {
@@ -78,9 +84,9 @@ function heldBy(ports: Ports, tops: OpenJob[], byParent: ByParent, holders: Pare
   return new Map(held.sort((a, b) => b.keptBytes - a.keptBytes).map(({ job, ...rest }) => [job, rest]));
 }
 
-/** The names of a job and of all below it. */
+/** The keys (`nameOf`) of a job and of all its descendants. */
 function treeOf({ key, post }: OpenJob, byParent: ByParent): Set<string> {
-  // The loop also visits the names that it adds.
+  // Iterating a Set also visits the items that are added during the loop, so this reaches every depth.
   const names = new Set([nameOf(key, post)]);
   for (const name of names) {
     for (const child of byParent.get(name) ?? []) names.add(nameOf(child.key, child.post));
@@ -88,7 +94,7 @@ function treeOf({ key, post }: OpenJob, byParent: ByParent): Set<string> {
   return names;
 }
 
-/** A job that was confirmed meanwhile has none. */
+/** Reads the current state of each job. A job that was confirmed since it was listed is left out. */
 async function statesOf(ports: Ports, jobs: readonly OpenJob[]): Promise<Map<OpenJob, PostState>> {
   const pending = jobs.filter(({ place }) => place === 'pending');
   const parked = jobs.filter(({ place }) => place === 'parked');

@@ -1,4 +1,7 @@
-/** Finds the children of a parked job that had no output, and has its next run ask them anew. Each step can be repeated. */
+/**
+ * Finds the "silent" children of a parked job, those that ended without output, and makes the job's next run ask them again
+ * under new ids. Each function here is safe to repeat.
+ */
 import { nameOf } from '../../../domain/client/thread.ts';
 import { groupedBy } from '../../../domain/grouped.ts';
 import type { Member } from '../../../domain/names.ts';
@@ -19,7 +22,11 @@ async function parkedJob(ports: Ports, member: Member, key: number) {
 
 const nextId = ({ stem, number }: ChildId): string => childId({ stem, number: number + 1 });
 
-/** The index follows the store, so that a repeated call still finds what is not stored. @throws Plane3Error `park.refused`. */
+/**
+ * Stores a row with the next id for each of the children. The index is updated only after the rows are stored, so that after
+ * a failure a repeated call still finds the children that are left.
+ * @throws Plane3Error `park.refused` if the broker refuses a row.
+ */
 async function replace({ entries, children }: Ports, parent: ParentJob, silent: readonly ChildId[]): Promise<void> {
   for (const ids = silent.map(nextId); ids.length > 0; ) {
     const part = ids.splice(0, NAMED_MAX);
@@ -31,7 +38,10 @@ async function replace({ entries, children }: Ports, parent: ParentJob, silent: 
   }
 }
 
-/** Replaces the children whose lack of output has parked the job. @throws Plane3Error `park.refused`. */
+/**
+ * Gives new ids to the children whose lack of output caused the job to be parked, so that its next run asks them again.
+ * @throws Plane3Error `park.refused` if the broker refuses a row.
+ */
 export async function replaceSilentChildren(ports: Ports, member: Member, key: number): Promise<void> {
   const parent = await parkedJob(ports, member, key);
   if (parent === undefined) return;

@@ -88,7 +88,10 @@ export async function confirmPosts(
   return { confirmed: true };
 }
 
-/** Run one at a time for a member, so that only one of its workers is told that it has confirmed a post. */
+/**
+ * Confirms those of the posts that no reader has received yet. Calls for one member must not overlap, so that only one of its
+ * workers is told that it has confirmed a post.
+ */
 export async function confirmUnread(
   ports: ConfirmPorts & OwedPorts,
   member: Member,
@@ -104,9 +107,9 @@ export async function confirmUnread(
 }
 
 /**
- * Confirms each post whose key (its sequence in INBOX), channel and sequence all match an entry. Neither number is enough
- * alone: posts from the hosted server are numbered separately, and an INBOX that has lost its newest messages reuses their
- * keys.
+ * Returns the member's entries whose key (their sequence in INBOX), channel and post sequence all match one of `posts`.
+ * Neither number is enough alone: posts from the hosted server are numbered separately, and an INBOX that has lost its newest
+ * messages reuses their keys.
  */
 async function namedEntries(
   ports: { readonly entries: Entries },

@@ -72,7 +72,9 @@ export interface RailPorts extends OwedPorts, ParkingPorts, StatePorts, Omit<Adm
   maxPayload(): number;
   /** How many posts the writer currently fails to fan out. Undefined if it cannot even read them from CHAT. */
   uncopied(): number | undefined;
-  /** Whether the member's next copy is late only because the daemon's reader is still working on it. */
+  /**
+   * Whether the member's next copy may still be on its way: the daemon has yet to store it, or the broker is busy delivering.
+   */
   isDelivering(member: string): boolean;
   invalid(): InvalidPost[];
   /** How many of these members do not get the post, because they have reached their quota of pending posts. */

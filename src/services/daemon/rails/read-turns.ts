@@ -61,7 +61,11 @@ export class ReadTurns {
     this.#active = [{ principal, at: this.#clock.now().monotonicMs }, ...(other === undefined ? [] : [other])];
   }
 
-  /** @param isPage The agent may ask for the next page as soon as it has this one, so it rests also if no read waits yet. */
+  /**
+   * Runs `read` in the principal's next turn.
+   * @param isPage True if the read is one page of a series. The agent may ask for the next page as soon as it has this one,
+   *   so the pause after a large read applies even if no other read of the agent is queued yet.
+   */
   run(principal: string, read: (aside: Aside) => Promise<void>, { isPage = false } = {}): Promise<void> {
     let endTurn = (): void => {};
     const inNextTurn = (begin: () => void): void => {
