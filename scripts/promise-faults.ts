@@ -259,8 +259,8 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
     what: 'the sweep takes jobs as ended if the broker does not say where they are',
     ...CHILDREN,
     file: 'src/services/daemon/jobs/child-sweep.ts',
-    original: 'await orSilent(areGone(this.#ports, jobs))',
-    mutated: 'await areGone(this.#ports, jobs).catch(() => jobs.map(() => true))',
+    original: 'await orSilent(ownStandings(this.#ports, jobs))',
+    mutated: "await ownStandings(this.#ports, jobs).catch(() => jobs.map(() => 'unwanted'))",
   },
   'inherited-outcome': {
     what: 'a new daemon does not look for the outcomes that an earlier one has kept',
