@@ -539,7 +539,10 @@ export class Agent implements AsyncDisposable {
     return found;
   }
 
-  /** @internal How many children of a parked post had no output, by recipient. Those of the agents in `anew` are asked again. */
+  /**
+   * @internal Counts, for each recipient, the child jobs of a parked post that gave no output. Those that were sent to an agent
+   * in `anew` are run again when the post is retried.
+   */
   async silentChildren(key: number, anew: readonly string[] = []): Promise<{ to: string; count: number }[]> {
     for (;;) {
       const { agents } = await this.#parts.daemon.ask('silentChildren', { key, ...(anew[0] && { anew: [...anew] }) });
