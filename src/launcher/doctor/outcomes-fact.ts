@@ -11,8 +11,12 @@ import { type Fact, fact, type Opened } from './fact.ts';
 
 export const OUTCOMES_FACT = 'delivery.outcomes';
 const NAMED = 3;
-/** The daemon reads the outcomes in steps, and says after each that it does not know yet. */
+/**
+ * The daemon reads the outcomes in steps, and says after each that it does not know yet. It gets this many, and more while the
+ * time for one answer has not passed. The next check goes on from there.
+ */
 const STEPS = 100;
+const STILL_READING = 'the delivery daemon is still reading the outcomes';
 
 type Request = NonNullable<DataOf<'listRequests'>['list']>['requests'][number];
 type Asking = Opened & { readonly space: string; readonly principal: string; readonly timeoutMs: number };
@@ -21,14 +25,15 @@ type Asking = Opened & { readonly space: string; readonly principal: string; rea
 async function requestsOf(asking: Asking, kept: 'all' | 'unkept'): Promise<Request[] | string> {
   const { connection, publicKey = '', space, principal, timeoutMs } = asking;
   const broker = new GatedBroker({ connection, inboxPrefix: inboxPrefix(publicKey), gate: () => undefined, timeoutMs });
-  for (let step = 0; step < STEPS; step++) {
+  const deadline = performance.now() + timeoutMs;
+  for (let step = 0; step < STEPS || performance.now() < deadline; step++) {
     const answer = await askRail({ broker, space, principal, op: 'listRequests', args: { limit: NAMED, kept } });
     if (answer.kind === 'refused')
       return ['rail.bad-args', 'rail.unknown-op'].includes(answer.code) ? [] : answer.message;
     if (answer.kind !== 'answered') return 'the delivery daemon does not answer';
     if (answer.data.list !== undefined) return answer.data.list.requests;
   }
-  return 'the delivery daemon is still reading the outcomes';
+  return STILL_READING;
 }
 
 function lineOf({ id, from, to, keptBytes = 0, unkept }: Request): string {
@@ -52,6 +57,8 @@ export async function outcomesFact(asking: Asking): Promise<Fact> {
 /** Adds the requests that hold most to a failed `store.space`. */
 export async function withHolders(checked: Fact, asking: Asking): Promise<Fact> {
   const requests = checked.name === 'store.space' && checked.ok === false ? await requestsOf(asking, 'all') : [];
+  if (requests === STILL_READING)
+    return { ...checked, words: `${checked.words}\n${STILL_READING} of child jobs: check again to see who holds most` };
   if (typeof requests === 'string' || requests.length === 0) return checked;
   const words = `${checked.words}\nthe outcomes of child jobs go with their request; after a purge those children would run again:`;
   const value = { ...Object(checked.value), requests: figuresOf(requests) };

@@ -20,6 +20,8 @@ export class KeptOutcomes {
   readonly #kept: Kept;
   readonly #children: ChildIndex;
   readonly #lists = new WeakMap<ParentJob, PostList>();
+  /** For each job, its `lastPost` when `measure` last indexed all its outcomes. */
+  readonly #measuredAt = new WeakMap<ParentJob, number>();
 
   constructor({ kept, children }: { kept: Kept; children: ChildIndex }) {
     this.#kept = kept;
@@ -59,7 +61,26 @@ export class KeptOutcomes {
     return outcomes;
   }
 
-  /** The total size of the job's outcomes, as far as `list` has indexed them. */
+  /**
+   * As `list`, for any number of jobs: it passes over those that have had no post since it last indexed them.
+   * @param isRouted Whether the writer has stored everything for the post with this sequence.
+   */
+  measure(parents: readonly ParentJob[], isRouted: (seq: number) => boolean): Promise<'listed' | 'unknown'> {
+    return this.list(this.#unmeasured(parents, isRouted));
+  }
+
+  /** A job counts as measured once the caller asks for the next one. */
+  *#unmeasured(parents: readonly ParentJob[], isRouted: (seq: number) => boolean): Generator<ParentJob> {
+    for (const parent of parents) {
+      const { lastPost } = parent;
+      if (this.#measuredAt.get(parent) === lastPost) continue;
+      const isStored = isRouted(lastPost);
+      yield parent;
+      if (isStored) this.#measuredAt.set(parent, lastPost);
+    }
+  }
+
+  /** The total size of the job's outcomes, as far as they are indexed. */
   bytesOf(parent: ParentJob): number {
     return this.#lists.get(parent)?.bytes ?? 0;
   }

@@ -1,8 +1,10 @@
 /** What the daemon keeps of child jobs, for whom, and for how long. */
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
+import { askAdmin } from '../../../src/cli/shared/admin-rail.ts';
 import { textOf } from '../../../src/client/client.ts';
 import { CHILDREN_MAX, keptSubject } from '../../../src/domain/wire/kept.ts';
 import { streams } from '../../../src/domain/wire/subjects.ts';
+import { KeptOutcomes } from '../../../src/services/children/outcomes.ts';
 import { Survey } from '../../../src/services/reader/recovery/survey.ts';
 import { costOf, least } from '../../support/cost/meter.ts';
 import { all, startStage, times } from '../../support/cost/stage.ts';
@@ -115,6 +117,34 @@ it('outcomes that fill many answers are all found', async () => {
   const children = await all(6, async () => askChild(planner, payer, await send(user, planner)));
   for (const child of children) await cancel(payer, planner, await reply(payer, planner, child, 'x'.repeat(900_000)));
   expect((await found(planner, ...children)).map(({ length }) => length)).toEqual(times(6, () => 900_000));
+});
+
+it('the search for the requests that hold most reads a job again only after a new post for it', async () => {
+  const [user, planner, payer] = await agents('user', 'planner', 'payer');
+  const { mesh } = stage;
+  const credential = await mesh.credsFor('manager', { principal: 'local.cli' });
+  const operator = { credential, connection: await mesh.connect(credential), space: mesh.space };
+  const ask = async () => (await askAdmin(operator, 'listRequests', { limit: 1_000, kept: 'all' })).data.list;
+  const holders = async () =>
+    (await until(ask, 'there is no list')).requests.filter(({ from }) => from === user.principal).map(({ id }) => id);
+  const jobs = await all(8, () => send(user, planner));
+  for (const job of jobs) await reply(payer, planner, await askChild(planner, payer, job), 'paid');
+  expect(await holders()).toHaveLength(8);
+
+  const read = new Set();
+  const { list } = KeptOutcomes.prototype;
+  const spy = vi.spyOn(KeptOutcomes.prototype, 'list').mockImplementation(function (parents) {
+    return list.call(
+      this,
+      Iterator.from(parents).filter(({ key }) => read.add(key.id)),
+    );
+  });
+  onTestFinished(() => spy.mockRestore());
+  const large = await askChild(planner, payer, jobs[5]);
+  await reply(payer, planner, large, 'x'.repeat(1_000));
+  expect((await holders())[0]).toBe(jobs[5].id);
+  expect(jobs.filter(({ id }) => read.has(id))).toEqual([jobs[5]]);
+  await cancel(user, planner, ...jobs);
 });
 
 it("beyond a job's bound and its agent's, children are searched for in the history, and an earlier one keeps its outcome", async () => {

@@ -20,6 +20,7 @@ type Ports = OwedPorts & {
   readonly openPosts: OpenPosts;
   readonly children: ChildIndex;
   readonly outcomes: KeptOutcomes;
+  isRouted(seq: number): boolean;
   maxPayload(): number;
 };
 type List = DataOf<'listRequests'>;
@@ -36,7 +37,7 @@ const parentNameOf = ({ post: { from, parent } }: OpenJob): string | undefined =
 export async function listRequests(ports: Ports, { limit, kept }: ArgsOf<'listRequests'>): Promise<List> {
   const holders = kept && ports.children.parents.flat().filter(({ unkept }) => kept === 'all' || unkept);
   if (holders?.length === 0) return { list: { requests: [], omitted: 0, others: 0 } };
-  if (holders && (await ports.outcomes.list(holders)) === 'unknown') return {};
+  if (holders && (await ports.outcomes.measure(holders, ports.isRouted)) === 'unknown') return {};
   const inventory = await ports.openPosts.inventory('dropped');
   if (inventory === 'unknown') return {};
   if (inventory.kind === 'too-many') throw new Plane3Error('job.too-many', {});
