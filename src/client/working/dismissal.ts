@@ -14,7 +14,7 @@ import { fittingCount } from '../batches.ts';
 import { isSilence } from '../daemon.ts';
 import type { JobSetting } from './job.ts';
 import type { WorkOutcome } from './outcome.ts';
-import { notRun, whyNoRun } from './selection.ts';
+import { notRun, sharedLookups, whyNoRun } from './selection.ts';
 
 export interface DismissalSetting extends Pick<JobSetting, 'client' | 'runner' | 'rules' | 'deadline'> {
   /** The posts that the worker's slots hold. */
@@ -89,12 +89,13 @@ export class Dismissal {
     const page = await client.daemon.ask('peekPending', { limit, keys: true }, { signal });
     // If a post was omitted for its size, its position is unknown and it may need a run, so the whole page is ignored.
     const items = page.omitted ? [] : page.items.filter(({ msg }) => !held.has(identityOf(msg))).slice(0, size);
-    const reasons = await Promise.all(
-      items.map((item) => (this.#mustBePulled(item) ? undefined : whyNoRun(item.msg, client, rules))),
-    );
+    const worker = { principal: client.principal, lookups: sharedLookups(client.lookups) };
     const unwanted: Unwanted[] = [];
-    for (const [at, { key, seq, msg }] of items.entries()) {
-      const reason = reasons[at];
+    // Judge the posts in turn, because judging one may search the history, which is in vain behind the first that needs a run.
+    for (const item of items) {
+      signal.throwIfAborted();
+      const { key, seq, msg } = item;
+      const reason = this.#mustBePulled(item) ? undefined : await whyNoRun(msg, worker, rules);
       if (reason === undefined || key === undefined) return { unwanted, goesOn: false };
       // Leave out a reply that an `ask` of this client consumes. `TakenReplies` confirms it, and it is not
       // reported as an outcome.

@@ -19,6 +19,22 @@ const REPLY = 'it is a reply';
 /** Formats the `reason` in the outcome of a post that is confirmed without a run. */
 export const notRun = (why: string): string => `not run: ${why}`;
 
+/** Lookups for posts that are judged together. Each distinct request is sent only once. */
+export const sharedLookups = (lookups: Worker['lookups']): Worker['lookups'] => ({
+  members: memoized((channel: string) => lookups.members(channel)),
+  firstOfThread: memoized((channel: string, id: string) => lookups.firstOfThread(channel, id)),
+});
+
+function memoized<Args extends string[], T>(lookUp: (...args: Args) => Promise<T>): (...args: Args) => Promise<T> {
+  const answers = new Map<string, Promise<T>>();
+  return (...args) => {
+    const key = JSON.stringify(args);
+    const answer = answers.get(key) ?? lookUp(...args);
+    answers.set(key, answer);
+    return answer;
+  };
+}
+
 /** Returns why the post should not be run, or undefined if it should. A direct question is run even if it has `replyTo`. */
 export async function whyNoRun(
   message: Message,

@@ -10,7 +10,7 @@ const tooOld = () => new Plane3Error('rail.refused', { op: 'peekPending', reason
 const items = ['a', 'b', 'c'].map((id, at) => ({ key: at + 1, seq: at + 11, msg: post(id), delivered: false }));
 
 /** A worker with `addressed` that has pulled two posts without a run. The daemon gives these answers in turn. */
-function worker(answers, { taken = [], isLeaving = false } = {}) {
+function worker(answers, { taken = [], isLeaving = false, lookups = {} } = {}) {
   const ask = vi.fn(async () => {
     const answer = await answers.shift();
     if (answer instanceof Error) throw answer;
@@ -18,6 +18,7 @@ function worker(answers, { taken = [], isLeaving = false } = {}) {
   });
   const client = {
     principal: 'local.bob',
+    lookups,
     daemon: { ask, askWhileClosing: ask },
     patience: new Patience(vi.fn(), () => false),
     receiver: { isTaken: ({ id }) => taken.includes(id) },
@@ -73,4 +74,27 @@ it('a stop during the confirmation still tells the outcomes', async () => {
   stop.abort();
   answer.resolve({ states: items.map(() => 'confirmed') });
   expect([await paging, told]).toEqual([3, ['a', 'b', 'c']]);
+});
+
+/** A page of posts that mention bob and reply to these ids. Only `mine` is a question of his. */
+function replies(...ids) {
+  const question = { ...post('mine', { from: 'local.bob' }), question: {} };
+  const firstOfThread = vi.fn(async (_, id) => (id === question.id ? question : undefined));
+  const items = ids.map((replyTo, at) => {
+    const msg = { ...post(`${at}`), mentions: ['bob'], replyTo };
+    return { key: at + 1, seq: at + 11, msg, delivered: false };
+  });
+  const answers = [{ items }, { states: ids.map(() => 'confirmed') }];
+  const searched = () => firstOfThread.mock.calls.map(([, id]) => id);
+  return { ...worker(answers, { lookups: { firstOfThread } }), searched };
+}
+
+it('the history is not searched for the posts behind the first that gets a run', async () => {
+  const { page, searched } = replies('mine', 'x', 'y', 'z');
+  expect([await page(), searched()]).toEqual([1, ['mine', 'x']]);
+});
+
+it('the answers to one question share a search of the history', async () => {
+  const { page, searched } = replies('mine', 'mine', 'mine');
+  expect([await page(), searched()]).toEqual([3, ['mine']]);
 });
