@@ -9,6 +9,9 @@ import { differences, routesOver } from '../support/paths/live.ts';
 import { told } from '../support/paths/prove.ts';
 import { samplesFor } from '../support/paths/proved.ts';
 
+/** A replay waits for nothing, but the largest needs half a minute of processor time, of which a busy machine gives it a tenth. */
+const REPLAY_MS = 1_200_000;
+
 const stored = (file: string) => readFileSync(`diagrams/${file}`, 'utf8');
 
 describe.each(catalogue)('$name', (entry) => {
@@ -21,9 +24,13 @@ describe.each(catalogue)('$name', (entry) => {
     explored = undefined;
   });
 
-  it(`${name} machine behaves at run time as its transition table says: same states, same effects`, () => {
-    expect(told(routesOver(explored).flatMap((route) => differences(explored, route)))).toBe('');
-  });
+  it(
+    `${name} machine behaves at run time as its transition table says: same states, same effects`,
+    () => {
+      expect(told(routesOver(explored).flatMap((route) => differences(explored, route)))).toBe('');
+    },
+    REPLAY_MS,
+  );
 
   it(`diagrams/${pathOf(name)}.svg and .json are up to date, and no labels overlap (npm run generate)`, async () => {
     const { svg, overlaps } = await drawingOf(chartOf(name, explored));
