@@ -54,16 +54,22 @@ export function readTime(text: string): { at: number } | { why: string } {
 
 const WITHOUT_ZONE = /^(\d{4}-\d\d-\d\d)(?:[T ]+(\d\d?)(:\d\d(?::\d\d(?:\.\d+)?)?))?$/i;
 
+/** The date in this machine's zone, such as `2026-12-30`. */
+function localDate(now: number, daysAgo: number): string {
+  const today = new Date(now);
+  return new Date(Date.UTC(today.getFullYear(), today.getMonth(), today.getDate() - daysAgo))
+    .toISOString()
+    .slice(0, 10);
+}
+
 /** As `readTime`, but it also takes how long ago it was, such as `12h`, and a day or time in this machine's zone. */
 export function readPastTime(typed: string, now: number): { at: number } | { why: string } {
   const text = typed.trim();
   const ago = readDuration(text.toLowerCase().replace(/ +ago$/, ''));
   if (!Number.isNaN(ago)) return { at: now - ago };
   if (/^[1-9]\d{0,7}$/.test(text)) return { why: 'it needs a unit, such as 12h, or the dashes of a date' };
-  const daysAgo = ['today', 'yesterday'].indexOf(text.toLowerCase());
-  const today = new Date(now);
-  if (daysAgo >= 0) return { at: new Date(today.getFullYear(), today.getMonth(), today.getDate() - daysAgo).getTime() };
-  const [, date, hour = '0', rest = ':00'] = WITHOUT_ZONE.exec(text) ?? [];
+  const dated = text.replace(/^(today|yesterday)\b/i, (day) => localDate(now, day.toLowerCase() === 'today' ? 0 : 1));
+  const [, date, hour = '0', rest = ':00'] = WITHOUT_ZONE.exec(dated) ?? [];
   if (date === undefined) return readTime(text);
   const local = `${date}T${hour.padStart(2, '0')}${rest}`;
   const asUtc = readTime(`${local}Z`);

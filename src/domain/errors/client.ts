@@ -97,7 +97,7 @@ export const clientErrors = defineErrors({
     kind: 'refuse',
     exit: 64,
     template: '{name} cannot be "{input}": {reason}',
-    help: 'Nothing was read. Times look like 12h, 2026-12-30, "2026-12-30 14:00" or 2026-12-30T14:00:00Z.',
+    help: 'Nothing was read. Times look like 12h, "yesterday 18:00", 2026-12-30, "2026-12-30 14:00" or 2026-12-30T14:00:00Z.',
   },
   'history.no-post': {
     kind: 'refuse',

@@ -3,6 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { readFilters } from '../../../src/domain/client/history-query.ts';
 import { searchFor } from '../../../src/domain/client/text-search.ts';
 import { covers, overlapOf, widest } from '../../../src/domain/names.ts';
+import { readPastTime } from '../../../src/domain/times.ts';
 import '../../support/seed.ts';
 
 const inText = (search, text) => searchFor(search)([{ kind: 'text', text }]);
@@ -98,4 +99,11 @@ it('the overlap of two patterns, and the widest of them, cover what both and wha
     expect(widest([one, other]).some(has)).toBe(has(one) || has(other));
   });
   fc.assert(property, { numRuns: 2_000 });
+});
+
+it('yesterday and today may have a time of day, in this machine’s zone', () => {
+  const now = new Date(2027, 0, 1, 0, 30).getTime();
+  expect(['yesterday', 'Yesterday 18:00', 'today 0:15'].map((text) => readPastTime(text, now).at)).toEqual(
+    [new Date(2026, 11, 31), new Date(2026, 11, 31, 18), new Date(2027, 0, 1, 0, 15)].map(Number),
+  );
 });
