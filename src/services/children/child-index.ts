@@ -1,8 +1,8 @@
 /**
- * An in-memory index of child jobs, by their parent job. A parent stays here until `ChildSweep` finds that it has ended. Each
- * serving period loads the children's rows from INBOX before the writer starts, and the writer adds each child that it fans
- * out. With this index the writer can find the parent job that a reply belongs to, although the reply refers only to the
- * child.
+ * An in-memory index of child jobs, by their parent job. A reply to a child names only the child, so the writer needs this
+ * index to find the parent for which the reply has to be kept. Each serving period loads the children's rows from INBOX before
+ * the writer starts, and the writer adds each child that it fans out. A parent stays here until `ChildSweep` finds that it has
+ * ended.
  */
 import { hash } from 'node:crypto';
 import { type Member, memberKey, principalOf } from '../../domain/names.ts';
@@ -17,36 +17,39 @@ export interface ParentJob {
   /** A hash of `key`, which identifies the job in the subjects of INBOX. */
   readonly digest: string;
   readonly stems: string[];
-  /** How much the job counts against the limits on children (`CHILDREN_MAX`). Each child counts, also one that was replaced. */
+  /**
+   * How many children the job is charged for under the limits `CHILDREN_MAX`. A child that was posted again under a new id
+   * counts once for each id.
+   */
   weight: number;
   /**
-   * The sequence of the last post for which the writer has stored, or will store, a row or an outcome of this job. Only the
-   * current serving period counts.
+   * The sequence in CHAT of the last post (a child of this job, or a child's outcome) for which the writer has stored, or will
+   * store, a record in INBOX. It is 0 if there was no such post in the current serving period.
    */
   lastPost: number;
   /**
-   * True if the job was loaded from the store and its outcomes were not read yet, so that `reply` and `notice` of its
-   * children may be missing.
+   * True if the job was loaded from the store, and the stored outcomes of its children have not been read yet. Until they are,
+   * a child's `reply` and `notice` may be unset although it has one.
    */
   isInherited: boolean;
   /**
-   * True once the sweep is removing the job's rows. No further outcome may be stored then: without those rows, nothing would
-   * ever find and remove it.
+   * True once `ChildSweep` has found that the job has ended, and is removing its children's rows. No further outcome may be
+   * stored for the job then: without those rows, no later sweep would find and remove it.
    */
   hasEnded?: boolean;
   unkept?: Unkept;
 }
 
 /**
- * A child job. Its id consists of a stem and a `number`, which rises when the same question is asked anew. Only the child
- * with the highest number is indexed.
+ * A child job. Its id consists of a fixed part, the stem, and a `number` that rises each time the parent asks the same question
+ * again. For each stem, only the child with the highest number is indexed.
  */
 export interface Child extends Pick<ChildRow, 'seq' | 'to'> {
   readonly parent: ParentJob;
   readonly number: number;
   /**
-   * The sequences of the child's first reply and of its first notice `no-reply`, as the writer saw them or as they were read
-   * from the store.
+   * The sequences in CHAT of the first reply to this child, and of the first notice that it ended without a reply (`no-reply`).
+   * They are set when the writer sees those posts, or when the stored outcomes are read.
    */
   reply?: number;
   notice?: number;
@@ -61,13 +64,13 @@ interface Asker {
 
 const PAGE = 1_000;
 /**
- * A parent job counts as one more child for each so many characters of its channel's name. Senders choose that name, so long
- * names could otherwise use memory beyond the limits.
+ * Under `CHILDREN_MAX`, a parent job is charged extra children for a long channel name: the name's length divided by this.
+ * Senders choose that name, so long names could otherwise use more memory than the limits are meant to allow.
  */
 const CHANNEL_CHARS_PER_CHILD = 256;
 /**
- * How far the index may exceed an agent's limit of children, to hold children that are asked anew and rows that 0.9.0 has
- * stored.
+ * By how many children the index may exceed an agent's limit. The extra room is for children that are posted again under a new
+ * id, and for children whose rows were stored by release 0.9.0.
  */
 const SLACK = CHILDREN_MAX.job;
 
@@ -106,8 +109,8 @@ export class ChildIndex {
   }
 
   /**
-   * Whether the index is sure to have all children of the job. A job from before this serving period may have children
-   * without stored rows, for example because a daemon of 0.8.0 stored none.
+   * Whether the index is sure to have all children of the job. It is not sure for a job that was posted before this serving
+   * period, because an earlier daemon may have stored no rows for its children (release 0.8.0 stored none).
    */
   isComplete(member: Member, key: JobKey): boolean {
     return key.seq > this.#doubtfulTo && this.parent(member, key)?.unkept !== 'count';
@@ -125,7 +128,10 @@ export class ChildIndex {
     return this.#askers.get(memberKey(member))?.parents.get(digestOf(key));
   }
 
-  /** The job's children, each with the stem of its id. Children that were replaced are left out. */
+  /**
+   * The job's children, each with the stem of its id (the id without its number). Of children with the same stem, only the
+   * latest is returned.
+   */
   childrenOf({ member, stems }: ParentJob): [stem: string, Child][] {
     const children = this.#askers.get(memberKey(member))?.children;
     return stems.flatMap((stem): [string, Child][] => {
@@ -134,19 +140,19 @@ export class ChildIndex {
     });
   }
 
-  /** The child with this id, or the child that has replaced it: the latest one whose id has the same stem. */
+  /** The child with this id or, if its question was asked again under a higher number, the latest child for that question. */
   latest(member: Member, id: string | undefined): Child | undefined {
     return this.#askers.get(memberKey(member))?.children.get(readChildId(id)?.stem ?? '');
   }
 
-  /** The child with exactly this id. Undefined if it was replaced by a child that was asked anew. */
+  /** The child with exactly this id. Undefined if its question has since been asked again under a new id. */
   child(member: Member, id: string | undefined): Child | undefined {
     const child = this.latest(member, id);
     return child?.number === readChildId(id)?.number ? child : undefined;
   }
 
   /**
-   * The limit that one more child of this job would exceed: that of the job or that of its agent. Undefined if there is room.
+   * Which limit one more child of this job would exceed: the limit per job or the limit per agent. Undefined if there is room.
    */
   boundOf(member: Member, key: JobKey): ChildBound | undefined {
     if ((this.parent(member, key)?.weight ?? 0) >= CHILDREN_MAX.job) return 'job';
@@ -154,10 +160,10 @@ export class ChildIndex {
   }
 
   /**
-   * Returns whether one more child of the job would exceed a limit. If so, it records that the job has children that are not
-   * indexed.
-   * @param asOf A sequence of CHAT at or after the job's own. It is used instead of `key.seq`, which a sender can set to
-   *   anything.
+   * Returns whether one more child of the job would exceed a limit. If so, it records that the job has children that are
+   * missing from the index.
+   * @param asOf A sequence of CHAT at or after the job's own. If the index has no room even for the job, all jobs up to this
+   *   sequence count as incompletely indexed. `key.seq` is not used for that, because a sender can set it to anything.
    */
   passesOver(member: Member, key: JobKey, asOf: number): boolean {
     const asker = this.#askers.get(memberKey(member));
@@ -182,9 +188,10 @@ export class ChildIndex {
   }
 
   /**
-   * Adds a child. If the child is known but had not been posted, this records its sequence and recipient. Later posts with
-   * the same id change nothing.
-   * @returns Undefined if the child was replaced by a later one, or if its agent is too far beyond its limit of children.
+   * Adds a child. If the child was announced earlier (`admitChildren`) but not posted until now, this records its sequence and
+   * recipient. Later posts with the same id change nothing.
+   * @returns Undefined if a child with a higher number has replaced this one, or if the agent has exceeded its limit of
+   *   children by `SLACK`.
    */
   add(member: Member, { parent: key, id, seq, to }: ChildRow): Child | undefined {
     const { stem, number = 0 } = readChildId(id) ?? {};
@@ -213,7 +220,11 @@ export class ChildIndex {
   }
 }
 
-/** @param own The job's initial weight, so that a job without any indexed child also counts against the agent's limit. */
+/**
+ * Adds a parent job to an agent's part of the index.
+ * @param own How many children the job is charged for at first, so that even a job with no indexed child can count against the
+ *   agent's limit.
+ */
 function addParent(asker: Asker, member: Member, { channel, seq, id }: JobKey, own = 0): ParentJob {
   const key = { channel, seq, id };
   const weight = own + Math.floor(channel.length / CHANNEL_CHARS_PER_CHILD);

@@ -1,7 +1,8 @@
 /**
- * Builds the extra messages that the writer stores in INBOX beside a post's entries: a row for a child job, and an outcome
- * for the reply to one. If a post is fanned out again, the same messages result. They do not count against a member's quota,
- * but a large outcome needs free space in the store (`outcome-room.ts`).
+ * Builds the extra messages that the writer stores in INBOX beside a post's entries. For a child job that is a row which links
+ * it to its parent. For the reply to a child job it is an "outcome", a copy of the reply that is kept for the parent. If a post
+ * is fanned out again, the same messages result. They do not count against a member's quota, but a large outcome needs free
+ * space in the store (`outcome-room.ts`).
  */
 import { hash } from 'node:crypto';
 import { linkOf } from '../../domain/client/child.ts';
@@ -29,8 +30,8 @@ export interface RoutedPost {
 
 export interface ToKeep extends KeptToStore {
   /**
-   * Set only for a large reply. Call it if the reply cannot be kept: it records that, and returns a small row to store
-   * instead.
+   * Set only for a large reply to a child job. Call it if the store has no room for the reply. It notes on the parent job that
+   * an outcome was not kept, and returns a small row to store instead of the reply.
    */
   readonly giveUp?: () => KeptToStore;
 }
@@ -47,10 +48,12 @@ function rowOf({ index, children }: KeepPorts, post: RoutedPost, owners: readonl
   const { seq, message } = post;
   const link = linkOf(message);
   const asker = link && readMember(`${message.from.id}.${markOf(message)?.uid}`);
-  // Ignore a lifecycle id that has no grant. A sender could otherwise invent ids, and get a new limit of children with each.
+  // The sender states its own lifecycle id (`uid`) in the post, so ignore an id for which no grant is known. A sender could
+  // otherwise invent ids, and get a fresh allowance of children with each.
   if (link === undefined || asker === undefined || index.acl(asker) === undefined) return undefined;
   if (children.latest(asker, message.id) === undefined && children.passesOver(asker, link, seq)) return undefined;
-  // Prefer the member that takes direct posts. An agent of another owner may have the same name, and merely read the channel.
+  // Several members may have the name that the direct channel is for, if they belong to different owners. Prefer the one that
+  // accepts direct posts, because the others merely read the channel.
   const recipient = owners.find(({ member }) => Object(index.acl(member)).direct) ?? owners[0];
   const row = { id: message.id, seq, to: recipient && principalOf(recipient.member) };
   const child = children.add(asker, { ...row, parent: link });
@@ -63,7 +66,8 @@ function outcomeOf({ children }: KeepPorts, post: RoutedPost, asker: Target): To
   const { seq, message, data } = post;
   const child = children.child(asker.member, message.replyTo);
   if (child?.to !== message.from.id || child.parent.hasEnded) return undefined;
-  // The first reply and the first notice are tracked separately, because a reply may still come after a notice `no-reply`.
+  // A child's first reply and its first `no-reply` notice are tracked separately, because a reply may still come after that
+  // notice.
   if (isAnswer(message)) child.reply ??= seq;
   else if (markOf(message)?.outcome === 'no-reply') child.notice ??= seq;
   if (seq !== child.reply && seq !== child.notice) return undefined;

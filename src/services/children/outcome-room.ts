@@ -16,9 +16,10 @@ export interface OutcomeRoomPorts {
 export const isLarge = ({ giveUp }: ToKeep): boolean => giveUp !== undefined;
 
 /**
- * Returns the messages to store, with each large outcome that does not fit replaced by a row that says so. An outcome fits if
- * it leaves enough free for other work: the share of the store below which space counts as low, or, if that is less, enough
- * for a member's full window of posts of the largest size. If the store's size is unknown, all outcomes are kept.
+ * Returns the messages to store. A large outcome of a child job that does not fit into the store is replaced by a small row
+ * that says so. An outcome fits if it leaves a reserve free for other work. The reserve is the smaller of two amounts: the free
+ * space below which the store counts as low, and one member's full window of posts of the maximum size. If the store's size is
+ * unknown, all outcomes are kept.
  */
 export async function withinRoom(ports: OutcomeRoomPorts, kept: readonly ToKeep[]): Promise<readonly KeptToStore[]> {
   const size = await ports.storeSize?.().catch(() => undefined);

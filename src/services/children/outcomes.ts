@@ -1,6 +1,6 @@
 /**
- * Finds the stored outcomes of child jobs: their replies, and notices that there was no output. A job's outcomes are indexed
- * in memory only once one of them is searched for.
+ * Finds the stored outcomes of child jobs. An outcome is a child's reply, or the notice that it ended without output. The
+ * outcomes that belong to a parent job are indexed in memory only when one of them is first searched for.
  */
 import { isAnswer } from '../../domain/client/job.ts';
 import type { Member } from '../../domain/names.ts';
@@ -13,14 +13,16 @@ import { answered } from '../silence.ts';
 import type { ChildIndex, ParentJob } from './child-index.ts';
 
 const PAGE = 256;
-/** One request reads at most this many non-empty pages of outcomes. The next request continues from there. */
+/**
+ * For one request to the daemon, at most this many non-empty pages of outcomes are read. The next request continues from there.
+ */
 const PAGES_PER_REQUEST = 4;
 
 export class KeptOutcomes {
   readonly #kept: Kept;
   readonly #children: ChildIndex;
   readonly #lists = new WeakMap<ParentJob, PostList>();
-  /** For each job, its `lastPost` when `measure` last indexed all its outcomes. */
+  /** For each parent job, the value that its `lastPost` had when `measure` last indexed all its outcomes. */
   readonly #measuredAt = new WeakMap<ParentJob, number>();
 
   constructor({ kept, children }: { kept: Kept; children: ChildIndex }) {
@@ -29,8 +31,8 @@ export class KeptOutcomes {
   }
 
   /**
-   * Returns the positions in INBOX at which the outcomes of these children may be. `unknown` means that indexing is not
-   * finished, and the caller should ask again.
+   * Returns the positions in INBOX at which to look for the outcomes of the children with these ids. `unknown` means that the
+   * outcomes are not all indexed yet, and that the caller should ask again.
    */
   async hints(member: Member, ids: readonly string[]): Promise<Hint[] | 'unknown'> {
     const wanted = ids.flatMap((id) => {
@@ -62,14 +64,18 @@ export class KeptOutcomes {
   }
 
   /**
-   * As `list`, for any number of jobs: it passes over those that have had no post since it last indexed them.
+   * Indexes the stored outcomes of these parent jobs, as `list` does. It suits any number of jobs, because it skips those that
+   * have had no new child or outcome since it last indexed them.
    * @param isRouted Whether the writer has stored everything for the post with this sequence.
    */
   measure(parents: readonly ParentJob[], isRouted: (seq: number) => boolean): Promise<'listed' | 'unknown'> {
     return this.list(this.#unmeasured(parents, isRouted));
   }
 
-  /** A job counts as measured once the caller asks for the next one. */
+  /**
+   * Yields the parent jobs whose outcomes `measure` still has to index. A job is marked as done only when the loop over this
+   * generator moves on to the next, so a job at which the loop stops early is yielded again next time.
+   */
   *#unmeasured(parents: readonly ParentJob[], isRouted: (seq: number) => boolean): Generator<ParentJob> {
     for (const parent of parents) {
       const { lastPost } = parent;
@@ -80,14 +86,14 @@ export class KeptOutcomes {
     }
   }
 
-  /** The total size of the job's outcomes, as far as they are indexed. */
+  /** The total size of those outcomes of the job's children that have been indexed so far. */
   bytesOf(parent: ParentJob): number {
     return this.#lists.get(parent)?.bytes ?? 0;
   }
 
   /**
-   * Indexes the outcomes that are stored for these jobs, and records each one's sequence in its `Child`. Returns `unknown` if
-   * pages are left, so that the caller has to ask again.
+   * Indexes the stored outcomes of these jobs' children, and records each outcome's sequence in its `Child`. Returns `unknown`
+   * if it stops at `PAGES_PER_REQUEST`; the caller then has to ask again.
    */
   async list(parents: Iterable<ParentJob>): Promise<'listed' | 'unknown'> {
     let pages = 0;

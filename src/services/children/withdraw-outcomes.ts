@@ -1,4 +1,4 @@
-/** Removes the stored outcomes of child jobs once the agent that asked them may no longer read those outcomes. */
+/** Removes the stored outcomes of an agent's child jobs once that agent may no longer read them. */
 import type { Member } from '../../domain/names.ts';
 import type { Entry } from '../../domain/wire/entry.ts';
 import type { Entries, Kept, Rows } from '../ports.ts';
@@ -15,10 +15,11 @@ export interface OutcomePorts {
 const PAGE = 256;
 
 /**
- * Checks the oldest outcome first. All of an agent's outcomes are posts on its own direct channel, so if it may keep the
- * oldest, it may keep the others.
- * @param isClosed Whether the agent has lost an entry by leaving the channel. A leave also ends its access to mentions there.
- * @returns False if the broker has failed, so that some outcomes may still have to be removed.
+ * Removes the stored outcomes of child jobs that the member may no longer read. It checks the oldest first. All of them are
+ * posts on the member's own direct channel, so if it may keep the oldest, it may keep the others.
+ * @param isClosed Whether the member has lost access to an entry by leaving its channel. That also applies to an entry that it
+ *   got through a mention.
+ * @returns False if a request to the broker has failed, so that some outcomes may still have to be removed.
  */
 export async function withdrawOutcomes(
   { kept, children, entries, rows }: OutcomePorts,

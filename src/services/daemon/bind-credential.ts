@@ -1,6 +1,6 @@
 /**
- * Binds the credential machine to the credential keeper, the test login at the broker, and the daemon's main ("resident")
- * connection.
+ * Implements the effects of the state machine `credential`, which renews the daemon's credential: it reads the new one, tests
+ * it at the broker, and reopens the daemon's main ("resident") connection with it.
  */
 import type { Numbers } from '../../domain/daemon/numbers.ts';
 import type { Answered } from '../../domain/daemon/reload.ts';
@@ -31,7 +31,7 @@ export interface CredentialServices {
   moveIn(): void;
   elapsedSince(since: number): number;
   answer(answered: Answered): void;
-  /** Drops all waiting reload requests without an answer. */
+  /** Drops all waiting `reloadCreds` requests without an answer. */
   silence(): void;
 }
 

@@ -1,7 +1,4 @@
-/**
- * Implements the effects and actions of the machines `daemon` and `system`. The machines decide in which order they
- * run.
- */
+/** Implements the effects and actions of the state machines `daemon` and `system`. Those machines decide what runs when. */
 
 import type { InputFrom } from 'xstate';
 import { releaseLimit } from '../../domain/daemon/lease.ts';
@@ -28,7 +25,7 @@ import { bindLease, type LeaseServices } from './bind-lease.ts';
 import type { DeliveryServices } from './period.ts';
 import { bindRails } from './rails/bind-rails.ts';
 
-/** One step of the daemon's start. It throws to refuse the start. */
+/** One step of the daemon's start. If it throws, the daemon does not start. */
 type Step = (signal: AbortSignal) => Promise<void>;
 
 export interface DaemonServices extends DeliveryServices {
@@ -44,14 +41,14 @@ export interface DaemonServices extends DeliveryServices {
     readonly writeRecord: Step;
   };
   /**
-   * Opens the stores for a new serving period. The result is `silent` if the broker did not answer or denied access, or
-   * if the lease is no longer certainly held.
+   * Opens the streams and buckets for a new serving period. The result is `silent` if the broker did not answer or denied
+   * access, or if the daemon can no longer be sure that it holds the lease.
    */
   openStores(): Promise<{ kind: 'open' } | Silent>;
   closeStores(): void;
   leaveRecord(): void;
   closeAll(): Promise<void>;
-  /** Called with the error of a failed start step, because the machine keeps only the error's message. */
+  /** Called with the error of a failed start step. The state machine keeps only the message, not the error object. */
   onRefusal?: ((error: unknown) => void) | undefined;
 }
 
@@ -77,8 +74,8 @@ const step = (work: Step) =>
   });
 
 /**
- * Binds a start step that connects to the broker. If the host name does not resolve, the step reports `name.unresolved`
- * instead of refusing the start, so that the machine can retry.
+ * Wraps a start step that connects to the broker. If the broker's host name does not resolve, the step reports
+ * `name.unresolved` instead of failing the start, so that the state machine can try again.
  */
 const dialling = (work: Step, nowMs: () => number) =>
   ask<StepFact | NameFact, undefined>(async (_, signal) => {

@@ -23,7 +23,7 @@ export interface LeaseServices {
   rows(): LeaseRows;
   readonly fence: Fence;
   readonly clock: Clock;
-  /** `releaseMs`: how long a stop waits for the lease to be released. */
+  /** `releaseMs` is how long a stopping daemon waits for its lease to be released. */
   readonly numbers: Pick<Numbers, 'leaseTtlMs' | 'leaseRenewMs' | 'standbyProbeMs'> & { readonly releaseMs: number };
   /** The fields of the lease row with which other processes can verify this daemon's signed answers. */
   proof(): Pick<LeaseRow, 'proofKey' | 'proofAttestation'>;
@@ -54,9 +54,10 @@ export function bindLease({ rows, fence, clock, numbers, proof }: LeaseServices)
     };
   };
   /**
-   * The revision of a lease row that has expired but is still there. The broker removes expired rows up to two seconds late,
-   * for example after its own start, and the daemon waits for that. It does not replace a row just because the row looks old:
-   * the broker's clock may have jumped. In that case the holder renews the row, and the new revision ends the wait.
+   * The revision of a lease row that has expired but is still stored. The broker removes expired rows up to two seconds late,
+   * for example just after it has started, and the daemon waits for that removal. The daemon does not overwrite a row just
+   * because it looks old, since the broker's clock may have jumped. If it has, the lease's holder is alive and renews the row,
+   * and the new revision ends the wait.
    */
   let overdueRevision: number | undefined;
   const isOverdue = ({ ageMs, revision }: { ageMs: number; revision: number }): boolean => {
@@ -93,7 +94,10 @@ export function bindLease({ rows, fence, clock, numbers, proof }: LeaseServices)
     if (outcome.kind === 'stored') fence.renewed(sentAt);
     return outcome;
   };
-  /** @param replacing The revision of the abandoned row to overwrite, or 0 to create a new row. */
+  /**
+   * Tries to take the lease.
+   * @param replacing The revision of an abandoned lease row to overwrite, or 0 to create a new row.
+   */
   const claim = async (us: Asker, signal: AbortSignal, replacing = 0): Promise<ClaimFact> => {
     const outcome = await write(us, replacing, false);
     if (outcome.kind === 'stored') return { type: 'row.stored', revision: outcome.revision };

@@ -13,13 +13,14 @@ export interface NameWaitOptions {
   /** Extracts from an error the host name that could not be resolved. Returns undefined if the error has another cause. */
   unresolved(error: unknown): { host: string; reason: string } | undefined;
   tell(facts: { host: string; reason: string; seconds: number }): void;
-  /** Aborting ends the wait. The promise then rejects with the signal's reason. */
+  /** Aborting this signal ends the wait for the host name, and `onceResolved` rejects with the signal's reason. */
   readonly signal?: AbortSignal;
   readonly inspect?: Inspect | undefined;
 }
 
 /**
- * @throws Plane3Error `start.nameless` if the name does not resolve in time. Any other error of the work is thrown at
+ * Runs `work`, and repeats it for as long as it fails because the broker's host name does not resolve.
+ * @throws Plane3Error `start.nameless` if the name does not resolve within `nameWaitMs`. Any other error of `work` is thrown at
  *   once.
  */
 export function onceResolved<T>(work: () => Promise<T>, of: NameWaitOptions): Promise<T> {

@@ -1,7 +1,7 @@
 /**
- * Keeps the delivery credential of this process. Everything that dials the broker asks here each time, so that it uses the
- * freshest credential and never an expired one. A credential counts as expired if its expiry date has passed, or if the
- * broker has rejected it as expired.
+ * Holds the daemon's credential. All code that connects to the broker gets the credential here each time, so that it uses the
+ * newest one and never an expired one. A credential counts as expired if its expiry date has passed, or if the broker has
+ * rejected it as expired.
  */
 import { accountOf } from '../../domain/auth/claims.ts';
 import { isExpired, nextLook } from '../../domain/daemon/credential-life.ts';
@@ -28,7 +28,7 @@ export class CredentialKeeper {
   #current: Credential | undefined;
   #candidate: Credential | undefined;
   #looks = 0;
-  /** The last credential used with each user key. A connection keeps its key when it reconnects. */
+  /** The last credential that was used with each public user key. A connection must reconnect with the key that it first had. */
   readonly #byKey = new Map<string, Credential>();
   /** Fingerprints of the credentials that the broker has rejected as expired. */
   readonly #expired = new Set<string>();
@@ -39,8 +39,8 @@ export class CredentialKeeper {
   }
 
   /**
-   * Reads the first credential.
-   * @throws Plane3Error `start.credential` naming what is missing or expired, `credential.unreadable`.
+   * Reads the credential with which the daemon starts.
+   * @throws Plane3Error `start.credential` if it is missing or has expired, or `credential.unreadable` if it cannot be parsed.
    */
   async begin(): Promise<Credential> {
     const text = await this.#source.read();
@@ -59,16 +59,16 @@ export class CredentialKeeper {
   }
 
   /**
-   * The credential to dial with.
-   * @throws Plane3Error `credential.expired`.
+   * Returns the credential for a new connection to the broker.
+   * @throws Plane3Error `credential.expired` if that credential has expired.
    */
   freshest(): Credential {
     return this.#presentable(this.current);
   }
 
   /**
-   * The freshest credential with this user key, for a connection that reconnects.
-   * @throws Plane3Error `credential.expired`.
+   * Returns the newest credential with this public user key, for a connection that reconnects.
+   * @throws Plane3Error `credential.expired` if that credential has expired.
    */
   freshestOf(publicKey: string): Credential {
     return this.#presentable(this.#byKey.get(publicKey) ?? this.current);

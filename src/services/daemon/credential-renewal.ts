@@ -47,8 +47,8 @@ export class CredentialRenewal {
   }
 
   /**
-   * The handler of `reloadCreds`. It passes the request to the actor that `credential` returns, and replies with its
-   * decision.
+   * Returns the handler of the request `reloadCreds`. The handler passes the request to the running credential machine, which
+   * `credential()` returns, and replies with that machine's decision.
    */
   handlers(credential: () => AnyActorRef | undefined): Handlers {
     return {
@@ -77,9 +77,9 @@ function adopted(answer: ReloadAnswer): DataOf<'reloadCreds'> {
 }
 
 /**
- * Tests a credential on a connection of its own, before the daemon uses it. The broker must accept it and let it read pending
- * entries, which only the daemon of this space may do. The test does not write the lease row; it only checks that the
- * permissions in the credential allow that.
+ * Tests a new credential on a separate connection, before the daemon uses it. The broker must accept the credential and let it
+ * read INBOX, which only the daemon of this space may do. The credential's permissions must also allow writing the lease row,
+ * but the test writes nothing.
  */
 
 export type Proof = { kind: 'proved' } | { kind: 'unproved'; why: string };

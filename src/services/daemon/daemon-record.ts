@@ -10,8 +10,8 @@ import type { Start } from './start.ts';
 
 export interface DaemonRecord extends Omit<ProcessRecord, 'write'> {
   /**
-   * Writes the file only while the lease is held: a daemon that was frozen until its lease expired must not overwrite the
-   * file of its successor.
+   * Writes the file that identifies the daemon's process, but only while the lease is held. If a daemon was frozen until its
+   * lease expired, it must not overwrite the file of the daemon that has taken over.
    */
   write(): void;
 }

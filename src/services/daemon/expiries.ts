@@ -13,7 +13,7 @@ async function stored({ store }: Start, name: 'observer' | 'evictor'): Promise<C
 }
 
 /**
- * Runs `ask` on a temporary connection with the observer's credential.
+ * Runs `ask` on a temporary connection that uses `observer.creds`, the credential for monitoring the broker.
  * @throws If that credential is missing, or the broker does not answer.
  */
 export async function asObserver<T>(start: Start, ask: (connection: NatsConnection) => Promise<T>): Promise<T> {
@@ -24,7 +24,7 @@ export async function asObserver<T>(start: Start, ask: (connection: NatsConnecti
 }
 
 /**
- * Lists the expiry times. A credential or certificate that cannot be read now is left out.
+ * Lists when the daemon's credentials and the broker's certificates expire. One that cannot be read now is left out.
  * @throws If the daemon has not found its broker yet.
  */
 export async function expiriesOf(start: Start): Promise<Expiry[]> {

@@ -1,4 +1,7 @@
-/** Matches answers to waiting requests. Each ticket is answered once; an answer to an unknown ticket is dropped. */
+/**
+ * Matches answers to waiting requests. Each request gets a ticket, a unique id that its answer must name. A second answer, or
+ * one with an unknown ticket, is dropped.
+ */
 export class PendingRequests<Answer> {
   readonly #waiting = new Map<string, { key: string; settle(answer: Answer): void; refuse(error: Error): void }>();
   #next = 0;

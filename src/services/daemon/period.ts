@@ -1,8 +1,8 @@
 /**
  * A serving period is the time in which the daemon is sure that it holds the lease. `ServingPeriod` owns all the parts that
- * work on the store during that time, and they are opened and closed together. Work that is still running after the close can
- * no longer send requests to the broker. The next period reads everything from the store again. It takes over only the posts
- * that the broker has delivered to the writer and that are not acknowledged yet.
+ * work on the store during that time, and opens and closes them together. Work that is still running after the period has
+ * closed can no longer send requests to the broker. The next period reads everything from the store again. All that it inherits
+ * are the posts that the writer has received from the broker but not yet acknowledged.
  */
 
 import { nameOf } from '../../domain/client/thread.ts';
@@ -68,8 +68,8 @@ export interface PeriodSetting {
   /** The version of the store's format (`src/domain/wire/format.ts`). The daemon must not write data of a later version. */
   format(): number;
   /**
-   * If the state of at least this many members has to be recovered, INBOX and DLV are read once for all of them, instead of
-   * once for each.
+   * To recover a member's delivery state, the daemon reads its entries in INBOX and its copies in DLV. If at least this many
+   * members need that, both streams are scanned once for all of them, instead of once for each.
    */
   readonly scanFrom: number;
   readonly numbers: MembersPorts['numbers'];
@@ -77,11 +77,11 @@ export interface PeriodSetting {
   readonly pause: Pause;
   readonly journal: Journal;
   readonly tally: Tally;
-  /** Handlers of the requests that other parts of the daemon answer. The period serves them beside its own. */
+  /** Request handlers from other parts of the daemon. The serving period answers their requests in addition to its own. */
   readonly handlers: Handlers;
 }
 
-/** What a period reports to the daemon. */
+/** The events that a serving period sends to the daemon's state machine. */
 export type PeriodEvent = { type: 'membership.asked'; key: string; ask: Ask } | { type: 'stores.lost'; why: string };
 
 /** When a sender asks who gets its post, the answer waits at most this long for the writer to fan the post out. */
@@ -97,7 +97,10 @@ export class ServingPeriod {
   readonly members: Members;
   readonly scan: Scan;
   readonly handOff: HandOff;
-  /** The dependencies of the reader's lanes (the machines that do slow work for one member) and of its removal of entries. */
+  /**
+   * The dependencies of the code that removes entries, and of the reader's lanes (state machines that each do slow work for one
+   * member).
+   */
   readonly reader: LanePorts;
   readonly memberships: MembershipWork;
   readonly survey: Survey;
@@ -187,8 +190,8 @@ export class ServingPeriod {
     );
     const passedOver = (member: string, upTo: number) => void this.#review(member, { kind: 'repair', upTo });
     const review = (member: string) => void this.#review(member, { kind: 'grant' }).catch(() => {});
-    // Serializes work by agent name: a post must not be parked or retried while its sender cancels it, or while a search for
-    // it is running.
+    // A lock for each agent name. It keeps a post from being parked or retried while its sender cancels it, or while the daemon
+    // searches for it.
     const moves = new InOrder();
     this.#jobPorts = {
       ...shared,
@@ -213,7 +216,8 @@ export class ServingPeriod {
    * are loaded.
    */
   async open(): Promise<{ kind: 'open' } | Silent> {
-    // The writer has to read the stored entries before the reader starts, because the reader removes entries.
+    // The writer has to read the entries that are already in INBOX before the reader starts, because the reader removes
+    // entries.
     await this.fanout.readStoredEntries();
     const loaded = await this.#children.load(this.ports);
     if (loaded.kind === 'silent') return loaded;
@@ -236,7 +240,8 @@ export class ServingPeriod {
         if (before?.kind === 'grant' && acl.kind === 'retired') this.reports.retired(principalOf(member));
         const key = memberKey(member);
         this.members.of(key).doubt();
-        // A review of the member's copies cannot finish while its grant is unknown, so waiting reviews are run again now.
+        // A review checks a member's copies against its grant, so it cannot finish while the grant is unknown. The grant has
+        // just been read, so run any waiting reviews again.
         if (this.reader.reviews.of(key).length > 0) this.members.of(key).reviewAsked();
       },
       lost: (why) => this.#tell({ type: 'stores.lost', why }),
@@ -311,8 +316,8 @@ export class ServingPeriod {
   }
 
   /**
-   * Lists the members with the largest backlogs. While posts cannot be fanned out, the result is `unknown`, as it is for
-   * `cotal pending`.
+   * Lists the members with the largest backlogs. While the writer fails to fan posts out, the backlogs are incomplete, so the
+   * result is `unknown`. `cotal pending` gives no figures then either.
    */
   async ranking(search: string): Promise<RankingAnswer> {
     if (this.fanout.uncopied !== 0) return { kind: 'unknown', why: 'posts cannot be fanned out' };
@@ -345,7 +350,8 @@ export class ServingPeriod {
     const answer = this.reader.reviews.ask(member, request);
     this.members.of(member).reviewAsked();
     const settled = request.kind === 'settle' ? [...request.entries.keys()] : undefined;
-    // If the review fails, it is unknown which entries it has settled, so all that is cached for the member is dropped.
+    // If this review of the member's copies fails, there is no telling which entries it has removed. So the member's whole
+    // cached list is dropped, not just those entries.
     answer.then(
       () => this.#addressed.forget(member, settled),
       () => this.#addressed.forget(member),
@@ -356,7 +362,7 @@ export class ServingPeriod {
   readonly requestHandOff = (key: string): boolean =>
     this.index.acl(memberOf(key))?.kind === 'grant' && this.members.of(key).readAnnounced(this.reader.owed.of(key));
 
-  /** Ends the period. Requests that are still waiting get no answer. */
+  /** Ends the serving period, and returns the posts that the writer has not acknowledged. Waiting requests get no answer. */
   close(): Unsettled {
     this.#isOver = true;
     this.pendingRequests.clear();
@@ -368,7 +374,7 @@ export class ServingPeriod {
 
 /** The services that the machines of a serving period use. */
 export interface DeliveryServices {
-  /** The current serving period. Machines that use it run only while there is one. */
+  /** Returns the current serving period. The state machines that call this run only while a period is open. */
   period(): ServingPeriod;
   readonly journal: Journal;
   readonly tally: Tally;

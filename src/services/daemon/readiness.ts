@@ -9,12 +9,14 @@ import type { ServingPeriods } from './serving-periods.ts';
 export interface Readiness {
   responder(): ResponderState;
   /**
-   * True if the daemon is serving and can fan posts out. It cannot if, for example, INBOX has stopped on a full disk.
+   * True if the daemon is serving and can fan posts out. Fan-out fails if, for example, the broker has stopped INBOX because
+   * the disk is full.
    *
-   * In that case the lease row and the liveness answer still say "ready", because joins, leaves and existing entries still
-   * work. The daemon also keeps the lease, because another daemon would find the same broken store.
+   * When fan-out fails, the lease row and the answer to liveness probes still say "ready", because members can still join,
+   * leave and get the posts that were fanned out earlier. The daemon also keeps the lease, because another daemon would find
+   * the same broken store.
    *
-   * This check does not notice a stopped DLV, or a stream that stops while nobody posts. Only `cotal doctor` reports those.
+   * This check does not notice if DLV has stopped, or if a stream stops while nobody posts. Only `cotal doctor` reports that.
    */
   isReady(): boolean;
   why(): string | undefined;

@@ -11,7 +11,7 @@ export interface Ended {
   readonly code: 0 | 1;
 }
 
-/** The ways to end for which the machines do not log the reason, so that `runDaemon` has to log it. */
+/** If the daemon ends in one of these ways, its state machines do not log the reason, so `runDaemon` does. */
 const REFUSALS: ReadonlySet<DaemonEnd> = new Set(['refused', 'lease-refused', 'lease-denied', 'lease-taken']);
 
 export function runDaemon(

@@ -27,7 +27,10 @@ interface PeriodParts extends DaemonSetting {
 }
 
 export class ServingPeriods {
-  /** The version of the store's format. The code that claims the lease reads it, and fills it in here. */
+  /**
+   * Holds the version of the store's format. The code that claims the lease reads that version from the broker, and sets it
+   * here.
+   */
   readonly known: KnownFormat = {};
   readonly #of: PeriodParts;
   #open: { serving: ServingPeriod; gate: PeriodGate } | undefined;
@@ -46,7 +49,8 @@ export class ServingPeriods {
     this.#open === undefined ? 'no serving period is open' : this.#open.gate.why();
 
   /**
-   * Returns a client for requests on the current connection. It sends a request only if `gate` returns no reason against it.
+   * Returns a client for requests to the broker on the current connection. Before each request the client calls `gate`, and
+   * sends the request only if that returns undefined.
    */
   broker(gate = this.gate): GatedBroker {
     const { connection, inboxPrefix } = this.#of.start.connections.current;
@@ -54,8 +58,8 @@ export class ServingPeriods {
   }
 
   /**
-   * Closes the current period, if there is one, and opens a new one.
-   * @param handlers Handlers of the requests that other parts of the daemon answer. The period serves them beside its own.
+   * Closes the current serving period, if there is one, and opens a new one.
+   * @param handlers Request handlers from other parts of the daemon. The period answers their requests in addition to its own.
    */
   async open(handlers: Handlers): Promise<{ kind: 'open' } | Silent> {
     const { space, incarnation, numbers, quota, clock, journal, tally, start, fence, record, tell } = this.#of;

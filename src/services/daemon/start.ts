@@ -32,10 +32,10 @@ export interface StartRequest {
   readonly space: string;
   /** Workspace root. Default: the nearest `.cotal` at or above the working directory. */
   readonly root?: string;
-  /** Broker URL. Refused if this machine's mesh registry has another one for the space. */
+  /** The broker's URL. The start fails if this computer's registry of meshes records a different URL for the space. */
   readonly server?: string;
   readonly tls?: { readonly caFile?: string };
-  /** The broker to connect to, if the caller knows it already. This machine's registry of meshes is then not read. */
+  /** The broker to connect to, if the caller knows it already. This computer's registry of meshes is then not read. */
   readonly broker?: Pick<Dial, 'url' | 'tls'> | undefined;
   /** The path of a file with the daemon's credential. It is used instead of the credential in the secret store. */
   readonly creds?: string;
@@ -46,8 +46,8 @@ export interface StartRequest {
 }
 
 /**
- * This advice is appended to the error's message, because the message is all that an embedding program gets when its daemon
- * ends.
+ * Advice for a missing or expired credential. It is appended to the error's message, because a program that embeds the daemon
+ * gets only that message when the daemon ends.
  */
 const REMEDY = '; "cotal doctor --fix" issues a new one, and so does openManager({ daemon: true }) at each start';
 const GREETING_MS = 1_000;
@@ -76,11 +76,11 @@ export class Start {
   get store(): SecretStore {
     return known(this.#store);
   }
-  /** How to connect to the broker with the freshest credential. Call it before every dial. */
+  /** The options for connecting to the broker, with the newest credential. Call it anew for every connection. */
   dial(): Dial {
     return { ...this.broker, credential: this.keeper.freshest() };
   }
-  /** How to connect to the broker, for callers with their own credential. */
+  /** The options for connecting to the broker, without a credential, for callers that have their own. */
   get broker(): Omit<Dial, 'credential'> {
     return known(this.#broker);
   }
@@ -120,8 +120,9 @@ export class Start {
     if (record !== undefined && server !== undefined && !areAmong(server, record.url)) {
       throw new Plane3Error('start.server', { input: server, space, recorded: record.url });
     }
-    // If this workspace has its own broker, refuse a broker that is registered for another workspace. That one may run a
-    // restored backup of the space, and would accept our credential, because it has the same keys.
+    // If this workspace has its own broker, refuse a broker that is registered for another workspace. The other workspace may
+    // have been restored from a backup of this one. It would then have the same keys, and its broker would accept our
+    // credential.
     if (
       record !== undefined &&
       root !== undefined &&
@@ -142,8 +143,8 @@ export class Start {
   }
 
   /**
-   * The broker's URL if none was given or registered: that of the workspace's own broker. The specification's default address
-   * is used only if the workspace has no broker, as for a daemon that was given nothing but credentials.
+   * The URL to use if none was given or registered. That is the URL of the workspace's own broker. If the workspace has no
+   * broker, as when a daemon was given nothing but credentials, it is the specification's default address.
    */
   #localBroker(): string {
     const root = this.#root;
@@ -154,8 +155,8 @@ export class Start {
   }
 
   /**
-   * Checks on a temporary connection that the broker accepts the credential, and that the maximum age of rows in the lease's
-   * bucket suits the lease's timing.
+   * Checks on a temporary connection that the broker accepts the credential. Also checks that the time after which the lease's
+   * bucket expires its rows fits the daemon's settings for the lease.
    */
   async reachBroker(): Promise<void> {
     const { space, numbers } = this.#asked;
@@ -165,8 +166,8 @@ export class Start {
       // Read the server's info now, because the client library clears it if the connection is lost.
       const { info } = connection;
       const age = await readMaxAge({ connection, stream: bucket, timeoutMs: numbers.dialTimeoutMs });
-      // A cluster node that has shut its JetStream down forwards requests to the other nodes, so an answer also proves that
-      // JetStream is there.
+      // A cluster node that has shut its own JetStream down forwards requests to the other nodes. So if the bucket's maximum
+      // age could be read, JetStream is available, whatever this node's info says.
       const hasJetStream = info?.jetstream === true || typeof age === 'number';
       await connection.close();
       return { maxAgeMs: age, hasJetStream };
@@ -184,8 +185,8 @@ export class Start {
   }
 
   /**
-   * What is needed to find and end connections on the broker: the store with the credentials for it, and the accounts of
-   * the credential in use. The daemon also checks this at its start (`admitObserver`).
+   * What the daemon needs to find and close other clients' connections on the broker: the secret store, which has the observer
+   * and evictor credentials, and the accounts that the daemon's own credential names. `admitObserver` checks them at the start.
    */
   get sweepSource(): SweepSource {
     const { name: _, ...dial } = this.broker;
@@ -210,8 +211,8 @@ export class Start {
         const path = this.#asked.creds ?? 'delivery.creds';
         throw new Plane3Error('start.unauthorized', { url: dial.url, path, reason }, { cause: error });
       }
-      // A nats-server with default limits closes the connection when it gets a credential as large as ours. So check each
-      // server's greeting, to report an unsuitable server instead of an unreachable one.
+      // A nats-server with default limits closes the connection when it gets a credential as large as ours, and so looks
+      // unreachable. So check the INFO line with which each server greets a client, and report an unsuitable server as such.
       for (const url of kind === 'timeout' || /tls|certificate/.test(reason) ? [] : splitServers(dial.url)) {
         const greeting = await greetingOf(url, GREETING_MS);
         if ('line' in greeting) fitServer(url, greeting.line);
@@ -225,7 +226,7 @@ export class Start {
   }
 }
 
-/** Strips the store of its write methods, because the daemon never writes a credential. */
+/** Strips the secret store of its write methods, because the daemon never writes a credential. */
 const readOnly = ({ identity, read }: SecretStore): SecretStore => ({ identity, read });
 
 /**
@@ -237,7 +238,10 @@ const withCreds = (store: SecretStore, path: string): SecretStore => ({
   read: async (name) => (name === 'delivery' ? readIfThere(path) : store.read(name)),
 });
 
-/** Returns the result of an earlier step. If it is missing, the steps ran in the wrong order, which is a bug. */
+/**
+ * Returns a value that an earlier step of the start has set. If it is missing, the steps ran in the wrong order, which is a
+ * bug.
+ */
 function known<T>(value: T | undefined): T {
   if (value === undefined) throw new Error('a step of the start was taken out of order');
   return value;

@@ -9,8 +9,8 @@ export interface StopSignals {
 const ours = new WeakSet<object>();
 
 /**
- * Whether the embedding program has its own listener for the signal. Our listeners run first, so when they call this, a
- * listener that was added with `once` has not been removed yet.
+ * Whether the program that embeds the daemon has its own listener for the signal. The daemon's listeners run before the
+ * program's, so when they call this function, it still sees a listener that the program added with `once`.
  */
 export const hasOtherListener = (signal: string): boolean =>
   process.listeners(signal as NodeJS.Signals).some((listener) => !ours.has(listener));

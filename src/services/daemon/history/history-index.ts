@@ -1,8 +1,8 @@
 /**
- * Finds posts in the history by their own id, by the id that they reply to, or by the id of their parent job. CHAT can only
- * be read in order, so a search keeps an in-memory list of the ids on the pages that it reads. The next search reads only the
- * posts that match in that list, and those that are new. Matches are always read from CHAT, because a listed post may have
- * been removed.
+ * Finds posts in the history by their own id, by the id that they reply to, or by the id of their parent job. CHAT cannot be
+ * searched by id, so a search reads it in order, and keeps an in-memory list of the ids that it sees. The next search reads
+ * only the posts that match in that list, and those that are new. A match is always read from CHAT again, because the post may
+ * have been removed since it was listed.
  */
 import { linkOf } from '../../../domain/client/child.ts';
 import { type Message, readPost } from '../../../domain/wire/message.ts';
@@ -17,20 +17,21 @@ import { answered } from '../../silence.ts';
 /** The most posts that the index holds, in all its lists together. */
 const MOST_INDEXED = 500_000;
 /**
- * A search that starts near the end of the history keeps its list only if it has read at least this many posts. Fewer are
- * cheap to read again, and most searches for a recent reply read that few.
+ * If a search starts near the end of the history, the ids that it reads are cached only if it has read at least this many
+ * posts. Fewer are cheap to read again, and most searches for a recent reply read fewer.
  */
 const LEAST_TAIL = 16;
 /**
- * If the unread gap before the tail list spans fewer sequences than this, only that many posts are requested, not a whole
- * page.
+ * A search may have to read the gap before a later part of the history that is already indexed (the "tail"). If that gap spans
+ * fewer sequences than this, the search requests only as many posts as the gap can hold, not a whole page.
  */
 const SHORT_GAP = 256;
 
 type Keyed = { readonly key: string; readonly list: PostList };
 
 /**
- * The result of a search up to the sequence `upTo`. It has every post that refers to one of the ids, and may have others too.
+ * The result of a search of the history up to the sequence `upTo`. It includes every post that refers to one of the ids that
+ * were searched for, and may include others too.
  */
 export interface Candidates {
   readonly posts: readonly { readonly stored: StoredPost; readonly message: Message }[];
@@ -55,8 +56,9 @@ export class HistoryIndex {
   }
 
   /**
-   * Reads one page of the posts that match in the index. Once no such posts are left, it reads and indexes a further page of
-   * the history.
+   * Searches the history after the sequence `from` for posts that refer to one of `ids`, and returns one page of results. It
+   * first reads the matches that the index knows. If those fit into the page, it also reads and indexes the next unindexed
+   * posts.
    * @param history The part of the history to search. Its channel may be a pattern.
    * @param ids The ids to search for, shortened with `shortId`.
    */
@@ -97,10 +99,10 @@ export class HistoryIndex {
   }
 
   /**
-   * Chooses the list for a search that starts after the sequence `after`. A history has one list that begins at its start. It
-   * has a second one, the tail, for searches that start beyond the end of the first, such as for the reply to an old job. A
-   * search that starts between the two gets a list for that gap, which `search` joins to the front of the tail once the gap
-   * is read.
+   * Chooses the cached list of post ids for a search that starts after the sequence `after`. Each searched part of the history
+   * has one list that begins at its first post. A second list, the tail, serves searches that start beyond the end of the first
+   * list, such as a search for the reply to an old job. A search that starts between the two gets a third list for that gap.
+   * Once the gap is read, `search` joins that list to the front of the tail.
    */
   #listFor({ channel, sender, floor }: View, after: number): Keyed & { isNewTail: boolean; tail?: Keyed } {
     const wholeKey = `${channel} ${sender} ${floor}`;
@@ -134,8 +136,8 @@ export class HistoryIndex {
   }
 
   /**
-   * Caches the list, unless it has outgrown half of the index. The index is not told when posts leave the history, so lists
-   * only grow. The next search rebuilds a dropped list from the posts that still exist.
+   * Caches a list of post ids, or drops it if it takes more than half of the index's capacity. Lists only grow, because the
+   * index is not told when posts leave the history. The next search rebuilds a dropped list from the posts that still exist.
    */
   #keep(key: string, list: PostList): void {
     if (list.size > this.#lists.most / 2) this.#lists.drop(key);

@@ -1,6 +1,6 @@
 /**
- * Answers `readHistory` with one page. Only channels that the caller may see are read, so the answer reveals nothing about
- * other channels: not through its cursor, not through `more`, and not through how far a request gets.
+ * Answers `readHistory` with one page of posts. Only channels that the caller may see are read, so the answer reveals nothing
+ * about other channels, not even through its cursor, its `more` flag, or the point at which the page ends.
  */
 import { goesForwards } from '../../../domain/client/history-query.ts';
 import { readJson, readPost } from '../../../domain/wire/message.ts';
@@ -21,7 +21,7 @@ export interface HistoryPorts {
   maxPayload(): number;
 }
 
-/** A request stops after it has read this many posts, or as many bytes as fit into a reply. */
+/** A `readHistory` request stops after it has read this many posts, or as many bytes as fit into a reply. */
 const MOST_READ = 4_000;
 
 /** Returns one page of posts, oldest first. If a post is too large for any reply, the page gives only its size. */
@@ -42,8 +42,8 @@ export async function readHistory(ports: HistoryPorts, scope: Scope, args: Args)
   const walks = scope.views.map(({ channel, floor }) =>
     ports.posts.walk({ channel, after: Math.max(after, floor), before, forwards, limit: wanted }),
   );
-  // For the newest page without a filter, read at least `limit` posts, however large or invalid they are. Clients of earlier
-  // releases read only that page, and would miss the posts beyond an early end.
+  // If the caller asks for the newest posts without a filter, read at least `limit` posts, even if they are large or invalid.
+  // Clients of earlier releases never ask for a second page, so they would miss posts if this one ended early.
   const leastRead = filter.chooses || forwards || before !== undefined ? 0 : limit;
   const read = { posts: 0, bytes: 0, seq: 0 };
   const taken = { posts: 0, seq: 0 };
@@ -87,8 +87,8 @@ async function rangeOf(ports: HistoryPorts, { views }: Scope, args: Args): Promi
 }
 
 /**
- * Merges the posts of several iterators in the order of their sequences. Channel patterns may overlap, so a post that comes
- * from several iterators is yielded only once.
+ * Merges the posts of several iterators, one for each channel pattern, in the order of their sequences. Patterns may overlap,
+ * so a post that comes from several iterators is yielded only once.
  */
 async function* merged(walks: readonly Walk[], forwards: boolean): AsyncGenerator<DatedPost> {
   const lanes = walks.map((walk) => ({ walk, posts: [] as DatedPost[], at: 0, hasEnded: false }));

@@ -7,7 +7,10 @@ import { shortId } from '../../short-id.ts';
 interface Wanted {
   readonly from?: string | undefined;
   readonly search?: string | undefined;
-  /** Only replies to these ids, and the replies below those. The ids must be shortened with `shortId`. */
+  /**
+   * Selects only the replies to the posts with these ids, the replies to those, and so on. Shorten the ids with `shortId`
+   * first.
+   */
   readonly below?: readonly string[] | undefined;
 }
 
@@ -31,8 +34,8 @@ export class PostFilter {
   }
 
   /**
-   * A quick test of a post's unvalidated JSON. If it is false, `takes` does not need the post, which saves the cost of
-   * validating it.
+   * A quick test of a post's unvalidated JSON. If it returns false, the post cannot pass the filter or extend the thread, so
+   * the caller can skip it without the cost of validating it.
    */
   mayMatter(body: unknown): boolean {
     const { from, parts, replyTo } = Object(body);

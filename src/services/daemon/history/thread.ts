@@ -43,10 +43,10 @@ export async function readThreads(
 }
 
 /**
- * Searches the member's pending and parked posts, and the kept outcomes of its child jobs. Returns only those that the member
- * may read now.
- * @throws Plane3Error if an invalid membership row leaves it unknown whether the member may read a child's outcome. Leaving
- *   the outcome out would make the child run again.
+ * Searches the member's pending and parked posts, and the stored outcomes of its child jobs, for the given ids and the replies
+ * to them. Returns only posts that the member may read now.
+ * @throws Plane3Error if a membership row is invalid, so that it is unknown whether the member may read a child's outcome. If
+ *   the outcome were simply left out, the parent job would post that child again.
  */
 export async function readPendingThreads(
   ports: { record: PostRecord; outcomes: KeptOutcomes; rows: Rows; pause: Pause; maxPayload(): number },

@@ -1,6 +1,6 @@
 /**
- * Answers `admitChildren`, which a running job sends before it asks child jobs. The answer says which of them were asked
- * before. New children are added to the index.
+ * Answers `admitChildren`, which a running job sends before it posts child jobs. The answer says which of those children were
+ * posted before, for example by an earlier run of the job. New children are added to the `ChildIndex`.
  */
 
 import type { Member } from '../../../domain/names.ts';
@@ -20,7 +20,10 @@ export interface AdmissionPorts extends OrphanPorts, Pick<StatePorts, 'cancelled
 
 type Wanted = ArgsOf<'admitChildren'>['children'][number];
 
-/** The answer if it is unknown whether a child was asked before. It makes the client search the history for that child. */
+/**
+ * The answer for a child job that may or may not have been posted before. It makes the client search the history for that
+ * child.
+ */
 const MAY_BE_ASKED: Admission = { state: 'known', number: 1 };
 
 export async function admitChildren(
@@ -30,7 +33,8 @@ export async function admitChildren(
   aside: Aside,
 ): Promise<DataOf<'admitChildren'>> {
   const jobs = children.map(({ parent }) => parent);
-  // Jobs that have ended may still count against the agent's limit of children, so sweep them first if the limit is reached.
+  // The children of ended jobs count against the agent's limit until a sweep removes them. So if that limit is reached, sweep
+  // first.
   const index = ports.children;
   const meetsBound = (job: JobKey): boolean =>
     index.boundOf(member, job) === 'agent' && index.parent(member, job)?.unkept !== 'count';
@@ -48,7 +52,8 @@ function admit({ children, sweep, isRouted }: AdmissionPorts, member: Member, wa
   const job = children.parent(member, parent);
   if (onlyKnown && known === undefined && job?.unkept === 'count') {
     const { stem, number } = readChildId(id) as ChildId;
-    // A job that is a child itself may use its own id as the id of a step. That id does not refer to one of its children.
+    // The parent may be a child job itself, and may give one of its steps its own id. That id has the form of a child's id, but
+    // is not one of this job's children.
     return stem === readChildId(parent.id)?.stem ? { state: 'none' } : { state: 'known', number };
   }
   if (onlyKnown && (known === undefined || known.parent !== job)) return { state: 'none' };
@@ -56,7 +61,7 @@ function admit({ children, sweep, isRouted }: AdmissionPorts, member: Member, wa
   if (children.passesOver(member, parent, parent.seq)) return MAY_BE_ASKED;
   children.add(member, { parent, id });
   sweep.noteAdmitted();
-  // A parent whose sequence the writer has not reached dates from before CHAT was lost, so it may have children that are not
-  // indexed.
+  // If CHAT was lost and created anew, its sequences started again. A parent whose sequence the writer has not reached is then
+  // from the old CHAT, and may have children that are missing from the index.
   return children.isComplete(member, parent) && isRouted(parent.seq) ? { state: 'new' } : MAY_BE_ASKED;
 }

@@ -1,6 +1,6 @@
 /**
- * Answers `checkChildren`. A child job is still wanted if the caller still has its copy, and every job above it is pending or
- * parked.
+ * Answers `checkChildren`: says whether the child jobs that the caller has received are still wanted. A child is wanted if the
+ * caller's copy of it is still stored, and its parent and all further ancestors are pending or parked.
  */
 import type { Member } from '../../../domain/names.ts';
 import type { ArgsOf, DataOf } from '../../../domain/wire/rail.ts';

@@ -1,10 +1,10 @@
 /**
- * Removes the stored rows and outcomes of child jobs once their parent has ended (is neither pending nor parked). A sweep
- * runs with each of the reader's periodic surveys, and sooner if many children are asked. If the broker does not answer, the
- * work is left to the next sweep.
+ * Removes the stored rows and outcomes of child jobs once their parent has ended (is neither pending nor parked). Such a sweep
+ * runs with each of the reader's periodic checks of the store (`Survey`), and sooner if many child jobs are posted. If the
+ * broker does not answer, the work is left to the next sweep.
  *
- * Looking a job up may mean reading its post. So a periodic sweep skips a job that an earlier sweep has found open, unless
- * the stored posts of the job's agent have changed since.
+ * Finding out whether a job has ended may mean reading its post. So a periodic sweep skips a job that an earlier sweep found
+ * pending or parked, unless the stored posts of the agent that runs the job have changed since.
  */
 
 import { messageOf } from '../../../domain/errors/catalogue.ts';
@@ -18,9 +18,12 @@ import { type OrphanPorts, ownStandings } from './orphans.ts';
 
 type Ports = OrphanPorts & OutcomePorts & { readonly journal: Journal };
 
-/** How many jobs are looked up together. During the lookup, their agent cannot park or retry a post. */
+/** How many of an agent's jobs a sweep looks up at once. During that lookup, the agent cannot park or retry a post. */
 const PAGE = 128;
-/** For each agent, a sweep checks again at most this many jobs that were open before, starting with the longest unchecked. */
+/**
+ * Of an agent's jobs that an earlier sweep found still pending or parked, one sweep checks at most this many again. It starts
+ * with those that have gone unchecked for longest.
+ */
 const OPEN_PER_SWEEP = 512;
 const CHILDREN_PER_SWEEP = 1_000;
 
@@ -29,7 +32,8 @@ export class ChildSweep {
   /** For each job, the number of the last sweep that has found it open (pending or parked). */
   readonly #seenOpen = new WeakMap<ParentJob, number>();
   /**
-   * For each job, its agent's stamp when the job was last found open. The stamp changes whenever the agent's stored posts do.
+   * For each job, the stamp that its agent had when the job was last found pending or parked. A stamp is a string that changes
+   * whenever one of the agent's entries, copies or parked posts is stored or removed.
    */
   readonly #openAt = new WeakMap<ParentJob, string | undefined>();
   #sweeps = 0;
@@ -75,16 +79,16 @@ export class ChildSweep {
   }
 
   /**
-   * Removes what is kept for those of the jobs that have ended. Returns false if the broker has failed to answer or to remove
-   * it.
+   * Finds which of `parents` have ended, and removes the stored rows and outcomes of their children. Returns false if the
+   * broker has not answered, or a removal has failed.
    */
   async #removeEnded(member: Member, parents: readonly ParentJob[], stamp: string | undefined): Promise<boolean> {
     const { entries, kept, children, isRouted } = this.#ports;
     const jobs = parents.map(({ key }) => ({ ...key, member }));
     const standings = await orSilent(ownStandings(this.#ports, jobs));
     if (standings === 'silent') return false;
-    // An ended job is purged and forgotten only once the writer has stored everything for it, so that the purge misses
-    // nothing.
+    // The rows and outcomes of an ended job are removed only once the writer has stored the last of them, so that none is left
+    // behind.
     const ended = new Map<ParentJob, number>();
     for (const [position, parent] of parents.entries()) {
       parent.hasEnded = standings[position] === 'unwanted';

@@ -1,6 +1,6 @@
 /**
  * Answers `findJobs`: finds the posts that have one of the given ids, reply to such a post, or are its child jobs. It
- * searches either all direct posts in the history, or the pending and parked posts of the agents that take direct posts. The
+ * searches either all direct posts in the history, or the pending and parked posts of the agents that accept direct posts. The
  * answer never includes a post's content.
  */
 import { linkOf } from '../../../domain/client/child.ts';
@@ -39,7 +39,7 @@ const PENDING_PAGE = 256;
 const namesAny = (ids: ReadonlySet<string>, ...named: (string | undefined)[]): boolean =>
   named.some((id) => id !== undefined && ids.has(id));
 
-/** The post without its content, and with short ids. */
+/** Returns the post without its content, and with long ids replaced by their hashes (`shortId`). */
 function outlineOf(message: Message): Message {
   const { id, ts, space, from, channel, replyTo } = message;
   const mark = markOf(message);
@@ -52,8 +52,8 @@ function outlineOf(message: Message): Message {
 }
 
 /**
- * Builds a page from as many items as fit into an answer. Each item comes with its sequence in the stream that was read,
- * which becomes the cursor if the page ends there.
+ * Builds one page of the answer from as many items as fit into a message. Each item comes with its sequence in the stream that
+ * was searched. If not all items fit, the next request continues after the sequence of the last one that did.
  */
 function pageOf(ports: Ports, items: readonly [at: number, Item][], end: Omit<Page, 'items'>): Page {
   const all = items.map(([, item]) => item);
@@ -77,8 +77,8 @@ async function findInHistory(ports: Ports, ids: ReadonlySet<string>, after: numb
 }
 
 /**
- * The state of a direct post as far as the history shows it. It is valid only if the post is not also found as pending or
- * parked.
+ * The state of a direct post, judged from the history alone. If the post is also found among its recipient's pending or parked
+ * posts, that state applies instead.
  */
 function stateInHistory(ports: Ports, stored: StoredPost, message: Message): PostState {
   if (ports.cancelled.isFinal(printOf(stored))) return { state: 'gone', why: 'cancelled' };
@@ -123,8 +123,8 @@ async function findInRecord(ports: Ports, ids: ReadonlySet<string>, after: numbe
 }
 
 /**
- * Counts the children that the job has asked. A child without a sequence was admitted but not posted yet, so it counts only
- * if it replaces an earlier child.
+ * Counts the child jobs that this job has posted. A child without a sequence was announced (`admitChildren`) but not posted
+ * yet. It counts only if it replaces an earlier child, as a `number` above 1 shows.
  */
 function childrenOf({ children }: Ports, member: Member, job: Found): Pick<Item, 'asked' | 'unkept'> {
   const parent = children.parent(member, job);

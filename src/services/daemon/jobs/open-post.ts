@@ -1,4 +1,4 @@
-/** Reads pages of pending and parked posts, and keeps of each post what the operator's searches need. */
+/** Reads pending and parked posts page by page, and reduces each to the fields that the operator's job searches need. */
 import { linkOf } from '../../../domain/client/child.ts';
 import { markOf } from '../../../domain/client/direct.ts';
 import { isJob } from '../../../domain/client/job-tree.ts';
@@ -13,7 +13,7 @@ import { answered } from '../../silence.ts';
 
 export type Place = 'pending' | 'parked';
 
-/** What the searches need to know of a pending or parked post. `id` and `replyTo` are shortened with `shortId`. */
+/** What the operator's job searches need to know of a pending or parked post. A long `id` or `replyTo` is hashed (`shortId`). */
 export interface OpenPost {
   /** The sequence of the post's entry in INBOX. */
   readonly at: number;
@@ -28,8 +28,8 @@ export interface OpenPost {
   readonly replyTo: string | undefined;
   readonly isJob: boolean;
   /**
-   * Set if the post is a child job: identifies its parent job. `uid` is the lifecycle id of the child's sender, who runs the
-   * parent.
+   * If the post is a child job, this identifies its parent job. `uid` is the lifecycle id of the agent that runs the parent and
+   * has sent the child. That id tells the agent from earlier agents with the same name.
    */
   readonly parent: { readonly uid: string; readonly seq: number; readonly id: string } | undefined;
   readonly exitCode: number | undefined;
@@ -37,7 +37,7 @@ export interface OpenPost {
 
 /** A message in INBOX, with the key of the member that it belongs to. */
 export type Stored = { readonly key: string; readonly held: HeldEntry; readonly exitCode?: number | undefined };
-/** A page of messages, which is complete up to the sequence `upTo` of INBOX. */
+/** One page of a read of INBOX. The read has got as far as the sequence `upTo`, and `more` says whether another page follows. */
 type Page = { readonly stored: readonly Stored[]; readonly upTo: number; readonly more: boolean };
 
 export const PAGE = 1_000;
@@ -73,8 +73,8 @@ export async function readPage(
 }
 
 /**
- * Parses one member's messages, and returns their posts by sequence in INBOX. A message that is no valid entry maps to
- * undefined.
+ * Parses one member's messages from INBOX, and returns their posts by sequence in INBOX. A message that is not a valid entry
+ * maps to undefined.
  */
 export async function openPostsOf(
   ports: ListingPorts,
@@ -108,7 +108,7 @@ function openPostOf(
     ts,
     from: from.id,
     id: shortId(id),
-    // The cut id is cloned, because V8 keeps the whole string in memory for as long as a slice of it exists.
+    // The truncated id is cloned, because V8 keeps the whole string in memory for as long as a slice of it exists.
     shownId: id.length > REQUEST_CHARS ? structuredClone(id.slice(0, REQUEST_CHARS)) : id,
     replyTo: replyTo ? shortId(replyTo) : undefined,
     isJob: isJob({ to, msg }),

@@ -1,7 +1,7 @@
 /**
- * An in-memory list of the open (pending or parked) posts of all agents that take direct posts, for the operator's job
- * searches. The first search reads all those posts, and each later one reads only the new ones, for all agents at once. The
- * list is not told when a post is removed; it finds that out by comparing its size with the counts in the store.
+ * An in-memory list of the open (pending or parked) posts of all agents that accept direct posts, for the operator's job
+ * searches. The first search reads all those posts. Each later search reads only the new ones, for all agents at once. The list
+ * is not told when a post is removed; it notices that by comparing its own counts with those in the store.
  */
 
 import { groupedBy } from '../../../domain/grouped.ts';
@@ -26,10 +26,13 @@ export interface Shelf {
   readonly posts: Map<number, OpenPost | undefined>;
 }
 
-/** The members that have open posts but do not take direct posts, and the number of their posts. These posts are not listed. */
+/**
+ * The members that have pending or parked posts but do not accept direct posts, and the total number of those posts.
+ * `OpenPosts` does not list them.
+ */
 type Others = { readonly keys: readonly string[]; readonly posts: number };
 
-/** The open posts of all members that take direct posts, or `too-many` if they do not fit into the memory limit. */
+/** The pending and parked posts of all members that accept direct posts, or `too-many` if they exceed the memory limit. */
 export type Inventory =
   | { readonly kind: 'listed'; readonly shelves: readonly Shelf[]; readonly others: Others }
   | { readonly kind: 'too-many'; readonly members: readonly Member[]; readonly others: Others };
@@ -37,9 +40,11 @@ export type Inventory =
 type Counts = Readonly<Record<Place, ReadonlyMap<string, number>>>;
 
 const MOST_BYTES = 128 * 2 ** 20;
-/** The estimated memory of one listed post, without its strings. */
+/** The estimated memory that one post takes in `OpenPosts`, not counting its strings. */
 const POST_BYTES = 300;
-/** How long a request waits for the list to be updated: half as long as the operator's command waits for the answer. */
+/**
+ * How long a request waits for `OpenPosts` to be updated: half as long as the operator's command waits for the daemon's answer.
+ */
 const WAIT_MS = 5_000;
 const PLACES = ['pending', 'parked'] as const;
 
@@ -56,13 +61,13 @@ export class OpenPosts {
   readonly #mostBytes: number;
   readonly #shelves = { pending: new Map<string, Shelf>(), parked: new Map<string, Shelf>() };
   #readTo = { pending: 0, parked: 0 };
-  /** The members whose posts were skipped, because they did not take direct posts at that time. */
+  /** The members whose posts were left out of this list, because they did not accept direct posts when INBOX was read. */
   #passed = new Set<string>();
   #bytes = 0;
-  /** A number of posts that is known to exceed the memory limit. With this many or more, listing is not even tried. */
+  /** A number of posts that is known to exceed the memory limit. If the store has this many or more, they are not even read. */
   #tooMany: number;
   #updating: Promise<unknown> = Promise.resolve();
-  /** Whether a search for removed posts is still running after its caller has stopped waiting. */
+  /** Whether an update is still looking for removed posts, although the request that began it has stopped waiting. */
   #isOverdue = false;
 
   constructor(ports: OpenPostsPorts) {
@@ -72,13 +77,14 @@ export class OpenPosts {
   }
 
   /**
-   * Updates and returns the list, which then has every open post that was stored before the call. Returns `unknown` if a long
-   * backlog is still being read.
-   * @param removed With `dropped`, posts that have left the store also leave the list, which costs a read for each member
-   *   that has lost one. With `tolerated`, some may stay in the list.
+   * Updates the in-memory list of pending and parked posts, and returns it. It then has every such post that was stored before
+   * the call. Returns `unknown` if a long backlog is still being read.
+   * @param removed What happens to listed posts that have left the store. With `dropped` they leave the list too, which costs a
+   *   read for each member that has such a post. With `tolerated`, some may stay in the list.
    */
   async inventory(removed: 'dropped' | 'tolerated'): Promise<Inventory | 'unknown'> {
-    // A caller that got `unknown` asks again. If each such call began a new search for removed posts, all might time out.
+    // A caller that got `unknown` asks again. If each repeated call began another slow search for removed posts, every call
+    // might time out. So while one such search is overdue, no new one begins.
     const how = this.#isOverdue ? 'tolerated' : removed;
     const updated = this.#updating.then(() => this.#update(how));
     const ended = updated.catch(() => {});
@@ -106,8 +112,8 @@ export class OpenPosts {
 
     if (total < this.#tooMany) {
       const wasEmpty = this.#bytes === 0;
-      // If the other members have a long backlog, it is cheaper to read a page for each listed agent than to read all of
-      // INBOX.
+      // If the members that accept no direct posts have a long backlog, reading all of INBOX would mostly fetch their entries.
+      // It is then cheaper to read separately for each agent that does accept direct posts.
       const isCrowded = Math.min(others.posts, read.lastSeq - this.#readTo.pending) > PAGE * direct.length;
       await this.#addNew(read.lastSeq, isCrowded ? direct : undefined);
       if (this.#bytes <= this.#mostBytes) {
@@ -136,15 +142,17 @@ export class OpenPosts {
   async #addNew(lastSeq: number, oneByOne: readonly string[] | undefined): Promise<void> {
     for (const key of oneByOne ?? []) await this.#addPages('pending', memberOf(key));
     if (oneByOne !== undefined) this.#readTo.pending = lastSeq;
-    // A post that is being parked or retried is stored in its new place before it leaves the old one. So reading pending,
-    // parked and again pending posts cannot miss it.
+    // Parking or retrying a post moves it between pending and parked: it is stored in the new place before it leaves the old
+    // one. So reading the pending posts, then the parked ones, and then the pending ones again cannot miss it.
     for (const place of [...PLACES, 'pending'] as const) {
       const upTo = await this.#addPages(place);
       this.#readTo[place] = Math.max(upTo, lastSeq);
     }
   }
 
-  /** Reads and adds the new posts of one place, page by page. Returns the sequence in INBOX up to which it has read. */
+  /**
+   * Reads the new pending posts, or the new parked posts, and adds them. Returns the sequence in INBOX up to which it has read.
+   */
   async #addPages(place: Place, member?: Member): Promise<number> {
     for (let after = this.#readTo[place]; ; ) {
       const page = await readPage(this.#ports, place, after, member);
@@ -171,8 +179,8 @@ export class OpenPosts {
   }
 
   /**
-   * Drops the listed posts that are no longer in the store.
-   * @param counts How many messages the store has for each member, up to the sequence `lastSeq`.
+   * Drops from the in-memory list the posts that are no longer in the store.
+   * @param counts How many pending and parked posts the store has for each member, up to the sequence `lastSeq` of INBOX.
    */
   async #dropRemoved(counts: Counts, lastSeq: number, removed: 'dropped' | 'tolerated'): Promise<void> {
     for (const [key, shelf] of PLACES.flatMap((place) => [...this.#shelves[place]])) {
@@ -189,9 +197,9 @@ export class OpenPosts {
   }
 
   /**
-   * Finds which of the `known` posts have left the store, and stops once it has found `count`. It reads the first and the
-   * last page before the middle, because most removals are at the front, where the member works, or at the end, where it
-   * takes the replies to its questions.
+   * Finds which of the `known` sequences have left INBOX, and stops once it has found `count` of them. It checks the oldest and
+   * the newest posts before those in the middle, because most removals happen there: a member works on its oldest posts, and
+   * the replies that it waits for are its newest.
    */
   async #findRemoved({ member, place }: Shelf, known: readonly number[], count: number): Promise<number[]> {
     const [front, rest] = [known.slice(0, PAGE), known.slice(PAGE)];

@@ -1,13 +1,13 @@
 /**
- * Finds and removes orphans. A child job is wanted only while every job above it is pending or parked; otherwise it is an
- * orphan. When a job ends, its children are not told. Instead, a check follows the links from child to parent through the
- * pending and parked posts, and removes the orphans that it meets.
+ * Finds and removes orphans. A child job is wanted only while its parent and all further ancestors are pending or parked;
+ * otherwise it is an orphan. When a job ends, its children are not told. Instead, `checkJobs` follows the links from child to
+ * parent through the pending and parked posts, and removes the orphans that it meets.
  *
  *   O1  a parent is searched for only among the jobs of the child's sender, so a forged link reveals nothing about the jobs
  *       of others
- *   O2  a job counts as ended only if a complete listing has no entry, no copy and no parked post for it
+ *   O2  a job counts as ended only if a complete search finds no entry, no copy and no parked post for it
  *   O3  a check reads each job once, however many of its descendants are checked
- *   O4  a job that has a copy in DLV is pending, which one read shows. Only jobs without a copy are searched for in INBOX
+ *   O4  a job that has a copy in DLV is pending. That takes one read to check, so only other jobs are searched for in INBOX
  */
 import { directChannel } from '../../../domain/client/direct.ts';
 import { type Member, memberKey, readMember } from '../../../domain/names.ts';
@@ -22,19 +22,20 @@ import { briefly } from '../rails/short-waits.ts';
 import { noteCancelled, type StatePorts } from './post-states.ts';
 
 export interface OrphanPorts extends ConfirmPorts, CopiesPorts {
-  /** Runs `work` while no post of the agent is parked or retried. */
+  /** Runs `work` under the agent's lock, so that none of the agent's posts is parked or retried meanwhile. */
   moving<T>(agent: string, work: () => Promise<T>): Promise<T>;
 }
 
 export type JobRef = JobKey & { readonly member: Member };
 
 /**
- * A member's jobs are searched for channel by channel, up to this many channels; beyond that, one search covers all channels.
- * Each channel costs about ten requests, and a sender can put any channel into a link.
+ * If a member's jobs are on at most this many channels, each channel is searched separately; otherwise one search covers all
+ * channels. The limit is needed because each search costs about ten requests to the broker, and a sender can name any channel
+ * as that of a job's parent.
  */
 const MOST_CHANNELS = 8;
 
-/** The jobs of one member on one channel, or on any. */
+/** The jobs of one member on one channel, or on all channels if `channel` is undefined. */
 interface Group {
   readonly member: Member;
   readonly channel: string | undefined;
@@ -44,9 +45,9 @@ interface Group {
 /** The result of looking a job up: its pending or parked post if that was found, or else only whether the job is wanted. */
 type Place = Found | JobStanding;
 
-/** The progress of following the parent links upwards from one job. */
+/** The progress of a walk from one job up to its parent, its grandparent, and so on. */
 interface Walk {
-  /** The pending or parked jobs that the walk has found so far, lowest first. */
+  /** The pending or parked jobs that the walk has found so far: first the job at which it began, then that job's ancestors. */
   readonly passed: (JobRef & Pick<Found, 'state'>)[];
   next: JobRef | undefined;
   standing: JobStanding;
@@ -104,17 +105,18 @@ async function search(ports: OrphanPorts, group: Group): Promise<Place[]> {
 
 async function searchAnywhere(ports: OrphanPorts, { member, channel, jobs }: Group): Promise<Place[]> {
   const seqs = jobs.map(({ seq }) => seq);
-  // After a rebuild of INBOX, the writer may still have to store a job's entry again.
+  // If INBOX was lost and is being rebuilt from the history, the writer may not have stored a job's entry again yet.
   const unrouted = new Set(seqs.filter((seq) => !ports.isRouted(seq)));
   const found = await ports.record.find({ member, channel, seqs }, () => true);
   if (found === 'unknown') return jobs.map(() => 'unknown');
-  // The copies are read last. A job that ends meanwhile would otherwise look like a copy whose entry is lost.
+  // The member's copies are read after its entries. Otherwise a job that is confirmed between the two reads would seem to have
+  // a copy but no entry, and would count as still pending.
   const [frontier, held] = await allAnswered([ports.posts.frontier(), heldCopies(ports, member)]);
   return jobs.map((job) => {
     const post = found.find((each) => isSame(each, job));
     if (post !== undefined) return post;
-    // A copy does not carry its post's id. So a copy with the job's sequence and channel counts as the job, unless its entry
-    // was found above and belongs to another post.
+    // A copy does not carry its post's id. So a copy with the job's sequence and channel is taken to be the job's, unless
+    // `found` has the copy's entry, and that entry belongs to another post.
     const copies = held.copies.filter((copy) => copy.post === job.seq && copy.channel === job.channel);
     if (held.damaged || copies.some((copy) => !found.some(({ at }) => at === copy.entrySeq))) return 'wanted';
     return unrouted.has(job.seq) && job.seq <= frontier.seq ? 'unknown' : 'unwanted';
@@ -131,7 +133,7 @@ async function locateAll(ports: OrphanPorts, jobs: readonly JobRef[]): Promise<M
   return places;
 }
 
-/** For each job, whether it is itself pending or parked (`wanted`), regardless of the jobs above it. */
+/** For each job, whether it is itself pending or parked (`wanted`), regardless of its parent and further ancestors. */
 export async function ownStandings(ports: OrphanPorts, jobs: readonly JobRef[]): Promise<JobStanding[]> {
   const places = await locateAll(ports, jobs);
   return jobs.map((job) => {
@@ -141,8 +143,8 @@ export async function ownStandings(ports: OrphanPorts, jobs: readonly JobRef[]):
 }
 
 /**
- * Follows the parent links of all jobs together, one level at a time. The depth is limited, because forged links may form a
- * cycle.
+ * Walks from each job up to its parent, grandparent and so on, one level at a time for all jobs together. The depth is limited,
+ * because a sender can forge links to parents so that they form a cycle.
  */
 async function walkUp(
   ports: OrphanPorts,
@@ -167,15 +169,15 @@ async function walkUp(
   return walks;
 }
 
-/** For each job, whether it is known to be an orphan. It removes nothing. */
+/** For each job, whether it is known to be an orphan, which means that one of its ancestors has ended. Nothing is removed. */
 export async function areOrphans(ports: OrphanPorts, jobs: readonly JobRef[]): Promise<boolean[]> {
   const walks = await walkUp(ports, jobs);
   return walks.map(({ standing, passed }) => standing === 'unwanted' && passed.length > 0);
 }
 
 /**
- * Says for each job whether it is still wanted, and removes the pending orphans that it finds. A parked orphan is not
- * removed, because the reason for its failure may still be of use.
+ * Says for each job whether it is still wanted, which means that it and all its ancestors are pending or parked. Pending jobs
+ * below an ended ancestor (orphans) are removed. A parked orphan stays, because the reason for its failure may still be of use.
  * @param proven The jobs that the caller has already found to be pending. They are not looked up again.
  */
 export async function checkJobs(

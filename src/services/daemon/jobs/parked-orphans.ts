@@ -1,6 +1,6 @@
 /**
- * Handles parked orphans: child jobs whose parent has ended. The list of parked posts marks them, and a retry never makes
- * them pending again.
+ * Handles parked orphans: child jobs whose parent has ended. The answer to `listParked` marks them as orphans, and retrying one
+ * drops it instead of making it pending again.
  */
 import { linkOf } from '../../../domain/client/child.ts';
 import type { Member } from '../../../domain/names.ts';

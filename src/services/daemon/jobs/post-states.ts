@@ -31,8 +31,8 @@ export interface StatePorts extends DirectPorts, ConfirmPorts {
   >;
   readonly shortfalls: Pick<Shortfalls, 'hasMissed'>;
   /**
-   * Makes the writer skip these posts, and stores that decision. Returns the sequences of those that it had not begun to fan
-   * out.
+   * Makes the writer skip these posts, and stores that decision. Returns the sequences of the posts for which this came in
+   * time, because the writer had not begun to fan them out.
    */
   cancelUnrouted(posts: readonly PostPrint[]): Promise<ReadonlySet<number> | 'silent'>;
 }
@@ -42,7 +42,7 @@ type Sent = ArgsOf<'postStates'>;
 type States = DataOf<'postStates'>;
 
 interface Look {
-  /** The state of each post, by its sequence. A post that is missing here is `unknown`. */
+  /** The state of each post, by its sequence. A post that is missing from this map has the state `unknown`. */
   readonly states: Map<number, PostState>;
   readonly recipient?: Member;
   /** The posts that were found among the recipient's pending and parked posts. */
@@ -87,7 +87,7 @@ async function lookAtSent(
     if (recorded === 'unknown') return recorded;
     found.push(...recorded);
     for (const { seq, state, delivered, exitCode } of recorded) {
-      // A post that is just being parked or retried is found both as pending and as parked. It counts as pending.
+      // A post that is being parked or retried at this moment is found both as pending and as parked. It counts as pending.
       if (state === 'pending') {
         const run = reportedRun(ports, { principal, channel, seq }, notes);
         states.set(seq, { state, delivered, readers, ...run });
@@ -112,8 +112,8 @@ async function lookAtSent(
       unrouted.push(post.print);
     }
   }
-  // A rebuilt CHAT numbers its posts from the start again, so an older post can be pending or parked with a sequence beyond
-  // CHAT's end.
+  // If CHAT was lost and created anew, its sequences started again. A post from the old CHAT can then still be pending or
+  // parked, with a sequence beyond the end of the new one. So look for those sequences too.
   const beyond = [...rest].filter((seq) => !routed.has(seq) && !history.has(seq));
   await lookInRecord(beyond);
   return { states, recipient, found, unrouted };
@@ -185,7 +185,8 @@ export async function takeBack(ports: StatePorts, sender: Sender, sent: Sent): P
   const { states, recipient, found, unrouted } = look;
   if (recipient === undefined) return inOrder(sent.seqs, states);
   const passed = answered(await ports.cancelUnrouted(unrouted));
-  // A post that could not be cancelled is being fanned out just now. Its state becomes `unknown`, so it is asked for again.
+  // If the writer could not skip a post, it is fanning that post out right now. The post's state becomes `unknown`, so that the
+  // caller tries to cancel it again.
   for (const [seq] of unrouted) if (!passed.has(seq)) states.delete(seq);
   await settlePending(ports, recipient, found);
   for (const { at, state } of found) {
@@ -196,16 +197,17 @@ export async function takeBack(ports: StatePorts, sender: Sender, sent: Sent): P
 }
 
 /**
- * Remembers that these posts were cancelled. A post whose sequence the writer has not reached is left out: it dates from
- * before CHAT was lost, and a new post will get the same sequence.
+ * Remembers that these posts were cancelled, except for those whose sequence the writer has not reached. Such a post exists
+ * only if CHAT was lost and created anew, so that its sequences started again. A new post will get the same sequence, and must
+ * not count as cancelled.
  */
 export function noteCancelled(ports: Pick<StatePorts, 'cancelled' | 'isRouted'>, removed: readonly Found[]): void {
   ports.cancelled.noteFinal(removed.filter(({ seq }) => ports.isRouted(seq)).map(({ seq }) => [seq]));
 }
 
 /**
- * Calls `ask`, and calls it once more for the posts whose state is `unknown`. In between, it waits briefly for the writer to
- * fan them out, and for long backlogs to be indexed.
+ * Calls `ask` for the states of the posts, and then once more for those whose state is `unknown`. In between, it waits briefly
+ * for the writer to fan those posts out, and for long backlogs to be loaded into memory.
  */
 export async function askTwice(
   ports: StatePorts,
@@ -218,7 +220,8 @@ export async function askTwice(
   if (unknown.length === 0) return first;
   const frontier = await ports.posts.frontier();
   if (frontier.kind === 'silent') return first;
-  // Wait only for a sequence that exists. The writer would keep a wait for a higher one in memory indefinitely.
+  // Never wait for a sequence beyond the end of CHAT. The writer may never reach it, and would keep the wait in memory
+  // indefinitely.
   const last = Math.min(Math.max(...unknown), frontier.seq);
   await aside(briefly(ports, Promise.all([ports.routed(last), ports.record.listed()])));
   const second = await orSilent(ask(unknown));

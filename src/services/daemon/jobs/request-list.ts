@@ -49,7 +49,7 @@ export async function listRequests(ports: Ports, { limit, kept }: ArgsOf<'listRe
   const tops = (byParent.get(undefined) ?? []).sort((a, b) => a.post.ts - b.post.ts || a.post.seq - b.post.seq);
   const held = holders && heldBy(ports, tops, byParent, holders);
   const all = held === undefined ? tops : [...held.keys()];
-  // Remove duplicates: a post that is just being parked or retried is listed both as pending and as parked.
+  // Remove duplicates: a post that is being parked or retried at this moment is listed both as pending and as parked.
   const first = [...new Map(all.slice(0, limit).map((job) => [nameOf(job.key, job.post), job])).values()];
   const states = await statesOf(ports, first);
   const items = first.flatMap((job) => {
@@ -71,8 +71,8 @@ function jobsOn(ports: Ports, { member, place, posts }: Shelf): OpenJob[] {
 }
 
 /**
- * Selects the top-level jobs whose tree includes one of `holders`, with the bytes of the outcomes that are kept for that
- * tree. The largest come first.
+ * Selects the top-level jobs that are among `holders`, or have a descendant among them. For each, it adds up the bytes of the
+ * child outcomes that are stored for those holders. The job with the most bytes comes first.
  */
 function heldBy(ports: Ports, tops: OpenJob[], byParent: ByParent, holders: ParentJob[]): Map<OpenJob, Held> {
   const named = new Map(holders.map((holder) => [nameOf(memberKey(holder.member), holder.key), holder]));
@@ -95,7 +95,7 @@ function treeOf({ key, post }: OpenJob, byParent: ByParent): Set<string> {
   return names;
 }
 
-/** Reads the current state of each job. A job that was confirmed since it was listed is left out. */
+/** Reads the current state of each job. A job that was confirmed after `OpenPosts` listed it is left out. */
 async function statesOf(ports: Ports, jobs: readonly OpenJob[]): Promise<Map<OpenJob, PostState>> {
   const pending = jobs.filter(({ place }) => place === 'pending');
   const parked = jobs.filter(({ place }) => place === 'parked');

@@ -1,6 +1,6 @@
 /**
- * Finds the "silent" children of a parked job, those that ended without output, and makes the job's next run ask them again
- * under new ids. Each function here is safe to repeat.
+ * Finds the "silent" children of a parked job: the child jobs that ended without output. It can give them new ids, so that the
+ * job's next run posts them again. Each function here is safe to repeat.
  */
 import { nameOf } from '../../../domain/client/thread.ts';
 import { groupedBy } from '../../../domain/grouped.ts';
@@ -23,8 +23,8 @@ async function parkedJob(ports: Ports, member: Member, key: number) {
 const nextId = ({ stem, number }: ChildId): string => childId({ stem, number: number + 1 });
 
 /**
- * Stores a row with the next id for each of the children. The index is updated only after the rows are stored, so that after
- * a failure a repeated call still finds the children that are left.
+ * Gives each of the `silent` children a new id, by storing a row for it in INBOX. The `ChildIndex` is updated only after the
+ * rows are stored, so that if storing fails, a repeated call still finds the children that have no new id yet.
  * @throws Plane3Error `park.refused` if the broker refuses a row.
  */
 async function replace({ entries, children }: Ports, parent: ParentJob, silent: readonly ChildId[]): Promise<void> {
@@ -39,8 +39,9 @@ async function replace({ entries, children }: Ports, parent: ParentJob, silent: 
 }
 
 /**
- * Gives new ids to the children whose lack of output caused the job to be parked, so that its next run asks them again.
- * @throws Plane3Error `park.refused` if the broker refuses a row.
+ * If the job was parked because some of its children ended without output, this gives those children new ids, so that the job's
+ * next run posts them again.
+ * @throws Plane3Error `park.refused` if the broker refuses to store a new id.
  */
 export async function replaceSilentChildren(ports: Ports, member: Member, key: number): Promise<void> {
   const parent = await parkedJob(ports, member, key);
@@ -54,7 +55,11 @@ export async function replaceSilentChildren(ports: Ports, member: Member, key: n
   }
 }
 
-/** @throws Plane3Error `park.refused`. */
+/**
+ * Counts, for each recipient, the children of a parked job that ended without output. The children that were sent to the agents
+ * in `anew` get new ids, so that the job's next run posts them again.
+ * @throws Plane3Error `park.refused` if the broker refuses to store a new id.
+ */
 export async function silentChildren(
   ports: Ports,
   member: Member,

@@ -22,7 +22,10 @@ export class ProcessProof {
     this.#of = of;
   }
 
-  /** The proof fields of the lease row. `credential` is the one that the daemon read from its store and serves with. */
+  /**
+   * Returns the fields that publish this process's public key in the lease row: the key, and its signature by `credential`,
+   * which is the credential that the daemon currently uses.
+   */
   row(credential: Pick<Credential, 'pair'>): { proofKey: string; proofAttestation: string } {
     const proofKey = this.#pair.publicKey;
     return { proofKey, proofAttestation: signText(credential.pair, attestationText({ ...this.#of, proofKey })) };

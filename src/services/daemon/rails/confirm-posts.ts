@@ -27,8 +27,8 @@ export interface ConfirmPorts {
   /** Resolves once the writer has stored the entries of this post, or as soon as the writer fails to fan posts out. */
   routed(seq: number): Promise<void>;
   /**
-   * Removes these entries of the member, and their copies. `entries` maps an entry's sequence in INBOX to its post's
-   * sequence.
+   * Removes these entries of the member, and their copies. `entries` maps each entry's sequence in INBOX to its post's sequence
+   * in CHAT.
    */
   settle(member: Member, entries: ReadonlyMap<number, number>): Promise<unknown>;
 }
@@ -89,8 +89,8 @@ export async function confirmPosts(
 }
 
 /**
- * Confirms those of the posts that no reader has received yet. Calls for one member must not overlap, so that only one of its
- * workers is told that it has confirmed a post.
+ * Confirms only those of the posts that none of the member's clients has received yet. Calls for one member must not overlap,
+ * or two of its workers could both be told that they have confirmed the same post.
  */
 export async function confirmUnread(
   ports: ConfirmPorts & OwedPorts,
@@ -107,9 +107,9 @@ export async function confirmUnread(
 }
 
 /**
- * Returns the member's entries whose key (their sequence in INBOX), channel and post sequence all match one of `posts`.
- * Neither number is enough alone: posts from the hosted server are numbered separately, and an INBOX that has lost its newest
- * messages reuses their keys.
+ * Returns the member's entries that match one of `posts` in all three of key (the sequence in INBOX), channel and post
+ * sequence. The post sequence alone is ambiguous, because posts from the hosted server are numbered separately. So is the key
+ * alone, because if INBOX loses its newest messages, it gives their sequences to new ones.
  */
 async function namedEntries(
   ports: { readonly entries: Entries },

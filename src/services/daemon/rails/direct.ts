@@ -1,4 +1,4 @@
-/** Answers `directAddress`: resolves an agent's name to its address. Only agents that take direct posts may ask. */
+/** Answers `directAddress`: resolves an agent's name to its address. Only agents that accept direct posts may ask. */
 import { directChannel } from '../../../domain/client/direct.ts';
 import { nameOf } from '../../../domain/client/thread.ts';
 import { Plane3Error } from '../../../domain/errors/catalogue.ts';
@@ -12,13 +12,13 @@ import { answered } from '../../silence.ts';
 export interface DirectPorts {
   readonly index: RoutingIndex;
   readonly rows: Rows;
-  /** Resolves once the index has every ACL row that exists now. */
+  /** Resolves once the routing index has loaded every grant that is stored now. */
   grantsIndexed(): Promise<{ kind: 'told' } | Silent>;
 }
 
 /**
- * Looks up the agent with this name. Its membership is also loaded into the routing index, so that a post that is sent after
- * this answer is routed by that membership.
+ * Looks up the agent with this name. Also loads the agent's membership of its direct channel into the routing index, so that
+ * the writer knows that membership when the caller goes on to post to the agent.
  */
 export async function directAddress(
   { index, rows, grantsIndexed }: DirectPorts,
@@ -38,8 +38,8 @@ export async function directAddress(
 }
 
 /**
- * The agents with this name that take direct posts.
- * @throws Plane3Error if none is found but a grant of this name cannot be read, because that agent may still exist.
+ * The agents with this name that accept direct posts.
+ * @throws Plane3Error if none is found, but the grant of an agent with this name is unreadable. That agent may accept them.
  */
 function holders(index: RoutingIndex, agent: string): Member[] {
   const named = index.named(nameOf(agent));

@@ -1,7 +1,7 @@
 /**
- * Carries out the joins and leaves of each principal in the order in which it asked for them, separately for each channel.
- * The sender of a request may have given up waiting while it is still in progress, for example because the broker does not
- * answer. The sender's next request must not overtake the unfinished one.
+ * Carries out the joins and leaves of each principal in the order in which it asked for them, separately for each channel. If a
+ * request is slow, for example because the broker does not answer, its sender may give up waiting and send the next one. That
+ * next request must not overtake the unfinished one.
  */
 export class InOrder {
   /** For each principal and channel, the promise of the last change that is queued or running. */

@@ -1,7 +1,7 @@
 /**
  * The handlers of the requests that the daemon answers on its control subjects, the rails. A handler returns the data of the
- * reply, or refuses by throwing a `Plane3Error`. If the broker does not answer, the handler throws `Silence`; the caller then
- * gets no reply, and may ask again.
+ * reply, or refuses by throwing a `Plane3Error`. If the broker does not answer, the handler throws `Silence`; the request's
+ * sender then gets no reply, and may ask again.
  */
 
 import { describeError, Plane3Error } from '../../../domain/errors/catalogue.ts';
@@ -73,18 +73,19 @@ export interface RailPorts extends OwedPorts, ParkingPorts, StatePorts, Omit<Adm
   /** How many posts the writer currently fails to fan out. Undefined if it cannot even read them from CHAT. */
   uncopied(): number | undefined;
   /**
-   * Whether the member's next copy may still be on its way: the daemon has yet to store it, or the broker is busy delivering.
+   * Whether the member's next copy may still be on its way: either the daemon has yet to store it in DLV, or the broker is
+   * still delivering copies to the member.
    */
   isDelivering(member: string): boolean;
   invalid(): InvalidPost[];
   /** How many of these members do not get the post, because they have reached their quota of pending posts. */
   overQuota(seq: number, members: readonly string[], aside: Aside): Promise<number>;
   /**
-   * Sends a join or leave to the actor of this membership, and resolves with its answer. If none comes, the promise never
-   * settles.
+   * Sends a join or leave to the state machine of the membership `key`, and resolves with its answer. If no answer comes, the
+   * promise never settles.
    */
   ask(key: string, ask: { kind: 'join' } | { kind: 'leave'; generation: number }): Promise<JoinAnswer | LeaveAnswer>;
-  /** Resolves once posts are routed with this revision of the channel's row. */
+  /** Resolves once the writer's routing index has this revision of the channel's row, so that it applies to further posts. */
   channelSeen(channel: string, revision: number): Promise<void>;
   /** Makes the reader look for entries of the member that another process has stored in INBOX, and turn them into copies. */
   handOff(member: string): void;
@@ -109,14 +110,18 @@ export async function answerRequest(handlers: Handlers, request: RailRequest, as
   }
 }
 
-/** The operations of `ctl.delivery`, and those of `ctl.delivery-admin` that need only the delivery stores. */
+/**
+ * The handlers of the requests on the subject `ctl.delivery`, and of those requests on `ctl.delivery-admin` that need nothing
+ * but the daemon's streams and buckets.
+ */
 export function deliveryHandlers(ports: RailPorts): Handlers {
   const { rows, posts, index, space, moving } = ports;
   const changes = new InOrder();
 
   /**
-   * Finds the principal's current lifecycle (the agent from its creation to its retirement), and refuses unless there is
-   * exactly one. It is looked up here so that a caller cannot choose a lifecycle itself.
+   * Finds the principal's current lifecycle, and throws unless there is exactly one. A lifecycle is one agent from its creation
+   * to its retirement; a later agent may have the same name. The daemon looks it up itself, so that a caller cannot claim
+   * another one.
    */
   const lifecycleOf = async (principal: string): Promise<{ member: Member; acl: AclState }> => {
     const found = answered(await rows.lifecycles({ principal }));
@@ -277,8 +282,8 @@ export function deliveryHandlers(ports: RailPorts): Handlers {
     listParked: forMember(listWithOrphans),
     silentChildren: forMember(silentChildren),
     unparkPost: forMember(async (_, member, { key, retry, anew }: ArgsOf<'unparkPost'>) => {
-      // The orphan check takes the `moving` lock of the agents that own the post's ancestor jobs, so it has to run before
-      // this agent's lock is taken.
+      // `isParkedOrphan` takes the `moving` locks of the agents that run the post's ancestor jobs, and this agent may be one of
+      // them. So it has to run before this agent's lock is taken below.
       const isOrphan = retry && (await isParkedOrphan(ports, member, key));
       if (anew && retry && !isOrphan) await replaceSilentChildren(ports, member, key);
       return moving(member.actor, () => unparkPost(ports, member, { key, retry: retry && !isOrphan }));
@@ -325,7 +330,7 @@ export function deliveryHandlers(ports: RailPorts): Handlers {
   };
 }
 
-/** Builds a member without checking the arguments, because both were validated when the request was parsed. */
+/** Builds a `Member` without checking the arguments, because both were validated when the request was parsed. */
 function memberOf(principal: string, uid: string): Member {
   const [owner = '', actor = ''] = principal.split('.');
   return { owner, actor, uid };

@@ -7,19 +7,23 @@ import type { Clock, Pause } from '../../ports.ts';
 
 /** How many agents may have a read in progress at the same time. Each read holds a few pages in memory. */
 export const READERS_AT_ONCE = 16;
-/** The pause after a large read is this many times as long as the read took. */
+/** After a large read, the same agent's next read is delayed by this many times the duration of the large one. */
 const REST_FACTOR = 2;
 /**
- * No pause follows a read that took less than `least`, because it delayed nobody. A read that took more than `most` counts as
- * `most`, because it spent the remaining time mainly waiting for the broker.
+ * Bounds on the read duration from which the pause before an agent's next read is computed. A read shorter than `least` has
+ * delayed nobody, so no pause follows it. A read longer than `most` counts as `most`, because the rest of its time was mainly
+ * spent waiting for the broker.
  */
 const RESTS_AFTER_MS = { least: 10, most: 100 };
 /**
- * A read counts as small if the daemon received at most this many bytes from the broker while it ran. No pause follows a
- * small read: if it was slow, that is only because the daemon was busy.
+ * A read counts as small if the daemon received at most this many bytes from the broker while it ran. The agent's next read
+ * then follows without a pause: if a small read was slow, that is only because the daemon was busy with other work.
  */
 const SMALL_BYTES = 65_536;
-/** How long after its request an agent counts as active. */
+/**
+ * An agent counts as active for this long after its last request. Pauses between reads are made only while another agent is
+ * active.
+ */
 const ACTIVE_MS = 250;
 
 /**

@@ -1,6 +1,6 @@
 /**
- * Handles the requests in which a client announces a read or reports on its readers. Also works out, from the requests on
- * `ctl.delivery`, whether an agent's client is of a kind that announces its reads.
+ * Handles the requests in which a client announces that it is about to read posts, or reports what its readers are doing. Also
+ * works out, from an agent's requests on `ctl.delivery`, whether its client is one that announces its reads.
  */
 import { setTimeout as pause } from 'node:timers/promises';
 import { memberKey } from '../../../domain/names.ts';
@@ -13,8 +13,8 @@ import type { ReaderReports } from '../../reader/queries/reader-reports.ts';
 import type { Handlers } from './rail-work.ts';
 
 /**
- * `trackClient` delays a reply until the copies that were held back are stored. It polls at most this often, which takes far
- * less time than the client waits for the reply.
+ * `trackClient` may delay a reply until an agent's copies are stored in DLV. It checks for that at most this many times, which
+ * takes far less time than a client waits for a reply.
  */
 const MAX_POLLS = 100;
 const POLL_MS = 20;
@@ -24,13 +24,15 @@ export interface ReaderPorts {
   readonly reports: ReaderReports;
   readonly index: Pick<RoutingIndex, 'classOf'>;
   /**
-   * Asks the daemon's reader to store as many of the member's copies as are allowed now. Returns whether more copies will
-   * follow.
+   * Asks the daemon's reader to turn as many of the member's entries into copies as the member may have now. Returns whether
+   * more copies will follow.
    */
   readonly requestHandOff: (key: string) => boolean;
 }
 
-/** Records that the agent is about to read, and has its copies prepared. Returns whether it should expect another copy. */
+/**
+ * Records that the agent is about to read, and asks for its copies to be stored. Returns whether more copies are on their way.
+ */
 function announce({ demand, requestHandOff }: ReaderPorts, principal: string, read: Announcement): boolean {
   const { lifecycleUid, wanted = Number.POSITIVE_INFINITY } = read;
   demand.announce(principal, wanted);
@@ -51,9 +53,9 @@ export const readerHandlers = (ports: ReaderPorts): Handlers => ({
 });
 
 /**
- * Records what kind of client has sent the request, and answers the request with `answer`. For a client that announces its
- * reads, the daemon holds copies back until it does so. Any other client may read as soon as it has the reply, so when an
- * agent changes to such a client, the reply waits until the held-back copies are stored.
+ * Answers the request with `answer`, and records whether it came from a client that announces its reads. For such a client, the
+ * daemon holds copies back until a read is announced. Any other client may read as soon as it has this reply. So if an agent
+ * switches to a client that does not announce, the reply is delayed until the held-back copies are stored.
  */
 export async function trackClient(
   { demand, requestHandOff }: ReaderPorts,

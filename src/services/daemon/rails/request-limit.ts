@@ -1,15 +1,16 @@
 /**
- * Limits how many requests each principal may have in progress. They can pile up while the broker does not answer, because a
- * request then waits for a long time and its sender may ask again. Three kinds of request are counted separately, so that no
- * number of reads keeps out a join or leave.
+ * Limits how many requests each principal may have in progress. Requests can pile up while the broker does not answer, because
+ * each then waits for a long time and its sender may ask again. Three kinds of request are counted separately, so that a flood
+ * of reads cannot keep out a join or leave.
  *
- * Reads of the store take turns (`read-turns.ts`), and are refused with an error above the limit. A read is dropped if its
- * turn comes after its sender has stopped waiting.
+ * The first kind is reads of the store. They take turns (`read-turns.ts`), and are refused with an error above the limit. A
+ * read is dropped if its turn comes after its sender has stopped waiting.
  *
- * Requests for the list of memberships have a queue of their own. After a reconnect, a client before 0.10.0 asks for the
- * whole list once for each of its channels, and its joins wait for those lists.
+ * The second kind is `listMemberships`, which has its own queue. After a reconnect, a client older than 0.10.0 sends that
+ * request once for each of its channels, and its joins wait for the answers.
  *
- * The third kind is all other requests. Above the limit, these and the lists get no reply, and the sender may repeat them.
+ * The third kind is all other requests. Above the limit, requests of the second and third kind get no reply, and the sender may
+ * repeat them.
  */
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { describeError, Plane3Error } from '../../../domain/errors/catalogue.ts';
@@ -38,7 +39,7 @@ function outlineOf({ body }: RailRequest): Outline {
   return { kind, read, waitsMs: typeof waitsMs === 'number' ? waitsMs : Number.POSITIVE_INFINITY };
 }
 
-/** The `Aside` of requests that do not take turns: it simply waits. */
+/** Only reads of the store have a turn to give up while they wait. For all other requests, `aside` simply waits. */
 const inPlace: Aside = (awaited) => awaited;
 
 export class RequestLimit {
@@ -73,8 +74,8 @@ export class RequestLimit {
       this.#clock.now().monotonicMs > until ? this.#tally.add('requests.not-taken', rail) : work(aside);
     try {
       if (kind === 'read') await this.#turns.run(principal, ifAwaited, { isPage: read === 'readHistory' });
-      // Listing memberships needs no I/O, so yield to the event loop first. Otherwise a series of lists would block all other
-      // requests.
+      // Listing memberships needs no I/O, so yield to the event loop first. Otherwise a series of `listMemberships` requests
+      // would block all others.
       else if (kind === 'list') await this.#lists.run(principal, rail, () => nextTurn().then(() => ifAwaited(inPlace)));
       else await work(inPlace);
     } finally {

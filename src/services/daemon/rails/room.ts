@@ -11,18 +11,21 @@ import type { GatedBroker } from '../../nats/connection/gated-broker.ts';
 import { readStreamRoom, sendersAbove, writerBacklog } from '../../storage/store-size.ts';
 import type { Handlers } from './rail-work.ts';
 
-/** After a read, the next read for the same agent waits `factor` times as long as that read took, but at most `mostMs`. */
+/**
+ * After the daemon has read CHAT's free space for an agent, its next such read for that agent waits `factor` times as long as
+ * the first one took, but at most `mostMs`.
+ */
 const REST = { factor: 3, mostMs: 300 };
 
 /**
- * Lets concurrent requests of one agent share a read, because a client sends a request for each channel on which it has posts
- * waiting. An agent has at most one read in progress. Each request gets the result of a read that began after the request
- * arrived.
+ * Lets concurrent `roomFor` requests of one agent share a single read from the broker, because a client sends one request for
+ * each channel on which it has posts waiting. An agent has at most one read in progress. Each request gets the result of a read
+ * that began after the request arrived.
  */
 class SharedReads<T> {
   /**
-   * For each principal, `#next` has the read that has not begun yet, and `#rested` resolves when the pause after its last
-   * read ends.
+   * For each principal, `#next` holds the upcoming read, which new requests can still share. `#rested` holds a promise that
+   * resolves when the pause after the previous read is over.
    */
   readonly #next = new Map<string, Promise<T>>();
   readonly #rested = new Map<string, Promise<unknown>>();
@@ -57,7 +60,8 @@ export function roomHandlers(broker: () => GatedBroker, space: string): Handlers
       const answer = roomFor(chat, args.bytes);
       const filter = chatSubject(space, principal, '>');
       const listSubjects = () => sendersAbove(broker(), { space, chat, filter }, historyIn(chat.config));
-      // If the store has no space for the post, the limits of the single channels do not matter, so they are not read.
+      // If the store as a whole has no space for the post, the history limit of each channel does not matter, so it is not
+      // checked.
       const senders = answer.fits ? await histories.join(principal, listSubjects) : [];
       return {
         ...answer,

@@ -1,4 +1,7 @@
-/** Short waits that a request makes before it gives up and answers `unknown`. The agent's other reads go ahead meanwhile. */
+/**
+ * If a request needs the writer to catch up or a backlog to be loaded, it waits briefly before it answers `unknown`. The
+ * agent's other reads go ahead meanwhile.
+ */
 import type { Pause } from '../../ports.ts';
 import type { PostRecord } from '../../reader/queries/record.ts';
 import type { Aside } from './read-turns.ts';
@@ -13,7 +16,7 @@ export const briefly = (
 
 /**
  * Calls `read`, which looks up pending or parked posts. If the result is `unknown`, because a long backlog is still being
- * indexed, this waits briefly and calls `read` once more.
+ * loaded into memory, this waits briefly and calls `read` once more.
  */
 export async function onceListed<T>(
   ports: { record: Pick<PostRecord, 'listed'>; pause: Pause },

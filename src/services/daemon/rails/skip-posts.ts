@@ -3,8 +3,8 @@
  *
  *   K1  a post is kept if it is addressed to the member, if it was already delivered to one of the member's readers, or if
  *       the member's grant and membership do not let the member read it
- *   K2  posts are removed by listing each one, so after an interruption the others are still pending and in order
- *   K3  a post that is made after the first request is kept, even if the caller has asked to skip up to a higher sequence
+ *   K2  posts are removed by their individual sequences, so after an interruption the rest are still pending and in order
+ *   K3  a post that is sent after skipping has begun is kept, even if the caller has asked to skip up to a higher sequence
  */
 import type { Member } from '../../../domain/names.ts';
 import type { ArgsOf, DataOf } from '../../../domain/wire/rail.ts';
@@ -34,8 +34,8 @@ export async function skipPosts(
   const released = inRange.filter((held) => pending.has(held.seq) && access.release(held) !== undefined);
   const skipped = released.filter(({ seq, isAddressed }) => !isAddressed && pending.get(seq) === false);
   if (skipped.length > 0) await ports.settle(member, new Map(skipped.map(({ seq, entry }) => [seq, entry.seq])));
-  // In INBOX, a retried post comes after newer posts. So one post beyond `upTo` does not end the skip; only a whole page of
-  // such posts does.
+  // A parked post that is retried goes to the end of INBOX, behind newer posts. So one post beyond `upTo` does not mean that no
+  // older ones follow, and skipping ends only at a whole page of posts beyond `upTo`.
   const isPast = inRange.length === 0 && page.entries.length > 0;
   const more = !isPast && (page.more || isComing);
   return { skipped: skipped.length, kept: released.length - skipped.length, upTo, after: page.upTo, more };
