@@ -1,4 +1,6 @@
-/** `agent.ask()`: checks the request, runs the question's machine, and returns or throws what its final state says. */
+/**
+ * Implements `agent.ask()`: checks the request, runs the machine `question`, and turns its final state into a reply or an error.
+ */
 import { randomUUID } from 'node:crypto';
 import { directChannel } from '../../domain/client/direct.ts';
 import { agentNamed, nameOf, type QuestionMark } from '../../domain/client/thread.ts';
@@ -30,7 +32,7 @@ const WHY_GONE: Readonly<Record<string, string>> = {
   removed: 'it is neither pending nor in the history, as after a purge',
 };
 
-/** Posts a question and waits for its reply. With `parent`, the question is a child job of that job. */
+/** Posts a question and waits for its reply. If `parent` is given, the question is posted as a child of that job. */
 export async function ask(
   asker: Asker,
   request: PostRequest | DirectRequest,
@@ -55,8 +57,8 @@ function enter(asker: Asker, request: PostRequest | DirectRequest, call: Checked
   const { signal } = call.options;
   const { message, named, channel, waitMs } = call;
   const isDirect = isDirectRequest(request);
-  // A question with a caller's id first waits for the daemon to look that id up. On an ordinary channel it therefore reserves
-  // no place in the sending order, where it would make all other posts wait for the daemon too.
+  // If the caller chose the id, the question is not sent until the daemon has searched for an earlier one with that id. On an
+  // ordinary channel, such a question reserves no place in the sending order, or later posts would wait for the daemon too.
   const line = message === undefined || (named && !isDirect) ? undefined : direct.lineOf(message);
   return entrance.enter({ channel: line, waitMs }, async (ticket) => {
     const find = (to: string) =>
@@ -108,7 +110,7 @@ async function answerTo(asker: Asker, call: Call): Promise<Message> {
   }
 }
 
-/** Checks and copies what the caller has given. */
+/** Validates the request and the options of `ask`, and copies them. */
 function check(asker: Asker, request: PostRequest | DirectRequest, options: AskOptions): CheckedCall {
   const { direct, principal } = asker;
   const { waitMs = WAIT_MS, signal } = options;

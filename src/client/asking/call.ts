@@ -18,13 +18,15 @@ export interface AskOptions {
   readonly waitMs?: number;
   /** Aborting rejects the call with the signal's reason. A question that was already sent stays posted; any other is never sent. */
   readonly signal?: AbortSignal | undefined;
-  /** Called when the question is stored, or known to have been asked before; `earlier` is that post, if it was found. */
+  /** Called when the question is stored, or turns out to have been asked before. `earlier` is the earlier question, if found. */
   readonly onAsked?: (question: Posted, earlier?: Message) => void;
-  /** Called when the recipient of a direct question asks a question in return. That is not the answer, and stays pending. */
+  /**
+   * Called when the recipient of a direct question asks a question in return. Its question is not the answer, and stays pending.
+   */
   readonly onQuestion?: (question: Message) => void;
   /** Called once if a direct question is pending while no reader of its recipient is connected. */
   readonly onNoReader?: () => void;
-  /** Called with the latest progress note of the handler that works on a direct question, within 5 s of a change. */
+  /** For a direct question, called with the latest progress note of the recipient's handler, within 5 s of a change. */
   readonly onProgress?: (text: string) => void;
   /** Promises that the `id` was never used before, so that the history need not be searched for it. */
   readonly isNewId?: boolean;
@@ -60,18 +62,18 @@ export interface Asker {
 /** A call of `ask` whose arguments have been validated. */
 export interface Call {
   readonly ticket: Ticket;
-  /** Undefined if the call has no content, and only waits again for an earlier question. */
+  /** The question to post. Undefined if the caller gave only an id, to resume waiting for the reply to an earlier question. */
   readonly message: Message | undefined;
   readonly hasRandomId: boolean;
-  /** The caller chose the id, and may have used it before. */
+  /** True if the caller chose the question's id, and so may have asked with that id before. */
   readonly named: boolean;
-  /** The sequence of the question, if the caller knows that it was posted before. The history may no longer have that post. */
+  /** The question's sequence, if the caller knows that it was posted before. It may have been trimmed from the history since. */
   readonly askedSeq?: number | undefined;
   readonly options: AskOptions;
   readonly id: string;
   /** The channel on which replies come. */
   readonly channel: string;
-  /** The agent whose reply counts, as the caller has named it. */
+  /** The only agent whose reply is accepted, by the name or principal that the caller gave. Undefined if any agent may reply. */
   readonly recipient: string | undefined;
   /** Undefined unless the question is a direct post. */
   readonly address: Address | undefined;

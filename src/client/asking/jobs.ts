@@ -15,7 +15,7 @@ import type { Direct } from '../posting/direct.ts';
 export interface JobRequest {
   /** The name or principal of the recipient. */
   readonly to: string;
-  /** The id of the direct post. If the agent has used the id several times, the latest post that is pending or parked is meant. */
+  /** The id of the direct post. If the sender has used the id more than once, it means the latest pending or parked post. */
   readonly id: string;
 }
 
@@ -25,7 +25,7 @@ export interface Job extends JobRequest, JobState {
 }
 
 export interface Cancelled extends Job {
-  /** Whether this call has cancelled the job. The job may still have got a reply, as `state` shows. */
+  /** Whether this call cancelled the job. Even then the recipient may have replied, which `state` shows. */
   readonly cancelled: boolean;
   /** Why the cancellation could not be stored. The daemon then remembers it only until it restarts. */
   readonly unrecorded?: string;
@@ -38,7 +38,7 @@ export interface JobsSetting {
   readonly ask: AskDaemon;
 }
 
-/** How often a request is sent while the daemon answers that it does not know yet. Each such answer may take a second. */
+/** The most times to send a request to a daemon that keeps answering "not known yet". Each such answer may take a second. */
 const ATTEMPTS = 10;
 const AGAIN_MS = 100;
 
@@ -55,7 +55,7 @@ const isKnown = (record: PostState): boolean => record.state !== 'unknown';
 /** The id of the post that a sender stores on its own channel as the record of a cancellation. */
 const cancelId = ({ to }: JobRequest, seq: number): string => `cancelled-${nameOf(to)}-${seq}`;
 
-/** The sequence of a job's post. `gone`: there is no such post. `unknown`: there may be one. */
+/** The result of a search for a job's post: its sequence, `gone` if it does not exist, or `unknown` if the search cannot tell. */
 type Found = number | 'gone' | 'unknown';
 
 export class Jobs {
@@ -64,7 +64,7 @@ export class Jobs {
 
   /**
    * Asks the daemon for the sequence of a pending or parked job. The result is `again` if the daemon does not know yet, and
-   * `unknown` if it is too old for this request.
+   * `unknown` if the daemon's version does not support this request.
    */
   readonly #findSent = batched<string, Found | 'again'>(async (to, ids) => {
     const answer = await ifKnown(this.#setting.ask('findSent', { to, ids }));
@@ -73,8 +73,8 @@ export class Jobs {
   });
 
   /**
-   * Removes a job, and returns the state that it had. An abort prevents a request that is not sent yet. Once it is sent, its
-   * answer is awaited despite an abort, so that the cancellation still gets recorded.
+   * Asks the daemon to remove a job, and returns the state that the job had. If the caller aborts before the request is sent, the
+   * job is left alone. After that an abort is ignored, so that the caller gets the answer and records the cancellation.
    */
   readonly #takeBack = batched<{ seq: number } & Abortable, PostState>(async (to, calls) => {
     const wanted = calls.filter(({ signal }) => !signal?.aborted);
@@ -100,8 +100,8 @@ export class Jobs {
   }
 
   /**
-   * Returns the reply to the child job at `seq`, if it is pending or the daemon has kept it. One request, where
-   * `look` takes six.
+   * Returns the reply to the child job with the sequence `seq`, if that reply is still pending or the daemon has kept it for the
+   * parent job. This takes one request to the daemon, whereas the method `look` takes six.
    */
   async keptReply({ to, id }: JobRequest, seq: number, { signal }: Abortable): Promise<Message | undefined> {
     const { items } = await this.#setting.lookups.pending(this.#ownChannel, { id, after: seq }, signal);
@@ -136,7 +136,10 @@ export class Jobs {
     }
   }
 
-  /** Returns the agents that have sent this one a direct post with this id, each with its uid. Undefined if that is unknown. */
+  /**
+   * Returns the principal and uid of each agent that has sent this agent a direct post with this id. Returns undefined if none
+   * was found but a post may have been missed, because it was too large to read.
+   */
   async sendersOf(id: string): Promise<{ principal: string; uid: string }[] | undefined> {
     const { thread, isCut } = await this.#readThread(id, 0, {});
     const uids = new Map<string, string>();
@@ -149,8 +152,8 @@ export class Jobs {
   }
 
   /**
-   * Stores a post that records the cancellation. This comes after the job's removal, so that the record is never false. If it
-   * fails, cancelling again stores the missing record.
+   * Stores a post that records the cancellation. It is called only after the job was removed, so that no record claims a
+   * cancellation that did not happen. If the post cannot be stored, cancelling the job again stores it.
    * @returns Why the post was not stored; undefined if it was.
    */
   async #recordCancel(job: JobRequest, seq: number): Promise<string | undefined> {
@@ -214,8 +217,8 @@ export class Jobs {
   /** Reads a thread on the agent's own channel, oldest first. It includes pending posts, which the history may no longer have. */
   async #readThread(id: string, after: number, { signal }: Abortable): Promise<{ thread: Message[]; isCut: boolean }> {
     const { history, pending } = this.#setting.lookups;
-    // Read the history first. A post becomes pending before it can be trimmed from the history, so one of the
-    // two reads finds it.
+    // Read the history before the pending posts. A post is trimmed from the history only after it has become pending, so in this
+    // order one of the two reads finds it.
     const reads: ThreadRead[] = [];
     for (const read of [history, pending]) reads.push(await read(this.#ownChannel, { id, after }, signal));
     const items = reads.flatMap((read) => read.items).sort((a, b) => a.seq - b.seq);

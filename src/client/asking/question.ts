@@ -1,6 +1,6 @@
 /**
- * Implements the effects of the machine `question`, and sends it their results as events. Posts and errors are kept here,
- * because everything that the machine holds is visible to inspectors.
+ * Implements the effects of the machine `question`, and sends it their results as events. Posts and errors are kept here and not
+ * in the machine, because an XState inspector can see everything that a machine holds.
  */
 import { type Actor, createActor, fromCallback, fromPromise, type SnapshotFrom } from 'xstate';
 import { markOf } from '../../domain/client/direct.ts';
@@ -24,18 +24,21 @@ import { Progress } from './progress.ts';
 import { ReplySearch } from './reply-search.ts';
 
 /**
- * With more than `MANY_OPEN` open questions, a child job is polled only every `LONG_REST_MS`. The more children a job has, the
- * longer each waits, so the number of polls would grow with the square of their number. The longer interval still notices a
- * cancellation within the promised 10 s.
+ * If more than `MANY_OPEN` questions are waiting for a reply, the state of each child job is polled only every `LONG_REST_MS`.
+ * The more children a job has, the longer each child waits, so at a fixed interval the total number of polls would grow
+ * quadratically. The longer interval is still short enough to notice a cancellation within the promised 10 s.
  */
 const MANY_OPEN = 500;
 const LONG_REST_MS = 8_000;
 
-/** Maps each actor to its `Question`, so that effects can find it. Passing it as input would expose the post to inspectors. */
+/** Maps each actor to its `Question`, for the effects. As part of the actor's input, the post would be visible to inspectors. */
 const questions = new WeakMap<object, Question>();
 const questionOf = (input: Traced): Question => questions.get(invokerOf(input)) as Question;
 
-/** The machine learns only the code of an error, because the error's message may quote a post. */
+/**
+ * Wraps an effect of the machine `question`. If the effect fails, the machine gets only the error's code, because the error's
+ * message may quote a post.
+ */
 function effectOf<Fact>(work: (question: Question, signal: AbortSignal) => Promise<Fact>) {
   return fromPromise<Fact, Traced>(({ input, signal }) => {
     const question = questionOf(input);
@@ -147,20 +150,20 @@ export class Question {
     const posted = await (address ? direct.send(address, message, how) : direct.sendOnChannel(message, how));
     ticket.end();
     this.findings.thread.seq = posted.seq;
-    // With a random id, a duplicate can only be a retry within this call, so it is not reported as a duplicate.
+    // If the caller gave no id, the id is random. A duplicate is then only this call's own retry, and is not reported.
     const duplicate = !hasRandomId && posted.duplicate;
     if (duplicate) this.#warnOfUsedId(undefined);
     options.onAsked?.({ ...posted, duplicate });
 
     const mayHaveOutcome = duplicate || this.findings.outcome() !== undefined;
-    // If the daemon seems to be down, poll at once instead of waiting, because the first poll is what tells the caller so.
+    // If the daemon seems to be down, start polling for the reply at once: only a failed poll calls the caller's `onAway`.
     const isDaemonAway = posted.delivery === 'queued' || posted.direct?.to === null;
     return { type: mayHaveOutcome || isDaemonAway ? 'question.known' : 'question.stored' };
   }
 
   #warnOfUsedId(earlier: Message | undefined): void {
     const { message } = this.#call;
-    // A child job needs no warning: its id is derived from its content, so the same id always means the same content.
+    // Do not warn that a child job reuses an id: its id is derived from its content, so the same id means the same content.
     if (message !== undefined && message.parent === undefined) warnOfUsedId(this.#asker.ignored, message, earlier);
   }
 
@@ -186,7 +189,8 @@ export class Question {
     const { findings } = this;
     if (seq !== undefined && !this.#isAfterQuestion(seq)) return;
     if (!this.#actor.getSnapshot().hasTag('asked')) {
-      // The question is not sent yet, so a notice may belong to an older one with this id. If not, a later poll finds it again.
+      // This question is not sent yet, so ignore a notice (such as "parked"): it may be about an older question with the same id.
+      // If the notice does apply, a later poll finds it again.
       if (!findings.isNotice(message)) findings.addPost(message, seq);
       return;
     }
@@ -197,11 +201,15 @@ export class Question {
       return;
     }
     this.#actor.send({ type: 'outcome.found', outcome });
-    // The machine may still be waiting for the question's acknowledgement. Claim the reply now, so no reader delivers it.
+    // The reply can arrive before the broker has acknowledged the question, and the machine then keeps running. Mark the reply as
+    // consumed now, so that this client's reader does not also deliver it as an ordinary post.
     if (this.#actor.getSnapshot().status === 'active') this.#takeOutcome();
   }
 
-  /** Whether a stored post is newer than the question. Until the question's sequence is known, only a random id proves that. */
+  /**
+   * Whether the post with this sequence was stored after the question. If the question's sequence is not known yet, that is
+   * certain only for a question with a random id, which no earlier post can refer to.
+   */
   #isAfterQuestion(seq: number): boolean {
     const questionSeq = this.findings.thread.seq;
     return questionSeq === undefined ? this.#call.hasRandomId : seq > (questionSeq ?? 0);
@@ -209,7 +217,7 @@ export class Question {
 
   #tellIfAskingBack(message: Message): void {
     if (!this.findings.isAskingBack(message)) return;
-    // Defer the callback, because it may call the client while the reader is still in the middle of handling this post.
+    // Call `onQuestion` later, because it may call the client, whose reader is still in the middle of handling this post.
     Promise.resolve()
       .then(() => this.#progress.askedBack(message))
       .catch((error: unknown) => this.#fail(error));
@@ -221,7 +229,10 @@ export class Question {
     this.#actor.send({ type: 'call.failed' });
   }
 
-  /** Fixes the answer once the machine has an outcome. For a direct question, it queues the answer and notices for confirmation. */
+  /**
+   * Once the machine `question` has an outcome, sets `answer`. For a direct question, it also queues the answer and any notices
+   * from the recipient to be confirmed, so that they do not stay pending.
+   */
   #takeOutcome(): void {
     const { outcome } = this.#actor.getSnapshot().context;
     if (outcome === null) return;

@@ -15,7 +15,10 @@ export interface Listener {
 
 interface Subscription {
   readonly byId: Map<string, Set<Listener>>;
-  /** Resolves with whether the broker has registered the subscription. A lost connection clears it, so it is checked again. */
+  /**
+   * Resolves with whether the broker has registered the subscription. It is reset to undefined when the connection is lost, so
+   * that the next question checks the subscription again.
+   */
   bound: Promise<boolean> | undefined;
   /** The timer that ends the subscription. It runs while no question is listening. */
   idle: NodeJS.Timeout | undefined;
@@ -71,7 +74,10 @@ export class ReplyListeners {
     return this.#byChannel.get(channel)?.byId.size ?? 0;
   }
 
-  /** Passes a post to the questions whose thread it belongs to. The client's reader also calls this before it delivers a reply. */
+  /**
+   * Passes a post to the waiting questions that have its id or its `replyTo`. It is called for live posts, and by the client's
+   * reader before that delivers a reply.
+   */
   offer(message: Message, seq?: number): void {
     const { channel, id, replyTo = id } = message;
     const byId = this.#byChannel.get(channel)?.byId;
@@ -84,7 +90,7 @@ export class ReplyListeners {
     for (const subscription of this.#byChannel.values()) subscription.bound = undefined;
   }
 
-  /** Ends the open questions of a client that closes. */
+  /** Called when the client closes. Fails all questions that still wait for a reply. */
   close(): void {
     for (const { lose } of this.#byChannel.values()) lose('it was closed');
   }

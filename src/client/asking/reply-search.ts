@@ -18,7 +18,7 @@ interface SearchSetting {
 }
 
 interface Look {
-  /** What the daemon says about a direct question. */
+  /** The question's state according to the daemon, such as pending or parked. Undefined unless the question is a direct post. */
   readonly record: PostState | undefined;
   /** The posts of the thread that the asker has not confirmed. */
   readonly pending: readonly Message[];
@@ -28,7 +28,7 @@ export class ReplySearch {
   readonly #setting: SearchSetting;
   /** The sequence up to which the history was searched for replies; undefined before the first search. */
   #readUpTo: number | undefined;
-  /** Why the last read has failed. */
+  /** Why the latest search for replies failed; undefined if it succeeded. */
   #whyUnread: string | undefined;
 
   constructor(setting: SearchSetting) {
@@ -56,20 +56,20 @@ export class ReplySearch {
       findings.thread.seq = await finding;
       if (findings.thread.seq !== undefined) return;
 
-      // The question may have been trimmed from the history while its reply is still pending. A reply is stored before its
-      // question is confirmed, so it is there if the question is no longer open.
+      // The question is not in the history, and is neither pending nor parked. It may have been answered and then trimmed. A
+      // recipient stores its reply before it confirms the question, so look for that reply among this agent's pending posts.
       this.#keep(await asker.lookups.pending(channel, { id, after: 0 }, signal));
       if (message !== undefined) return;
 
-      // This call has no content and cannot send the question again, so ask the daemon for the question's sequence.
+      // The caller gave only an id, so the question cannot be sent again. Ask the daemon for the earlier question's sequence.
       const job = await asker.jobs.look({ to: address.name, id }, { signal });
       findings.thread.seq = job.seq ?? undefined;
     });
   }
 
   /**
-   * Returns the sequence of a direct question that is pending or parked; otherwise, or if no daemon answers, undefined. Child
-   * jobs are skipped, because `ChildSearch` has already looked them up.
+   * Returns the sequence of an earlier direct question with this id, if it is pending or parked and a daemon answers. Returns
+   * undefined for a child job without asking, because `ChildSearch` has already looked it up.
    */
   async #findOpen(signal: AbortSignal): Promise<number | undefined> {
     const { asker, call } = this.#setting;
@@ -112,7 +112,7 @@ export class ReplySearch {
     try {
       return await asker.lookups.state(nameOf(call.address.name), seq, signal);
     } catch (error) {
-      // The daemon refuses this request if the asking agent no longer takes direct posts. Its replies must still be read.
+      // The daemon refuses this request if the asking agent no longer takes direct posts. Go on, and still search for replies.
       if (error instanceof Plane3Error && error.is('rail.refused')) return { state: 'absent' };
       throw error;
     }

@@ -1,4 +1,7 @@
-/** Confirms the replies and notices that `ask` has consumed for direct questions. It does so in batches, after `ask` returns. */
+/**
+ * Confirms the replies and notices that `ask` has consumed for direct questions, so that they do not stay pending for the agent
+ * that asked. They are confirmed in batches, after `ask` has returned.
+ */
 import { setTimeout as pause } from 'node:timers/promises';
 import { messageOf } from '../../domain/errors/catalogue.ts';
 import type { Message } from '../../domain/wire/message.ts';
@@ -17,25 +20,34 @@ interface Due {
   readonly identity: string;
   /** Undefined until the reply is known to be stored. */
   seq: number | undefined;
-  /** The sequence of its question. */
+  /** The sequence of the question that this reply answers. */
   readonly asked: number;
 }
 
-/** The state that each reply had when the daemon was asked to confirm it. One that was `pending` is confirmed now. */
+/** The state of each reply just before the daemon tried to confirm it. `pending` therefore means that it is now confirmed. */
 type States = Map<Due, PostState['state'] | undefined>;
 
 /** How long replies are gathered for one batch. */
 const GATHER_MS = 200;
 const AGAIN_MS = 3_000;
-/** A reply can arrive live before it is stored and can be confirmed, so the confirmation is tried after each of these pauses. */
+/**
+ * The pause before each attempt to confirm a reply. Several attempts may be needed, because a reply can arrive by live
+ * subscription before it is stored, and until then it cannot be confirmed.
+ */
 const STORED_WAITS_MS = [0, 30, 300, 1_000];
 const REMEMBERED = 10_000;
-/** How many pending posts to search for a reply. An older daemon can confirm only posts that have a copy: the oldest 256. */
+/**
+ * How many other pending posts to read past when searching for a reply. Going further would not help with an older daemon, which
+ * can confirm only the oldest 256 pending posts, the ones that have a copy.
+ */
 const COPIES = 256;
 
 const replyOf = ({ from, id, replyTo = '' }: Message): Reply => ({ from: from.id, id, replyTo });
 const keyOf = (message: Message): string => JSON.stringify([replyOf(message), message.ts]);
-/** Identifies a reply by its id and not its time, since a resent reply is stored with its first time. Without an id, by time. */
+/**
+ * Identifies a reply by its id, or by its timestamp if it has no id. The id is preferred because a reply that is sent twice may
+ * have two timestamps, of which only the first is stored.
+ */
 const identityOf = (message: Message): string => JSON.stringify([replyOf(message), message.id || message.ts]);
 
 export class TakenReplies {
@@ -71,7 +83,8 @@ export class TakenReplies {
 
   /**
    * Whether a call of `ask` has consumed this reply.
-   * @param isCopy True if the client's reader has the reply's copy. The reader then confirms it, so this class does not.
+   * @param isCopy True if the client's reader has received the reply's durable copy. The reader then confirms the reply, so this
+   *   class no longer needs to.
    */
   has(message: Message, isCopy: boolean): boolean {
     if (this.#taken.size === 0) return false;
@@ -80,7 +93,7 @@ export class TakenReplies {
     return this.#taken.has(key);
   }
 
-  /** Resolves when all replies that were taken so far are confirmed, or the daemon has failed to do that. */
+  /** Confirms all replies that `ask` has consumed so far. It resolves even if the daemon fails to confirm some of them. */
   async confirm(): Promise<void> {
     if (this.#due.size > 0) await this.#inTurn('');
   }
@@ -131,7 +144,7 @@ export class TakenReplies {
       const byId = await this.#confirmById(batch);
       const bySeq = await this.#confirmBySeq(batch.filter((due) => !byId.has(due)));
       for (const [due, state] of [...byId, ...bySeq]) {
-        // An absent reply is either not stored yet, or another reader of the agent has confirmed it.
+        // If the daemon says `absent`, either the reply is not stored yet, or another reader of this agent has confirmed it.
         const isSettledElsewhere = state === 'absent' && (due.seq !== undefined || isLastTry);
         if (state === 'pending' || isSettledElsewhere) this.#due.delete(due.key);
       }
@@ -139,8 +152,8 @@ export class TakenReplies {
   }
 
   /**
-   * Confirms replies by id. The result omits a reply whose id is empty or too long for a request, and is empty
-   * with an older daemon.
+   * Confirms replies by their ids. A reply whose id is empty or too long for a request is skipped, and is missing from the
+   * result. If the daemon is too old for this request, the result is empty.
    */
   async #confirmById(batch: readonly Due[]): Promise<States> {
     const named = batch.filter(({ reply }) => reply.id !== '' && fits(reply));
@@ -171,7 +184,7 @@ export class TakenReplies {
     due.seq = items.find(({ msg }) => identityOf(msg) === due.identity)?.seq;
   }
 
-  /** Notes the sequences of those replies that are among the oldest pending posts. */
+  /** Searches the agent's oldest pending posts for these replies, and sets `seq` on each reply that it finds. */
   async #findInPending(wanted: readonly Due[]): Promise<void> {
     if (wanted.length === 0) return;
     const byIdentity = new Map(wanted.map((due) => [due.identity, due]));

@@ -8,7 +8,7 @@ import type { AgentConnection } from '../agent-connection.ts';
 import { isRefusal, isSilence } from '../daemon.ts';
 import type { Lookups } from '../lookups.ts';
 
-/** A recipient. Only `channel` and `name` are known while no daemon answers. */
+/** The recipient of a direct post. If no daemon answered the lookup, only `channel` and `name` are set. */
 export type Address = { readonly channel: string; readonly name: string } & Partial<DataOf<'directAddress'>['agent']>;
 
 export type FindAsker = (signal?: AbortSignal) => Promise<DataOf<'directAddress'>>;
@@ -19,11 +19,11 @@ export interface AddressesSetting {
   readonly lookups: Lookups;
 }
 
-/** How long questions reuse a cached address. If the recipient is retired in that time, those questions end as `gone`. */
+/** How long `ask` reuses a recipient's address. If the recipient is retired meanwhile, questions to it end as `gone`. */
 const CACHED_MS = 1_000;
 /**
- * The longest time for which a prefetched address is used for a reply. After that it is looked up again, because the reply must
- * not reach a newer agent that has taken the name of the one that asked.
+ * How long a prefetched address may be used for a reply. An older address is looked up again: the agent that asked may have been
+ * retired since, and a new agent with the same name must not get the reply.
  */
 const AHEAD_MS = 100;
 
@@ -66,7 +66,10 @@ export class Addresses {
     return { channel, name, ...agent };
   }
 
-  /** Prefetches the address for a reply, so that the lookup overlaps with the check whether the job is still pending. */
+  /**
+   * Starts to look up the address of the agent that asked, and returns a function that gives the result. A worker calls this
+   * before it replies, so that the lookup runs while the worker checks that the job is still pending.
+   */
   lookAhead(asker: string): FindAsker {
     const lookUp: FindAsker = (signal) => this.#setting.lookups.address(nameOf(asker), signal);
     const early = lookUp();
@@ -78,7 +81,7 @@ export class Addresses {
     return (signal) => (performance.now() - arrivedAt <= AHEAD_MS ? orAborted(early, signal) : lookUp(signal));
   }
 
-  /** Like `find`, but reuses an address for `CACHED_MS` after the daemon has confirmed it. */
+  /** Like `find`, but caches the address for `CACHED_MS`. If no daemon answered the lookup, nothing is cached. */
   findCached(to: string): Promise<Address> {
     const cached = this.#cached.get(to);
     if (cached !== undefined) return cached;

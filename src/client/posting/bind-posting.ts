@@ -10,7 +10,7 @@ import type { Daemon } from '../daemon.ts';
 import type { Outbox } from './outbox.ts';
 import type { Tiers } from './tiers.ts';
 
-/** The least time that posts wait at a storage limit without any progress, since a manager may be about to free space. */
+/** When the store is at a limit, posts wait at least this long for progress before they fail: a manager may soon free space. */
 const LEAST_PATIENCE_MS = 2_500;
 
 export function bindPosting(outbox: Outbox, daemon: Pick<Daemon, 'request'>, timeoutMs: number): typeof postingMachine {
@@ -36,7 +36,8 @@ export function bindPosting(outbox: Outbox, daemon: Pick<Daemon, 'request'>, tim
     actions: {
       allow: (_, { posts }) => outbox.allow(posts),
       allowAll: () => outbox.allow(Number.POSITIVE_INFINITY),
-      // Posts are still queued at the limit only if the `room-wait` machine has failed. They are refused with this reason.
+      // Normally no post still waits at a limit when it is lifted. If any does, the machine `room-wait` has failed, and the post
+      // is refused with this reason.
       lift: (_, { limit }) => outbox.lift(limit, 'the wait for room has failed'),
     },
   });

@@ -13,23 +13,23 @@ export interface PostRequest {
   readonly channel: string;
   /** Shorthand for one text part. */
   readonly text?: string;
-  /** Values are written as JSON, a Date as its ISO text. What JSON cannot hold, such as a Map or NaN, is refused. */
+  /** The parts of the post. They are sent as JSON, so a Date becomes ISO text, and a value such as a Map or NaN is refused. */
   readonly parts?: readonly (Part | { kind: string; [field: string]: unknown })[];
   /** Names of agents; case and a leading @ are ignored. */
   readonly mentions?: readonly string[];
   /**
-   * Further mentions that were detected in the text, and so may be no names at all, such as `@dataclass`. A worker with
-   * `onlyMine` treats one as addressing another agent only if that agent is a member of the channel.
+   * More mentions, which were found by scanning the text for `@`. Some, such as `@dataclass`, may not be names of agents. So a
+   * worker with `onlyMine` skips the post because of such a mention only if it names another member of the channel.
    */
   readonly foundMentions?: readonly string[];
   /**
-   * Default: random. Posts with the same id, sender and channel count as one post. With "", duplicates are not
-   * detected.
+   * The post's id. Default: random. Posts with the same id, sender and channel count as one post. An empty id turns off
+   * the detection of duplicates.
    */
   readonly id?: string;
   readonly replyTo?: string;
   readonly contextId?: string;
-  /** How many replies of workers led to this post, including itself. */
+  /** The length of the chain of worker replies that ends with this post, counting the post itself. */
   readonly hops?: number;
 }
 
@@ -55,7 +55,7 @@ export interface Sender {
   readonly name: string;
 }
 
-/** Validates the fields that `compose` reads before it validates the finished message. */
+/** The fields of a request that `compose` must check first, because it uses them to build the message. */
 const requestSchema = z.object({
   channel: z.string(),
   text: z.string().optional(),

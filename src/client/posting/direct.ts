@@ -27,7 +27,10 @@ import { findReceived } from './received.ts';
 export interface DirectRequest extends Omit<PostRequest, 'channel'> {
   /** The name or principal of an agent that takes direct posts. */
   readonly to: string;
-  /** For `post`: the sender is told if the job is parked, but gets no notice of a success, and no output of a worker. */
+  /**
+   * If true, `agent.post()` asks for failures only: the sender is told if the job is parked, but gets neither a notice of
+   * success nor the worker's output.
+   */
   readonly onlyFailures?: boolean;
 }
 export type ReplyRequest = Omit<PostRequest, 'channel' | 'replyTo'>;
@@ -57,8 +60,8 @@ const ASKER_GONE = 'the agent that asked no longer takes direct posts';
 const isAskerGone = (error: Plane3Error): boolean => error.is('direct.unknown') && error.facts.reason === ASKER_GONE;
 
 /**
- * How long a post with `replyTo` waits for a daemon to check who sent the original post. The caller cannot set a limit, so this
- * one is long enough for a standby daemon to take over, which takes up to 32 s.
+ * Before a post with `replyTo` is sent, the daemon is asked who sent the original post. This is how long to wait for the daemon.
+ * The caller cannot set a limit, so the wait is long enough for a standby daemon to take over, which takes up to 32 s.
  */
 const CHECK_MS = 45_000;
 
@@ -112,8 +115,8 @@ export class Direct {
   }
 
   /**
-   * Returns the channel in whose queue the post waits to keep the order of calls. Undefined for a reply on the agent's own
-   * channel, whose real recipient has yet to be looked up.
+   * Returns the channel whose queue the post joins, so that posts are sent in the order of their calls. Returns undefined for a
+   * reply that is addressed to this agent's own direct channel, because its real recipient must be looked up first.
    */
   lineOf({ channel, replyTo }: Message): string | undefined {
     return channel === this.#ownChannel && replyTo ? undefined : channel;
@@ -135,7 +138,7 @@ export class Direct {
       const mark = onlyFailures === true ? { onlyFailures } : {};
       return this.#postTo(await this.addressFor(to, message, { ticket, signal }), message, { ticket, signal, mark });
     });
-    // With a random id, a duplicate can only be a retry within this call, so it is not reported as a duplicate.
+    // If the caller gave no id, the id is random. A duplicate is then only this call's own retry, and is not reported.
     return id === undefined ? { ...posted, duplicate: false } : posted;
   }
 
@@ -162,7 +165,10 @@ export class Direct {
     return address === undefined ? post(this.#setting, message, options) : this.#postTo(address, message, options);
   }
 
-  /** @throws Plane3Error `direct.unknown` if the sender of a direct post is gone; `rail.silent` while that is unknown. */
+  /**
+   * @throws Plane3Error `direct.unknown` if the original post is direct and its sender is gone; `rail.silent` if no daemon
+   *   answers whether that sender still exists.
+   */
   async sendReply({ message, asker }: Reply, options: SendOptions, findAsker?: FindAsker): Promise<Posted> {
     const { addresses, lookups } = this.#setting;
     if (asker === undefined) return post(this.#setting, message, options);
@@ -183,18 +189,18 @@ export class Direct {
   }
 
   /**
-   * Returns the `direct` field of a post on this agent's own channel. Callers must also check that the agent
-   * takes direct posts.
+   * Returns the `direct` field of a received post, or undefined if the post is not on this agent's own direct channel. The field
+   * counts only if this agent takes direct posts, which the caller must check.
    */
   markOfReceived(message: Message): DirectMark | undefined {
     return message.channel === this.#ownChannel ? markOf(message) : undefined;
   }
 
   /**
-   * Looks up the recipient. For a post with `replyTo`, it also asks the daemon who sent the original post, so that the reply
-   * does not reach a newer agent with the same name. While the connection is down, this check waits. In a mesh without a daemon
-   * it is skipped, because programs rely on direct posts being stored there.
-   * @throws as `Addresses.find`; `direct.unknown` also if the original post came from an earlier agent of the recipient's name.
+   * Looks up the recipient of a direct post. If the post has `replyTo`, this also asks the daemon who sent the original post, so
+   * that the reply does not reach a newer agent with the same name. If the connection is down, that check waits for it. If no
+   * daemon is running, the check is skipped, because programs rely on direct posts being stored even without a daemon.
+   * @throws as `Addresses.find`; `direct.unknown` also if the original post came from an earlier agent with the same name.
    */
   addressFor(to: string, message: Message, options: PostOptions): Promise<Address> {
     const { addresses, lookups } = this.#setting;
@@ -221,13 +227,13 @@ export class Direct {
     return { ...posted, direct: { channel, to: principal } };
   }
 
-  /** Sends a direct post for `post()`, and marks it as a reply if it has `replyTo`. Questions are never marked that way. */
+  /** Sends a direct post, and marks it as a reply if it has `replyTo`. A direct question uses `send`, and is never marked so. */
   #postTo(address: Address, message: Message, options: SendOptions): Promise<Posted> {
     if (!message.replyTo) return this.send(address, message, options);
     return this.send(address, message, { ...options, mark: { reply: true, ...options.mark } });
   }
 
-  /** Repeats the lookups of a post while no daemon answers. */
+  /** Runs `lookUp`, which finds the recipient of a reply, and retries it for up to `CHECK_MS` while no daemon answers. */
   #awaitDaemon<T>(message: Message, { ticket, signal }: PostOptions, lookUp: () => Promise<T>): Promise<T> {
     const attempt = (): Promise<T> =>
       lookUp().catch((error: unknown) => {
@@ -238,7 +244,10 @@ export class Direct {
     return this.#setting.patience.repeat(attempt, { waitMs: Math.min(CHECK_MS, leftMs), signal }, isDaemonAway);
   }
 
-  /** Redirects a reply on the agent's own channel, where it would reach nobody, to the sender of the post with this id. */
+  /**
+   * Handles a reply that is addressed to this agent's own direct channel, where nobody would get it. The reply is sent instead to
+   * the agent that sent the original post, whose id is `id`.
+   */
   async #replyById(id: string, message: Message, options: PostOptions): Promise<Posted> {
     const channel = this.#ownChannel;
     const received = await findReceived(this.#setting.lookups, { channel, id, signal: options.signal });

@@ -1,6 +1,6 @@
 /**
- * Tracks the calls that may still send a post. Each takes a ticket before its first `await`, which fixes the order of its post,
- * and `close()` waits until all tickets have ended.
+ * Tracks the client's calls that may still send a post. Each call takes a ticket before its first `await`. The ticket reserves
+ * the post's place in the sending order, and the client's `close()` waits until all tickets have ended.
  */
 import { Lines, type Place } from './lines.ts';
 
@@ -11,7 +11,10 @@ export interface Ticket {
   readonly wasOffline: boolean;
   /** Reserves a place at the end of this channel's queue. Does nothing if the call already has a place, or has ended. */
   lineUp(channel: string): void;
-  /** Returns the reserved place, to send the post from. A later attempt of the same call gets a new place at the end. */
+  /**
+   * Returns the place in the queue that was reserved for the call's post. If the call has none, for example because an earlier
+   * attempt has used it, this takes a new place at the end of the queue.
+   */
   usePlace(channel: string): Place;
   /** Releases the ticket and its place, because the call will post nothing more. */
   end(): void;

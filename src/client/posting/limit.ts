@@ -1,7 +1,7 @@
 /**
- * Tracks a storage limit of the stream CHAT at which the broker has refused a post: how much space is known to be left, and the
- * queue (`line`) of posts that wait for more. It reports the queue's progress to the machine `room-wait`, and asks the daemon
- * for free space on that machine's behalf.
+ * Tracks one storage limit of the stream CHAT, after the broker has refused a post because of it. A `Limit` knows how much space
+ * is left, and has a queue (`line`) of the posts that wait for space. It tells the machine `room-wait` when that queue moves or
+ * is blocked, and asks the daemon about free space when that machine wants to know.
  */
 import type { DataOf } from '../../domain/wire/rail.ts';
 import type { Awaited, LineFact, Room, RoomFact } from '../../machines/client/room-wait.machine.ts';
@@ -19,9 +19,12 @@ export const historyOf = (channel: string): string => `history.${channel}`;
 const STORE_FAILED = 10077;
 /** The broker's error code for a message that is larger than `max_msg_size`. */
 const TOO_LARGE = 10054;
-/** The most posts in flight at a limit. It is small because all of them are refused if another sender has used up the space. */
+/**
+ * The most posts that may be in flight while a storage limit applies to them. The number is small because the broker refuses them
+ * all if another sender has used up the free space.
+ */
 const MOST_AT_ONCE = 32;
-/** A limit is reported as idle once no post has been queued or in flight at it for this long. */
+/** If no post has waited or been in flight at a storage limit for this long, the machine `room-wait` is told `line.idle`. */
 const IDLE_MS = 500;
 const UNBOUNDED = Number.POSITIVE_INFINITY;
 
@@ -33,7 +36,7 @@ const CAUSES: Record<Awaited, string> = {
 
 type Writer = NonNullable<DataOf<'roomFor'>['writer']>;
 
-/** The name of the limit at which the broker has refused a post; undefined for any other outcome. */
+/** If the broker refused a post because of a storage limit, returns the name of that limit. Otherwise returns undefined. */
 export function limitReached(outcome: EachOutcome, channel: string): string | undefined {
   if (outcome.kind !== 'refused' || !outcome.message.includes('maximum')) return undefined;
   if (outcome.code !== STORE_FAILED && outcome.code !== TOO_LARGE) return undefined;
@@ -47,16 +50,20 @@ export class Limit {
   readonly line = new PostQueue();
   readonly #name: string;
   /**
-   * The current allowance from `admit`: how many posts and bytes may still be sent, how many posts were stored under it, and
-   * whether the machine was told that it is used up.
+   * What may be sent since `admit` last reported free space. `posts` and `bytes` are what is left of that allowance, and
+   * `stored` counts the posts that the broker has stored since then. `isEndTold` is true once the machine `room-wait` was told
+   * that the allowance is used up.
    */
   #admission = { posts: 0, bytes: 0, stored: 0, isEndTold: false };
   readonly #underWay = new Set<QueuedPost>();
-  /** The sequence up to which the daemon had last fanned out posts (`floor`), and CHAT's last sequence when the wait began. */
+  /**
+   * The daemon's progress while posts wait for space. `floor` is the sequence up to which it has fanned out posts, as it last
+   * reported. `end` is the last sequence that CHAT had when the wait began.
+   */
   #writer: Writer | undefined;
   #watcher: { tell(fact: LineFact): void; readonly idle: NodeJS.Timeout } | undefined;
 
-  /** @param underWay The posts that were sent before the limit was known. */
+  /** @param underWay The posts that were already in flight when the broker first refused a post at this limit. */
   constructor(name: string, underWay: Iterable<QueuedPost>) {
     this.#name = name;
     for (const post of underWay) {
@@ -114,8 +121,8 @@ export class Limit {
   }
 
   /**
-   * Tells the machine that posts wait for space, so that it asks the daemon. This is put off while a post is in flight, because
-   * the daemon's answer would not include that post.
+   * Tells the machine `room-wait` that posts are waiting for space, so that it asks the daemon how much is free. Does nothing
+   * while a post is in flight, because the daemon's answer would not account for that post.
    */
   tellIfBlocked(): void {
     if (this.#admission.isEndTold || this.#underWay.size > 0 || this.line.first === undefined) return;
@@ -129,7 +136,8 @@ export class Limit {
     if (first === undefined) return { type: 'room.unknown' };
     const answer = await daemon.request('roomFor', { bytes: first.bytes });
     const fact: RoomFact = answer.kind === 'answered' ? this.#factOf(answer.data, first) : { type: 'room.unknown' };
-    // A refused post that may not be sent again was kept only to learn the cause of the refusal, so it fails now.
+    // If the broker refused a post that must not be sent twice, the post stayed queued only until the daemon could explain the
+    // refusal. It now fails with that explanation.
     const reason =
       fact.type === 'room.denied' ? fact.reason : this.#causeOf('awaited' in fact ? fact.awaited : 'nobody');
     this.refuse(reason, (post) => post.phase === 'refused' && !post.mayRepeat);
@@ -141,7 +149,8 @@ export class Limit {
     // A daemon before 0.5.0 reports neither its progress in fanning out nor the space left on each channel.
     if (writer === undefined) return { type: 'room.unknown' };
     const { floor, end } = this.#writer ?? writer;
-    // Only the fan-out of posts stored before the wait began counts as progress, since later posts free no space for this one.
+    // Count the daemon as making progress only while it fans out posts that were stored before this wait began. Fanning out later
+    // posts frees no space for the waiting post.
     const hasAdvanced = this.#writer === undefined || (writer.floor > floor && floor < end);
     this.#writer = { floor: writer.floor, end };
     const awaited = writer.floor < end ? 'writer' : 'manager';
@@ -152,8 +161,8 @@ export class Limit {
   }
 
   /**
-   * Fails the waiting posts. At the store's limit, untried posts that are smaller than the first stay, since
-   * they may still fit.
+   * Fails the posts that wait for space. If the limit is the size of the whole store, a post keeps waiting if the broker has not
+   * refused it yet and it is smaller than the first post in the queue, because it may still fit.
    */
   giveUp(awaited: Awaited): void {
     const leastBytes = this.#name === STORE ? (this.line.first?.bytes ?? 0) : 0;

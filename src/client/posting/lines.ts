@@ -12,7 +12,7 @@ export interface Place {
 
 interface Link {
   isFirst: boolean;
-  /** The callback that was given to `leave`. Undefined while the post at this place is not ready. */
+  /** The callback that was given to `leave`. Undefined until the post that holds this place is ready to be sent. */
   pass?: () => void;
   next?: Link;
 }

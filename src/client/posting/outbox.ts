@@ -2,13 +2,13 @@
  * Sends an agent's posts in the order of their calls. Five things can make a post wait:
  *
  *   the order    an earlier call is not ready to send its post (see `lines.ts`)
- *   the window   only so many posts and bytes may be in flight; more would wait in the broker until they time out
+ *   the window   the posts and bytes in flight are limited, since more would wait in the broker until they time out
  *   the pacer    a burst of posts may get only a little ahead of the daemon, which fans them out
  *   a limit      the broker has no space; the post moves to that limit's own queue, so other channels can go on
  *   a hold       the connection is lost; the posts that were in flight return to their places in the queue
  *
- * Each answer of the broker frees a window slot. The machines `posting`, `room-wait` and `reconnect-wait` end the other waits.
- * A post that waits for an earlier call or for the connection also fails when its own deadline has passed.
+ * Each answer of the broker frees room in the window. The machines `posting`, `room-wait` and `reconnect-wait` end the waits
+ * for the pacer, a limit and a hold. A post that waits for an earlier call or for the connection fails after its deadline.
  */
 import type { OutboxFact } from '../../machines/client/posting.machine.ts';
 import type { Room } from '../../machines/client/room-wait.machine.ts';
@@ -21,7 +21,7 @@ import type { Place } from './lines.ts';
 import { Pacer } from './pacer.ts';
 import { NOT_SENT, type OutgoingPost, PostQueue, type QueuedPost, type Turn } from './post-queue.ts';
 
-/** No further post is sent while this many posts or bytes are under way. */
+/** No further post is sent while this many posts or bytes are in flight: sent, but not yet answered by the broker. */
 export const WINDOW = { posts: 128, bytes: 1024 * 1024 } as const;
 
 const CLOSED = 'the client was closed while the post waited for room';
@@ -33,8 +33,8 @@ const CUT_OFF = { kind: 'unanswered', why: 'disconnected' } as const;
 const MOST_CUT_OFFS = 3;
 
 /**
- * A refusal tells the caller that nothing was stored. If an earlier attempt lost its connection, that attempt may have been
- * stored, so the post is reported as unanswered instead.
+ * Returns the outcome to report for a post, given that of its last attempt. A refusal would tell the caller that nothing was
+ * stored. But if the connection was lost during an earlier attempt, the post may be stored, so it is reported as unanswered.
  */
 function outcomeOfAllTurns({ cutOffs }: QueuedPost, last: EachOutcome): EachOutcome {
   const isRefusal = last.kind === 'refused' || last.kind === 'denied';
@@ -112,8 +112,9 @@ export class Outbox {
   }
 
   /**
-   * Fails a post that still waits for the connection or for an earlier call, one request timeout after its deadline. Those
-   * waits can last longer than the post's caller wants to wait, for example behind a reply that needs a daemon.
+   * Sets a timer for the post's deadline plus one request timeout. If the post is then still waiting for the connection or for an
+   * earlier call, it fails. Such a wait could otherwise outlast the caller's time limit: for example, the earlier call may be a
+   * reply that cannot look up its recipient until a daemon is running.
    */
   #watchDeadline(post: QueuedPost): void {
     const ms = Math.max(0, post.deadline - performance.now()) + this.#setting.timeoutMs;
@@ -124,20 +125,20 @@ export class Outbox {
     }, ms);
   }
 
-  /** Lets this many more posts pass the pacer. */
+  /** Lets the pacer, which slows down bursts of posts, release this many more. */
   allow(posts: number): void {
     this.pacer.allow(posts);
     this.#sendWaiting();
   }
 
-  /** Returns the limit with this name. A post must have reached it, and it must not have been lifted since. */
+  /** Returns the storage limit with this name. Throws unless a post has reached that limit and it has not been lifted since. */
   limit(name: string): Limit {
     const limit = this.#limits.get(name);
     if (limit === undefined) throw new Error(`no post has reached the limit ${name}`);
     return limit;
   }
 
-  /** Lets posts that wait at a limit be sent again, as many as fit into the free space `room`. */
+  /** Sends the posts that wait at the named storage limit, as far as they fit into the free space `room`. */
   admit(name: string, room: Room): void {
     const limit = this.limit(name);
     limit.admit(room);
@@ -145,7 +146,7 @@ export class Outbox {
     this.#sendWaiting();
   }
 
-  /** Forgets a limit, and fails the posts that still wait at it. */
+  /** Forgets a storage limit, and fails the posts that still wait for space because of it. */
   lift(name: string, reason: string): void {
     this.#limits.get(name)?.refuse(reason);
     this.#limits.delete(name);
@@ -182,8 +183,8 @@ export class Outbox {
   }
 
   /**
-   * Called at the close, when the machine `posting` has stopped. Posts are no longer paced, and fail if the
-   * broker has no space.
+   * Called while the client closes, after the machine `posting` has stopped. From then on, bursts of posts are not slowed down,
+   * and a post fails at once if the broker has no space for it.
    */
   stopWaitingForRoom(): void {
     this.#waitsForRoom = false;
@@ -203,7 +204,10 @@ export class Outbox {
     for (const limit of this.#limits.values()) limit.tellIfBlocked();
   }
 
-  /** Sends the first post of the queue, or moves it to the queue of a limit. Returns false if the post has to stay where it is. */
+  /**
+   * Sends the first post of the queue. If it has to wait for space, it is moved to the queue of that storage limit instead.
+   * Returns false if the post can neither be sent nor moved yet.
+   */
   #moveOn(post: QueuedPost): boolean {
     const limits = this.#limitsOf(post);
     const holding = limits.find((limit) => limit.holds(post));
@@ -277,9 +281,9 @@ export class Outbox {
   }
 
   /**
-   * Fails the queued posts after one post has timed out without any answer from the broker, since each of them would
-   * wait as long in vain. There is one exception. If the unanswered post could not be retried, because it had no id or
-   * no time left, the cause may be a short leader election. Queued posts that can be retried then stay.
+   * Called when a post has timed out and the broker has answered no other post meanwhile. Fails the queued posts, since each of
+   * them would time out too. The exception is when the unanswered post could not be retried, because it had no id or no time
+   * left. The broker may then only be in a short leader election, so the queued posts that can be retried remain queued.
    */
   #failBehind(unanswered: QueuedPost): void {
     for (const post of this.#queue.all) {

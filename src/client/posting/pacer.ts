@@ -1,12 +1,16 @@
 /**
- * Slows a burst of posts to the pace at which the daemon's writer fans them out. It counts posts against an allowance that the
- * machine `posting` grants, and asks the daemon for the writer's progress on that machine's behalf.
+ * Slows a burst of posts to the pace at which the daemon's writer fans them out. The machine `posting` grants an allowance: a
+ * number of posts that may be sent. The pacer counts posts against it, and asks the daemon how far the writer has got when
+ * that machine wants to know.
  */
 import { LEAST_LEAD, Lead, type WriterFact } from '../../domain/client/lead.ts';
 import type { BurstFact } from '../../machines/client/posting.machine.ts';
 import type { Daemon } from '../daemon.ts';
 
-/** After this time an allowance is reset to `LEAST_LEAD` posts. A slow sender never uses that up, so it never asks the daemon. */
+/**
+ * After this time, the number of posts that may be sent is reset to `LEAST_LEAD`. A slow sender never sends that many in this
+ * time, so it never has to ask the daemon for more.
+ */
 const ALLOWANCE_MS = 1_000;
 
 interface Allowance {
@@ -14,7 +18,7 @@ interface Allowance {
   readonly since: number;
   readonly isFromMachine: boolean;
   used: number;
-  /** Whether the machine knows that a post waits for the next allowance. */
+  /** Whether the machine `posting` was told that this allowance is used up and a post is waiting. */
   isReported: boolean;
 }
 
@@ -41,7 +45,10 @@ export class Pacer {
     this.#allowance = allowanceOf(posts, { isFromMachine: true });
   }
 
-  /** Counts one post against the allowance. If that is used up, it returns false and notifies the machine, once per allowance. */
+  /**
+   * Counts one post against the number that may be sent. If none is left, returns false and tells the machine
+   * `posting`, once for each allowance.
+   */
   take(): boolean {
     if (this.#allowance.isReported) return false;
     this.#renewIfOld();
@@ -58,7 +65,8 @@ export class Pacer {
   #renewIfOld(): void {
     const { posts, since, isFromMachine } = this.#allowance;
     if (!Number.isFinite(posts) || performance.now() - since < ALLOWANCE_MS) return;
-    // Even the minimal allowance was not used up, so there is no burst, and the posts sent so far need not be tracked.
+    // An allowance that did not come from the machine `posting` has only `LEAST_LEAD` posts. If even that one expires unspent,
+    // there is no burst, so stop tracking the posts sent so far.
     if (!isFromMachine) this.#lead = new Lead();
     this.#allowance = allowanceOf(LEAST_LEAD);
   }
@@ -70,12 +78,15 @@ export class Pacer {
   async askWriter(): Promise<WriterFact> {
     const answer = await this.#daemon.request('writerFloor', {});
     if (answer.kind === 'answered') return this.#lead.judge(answer.data.floor, performance.now());
-    // An older daemon never reports its progress, so forget the tracked posts, whose list would otherwise grow without end.
+    // The daemon gave no progress, and an older one never will. Forget the tracked posts, or their list would grow without end.
     this.#lead = new Lead();
     return { type: 'writer.unknown' };
   }
 
-  /** Used while pacing is off. Asks the daemon for the writer's progress only if the burst has continued since the last check. */
+  /**
+   * Called while posts are not being slowed down. Reports that the burst has ended if few posts were sent since the last call.
+   * Otherwise asks the daemon how far it has fanned out the posts.
+   */
   async checkBurst(): Promise<BurstFact> {
     const sent = this.#allowance.used;
     this.#allowance.used = 0;

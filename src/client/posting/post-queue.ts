@@ -1,16 +1,18 @@
 /** Posts that wait to be sent, in the order of their calls. */
 import type { EachOutcome } from '../../services/nats/streams/batch.ts';
 
-/** The outcome of a post that was not sent, or not again. */
+/** The outcome of a post that was given up before it could be sent or resent. */
 export const NOT_SENT = { kind: 'unanswered', why: 'not-sent' } as const;
 
 /** The period in which a post is in flight, from leaving the queue to its outcome. It can include several attempts to send. */
 export interface Turn {
-  /** Whether the connection was lost during this turn. If so, the outbox has taken the post back, and ignores this outcome. */
+  /**
+   * Whether the connection was lost during this turn. If so, the outbox has taken the post back, and ignores the turn's result.
+   */
   isCutOff(): boolean;
   /** Whether the connection came back a moment ago, so that the broker may not answer yet. */
   isRecovering(): boolean;
-  /** Whether the post may be sent again, and its caller still waits for that. */
+  /** Whether the post may be retried: it is safe to send twice, and neither its caller nor the client has stopped waiting. */
   isPatient(): boolean;
 }
 
@@ -50,7 +52,7 @@ export interface QueuedPost extends OutgoingPost {
 
 const byTurn = (a: QueuedPost, b: QueuedPost): number => Number(b.isUrgent) - Number(a.isUrgent) || a.place - b.place;
 
-/** A queue of posts in sending order. A post that ends while it waits is removed only when it reaches the front. */
+/** A queue of posts in sending order. A post that fails or is aborted while queued is removed only when it reaches the front. */
 export class PostQueue {
   #posts: (QueuedPost | undefined)[] = [];
   /** The index of the first post. It replaces `Array.shift`, which would copy a long queue for each post. */
@@ -65,7 +67,7 @@ export class PostQueue {
     return this.#posts.filter((post): post is QueuedPost => post !== undefined && post.phase !== 'over');
   }
 
-  /** Inserts a post at its position in the sending order, which is nearly always the end. */
+  /** Inserts a post at its position in the sending order, which is nearly always the end of the queue. */
   add(post: QueuedPost): void {
     const before = this.#posts.findLastIndex((each) => each === undefined || byTurn(each, post) < 0);
     this.#posts.splice(before + 1, 0, post);

@@ -1,7 +1,8 @@
 /**
  * Sends a post and waits for the broker's acknowledgement, in a way that other agents cannot forge. Every live subscriber sees
- * a post's reply subject, and could make the broker send the answer to some other request there. So the reply subject is
- * random, which reveals no other reply subject of this agent, and only an answer that names the stream of posts is accepted.
+ * the subject on which the sender expects the acknowledgement, and could make the broker send the answer to another request to
+ * it. There are two defenses. The subject is random, so it does not reveal the sender's other reply subjects. And an answer is
+ * accepted only if it names the stream CHAT.
  */
 import { randomUUID } from 'node:crypto';
 import type { Msg } from '@nats-io/nats-core';

@@ -24,7 +24,10 @@ import type { DeliveryTier, Reading, Tiers } from './tiers.ts';
 
 export type { PostRequest };
 
-/** The length of the id by which the broker detects duplicates. It is short, as the broker keeps each in memory for two hours. */
+/**
+ * The length of the id by which the broker detects duplicates. It is short, because the broker keeps every such
+ * id in memory for two hours.
+ */
 export const MSG_ID_BYTES = 12;
 /** An upper bound for the bytes that headers and framing add to a stored post. */
 const FRAME_BYTES = 128;
@@ -37,9 +40,9 @@ export interface Posted {
    */
   readonly seq: number | null;
   /**
-   * True if a post with this id was stored within the last two hours, so this one was not stored, even if its text differs.
-   * `seq` is then that of the stored post, which may be an earlier attempt whose answer was lost. In a cluster, and after a
-   * reconnect, it may even be an attempt of this call.
+   * True if a post with the same id was stored within the last two hours. The new post was then not stored, even if its text
+   * differs, and `seq` is that of the earlier post. The earlier post may be an attempt whose acknowledgement was lost. In a
+   * cluster, or after a reconnect, that attempt may even have been made by this same call.
    */
   readonly duplicate: boolean;
   readonly delivery: DeliveryTier;
@@ -51,7 +54,10 @@ export interface PostingSetting extends Sender {
   readonly link: Pick<AgentConnection, 'renewFor'>;
   readonly broker: GatedBroker;
   readonly secret: string;
-  /** For how long an unanswered post is retried with the same id. 0 on a single server, where only a reconnect causes retries. */
+  /**
+   * How long to retry a post, with the same id, if the broker does not answer. It is 0 with a single server, where a post is
+   * retried only after a reconnect.
+   */
   readonly patienceMs: number;
   readonly tiers: Tiers;
   readonly outbox: Outbox;
@@ -61,14 +67,14 @@ export interface PostingSetting extends Sender {
 
 export interface PostOptions extends Abortable {
   readonly ticket: Ticket;
-  /** Set if the caller does not use the result's `delivery`. That saves the reads to determine it, and it is `unknown`. */
+  /** Set if the caller does not need `Posted.delivery`. The reads that determine it are then skipped, and it is `unknown`. */
   readonly skipsTier?: boolean | undefined;
 }
 
 /**
  * @throws Plane3Error `post.denied` if the agent may not post to the channel; `post.refused` with the broker's reason;
- *   `post.unanswered` if it is unknown whether the post was stored; the reason of the signal if it was not stored, and
- *   never will be.
+ *   `post.unanswered` if it is unknown whether the post was stored; the signal's reason if the call was aborted and the post is
+ *   certain never to be stored.
  */
 export function post(setting: PostingSetting, message: Message, options: PostOptions): Promise<Posted> {
   return setting.open ? broadcast(setting, message, options) : store(setting, message, options);
@@ -79,8 +85,8 @@ function encode({ space, principal, secret }: PostingSetting, message: Message):
   const data = new TextEncoder().encode(JSON.stringify(message));
   const key = duplicateKey(message);
   if (key === undefined) return { subject, data };
-  // The broker detects duplicates across all senders. The id depends on a secret, so that no other agent can guess it and send
-  // it first, which would suppress this post.
+  // The broker compares ids across all senders. If another agent could guess this id and use it first, the broker would drop this
+  // post as a duplicate. So the id is derived from a secret.
   const msgId = createHmac('sha256', secret).update(key).digest().toString('base64url', 0, MSG_ID_BYTES);
   return { subject, data, msgId };
 }
@@ -135,8 +141,8 @@ async function store(setting: PostingSetting, message: Message, options: PostOpt
     if (kind !== 'unanswered' || !turn.isPatient() || turn.isCutOff() || signal?.aborted) return false;
     return patienceMs > 0 || turn.isRecovering();
   };
-  // An attempt on a frozen server looks like a slow upload, and is given extra time. That extra time must not count against the
-  // time for retries, or none would be left for the next server.
+  // If a server of a cluster hangs, the first attempt looks like a slow upload and is given extra time. Only `timeoutMs` of that
+  // attempt counts against the time for retries, or none would be left to try another server.
   const send = (turn: Turn): Promise<EachOutcome> =>
     repeated(
       patienceMs || ELECTIONS_MS,
@@ -160,15 +166,18 @@ async function store(setting: PostingSetting, message: Message, options: PostOpt
 }
 
 /**
- * Fails a post at once if it was made while the only server is down, which may last long. In a cluster the post waits instead,
- * because the client may soon connect to another server.
+ * With a single server, fails a post at once if the connection was down at the call and still is, since the outage may be long.
+ * In a cluster the post waits instead, because the client may soon connect to another server.
  */
 export function mustNotBeOffline(setting: PostingSetting, message: Message, { wasOffline }: Ticket): void {
   const { patienceMs, broker } = setting;
   if (patienceMs === 0 && wasOffline && broker.shut() !== undefined) throw errorOf(setting, message, NOT_SENT);
 }
 
-/** Refuses a post that is too large for a durable copy, unless it needs none: its channel is live, and it mentions nobody. */
+/**
+ * Called for a post that is too large to be copied to members. Throws unless the post needs no such copy, which is the case if
+ * its channel is live and it mentions nobody.
+ */
 async function mustNeedNoCopy({ broker, tiers }: PostingSetting, message: Message, data: Uint8Array): Promise<void> {
   const { id, channel, mentions } = message;
   const shut = broker.shut();

@@ -1,4 +1,4 @@
-/** Finds the direct posts with a given id that this agent has received, so that a reply by id can be sent to their sender. */
+/** Finds the direct posts with a given id that this agent has received. A reply that has only that id needs their sender. */
 import { markOf } from '../../domain/client/direct.ts';
 import type { Message } from '../../domain/wire/message.ts';
 import type { Abortable } from '../abort.ts';
@@ -12,7 +12,7 @@ interface Search extends Abortable {
   isEnough?(question: Message): boolean;
 }
 
-/** Each read of the history starts this many times further back than the previous one, and stops where that one started. */
+/** The history is searched backwards in steps. Each step reaches this many times further back than the one before it. */
 const GROWTH = 16;
 
 /** Returns the matching posts, oldest first. A post appears more than once if several reads have found it. */

@@ -17,7 +17,9 @@ import type { Posted, PostOptions } from './posting.ts';
 interface NoticeOptions extends Abortable {
   /** The exit code of the command that handled the post. */
   readonly exitCode?: number | undefined;
-  /** The id of the notice. Default: the same for every notice about this post. */
+  /**
+   * The id of the notice. By default it is derived from the original post and its outcome, so a repeated notice is a duplicate.
+   */
   readonly id?: string | undefined;
 }
 export interface NoReplyOptions extends NoticeOptions, WaitOptions {}
@@ -71,7 +73,7 @@ export class Replies {
       const posted = await this.#enter(reply, options, (attempt) =>
         direct.sendReply(reply, { ...attempt, skipsTier: run !== undefined }, run?.findAsker),
       );
-      // With a random id, a duplicate can only be a retry within this call, so it is not reported as a duplicate.
+      // If the caller gave no id, the id is random. A duplicate is then only this call's own retry, and is not reported.
       return id === undefined ? { ...posted, duplicate: false } : posted;
     });
   }
@@ -114,7 +116,10 @@ export class Replies {
     );
   }
 
-  /** Builds the notice about a post. Returns undefined unless that is a direct post to this agent which expects a reply. */
+  /**
+   * Builds the notice that tells a job's sender that the job is parked or gets no reply. Returns undefined if the job is not a
+   * direct post to this agent, or is itself a reply.
+   */
   #composeNotice(job: Message, outcome: DirectOutcome, { id, exitCode }: NoticeOptions): Notice | undefined {
     const { principal, direct } = this.#setting;
     const mark = direct.markOfReceived(job);
@@ -150,8 +155,8 @@ export class Replies {
 }
 
 /**
- * Ignores errors that no retry can fix, such as a sender that is gone or ids that make the notice too large.
- * The job then ends without a notice.
+ * Ignores an error in sending a notice if no retry can fix it: for example, the job's sender is gone, or the job's ids are so
+ * long that the notice is too large. The job then ends without a notice.
  */
 const ignoreIfLasting = lastingAs(undefined);
 

@@ -3,7 +3,7 @@ import { setImmediate } from 'node:timers';
 import type { PlaneRows } from '../../services/nats/rows/plane-rows.ts';
 
 /**
- * How a stored post will be delivered. Whether an agent has seen it is a different question.
+ * How a stored post will be delivered. This does not say whether any agent has seen it yet.
  *
  *   durable   a daemon is ready: every member gets a copy, redelivered until it is confirmed
  *   queued    no daemon is ready: the copies are made once there is one
@@ -24,8 +24,8 @@ export interface Reading {
 }
 
 /**
- * Looks up a channel's delivery tier. Back-to-back posts share one lookup (a `Reading`) for up to `SHARED_MS`. A sender that
- * waits for anything else between two posts gets a fresh lookup.
+ * Looks up how a channel's posts are delivered. A `Reading` is one such lookup. Back-to-back posts share a `Reading` for up to
+ * `SHARED_MS`, but a sender that awaits anything else between two posts gets a new one.
  */
 export class Tiers {
   readonly #rows: Pick<PlaneRows, 'lease' | 'classOf'>;
@@ -36,7 +36,10 @@ export class Tiers {
     this.#rows = rows;
   }
 
-  /** @param calledAt When `post` was called. A post that was queued since then may share a lookup that began after that time. */
+  /**
+   * Returns a `Reading` of how the channel's posts are delivered, reusing a recent one if possible.
+   * @param calledAt When `post` was called. A post that has waited in the queue may reuse a `Reading` that began after its call.
+   */
   of(channel: string, calledAt: number = Number.POSITIVE_INFINITY): Reading {
     const at = performance.now();
     const offered = this.#offered;
@@ -48,7 +51,10 @@ export class Tiers {
     return this.#latest;
   }
 
-  /** Lets other posts reuse this lookup until the current turn of the event loop ends. Called when a post starts and ends. */
+  /**
+   * Lets other posts to the same channel reuse `reading`, and not look up the delivery tier again, until the current turn of the
+   * event loop ends. Called when a `Reading` is created, and again when a post that used it is stored.
+   */
   offer(reading: Reading): void {
     this.#offered = reading;
     setImmediate(() => {
@@ -56,7 +62,7 @@ export class Tiers {
     });
   }
 
-  /** Stops sharing the lookups made so far, because one that began before a reconnect may never be answered. */
+  /** Stops reusing earlier lookups of the delivery tier, because one that began before a reconnect may never be answered. */
   forget(): void {
     this.#offered = undefined;
     this.#latest = undefined;

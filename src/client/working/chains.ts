@@ -1,6 +1,7 @@
 /**
- * Counts a worker's replies in each chain: all the posts that follow from one question. The limit on hops bounds only a chain's
- * length, and with three or more workers a chain also branches at every reply.
+ * Counts a worker's replies in each chain, so that workers cannot flood a channel by answering each other. A chain is
+ * all the posts that follow from one question. Limiting its length is not enough: with three or more workers, every
+ * reply gets several replies.
  */
 import { createHash } from 'node:crypto';
 import { hopsOf } from '../../domain/client/reply.ts';
@@ -16,7 +17,9 @@ const REMEMBERED_IDS = 20_000;
 export class Chains {
   readonly #byId = new Map<string, Chain>();
 
-  /** Returns the chain that the post belongs to. A post that is no worker's reply (it has no hops) starts a new chain. */
+  /**
+   * Returns the chain of replies that the post belongs to. A post without `hops` is not a worker's reply, and starts a new one.
+   */
   of(post: Surfaced, principal: string): Chain {
     const { id, replyTo } = post.message;
     const keyOf = (each: string): string => createHash('sha256').update(`${post.channel} ${each}`).digest('base64');
@@ -29,7 +32,9 @@ export class Chains {
     return chain;
   }
 
-  /** A Map keeps the order of insertion, so its first key is the one that was used longest ago. */
+  /**
+   * Remembers the chain of a post, and forgets the least recently used keys. Those come first, as a Map keeps insertion order.
+   */
   #remember(key: string, chain: Chain): void {
     this.#byId.delete(key);
     this.#byId.set(key, chain);

@@ -1,4 +1,4 @@
-/** Finds the child job that an earlier run of the parent has posted, or else posts it, and waits for its reply. */
+/** Gets the reply to a child job. It posts the child job, unless an earlier run of the parent job has already done so. */
 import { setTimeout as pause } from 'node:timers/promises';
 import { directChannel } from '../../domain/client/direct.ts';
 import { isNamed } from '../../domain/client/thread.ts';
@@ -17,7 +17,9 @@ import type { DirectRequest } from '../posting/direct.ts';
 
 export type Question = DirectRequest & { readonly id: string };
 
-/** How long to wait for the worker to end a run whose job was withdrawn. It normally takes much less. */
+/**
+ * If the parent job was withdrawn, as by a cancel, how long to wait for its worker to abort the run. It is usually much faster.
+ */
 const WITHDRAWAL_MS = 10_000;
 const WATCH_MS = 5_000;
 
@@ -42,9 +44,9 @@ export class ChildSearch {
   }
 
   /**
-   * Returns the reply of a child job. If an earlier child with this id was lost, it is posted again with the next number
-   * appended to its id, because an id cannot be reused even after its post is gone.
-   * @param question Its id is the stem, to which the number is appended.
+   * Returns the reply to a child job. If an earlier run posted this child and it was lost, for example by a purge, the child is
+   * posted again under a new id, because an id cannot be reused even after its post is gone.
+   * @param question Its id is the stem of the child's id. Each new id is the stem with the next number appended.
    */
   async answerTo(question: Question, options: AskOptions): Promise<Message> {
     const admission = await this.#admit({ id: question.id }, options);
@@ -59,7 +61,10 @@ export class ChildSearch {
     }
   }
 
-  /** Waits for an existing child with this id, without starting a new one. Returns undefined if the job has no such child. */
+  /**
+   * Waits for the reply of an existing child job, and posts no new one. Returns undefined if the parent
+   * has no child with this id.
+   */
   async waitAgain(question: Question, options: AskOptions): Promise<Message | undefined> {
     const admission = await this.#admit({ id: question.id, onlyKnown: true }, options);
     if (admission === undefined) {
@@ -82,8 +87,8 @@ export class ChildSearch {
   }
 
   /**
-   * Registers a child with the daemon, and returns what it knows of it. Undefined with a daemon of 0.8.0, which
-   * tracks no children.
+   * Registers a child job with the daemon, and returns what the daemon knows about that child. Returns undefined if the daemon is
+   * version 0.8.0, which does not track children.
    */
   async #admit(child: { id: string; onlyKnown?: true }, options: Abortable): Promise<Admission | undefined> {
     const admission = await this.#client.lookups.admission({ ...child, parent: this.#parent }, options.signal);
@@ -101,7 +106,8 @@ export class ChildSearch {
     const reply = await jobs.keptReply(question, seq, options);
     if (reply !== undefined) return { to: question.to, id: question.id, seq, state: 'answered', reply };
     let job = await jobs.look(question, options);
-    // Look again: a lookup misses a post that becomes pending and is trimmed from the history between two of its reads.
+    // Look once more. `jobs.look` reads the pending posts and then the history, so it misses a post that becomes pending and is
+    // trimmed from the history between those two reads.
     if (job.state === 'gone' && job.seq === null) job = await jobs.look(question, options);
     if (job.why === 'daemon') {
       const reason = `the state of ${question.id} is not known yet`;
@@ -111,8 +117,9 @@ export class ChildSearch {
   }
 
   /**
-   * Whether the child was posted, but no reply will come. A child that was confirmed without a notice is not lost if this run
-   * is already waiting for it, because its reader may still reply.
+   * Whether a child job was posted but will never get a reply. With `no-notice`, the child is no longer pending, yet its
+   * recipient has sent neither a reply nor a notice that none will come. Such a child counts as lost unless this run has already
+   * begun to wait for it, because a recipient may confirm a job first and reply later.
    */
   #isLost({ id, state, why, seq }: Job): boolean {
     if (why === 'no-notice') return !this.#awaited.has(id);
@@ -120,8 +127,8 @@ export class ChildSearch {
   }
 
   /**
-   * Posts the child if that was not done before, and waits for its reply. Undefined if it turns out to be an
-   * earlier, lost child.
+   * Posts the child job unless it was posted before, and waits for its reply. Returns undefined if the broker reports the post as
+   * a duplicate of an earlier child that is now gone; the caller then tries the next id.
    */
   async #await(question: Question, earlier: Job | undefined, options: AskOptions): Promise<Message | undefined> {
     const { reply, state = 'gone', seq = null } = earlier ?? {};
@@ -131,7 +138,8 @@ export class ChildSearch {
     }
     this.#awaited.add(question.id);
 
-    // If a child was purged and the daemon has no record of it, only the broker's duplicate detection shows that it was posted.
+    // If an earlier run posted this child, and it was purged and the daemon has no record of it, then the only sign of it is that
+    // the broker reports the new post as a duplicate.
     let isDuplicate = false;
     const onAsked: AskOptions['onAsked'] = (posted, post) => {
       isDuplicate = posted.duplicate;
@@ -157,8 +165,8 @@ export class ChildSearch {
   }
 
   /**
-   * Waits for the worker to abort this run, whose job is no longer wanted. Throwing at once would count as a
-   * failure of the job.
+   * Called when the parent job is no longer wanted, for example after a cancel. Waits for the worker to notice that and abort the
+   * run. If this threw at once, the worker would count the run as failed.
    */
   async #awaitWithdrawal({ signal }: Abortable): Promise<never> {
     const { channel, seq } = this.#parent;

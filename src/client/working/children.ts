@@ -1,6 +1,6 @@
 /**
- * Derives the ids of one run's child jobs. An id depends only on the parent and the child's content, so a repeated run finds
- * the replies that an earlier run got.
+ * Asks for the child jobs of one run, and derives their ids. An id depends only on the parent job and the child's request, so if
+ * the parent is run again, it finds the replies that its earlier run got.
  */
 
 import { mustBeBelow } from '../../domain/client/child.ts';
@@ -32,8 +32,8 @@ import { digestOf, type Parent } from './parent.ts';
 
 /**
  * A request for a child job. Identical requests in one run are told apart by their order, or by `id`, which is a name of your
- * choice for this step. If `id` is that of an existing child, as reported in an error, the call waits for that child and needs
- * no text. The default `contextId` is derived from the sender and the `contextId` of the parent.
+ * choice for this step. To resume waiting for an existing child, pass its id, as reported in an error, as `id`; no text is then
+ * needed. The default `contextId` is derived from the parent job's sender and `contextId`.
  */
 export type ChildRequest = Pick<DirectRequest, 'to' | 'id' | 'text' | 'parts' | 'mentions' | 'contextId'>;
 
@@ -75,9 +75,12 @@ export const silentChildOf = (error: unknown): SilentChild | undefined =>
 const isOutage = (error: unknown): boolean =>
   isMeshAway(error) || (error instanceof Plane3Error && error.is('ask.deaf'));
 
-/** The two ways to read a request: as waiting for an existing `child`, or as a `step` to post. One or both are set. */
+/** What a request for a child job can mean: wait for the existing `child`, or post the new `step`. One or both are set. */
 interface Meanings {
-  /** Set if the request's id looks like a child's id. It may still be a step's name, as when a job passes on its own id. */
+  /**
+   * The existing child to wait for. Set if the request's `id` has the form of a child's id. That `id` may still be meant as the
+   * name of a new step, for example if a job that is itself a child uses its own id as the name.
+   */
   readonly child: Question | undefined;
   /** The question to post. Set if the request has content. */
   readonly step: Question | undefined;
@@ -94,10 +97,16 @@ export class Children {
   readonly #counts = new Map<string, number>();
   /** The recipient of each child whose id this run has derived. The daemon may not know these children yet. */
   readonly #recipients = new Map<string, string>();
-  /** The questions whose wait timed out during an outage, by id. They may never have been sent, so they are kept for a retry. */
+  /**
+   * The child jobs whose wait timed out while the mesh was unreachable, by id. They may never have been posted, so they are kept
+   * here in case the caller asks again with only the id.
+   */
   readonly #unsent = new Map<string, Question>();
 
-  /** @param run Aborts when the parent's run is over. Another process has no such signal, and polls the daemon instead. */
+  /**
+   * @param run Aborts when the parent job's run is over. `cotal ask` and the MCP server give none, because they do not run in the
+   *   process of the parent's worker. The daemon is then polled to learn when the parent job has ended.
+   */
   constructor(client: Assembly, parent: Parent, run?: AbortSignal) {
     this.#client = client;
     this.#parent = parent;
@@ -131,8 +140,8 @@ export class Children {
 
   /** Builds the timeout error. The child may have been posted, so the error has the id with which the caller can wait again. */
   #timedOut({ child, step, label }: Meanings, waitMs: number, cause: unknown): Error {
-    // For `cotal ask`, report the step's name. The next command shares no memory with this one, and the daemon may not know the
-    // child's id, but that id can be derived from the name again.
+    // For `cotal ask`, report the step's name and not the child's id. A retry runs in a new process that remembers nothing, and
+    // the daemon may not know the id either. But the id can be derived again from the name.
     const id = this.#run === undefined && label ? label : (child ?? (step as Question)).id;
     if (step !== undefined) this.#unsent.set(id, step);
     const facts = { id, channel: directChannel(this.#client.principal), seconds: waitMs / 1_000 };
@@ -160,8 +169,9 @@ export class Children {
     const { parts, mentions = [], contextId = this.#parent.contextId } = this.#client.direct.compose(rest);
     const content = digestOf(nameOf(to), parts, mentions, contextId);
     const idOf = (name: string | number): string => `child-${digestOf(member, seed, content, name)}`;
-    // Recognize an id that this run derived itself. `cotal ask` cannot remember its earlier ids, but without `--id` it always
-    // uses the empty name, so that id can be derived again.
+    // If the caller passes back a child's id that this run derived, use it as it is, and not as the name of a new
+    // step. `cotal ask` cannot remember ids between calls. But without `--id` its step name is always empty, so
+    // `idOf('')` gives that id again.
     const isOwn = label !== undefined && (this.#recipients.get(label) === nameOf(to) || label === idOf(''));
     const id = isOwn ? label : idOf(label ?? this.#count(content));
     this.#recipients.set(id, nameOf(to));
@@ -169,7 +179,7 @@ export class Children {
     return { child: child && { ...step, ...child }, step, label };
   }
 
-  /** Counts a question, and returns how many equal ones came before it. */
+  /** Counts a request for a child job, and returns how many requests with the same content this run has made before. */
   #count(content: string): number {
     const count = this.#counts.get(content) ?? 0;
     this.#counts.set(content, count + 1);

@@ -1,10 +1,10 @@
 /**
- * Confirms a backlog of posts that the worker does not run, at two round trips for a page. Pulling several at once would also
- * take the posts that do need a run, so the worker peeks at them instead, and tells the daemon which ones to remove.
+ * Confirms in bulk the pending posts that a worker skips, at two round trips for each batch ("page"). Pulling many at once would
+ * also take posts that must be run, so the worker only peeks at its pending posts, and tells the daemon which ones to remove.
  *
- *   N1  a page ends before the first post that needs a run, or that was delivered to a reader other than this worker's slots
- *   N2  each removed post is reported as an outcome, and counts towards the worker's limit
- *   N3  if the daemon is away or too old, the posts are pulled one by one
+ *   N1  a page ends before the first post that needs a run, or that was delivered before and is not held by this worker
+ *   N2  each removed post is reported as an outcome, and counts towards the worker's option `limit`
+ *   N3  if the daemon does not answer or is too old, the posts are pulled one by one
  */
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import type { Message } from '../../domain/wire/message.ts';
@@ -17,7 +17,7 @@ import type { WorkOutcome } from './outcome.ts';
 import { notRun, sharedLookups, whyNoRun } from './selection.ts';
 
 export interface DismissalSetting extends Pick<JobSetting, 'client' | 'runner' | 'rules' | 'deadline'> {
-  /** The posts that the worker's slots hold. */
+  /** The posts that the worker has taken and is working on. */
   held(): Message[];
   dismissed(outcome: WorkOutcome): void;
 }
@@ -25,7 +25,10 @@ export interface DismissalSetting extends Pick<JobSetting, 'client' | 'runner' |
 type Peeked = DataOf<'peekPending'>['items'][number];
 type Unwanted = Pick<Peeked, 'seq' | 'msg'> & { readonly key: number; readonly reason: string };
 
-/** A page costs two round trips, a peek and a confirmation, so it pays off only after this many skipped posts in a row. */
+/**
+ * Confirming a batch of skipped posts takes two round trips: one to peek at them and one to confirm them. That beats pulling them
+ * one by one only if there are several, so a batch is tried only after the worker has skipped this many posts in a row.
+ */
 const ROUND_TRIPS = 2;
 
 const identityOf = ({ from, channel, id, ts }: Message): string => JSON.stringify([from.id, channel, id, ts]);
@@ -34,9 +37,9 @@ export class Dismissal {
   readonly #setting: DismissalSetting;
   /** How many posts in a row were confirmed without being run. */
   #streak = 0;
-  /** How many posts in a row were pulled singly and not run, since the last page that had to end early. */
+  /** How many posts in a row were pulled one by one and skipped. It restarts when a bulk confirmation has to stop early. */
   #pulled = 0;
-  /** The value of `#pulled` at which the next page is tried. It doubles after each peek that confirmed nothing. */
+  /** Bulk confirmation is next tried when `#pulled` reaches this value. It doubles after each try that confirmed nothing. */
   #dueAfter = ROUND_TRIPS;
 
   constructor(setting: DismissalSetting) {
@@ -47,7 +50,7 @@ export class Dismissal {
     return this.#pulled >= this.#dueAfter;
   }
 
-  /** Records whether a post that a slot has pulled needs a run. */
+  /** Records whether the worker will run or skip a post that it has pulled. */
   note(getsRun: boolean): void {
     this.#streak = getsRun ? 0 : this.#streak + 1;
     this.#pulled = getsRun ? 0 : this.#pulled + 1;
@@ -58,8 +61,8 @@ export class Dismissal {
    * @param stopped Aborts when the worker stops taking posts. A confirmation that was already sent is still waited for.
    */
   async dismissPage(limit: number, stopped: AbortSignal): Promise<number> {
-    // The page size grows with the run of skipped posts, so that little is read in vain when wanted and
-    // unwanted posts are mixed.
+    // The more posts were skipped in a row, the more are peeked at. So little is read in vain if posts to run
+    // and posts to skip are mixed.
     const size = Math.min(this.#streak ** 2, limit);
     let confirmed: Unwanted[] = [];
     let isWhole = false;
@@ -80,39 +83,45 @@ export class Dismissal {
     return confirmed.length;
   }
 
-  /** Returns the oldest pending posts, up to the first that needs a run. `goesOn` says that the next page may begin with more. */
+  /**
+   * Returns the oldest pending posts that the worker skips, stopping at the first that it must run. `goesOn` is true if all the
+   * posts seen can be skipped and more are pending.
+   */
   async #peek(size: number, signal: AbortSignal): Promise<{ unwanted: Unwanted[]; goesOn: boolean }> {
     const { client, runner, rules } = this.#setting;
     await runner.ready?.();
     const held = new Set(this.#setting.held().map(identityOf));
     const limit = Math.min(size + held.size, HISTORY_MAX);
     const page = await client.daemon.ask('peekPending', { limit, keys: true }, { signal });
-    // If a post was omitted for its size, its position is unknown and it may need a run, so the whole page is ignored.
+    // If the daemon left out a post because it is too large, ignore the whole page: that post may need a run, and its position
+    // among the others is unknown.
     const items = page.omitted ? [] : page.items.filter(({ msg }) => !held.has(identityOf(msg))).slice(0, size);
     const worker = { principal: client.principal, lookups: sharedLookups(client.lookups) };
     const unwanted: Unwanted[] = [];
-    // Judge the posts in turn, because judging one may search the history, which is in vain behind the first that needs a run.
+    // Check the posts one at a time. A check may search the history, which is wasted on posts after the first that needs a run.
     for (const item of items) {
       signal.throwIfAborted();
       const { key, seq, msg } = item;
       const reason = this.#mustBePulled(item) ? undefined : await whyNoRun(msg, worker, rules);
       if (reason === undefined || key === undefined) return { unwanted, goesOn: false };
-      // Leave out a reply that an `ask` of this client consumes. `TakenReplies` confirms it, and it is not
-      // reported as an outcome.
+      // Leave out a reply to one of this client's own `ask` calls. `TakenReplies` confirms it, and the worker reports no outcome.
       if (!client.receiver.isTaken(msg, seq)) unwanted.push({ key, seq, msg, reason });
     }
     return { unwanted, goesOn: page.more };
   }
 
   /**
-   * Whether the post must be pulled and not removed here: it was delivered before, or the agent is leaving its channel. A peek
-   * does not show which membership a post belongs to, so the oldest one (generation 1) is assumed.
+   * Whether the post must be pulled in the usual way, and not confirmed in bulk. That is so if it was delivered before, or if the
+   * agent is leaving its channel. An agent may have joined a channel several times, and a peek does not show for which of those
+   * memberships the post is pending, so the first (generation 1) is assumed.
    */
   #mustBePulled({ msg: { channel }, delivered }: Peeked): boolean {
     return delivered || this.#setting.client.memberships.isLeaving({ channel, generation: 1 });
   }
 
-  /** Resolves with the posts that this worker has confirmed. Another reader may have been faster with the others. */
+  /**
+   * Confirms the posts, and returns those that this worker confirmed. Another reader of the agent may have got the rest first.
+   */
   async #confirm(unwanted: Unwanted[], stopped: AbortSignal): Promise<Unwanted[]> {
     if (unwanted.length === 0) return [];
     const { client, deadline } = this.#setting;

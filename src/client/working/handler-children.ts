@@ -1,4 +1,4 @@
-/** Provides `job.ask` for one call of a handler. Its state is created on first use, so it costs nothing if it is not used. */
+/** Provides `job.ask` for one call of a handler. It sets nothing up until the handler first calls `job.ask`. */
 
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import type { Message } from '../../domain/wire/message.ts';
@@ -34,12 +34,14 @@ export class HandlerChildren {
     return asking;
   };
 
-  /** Whether what the handler has thrown is, or wraps, an error of `ask` that parks its job at once. */
+  /**
+   * Whether the handler threw an error of `ask`, wrapped or not, that no retry can fix. The handler's job is then parked at once.
+   */
   isHopeless(thrown: unknown): boolean {
     return this.#errorsIn(thrown).some(isHopeless);
   }
 
-  /** Returns the children that finished without output, if their errors are, or are wrapped in, what the handler threw. */
+  /** If the handler threw errors of `ask`, wrapped or not, because child jobs ended without output, returns those children. */
   silentChildren(thrown: unknown): SilentChild[] {
     return this.#errorsIn(thrown)
       .flatMap((error) => silentChildOf(error) ?? [])

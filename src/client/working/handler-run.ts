@@ -1,6 +1,6 @@
 /**
- * Runs one call of a handler. A function cannot be killed, so a handler that ignores its signal is awaited
- * until the worker stops.
+ * Runs one call of a handler. A function cannot be killed, so if a handler ignores its abort signal, the worker keeps waiting for
+ * it until the worker itself stops.
  */
 import type { Trace } from '../../domain/client/trace.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
@@ -33,7 +33,10 @@ export class HandlerRun implements Run {
   silentChildren: SilentChild[] = [];
   abandon: () => void = () => {};
   judged: (verdict: Verdict) => void = () => {};
-  /** What became of the handler's result. The span stays open until then, since a result can still be rejected or withdrawn. */
+  /**
+   * Resolves with what became of the handler's result. The run's tracing span stays open until then, because even after the
+   * handler has returned, its result may be impossible to post, or its job may be withdrawn.
+   */
   readonly #verdict = new Promise<Verdict>((resolve) => {
     this.judged = resolve;
   });
@@ -42,7 +45,7 @@ export class HandlerRun implements Run {
   readonly #note: JobNote;
   readonly #span: RunSpan;
   readonly #abort = new AbortController();
-  /** Resolves when the handler has ended or is abandoned. */
+  /** Resolves when the handler has ended, or the worker has stopped waiting for it. */
   readonly #gone: Promise<void>;
   readonly #startedAt = performance.now();
   #endedAt: number | undefined;
@@ -53,8 +56,8 @@ export class HandlerRun implements Run {
     this.#note = note;
     this.#span = setting.client.tracing.running(post.message, attempt);
     this.#place = { channel: post.channel, seq: post.seq ?? 0 };
-    // Call the handler in a microtask, after the worker has registered this run, since it may stop the worker
-    // in its first line.
+    // Call the handler in a microtask, so that the worker registers this run first. The handler's very first
+    // line may stop the worker.
     this.ended = Promise.resolve().then(() => this.#call(post, attempt));
     const abandoned = new Promise<void>((resolve) => {
       this.abandon = resolve;
@@ -67,8 +70,8 @@ export class HandlerRun implements Run {
   }
 
   /**
-   * Ends the run's span. If the run was aborted, the abort's reason is the outcome, whatever the handler returned.
-   * @param end Undefined if the run was abandoned.
+   * Ends the run's tracing span. If the run was aborted, the span records the reason for that, whatever the handler returned.
+   * @param end Undefined if the worker stopped waiting for the handler.
    */
   #endSpan(end: RunEnd | undefined): void {
     const reason: Plane3Error | undefined = this.#abort.signal.reason;
@@ -118,7 +121,7 @@ export class HandlerRun implements Run {
 
   #progress(text: unknown): void {
     const { ignored } = this.#setting;
-    // Ignore a note from a run that is over, because it could overwrite a note of the post's next run.
+    // Ignore a progress note from a run that is over, because it could overwrite a note of the post's next run.
     if (this.#endedAt !== undefined || this.#abort.signal.aborted) return;
     if (typeof text !== 'string') ignored.tell('progress()', 'a note that is no string');
     else if (!this.#note.isVisible) ignored.tell('progress()', 'the notes of a job that is no direct post');
@@ -162,7 +165,10 @@ export class HandlerRun implements Run {
   }
 }
 
-/** Reads the delay of a `NotNowError`. An invalid one, such as NaN from a missing header, is ignored and does not fail the run. */
+/**
+ * Reads the `delayMs` of a `NotNowError`. An invalid value, such as NaN from a missing Retry-After header, is ignored
+ * and does not fail the run.
+ */
 function delayOf(error: NotNowError, ignored: Ignored): Pick<RunEnd, 'delayMs'> {
   const options = optionsOf(error);
   ignored.options('NotNowError', options, ['cause', 'delayMs']);

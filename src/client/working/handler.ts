@@ -19,11 +19,11 @@ export interface WorkItem {
   readonly channel: string;
   /** The post's sequence in the stream CHAT. */
   readonly seq: number | null;
-  /** 1, plus the runs of this post that have failed in this worker. */
+  /** The number of this attempt, starting at 1. Only runs of this post that failed in this worker increase it. */
   readonly attempt: number;
   /**
-   * Aborts when the result is no longer wanted. Its reason is the Plane3Error `work.withdrawn` after a cancel or a purge,
-   * `work.timeout`, or `work.stopped` at the end of a drain and at `close()`.
+   * Aborts when the handler's result is no longer wanted. The reason is a Plane3Error: `work.withdrawn` after a cancel or a
+   * purge, `work.timeout` if the run takes too long, or `work.stopped` at the end of a drain and at `close()`.
    */
   readonly signal: AbortSignal;
 }
@@ -39,13 +39,16 @@ export interface RunningJob extends WorkItem {
    */
   readonly ask: (request: ChildRequest, options?: ChildOptions) => Promise<Message>;
   /**
-   * Tells the sender of a direct post how far the run is. Only the latest note counts. It is cut to 256 characters and is
-   * never stored. The call returns at once, and never throws.
+   * Reports the run's progress to the sender of a direct post. The sender sees only the latest text, which is cut to 256
+   * characters and never stored. The call returns at once, and never throws.
    */
   readonly progress: (text: string) => void;
 }
 
-/** The reply to a post. With nothing or an empty text, the sender of a direct post gets the notice `no-reply`. */
+/**
+ * What a handler returns: the reply to its post. If that is nothing or an empty text, the sender of a direct post gets the
+ * notice `no-reply` instead.
+ */
 export type WorkResult = string | ReplyContent | null | undefined;
 
 /** A handler that neither asks for child jobs nor reports its progress. */
@@ -60,7 +63,10 @@ export class ParkNowError extends Error {
 brand(ParkNowError, 'ParkNowError');
 
 export interface NotNowOptions extends ErrorOptions {
-  /** How long to wait, as a Retry-After header asks: at least `backoffMs`, and at most a day. Default: the back-off. */
+  /**
+   * How long to wait before the next run, for example from a Retry-After header. The wait is at least `backoffMs`, and at most a
+   * day. Default: the worker's usual back-off.
+   */
   readonly delayMs?: number | undefined;
 }
 
@@ -90,7 +96,7 @@ export function contentOf(returned: unknown): ReplyContent | Unfit | undefined {
     const hasNoText = text === undefined || text === '';
     const hasNoParts = parts === undefined || (Array.isArray(parts) && parts.length === 0);
     if (hasNoText && hasNoParts) return undefined;
-    // Posting checks the types of both fields.
+    // The cast is safe, because the types of `text` and `parts` are checked when the reply is posted.
     return plainJson({ text, parts }, 'reply', refuse) as ReplyContent;
   } catch (error) {
     return { unfit: `its reply cannot be posted: ${messageOf(error)}` };

@@ -1,7 +1,7 @@
 /**
- * Fetches the posts for all slots of a worker from one read. One pull covers all slots that are free or only wait for a
- * confirmation. It never pulls more, so the remaining posts keep their order and stay available to other workers. A post is
- * handed only to a free slot.
+ * Fetches posts for a worker, which has one slot for each post that it may run at a time. All slots share one read. Each pull
+ * asks the broker for one post for every slot that is free, or that only waits for its last post to be confirmed. It never asks
+ * for more, so the remaining posts keep their order and stay available to other workers. A post is handed only to a free slot.
  */
 import type { SlotRead } from '../reading/inbox.ts';
 import type { Surfaced } from '../reading/receiver.ts';
@@ -15,13 +15,13 @@ interface FreeSlot {
 export class Intake {
   readonly #read: SlotRead;
   readonly #dismissal: Dismissal;
-  /** The slots that wait for a post, in the order in which they became free. */
+  /** The worker's slots (each runs one post at a time) that are waiting for a post, in the order in which they became free. */
   readonly #freeSlots = new Set<FreeSlot>();
-  /** The confirmations that slots wait for. */
+  /** The confirmations of finished posts that the broker has yet to answer. After each, the worker can take another post. */
   readonly #confirmations = new Set<Promise<unknown>>();
   #remaining: number;
   #isFilling = false;
-  /** Set while a page of posts that need no run is being confirmed. */
+  /** Set while a batch of posts that the worker skips is being confirmed. */
   #dismissing: Promise<number> | undefined;
 
   /** @param limit How many posts to take in all. */
@@ -32,8 +32,10 @@ export class Intake {
   }
 
   /**
-   * Waits for a post, after the earlier callers got theirs. Undefined once the worker's limit is reached or the read is over.
-   * @param signal Aborts when the slot no longer wants a post. If it has just got one, that post goes back to the broker.
+   * Waits for the next post. Callers are served in order. Returns undefined once the worker has taken as many posts as its option
+   * `limit` allows, or has stopped reading.
+   * @param signal Aborts when the caller no longer wants a post. If it has just been given one, that post
+   *   goes back to the broker.
    */
   take(signal: AbortSignal): Promise<Surfaced | undefined> {
     signal.throwIfAborted();
@@ -49,22 +51,27 @@ export class Intake {
     return taken;
   }
 
-  /** Prefetches a slot's next post while its confirmation is in flight, since the slot is free as soon as that is answered. */
+  /** Prefetches a post while a finished post is being confirmed, since the worker can start another as soon as that is done. */
   pullBeside(confirmation: Promise<unknown>): void {
     const forget = (): void => void this.#confirmations.delete(confirmation);
     this.#confirmations.add(confirmation);
     confirmation.then(forget, forget);
-    // The confirmations of one turn of the event loop share a pull.
+    // Start a single pull for all the confirmations that begin in this turn of the event loop.
     if (this.#confirmations.size === 1) setImmediate(() => this.#pullEarly());
   }
 
-  /** Ends the read. It first waits for a page that is being confirmed, so that the outcomes of those posts are reported. */
+  /**
+   * Stops reading posts. If a batch of skipped posts is being confirmed, it waits for that, so that their outcomes are reported.
+   */
   async end(): Promise<void> {
     await Promise.allSettled([this.#dismissing]);
     await this.#read.end();
   }
 
-  /** Prefetches posts, unless a page is to be confirmed in bulk: that page would have to stop at the first prefetched post. */
+  /**
+   * Prefetches posts, unless skipped posts are being confirmed in bulk or are about to be. A prefetched post counts as delivered,
+   * and bulk confirmation has to stop at such a post.
+   */
   #pullEarly(): void {
     if (!this.#dismissal.isDue && this.#dismissing === undefined) this.#read.pullEarly(this.#wanted());
   }
@@ -82,7 +89,7 @@ export class Intake {
   #giveUp(slot: FreeSlot): void {
     this.#freeSlots.delete(slot);
     slot.fill(undefined);
-    // A slot stops waiting only when the worker drains or has reached its limit, so no slot will ask for a post again.
+    // A caller of `take` gives up only when the worker drains or has taken its last post, so no more posts will be needed.
     this.#read.stopPulling();
   }
 

@@ -6,7 +6,7 @@ import type { Reporter } from '../reading/reporter.ts';
 import type { NoteContent } from '../reading/run-notes.ts';
 
 export class JobNote {
-  /** Only the sender of a direct post can ask for a job's state. */
+  /** True if the job is a direct post. No other sender can ask for a job's state, and so see its progress. */
   readonly isVisible: boolean;
   readonly #show: (content: NoteContent) => void;
   #text: string | undefined;

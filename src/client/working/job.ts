@@ -40,7 +40,7 @@ export interface JobSetting {
   readonly outages: Outages;
   /** Aborts when a worker that is stopping gives up waiting for the broker or the daemon. */
   readonly deadline: AbortSignal;
-  /** Called whenever the worker has decided whether a post is one to run. */
+  /** Called whenever the worker has decided whether to run a post or to skip it. */
   judged(getsRun: boolean): void;
 }
 
@@ -70,9 +70,15 @@ export class Job {
   #details: Pick<WorkOutcome, 'reason' | 'exitCode' | 'error' | 'replySeq'> = {};
   /** The outcome to report when the post is released. */
   #fate: 'returned' | 'confirmed' | 'parked' | 'withdrawn' = 'returned';
-  /** Why the last request to the broker or daemon failed, with its numbers removed; undefined after a success. */
+  /**
+   * Why the last request to the broker or daemon failed; undefined after a success. Digits are removed from the text, so that
+   * two reasons can be compared.
+   */
   #stalledBy: string | undefined;
-  /** Whether this worker has already waited, since the last outage, for another worker that may have the post to finish it. */
+  /**
+   * After an outage, the broker may redeliver a post that another worker is still working on, so this worker first gives that one
+   * time to finish. True once it has done so; the next outage resets it.
+   */
   #hasYielded = false;
   /** The history was searched up to this sequence without finding a reply to the post. */
   #searchedTo: number;
@@ -102,8 +108,8 @@ export class Job {
   }
 
   /**
-   * Decides whether the post should be run now. It may have been withdrawn while the worker waited, or be a child job whose
-   * parent has ended. A post that is retried or redelivered may already have its reply.
+   * Decides whether the post should be run now. It is not run if it was withdrawn while the worker waited, if it is a child job
+   * whose parent has ended, or if an earlier run has already posted its reply.
    */
   check(retries: number): Promise<CheckFact> {
     const { client, runner, rules } = this.#setting;
@@ -138,7 +144,8 @@ export class Job {
   async #followsOutage(): Promise<boolean> {
     const { client, runner, outages } = this.#setting;
     const ageMs = Date.now() - this.#post.message.ts;
-    // The timestamp comes from the sender's clock. If it is in the future, the age is unknown, so assume that the post is old.
+    // The post's timestamp comes from the sender's clock. If it is in the future, the age is unknown, so assume that the post is
+    // old enough for an earlier delivery to have timed out.
     const mayHaveExpired = ageMs < 0 || ageMs >= (client.copies?.ackWaitMs ?? 0);
     if (outages.isRecent || !mayHaveExpired) return outages.isRecent;
     try {
@@ -190,8 +197,8 @@ export class Job {
   }
 
   /**
-   * Runs the post once. The returned event has only the kind of result and a requested delay, because `inspect` sees every
-   * event, and a handler's error may quote the post.
+   * Runs the post once. The returned event says only how the run ended, and which delay it asked for. It omits the handler's
+   * error, which may quote the post, because an XState inspector sees every event.
    */
   async run(number: number, signal: AbortSignal): Promise<RunFact> {
     this.#note.clear();
@@ -339,8 +346,8 @@ export class Job {
   }
 
   /**
-   * Runs a request, and returns `mesh.stalled` after a temporary error, such as a missing daemon or a full disk, so that it is
-   * retried. Any other error is thrown, and ends the worker.
+   * Runs a request to the broker or the daemon. After a temporary error, such as a missing daemon or a full disk, it returns
+   * `mesh.stalled`, so that the machine `worker` retries the request. Any other error is thrown, and ends the worker.
    */
   async #unlessStalled<Fact>(request: () => Promise<Fact>): Promise<Fact | Stalled> {
     const { deadline } = this.#setting;
@@ -370,7 +377,7 @@ export class Job {
   }
 }
 
-/** Why no reply at all can reach the sender; undefined if the error is about something else. */
+/** If the error means that no reply can ever reach the job's sender, returns the reason. Otherwise returns undefined. */
 function whyUnreachable({ code }: Plane3Error, principal: string, channel: string): string | undefined {
   if (code === 'post.denied') return `${principal} may not post to ${channel}`;
   if (code === 'direct.unknown') return 'its asker is gone';

@@ -10,7 +10,7 @@ const RECENT_MS = 15_000;
 export class Outages {
   readonly #ask: AskDaemon;
   #lastAt = Number.NEGATIVE_INFINITY;
-  /** The request for outages before the worker started. All slots share it, and it is repeated only if it fails. */
+  /** The one request that asks the daemon about an outage before the worker started. It is sent again only if it fails. */
   #asking: Promise<void> | undefined;
 
   constructor(ask: AskDaemon) {
@@ -27,7 +27,8 @@ export class Outages {
   }
 
   /**
-   * Asks the daemon, once, about an outage that ended before the worker began. A daemon before 0.6.0 does not say.
+   * Asks the daemon how long it has been serving, to learn of an outage that ended before this worker started. It asks only once.
+   * A daemon before 0.6.0 cannot answer, and no outage is then assumed.
    * @throws as `Daemon.ask`.
    */
   learnOfEarlier(): Promise<void> {

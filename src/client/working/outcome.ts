@@ -19,13 +19,19 @@ export interface WorkOutcome {
   readonly replySeq?: number | null;
   /** The time until the next run. */
   readonly waitMs?: number;
-  /** How long the run took. Only the first outcome that is reported after a run has it. */
+  /**
+   * How long the run took. If a run leads to several outcomes, such as `failed` and then `returned`, only
+   * the first has this field.
+   */
   readonly durationMs?: number;
 }
 
 export interface WorkListener {
   outcome(outcome: WorkOutcome): void;
-  /** Called when the work on a post has to wait for the broker or the daemon, and again only if the reason changes. */
+  /**
+   * Called when the work on a post has to wait for the broker or the daemon. During one wait, it is called again
+   * only if the reason changes.
+   */
   stalled(post: Surfaced, why: string): void;
   /** Called when the worker pauses before its next post, because `streak` posts in a row have failed. */
   paused(pause: { waitMs: number; streak: number }): void;

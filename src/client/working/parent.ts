@@ -12,7 +12,7 @@ import type { Surfaced } from '../reading/receiver.ts';
 import { commonReplyId } from './reply.ts';
 
 export const parentSchema = z.object({
-  /** The key of the agent that works on the job. */
+  /** The `memberKey` of the agent that works on the parent job. */
   member: z.string(),
   /** The value from which the ids of the children are derived. */
   seed: z.string(),
@@ -38,8 +38,8 @@ export function parentOf(post: Surfaced, member: Member): Parent {
     member: memberKey(member),
     seed: commonReplyId(post),
     link: { ...jobKeyOf(post), above: [...above, principalOf(member)], request },
-    // Include the sender in the hash: two senders may choose the same `contextId`, and must not share a session
-    // of the child's agent.
+    // Include the sender in the hash. If two senders choose the same `contextId`, the agent that runs the child jobs must not
+    // treat their jobs as one session.
     ...(contextId && { contextId: `context-${digestOf(from.id, contextId)}` }),
   };
 }

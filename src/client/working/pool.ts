@@ -1,6 +1,6 @@
 /**
- * Runs a pool of worker slots (the machine `work-pool`) on a client. `agent.work()` and `cotal work` each
- * supply their own runner.
+ * Runs a worker on a client. The machine `work-pool` has one `worker` actor (a "slot") for each post that may run at a time.
+ * `agent.work()` and `cotal work` each supply their own `Runner`, which calls a handler or starts a command.
  */
 import { type Actor, type AnyActorRef, createActor, type EventObject, fromPromise, toPromise } from 'xstate';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
@@ -48,7 +48,7 @@ class Pool {
   readonly #streaks = new Streaks();
   readonly #outages: Outages;
   readonly #deadline = new AbortController();
-  /** The current job of each `worker` actor. Posts are kept here and not in the machines, so that `inspect` never sees them. */
+  /** The current job of each `worker` actor. Posts are kept here and not in the machines, to hide them from XState inspectors. */
   readonly #jobs = new Map<AnyActorRef, Job>();
   #takenCount = 0;
   #fault: { readonly error: unknown } | undefined;
@@ -151,7 +151,10 @@ class Pool {
     });
   }
 
-  /** Wraps an effect of a `worker` actor. The machine gets only an error's message, so the error itself is kept to be rethrown. */
+  /**
+   * Wraps an effect of a `worker` actor. If the effect throws, the actor keeps only the error's message, so the error itself is
+   * saved here for `run` to rethrow.
+   */
   #effect<Fact extends EventObject, Input extends Traced>(
     work: (worker: AnyActorRef, input: NoInfer<Input>, signal: AbortSignal) => Promise<NoInfer<Fact>>,
   ) {
@@ -188,8 +191,9 @@ class Pool {
   }
 
   /**
-   * Confirms the post, and prefetches the next one meanwhile. There is no prefetch with a `maxDeliveries` of 1: a prefetched
-   * post that is given back has used up a delivery, and would be parked without a run.
+   * Confirms the post, and prefetches the next one meanwhile. Nothing is prefetched if `maxDeliveries` is 1: if the
+   * worker then stopped and gave the prefetched post back, that post would have used up its only delivery, and be
+   * parked without ever running.
    */
   #confirm(job: Job): Promise<SettleFact> {
     const { runner, rules } = this.#setting;
@@ -210,7 +214,7 @@ class Pool {
     queueMicrotask(() => this.#send({ type: 'limit.reached' }));
   }
 
-  /** The listener may be a user's function, which may throw or reject. */
+  /** Reports an outcome to the listener. The listener may be a user's function; if it throws or rejects, the worker fails. */
   async #tellOutcome(outcome: WorkOutcome): Promise<void> {
     try {
       await this.#setting.listener.outcome(outcome);

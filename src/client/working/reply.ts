@@ -13,11 +13,11 @@ export interface Unfit {
 }
 
 /**
- * The most bytes of a reply as JSON, including the ids that it copies from the post. The rest of the broker's 1
- * MiB is overhead.
+ * The largest size of a reply as JSON, including the ids that it copies from the original post. The broker accepts 1 MiB by
+ * default, and the difference is left for the mesh's own fields.
  */
 export const REPLY_BYTES = 1_000_000;
-/** The bytes to reserve for the mesh's own fields if the broker has a lower `max_payload`. */
+/** If the broker's `max_payload` is set lower than usual, a reply must leave this many bytes of it for the mesh's own fields. */
 const ENVELOPE_BYTES = 4_096;
 
 export const tooLargeReason = (bytes = REPLY_BYTES): string => `its output exceeds the ${bytes} bytes of a reply`;
@@ -29,14 +29,17 @@ const idOf = (identity: readonly unknown[]): string =>
 export const isAutomaticId = (id: string): boolean => /^re-[\w-]{32}$/.test(id);
 
 /**
- * Derives an id from the post alone. It includes the post's time and sequence, because a sender may reuse an id after two
- * hours, or give none. The derivation must never change: the ids of child jobs are based on it, and before 0.10.0 it was the id
- * of every worker's reply.
+ * Derives a reply id from the original post alone, so that it is the same for every agent. It depends on the post's time and, if
+ * the post has no id, its sequence, because a sender may reuse an id after two hours, or give none. The derivation must never
+ * change: the ids of child jobs are based on it, and before 0.10.0 it was the id of every worker's reply.
  */
 export const commonReplyId = ({ message: { from, channel, id, ts }, seq }: Surfaced): string =>
   idOf([from.id, channel, id, ts, id === '' ? seq : 0]);
 
-/** The id of this agent's reply to a post, the same in every run. On a channel it includes the agent, since several may reply. */
+/**
+ * The id of this agent's reply to a post, the same in every run. Unless the post is direct, the id also depends on the agent,
+ * since several members of a channel may reply.
+ */
 export function replyId(post: Surfaced, principal: string): string {
   const isDirect = post.channel === directChannel(principal) && markOf(post.message) !== undefined;
   return isDirect ? commonReplyId(post) : idOf([commonReplyId(post), principal]);
@@ -44,7 +47,7 @@ export function replyId(post: Surfaced, principal: string): string {
 
 interface Bounds {
   readonly maxHops: number;
-  /** How many replies this worker has given in the post's chain. */
+  /** How many replies this worker has already posted in the chain of replies that the post belongs to. */
   readonly earlier: number;
   readonly maxPayload: number;
 }

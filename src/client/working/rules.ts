@@ -5,26 +5,30 @@ export interface WorkRules {
   readonly concurrency: number;
   /** A post is parked after this many failed runs. Default: 3. */
   readonly attempts: number;
-  /** A run that takes longer has failed. Default: 30 minutes. */
+  /** A run that takes longer than this counts as failed. Default: 30 minutes. */
   readonly timeoutMs: number;
   /** The first wait before a run is repeated. It doubles each time, up to 5 minutes. Default: 1 s. */
   readonly backoffMs: number;
-  /** How long the worker first pauses once three posts in a row have failed. Default: 1 minute. */
+  /**
+   * When three posts in a row have failed, the worker pauses before the next. This is its first such pause. Default: 1 minute.
+   */
   readonly pauseMs: number;
   /** How long runs may go on once the worker is asked to stop. Default: 0. */
   readonly drainMs: number;
   /**
-   * How long a run may take to end once it is told to. After that a command is killed, and a handler is logged
-   * as stuck. Default: 5 s.
+   * How long a run may continue after it was told to end. After that a command is killed, and a handler is
+   * logged as stuck. Default: 5 s.
    */
   readonly graceMs: number;
   /** The longest chain of replies between workers. Default: 8. */
   readonly maxHops: number;
-  /** A post that workers have taken this often without finishing it is parked. Default: no limit. */
+  /** A post is parked once it has been delivered this many times without any worker finishing it. Default: no limit. */
   readonly maxDeliveries: number;
   /** The worker ends after this many posts. Default: no limit. */
   readonly limit: number;
-  /** If true, replies are confirmed without a run, and so are posts that mention only other agents. Default: false. */
+  /**
+   * If true, the worker skips replies, and posts that mention only other agents: it confirms them without a run. Default: false.
+   */
   readonly onlyMine: boolean;
   /**
    * If true, only direct questions and posts that mention the agent are run, including those in a thread. All other posts are
@@ -38,7 +42,7 @@ export type GivenRules = { readonly [Name in keyof WorkRules]?: WorkRules[Name] 
 
 /** The highest `concurrency`, because a member cannot have more unconfirmed posts than this. */
 export const MAX_CONCURRENCY = 256;
-/** The largest value of any duration in the rules: one day. */
+/** The upper limit for each duration in `WorkRules`: one day. */
 export const LONGEST_MS = 86_400_000;
 
 export function withDefaults(given: GivenRules): WorkRules {

@@ -10,9 +10,9 @@ import type { ReplyContent, Unfit } from './reply.ts';
 export interface Runner {
   /** Whether the result of a run is posted as a reply. */
   readonly replies: boolean;
-  /** No post is taken before this resolves. */
+  /** The worker takes no post until this resolves. */
   ready?(): Promise<unknown>;
-  /** @param attempt 1, plus the runs of this post that have failed. */
+  /** @param attempt The number of this attempt, starting at 1. Only failed runs of this post increase it. */
   start(post: Surfaced, attempt: number, note: JobNote): Run;
 }
 
@@ -23,7 +23,7 @@ export interface RunEnd {
   readonly exitCode?: number;
   /** What a handler has thrown. */
   readonly error?: unknown;
-  /** How long a run that said "not now" wants to wait. */
+  /** For a run that asked to be repeated later, such as by `NotNowError`: how long to wait until then. */
   readonly delayMs?: number;
 }
 
@@ -38,7 +38,7 @@ export interface Run {
   readonly durationMs: number;
   /** The text that is stored with the post if it is parked: the end of the command's output, or a stack trace. */
   readonly diagnostics: string;
-  /** The child jobs whose lack of output has made the run fail. */
+  /** The child jobs that made this run fail by ending without output. */
   readonly silentChildren: readonly SilentChild[];
   /** The trace context of the run's span, if it has one. */
   readonly trace?: Trace | undefined;
@@ -46,11 +46,14 @@ export interface Run {
   overdue(signal: AbortSignal): Promise<string>;
   /** Asks the run to end. Resolves when it has ended completely, or when the signal aborts. */
   terminate(cause: EndCause, signal: AbortSignal): Promise<void>;
-  /** Called when the run has not ended within the grace period, to end it by force if possible. Resolves when its slot is free. */
+  /**
+   * Called if the run is still going `graceMs` after `terminate`. Ends it by force, if that is possible. Resolves when the worker
+   * no longer has to wait for the run.
+   */
   kill(): Promise<void>;
   /** Called when the worker stops or fails. From then on, `terminate` and `kill` do not wait for a run that cannot be killed. */
   abandon?(): void;
-  /** The result of a successful run; undefined if it has nothing to say. */
+  /** The result of a successful run; undefined if it produced no output. */
   result(): ReplyContent | Unfit | undefined;
   /** Tells a successful run what became of its result. Only the first call counts. */
   judged?(verdict: Verdict): void;

@@ -1,4 +1,6 @@
-/** Decides which posts a worker runs; it confirms the others. If the daemon cannot say whom a post is for, the post is run. */
+/**
+ * Decides which posts a worker runs, and which it only confirms. If deciding needs the daemon and that fails, the post is run.
+ */
 import { namesAgent } from '../../domain/client/addressed.ts';
 import { directChannel, isHostedDirect, markOf } from '../../domain/client/direct.ts';
 import { explicitMentionsOf } from '../../domain/client/mentions.ts';
@@ -19,7 +21,7 @@ const REPLY = 'it is a reply';
 /** Formats the `reason` in the outcome of a post that is confirmed without a run. */
 export const notRun = (why: string): string => `not run: ${why}`;
 
-/** Lookups for posts that are judged together. Each distinct request is sent only once. */
+/** Wraps the lookups for checking a batch of posts, so that each distinct request is sent to the daemon only once. */
 export const sharedLookups = (lookups: Worker['lookups']): Worker['lookups'] => ({
   members: memoized((channel: string) => lookups.members(channel)),
   firstOfThread: memoized((channel: string, id: string) => lookups.firstOfThread(channel, id)),

@@ -15,7 +15,10 @@ export class Standstill {
     this.#post = post;
   }
 
-  /** Starts timing a wait, unless one is being timed. @param reason What the worker is waiting for, if that is known. */
+  /**
+   * Starts to time how long the worker is stuck on this post, unless the timer is already running.
+   * @param reason What the worker is waiting for, if that is known.
+   */
   waiting(reason?: string): void {
     if (this.#hasEnded) return;
     if (this.#wait === undefined) {

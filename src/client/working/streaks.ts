@@ -1,19 +1,21 @@
 /**
- * Remembers, for each slot, the top-level requests whose child jobs have failed since the slot last confirmed a post. That lets
- * a worker recognize a post as the sibling of one that has just failed.
+ * A worker pauses when several posts in a row fail, but failed child jobs of the same top-level request count as one failure. To
+ * recognize such siblings, this remembers the requests whose children have failed. It does so for each slot (a `worker` actor,
+ * which runs one post at a time), until that slot confirms a post.
  */
 import { linkOf } from '../../domain/client/child.ts';
 import type { Message } from '../../domain/wire/message.ts';
 
 /**
- * How many requests are remembered for each slot. The oldest can be forgotten, since a request's children
- * arrive close together.
+ * How many top-level requests with a failed child job are remembered for each `worker` actor. It is safe to forget the oldest,
+ * because the children of one request arrive close together.
  */
 const MOST_REQUESTS = 64;
 
 /**
- * Returns a key for the top-level request that a child job belongs to; undefined if the post is no child. A child's link
- * identifies its parent exactly, but a request further up only by its id.
+ * Returns a key for the top-level request that a child job belongs to, or undefined if the post is not a child job. If that
+ * request is the child's parent, the key identifies its post exactly. For a deeper child, only the request's id and the agent
+ * that works on it are known.
  */
 function requestOf(message: Message): string | undefined {
   const link = linkOf(message);

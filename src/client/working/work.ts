@@ -69,7 +69,8 @@ export async function work(client: Assembly, handler: JobHandler, options: WorkO
   };
   const listener: WorkListener = {
     outcome: inThisContext((outcome) => {
-      // Rate-limit the log for deferrals. A post can fail only `attempts` times, but can be deferred without end.
+      // Rate-limit the log lines for deferred runs. A post can fail only `attempts` times, but can be
+      // deferred any number of times.
       logOutcome(outcome.outcome === 'deferred' ? bounded : journal, outcome);
       return options.onOutcome?.(outcome);
     }),
