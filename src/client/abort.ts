@@ -1,9 +1,9 @@
 /** Ends waits when their signal aborts. */
 import { Plane3Error } from '../domain/errors/catalogue.ts';
 
-/** The option of every call that waits. */
+/** The option that every waiting call accepts, so that its caller can abort it. */
 export interface Abortable {
-  /** Ends the wait: the call rejects with the signal's reason. What was not sent by then is never sent. */
+  /** When this signal aborts, the call rejects with the signal's reason. Anything that it has not sent by then is never sent. */
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -69,8 +69,8 @@ export async function abortably<T>(signal: AbortSignal | undefined, begin: () =>
 }
 
 /**
- * Waits for `ms`, or rejects with the signal's reason. Node's own timer would create a new error at each abort, which is the
- * usual end of this pause.
+ * Waits for `ms`, or rejects with the signal's reason if it aborts first. This avoids `node:timers/promises`, which creates a
+ * new error for each abort, because most of these pauses end with an abort.
  */
 export function pauseUnlessAborted(ms: number, signal: AbortSignal): Promise<void> {
   let timer: NodeJS.Timeout | undefined;

@@ -36,7 +36,10 @@ export class AgentConnection {
   readonly broker: GatedBroker;
   /** The seed of the agent's key. Only this agent knows it, and it never changes while the agent exists. Empty in open mode. */
   readonly secret: string;
-  /** How long an unanswered request is retried, if that is safe, while a cluster elects a leader. 0 with a single server. */
+  /**
+   * How long to keep retrying an unanswered request that is safe to repeat, in case a cluster of brokers is electing a leader.
+   * With a single server this is 0.
+   */
   readonly patienceMs: number;
   /** Undefined in open mode. */
   readonly credentials: Credentials | undefined;
@@ -121,7 +124,7 @@ export class AgentConnection {
     });
   }
 
-  /** @param actor The actor that runs the machine which `machine()` returned. */
+  /** @param actor The running actor of the state machine from `machine()`. */
   attach(actor: Connection): void {
     this.#actor = actor;
   }
@@ -132,7 +135,7 @@ export class AgentConnection {
   }
 
   /**
-   * Reconnects with the newest credential (a renewal) if that allows the subject and the current one does not.
+   * If the current credential does not allow the subject but the newest one does, reconnects with the newest (a "renewal").
    * @returns A promise to await before using the subject, or undefined if there is nothing to wait for.
    */
   renewFor(action: 'pub' | 'sub', subject: string): Promise<unknown> | undefined {
@@ -145,14 +148,20 @@ export class AgentConnection {
     });
   }
 
-  /** While the agent reconnects with a newer credential, returns a promise of the end of that attempt. Otherwise undefined. */
+  /**
+   * If the agent is reconnecting with a newer credential, returns a promise that resolves when that attempt has ended.
+   * Otherwise returns undefined.
+   */
   renewed(): Promise<unknown> | undefined {
     const now = this.#actor.getSnapshot();
     if (now.status !== 'active' || !now.hasTag('renewing')) return undefined;
     return waitFor(this.#actor, (later) => !later.hasTag('renewing')).catch(() => {});
   }
 
-  /** Returns the request's result, or a `silent` outcome as soon as the connection is down, without waiting for the timeout. */
+  /**
+   * Returns the request's result. If the connection goes down first, returns `silent` (no answer) at once, instead of waiting
+   * for the request to time out.
+   */
   whileUp<T>(request: Promise<T>): Promise<T | Silent> {
     return new Promise((resolve, reject) => {
       const look = (): void => {

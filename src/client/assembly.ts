@@ -48,7 +48,7 @@ import { PassingOn, type Tracing } from './tracing/tracing.ts';
 const TIMEOUT_MS = 5_000;
 const REMEMBERED = 10_000;
 const WAITING_LIVE = 1_000;
-/** Prints the warnings and errors that no call returns. */
+/** The default journal. It prints to stderr the warnings and errors that the program would not learn of from any call's result. */
 const stderrJournal: Journal = {
   tell: (event, ...[facts]) => {
     const line = operatorLine(event, (facts ?? {}) as never);
@@ -88,7 +88,7 @@ interface Shared {
   /** @throws Plane3Error `client.closed` after `close()`, or if the connection was closed for good. */
   mustBeOpen(): void;
   /**
-   * Whether calls may still wait for an offline broker or daemon. This turns false after a fatal error, and once `close()` has
+   * Whether calls may still wait for an offline broker or daemon. This turns false after a fatal error, or once `close()` has
    * sent the remaining posts or given up on them.
    */
   isPatient(): boolean;

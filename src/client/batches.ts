@@ -1,4 +1,7 @@
-/** Batches calls into one request: those made in the same turn of the event loop, or while the previous request is in flight. */
+/**
+ * Combines several calls into one request to the daemon. Calls are combined if they are made in the same turn of the event
+ * loop, or while the previous request is in flight.
+ */
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { NAMED_MAX, REPLY_FRAME, REQUEST_MAX } from '../domain/wire/rail.ts';
 import { onAbort } from './abort.ts';
@@ -11,11 +14,11 @@ interface Call<In, Out> {
   stopListening(): void;
 }
 
-/** The bytes of a request that are left for its items. */
+/** How many bytes of a request to the daemon are available for the batched items. */
 const ROOM = REQUEST_MAX - 8 * REPLY_FRAME;
 const bytesOf = (item: unknown): number => Buffer.byteLength(JSON.stringify(item) ?? '') + 1;
 
-/** Whether the item fits into a request at all. A post's id may be too long for that. */
+/** Whether the item is small enough to fit into a request on its own. An item with a very long post id may not be. */
 export const fits = (item: unknown): boolean => bytesOf(item) <= ROOM;
 
 /** Counts how many items from the start of the list fit into one request. The first item always counts. */
@@ -39,7 +42,7 @@ type Work<In, Out> = (key: string, items: In[], isAwaited: (at: number) => boole
  * flight. A call rejects as soon as its signal aborts, and its item is then left out of later requests.
  */
 export function batched<In, Out>(work: Work<In, Out>): (key: string, item: In, signal?: AbortSignal) => Promise<Out> {
-  /** A key has a queue for as long as `serve` runs for that key. */
+  /** The calls that wait to be sent, by key. A key is in this map for as long as `serve` is running for it. */
   const queues = new Map<string, Call<In, Out>[]>();
 
   const answer = async (key: string, calls: Call<In, Out>[]): Promise<void> => {

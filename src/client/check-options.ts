@@ -18,13 +18,19 @@ export const anObject: Expected = {
   accepts: (value) => typeof value === 'object' && value !== null,
 };
 
-/** Checks the shape, because a signal of another realm or a polyfill fails `instanceof`. As for `fetch`, null means no signal. */
+/**
+ * Accepts anything that looks like an AbortSignal, because a polyfill or a signal from another JavaScript realm fails
+ * `instanceof`. As in `fetch`, null means no signal.
+ */
 export const aSignal: Expected = {
   words: 'an AbortSignal',
   accepts: (value) => value === null || typeof Object(value).addEventListener === 'function',
 };
 
-/** Negative values are accepted and mean "do not wait". They arise as the time left until a deadline that has passed. */
+/**
+ * Accepts a time to wait. A negative value means "do not wait": callers get one when they compute the time left until a
+ * deadline that has already passed.
+ */
 export const aWait: Expected = {
   words: 'a number of milliseconds',
   accepts: (value) => value === null || (typeof value === 'number' && !Number.isNaN(value)),
@@ -38,13 +44,16 @@ export const aNumber = (least: number, most = Number.POSITIVE_INFINITY): Expecte
   accepts: (value) => typeof value === 'number' && value >= least && value <= most,
 });
 
-/** Without `most`, Infinity is accepted too. */
+/** Accepts a whole number from `least` to `most`. If `most` is not given, Infinity is accepted too. */
 export const aWholeNumber = (least: number, most = Number.POSITIVE_INFINITY): Expected => ({
   words: `a whole number ${rangeWords(least, most)}`,
   accepts: (value) => aNumber(least, most).accepts(value) && Math.floor(Number(value)) === value,
 });
 
-/** Extends a check to accept a number as a string of digits, as in `process.argv`. Some options have always accepted that. */
+/**
+ * Extends a check to accept a number as a string of digits, as in `process.argv`. Some options accepted such strings in earlier
+ * releases, and must go on doing so.
+ */
 export const orDigits = ({ words, accepts }: Expected): Expected => ({
   words,
   accepts: (value) => accepts(typeof value === 'string' && /^\d+$/.test(value) ? Number(value) : value),

@@ -129,13 +129,14 @@ export interface PageOptions extends Abortable {
 }
 
 /**
- * Connects as an agent and looks up its durable consumer by name. If no delivery daemon is ready, this only logs a
- * warning (`client.plane-not-ready`): a daemon that starts later delivers through the same consumer.
+ * Connects as an agent, and looks up the durable JetStream consumer from which the agent reads its copies. If no delivery
+ * daemon is ready, the call still succeeds, and logs a warning (`client.plane-not-ready`): a daemon that starts later delivers
+ * through the same consumer.
  * @throws Plane3Error `client.credential` if the text is not an agent's credential, `broker.unreachable`, `broker.full`,
  *   `credential.refused`, `tls.untrusted`, `client.no-durable`.
  */
 export async function connectAgent(options: AgentOptions): Promise<Agent> {
-  // An ignored option may be the reason why the connection fails, so the warning comes first.
+  // Warn of ignored options before connecting, because such an option may be the reason why the connection fails.
   if (options) warnOfConnect(ignoredOf(options), options);
   const agent = new Agent(await connect(plainCopy(options, AGENT_OPTIONS)));
   try {
@@ -156,7 +157,7 @@ export class Agent implements AsyncDisposable {
   readonly name: string;
   /** Whether the agent is connected to an open mesh, which stores nothing and delivers only live messages. */
   readonly open: boolean;
-  /** Counts of events by name, such as invalid posts, and copies that were meant for another agent. */
+  /** Counts how often each named event has happened, such as receiving an invalid post or a copy meant for another agent. */
   readonly tally: Tally;
   readonly #parts: Assembly;
 
@@ -178,9 +179,9 @@ export class Agent implements AsyncDisposable {
   }
 
   /**
-   * Joins a channel: live through a subscription that the broker authorizes, durable once the daemon grants it.
-   * Resolves with the first outcome. A membership that is `live` becomes `durable` by itself later, which `onStanding`
-   * reports. Joining again changes nothing.
+   * Joins a channel. The membership is `live` once the broker has accepted the subscription, and `durable` once the daemon has
+   * granted it. Resolves with the first outcome. If that is `live`, the client keeps trying to make the membership durable, and
+   * `onStanding` reports when it is. Joining again changes nothing.
    * @throws Plane3Error `name.channel…`, `join.refused` if the broker denies the subscription, `client.closed`.
    */
   join(channel: string, options: JoinOptions = {}): Promise<Standing> {
@@ -189,9 +190,9 @@ export class Agent implements AsyncDisposable {
   }
 
   /**
-   * Leaves a channel. Posts of the channel that were not read yet are dropped, whether they are pending, live
-   * or backfill. `left` is false if the daemon refused or did not answer, as `reason` says. If the daemon did
-   * not answer, the client keeps asking.
+   * Leaves a channel. Posts of the channel that were not read yet are dropped, whether they are pending, arrived live, or were
+   * fetched from the history as backfill. `left` is false if the daemon refused or did not answer, as `reason` says. If the
+   * daemon did not answer, the client keeps asking.
    * @throws Plane3Error `name.channel…`, `client.closed`.
    */
   async leave(channel: string, options: Abortable = {}): Promise<Left> {
@@ -207,7 +208,7 @@ export class Agent implements AsyncDisposable {
   }
 
   /**
-   * The agent's durable memberships according to the daemon, including those it has left.
+   * The agent's durable memberships according to the daemon, including those of channels that it has left.
    * @throws Plane3Error `rail.silent`, `rail.refused`, `rail.unreadable`, `client.closed`.
    */
   async memberships(options?: Abortable): Promise<Membership[]> {
@@ -219,7 +220,8 @@ export class Agent implements AsyncDisposable {
 
   /**
    * Publishes a post on a channel, or with `to` a direct post. `DeliveryTier` explains what the answer guarantees.
-   * Many posts at once wait for their turn. `signal` ends that wait; a post that is in flight reports its outcome.
+   * If many posts are made at once, some wait in a queue. `signal` aborts a post that still waits there, but not
+   * one that was already sent.
    * @throws Plane3Error `post.malformed`, `post.denied`, `post.refused`, `post.unanswered` if it is unknown whether
    *   the post was stored, `client.closed` if it was not sent; `direct.off`, `direct.unknown`, `direct.whom`; `rail.silent`
    *   if the search for the post that `replyTo` names has had no answer for 45 s.
@@ -244,7 +246,10 @@ export class Agent implements AsyncDisposable {
     return this.#parts.replies.reply(message, request, options);
   }
 
-  /** The channel for a reply to this post: the sender's direct channel if it is a direct post to this agent, else its channel. */
+  /**
+   * Returns the channel on which to reply to a post. For a direct post to this agent, that is the sender's direct channel. For
+   * any other post, it is the post's own channel.
+   */
   replyChannel(message: Message): Promise<string> {
     return this.#parts.direct.replyChannel(message);
   }
@@ -260,13 +265,14 @@ export class Agent implements AsyncDisposable {
   }
 
   /**
-   * Posts a question, and returns the first post of another agent on that channel whose `replyTo` is the question's id. The
-   * call needs no membership and does not read the inbox, so it works inside a handler, and a member still gets the reply in
-   * its inbox. Calling again with the same `id` resumes the wait without posting the question twice.
+   * Posts a question, and returns the first post of another agent on that channel whose `replyTo` is the question's id.
+   * The call needs no membership and does not read the inbox, so it works inside a handler, and if this agent is a
+   * member of the channel, the reply also arrives in its inbox. Calling again with the same `id` resumes the wait
+   * without posting the question twice.
    *
    * With `to`, the question is a direct post, and only that agent's reply counts. Unless `keepPending` is set, the client
-   * confirms that reply, or the notice that none will come, so that it is not read again. The confirmation is sent a moment
-   * later, and always before `close`, `pendingCount` or `peek` return.
+   * confirms that reply (or the notice that no reply will come), so that the inbox does not deliver it again. The confirmation
+   * is sent a moment later, and always before `close`, `pendingCount` or `peek` return.
    * @throws Plane3Error `ask.timeout`, whose `facts.id` is the question's id; `ask.denied` if the agent may not read the
    *   channel; `ask.unanswered` if a direct post gets no reply, with `facts.outcome` (`parked`, `no-reply` or `gone`) and
    *   `facts.exitCode`; `ask.deaf`, `ask.wait`, and as `post`.
@@ -279,8 +285,8 @@ export class Agent implements AsyncDisposable {
   }
 
   /**
-   * Returns the state of a direct post that this agent has sent. A post of another agent is reported as `gone`, like one that
-   * was never sent. Without a daemon the state is `unknown`.
+   * Returns the state of a direct post that this agent has sent. If another agent sent the post, or nobody did, the state is
+   * `gone`. Without a daemon the state is `unknown`.
    * @throws Plane3Error `job.malformed`, `name.token`, `direct.off`, `rail.refused`, `client.closed`.
    */
   job(request: JobRequest, options: Abortable = {}): Promise<Job> {
@@ -300,14 +306,15 @@ export class Agent implements AsyncDisposable {
     return abortably(signal, () => this.#parts.jobs.cancel(request, { signal }));
   }
 
-  /** @internal The agents that have sent this one a direct post with this id. */
+  /** @internal Returns the agents that have sent this agent a direct post with the given id. Undefined if that is unknown. */
   sendersOf(id: string): Promise<{ principal: string; uid: string }[] | undefined> {
     return this.#parts.jobs.sendersOf(id);
   }
 
   /**
    * Returns a page of the posts that have this id or reply to it, oldest first, from the whole history of the channel. On
-   * another agent's direct channel, only the posts that this agent sent are returned. `after` may be any sequence.
+   * another agent's direct channel, only the posts that this agent sent are returned. The page begins after the sequence
+   * `after`, which need not come from an earlier page.
    * @throws as `history`.
    */
   thread(channel: string, id: string, options: Omit<PageOptions, 'limit'> = {}): Promise<ThreadPage> {
@@ -338,16 +345,17 @@ export class Agent implements AsyncDisposable {
     return this.#parts.daemon.ask('postRecipients', { channel: parseChannel(channel), seq }, options);
   }
 
-  /** What the agent's newest credential allows; sends no request. */
+  /** Returns the channel patterns that the agent's newest credential may read and post to. It sends no request. */
   async grant(): Promise<Grant> {
     const credential = await this.#parts.link.credentials?.newest('grant');
     return credential ? readGrant(credential.claims, this.space, this.principal) : { read: ['>'], post: ['>'] };
   }
 
   /**
-   * Posts of a channel or pattern, oldest first: the newest ones, or the first ones from `after`, `since` or `thread` on. If
-   * there is `more`, `next` has the filters for the next page. `complete` is false if posts did not fit into the reply. A
-   * search goes on until it has `limit` posts, or to the end.
+   * Returns posts from the history of a channel or pattern, oldest first. By default these are the newest posts; with `after`,
+   * `since` or `thread`, they are the first posts from that point on. If `more` is true, `next` has the filters for the next
+   * page. `complete` is false if some posts did not fit into the daemon's reply. A search continues until it has found `limit`
+   * posts or has reached the end of the history.
    * @throws Plane3Error `history.filter`, `history.no-post` for a thread, `rail.refused` if the agent may read none of the
    *   channels or the daemon is too old for the filters, `rail.silent` without a daemon, `client.closed`.
    */
@@ -368,7 +376,7 @@ export class Agent implements AsyncDisposable {
     return this.#parts.link.broker.shut()?.why;
   }
 
-  /** The broker's limit for a message in bytes. A post needs some of them for its other fields and its envelope. */
+  /** The largest message that the broker accepts, in bytes. This covers a post's text, its other fields and its envelope. */
   get maxPayload(): number {
     return this.#parts.link.broker.maxPayload;
   }
@@ -412,8 +420,8 @@ export class Agent implements AsyncDisposable {
   }
 
   /**
-   * Counts the pending posts of each channel, the largest count first. Pass the result's `lastSeq` to `skip` to skip all the
-   * posts that were counted.
+   * Counts the pending posts of each channel, and lists the channel with the most posts first. Pass the result's `lastSeq` to
+   * `skip` to skip all the posts that were counted.
    * @throws as `peek`.
    */
   async pendingByChannel(options: Abortable = {}): Promise<PendingByChannel> {
@@ -425,11 +433,12 @@ export class Agent implements AsyncDisposable {
 
   /**
    * Returns a page of the pending posts that are addressed to this agent, oldest first, however many other posts are ahead of
-   * them. These are direct posts, messages of hosted agents, and posts that mention this agent. Posts that a reader holds are
-   * left out, and so are orphans (child jobs whose parent has ended).
+   * them. These are direct posts, messages that a provider link has brought in on the channels `hosted.…`, and posts that
+   * mention this agent. Posts that a reader holds are left out, and so are orphans (child jobs whose parent has ended).
    *
-   * The call reserves nothing: until `confirmAddressed`, each post stays pending in its place, and any reader may get it.
-   * `count` includes held posts and those on later pages, and is only a lower bound unless `counted` is true.
+   * The call reserves nothing: until `confirmAddressed`, each post stays pending in its place, and any reader may get it. The
+   * result's `count` includes posts that a reader holds and posts on later pages. It is exact if `counted` is true, and
+   * otherwise a lower bound.
    * @throws Plane3Error `child.unknown`, and as `peek`.
    */
   async addressed(options: PageOptions = {}): Promise<AddressedPage> {
@@ -444,12 +453,15 @@ export class Agent implements AsyncDisposable {
     return confirmAddressed(this.#parts, posts, options);
   }
 
-  /** @internal Returns a lower bound for the number of pending posts that are addressed to this agent, including held ones. */
+  /**
+   * @internal Returns a lower bound for the number of pending posts that are addressed to this agent (see `addressed`),
+   * including those that a reader holds.
+   */
   countAddressed(): Promise<number> {
     return countAddressed(this.#parts);
   }
 
-  /** @internal Whether a post that `addressed` returned is a child job whose parent has ended since. */
+  /** @internal Whether a post that `addressed` returned is a child job whose parent job has ended in the meantime. */
   isOrphan(post: AddressedPost): Promise<boolean> {
     return isOrphan(this.#parts, post);
   }
@@ -457,7 +469,8 @@ export class Agent implements AsyncDisposable {
   /**
    * Skips the pending posts of a channel up to the sequence `upTo`: they count as confirmed, and stay in the history. Posts
    * that are addressed to this agent stay pending, and so do those that were already delivered to a reader.
-   * @throws Plane3Error `name.channel…`, `client.option`, and as `peek`. Some posts may be skipped by then; call it again.
+   * @throws Plane3Error `name.channel…`, `client.option`, and as `peek`. Some posts may already be skipped when it throws; call
+   *   it again to skip the rest.
    */
   async skip(channel: string, upTo: number, options: Abortable = {}): Promise<Skipped> {
     this.#warnOfOptions('skip', options);
@@ -497,9 +510,9 @@ export class Agent implements AsyncDisposable {
   }
 
   /**
-   * Yields each post once: durable copies in order, backfill, and those live posts of joined channels for which no copy is
-   * being made now. Call `confirm` on each post after handling it, or `retryLater`. When the loop ends, for whatever reason,
-   * the copies that got neither call go back to the broker.
+   * Yields each post once. That covers durable copies, in order; history that `join` fetched as backfill; and live posts of
+   * joined channels, unless the daemon is making a durable copy of them. Call `confirm` on each post after handling it, or
+   * `retryLater`. When the loop ends, for whatever reason, every copy on which neither was called goes back to the broker.
    * @throws Plane3Error `client.reading` if this client already has a reader, `client.closed`, `client.pull-lost`.
    */
   read(options: ReadOptions = {}): AsyncGenerator<Surfaced, void, void> {
@@ -519,9 +532,10 @@ export class Agent implements AsyncDisposable {
   }
 
   /**
-   * Runs the handler for each pending post, by the rules of `cotal work`. What it returns is the reply, and then the post is
-   * confirmed. If it throws, it is run again, and after the last attempt the post is parked; see also `ParkNowError` and
-   * `NotNowError`. While the mesh is offline, results wait for it. Resolves after `signal`, `limit` or `close()`.
+   * Runs the handler for each pending post, by the rules of `cotal work`. The handler's result is posted as the reply, and then
+   * the post is confirmed. If the handler throws, it is run again, and after the last attempt the post is parked; see also
+   * `ParkNowError` and `NotNowError`. If the mesh is offline, the results are kept until it is back. Resolves after `signal`
+   * has aborted, `limit` was reached or `close()` was called.
    * @throws Plane3Error `client.option`, `client.unknown-option`, `mesh.open`, and as `read`.
    */
   work(handler: JobHandler, options: WorkOptions = {}): Promise<void> {
@@ -540,8 +554,8 @@ export class Agent implements AsyncDisposable {
   }
 
   /**
-   * @internal Counts, for each recipient, the child jobs of a parked post that gave no output. Those that were sent to an agent
-   * in `anew` are run again when the post is retried.
+   * @internal Counts the child jobs of a parked post that ended without output, grouped by the agent that they were sent to. If
+   * that agent is listed in `anew`, those child jobs are run again when the parked post is retried.
    */
   async silentChildren(key: number, anew: readonly string[] = []): Promise<{ to: string; count: number }[]> {
     for (;;) {
@@ -550,14 +564,17 @@ export class Agent implements AsyncDisposable {
     }
   }
 
-  /** @internal Gives access to the child jobs of a job that another process of this agent is running. */
+  /**
+   * @internal Lets the caller ask child jobs on behalf of a job that a worker of this agent runs in a different process.
+   * `cotal ask` and the MCP server use this when they are started from within a job.
+   */
   childrenOf(parent: Parent): Children {
     return new Children(this.#parts, parent);
   }
 
   /**
-   * @internal Registers a listener that sends the waiting pull request to the broker again. It is removed when
-   * the agent closes.
+   * @internal Registers a listener through `listen`. Whenever the listener is called, the pull request that is waiting at the
+   * broker is sent again. The listener is removed when the agent closes.
    */
   pullAgainOn(listen: (listener: () => void) => () => void): void {
     const { actor, inbox } = this.#parts;
@@ -580,10 +597,10 @@ export class Agent implements AsyncDisposable {
   }
 
   /**
-   * Disconnects. Unconfirmed copies go back to the broker; memberships remain. A running `work()` is stopped first, and posts
-   * the results that it has. Each `post`, `ask`, `reply` and `park` that was called before `close` is still attempted once. If
-   * the connection is down, posts and replies wait up to 30 s for it to return. After that, open questions, other requests and
-   * joins fail with `client.closed`.
+   * Disconnects. Unconfirmed copies go back to the broker; memberships remain. A running `work()` is stopped first; the results
+   * that it already has are still posted. Each `post`, `ask`, `reply` and `park` that was called before `close` is still
+   * attempted once. If the connection is down, posts and replies wait up to 30 s for it to return. After that, open questions,
+   * other requests and joins fail with `client.closed`.
    */
   async close(): Promise<void> {
     if (this.#parts.actor.getSnapshot().status !== 'active') return;

@@ -4,7 +4,10 @@ import type { Credential } from '../services/credential.ts';
 import { onAbort } from './abort.ts';
 
 export interface CredentialSource {
-  /** Reads the credential again. It rejects with `manager.no-keys` if no newer one will ever come. Unset for a fixed credential. */
+  /**
+   * Reads the credential again. Rejects with `manager.no-keys` if no newer credential will ever be issued. This function is
+   * absent if the credential cannot change.
+   */
   readonly reread?: () => Promise<Credential | undefined>;
   /** Timeout of a request, in milliseconds. */
   readonly timeoutMs: number;
@@ -13,7 +16,7 @@ export interface CredentialSource {
 export class Credentials {
   /** The credential that was last presented to the broker. */
   shown: Credential;
-  /** The source has said that it has no further credential for this agent. */
+  /** True if the last read failed with `manager.no-keys`, which means that this agent will never get a newer credential. */
   isLast = false;
   /** The newest known credential, and the serial number of the read that returned it. */
   #newest: { readonly credential: Credential; readonly read: number };
@@ -39,8 +42,8 @@ export class Credentials {
   }
 
   /**
-   * Reads the credential again and returns the newest one known. It waits at most for the request timeout; the result of a
-   * slower read is kept for the next call.
+   * Reads the credential again and returns the newest one known. If the read takes longer than the request timeout, this
+   * returns without waiting for it, and the next call gets its result.
    * @param purpose Concurrent calls with the same purpose share one read, so that a burst of calls reads only once.
    */
   async newest(purpose: string): Promise<Credential> {
@@ -53,8 +56,8 @@ export class Credentials {
   }
 
   /**
-   * Reads the credential again. The result is ignored if the read fails, is another agent's, or a later read
-   * has finished first.
+   * Reads the credential again. The known credential is kept if the read fails, if it returns another agent's credential, or if
+   * a read that started later has already finished.
    */
   async read(): Promise<void> {
     const read = ++this.#reads;
@@ -66,7 +69,7 @@ export class Credentials {
     if (credential?.publicKey === this.shown.publicKey && read > this.#newest.read) this.#newest = { credential, read };
   }
 
-  /** Ends all waits, whose timers would keep the process alive. */
+  /** Stops waiting for reads of the credential, because the timers of those waits would keep the process alive. */
   close(): void {
     this.#closed.abort();
   }

@@ -1,4 +1,4 @@
-/** The delivery daemon as a client sees it. Every request of the client to the daemon is sent here. */
+/** The delivery daemon as a client sees it. All of the client's requests to the daemon go through this file. */
 import { Plane3Error } from '../domain/errors/catalogue.ts';
 import { type ArgsOf, type DataOf, type DeliveryOp, deliveryOps } from '../domain/wire/rail.ts';
 import { askRail, type RailAnswer } from '../services/nats/rails/rail-client.ts';
@@ -46,8 +46,9 @@ export class Daemon {
   readonly askWhileClosing: AskDaemon = async (op, args, options) => dataOf(op, await this.request(op, args, options));
 
   /**
-   * Like `ask`, for a lookup that a post may need before it is sent. It waits while the agent reconnects with a newer
-   * credential, and is still allowed while `close()` sends the remaining posts.
+   * Like `ask`, for a request that has to be answered before a post can be sent, such as finding the recipient of a
+   * direct post. It waits while the agent reconnects with a newer credential, and is still allowed while `close()`
+   * sends the remaining posts.
    */
   readonly lookUp: AskDaemon = async (op, args) => {
     const { link, isPatient, mustBeOpen } = this.#setting;
@@ -86,7 +87,10 @@ function dataOf<O extends DeliveryOp>(op: O, answer: RailAnswer<O>): DataOf<O> {
   }
 }
 
-/** Like `ask`, for arguments that an older daemon may not know. If it refuses valid arguments, the error advises an upgrade. */
+/**
+ * Like `ask`, for arguments that an older daemon may not know. If the daemon refuses arguments that this client considers
+ * valid, the error advises upgrading the daemon.
+ */
 export async function askWithNewArgs<O extends DeliveryOp>(
   ask: AskDaemon,
   op: O,

@@ -22,8 +22,10 @@ export class HistoryPages {
   }
 
   /**
-   * Yields pages in the query's direction, until they hold `limit` posts in total. A page may be empty although more follow.
-   * @param perRequest The most posts to ask for in one request. The default is `limit`, which the daemon refuses if too large.
+   * Yields pages in the query's direction, until they hold `limit` posts in total. A page may be empty even
+   * if more pages follow.
+   * @param perRequest The most posts to ask for in one request. The default is `limit`. The daemon refuses a request that
+   *   asks for too many.
    * @throws as `ask`; Plane3Error `history.no-post` if the first post of a thread does not exist.
    */
   read(ask: AskHistory, limit: number, perRequest: number = limit): AsyncGenerator<HistoryPage> {
@@ -32,7 +34,10 @@ export class HistoryPages {
       : this.#thread(ask, limit, perRequest);
   }
 
-  /** Whether the post matches the query. Pass posts in order, after all that were read: a thread's filter remembers their ids. */
+  /**
+   * Whether the post matches the query. Pass only posts that follow those already read, and pass them in order, because the
+   * filter for a thread recognizes a reply by the ids of the posts that it has seen before.
+   */
   takes(item: Item): boolean {
     return this.#filter.takes(item.msg) && this.#isInRange(item);
   }
@@ -86,7 +91,10 @@ export class HistoryPages {
   }
 }
 
-/** Returns the thread's ids as a filter for the daemon. If they do not fit into a request, the client filters all posts itself. */
+/**
+ * Returns the ids of the thread's posts so far, by which the daemon can pick out their replies. If the ids do not fit into a
+ * request, returns no filter: the daemon then sends all posts, and the client filters them.
+ */
 function belowOf({ thread: below }: PostFilter): { below?: string[] } {
   return below.length <= NAMED_MAX && Buffer.byteLength(JSON.stringify(below)) <= REQUEST_MAX / 2 ? { below } : {};
 }

@@ -4,7 +4,7 @@ import { guardedJournal } from '../services/log/guarded-journal.ts';
 import { rateBound } from '../services/log/rate-bound.ts';
 import type { Journal } from '../services/ports.ts';
 
-/** How many distinct warnings are remembered, in order not to repeat them. */
+/** How many distinct warnings are remembered, so that they are not logged twice. */
 const REMEMBERED = 1_000;
 const NAMES_SHOWN = 8;
 const NAME_CHARS = 40;
@@ -28,7 +28,7 @@ export class Ignored {
     this.#journal = rateBound(journal, (facts) => journal.tell('client.lines-omitted', facts));
   }
 
-  /** Logs the warning "`call` ignores `what`", once. `what` must contain none of the caller's values, except names and ids. */
+  /** Logs the warning "`call` ignores `what`", once. Do not put values from the program into `what`, except for names and ids. */
   tell(call: string, what: string): void {
     const key = `${call} ${what}`;
     if (this.#told.has(key)) return;
@@ -37,7 +37,7 @@ export class Ignored {
     this.#journal.tell('client.ignored', { call, what });
   }
 
-  /** Warns of the fields of a request that are not `used`. */
+  /** Warns of each field of the request `given` that is not listed in `used`. */
   fields(call: string, given: unknown, used: readonly string[]): void {
     const names = unusedIn(given, used);
     if (names.length === 0) return;
@@ -62,7 +62,10 @@ const HINTS = {
   signal: 'a signal goes into the options, which are the last argument',
 };
 
-/** Whether this is a plain object and no instance of a class. It also works for objects of another realm, as under Jest. */
+/**
+ * Whether this is a plain object rather than an instance of a class. This also works for objects from another JavaScript realm,
+ * such as Jest's sandbox.
+ */
 function isPlain(given: object): boolean {
   const prototype: object | null = Object.getPrototypeOf(given);
   return prototype === null || Object.getPrototypeOf(prototype) === null;
@@ -70,7 +73,7 @@ function isPlain(given: object): boolean {
 
 function unusedIn(given: unknown, used: readonly string[]): string[] {
   if (typeof given !== 'object' || given === null) return [];
-  // A getter is not called: it may throw, and this is only a warning.
+  // Count a getter as a value without calling it. It might throw, and looking for ignored options must never fail the call.
   const hasValue = (name: string): boolean => {
     const field = Object.getOwnPropertyDescriptor(given, name);
     return field?.get !== undefined || field?.value != null;

@@ -6,7 +6,7 @@ import type { Admission, ArgsOf, DataOf, JobStanding, PostState } from '../domai
 import { batched, fits } from './batches.ts';
 import { type AskDaemon, ifKnown, isRefusal } from './daemon.ts';
 
-/** The posts that have an id or reply to it. */
+/** The result of reading a thread: the posts that have a given id, and the posts that reply to that id. */
 export interface ThreadRead {
   readonly items: { seq: number; msg: Message }[];
   /** The sequence up to which the channel was read. */
@@ -14,7 +14,7 @@ export interface ThreadRead {
   /** True if a post may be missing from `items`, because the post or its id is too large for the daemon to handle. */
   isCut: boolean;
 }
-/** `upTo`: no further page is needed once the read has reached this sequence. */
+/** Asks for the posts of the thread `id` after the sequence `after`. The read may stop once it has reached the sequence `upTo`. */
 type Wanted = { readonly id: string; readonly after: number; readonly upTo?: number };
 type ChildToAdmit = ArgsOf<'admitChildren'>['children'][number];
 type Page = DataOf<'readThread'>;
@@ -29,7 +29,7 @@ interface Search {
 type ChildCopy = ArgsOf<'checkChildren'>['children'][number];
 
 const NEWEST = 16;
-/** How often to ask whether a child job is still wanted while the daemon answers `unknown`. Each answer may take a second. */
+/** How many times to ask whether a child job is still wanted while the daemon answers `unknown`. Each answer may take a second. */
 const CHILD_CHECKS = 10;
 const CHECK_AGAIN_MS = 100;
 
@@ -50,7 +50,10 @@ export class Lookups {
     return calls.map(() => answer);
   });
 
-  /** Looks up the state of a direct post by recipient and sequence. An older daemon can only say whether the recipient is gone. */
+  /**
+   * Looks up the state of a direct post by recipient and sequence. If the daemon is too old for that request, the lookup can
+   * only tell whether the recipient is gone.
+   */
   readonly state = batched<number, PostState>(async (to, seqs) => {
     const answer = await ifKnown(this.#ask('postStates', { to, seqs }));
     if (answer !== undefined) return answer.states;
@@ -59,7 +62,10 @@ export class Lookups {
     return seqs.map((seq) => (seq <= joinCursor ? { state: 'gone', why: 'recipient' } : { state: 'absent' }));
   });
 
-  /** Looks up the progress note of a direct post whose state has `hasNote`. Notes are optional, so a failure gives undefined. */
+  /**
+   * Looks up the progress note that a worker has set on a direct post; the post's state says in `hasNote` whether there is one.
+   * If the request fails, the result is undefined, because callers can do without the note.
+   */
   readonly note = batched<number, string | undefined>(async (to, seqs) => {
     const notes = new Map<number, string | undefined>();
     let left = [...new Set(seqs)];
@@ -94,7 +100,10 @@ export class Lookups {
     }
   }
 
-  /** The principals of the other members of one of the agent's channels. A daemon before 0.10.0 lists all of its channels. */
+  /**
+   * Returns the full names (`owner.actor`) of the other members of a channel that the agent has joined. A daemon before 0.10.0
+   * cannot filter by channel, so it is asked for the members of all the agent's channels.
+   */
   members(channel: string): Promise<string[]> {
     return this.#members(channel, undefined);
   }
@@ -115,8 +124,8 @@ export class Lookups {
   });
 
   /**
-   * Reads a thread from the agent's pending and parked posts on a channel, and from the stored outcomes of its child jobs. With
-   * an older daemon the result is empty.
+   * Reads a thread from the agent's pending and parked posts on a channel, and from the stored outcomes of its child jobs. If
+   * the daemon is too old for this request, the result is empty.
    */
   readonly pending = batched<Wanted, ThreadRead>(async (channel, wanted, isAwaited) => {
     const { reads, searches } = searchesFor(wanted, isAwaited);
@@ -140,8 +149,8 @@ export class Lookups {
   });
 
   /**
-   * Whether the copy of a child job is still pending, and its parent still wants it. If the parent has ended, the child is an
-   * orphan, and the daemon removes it.
+   * Whether the copy of a child job is still pending, and the parent job that asked for it has not ended. If the parent has
+   * ended, the child is an orphan, and the daemon removes it.
    * @throws Plane3Error `child.unknown`.
    */
   async isChildPending(child: ChildCopy, signal?: AbortSignal): Promise<boolean> {
@@ -158,13 +167,19 @@ export class Lookups {
     return answer?.standings ?? Promise.all(children.map((child) => this.#standingInTwoSteps(child)));
   });
 
-  /** The fallback for a daemon before 0.9.0, which lacks `checkChildren`. One before 0.8.0 treats every pending child as wanted. */
+  /**
+   * Checks a child job with two requests, for a daemon before 0.9.0, which lacks `checkChildren`. A daemon before 0.8.0 cannot
+   * check the parent at all, so every pending child then counts as wanted.
+   */
   async #standingInTwoSteps({ copySeq, ...job }: ChildCopy): Promise<JobStanding> {
     if (!(await this.isPending({ copySeq, seq: job.seq }))) return 'unwanted';
     return (await ifKnown(this.standing(job))) ?? 'wanted';
   }
 
-  /** Checks whether a job of this agent and all its ancestors are still pending or parked. The daemon removes an orphaned job. */
+  /**
+   * Checks whether a job of this agent and all its ancestors are still pending or parked. If an ancestor has ended, the
+   * daemon removes the job.
+   */
   standing(job: JobKey, signal?: AbortSignal): Promise<JobStanding> {
     return this.#standing('', job, signal);
   }
@@ -191,7 +206,10 @@ export class Lookups {
   }
 }
 
-/** Prepares an empty result and a search for each caller. An invalid id gets no search: the daemon would refuse the whole batch. */
+/**
+ * Prepares an empty result and a search for each caller. A caller whose id is invalid gets no search, because that one id would
+ * make the daemon refuse the request for all callers.
+ */
 function searchesFor(
   wanted: Wanted[],
   isAwaited: (at: number) => boolean,
@@ -205,7 +223,7 @@ function searchesFor(
 }
 
 /**
- * Fetches pages and adds their posts to each search's result, for as long as any caller is still waiting.
+ * Fetches pages of posts from the daemon and adds them to each search's result, for as long as any caller is still waiting.
  * @returns False if the daemon does not know the operation.
  */
 async function readPages(

@@ -1,4 +1,4 @@
-/** The options of `connectAgent`, and the identity that follows from them. */
+/** The options of `connectAgent`, and how the agent's identity is derived from them. */
 
 import type { InspectionEvent, Observer } from 'xstate';
 import { type AgentBroker, brokerIn } from '../domain/client/agent-file.ts';
@@ -30,7 +30,7 @@ export interface AgentOptions {
   readonly open?: { readonly space: string; readonly name: string };
   /** Requires TLS: a plaintext broker is refused. Default: the TLS setting and the CA in an exported `creds`. */
   readonly tls?: { readonly caFile?: string };
-  /** Name shown with posts and in presence. Default: the actor's name. */
+  /** The display name shown with the agent's posts and in its presence. Default: the agent's own name. */
   readonly name?: string;
   /** Publishes the agent's presence every 2 s, with this `kind`, such as agent or person. Default: no presence. */
   readonly presence?: { readonly kind: string };
@@ -47,17 +47,20 @@ export interface AgentOptions {
   readonly preferDurableMs?: number;
   /**
    * How often to poll whether a daemon is ready, and whether each joined channel is durable or live. Default: every second
-   * while a membership is not durable yet, otherwise every 10 s. During a read the daemon reports the same facts, which
-   * replaces polls that are 10 s or more apart.
+   * while a membership is not durable yet, otherwise every 10 s. While the agent reads its inbox, the daemon's answers carry
+   * the same information, so the slower polling is skipped if its interval is 10 s or more.
    */
   readonly watch?: WatchIntervals;
-  /** How many posts are remembered to recognize duplicates. As many live posts may wait for their copies. Default: 10,000. */
+  /**
+   * How many posts are remembered to recognize duplicates. The same limit applies separately to posts that were read live and
+   * whose durable copies have not arrived yet. Default: 10,000.
+   */
   readonly remembered?: number;
-  /** Receives every XState inspection event of the client's actors. They hold no post and no credential. */
+  /** Receives every XState inspection event of the client's actors. The events contain no posts and no credentials. */
   readonly inspect?: ((event: InspectionEvent) => void) | Observer<InspectionEvent>;
   /** Aborts `connectAgent` while it connects. It has no effect once the agent is connected. */
   readonly signal?: AbortSignal | undefined;
-  /** @internal A `PassingOn` to use instead of OpenTelemetry's spans. Any other value is ignored. */
+  /** @internal If this is a `PassingOn`, the client forwards its trace context and creates no spans. Other values are ignored. */
   readonly tracing?: Tracing;
 }
 
@@ -76,7 +79,7 @@ export function checkAgentOptions(options: AgentOptions): void {
   }
 }
 
-/** Open mode does not tell apart agents that have the same name, so every agent has this uid. */
+/** The uid of every agent on an open mesh, where agents with the same name are not told apart. */
 const OPEN_UID = 'open'.padEnd(26, '0');
 
 /** @throws Plane3Error `client.credential` or `credential.unreadable` if the text is not an agent's credential. */

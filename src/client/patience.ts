@@ -6,8 +6,8 @@ import { isRefusal, isSilence } from './daemon.ts';
 
 export interface WaitOptions extends Abortable {
   /**
-   * For how long the call is repeated while the daemon or the broker is offline, in milliseconds. With 0 it is tried once.
-   * Default: 2 minutes.
+   * How long to keep retrying the call while the daemon or the broker is offline, in milliseconds. With 0 it is tried
+   * once. Default: 2 minutes.
    */
   readonly waitMs?: number | undefined;
 }
@@ -44,7 +44,7 @@ export class Patience {
 
   /**
    * @param mustBeOpen Throws once the client has begun to close.
-   * @param awaitsConnection Whether the connection is down, and a close would still wait for it.
+   * @param awaitsConnection Whether the connection is down and the client, even if it is closing, still waits for it to return.
    */
   constructor(mustBeOpen: () => void, awaitsConnection: () => boolean) {
     this.#mustBeOpen = mustBeOpen;

@@ -1,4 +1,7 @@
-/** Publishes the agent's presence every two seconds. It expires six seconds after the last update. */
+/**
+ * Publishes the agent's presence (a row that says it is online) every two seconds. The row expires six seconds
+ * after its last update.
+ */
 import { headers } from '@nats-io/nats-core';
 import { type Member, principalOf } from '../domain/names.ts';
 import type { PresenceRow } from '../domain/wire/rows.ts';

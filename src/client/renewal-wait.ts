@@ -31,12 +31,18 @@ export class RenewalWait {
     this.#credentials = credentials;
   }
 
-  /** True until refusals have lasted for `WAIT_MS`. After that they close the connection, as they do with a fixed credential. */
+  /**
+   * True until the broker has been refusing the credential for `WAIT_MS`. After that, its refusals close the connection, as
+   * they do when the credential cannot change.
+   */
   get isPatient(): boolean {
     return this.#streak?.isOverdue !== true;
   }
 
-  /** Reads the credential anew after each error of the connection, and closes the connection if no new one will come. */
+  /**
+   * Reads the credential again after each connection error. Closes the connection if the broker refuses the current credential
+   * and no new one will ever be issued.
+   */
   follow(connection: NatsConnection): void {
     this.#connection = connection;
     const endStreak = (): void => {

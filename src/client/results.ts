@@ -7,7 +7,7 @@ export type Membership = DataOf<'listMemberships'>['memberships'][number];
 /** The other members of one channel. */
 export type ChannelMembers = DataOf<'channelMembers'>['channels'][number];
 export type Recipients = DataOf<'postRecipients'>;
-/** `next`: the filters for the next page, if there is `more`. */
+/** One page of a channel's history. If `more` is true, `next` has the filters that fetch the next page. */
 export type HistoryPage = Omit<DataOf<'readHistory'>, 'next' | 'readTo'> & { next?: HistoryQuery };
 export type ThreadPage = DataOf<'readThread'>;
 export type PendingCount = DataOf<'pendingCount'>;

@@ -1,4 +1,4 @@
-/** Which fields and options each call uses. The client warns of all others. */
+/** Lists the fields and options that each call of the client uses, and warns if a program passes any others. */
 import { isDeepStrictEqual } from 'node:util';
 import { idText } from '../domain/terminal-text.ts';
 import type { Message } from '../domain/wire/message.ts';
@@ -77,14 +77,18 @@ export function warnOfAsk(ignored: Ignored, request: PostRequest | DirectRequest
   if (to === undefined && options.onProgress) ignored.tell('ask()', 'the option "onProgress" without "to"');
 }
 
-/** Callers often identify a job by passing the request that sent it, so extra fields are fine. Only a `signal` gets a warning. */
+/**
+ * Warns of what `job()` or `cancel()` ignores. Callers often identify a job by passing the whole request that created it, so
+ * extra fields in the request get no warning, except for a misplaced `signal`.
+ */
 export function warnOfJob(ignored: Ignored, call: string, request: unknown, options: unknown): void {
   ignored.fields(call, { signal: Object(request).signal }, []);
   ignored.options(call, options, ['signal']);
 }
 
 /**
- * Warns that a question is not sent because its id was used before, unless both questions have the same content.
+ * Warns that a question is not sent because an earlier question had the same id. If both have the same content, this is an
+ * ordinary retry and gets no warning.
  * @param earlier The question that first used the id; undefined if it cannot be read.
  */
 export function warnOfUsedId(ignored: Ignored, message: Message, earlier: Message | undefined): void {

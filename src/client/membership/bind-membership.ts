@@ -49,7 +49,7 @@ export function bindMembership(services: MembershipServices) {
   const listMembership = membershipLookup(daemon, member.uid);
   const joins = new JoinWindow();
 
-  /** Asks the daemon for this agent's membership of a channel. `row` is undefined only if there certainly is none. */
+  /** Asks the daemon for this agent's membership of a channel. `row` is undefined only if it is certain that there is none. */
   const rowOf = async (
     channel: string,
   ): Promise<{ kind: 'row'; row: Row | undefined } | { kind: 'no'; why: string }> => {
@@ -62,8 +62,9 @@ export function bindMembership(services: MembershipServices) {
   };
 
   /**
-   * Ends a membership. Each new join of a channel has a higher generation, and 0 stands for the current one. The daemon answers
-   * only after it has carried out every join that was sent earlier, even if nobody waits for that join any more.
+   * Ends the membership that `generation` identifies. Each new join of a channel gets a higher generation; 0 means whichever is
+   * current. The daemon answers only after it has carried out every join that was sent earlier, even one that the client has
+   * stopped waiting for.
    */
   const leave = async ({ channel, generation }: Known, signal: AbortSignal): Promise<CloseFact> => {
     if (services.open) return { type: 'leave.absent' };
@@ -77,7 +78,7 @@ export function bindMembership(services: MembershipServices) {
       isOpen = known.row.state !== 'left';
     }
     signal.throwIfAborted();
-    // Ask even if the membership is closed already: an earlier leave may not have withdrawn all copies.
+    // Send the leave even if the membership has already ended: an earlier leave may not have withdrawn all of its copies.
     const args = { channel, generation: closing, lifecycleUid: member.uid };
     const answer = await daemon.request('durableLeave', args);
     if (answer.kind === 'silent' || answer.kind === 'unreadable') {
@@ -134,8 +135,8 @@ export function bindMembership(services: MembershipServices) {
 
       closeDurable: ask(async (known, signal) => {
         const left = await leave(known, signal);
-        // A refusal may mean that another process or a restore has changed the generation, so retry with the
-        // daemon's current one.
+        // The daemon refuses to end a membership whose generation is out of date, as it is if another client of this agent has
+        // rejoined or the store was restored. So try again with generation 0, which means the current one.
         return left.type === 'leave.refused' && known.generation > 0
           ? leave({ ...known, generation: 0 }, signal)
           : left;
@@ -154,7 +155,7 @@ export function bindMembership(services: MembershipServices) {
   });
 }
 
-/** Describes why there is no answer. */
+/** Describes why a request to the daemon has failed. */
 function whyNot(answer: Exclude<RailAnswer<'durableJoin'>, { kind: 'answered' }>): string {
   switch (answer.kind) {
     case 'silent':
@@ -168,7 +169,10 @@ function whyNot(answer: Exclude<RailAnswer<'durableJoin'>, { kind: 'answered' }>
   }
 }
 
-/** Subscribes to a channel. The subscription counts as accepted once a flush returns, since a refusal would arrive before that. */
+/**
+ * Subscribes to a channel. The broker does not acknowledge a subscription, so it counts as accepted once a flush (a round trip
+ * to the broker) returns: a refusal would have arrived before that.
+ */
 function subscribe(of: MembershipServices, channel: string, tell: (fact: LiveFact) => void): Stoppable {
   const { link, space, member, journal, tally, live } = of;
   const { connection } = link;

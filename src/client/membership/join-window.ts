@@ -1,11 +1,11 @@
 /**
  * Limits how many join requests a client has in flight, since all memberships send one at once after a reconnect. The daemon
- * drops an agent's requests beyond 1,024, and requests in a long queue would time out and be sent again.
+ * drops an agent's further requests once 1,024 are in flight, and requests in a long queue would time out and be sent again.
  */
 import { Turns } from '../../domain/turns.ts';
 import type { AskFact } from '../../machines/client/durable-membership.machine.ts';
 
-/** This is well below the daemon's limit, because several processes of one agent share that limit. */
+/** The most joins in flight. It is well below the daemon's limit of 1,024 requests, which all processes of an agent share. */
 export const JOINS_AT_ONCE = 128;
 
 /** A join that fails with this reason has a problem with its own channel only, so the other waiting joins still go ahead. */
@@ -15,7 +15,10 @@ export class JoinWindow {
   readonly #turns = new Turns(JOINS_AT_ONCE);
   #lastUnanswered: AskFact | undefined;
 
-  /** Runs a join when a slot is free. If one join gets no answer, all waiting joins fail with it instead of timing out in turn. */
+  /**
+   * Runs a join as soon as fewer than `JOINS_AT_ONCE` are in flight. If the daemon does not answer one join, all joins that are
+   * still waiting fail with the same result, instead of timing out one after another.
+   */
   run(join: () => Promise<AskFact>, signal: AbortSignal): Promise<AskFact> {
     const before = this.#lastUnanswered;
     return this.#turns.run(async () => {

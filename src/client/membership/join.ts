@@ -1,4 +1,7 @@
-/** Implements `agent.join()`: renews the credential if the channel needs that, joins, and then fetches the backfill. */
+/**
+ * Implements `agent.join()`: switches to a newer credential if only that one may read the channel, joins, and then fetches the
+ * earlier posts that the option `backfill` asks for.
+ */
 import { parseChannel } from '../../domain/names.ts';
 import { chatOfChannel } from '../../domain/wire/subjects.ts';
 import type { Abortable } from '../abort.ts';

@@ -28,20 +28,20 @@ export interface Standing {
   readonly state: 'durable' | 'live' | 'joining' | 'leaving' | 'left';
   readonly generation?: number;
   readonly joinCursor?: number;
-  /** Why the state is not the requested one. */
+  /** Why a join has not led to `durable`, or a leave has not led to `left`. */
   readonly reason?: string;
-  /** How long the membership has not been durable, in milliseconds. */
+  /** How long the membership has been waiting to become durable, in milliseconds. */
   readonly unestablishedMs?: number;
-  /** Posts that did not fit into the member's quota. */
+  /** Describes the posts that the member has missed because its quota of pending posts was full. */
   readonly shortfall?: Shortfall;
 }
 
 export interface Left {
   readonly channel: string;
   readonly left: boolean;
-  /** There was no membership to leave. */
+  /** Set if the agent was not a member, so that there was nothing to leave. */
   readonly already?: true;
-  /** Number of pending entries that were removed. */
+  /** How many pending posts of the channel were dropped by leaving it. */
   readonly dropped: number;
   readonly reason?: string;
 }
@@ -54,7 +54,7 @@ export interface MembershipsSetting extends Omit<MembershipServices, 'live'> {
   readonly queue: LiveQueue;
   readonly preferDurableMs: number;
   readonly onStanding?: (standing: Standing) => void;
-  /** The daemon has closed a membership, and withdrawn its copies. */
+  /** Called when the daemon has ended a membership and withdrawn its unconfirmed copies. */
   withdrawn(): void;
 }
 
@@ -72,7 +72,7 @@ export class Memberships {
     return bindMembership({ ...this.#setting, live: (message, copied) => this.#live(message, copied) });
   }
 
-  /** @param client The parent of the memberships' actors. */
+  /** @param client The client's root actor, which spawns one child actor for each membership. */
   attach(client: ActorRefFrom<typeof clientMachine>): void {
     this.#client = client;
     client.subscribe(({ context, children }) => {
@@ -109,7 +109,8 @@ export class Memberships {
   /** @throws Plane3Error `client.closed` if the client was closed before there was an outcome. */
   async #ask(request: MembershipRequest): Promise<Snapshot> {
     this.#client.send(request);
-    // An event that was sent from within a subscriber is processed only after all subscribers have been notified.
+    // If this call comes from within a subscriber of the actor, XState processes the event only after it has notified all
+    // subscribers. Wait for that before reading the state.
     await undefined;
     const actor = this.#actors.get(request.channel);
     const outcome = actor && (await settled(actor));
@@ -138,8 +139,8 @@ export class Memberships {
   }
 
   /**
-   * Handles the daemon's report that some process of this agent has left the channel. It is ignored while a
-   * join is in progress.
+   * Called when the daemon says that the agent has left the channel, perhaps through another of its clients. This is ignored
+   * while this client is joining the channel.
    */
   closed(channel: string, generation: number): void {
     const actor = this.#actors.get(channel);
@@ -174,8 +175,8 @@ export class Memberships {
   }
 
   /**
-   * Queues a live post for the reader, and notes whether a durable copy of it will follow. A post that is too large for a copy
-   * still waits for the posts before it.
+   * Queues a live post for the reader, and notes whether a durable copy of it will follow. A post that is too large to get a
+   * copy (`copied` is false) still waits for the copies of earlier posts, to keep the order.
    */
   #live(message: Message, copied: boolean): void {
     const { receiver, preferDurableMs, open, member } = this.#setting;
@@ -198,7 +199,7 @@ function lasting({ unestablishedMs: _age, ...rest }: Standing): string {
   return JSON.stringify(rest);
 }
 
-/** Resolves when the actor has reached an outcome, or was stopped. */
+/** Resolves when the membership's join or leave has an outcome, or when its actor was stopped. */
 async function settled(actor: Membership): Promise<Snapshot> {
   const now = actor.getSnapshot();
   if (now.status !== 'active') return now;

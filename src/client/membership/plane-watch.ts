@@ -1,7 +1,8 @@
 /**
- * Polls the daemon's lease and the channels' settings for all memberships, because an agent may read these keys but not watch
- * their buckets. Each round of polling reads a key once. Nothing is read while no membership is subscribed (a "follower").
- * Durable memberships need no polling while the daemon gives the same facts in its answers to the reader's reports.
+ * Polls the daemon's lease and the channels' settings on behalf of all memberships. Polling is needed because an agent may read
+ * these keys, but is not allowed to watch their buckets. Each round reads a key once, and nothing is read while no membership
+ * (a "follower") listens. Durable memberships need no polling during a read, because the daemon's answers to the reader's
+ * periodic reports carry the same information.
  */
 import { REPORT_MS } from '../../domain/wire/reports.ts';
 import type { PlaneFact } from '../../machines/client/durable-membership.machine.ts';
@@ -10,7 +11,10 @@ import type { Stoppable } from '../../services/ports.ts';
 
 export const LIVE_CHANNEL = 'the channel is live: it has no durable backstop';
 
-/** Stands in for the lease when the daemon has answered a report. Such an answer does not say which daemon process sent it. */
+/**
+ * The lease status to assume, without reading the lease, when a daemon has just answered the reader's periodic report. The
+ * `incarnation` is a placeholder, because the answer does not say which daemon process sent it.
+ */
 const ANSWERING: LeaseStatus = { kind: 'ready', incarnation: 'answering' };
 
 export interface WatchIntervals {
@@ -34,7 +38,10 @@ export class PlaneWatch {
   readonly #followers = new Set<Follower>();
   /** The timer of the next poll, or `looking` while a poll runs; undefined while no polling is needed. */
   #round: NodeJS.Timeout | 'looking' | undefined;
-  /** When the followers that are not urgent were last updated, by a poll or by an answer of the daemon. */
+  /**
+   * When the memberships that are polled at the slow interval (`calmMs`) were last updated, by a poll or by
+   * the daemon's answer.
+   */
   #calmAt = 0;
   #isAssured = false;
 
@@ -56,9 +63,12 @@ export class PlaneWatch {
     };
   }
 
-  /** Notes whether the daemon's answers to the reader's reports confirm that all channels are durable, which replaces polling. */
+  /**
+   * Called after each periodic report of the reader to the daemon. `isAssured` is true if the daemon answered that all of the
+   * agent's channels are durable. While that is so, the durable memberships are not polled.
+   */
   assured(isAssured: boolean): void {
-    // Keep polling if the configured interval is shorter than the time between two reports.
+    // If the program has asked for polls that are more frequent than the reader's reports, the reports cannot replace them.
     if (this.#intervals.calmMs < REPORT_MS.idle.every) return;
     this.#isAssured = isAssured;
     if (isAssured) {
@@ -79,7 +89,10 @@ export class PlaneWatch {
     }
   }
 
-  /** Polls once. Urgent followers are updated every time, and the others only once `calmMs` has passed. */
+  /**
+   * Polls once. Memberships that are waiting for a daemon or for their channel to become durable (`urgent`) are updated every
+   * time, and the others only every `calmMs`.
+   */
   async #look(): Promise<void> {
     this.#round = 'looking';
     const now = performance.now();

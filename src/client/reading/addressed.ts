@@ -15,12 +15,18 @@ import type { AddressedPage, AddressedPost } from '../results.ts';
 
 type Parts = Pick<Assembly, 'daemon' | 'lookups' | 'principal'>;
 
-/** How often a reader that waits for a post asks the daemon. */
+/** The interval at which a reader polls the daemon while it waits for a post that is addressed to the agent. */
 export const ASK_EVERY_MS = 500;
-/** The most requests that one count sends. Each searches one more page, because the daemon remembers how far it got. */
+/**
+ * The most `peekAddressed` requests that `countAddressed` sends. Repeating the request helps, because the daemon searches one
+ * more page of pending posts each time and remembers how far it got.
+ */
 const COUNT_REQUESTS = 4;
 
-/** Returns the next page of addressed posts, without orphaned child jobs. Empty pages are skipped, except for the last one. */
+/**
+ * Returns the next page of the pending posts that are addressed to the agent, leaving out child jobs whose parent has ended. If
+ * a page is empty and more follow, it goes on to the next.
+ */
 export async function addressedPage(
   parts: Parts,
   { after, limit, signal }: Abortable & { after?: number | undefined; limit?: number | undefined },
@@ -37,7 +43,7 @@ export async function addressedPage(
 }
 
 /**
- * Whether the post is an orphan: a child job whose parent has ended. The daemon then removes it.
+ * Whether the post is an orphan: a child job whose parent has ended. If so, the check also makes the daemon remove the post.
  * @throws Plane3Error `child.unknown`.
  */
 export async function isOrphan(
@@ -53,7 +59,7 @@ export async function isOrphan(
 
 /**
  * Returns a lower bound for the number of pending posts that are addressed to the agent, including those that a reader holds.
- * Direct posts and messages of hosted agents are always counted, however long the backlog ahead of them is.
+ * Direct posts and posts on `hosted.…` channels are always counted, however long the backlog ahead of them is.
  */
 export async function countAddressed({ daemon, principal }: Parts): Promise<number> {
   let page = await daemon.ask('peekAddressed', { limit: 0 });

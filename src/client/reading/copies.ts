@@ -1,5 +1,5 @@
 /**
- * Pulls durable copies of posts from the agent's JetStream consumer, and validates each. A message that is no valid copy for
+ * Pulls durable copies of posts from the agent's JetStream consumer, and validates each. A message that is not a valid copy for
  * this agent is counted and terminated (`+TERM`), and never reaches the caller.
  */
 import type { Msg } from '@nats-io/nats-core';
@@ -21,7 +21,7 @@ import { Deliveries, type Delivery } from './deliveries.ts';
 
 /** The outcome of a confirmation. */
 export type Confirmed =
-  /** The broker acknowledged it and will not redeliver the copy. */
+  /** The broker acknowledged the confirmation and will not redeliver the copy. */
   | { kind: 'confirmed' }
   /**
    * There was no copy to confirm: the post arrived live or as backfill, or its copy is gone, for example after the store was
@@ -38,18 +38,21 @@ export interface PulledCopy {
   readonly seq: number;
   readonly generation: number;
   /**
-   * Sequence of the copy in the stream DLV. It stays the same when the copy is redelivered, but a broker that lost the
-   * end of its store may assign it to another copy.
+   * Sequence of the copy in the stream DLV. It stays the same when the copy is redelivered, but if the broker loses its newest
+   * messages, as in a crash or a restore, it may reuse the sequence for another copy.
    */
   readonly copySeq: number;
-  /** How often the broker has delivered it, including this time. */
+  /** How many times the broker has delivered this copy, including this time. */
   readonly deliveries: number;
   /** How many more copies were waiting at the broker when it delivered this one. */
   readonly behind: number;
   /** Identifies the latest restore of the store from a backup. Absent if there was none, or the daemon is older than 0.10.0. */
   readonly restore?: string | undefined;
   confirm(): Promise<Confirmed>;
-  /** Returns the copy to the broker, which redelivers it after `delayMs`. Resolves with its answer or a timeout. */
+  /**
+   * Returns the copy to the broker, which redelivers it after `delayMs`. Resolves once the broker has answered, or the
+   * request has timed out.
+   */
   giveBack(delayMs: number): Promise<unknown>;
   /** Restarts the broker's redelivery timer (ack wait) for this copy. */
   extend(): void;
@@ -67,7 +70,7 @@ const MILLISECOND = 1_000_000;
 interface Delivered extends Pick<PulledCopy, 'copySeq' | 'seq'> {
   readonly reply: string;
   readonly delivery: Delivery;
-  /** The id of the server that delivered it. Each start gives a server a new one. */
+  /** The id of the NATS server that delivered the copy. A server gets a new id each time it starts. */
   readonly server: string | undefined;
 }
 
@@ -195,7 +198,7 @@ export class OwnCopies {
   #read(message: Msg, header: HeaderLookup): { message: Message; copy: PulledCopy } | undefined {
     const { space, member } = this.#setting;
     const { reply = '' } = message;
-    // This is not a delivery of our consumer, so there is nothing to acknowledge.
+    // The message did not come from this agent's durable consumer, so there is nothing to acknowledge.
     if (!reply.startsWith(this.#ackHead)) return this.#foreign('foreign-stream');
     const [deliveries = 0, copySeq = 0, number = 0, storedAt = 0, behind = 0] = reply
       .slice(this.#ackHead.length)
@@ -229,8 +232,8 @@ export class OwnCopies {
 
   /**
    * Confirms a copy. If the server has changed or restarted since the delivery, the store may have been rebuilt or restored,
-   * and the same sequence may now belong to another post. So the daemon is first asked whether the copy still exists. If it
-   * does not answer, the confirmation is sent anyway, because reading must work without a daemon.
+   * and the same sequence may now belong to another post. So the daemon is first asked whether the copy still exists. If the
+   * daemon does not answer, the confirmation is sent anyway, because reading must work without a daemon.
    */
   async #confirm(copy: Delivered): Promise<Confirmed> {
     const { broker, daemon } = this.#setting;
@@ -242,7 +245,10 @@ export class OwnCopies {
     return this.#acknowledge(copy, '+ACK');
   }
 
-  /** Sends an acknowledgement and waits for the broker's answer. Without that wait, the process might exit before it is sent. */
+  /**
+   * Sends an acknowledgement and waits for the broker's answer. Without that wait, the process might exit before the
+   * acknowledgement is sent.
+   */
   async #acknowledge(copy: Delivered, how: string): Promise<Confirmed> {
     const { broker, journal, tally } = this.#setting;
     const { reply, delivery } = copy;
@@ -264,8 +270,8 @@ export class OwnCopies {
   }
 
   /**
-   * Asks the daemon whether the copy still exists. If so, returns undefined; if not, the outcome to report
-   * without acknowledging.
+   * Asks the daemon whether the copy still exists. Returns undefined if it does, so that it can be acknowledged. Otherwise the
+   * copy must not be acknowledged, and this returns the outcome to give to the caller instead.
    */
   async #verify({ copySeq, seq, delivery }: Delivered): Promise<Confirmed | undefined> {
     if (delivery.standing() === 'replaced') return { kind: 'noted' };
@@ -280,8 +286,9 @@ export class OwnCopies {
   }
 
   /**
-   * Checks whether a confirmation went unanswered because the broker has forgotten the delivery. The broker ignores
-   * confirmations of copies beyond the consumer's position, so such a copy has to be pulled again first.
+   * Checks whether a confirmation went unanswered because the broker has forgotten the delivery, as it can after a
+   * crash or a restore. The broker ignores the confirmation of a copy that it does not remember delivering, so such a
+   * copy has to be pulled again first.
    */
   async #checkPosition({ copySeq }: Delivered): Promise<void> {
     const found = await this.#info();

@@ -2,17 +2,19 @@
  * Tracks whether a delivery can still be acknowledged safely. An acknowledgement identifies a copy only by its sequence in the
  * stream DLV, so after a rebuild or restore of the store it could confirm a different post.
  *
- * There are two signs that the broker's state was rolled back, and neither is proof alone. The first is a delivery number that
- * does not rise. That also happens after a crash, which keeps the copies but loses the last 100 ms of deliveries. The second is
- * a newer copy with a sequence that was seen before, which is the only sign if other readers got the low delivery numbers. That
- * also happens after the broker's clock was set back.
+ * There are two signs that the broker's state was rolled back, and neither is proof on its own:
+ * - The broker's running number of deliveries does not rise. But that also happens after a crash, which keeps the copies and
+ *   only loses the record of the last 100 ms of deliveries.
+ * - A copy that was stored later has a sequence that is no higher than an earlier copy's. But that also happens after the
+ *   broker's clock was set back. If other readers got the deliveries with the low numbers, this is the only visible sign.
  */
 
 export interface Delivery {
   /**
    * Whether this delivery can still be acknowledged:
    * - `valid`: there has been no sign of a rollback of the broker since the delivery.
-   * - `doubtful`: there was one of the two signs, so the daemon must check whether the copy is still the same.
+   * - `doubtful`: there was one of the two signs of a rollback (see the top of this file), so the daemon must check whether the
+   *   copy is still the same.
    * - `replaced`: there were both signs, so the copy's sequence may now belong to a newer copy.
    */
   standing(): 'valid' | 'doubtful' | 'replaced';

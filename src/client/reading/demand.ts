@@ -1,7 +1,7 @@
 /**
- * Tells the daemon that a read is in progress, and how many posts it wants. The daemon needs that because it holds back large
- * posts while a member is away, and cannot see pulls, which go to the broker. For the same reason, an empty pull ends a read
- * only once the daemon has said that no more copies are coming, or has not answered.
+ * Tells the daemon that a read is in progress, and how many posts it wants. The daemon holds back large posts while a member is
+ * not reading, and it cannot see the member's pulls, because those go to the broker. So an empty pull does not prove that
+ * nothing is pending: a read ends only once the daemon has said that no more copies are coming, or has failed to answer.
  */
 import type { Member } from '../../domain/names.ts';
 import { READING_MS } from '../../domain/wire/rail.ts';
@@ -14,7 +14,10 @@ const ANSWER_GRACE_MS = 1_000;
 /** How long a read waits for copies that the daemon has promised, as a multiple of the request timeout. */
 const COMING_TIMEOUTS = 2;
 
-/** Sends the reader's periodic report to the daemon. Resolves with true if the report included this announcement of the read. */
+/**
+ * Sends the reader's periodic report to the daemon. Resolves with true if the report could include `read`, which says how many
+ * posts the reader wants.
+ */
 export type Beat = (read: Announcement) => Promise<boolean>;
 
 export class Demand {
@@ -44,7 +47,7 @@ export class Demand {
     this.#beat = of.beat;
   }
 
-  /** The time since which no more copies are expected from the daemon; undefined while it may still have some. */
+  /** When the client concluded that the daemon has no more copies to release; undefined while it may still have some. */
   get noneSince(): number | undefined {
     return this.#noneSince;
   }
@@ -57,7 +60,10 @@ export class Demand {
     return this.#open !== undefined;
   }
 
-  /** Notes that the reader is waiting for at most `wanted` more posts, and announces the read to the daemon if that is new. */
+  /**
+   * Notes that the reader is waiting for at most `wanted` more posts, and tells the daemon about the read unless it
+   * has done so already.
+   */
   want(wanted: number): void {
     this.#wanted = wanted;
     if (this.#isAnnounced) return;
@@ -76,7 +82,7 @@ export class Demand {
     this.#daemonIs = 'unknown';
   }
 
-  /** Notes that the reader has stopped waiting. If it has a limit, it wants no further copy until it waits again. */
+  /** Notes that the reader has stopped waiting for a post. A read with a limit then wants no copies until it waits again. */
   rest(): void {
     if (Number.isFinite(this.#wanted)) this.#wanted = 0;
   }
@@ -104,7 +110,8 @@ export class Demand {
       if (more === undefined || isOverdue || (!more && this.#copyAt < open.at)) this.#noneSince = now;
       this.#changed();
     };
-    // The daemon never holds back a member's first copy, so a read that found no copy at all need not wait for a hung daemon.
+    // The daemon never holds back the first of a member's pending posts. So if this read has found no copy at all, nothing is
+    // held back, and the read can stop waiting for a daemon that does not answer.
     const doubt = setTimeout(
       () => this.#daemonIs === 'unknown' && this.#copyAt < 0 && hear(undefined),
       ANSWER_GRACE_MS,
@@ -128,7 +135,10 @@ export class Demand {
     return { lifecycleUid: this.#member.uid, ...(Number.isFinite(wanted) && { wanted: Math.ceil(wanted) }) };
   }
 
-  /** Announces the read, and returns whether more copies are coming; undefined if no daemon answers, or an older one refuses. */
+  /**
+   * Tells the daemon how many posts the read wants, and returns whether more copies are coming. Returns undefined if no daemon
+   * answers, or if the daemon is too old for the request.
+   */
   async #say(wanted: number): Promise<boolean | undefined> {
     const answer = await this.#daemon.request('reading', this.#announcement(wanted)).catch(() => undefined);
     return answer?.kind === 'answered' ? answer.data.more : undefined;

@@ -23,11 +23,11 @@ import { EVERY_MS } from './route-watch.ts';
 export interface ReadOptions {
   /** The maximum number of posts. */
   readonly limit?: number;
-  /** Ends after this many milliseconds without a post. Default 0: ends when nothing is pending now. */
+  /** The read ends after this many milliseconds without a post. With the default of 0, it ends as soon as nothing is pending. */
   readonly idleMs?: number;
   /** Keeps waiting for new posts. */
   readonly follow?: boolean;
-  /** Pulls no durable copies, and yields only the live posts for which no copy is being made now. */
+  /** Pulls no durable copies. The read yields only live posts, and leaves out those of which the daemon is making a copy. */
   readonly liveOnly?: boolean;
   readonly signal?: AbortSignal;
 }
@@ -37,14 +37,14 @@ export interface TakeOptions {
   readonly limit?: number;
   /** How long to wait for the first post, in milliseconds. Default: 0. */
   readonly waitMs?: number;
-  /** Ends the wait; the batch is empty then. */
+  /** Aborts the wait for posts. The call then returns an empty batch. */
   readonly signal?: AbortSignal;
 }
 
 /** Posts that are reserved for this reader. Unless the batch is empty, call `confirm` or `giveBack` before you read again. */
 export interface Batch {
   readonly posts: readonly Surfaced[];
-  /** Confirms all of its posts. */
+  /** Confirms all posts of the batch. */
   confirm(): Promise<Confirmed[]>;
   /** Gives back to the broker all posts of the batch on which neither `confirm` nor `retryLater` was called. */
   giveBack(): Promise<void>;
@@ -52,13 +52,19 @@ export interface Batch {
 
 /** A read that stays open across several batches. Each post is reserved for it until `confirm` or `retryLater` is called. */
 export interface OpenRead {
-  /** The next posts. Make one call at a time. While the connection is lost, the call waits until `signal` aborts. */
+  /**
+   * Returns the next posts. Do not call it again before it has returned. While the connection is down, it keeps waiting,
+   * unless `signal` aborts.
+   */
   take(options?: TakeOptions): Promise<Surfaced[]>;
   /** Ends the read, and gives the posts that are still reserved back to the broker. */
   end(): Promise<void>;
 }
 
-/** The read that feeds a worker's slots. It yields only durable copies, because a live post would be lost if its run failed. */
+/**
+ * The read that supplies a worker with posts. The worker has one "slot" for each post that it can run in parallel. The read
+ * yields only durable copies, because a live post would be lost if its run failed.
+ */
 export interface SlotRead {
   /** Aborted by `stopPulling`. */
   readonly stopped: AbortSignal;
@@ -66,7 +72,10 @@ export interface SlotRead {
   isBehind(): boolean;
   /** Waits for the next post, and reserves it for the caller. Undefined after `stopPulling`, and once the client closes. */
   next(slots: () => number): Promise<Surfaced | undefined>;
-  /** Prefetches posts for slots that are about to be free, if the broker is known to have some. `next` then returns them. */
+  /**
+   * Prefetches posts for a worker that is about to finish `slots` runs, if the broker is known to have more posts. Later calls
+   * of `next` return them.
+   */
   pullEarly(slots: number): void;
   /** Stops fetching posts. The posts that the caller already holds stay reserved. */
   stopPulling(): void;
@@ -89,7 +98,10 @@ export interface InboxSetting {
 }
 
 const SETTLED = { type: 'copies.settled' } as const;
-/** When a slot has waited this long, the daemon is told again how many posts are wanted, as it holds large ones back until then. */
+/**
+ * If a worker has waited this long for a post, it tells the daemon again how many posts it wants. The daemon holds back large
+ * posts until a reader asks for them.
+ */
 const ANNOUNCE_MS = 50;
 /** An empty queue, for a read that takes no live posts. */
 const NO_LIVE_POSTS = new LiveQueue({ limit: 0, dropped: () => {} });
@@ -151,25 +163,31 @@ export class Inbox {
     reading.subscribe({ next: wake, error: wake });
   }
 
-  /** Wakes the read loop, because a post has arrived, a pull has ended or the machine has changed its state. */
+  /** Wakes the read loop. Called when a post has arrived, a pull has ended or the state machine `reading` has changed its state. */
   wake(): void {
     this.#loop?.wake();
   }
 
   /**
-   * Called when the daemon has withdrawn copies. All prefetched copies are given back, and the broker
-   * redelivers the valid ones.
+   * Called when the daemon has withdrawn copies because the agent left a channel. All prefetched copies are given back, and the
+   * broker redelivers those that were not withdrawn.
    */
   withdrawn(): void {
     this.#loop?.pause();
   }
 
-  /** Sends the pull again, because a copy is late. The broker stops answering waiting pulls when its accounts are updated. */
+  /**
+   * Called when an expected copy has not arrived. It sends the waiting pull again, because an update of the broker's NATS
+   * accounts may have made the broker stop answering that pull.
+   */
   overdue(): void {
     this.#loop?.endWait(EVERY_MS);
   }
 
-  /** Sends a waiting pull again at once, because the broker's accounts were updated, after which it no longer answers that pull. */
+  /**
+   * Called when the broker's NATS accounts were updated. The broker no longer answers a pull that was waiting during such an
+   * update, so this sends the pull again at once.
+   */
   pullAgain(): void {
     this.#loop?.endWait();
   }
@@ -272,7 +290,7 @@ export class Inbox {
     return { stopped: pulling.signal, isBehind: () => loop.isBehind, next, pullEarly, stopPulling, end };
   }
 
-  /** Begins a read. Its `end` resolves when the copies have gone back, and may be called more than once. */
+  /** Begins a read. The returned `end` resolves once the unconfirmed copies are back at the broker. It is safe to call it twice. */
   #begin(
     { follow = false, liveOnly = false, hasSlots = false, signal }: ReadOptions & { hasSlots?: boolean },
     isAborted = () => signal?.aborted === true,

@@ -2,7 +2,8 @@
  * Buffers the posts that arrived live or as backfill, until they surface (go to the caller) or their durable copies replace them.
  *
  *   Q1  The posts of a channel surface in the order in which they were queued, except for those that are delayed.
- *   Q2  A post that gets a copy surfaces from here only while no daemon makes copies, and only when no copy is waiting.
+ *   Q2  A post that should get a durable copy surfaces from this queue only if no daemon is making copies, and no other copy is
+ *       waiting to be read.
  *   Q3  A post that may get a copy waits until it is clear that it gets none: a later post's copy has come, or no copy
  *       has come for a second.
  *   Q4  The queue is bounded. The oldest posts are dropped, because live delivery is at-most-once.
@@ -10,7 +11,7 @@
 import type { Message } from '../../domain/wire/message.ts';
 
 /**
- * What is known about the copy of a post.
+ * Whether a post that arrived live or as backfill will also arrive as a durable copy.
  *
  *   expected   the membership is durable
  *   possible   the membership may have been durable, or the post mentions the agent on a live channel
@@ -41,8 +42,8 @@ interface Queued extends Uncopied {
   readonly notBefore: number;
   copy: CopyOutlook;
   /**
-   * How the channel is delivered, according to the daemon's last answer since the post was queued, and since
-   * when that is known.
+   * The daemon's latest answer on whether the post's channel gets copies (`is`), and when it first gave that answer (`since`).
+   * Undefined until the daemon has been asked about this post.
    */
   route?: { readonly is: Route; readonly since: number };
 }
@@ -72,8 +73,8 @@ export class LiveQueue {
   }
 
   /**
-   * Whether some post may become deliverable just because time passes. A post that expects a durable copy cannot, until the
-   * daemon has been asked how its channel is delivered.
+   * Whether some queued post may become deliverable just because time passes. That is not so for a post that expects a durable
+   * copy, until the daemon has been asked whether the copy will come.
    */
   get isTimed(): boolean {
     for (const { copy, route } of this.#all) if (copy !== 'expected' || route !== undefined) return true;
@@ -97,7 +98,7 @@ export class LiveQueue {
     channel.posts.set(key, post);
     this.#all.add(post);
     if (this.#all.size <= this.#limit) return;
-    // A post that expects a copy is dropped first, because the copy still delivers it.
+    // The queue is over its limit. Prefer to drop a post that expects a durable copy, because the reader still gets that copy.
     for (const each of this.#all) if (each.copy === 'expected') return this.#remove(each);
     const [oldest = post] = this.#all;
     this.#remove(oldest);
@@ -107,8 +108,8 @@ export class LiveQueue {
   /**
    * Removes the queued post that this durable copy replaces. Copies arrive in order, so an older post whose copy was uncertain
    * is now known to get none.
-   * @param copy Its `heardAt` is when the same post arrived live, if it did. That orders it among live posts,
-   *   which have no sequence.
+   * @param copy `copy.heardAt` is when the same post arrived live, if it did. Live posts have no sequence, so this time is used
+   *   to tell which of them are older than the copy.
    */
   copyArrived(copy: { channel: string; key: string; seq: number; heardAt: number | undefined }): void {
     const channel = this.#channels.get(copy.channel);
@@ -121,7 +122,7 @@ export class LiveQueue {
     }
   }
 
-  /** The channels with a post that was queued before this time. */
+  /** Returns the channels whose oldest queued post was added at or before the time `since`. */
   channelsWaiting(since: number): string[] {
     return [...this.#channels].flatMap(([name, { posts }]) => {
       const [oldest] = posts.values();
@@ -129,7 +130,10 @@ export class LiveQueue {
     });
   }
 
-  /** Records how the channel is delivered on its posts queued up to `before`. A post whose copy is sure to come is removed. */
+  /**
+   * Applies the daemon's answer on how a channel is delivered (`route`) to those of its posts that were queued up to the time
+   * `before`. A post whose durable copy is now certain to come is removed from the queue.
+   */
   routed(channel: string, route: Route, before: number): void {
     for (const post of this.#channels.get(channel)?.posts.values() ?? []) {
       if (post.queuedAt > before) return;

@@ -4,12 +4,15 @@ import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import type { JobStanding } from '../../domain/wire/rail.ts';
 import type { Surfaced } from './receiver.ts';
 
-/** After a check that the daemon did not answer, posts are not checked for this fraction of the time that the check took. */
+/**
+ * If the daemon does not answer whether a post is an orphan, the next posts are let through unchecked. That lasts for this
+ * fraction of the time that was spent waiting for the answer.
+ */
 const UNCHECKED_SHARE = 0.1;
 
 /**
- * Checks whether a post is still wanted. `unwanted` means that the daemon has removed this child job; `silent`,
- * that none answers.
+ * Checks whether a post is still wanted. `unwanted` means that it is a child job which the daemon has removed, and `silent`
+ * means that no daemon has answered.
  */
 export async function standingOf(post: Surfaced): Promise<JobStanding | 'silent'> {
   if (!post.durable || linkOf(post.message) === undefined) return 'wanted';
@@ -21,11 +24,17 @@ export async function standingOf(post: Surfaced): Promise<JobStanding | 'silent'
   }
 }
 
-/** Skips orphaned child jobs. While no daemon answers, all posts are let through, without each waiting for its own timeout. */
+/**
+ * Skips child jobs whose parent has ended. If no daemon answers, it lets all posts through, and stops checking for a moment so
+ * that not every post has to wait for a timeout.
+ */
 export class OrphanFilter {
   #uncheckedUntil = 0;
 
-  /** Returns true for a post that is or may be an orphan. It calls `retryLater`, so the post comes again if the daemon keeps it. */
+  /**
+   * Returns true if the post is an orphan, or the daemon cannot tell yet. It calls `retryLater` on such a post, so that the
+   * post is delivered again if it turns out not to be an orphan.
+   */
   async skips(post: Surfaced): Promise<boolean> {
     const began = performance.now();
     if (began < this.#uncheckedUntil) return false;

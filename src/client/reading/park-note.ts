@@ -21,7 +21,7 @@ export interface ParkDetails {
 const givenSchema = noteSchema.extend({ reason: z.string(), stderr: z.string().optional() });
 
 /**
- * Builds the note for a parked post. Long texts are cut: it keeps the start of the reason and the end of stderr.
+ * Builds the note for a parked post. Long texts are cut: the note keeps the start of the reason and the end of stderr.
  * @throws Plane3Error `park.note`.
  */
 export function noteOf(why: string | Error, details: ParkDetails = {}): Note {

@@ -1,5 +1,6 @@
 /**
- * Pulls copies from the broker for the receiver, one pull at a time, and gives back those that the caller does not take.
+ * Pulls copies from the broker, one pull request at a time, and passes them to the `Receiver`. Copies that the agent's code
+ * (the "caller") does not take are given back to the broker.
  *
  * The broker keeps returned copies in a redelivery queue. It moves a copy to the end of that queue when the
  * copy is returned again, or is delivered to a waiting pull. To keep the order, the puller then fetches the
@@ -12,9 +13,15 @@ import type { OwnCopies, PulledCopy } from './copies.ts';
 import { Pace } from './pace.ts';
 import type { Receiver } from './receiver.ts';
 
-/** A prefetched copy that the caller has not taken within this time is given back, since it may have been withdrawn meanwhile. */
+/**
+ * A prefetched copy that the caller has not taken within this time is given back, since the daemon may have withdrawn it in the
+ * meantime, for example because the agent has left the channel.
+ */
 export const AHEAD_MS = 500;
-/** The broker is assumed to have no copy for this long after an empty pull, and also once a pull has waited this long. */
+/**
+ * After a pull has come back empty, the broker is assumed to have no copy for this long. The same is assumed once a pull has
+ * waited this long without getting a copy.
+ */
 const EMPTY_MS = 250;
 
 export type PullTrouble = 'pull.lost' | 'copies.shuffled' | 'copies.forgotten';
@@ -23,7 +30,10 @@ export interface PullerSetting {
   readonly link: AgentConnection;
   readonly copies: OwnCopies;
   readonly receiver: Receiver;
-  /** Called when a copy has arrived or a pull has ended. `trouble` is an event for the machine `reading`, if it has to react. */
+  /**
+   * Called when a copy has arrived or a pull has ended. If the state machine `reading` has to react, `trouble` is the
+   * event to send to it.
+   */
   changed(trouble?: PullTrouble): void;
 }
 
@@ -33,13 +43,16 @@ export class Puller {
   #pull: (Pull & { readonly waitingSince: number }) | undefined;
   /** When a pull last came back empty. */
   #emptyAt = Number.NEGATIVE_INFINITY;
-  /** A lower bound for the moment at which the broker found no copy: when the last empty pull was sent, plus its wait. */
+  /** The earliest time at which the broker can have answered the last empty pull: when that pull was sent, plus its wait. */
   #emptyFrom = Number.NEGATIVE_INFINITY;
   /** The time at which the prefetched copies become too old to deliver. 0 after `expire()`. */
   #freshUntil = Number.POSITIVE_INFINITY;
   /** Whether the last copy was a redelivery, in which case the broker may have more to redeliver. */
   #isRedelivering = false;
-  /** The highest sequence of a copy whose delivery the broker has forgotten; 0 once that copy has been delivered again. */
+  /**
+   * After a crash or a restore, the broker may have forgotten that it delivered some copies. This is the highest sequence among
+   * them. It is reset to 0 once the broker has delivered that copy again.
+   */
   #forgottenSeq = 0;
   #lastTask: Promise<unknown> = Promise.resolve();
 
@@ -96,7 +109,10 @@ export class Puller {
     if (this.isAhead) this.#freshUntil = 0;
   }
 
-  /** Pulls up to `wanted` copies, or with `waitMs` waits for a single one. `ended` is not called if the pull is cancelled. */
+  /**
+   * Pulls up to `wanted` copies. If `waitMs` is above 0, it instead waits that long for a single copy. It calls `ended` when
+   * the pull ends, unless the pull was cancelled.
+   */
   pull(wanted: number, waitMs: number, ended: () => void): void {
     const { copies, receiver, changed } = this.#setting;
     const batch = waitMs > 0 ? 1 : wanted;
@@ -153,8 +169,9 @@ export class Puller {
   }
 
   /**
-   * Pulls and confirms the copies of posts that the caller has already confirmed as live posts. Otherwise the next client would
-   * get those posts again. Stops at the first copy of a post that the caller has not seen.
+   * If the caller has read and confirmed a post live, before its durable copy arrived, that copy is still at the broker. This
+   * pulls and confirms such copies, so that the agent's next client does not get the posts again. Stops at the first copy of a
+   * post that the caller has not seen.
    */
   async confirmLateCopies(): Promise<void> {
     const { receiver } = this.#setting;
@@ -163,8 +180,8 @@ export class Puller {
   }
 
   /**
-   * Pulls again up to the last copy whose delivery the broker has forgotten, so that the broker accepts its confirmation. Any
-   * new copies that arrive on the way are given back.
+   * After a crash or a restore, the broker ignores the confirmation of a copy that it does not remember delivering. This pulls
+   * until the last such copy has been delivered again, so that it can be confirmed. Any new copies that arrive are given back.
    */
   async reclaim(): Promise<void> {
     await this.#inTurn(() => this.#gather(() => this.#forgottenSeq > 0, 0));
@@ -173,8 +190,8 @@ export class Puller {
   }
 
   /**
-   * After a lost pull, checks whether the consumer still exists. Returns a reason if it is gone for good, so
-   * the read must fail.
+   * After a pull was lost, checks whether the agent's durable consumer still exists. If the consumer is gone for good, returns
+   * the reason, with which the read must fail.
    */
   async checkConsumer(mayReturn: boolean): Promise<string | undefined> {
     await this.giveBack('ahead');

@@ -15,8 +15,8 @@ import type { Receiver, Surfaced } from './receiver.ts';
 /** Live posts and copies take turns at this interval, so that neither starves the other. */
 const TURN_MS = 250;
 /**
- * `LOOK_MS` is how often a reader checks whether a queued live post has become deliverable. Such a post may delay the end of a
- * read by at most the request timeout plus `UNDECIDED_MS`.
+ * `LOOK_MS` is the interval at which a reader checks whether a queued live post has become deliverable. A read that is about to
+ * end waits for such a post, but no longer than the request timeout plus `UNDECIDED_MS`.
  */
 const LOOK_MS = 50;
 const UNDECIDED_MS = 2_000;
@@ -35,11 +35,11 @@ export interface ReadLoopSetting {
   /** True for a worker's read. A worker starts all the posts that it asks for in parallel, and takes only durable copies. */
   readonly hasSlots: boolean;
   /**
-   * Since when only live posts were delivered, with no pull in between. It is shared between reads, since one
-   * may take one post.
+   * `liveSince` is the time since which only live posts were delivered, with no pull of copies in between. All reads of a
+   * client share it, because a program that takes only one post in each read would otherwise never reach the copies.
    */
   readonly turn: { liveSince: number | undefined };
-  /** Undefined in open mode, where nothing depends on the connection. */
+  /** The agent's durable consumer. Undefined in open mode, where a read goes on whatever the state of the connection is. */
   readonly consumer: { readonly durable: string; readonly space: string } | undefined;
   /** Timeout of a request. */
   readonly timeoutMs: number;
@@ -51,7 +51,7 @@ export class ReadLoop {
   readonly #setting: ReadLoopSetting;
   /** The post that the caller is handling now. */
   #current: { readonly since: number; readonly durable: boolean } | undefined;
-  /** Gives the prefetched copies back if the caller does not ask for its next post in time. */
+  /** A timer that gives the prefetched copies back to the broker if the caller does not ask for its next post in time. */
   #slow: NodeJS.Timeout | undefined;
   #isAsked = false;
   #hasEnded = false;
@@ -75,8 +75,8 @@ export class ReadLoop {
   }
 
   /**
-   * The next post; undefined if none came within `idleMs` and none is pending, or if the read is over.
-   * @param wanted How many more posts the caller takes at most.
+   * Returns the next post. Returns undefined if the read is over, or if no post came within `idleMs` and none is pending.
+   * @param wanted The most posts that the caller will still take.
    */
   async next(wanted: number, idleMs: number): Promise<Surfaced | undefined> {
     const { demand } = this.#setting;
@@ -113,14 +113,15 @@ export class ReadLoop {
   }
 
   /**
-   * Prefetches the next posts while a confirmation is still in flight, which saves a round trip. A prefetched copy that is
-   * given back has used up a delivery, so this is done only for workers, and for readers fast enough to pull in batches. It is
-   * skipped while live posts are waiting, so that they still get their turn.
+   * Prefetches the next posts while a confirmation is still in flight, which saves a round trip. If a prefetched copy has to be
+   * given back, the broker still counts that as a delivery. So this is done only for workers, and for readers that are fast
+   * enough to pull in batches. It is skipped while live posts are waiting, so that they still get their turn.
    */
   pullEarly(wanted: number): void {
     const { puller, live, hasSlots } = this.#setting;
     if (wanted < 1 || !this.isBehind || !(hasSlots || puller?.pace.isFast) || live.isTimed) return;
-    // End the timing of the last post now. Otherwise a worker's long run would mark the copies pulled after it as stale.
+    // Stop timing the worker's previous post now. Otherwise, if that post took long, the next call of `next` would treat the
+    // copies that are pulled here as stale.
     if (hasSlots) this.#handled();
     this.#pull(wanted, Number.POSITIVE_INFINITY);
   }
@@ -187,7 +188,10 @@ export class ReadLoop {
     if (ms > AHEAD_MS) puller?.expire();
   }
 
-  /** Whether the read has nothing more to deliver: the broker has no copy, none is coming, and no live post is about to be due. */
+  /**
+   * Whether the read has nothing more to deliver: the broker has no copy, the daemon has none left to release, and no queued
+   * live post is about to become deliverable.
+   */
   #isDrained(overdueMs: number): boolean {
     const { puller, demand, live, timeoutMs } = this.#setting;
     const isEmpty = puller?.isEmptySince(demand?.noneSince ?? Number.POSITIVE_INFINITY) ?? true;
@@ -216,8 +220,8 @@ export class ReadLoop {
   }
 
   /**
-   * Waits until `wake` is called, or until it is time to check the live posts again. A pull needs no timer,
-   * since its end wakes.
+   * Waits until `wake` is called, or until it is time to check the live posts again. No timer is needed to wait for a pull,
+   * because `wake` is called when the pull ends.
    */
   #changed(leftMs: number): Promise<void> {
     const { puller, live } = this.#setting;

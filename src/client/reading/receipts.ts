@@ -4,9 +4,10 @@
  *   T1  Two copies are the same post if sequence and body agree. A live post matches a copy if id and body agree.
  *   T2  A live post is a sender's retry if one with its id and content came in the last two hours: the broker forwards
  *       duplicates to subscribers, although it does not store them. An empty id matches nothing.
- *   T3  The memory is bounded; a forgotten post is delivered again. Posts that still await their copies have a bound of
- *       their own, so that those copies do not push them out.
- *   T4  A confirmed post that a restore brings back counts as new, because the reply to it was lost with the old store.
+ *   T3  The memory is bounded; a forgotten post is delivered again. Posts that were delivered live and still await their
+ *       durable copies are counted separately, so that a backlog of other copies cannot evict them.
+ *   T4  If restoring a backup makes a confirmed post pending again, the post counts as new, because the restore has also undone
+ *       the reply to it.
  */
 import { digestOf } from '../../domain/client/digest.ts';
 import type { Message } from '../../domain/wire/message.ts';
@@ -16,7 +17,7 @@ const RETRY_WINDOW_MS = 2 * 3_600_000;
 
 export interface Receipt {
   readonly key: string;
-  /** Sequence of the post in the stream CHAT; null while it is only known live. */
+  /** Sequence of the post in the stream CHAT; null if the post has only arrived live so far. */
   seq: number | null;
   /**
    * What the caller has done with the post:
@@ -30,7 +31,7 @@ export interface Receipt {
   /** Unconfirmed copies of the post, by their sequence. */
   readonly copies: Map<number, PulledCopy>;
   attempt: number;
-  /** How often a copy was given back before the caller saw it. Those deliveries do not count as attempts. */
+  /** How many times a copy was given back before the caller saw it. Those deliveries do not count as attempts. */
   unseen: number;
   /** The post is not delivered again before this time, as `retryLater` has asked. */
   notBefore: number;
@@ -38,7 +39,10 @@ export interface Receipt {
   surfacedAt?: number;
   /** The post was delivered to the caller live or as backfill, and its durable copy may still arrive. */
   awaitsCopy: boolean;
-  /** The id of the store's restore that the post's latest copy carried; null if it had none, undefined before the first copy. */
+  /**
+   * If the store was restored from a backup, each copy carries the id of that restore. This is the id on the post's latest
+   * copy: null if that copy had none, and undefined if no copy has arrived yet.
+   */
   restore?: string | null;
   /** The result of the last confirmation that the broker answered. A repeated `confirm` returns it. */
   settled: Confirmed;
@@ -49,16 +53,17 @@ export interface Arrival {
   /** Identifies the post. A live post and its durable copy have the same key. */
   readonly key: string;
   /**
-   * When this post, or an earlier attempt to send it, first arrived live; undefined if none did. Only that time shows its order
-   * among the live posts, since a copy, backfill or a retry can arrive at any time. A retry has a later `ts`.
+   * When this post first arrived live; undefined if it never did. If the sender has retried the post (a retry has a later
+   * `ts`), the first attempt counts. Only this time shows the post's order among the live posts, because a copy, backfill or a
+   * retry can arrive at any time.
    */
   readonly heardAt: number | undefined;
-  /** Whether the sender has sent it again: a post with the same id and content has arrived before. */
+  /** Whether this is a sender's retry: a post with the same id and content has arrived before. */
   readonly isRetry: boolean;
 }
 
 export interface ReceiptsSetting {
-  /** How many posts are remembered. */
+  /** How many posts are remembered in order to recognize duplicates. */
   readonly remembered: number;
   /** Whether the post has a copy that must still be delivered or given back. Such a post is never forgotten. */
   isNeeded(receipt: Receipt): boolean;
@@ -70,14 +75,17 @@ export class Receipts {
   /** The receipts of posts that still await their copy, and all other receipts. Each map has the least recently used first. */
   readonly #awaiting = new Map<string, Receipt>();
   readonly #others = new Map<string, Receipt>();
-  /** When each distinct content first arrived. `ts` is the sender's timestamp, and `at` is by our monotonic clock. */
+  /**
+   * When each post first arrived, keyed by its sender, channel and digest. `ts` is the sender's timestamp, and `at` is the time
+   * of arrival by this process's monotonic clock.
+   */
   readonly #arrivals = new Map<string, { readonly ts: number; readonly at: number; readonly isLive: boolean }>();
 
   constructor(setting: ReceiptsSetting) {
     this.#setting = setting;
   }
 
-  /** Whether the broker may have a copy of a post that the caller confirmed without it. */
+  /** Whether the caller has confirmed a post that it got live or as backfill, and whose durable copy has not arrived yet. */
   get awaitsCopies(): boolean {
     return [...this.#awaiting.values()].some(({ state }) => state === 'confirmed');
   }
@@ -117,7 +125,7 @@ export class Receipts {
     return this.#others.get(key) ?? this.#awaiting.get(key);
   }
 
-  /** The receipt of a post, which is made if there is none. */
+  /** Returns the client's record ("receipt") of the post with this key, and creates it if there is none. */
   open(key: string, { seq, awaitsCopy }: Pick<Receipt, 'seq' | 'awaitsCopy'>): Receipt {
     const receipt: Receipt = this.get(key) ?? {
       key,

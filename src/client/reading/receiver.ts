@@ -1,5 +1,6 @@
 /**
- * Merges live posts, backfill and durable copies, surfaces them (hands them to the caller), and tracks what the caller does.
+ * Merges live posts, backfill and durable copies, and tracks what the agent's code (the "caller") does with each post. A post
+ * "surfaces" when it is handed to the caller.
  *
  *   V1  A post surfaces once, however it arrives. `receipts.ts` says what counts as the same post.
  *   V2  A redelivered copy surfaces again, unless the caller has confirmed the post or still holds it.
@@ -21,7 +22,7 @@ import { type Receipt, Receipts } from './receipts.ts';
 
 export type Source = 'live' | 'backfill' | 'durable';
 
-/** A post as the agent's code receives it, with the methods to settle it. */
+/** A post as the agent's code receives it, with the methods to confirm, delay or park it. */
 export interface Surfaced {
   readonly message: Message;
   readonly channel: string;
@@ -30,19 +31,19 @@ export interface Surfaced {
   /** Whether this is a durable copy, which is redelivered until it is confirmed. */
   readonly durable: boolean;
   readonly source: Source;
-  /** The copy was delivered before and not confirmed. */
+  /** True if this durable copy was delivered before and was not confirmed then. */
   readonly redelivered: boolean;
-  /** 1 the first time. For a durable copy this counts its deliveries to all processes of the agent. */
+  /** The number of this delivery, starting at 1. For a durable copy, deliveries to all processes of the agent are counted. */
   readonly attempt: number;
   /**
-   * Call this after showing the post: it acknowledges the copy and waits for the broker's answer. May be called again,
-   * and after the loop has ended.
+   * Call this after handling the post: it acknowledges the copy and waits for the broker's answer. It is safe to call it twice,
+   * or after the read loop has ended.
    */
   confirm(): Promise<Confirmed>;
   /**
-   * Delays the post: later posts go ahead, and it is delivered again after `delayMs`. The default is 1 s,
-   * doubled with each attempt up to 5 minutes. A post without a durable copy comes again only to this client.
-   * Does nothing once the post is confirmed.
+   * Delays the post: later posts go ahead, and it is delivered again after `delayMs`. The default is 1 s, doubled with each
+   * attempt up to 5 minutes. A post without a durable copy is redelivered only by this client, from its memory. Does nothing
+   * once the post is confirmed.
    * @throws Plane3Error `client.delay` unless `delayMs` is between 0 and 30 days.
    */
   retryLater(options?: { readonly delayMs?: number }): Promise<void>;
@@ -62,21 +63,24 @@ export interface Surfaced {
    */
   isPending(options?: Abortable): Promise<boolean>;
   /**
-   * Keeps the post reserved for this reader while the loop goes on, until `confirm` or `retryLater` is called or the loop ends.
-   * Without this, a post is reserved only until the loop asks for the next one.
+   * Keeps the post reserved for this reader while the read loop moves on to later posts, until `confirm` or `retryLater` is
+   * called or the loop ends. Without this, a post is reserved only until the loop asks for the next one.
    */
   hold(): void;
 }
 
 export interface ReceiverSetting {
-  /** How many posts are remembered. */
+  /** How many posts are remembered in order to recognize duplicates. */
   readonly remembered: number;
   readonly live: LiveQueue;
-  /** Called when a post without a copy was queued. */
+  /** Called when a live or backfilled post was added to the queue `live`. */
   announced(): void;
-  /** Called when `runs` may have changed. `returned` is the sequence of a post whose copy goes back to the broker. */
+  /**
+   * Called when the set of posts that the caller is working on (`Receiver.runs`) may have changed. `returned` is the sequence
+   * of a post whose copy goes back to the broker.
+   */
   runsChanged?(returned?: number): void;
-  /** Whether posts of this channel may still be queued. */
+  /** Whether the agent is still joined to the channel. If not, the channel's live posts and backfill are dropped. */
   isJoined(channel: string): boolean;
   /** Whether the agent is leaving the copy's channel, and the daemon has not answered that request yet. */
   isLeaving(copy: PulledCopy): boolean;
@@ -88,7 +92,8 @@ export interface ReceiverSetting {
   /** Asks the daemon to park the post of this copy. False if the copy is gone. */
   park(copy: PulledCopy, note: Note, signal?: AbortSignal): Promise<boolean>;
   /**
-   * Notifies the sender before `park`. Parking removes the copy, so after a crash nothing would repeat a step that came later.
+   * Tells the sender of a direct post that the post is being parked. This has to come before `park`: parking removes the copy,
+   * so if the client crashed right after it, the post would not be redelivered and the sender would never be told.
    * @returns Whether the sender was notified.
    */
   beforePark?(
@@ -104,8 +109,9 @@ export interface ReceiverSetting {
 
 const LONGEST_DELAY_MS = 30 * 24 * 3_600_000;
 /**
- * How long a copy is delayed while the daemon has not answered a request to leave its channel. Leaving withdraws the copy. If
- * the daemon never carries out the request, the copy is still there for the next client.
+ * How long a copy is delayed while the daemon has not answered a request to leave its channel. The copy is delayed rather than
+ * dropped: if the daemon carries out the leave, it withdraws the copy itself, and if it never does, the agent's next client
+ * still gets the copy.
  */
 const LEAVING_MS = 10_000;
 const backOffMs = (attempt: number): number => Math.min(1_000 * 2 ** (attempt - 1), 300_000);
@@ -118,8 +124,8 @@ export class Receiver {
   /** Posts that were delivered to the caller and were neither confirmed nor given back, in order. */
   readonly #open = new Set<Receipt>();
   /**
-   * The attempts to park a post that are in flight. If the read ends meanwhile (`isReadOver`), a failed one
-   * gives its post back.
+   * The calls of `park` that are in flight. If the read ends during one (`isReadOver`) and the parking then fails, the post is
+   * given back to the broker.
    */
   readonly #parks = new Set<{ readonly receipt: Receipt; isReadOver: boolean }>();
   /** The post that was last delivered to the caller. */
@@ -142,7 +148,10 @@ export class Receiver {
     return this.#ahead.size > 0;
   }
 
-  /** Whether the caller has confirmed a post before its copy came, so that the broker may still have the copy. */
+  /**
+   * Whether the caller has confirmed a post that it got live or as backfill, and whose durable copy has not arrived yet. The
+   * broker may still hold that copy unconfirmed.
+   */
   get awaitsCopies(): boolean {
     return this.#receipts.awaitsCopies;
   }
@@ -154,14 +163,17 @@ export class Receiver {
     );
   }
 
-  /** Offers a post that was only peeked at to the client's open `ask` calls. Returns whether one of them takes it as its reply. */
+  /**
+   * Checks whether a waiting `ask` call of this client takes the post as its reply. This is for posts that the daemon has
+   * listed (peeked at), as opposed to copies pulled from the broker.
+   */
   isTaken(message: Message, seq: number): boolean {
     return this.#setting.isTaken?.(message, seq, false) === true;
   }
 
   /**
-   * Queues a post that arrived live or as backfill. A live post without an id cannot be matched with its durable copy, so it is
-   * dropped if a copy is expected.
+   * Queues a post that arrived live, or as backfill (history that `join` fetched). A live post without an id cannot be matched
+   * with its durable copy, so it is dropped if a copy is expected.
    */
   offerUncopied(post: Uncopied, delayMs = 0): void {
     const { message, seq, copy } = post;
@@ -186,8 +198,8 @@ export class Receiver {
     const arrival = this.#receipts.arrived(message, { isLive: false });
     const receipt = this.#receipts.openFor(arrival, copy);
     this.#setting.live.copyArrived({ channel, seq, key: receipt.key, heardAt: arrival.heardAt });
-    // A recreated stream reuses sequences. Drop older copies with this sequence, so that confirming them cannot
-    // confirm this one.
+    // If the stream DLV was recreated, an older copy that the caller still holds may have the same sequence as this new one.
+    // Forget that older copy, because confirming it would confirm the new one.
     for (const other of this.#open) other.copies.delete(copy.copySeq);
     receipt.copies.set(copy.copySeq, copy);
     const { state, notBefore } = receipt;
@@ -208,7 +220,7 @@ export class Receiver {
   /**
    * Returns the next post for the caller, or undefined if none is ready.
    * @param copies What is known about the copies at the broker; see `LiveQueue.take`.
-   * @param skipped Called for a copy that is confirmed without being delivered to the caller.
+   * @param skipped Called for each copy that is confirmed instead of returned, because an `ask` call has taken it as its reply.
    */
   take(copies: 'next' | 'unknown' | 'none', skipped?: () => void): Surfaced | undefined {
     const { live, isTaken } = this.#setting;
@@ -275,7 +287,8 @@ export class Receiver {
       }
       if (copy === undefined || receipt.state === 'confirmed') return isParked;
       await this.#whileParking(receipt, async () => {
-        // This check ignores the parent: an orphaned child job is parked like any other post, since its reason may be of use.
+        // This `isPending` does not check whether a child job's parent has ended. Such a job is parked like any other post,
+        // because the reason for parking it may still be useful.
         const isTold = !isParked && (await this.#setting.beforePark?.({ ...post, isPending }, note, signal));
         // Once the sender was told that the post is parked, an abort would make that untrue, so the signal is ignored.
         const ending = isTold ? undefined : signal;
@@ -353,14 +366,15 @@ export class Receiver {
     await Promise.all([...receipts].map((receipt) => this.#return(receipt, 0)));
   }
 
-  /** Gives the post's copies back to the broker. The receipt keeps them, because the caller may still confirm the post. */
+  /** Gives the post's copies back to the broker. They stay listed in `receipt`, because the caller may still confirm the post. */
   async #return(receipt: Receipt, delayMs: number): Promise<void> {
     this.#close(receipt, 'new');
     await Promise.all([...receipt.copies.values()].map((copy) => this.#track(copy.giveBack(delayMs))));
   }
 
   #confirm(own: Receipt): Promise<Confirmed> {
-    // The caller's receipt may have been forgotten. If the post has arrived again since, it has a new receipt.
+    // The client remembers a limited number of posts, so `own` may have been evicted. If the post has arrived again since then,
+    // confirm its new receipt instead.
     const receipt = this.#receipts.get(own.key) ?? own;
     this.#close(receipt, 'confirmed');
     this.#receipts.remember(receipt);
@@ -368,8 +382,8 @@ export class Receiver {
   }
 
   /**
-   * Acknowledges all copies of a parked post, because the daemon removes only one of them, and an older daemon none. The post
-   * is not remembered as confirmed, so it is delivered again when it is retried.
+   * Acknowledges all copies of a parked post, because parking removes only one of them, or with an older daemon none at all.
+   * The post is not remembered as confirmed, so it is delivered again when it is retried.
    */
   async #forget(receipt: Receipt, copies: readonly PulledCopy[]): Promise<void> {
     for (const copy of copies) {
@@ -411,7 +425,7 @@ export class Receiver {
     return request;
   }
 
-  /** Resolves when no confirmation or return is in progress. Each one ends with an answer or a timeout. */
+  /** Resolves once every request to confirm, give back or park a copy has been answered or has timed out. */
   async answered(): Promise<void> {
     while (this.#requests.size > 0) await Promise.allSettled(this.#requests);
   }

@@ -3,8 +3,9 @@
  * collected for a moment, so a post that is handled quickly is never reported and costs no request. A lost or refused report
  * does no harm, because each report lists all runs again.
  *
- * An idle reader sends the daemon nothing else. The report also renews the announcement of the read (see `demand.ts`), and the
- * daemon's answer says whether all channels are durable, which saves the memberships from polling.
+ * These reports are the only requests that an idle reader sends to the daemon, because they do two more jobs. A report repeats
+ * how many posts the read wants (see `demand.ts`). And the daemon's answer says whether all of the agent's channels are
+ * durable, so the client need not poll for that.
  */
 import { randomUUID } from 'node:crypto';
 import { hostname } from 'node:os';
@@ -14,7 +15,10 @@ import type { RailAnswer } from '../daemon.ts';
 import { type NoteContent, type NotedPost, RunNotes } from './run-notes.ts';
 
 const GATHER_MS = 200;
-/** An idle reporter's timer fires this much later than the read's heartbeat, so that normally one request serves both. */
+/**
+ * An idle reader normally sends its report when the heartbeat in `demand.ts` calls `beat`, so that one request serves both. The
+ * reporter's own timer is set this much later, to let that heartbeat come first.
+ */
 const BEAT_FIRST_MS = 1_000;
 
 export interface ReporterSetting {
@@ -23,7 +27,10 @@ export interface ReporterSetting {
   send(report: Report): Promise<RailAnswer<'reportReader'>>;
   /** The broker's limit for a message, in bytes. */
   maxPayload(): number;
-  /** Called after each report. `isAssured`: a daemon has answered that all channels of the agent are durable. */
+  /**
+   * Called after each `reportReader` request to the daemon. `isAssured` is true if the daemon answered that all of the agent's
+   * channels are durable, in which case the client need not poll for that.
+   */
   assured(isAssured: boolean): void;
 }
 
@@ -43,17 +50,17 @@ export class Reporter {
   #isReading = false;
   #heartbeat: NodeJS.Timeout | undefined;
   #gathering: NodeJS.Timeout | undefined;
-  /** The posts in progress that the last report listed, serialized so that a change is easy to detect. */
+  /** The posts in progress that were last reported to the daemon, serialized so that a change is easy to detect. */
   #reported = '';
-  /** Whether the daemon that answered last accepts the announcement of a read inside a report. */
+  /** Whether the daemon accepts the field `reading` in a report, which says how many posts the read wants. Older daemons do not. */
   #takesReading = false;
-  /** Whether the daemon accepts the field `stalled` in a report. */
+  /** Whether the daemon is new enough to accept the field `stalled` in a `reportReader` request. */
   #takesStalled = false;
-  /** Whether the daemon accepts progress notes in a report. */
+  /** Whether the daemon is new enough to accept progress notes in a `reportReader` request. */
   #takesNotes = false;
-  /** Whether the daemon accepts the field `pausedMs` in a report. */
+  /** Whether the daemon is new enough to accept the field `pausedMs` in a `reportReader` request. */
   #takesPaused = false;
-  /** When the last pause of each slot ends, by the monotonic clock. */
+  /** For each slot of a worker (a slot runs one post at a time), when its latest pause ends, by the monotonic clock. */
   readonly #pauses = new Map<string, number>();
   #reportedPauseEnd: number | undefined;
   readonly #notes = new RunNotes();
@@ -70,7 +77,7 @@ export class Reporter {
   }
 
   /**
-   * Schedules a report, which is sent if the posts in progress have changed by then.
+   * Schedules a report to the daemon, which is sent only if the posts in progress have changed by then.
    * @param returned The sequence of a post that goes back to the broker.
    */
   changed(returned?: number): void {
@@ -87,13 +94,16 @@ export class Reporter {
     return (this.#takesNotes && this.#notes.isDue) || this.#pauseEnd() !== this.#reportedPauseEnd;
   }
 
-  /** Records that a slot of the worker starts no run for `waitMs`, because its posts keep failing. */
+  /** Records that one of the worker's slots (each runs one post at a time) pauses for `waitMs`, because its posts keep failing. */
   paused(slot: string, waitMs: number): void {
     this.#pauses.set(slot, performance.now() + waitMs);
     this.changed();
   }
 
-  /** When the first of the paused slots resumes; undefined if none is paused, or the daemon does not accept that field. */
+  /**
+   * The time at which the first of the worker's current pauses ends. Undefined if there is no pause, or if the daemon is too
+   * old to accept `pausedMs`.
+   */
   #pauseEnd(): number | undefined {
     const now = performance.now();
     const ends = [...this.#pauses.values()].filter((end) => end > now);
@@ -106,7 +116,10 @@ export class Reporter {
     this.changed();
   }
 
-  /** Records that the worker is stuck on a post. Every report includes the oldest such post, until `resumed` is called for it. */
+  /**
+   * Records that the worker is stuck on a post. Every report to the daemon includes the oldest such post, until
+   * `resumed` is called for it.
+   */
   stalled(stall: Stall): void {
     this.#stalls.add(stall);
     if (this.#isReading && this.#stalls.size === 1) void this.#report();
@@ -117,16 +130,22 @@ export class Reporter {
     if (this.#isReading && wasLast) void this.#report();
   }
 
-  /** Sends a report at the read's heartbeat. Returns false if the daemon needs the read announced in a separate request. */
+  /**
+   * Called periodically during a read. Sends the daemon a report that includes `reading`, which says how many posts the read
+   * wants. Returns false if the daemon does not accept that field, so the caller has to send it in a separate request.
+   */
   async beat(reading: Announcement): Promise<boolean> {
     if (this.#isReading && this.#takesReading) await this.#report(reading);
-    // Check again: an older daemon may have taken over, and refused the report because it contained the announcement.
+    // Check again: an older daemon may have taken over, and refused the report because of its field `reading`.
     if (this.#takesReading) return true;
     if (this.#isReading) void this.#report();
     return false;
   }
 
-  /** Reports that the read has ended. Call it after the unconfirmed posts were given back, so that this last report lists them. */
+  /**
+   * Reports to the daemon that the read has ended. Call it after the unconfirmed posts were given back, so that this
+   * last report lists them.
+   */
   end(): void {
     if (!this.#isReading) return;
     this.#isReading = false;

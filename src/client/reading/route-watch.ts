@@ -1,7 +1,7 @@
 /**
- * Asks the daemon about each channel whose live posts or backfill are waiting in the client: whether durable copies will
- * replace them, and whether the agent has left the channel or lost its grant meanwhile. No request is sent while the reader
- * keeps up, or while a copy is still in transit from a busy broker.
+ * Live posts and backfill can wait in the client's `LiveQueue` for their durable copies. For each channel with such posts, this
+ * asks the daemon whether the copies will come, and whether the agent has left the channel or lost its grant meanwhile. No
+ * request is sent while the reader keeps up, or while a copy is still in transit from a busy broker.
  */
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { Member } from '../../domain/names.ts';
@@ -12,7 +12,10 @@ import type { LiveQueue } from './live-queue.ts';
 
 /** The daemon is asked about a live post that has waited this long, and again at this interval while posts are waiting. */
 export const EVERY_MS = 250;
-/** The first check is as late as possible, to save requests. The limit is that without a daemon, a post is due within 500 ms. */
+/**
+ * How long after queueing a live post the daemon is first asked about it. A later check saves requests, but if no daemon runs,
+ * the post still has to be delivered within 500 ms.
+ */
 const FIRST_MS = 450;
 
 export interface RouteWatchSetting {
@@ -22,7 +25,7 @@ export interface RouteWatchSetting {
   readonly queue: LiveQueue;
   /** Called when the daemon says that the agent has left the channel. `generation` identifies the membership that has ended. */
   closed(channel: string, generation: number): void;
-  /** Called after each check, since waiting posts may have become deliverable or been removed from the queue. */
+  /** Called after each request to the daemon, whose outcome may have made queued live posts deliverable, or removed them. */
   routed(): void;
   /** Called when a copy is late, which may mean that the broker no longer answers the waiting pull. */
   overdue(): void;
@@ -32,15 +35,16 @@ export interface RouteWatchSetting {
 
 export class RouteWatch {
   readonly #setting: RouteWatchSetting;
-  /** The channels whose request has no answer yet. */
+  /** The channels about which the daemon was asked and has not answered yet. */
   readonly #asking = new Set<string>();
   #isStarted = false;
   /**
-   * Set after a reconnect, when the waiting pull may need to be sent again. A restarted manager updates the broker's accounts
-   * after the agents have reconnected, and the broker then stops answering waiting pulls.
+   * True after a reconnect, because the pull that waits at the broker may then have to be sent again. If the manager has
+   * restarted too, it updates the broker's NATS accounts after the agents have reconnected, and the broker stops answering the
+   * pulls that were waiting during that update.
    */
   #isPullInDoubt = false;
-  /** The timer of the next check; undefined while no post is waiting. */
+  /** The timer for asking the daemon about the queued live posts again; undefined while the queue is empty. */
   #nextRound: NodeJS.Timeout | undefined;
 
   constructor(setting: RouteWatchSetting) {
@@ -61,7 +65,7 @@ export class RouteWatch {
     this.#isPullInDoubt = true;
   }
 
-  /** Schedules a check, because a post was added to the live queue. */
+  /** Called when a post was added to the live queue. Schedules a request that asks the daemon whether the post will get a copy. */
   queued(): void {
     if (this.#isStarted) this.#nextRound ??= this.#roundAfter(FIRST_MS);
   }
@@ -70,7 +74,8 @@ export class RouteWatch {
     return setTimeout(async () => {
       // Let the socket be read first. In a busy process timers run before I/O, and a copy may already have arrived.
       await nextTurn();
-      // Wait for a copy in transit, which probably replaces the waiting post. Any other copy is delivered first anyway.
+      // If a copy is in transit, wait for it: it probably replaces the queued live post. Even if it is the copy of another
+      // post, the wait costs nothing, because copies are delivered before live posts.
       await this.#setting.comingCopy();
       if (this.#isStarted) this.#round();
     }, ms).unref();
@@ -96,7 +101,8 @@ export class RouteWatch {
     const { link, daemon, member, queue, closed, overdue } = this.#setting;
     const answer = await daemon.request('channelRoute', { channel, lifecycleUid: member.uid });
     if (!link.isUp()) return;
-    // A daemon that refuses because it is busy still makes copies. A daemon that lacks the operation counts as absent.
+    // If the daemon refuses because it is busy, it still makes copies, so the posts keep waiting. If it is too old to know
+    // `channelRoute`, the next line treats it as if no daemon were running.
     if (answer.kind === 'refused' && answer.code !== 'rail.unknown-op') return;
     if (answer.kind !== 'answered') return queue.routed(channel, 'unserved', before);
     const { route, leftGeneration, delivering } = answer.data;

@@ -1,10 +1,14 @@
 /**
- * Holds the progress notes of a worker's runs until a report sends them to the daemon. A note that does not fit into a report
- * waits for the next one. Each is sent again every few seconds, because a report can be lost and a daemon can restart.
+ * Holds the progress notes of a worker's runs until the worker's next periodic report (see `reporter.ts`) takes them to the
+ * daemon. A note that does not fit into a report waits for the next one. Each note is sent again every few seconds, because a
+ * report can be lost and a daemon can restart.
  */
 import { NOTE_CHARS, REPORT_MS, type RunNote } from '../../domain/wire/reports.ts';
 
-/** A note is due again after this time. It is shorter than a busy reader's report interval, so every report repeats the notes. */
+/**
+ * A progress note is sent again after this time. That is shorter than the interval at which a busy worker reports to the
+ * daemon, so each of those reports repeats the notes.
+ */
 const REPEAT_MS = REPORT_MS.busy.every - 1_000;
 
 export interface NotedPost {
@@ -21,7 +25,7 @@ export interface NoteContent {
 
 interface Entry extends NotedPost, NoteContent {
   readonly dueAt: number;
-  /** Whether a note about this post was sent before, so that removing it has to be reported too. */
+  /** Whether the daemon was sent a note about this post before. If so, it also has to be told when the note is removed. */
   readonly wasSent: boolean;
 }
 
@@ -44,7 +48,7 @@ export class RunNotes {
     else this.#entries.set(key, { channel, seq, ...content, dueAt: 0, wasSent });
   }
 
-  /** Returns the notes that are due, as many as fit into `bytes` of JSON, and marks them as sent. */
+  /** Returns the notes that are due to be sent, as many as fit into `bytes` of JSON, and marks them as sent. */
   take(bytes: number): RunNote[] {
     const now = performance.now();
     const taken: RunNote[] = [];

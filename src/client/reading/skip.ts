@@ -11,7 +11,10 @@ export interface Skipped {
   readonly kept: number;
 }
 
-/** Yields the running totals after each page. The daemon's first answer fixes the last sequence, so new posts cannot prolong it. */
+/**
+ * Skips pending posts page by page, and yields the running totals after each page. The daemon's first answer sets the last
+ * sequence to skip, so posts that arrive in the meantime cannot keep the loop going.
+ */
 export async function* skipPages(
   daemon: Daemon,
   typed: string,

@@ -1,12 +1,13 @@
 /**
  * Describes why a handler failed, from whatever it threw. An error's message alone is often no help: that of `fetch` is just
- * "fetch failed". Only known fields of an error are read, because HTTP clients attach their request, which may hold API keys.
+ * "fetch failed". Only known fields of an error are read, because HTTP clients attach the failed request to their errors, and
+ * it may contain API keys.
  */
 import { inspect, types } from 'node:util';
 
 const MOST_CAUSES = 4;
 
-/** Whether the value is an Error. This also recognizes errors of another realm, as under Jest, where `instanceof` fails. */
+/** Whether the value is an Error, even one from another JavaScript realm (such as Jest's sandbox), which fails `instanceof`. */
 export const isError = (thrown: unknown): thrown is Error => thrown instanceof Error || types.isNativeError(thrown);
 
 export function reasonOf(thrown: unknown): string {

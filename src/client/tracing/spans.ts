@@ -1,7 +1,7 @@
 /**
- * Creates the client's spans, by OpenTelemetry's conventions for messaging. They have ids, names and outcomes, and never a
- * post's content or an error's message. Trace contexts are written and read here, because the application's propagator would
- * add its baggage to the posts.
+ * Creates the client's spans, by OpenTelemetry's conventions for messaging. A span records ids, names and outcomes, but never a
+ * post's content or an error's message. This file writes and reads the posts' trace contexts itself, because the application's
+ * OpenTelemetry propagator would also put the application's baggage into the posts.
  */
 import {
   type Attributes,
@@ -53,7 +53,7 @@ export class Spans implements Tracing {
 
   running(message: Message, attempt: number): RunSpan {
     const remote = traceOf(message);
-    // Do not use the active span as the parent: the worker was started in that span, which has nothing to do with this post.
+    // Do not use the active span as the parent. It is the span in which the worker was started, and is unrelated to this post.
     const parent = remote === undefined ? ROOT_CONTEXT : contextOf(remote);
     const span = this.#start('process', message, parent, { 'plane3.from': message.from.id, 'plane3.attempt': attempt });
     if (span === undefined) return NO_SPAN;
@@ -73,7 +73,7 @@ export class Spans implements Tracing {
       'messaging.operation.type': isRun ? 'process' : 'send',
       'messaging.destination.name': post.channel,
       'messaging.client.id': this.#principal,
-      // The id may be no string: a call that only waits for a reply builds no message, so its id has not been validated.
+      // `post.id` might not be a string. If an `ask` only waits for a reply and sends nothing, the id has not been validated.
       'messaging.message.id': String(post.id).slice(0, ID_CHARS),
       ...(post.contextId && { 'messaging.message.conversation_id': post.contextId.slice(0, ID_CHARS) }),
       ...more,
@@ -83,7 +83,7 @@ export class Spans implements Tracing {
       ? { kind: SpanKind.CONSUMER, attributes, links: above === undefined ? [] : [{ context: above }] }
       : { kind: SpanKind.PRODUCER, attributes };
     const span = trace.getTracer('plane3').startSpan(`${operation} ${post.channel}`, options, parent);
-    // Without an SDK, the API answers with the parent's context, or with an invalid one.
+    // If no OpenTelemetry SDK is registered, `startSpan` returns a dummy span, whose context is either the parent's or invalid.
     const own = span.spanContext();
     return trace.isSpanContextValid(own) && own.spanId !== above?.spanId ? span : undefined;
   }
@@ -104,8 +104,8 @@ const outcomeOfPost = (posted: unknown): string => (Object(posted).duplicate ? '
 const isTimeout = (error: unknown): boolean => ['ask.timeout', 'TimeoutError'].includes(typeOf(error));
 
 /**
- * Returns the span's outcome if the caller aborted the call, and otherwise undefined. An abort is no error of this span: if a
- * failed run caused it, the run's own span has the error.
+ * Returns the span's outcome if the caller aborted the call, and otherwise undefined. An abort does not mark the span as
+ * failed. If the call was aborted because a worker's run failed, the span of that run records the error.
  */
 function outcomeOfAbort(error: unknown, signal: AbortSignal | undefined): string | undefined {
   if (!signal?.aborted || error !== signal.reason || isTimeout(error)) return undefined;

@@ -22,7 +22,7 @@ export interface Sending {
 }
 
 export interface RunSpan {
-  /** This span's trace context, which becomes the parent of the span of the run's reply. */
+  /** This span's trace context, to be used as the parent of the span that sends the run's reply. */
   readonly trace: Trace | undefined;
   /** Calls the function with this span as the active one. */
   enter<T>(call: () => T): T;
@@ -42,7 +42,7 @@ export interface Tracing {
 
 export const NO_SPAN: RunSpan = { trace: undefined, enter: (call) => call(), end: () => {} };
 
-/** Creates no spans, and puts the same given trace context into every post. */
+/** Creates no spans. It puts the trace context that was passed to its constructor into every post. */
 export class PassingOn implements Tracing {
   readonly #trace: Trace | undefined;
 
