@@ -14,7 +14,7 @@ import { RELEASES, samplePath } from '../released/samples.ts';
 import { CHROMIUM_MS, openChromium } from '../support/chromium.ts';
 import { deployAndCrash } from '../support/service.ts';
 import { until } from '../support/until.ts';
-import { SCALED, Workstation } from '../support/workstation.ts';
+import { Workstation } from '../support/workstation.ts';
 
 const home = fileURLToPath(new URL('../..', import.meta.url));
 const { engines, exports, version } = JSON.parse(readFileSync(join(home, 'package.json'), 'utf8')) as {
@@ -245,7 +245,7 @@ it.each(RELEASES)(
     const { url } = up.json<{ broker: { url: string } }>().broker;
     const ran = spawnSync(node, [file, ws.root, url, vault], {
       encoding: 'utf8',
-      env: { ...process.env, ...SCALED, COTAL_HOME: ws.home },
+      env: { ...process.env, COTAL_HOME: ws.home },
       timeout: 120_000,
     });
     expect(ran.status, ran.stderr).toBe(0);
