@@ -106,8 +106,8 @@ export class LiveQueue {
   }
 
   /**
-   * Removes the queued post that this durable copy replaces. Copies arrive in order, so an older post whose copy was uncertain
-   * is now known to get none.
+   * A post that arrives live waits in this queue, because a durable copy of it may follow. This removes the post that the copy
+   * replaces. Copies arrive in order, so an older post that only might have got a copy is now known to get none.
    * @param copy `copy.heardAt` is when the same post arrived live, if it did. Live posts have no sequence, so this time is used
    *   to tell which of them are older than the copy.
    */

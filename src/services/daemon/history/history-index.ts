@@ -22,8 +22,8 @@ const MOST_INDEXED = 500_000;
  */
 const LEAST_TAIL = 16;
 /**
- * A search may have to read the gap before a later part of the history that is already indexed (the "tail"). If that gap spans
- * fewer sequences than this, the search requests only as many posts as the gap can hold, not a whole page.
+ * The index may cover only the newest part of a history, its "tail". A search that begins earlier has to read the gap up to
+ * that tail. If the gap spans fewer sequences than this, the search requests only as many posts as it can hold, not a whole page.
  */
 const SHORT_GAP = 256;
 
