@@ -36,7 +36,7 @@ env_key = "SCRIPTED_KEY"
 wire_api = "responses"
 request_max_retries = 0
 stream_max_retries = 0
-${entry}`,
+${entry && `${entry}startup_timeout_sec = 120`}`,
   env: () => ({ SCRIPTED_KEY: 'none' }),
   turn: 'codex exec --skip-git-repo-check "Do your posts."',
   read: ({ tools, input }) => ({
