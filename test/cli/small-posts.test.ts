@@ -28,7 +28,7 @@ const renew = () =>
     {
       keys: mesh.station.keys,
       timeoutMs: 30_000,
-      dial: (credential) => connectOnce({ url: mesh.url, name: 'test', credential }),
+      dial: (credential) => connectOnce({ url: mesh.url, name: 'test', credential, timeoutMs: 30_000 }),
     },
     async (broker) => {
       await until(async () => (await writerBacklog(broker, 'main')).posts === 0, 'posts are not fanned out');
