@@ -1,7 +1,7 @@
 /**
  * Checks that everything unusual has an explanation in the histories. Every refusal needs a reason, every unanswered
- * request a fault or a time without a daemon. Every daemon that ended must have been killed, asked to end, or have met
- * a condition for which the contract lets it end.
+ * request a fault or a time without a daemon, unless it was only slow. Every daemon that ended must have been killed,
+ * asked to end, or have met a condition for which the contract lets it end.
  */
 import { coveredByAny } from '../../domain/names.ts';
 import { type HistoryRecord, type RecordOf, recordsOf } from '../history.ts';
@@ -21,7 +21,7 @@ export function unexplained(history: readonly HistoryRecord[]): Finding[] {
   const added = new Map(recordsOf(history, 'added').map((record) => [record.uid, record]));
   const retiring = new Map(recordsOf(history, 'retiring').map((record) => [record.uid, record.at]));
   const refusals = recordsOf(history, 'refused').filter(
-    (record) => !isExplained(record, { troubles, acls, added, retiring }),
+    (record) => !isExplained(record, { troubles, acls, added, retiring }) && !wasOnlySlow(record, history),
   );
   return [
     ...refusals.map(({ at, agent, op, channel, code, reason }) =>
@@ -69,6 +69,24 @@ function isExplained(refused: Refused, { troubles, acls, added, retiring }: Fact
     default:
       return false;
   }
+}
+
+/**
+ * A join or leave takes about ten round trips, which on a busy machine can outlast the agent's short timeout. It was only slow
+ * if the daemon stored the membership's row while the agent waited, and the agent soon had the outcome or stopped asking.
+ */
+function wasOnlySlow({ op, uid, channel, reason, since, at }: Refused, history: readonly HistoryRecord[]): boolean {
+  if (!(op === 'join' || op === 'leave') || !reason.includes('timeout')) return false;
+  const wasTakenUp = recordsOf(history, 'membership').some(
+    (row) => row.member.endsWith(uid) && row.channel === channel && row.at >= since && row.at <= at,
+  );
+  const endsWait = (record: HistoryRecord): boolean => {
+    if (record.kind === 'drained') return true;
+    if (record.kind === 'life' || record.kind === 'retiring') return record.uid === uid;
+    if (record.kind !== 'standing' || record.uid !== uid || record.channel !== channel) return false;
+    return record.state === 'durable' || record.state === 'left';
+  };
+  return wasTakenUp && history.some((record) => record.at > at && record.at <= at + RECOVERY_MS && endsWait(record));
 }
 
 function ends(history: readonly HistoryRecord[], troubles: TroubleTimes): Finding[] {

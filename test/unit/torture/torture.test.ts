@@ -171,6 +171,30 @@ describe('the checker of a fault-injection run', () => {
       'unsettled',
     ]);
   });
+
+  it('it excuses the timeout of a leave only if the daemon was at work on it, and the agent soon had the outcome', () => {
+    const timeout = { op: 'leave', code: 'not-left', reason: 'no delivery daemon answers (timeout)', since: 5_000 };
+    const timedOut = [
+      ...without('drained'),
+      { kind: 'leaving', at: 5_000, ...bob, channel: 'ops' },
+      { kind: 'refused', at: 8_000, ...bob, channel: 'ops', ...timeout },
+      { kind: 'drained', at: 60_000, entries: 0, copies: 0, owed: [] },
+    ];
+    const stored = (at) => ({
+      kind: 'membership',
+      at,
+      seq: 2,
+      ...placed,
+      state: 'left',
+      joinCursor: 4,
+      leaveCursor: 5,
+    });
+    const told = (at) => ({ ...story.find(({ kind }) => kind === 'standing'), at, state: 'left' });
+    expect(charged([...timedOut, stored(6_000), told(11_000)])).toEqual([]);
+    expect(charged([...timedOut, stored(10_000), told(11_000)])).toEqual(['unexplained']);
+    expect(charged([...timedOut, stored(6_000), told(40_000)])).toEqual(['unexplained']);
+    expect(charged([...timedOut, stored(6_000)])).toEqual(['unexplained']);
+  });
 });
 
 describe('the script of a fault-injection run', () => {
