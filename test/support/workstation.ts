@@ -8,8 +8,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { spaceKey } from '../../src/domain/names.ts';
-import { namesIn } from '../../src/services/local/files.ts';
-import { hasProc, inspectProcess, PROC } from '../../src/services/local/processes.ts';
+import { hasProc, inspectProcess, pidsByProc } from '../../src/services/local/processes.ts';
 import { pidsByPs } from '../../src/services/local/ps.ts';
 import { isReused, runReused } from './reused-process.ts';
 import { until } from './until.ts';
@@ -170,8 +169,9 @@ export class Workstation {
 
   /** Command lines of every process that has this workstation's folder in it. */
   processes(): { pid: number; line: string }[] {
-    return (hasProc() ? namesIn(PROC).map(Number) : pidsByPs(this.folder)).flatMap((pid) => {
-      const seen = Number.isInteger(pid) && pid !== process.pid ? inspectProcess(pid) : undefined;
+    const namesFolder = (argv) => argv.join(' ').includes(this.folder);
+    return (hasProc() ? pidsByProc(namesFolder) : pidsByPs(this.folder)).flatMap((pid) => {
+      const seen = pid !== process.pid ? inspectProcess(pid) : undefined;
       const line = seen?.kind === 'alive' ? (seen.argv ?? []).join(' ').trim() : '';
       return line.includes(this.folder) ? [{ pid, line }] : [];
     });

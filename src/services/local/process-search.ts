@@ -11,8 +11,7 @@ import {
   type RecordedIdentity,
   readCommand,
 } from '../../domain/launcher/process-record.ts';
-import { namesIn } from './files.ts';
-import { hasProc, inspectProcess, isCommandOf, PROC, realFolder } from './processes.ts';
+import { hasProc, inspectProcess, isCommandOf, PROC, pidsByProc, realFolder } from './processes.ts';
 import { pidsByPs } from './ps.ts';
 import { brokerFolder, nearestRoot } from './workspace.ts';
 
@@ -24,9 +23,9 @@ function search(
   isProgram: (argv: readonly string[]) => boolean,
   isWanted: (found: Found) => boolean,
 ): Found[] {
-  return (hasProc() ? namesIn(PROC).map(Number) : pidsByPs()).flatMap((pid) => {
-    const seen = Number.isInteger(pid) ? inspectProcess(pid) : undefined;
-    if (seen?.kind !== 'alive' || seen.argv === undefined || !isProgram(seen.argv)) return [];
+  return (hasProc() ? pidsByProc(isProgram) : pidsByPs()).flatMap((pid) => {
+    const seen = inspectProcess(pid);
+    if (seen.kind !== 'alive' || seen.argv === undefined || !isProgram(seen.argv)) return [];
     const { start, argv, cwd, output } = seen;
     if (start === undefined || cwd === undefined) return [];
     const found = { pid, start, argv, cwd, output };

@@ -10,7 +10,7 @@ import {
   readCommand,
   type SeenProcess,
 } from '../../domain/launcher/process-record.ts';
-import { isAlive } from './files.ts';
+import { isAlive, namesIn } from './files.ts';
 import { askPs } from './ps.ts';
 import { configPath, cotalFolder, nearestRoot } from './workspace.ts';
 
@@ -46,6 +46,12 @@ export function inspectProcess(pid: number, proc = PROC): SeenProcess {
     ...(output === undefined ? {} : { output }),
   };
 }
+
+/** The processes in `/proc` whose command line passes the test. That takes one read for each, where `inspectProcess` takes five. */
+export const pidsByProc = (isWanted: (argv: readonly string[]) => boolean): number[] =>
+  namesIn(PROC)
+    .map(Number)
+    .filter((pid) => Number.isInteger(pid) && isWanted(splitArguments(readOr(`${PROC}/${pid}/cmdline`) ?? '')));
 
 /** Start time of a process as `<boot id> <start ticks>`, or `-` if the system does not tell. */
 export function startOf(pid: number): string {
