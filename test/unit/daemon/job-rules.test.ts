@@ -125,6 +125,22 @@ it("jobs that wait for the writer are pending, and nothing waits for the writer 
   expect(answered).toEqual(['readHistory', 'settlePosts']);
 });
 
+it.each(['pendingCount', 'peekPending', 'peekAddressed'])(
+  '%s finds a post that was stored before, although the writer has yet to fan it out',
+  async (op) => {
+    const { world, people, holdWriter } = await start();
+    const [ann, , cat] = people;
+    const release = await holdWriter();
+    world.postDirect(ann, cat);
+    const answers = [];
+    world.ask(cat, { op, args: {} }, ({ pending, items }) => answers.push(pending ?? items.length));
+    await world.network.quiesce();
+    release();
+    await wait(world, () => answers.length > 0, 5_000);
+    expect(answers).toEqual([1]);
+  },
+);
+
 it.each(['the same', 'the next'])(
   'a job that is cancelled before its round gets no copy from %s daemon',
   async (which) => {

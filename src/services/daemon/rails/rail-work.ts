@@ -52,6 +52,7 @@ import { directAddress } from './direct.ts';
 import { InOrder } from './in-order.ts';
 import { pendingFor } from './pending-for.ts';
 import type { Aside } from './read-turns.ts';
+import { onceRouted } from './short-waits.ts';
 import { skipPosts } from './skip-posts.ts';
 
 type Handler<O extends DeliveryOp | AdminOp> = (asked: {
@@ -92,6 +93,10 @@ export interface RailPorts extends OwedPorts, ParkingPorts, StatePorts, Omit<Adm
   /** Checks the member's copies against its current grant, and takes back those that it may no longer read. */
   review(member: string): Promise<{ withdrawn: number; removed: number }>;
 }
+
+const isNothingOwed = ({ pending }: DataOf<'pendingCount'>): boolean => pending === 0;
+const isEmptyEnd = ({ items, more }: { items: readonly unknown[]; more: boolean }): boolean =>
+  items.length === 0 && !more;
 
 /** Answers one request, at most once. */
 export async function answerRequest(handlers: Handlers, request: RailRequest, aside: Aside): Promise<void> {
@@ -254,16 +259,15 @@ export function deliveryHandlers(ports: RailPorts): Handlers {
         : { ...recipients, count: Math.max(0, recipients.count - overQuota), overQuota };
     },
 
-    pendingCount: async ({ principal }) => {
-      mustCopy();
-      const lifecycle = await lifecycleOf(principal);
-      return owedTo(ports, lifecycle.member);
-    },
+    pendingCount: whileCopying(
+      forMember((_, member, _args, aside) => onceRouted(ports, aside, () => owedTo(ports, member), isNothingOwed)),
+    ),
 
-    peekPending: async ({ principal, args: { after = 0, limit = HISTORY_DEFAULT, keys = false } }) => {
-      const lifecycle = await lifecycleOf(principal);
-      return peekPending(ports, lifecycle.member, { after, limit, keys, maxPayload: ports.maxPayload() });
-    },
+    peekPending: forMember((_, member, { after = 0, limit = HISTORY_DEFAULT, keys = false }, aside) => {
+      const read = () => peekPending(ports, member, { after, limit, keys, maxPayload: ports.maxPayload() });
+      // A worker asks with `keys`, and pulls if it finds nothing.
+      return keys ? read() : onceRouted(ports, aside, read, isEmptyEnd);
+    }),
 
     checkCopy: forMember(checkCopy),
     checkCopies: forMember(checkCopies),
@@ -276,7 +280,11 @@ export function deliveryHandlers(ports: RailPorts): Handlers {
         ? moving(asked.principal, () => forMember(confirmUnread)(asked))
         : forMember(confirmPosts)(asked),
     skipPosts: whileCopying(forMember(skipPosts)),
-    peekAddressed: whileCopying(forMember(peekAddressed)),
+    peekAddressed: whileCopying(
+      forMember((_, member, args, aside) =>
+        onceRouted(ports, aside, () => peekAddressed(ports, member, args), isEmptyEnd),
+      ),
+    ),
     pendingByChannel: whileCopying(forMember(pendingByChannel)),
     parkPost: (asked) => moving(asked.principal, () => forMember(parkPost)(asked)),
     listParked: forMember(listWithOrphans),

@@ -2,8 +2,9 @@
  * If a request needs the writer to catch up or a backlog to be loaded, it waits briefly before it answers `unknown`. The
  * agent's other reads go ahead meanwhile.
  */
-import type { Pause } from '../../ports.ts';
+import type { Pause, Posts } from '../../ports.ts';
 import type { PostRecord } from '../../reader/queries/record.ts';
+import { answered } from '../../silence.ts';
 import type { Aside } from './read-turns.ts';
 
 const WAIT_MS = 1_000;
@@ -26,5 +27,23 @@ export async function onceListed<T>(
   const first = await read();
   if (first !== 'unknown') return first;
   await aside(briefly(ports, ports.record.listed()));
+  return read();
+}
+
+/**
+ * Calls `read`, which looks for a member's pending posts. A post that was just stored is pending only once the writer has fanned
+ * it out. So if `read` finds none while the writer is behind, this waits briefly for the writer and calls `read` once more.
+ */
+export async function onceRouted<T>(
+  ports: { posts: Posts; pause: Pause; isRouted(seq: number): boolean; routed(seq: number): Promise<void> },
+  aside: Aside,
+  read: () => Promise<T>,
+  isEmpty: (answer: T) => boolean,
+): Promise<T> {
+  const { seq } = answered(await ports.posts.frontier());
+  const wasRouted = ports.isRouted(seq);
+  const first = await read();
+  if (wasRouted || !isEmpty(first)) return first;
+  await aside(briefly(ports, ports.routed(seq)));
   return read();
 }
