@@ -90,8 +90,11 @@ export async function farPlane3(place: Place, distance: Distance, asked: Asked) 
   void planner.work(plan, { concurrency: 2 });
   const small = () => distance.trips(1, () => ask('planner', '1'));
   const usual = await distance.medianOf(turns, small);
-  await ask('planner', `${children}`);
-  return { answer, queued, read, notRun, afterWide: rounded((await distance.medianOf(1, small)) / usual) };
+  const afterWide = await distance.medianOf(turns, async () => {
+    await ask('planner', `${children}`);
+    return distance.medianOf(1, small);
+  });
+  return { answer, queued, read, notRun, afterWide: rounded(afterWide / usual) };
 }
 
 export async function farJetStream({ ends }: Place, distance: Distance, asked: Asked) {

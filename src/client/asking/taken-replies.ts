@@ -22,6 +22,8 @@ interface Due {
   seq: number | undefined;
   /** The sequence of the question that this reply answers. */
   readonly asked: number;
+  /** Whether a series of attempts to confirm it has begun and not ended. */
+  isTried?: boolean;
 }
 
 /** The state of each reply just before the daemon tried to confirm it. `pending` therefore means that it is now confirmed. */
@@ -58,7 +60,10 @@ export class TakenReplies {
   /** The keys of the replies that `ask` has consumed most recently, whether confirmed or not. */
   readonly #taken = new Set<string>();
   readonly #due = new Map<string, Due>();
+  /** The replies for the next attempt, each with whether that is the last of its series. */
+  readonly #queued = new Map<Due, boolean>();
   #timer: NodeJS.Timeout | undefined;
+  #timerAt = Number.POSITIVE_INFINITY;
   #whyUnconfirmed = '';
 
   /** @param channel The channel on which the agent gets direct posts. */
@@ -94,8 +99,8 @@ export class TakenReplies {
   }
 
   /** Confirms all replies that `ask` has consumed so far. It resolves even if the daemon fails to confirm some of them. */
-  async confirm(): Promise<void> {
-    if (this.#due.size > 0) await this.#inTurn('');
+  confirm(): Promise<void> {
+    return this.#tryToConfirm([...this.#due.values()]);
   }
 
   async close(): Promise<void> {
@@ -106,38 +111,51 @@ export class TakenReplies {
     clearTimeout(this.#timer);
   }
 
+  /** Sets the timer, unless it is set to fire sooner. */
   #confirmAfter(ms: number): void {
-    this.#timer ??= setTimeout(() => {
-      this.#timer = undefined;
-      void this.confirm();
+    const at = performance.now() + ms;
+    if (at >= this.#timerAt) return;
+    clearTimeout(this.#timer);
+    this.#timerAt = at;
+    this.#timer = setTimeout(() => {
+      this.#timerAt = Number.POSITIVE_INFINITY;
+      void this.#tryToConfirm([...this.#due.values()].filter(({ isTried }) => !isTried));
     }, ms).unref();
   }
 
-  /** Runs one round of confirmations. `batched` makes sure that only one round runs at a time. */
-  readonly #inTurn = batched<void, void>(async () => {
-    await this.#confirmDue().catch((error: unknown) => {
+  /** Makes a series of attempts. Its pauses hold up no other series, so a reply that is not found delays no later one. */
+  async #tryToConfirm(replies: readonly Due[]): Promise<void> {
+    const stillDue = (): Due[] => replies.filter(({ key }) => this.#due.has(key));
+    for (const due of replies) due.isTried = true;
+    try {
+      for (const waitMs of STORED_WAITS_MS) {
+        if (stillDue().length === 0) return;
+        await pause(waitMs);
+        if (waitMs > 0) await Promise.all(stillDue().map((due) => this.#findInHistory(due)));
+        const isLastTry = waitMs === STORED_WAITS_MS.at(-1);
+        for (const due of stillDue()) this.#queued.set(due, isLastTry || this.#queued.get(due) === true);
+        await this.#attempt('');
+      }
+      this.#whyUnconfirmed = 'the daemon has not found them yet';
+    } catch (error) {
       this.#whyUnconfirmed = messageOf(error);
       // The agent was retired, so it has no pending posts left to confirm.
       if (isRefusal(error, 'rail.no-lifecycle')) this.#due.clear();
-    });
-    if (this.#due.size > 0) this.#confirmAfter(AGAIN_MS);
+    }
+    for (const due of replies) due.isTried = false;
+    if (stillDue().length > 0) this.#confirmAfter(AGAIN_MS);
+  }
+
+  /** Makes one attempt for all queued replies. `batched` makes sure that only one attempt runs at a time. */
+  readonly #attempt = batched<void, void>(async () => {
+    const isLastTry = new Map(this.#queued);
+    this.#queued.clear();
+    await this.#confirmInBatches(isLastTry);
     return [];
   });
 
-  async #confirmDue(): Promise<void> {
-    let left = [...this.#due.values()];
-    this.#whyUnconfirmed = 'the daemon has not found them yet';
-    for (const waitMs of STORED_WAITS_MS) {
-      await pause(waitMs);
-      if (waitMs > 0) await Promise.all(left.map((due) => this.#findInHistory(due)));
-      await this.#confirmInBatches(left, { isLastTry: waitMs === STORED_WAITS_MS.at(-1) });
-      left = left.filter(({ key }) => this.#due.has(key));
-      if (left.length === 0) return;
-    }
-  }
-
-  async #confirmInBatches(all: readonly Due[], { isLastTry }: { isLastTry: boolean }): Promise<void> {
-    const rest = [...all];
+  async #confirmInBatches(isLastTry: ReadonlyMap<Due, boolean>): Promise<void> {
+    const rest = [...isLastTry.keys()].filter(({ key }) => this.#due.has(key));
     while (rest.length > 0) {
       const count = fittingCount(rest.map(({ reply }) => reply));
       const batch = rest.splice(0, count);
@@ -145,7 +163,7 @@ export class TakenReplies {
       const bySeq = await this.#confirmBySeq(batch.filter((due) => !byId.has(due)));
       for (const [due, state] of [...byId, ...bySeq]) {
         // If the daemon says `absent`, either the reply is not stored yet, or another reader of this agent has confirmed it.
-        const isSettledElsewhere = state === 'absent' && (due.seq !== undefined || isLastTry);
+        const isSettledElsewhere = state === 'absent' && (due.seq !== undefined || isLastTry.get(due));
         if (state === 'pending' || isSettledElsewhere) this.#due.delete(due.key);
       }
     }

@@ -40,17 +40,38 @@ it('replies are confirmed together, without a read of the history', async () => 
   expect(asked).toEqual(['settlePosts']);
 });
 
-it('a reader that confirms the replies one by one does not put off the batch for the others', () => {
+it('a reader that confirms the replies one by one does not put off the batch for the others', async () => {
   vi.useFakeTimers();
   onTestFinished(() => vi.useRealTimers());
-  const taken = new TakenReplies(daemon({}).ask, 'to.ann', { tell: expect.fail });
-  const confirm = vi.spyOn(taken, 'confirm').mockResolvedValue();
+  const batch = Promise.withResolvers();
+  const { ask } = daemon({ settlePosts: ({ replies }) => new Promise(() => batch.resolve(replies.length)) });
+  const taken = new TakenReplies(ask, 'to.ann', { tell: expect.fail });
   for (const id of ids.slice(0, 10)) taken.add(replyTo(id), { seq: undefined, asked: 1 });
   for (const id of ids.slice(0, 4)) {
     expect(taken.has(replyTo(id), true)).toBe(true);
     vi.advanceTimersByTime(60);
   }
-  expect(confirm).toHaveBeenCalledOnce();
+  expect(vi.getTimerCount()).toBe(0);
+  vi.useRealTimers();
+  expect(await batch.promise).toBe(6);
+});
+
+it('a reply that the daemon does not find holds up no later reply', async () => {
+  const [search, later] = [Promise.withResolvers(), Promise.withResolvers()];
+  const { ask } = daemon({
+    settlePosts: ({ replies }) => {
+      if (replies.some((reply) => reply.replyTo === 'later')) later.resolve(replies.map((reply) => reply.replyTo));
+      return { states: replies.map((reply) => ({ state: reply.replyTo === 'later' ? 'pending' : 'absent' })) };
+    },
+    readThreads: () => new Promise(search.resolve),
+  });
+  const taken = new TakenReplies(ask, 'to.ann', { tell: expect.fail });
+  taken.add(replyTo('lost'), { seq: undefined, asked: 1 });
+  const endSearch = await search.promise;
+  taken.add(replyTo('later'), { seq: undefined, asked: 1 });
+  expect(await later.promise).toEqual(['later']);
+  endSearch(page(['lost']));
+  await taken.close();
 });
 
 it('a client that closes says how many replies its daemon has not confirmed', async () => {
