@@ -60,7 +60,7 @@ export class TakenReplies {
   /** The keys of the replies that `ask` has consumed most recently, whether confirmed or not. */
   readonly #taken = new Set<string>();
   readonly #due = new Map<string, Due>();
-  /** The replies for the next attempt, each with whether that is the last of its series. */
+  /** The replies for the next attempt, each with whether an answer of `absent` is then final. */
   readonly #queued = new Map<Due, boolean>();
   #timer: NodeJS.Timeout | undefined;
   #timerAt = Number.POSITIVE_INFINITY;
@@ -133,7 +133,8 @@ export class TakenReplies {
         await pause(waitMs);
         if (waitMs > 0) await Promise.all(stillDue().map((due) => this.#findInHistory(due)));
         const isLastTry = waitMs === STORED_WAITS_MS.at(-1);
-        for (const due of stillDue()) this.#queued.set(due, isLastTry || this.#queued.get(due) === true);
+        // Decided before the request: another series may find the reply in the history while an older `absent` is on its way.
+        for (const due of stillDue()) this.#queued.set(due, isLastTry || due.seq !== undefined);
         await this.#attempt('');
       }
       this.#whyUnconfirmed = 'the daemon has not found them yet';
@@ -148,14 +149,14 @@ export class TakenReplies {
 
   /** Makes one attempt for all queued replies. `batched` makes sure that only one attempt runs at a time. */
   readonly #attempt = batched<void, void>(async () => {
-    const isLastTry = new Map(this.#queued);
+    const isAbsenceFinal = new Map(this.#queued);
     this.#queued.clear();
-    await this.#confirmInBatches(isLastTry);
+    await this.#confirmInBatches(isAbsenceFinal);
     return [];
   });
 
-  async #confirmInBatches(isLastTry: ReadonlyMap<Due, boolean>): Promise<void> {
-    const rest = [...isLastTry.keys()].filter(({ key }) => this.#due.has(key));
+  async #confirmInBatches(isAbsenceFinal: ReadonlyMap<Due, boolean>): Promise<void> {
+    const rest = [...isAbsenceFinal.keys()].filter(({ key }) => this.#due.has(key));
     while (rest.length > 0) {
       const count = fittingCount(rest.map(({ reply }) => reply));
       const batch = rest.splice(0, count);
@@ -163,7 +164,7 @@ export class TakenReplies {
       const bySeq = await this.#confirmBySeq(batch.filter((due) => !byId.has(due)));
       for (const [due, state] of [...byId, ...bySeq]) {
         // If the daemon says `absent`, either the reply is not stored yet, or another reader of this agent has confirmed it.
-        const isSettledElsewhere = state === 'absent' && (due.seq !== undefined || isLastTry.get(due));
+        const isSettledElsewhere = state === 'absent' && isAbsenceFinal.get(due);
         if (state === 'pending' || isSettledElsewhere) this.#due.delete(due.key);
       }
     }
@@ -199,7 +200,7 @@ export class TakenReplies {
   async #findInHistory(due: Due): Promise<void> {
     if (due.seq !== undefined) return;
     const { items } = await this.#lookups.history(this.#channel, { id: due.reply.replyTo, after: due.asked });
-    due.seq = items.find(({ msg }) => identityOf(msg) === due.identity)?.seq;
+    due.seq ??= items.find(({ msg }) => identityOf(msg) === due.identity)?.seq;
   }
 
   /** Searches the agent's oldest pending posts for these replies, and sets `seq` on each reply that it finds. */

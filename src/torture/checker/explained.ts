@@ -77,9 +77,9 @@ function isExplained(refused: Refused, { troubles, acls, added, retiring }: Fact
  */
 function wasOnlySlow({ op, uid, channel, reason, since, at }: Refused, history: readonly HistoryRecord[]): boolean {
   if (!(op === 'join' || op === 'leave') || !reason.includes('timeout')) return false;
-  const wasTakenUp = recordsOf(history, 'membership').some(
-    (row) => row.member.endsWith(uid) && row.channel === channel && row.at >= since && row.at <= at,
-  );
+  const wasTakenUp = recordsOf(history, 'membership')
+    .filter((row) => row.member.endsWith(uid) && row.channel === channel && row.at >= since && row.at <= at)
+    .some(({ state }) => (state === 'left') === (op === 'leave'));
   const endsWait = (record: HistoryRecord): boolean => {
     if (record.kind === 'drained') return true;
     if (record.kind === 'life' || record.kind === 'retiring') return record.uid === uid;

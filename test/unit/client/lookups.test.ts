@@ -1,4 +1,5 @@
 /** What a client asks of its daemon for many questions, and of one that lacks the operations for that. */
+import { setImmediate } from 'node:timers/promises';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { TakenReplies } from '../../../src/client/asking/taken-replies.ts';
 import { Lookups } from '../../../src/client/lookups.ts';
@@ -72,6 +73,27 @@ it('a reply that the daemon does not find holds up no later reply', async () => 
   expect(await later.promise).toEqual(['later']);
   endSearch(page(['lost']));
   await taken.close();
+});
+
+it('a reply is still confirmed if it is stored while the answer "absent" is on its way', async () => {
+  const [sent, stale, found] = [Promise.withResolvers(), Promise.withResolvers(), Promise.withResolvers()];
+  const absent = { states: [{ state: 'absent' }] };
+  const answers = [() => absent, () => sent.resolve() ?? stale.promise, () => ({ states: [{ state: 'pending' }] })];
+  const { ask } = daemon({
+    settlePosts: () => answers.shift()(),
+    readThreads: () => sent.promise.then(() => found.resolve() ?? page(['a'])),
+  });
+  const taken = new TakenReplies(ask, 'to.ann', { tell: expect.fail });
+  taken.add(replyTo('a'), { seq: undefined, asked: 1 });
+  const first = taken.confirm();
+  await vi.waitUntil(() => answers.length < 3, { timeout: 60_000 });
+  const second = taken.confirm();
+  await found.promise;
+  await setImmediate();
+  stale.resolve(absent);
+  await Promise.all([first, second]);
+  await taken.close();
+  expect(answers).toEqual([]);
 });
 
 it('a client that closes says how many replies its daemon has not confirmed', async () => {

@@ -141,6 +141,19 @@ it.each(['pendingCount', 'peekPending', 'peekAddressed'])(
   },
 );
 
+it('nothing waits for the writer to reach a last post that was deleted', async () => {
+  const { world, people, holdWriter } = await start();
+  const [ann, ben, cat] = people;
+  await holdWriter();
+  const job = world.postDirect(ann, ben);
+  job.cause = 'deleted';
+  world.broker.chat.remove(job.seq);
+  const answers = [];
+  world.ask(cat, { op: 'pendingCount', args: {} }, ({ pending }) => answers.push(pending));
+  await world.network.quiesce();
+  expect(answers).toEqual([0]);
+});
+
 it.each(['the same', 'the next'])(
   'a job that is cancelled before its round gets no copy from %s daemon',
   async (which) => {

@@ -156,10 +156,10 @@ export function deliveryHandlers(ports: RailPorts): Handlers {
     if (posts !== 0) throw new Plane3Error('rail.uncopied', { posts: posts ?? 'their number is unknown' });
   };
   const whileCopying =
-    <Asked, Data>(handler: (asked: Asked) => Promise<Data>) =>
-    (asked: Asked): Promise<Data> => {
+    <Asked extends unknown[], Data>(handler: (...asked: Asked) => Promise<Data>) =>
+    (...asked: Asked): Promise<Data> => {
       mustCopy();
-      return handler(asked);
+      return handler(...asked);
     };
 
   return {
@@ -259,8 +259,13 @@ export function deliveryHandlers(ports: RailPorts): Handlers {
         : { ...recipients, count: Math.max(0, recipients.count - overQuota), overQuota };
     },
 
-    pendingCount: whileCopying(
-      forMember((_, member, _args, aside) => onceRouted(ports, aside, () => owedTo(ports, member), isNothingOwed)),
+    pendingCount: forMember((_, member, _args, aside) =>
+      onceRouted(
+        ports,
+        aside,
+        whileCopying(() => owedTo(ports, member)),
+        isNothingOwed,
+      ),
     ),
 
     peekPending: forMember((_, member, { after = 0, limit = HISTORY_DEFAULT, keys = false }, aside) => {
@@ -280,9 +285,12 @@ export function deliveryHandlers(ports: RailPorts): Handlers {
         ? moving(asked.principal, () => forMember(confirmUnread)(asked))
         : forMember(confirmPosts)(asked),
     skipPosts: whileCopying(forMember(skipPosts)),
-    peekAddressed: whileCopying(
-      forMember((_, member, args, aside) =>
-        onceRouted(ports, aside, () => peekAddressed(ports, member, args), isEmptyEnd),
+    peekAddressed: forMember((_, member, args, aside) =>
+      onceRouted(
+        ports,
+        aside,
+        whileCopying(() => peekAddressed(ports, member, args)),
+        isEmptyEnd,
       ),
     ),
     pendingByChannel: whileCopying(forMember(pendingByChannel)),

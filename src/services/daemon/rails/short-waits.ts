@@ -40,10 +40,15 @@ export async function onceRouted<T>(
   read: () => Promise<T>,
   isEmpty: (answer: T) => boolean,
 ): Promise<T> {
-  const { seq } = answered(await ports.posts.frontier());
+  const frontier = await ports.posts.frontier();
+  // Pending posts can be read without CHAT.
+  if (frontier.kind === 'silent') return read();
+  const { seq } = frontier;
   const wasRouted = ports.isRouted(seq);
   const first = await read();
   if (wasRouted || !isEmpty(first)) return first;
-  await aside(briefly(ports, ports.routed(seq)));
+  // If the last post was deleted before the writer got it, the writer stays behind until the next post.
+  const last = answered(await ports.posts.between({ after: seq - 1, upTo: seq }));
+  if (last.posts.length > 0) await aside(briefly(ports, ports.routed(seq)));
   return read();
 }
