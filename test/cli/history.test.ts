@@ -10,7 +10,7 @@ import { until } from '../support/until.ts';
 
 reuseProcess();
 
-const mesh = new RunningMesh();
+const mesh = new RunningMesh([], { TZ: 'Asia/Kolkata' });
 const { ws } = mesh;
 const { application } = applicationsOf(mesh);
 
@@ -40,13 +40,12 @@ it('cotal history filters by text, sender, thread and time, and confirms nothing
   }
   expect((await bob.peek()).items).toEqual(expect.arrayContaining(pending.items));
 
-  const zone = { env: { TZ: 'Asia/Kolkata' } };
-  const { stdout } = await ws.run(['history', 'team.a.ops'], zone);
+  const { stdout } = await ws.run(['history', 'team.a.ops']);
   const [, time] = /^(\S+ \S+) team\.a\.ops #\d+ local\.ann: deployed \n$/.exec(stdout);
   const [{ storedAt }] = (await bob.history('team.a.ops')).items;
   expect(Date.parse(`${time}+05:30`)).toBe(storedAt - (storedAt % 1_000));
-  expect((await ws.run(['history', 'team.a.ops', '--since', time], zone)).stdout).toBe(stdout);
-  expect((await ws.run(['history', 'team.a.ops', '--until', time], zone)).stdout).toBe('no posts found\n');
+  expect((await ws.run(['history', 'team.a.ops', '--since', time])).stdout).toBe(stdout);
+  expect((await ws.run(['history', 'team.a.ops', '--until', time])).stdout).toBe('no posts found\n');
 });
 
 it('cotal history shows more posts than a request has, says how to go on, and shows its progress on a terminal', async () => {

@@ -1,18 +1,25 @@
 /** Input as people type it and programs pass it: it is understood, or refused with its cause. */
-import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { type Agent, type PostRequest, textOf } from '../../src/client/client.ts';
 import { addAgent, grantAgent } from '../../src/manager/embed.ts';
 import { joinDurably, readAll, untilHandedOff } from '../support/agents.ts';
+import { commandLinesIn } from '../support/command-lines.ts';
+import { reuseProcess } from '../support/reused-process.ts';
 import { RunningMesh } from '../support/running-mesh.ts';
 import { until } from '../support/until.ts';
 
+reuseProcess();
+
 const mesh = new RunningMesh();
+const cotal = commandLinesIn(mesh.ws);
+/** Only a line with quotes, a pipe or a redirection gets a shell. */
+const typed = (line: string) => (/['"|>]/.test(line) ? mesh.shell(line) : cotal(line.replace('cotal ', '')));
 const textsOf = async (agent: Agent, limit: number): Promise<string[]> =>
   (await readAll(agent, { limit, idleMs: 30_000 })).map(({ message }) => textOf(message));
 async function run(line: string): Promise<string> {
-  const { code, output } = await mesh.shell(line);
+  const { code, output } = await typed(line);
   expect(code, output).toBe(0);
   return output;
 }
@@ -95,11 +102,12 @@ describe('input to commands', () => {
       '2030-01-31T12:00:00.000Z',
     ],
   ])('%s exits 64 and says what is wrong', async (_, line, cause) => {
-    expect(await mesh.shell(line)).toEqual({ code: 64, output: expect.stringContaining(cause) });
+    expect(await typed(line)).toEqual({ code: 64, output: expect.stringContaining(cause) });
   });
 
   it('cotal cluster init and agent export combine repeated --node and --server flags', async () => {
-    await run('mkdir c && cotal cluster init --root c --node 127.0.0.1:5001 --node 127.0.0.1:5002 --out nodes');
+    mkdirSync(join(mesh.ws.root, 'c'));
+    await run('cotal cluster init --root c --node 127.0.0.1:5001 --node 127.0.0.1:5002 --out nodes');
     expect(readdirSync(join(mesh.ws.root, 'nodes'))).toEqual(
       expect.arrayContaining(['127.0.0.1-5001', '127.0.0.1-5002']),
     );
@@ -110,8 +118,10 @@ describe('input to commands', () => {
   });
 
   it('cotal cluster init warns that several nodes have to trust their agents, and one node need not', async () => {
-    const init = (name: string, nodes: string) =>
-      run(`mkdir ${name} && cotal cluster init --root ${name} --node ${nodes} --out ${name}/nodes`);
+    const init = (name: string, nodes: string) => {
+      mkdirSync(join(mesh.ws.root, name));
+      return run(`cotal cluster init --root ${name} --node ${nodes} --out ${name}/nodes`);
+    };
     expect(await init('several', '127.0.0.1:5001,127.0.0.1:5002')).toContain('Add only agents that you trust');
     expect(await init('single', '127.0.0.1:5001')).not.toContain('trust');
   });

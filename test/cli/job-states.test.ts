@@ -9,14 +9,19 @@ import { deliveryConsumer, railSubject } from '../../src/domain/wire/subjects.ts
 import { addAgent, retire } from '../../src/manager/embed.ts';
 import { requestOnRail } from '../../src/services/nats/rails/rail-client.ts';
 import { cotalInProcess } from '../support/cli-in-process.ts';
+import { commandLinesIn } from '../support/command-lines.ts';
 import { jobsOf } from '../support/jobs.ts';
 import { applicationsOf, untilConfirmed } from '../support/mcp.ts';
+import { reuseProcess } from '../support/reused-process.ts';
 import { RunningMesh } from '../support/running-mesh.ts';
 import { until } from '../support/until.ts';
 import { runs } from '../support/workstation.ts';
 
+reuseProcess();
+
 const HISTORY = 50;
 const mesh = new RunningMesh(['--history', String(HISTORY)]);
+const cotal = commandLinesIn(mesh.ws);
 const { application } = applicationsOf(mesh);
 const { all, worker, finish } = jobsOf(mesh);
 const failure = (asking: Promise<unknown>) => asking.then(expect.fail, (error) => error);
@@ -54,7 +59,7 @@ it('a job goes through every state with two workers, and a third agent learns no
   const { since } = await is('running');
   expect([since >= began, since <= Date.now()]).toEqual([true, true]);
   const line = /^id walk of local.alice to bob: running since \d{4}-\S+Z \(\d+ s\)\n$/;
-  for (const as of ['--as alice', '']) expect((await mesh.shell(`cotal job walk --to bob ${as}`)).output).toMatch(line);
+  for (const as of [' --as alice', '']) expect((await cotal(`job walk --to bob${as}`)).output).toMatch(line);
   first.kill('SIGTERM');
   await is('queued');
 
@@ -111,12 +116,11 @@ it('a cancel ends a running job and its ask, removes a queued and a parked one, 
 
   expect(await ann.cancel(job('queued'))).toMatchObject(cancelled);
   expect(await ann.cancel(job('parked'))).toMatchObject(cancelled);
-  expect(await mesh.shell('cotal job running --to ben --cancel')).toMatchObject({ code: 64 });
+  expect(await cotal('job running --to ben --cancel')).toMatchObject({ code: 64 });
   const pidFile = join(mesh.ws.root, 'long.pid');
   const pid = await until(() => existsSync(pidFile) && Number(readFileSync(pidFile, 'utf8')), 'no run');
   const taken = { code: 0, output: 'id running of local.ann to ben: gone: it was cancelled\n' };
-  for (const _ of ['first', 'again'])
-    expect(await mesh.shell('cotal job running --to ben --as ann --cancel')).toEqual(taken);
+  for (const _ of ['first', 'again']) expect(await cotal('job running --to ben --as ann --cancel')).toEqual(taken);
   expect(await asking).toMatchObject({ code: 'ask.unanswered', facts: { outcome: 'gone' } });
   await until(() => !runs(pid), 'the run goes on');
 
@@ -128,33 +132,33 @@ it('a cancel ends a running job and its ask, removes a queued and a parked one, 
   await untilConfirmed(ben);
   expect((await ben.parked()).items).toEqual([]);
   expect(pool.map((each) => each.stderr()).join()).not.toContain('(id queued)');
-  expect(await mesh.shell('cotal job running --to ben --as cat --cancel')).toMatchObject({ code: 1 });
+  expect(await cotal('job running --to ben --as cat --cancel')).toMatchObject({ code: 1 });
 });
 
 it('a cancel frees a worker that waits to repeat the job, and post --to names the id that it chose', async () => {
   const [amy] = await all('amy', 'bea');
   finish('busy', 'exit 75');
   finish('next', 'echo free');
-  const { output } = await mesh.shell('cotal post --to bea busy --as amy');
+  const { output } = await cotal('post --to bea busy --as amy');
   await mesh.ws.said(worker('bea', '--backoff', '1h'), 'next run in');
   await amy.post({ to: 'bea', id: 'next', text: 'next' });
   const id = /\(id (\S+)\)/.exec(output)?.[1];
-  expect(await mesh.shell(`cotal job ${id} --to bea --cancel`)).toMatchObject({ code: 0 });
+  expect(await cotal(`job ${id} --to bea --cancel`)).toMatchObject({ code: 0 });
   await becomes(amy, { to: 'bea', id: 'next' }, 'answered');
 });
 
 it('a cancel that finds no sender says that it has cancelled nothing', async () => {
   await all('cid');
-  const cancel = (flag: string) => mesh.shell(`cotal job typo --to cid --cancel ${flag}`);
-  expect(await cancel('')).toEqual({ code: 1, output: expect.stringContaining('! nothing was cancelled') });
-  expect((await cancel('--json')).output).toContain('"cancelled":false');
+  const cancel = 'job typo --to cid --cancel';
+  expect(await cotal(cancel)).toEqual({ code: 1, output: expect.stringContaining('! nothing was cancelled') });
+  expect((await cotal(`${cancel} --json`)).output).toContain('"cancelled":false');
 });
 
 it('a cancel of a job that has a reply and is still pending says that it was taken back', async () => {
   const [gil, hal] = await all('gil', 'hal');
   await gil.post({ to: 'hal', id: 'begun', text: 'long' });
   await hal.post({ to: 'gil', replyTo: 'begun', text: 'on it' });
-  const cancel = () => mesh.shell('cotal job begun --to hal --as gil --cancel');
+  const cancel = () => cotal('job begun --to hal --as gil --cancel');
   expect(await cancel()).toEqual({ code: 0, output: expect.stringMatching(/answered\n.* taken back/) });
   expect(await cancel()).toEqual({ code: 1, output: expect.stringContaining('! nothing was cancelled') });
 });
@@ -165,14 +169,14 @@ it('without --as, a job is unknown if its recipient or its sender cannot be aske
   for (const id of ['left', long]) await rae.post({ to: 'sam', id, text: 'wait' });
   await rae.post({ to: 'tom', id: 'left', text: 'wait' });
   const isUnknown = async (command: string) =>
-    expect(await mesh.shell(command)).toEqual({ code: 1, output: expect.stringMatching(/: unknown: .*--as/) });
-  await isUnknown(`cotal job ${long} --to sam`);
-  await mesh.shell('cotal agent grant tom --no-direct');
-  await isUnknown('cotal job left --to tom');
+    expect(await cotal(command)).toEqual({ code: 1, output: expect.stringMatching(/: unknown: .*--as/) });
+  await isUnknown(`job ${long} --to sam`);
+  await cotal('agent grant tom --no-direct');
+  await isUnknown('job left --to tom');
   await retire(mesh.station.ports, { principal: 'local.tom' });
-  await isUnknown('cotal job left --to tom --cancel');
-  await mesh.shell('cotal agent grant rae --no-direct');
-  await isUnknown('cotal job left --to sam');
+  await isUnknown('job left --to tom --cancel');
+  await cotal('agent grant rae --no-direct');
+  await isUnknown('job left --to sam');
 });
 
 it('in a race with the answer, a reply counts whenever it comes, and every other job is gone', async () => {
@@ -209,7 +213,7 @@ it('a job that has left the history is still found and cancelled, and one that a
   const nats = await stockClient(issued);
   await (await jetstream(nats).consumers.get('DLV_main', deliveryConsumer(member))).next();
   expect(await becomes(kim, { to: 'lee', id: 'j0' }, 'unknown')).toMatchObject({ why: 'unreported' });
-  expect(await mesh.shell('cotal job j0 --to lee')).toMatchObject({ code: 1 });
+  expect(await cotal('job j0 --to lee')).toMatchObject({ code: 1 });
   expect(await kim.job({ to: 'lee', id: 'j1' })).toMatchObject({ state: 'queued' });
   for (const id of ['j0', 'j1']) expect(await kim.cancel({ to: 'lee', id })).toMatchObject({ cancelled: true });
   expect(await kim.job({ to: 'lee', id: 'j1' })).toMatchObject({ state: 'gone', why: 'cancelled' });
@@ -241,7 +245,7 @@ it('many jobs are looked at and cancelled at once, and a cancel whose answer was
 });
 
 it('ask says once that nobody reads, and after Ctrl-C or a time-out prints commands that work', async () => {
-  await all('max', 'ned');
+  const [max] = await all('max', 'ned');
   const asking = mesh.ws.start(['ask', '--to', 'ned', 'asked', '--as', 'max', '--id', "it's"]);
   await mesh.ws.said(asking, '! no reader of ned is connected');
   asking.kill('SIGINT');
@@ -249,7 +253,7 @@ it('ask says once that nobody reads, and after Ctrl-C or a time-out prints comma
   expect(asking.stderr()).toContain(`• id "it's" is queued; no reader is connected\n`);
   const [wait, cancel] = asking.stderr().match(/(?<=: +)cotal .*/g);
   worker('ned');
-  await until(async () => (await mesh.shell(`cotal job "it's" --to ned`)).output.includes('running'), 'no run');
+  await until(async () => (await max.job({ to: 'ned', id: "it's" })).state === 'running', 'no run');
   expect(await mesh.shell(`${wait} --wait 0`)).toMatchObject({
     code: 124,
     output: expect.stringContaining('is running since'),

@@ -1,10 +1,11 @@
 /** `cotal work` with real commands. */
-import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { textOf } from '../../src/client/client.ts';
 import { replyOf } from '../../src/client/working/reply.ts';
 import { untilHandedOff } from '../support/agents.ts';
+import { commandLinesIn } from '../support/command-lines.ts';
 import { reuseProcess } from '../support/reused-process.ts';
 import { RunningMesh } from '../support/running-mesh.ts';
 import { until } from '../support/until.ts';
@@ -14,6 +15,7 @@ reuseProcess();
 
 const mesh = new RunningMesh();
 const { ws } = mesh;
+const cotal = commandLinesIn(ws);
 const here = { cwd: ws.root };
 const bounds = { maxHops: 8, earlier: 0, maxPayload: 2 ** 20 };
 const read = (name: string): string =>
@@ -73,16 +75,16 @@ it('cotal work --reply posts the command’s stdout, and no post id or text is i
   await untilHandedOff(agent, 0);
 });
 
-it('cotal work gives its command the post’s sequence, hops and ids, with control characters encoded', async () => {
+it('cotal work gives its command the space, and the post’s sequence, hops and ids, with control characters encoded', async () => {
   const ids = { replyTo: 'q\0\n1', contextId: '\x1b[2J\tc' };
   const { agent } = await member('vars', { text: 'reply', ...ids, hops: 3 }, 'plain');
   const [first, second] = (await agent.history('team.vars')).items.map(({ seq }) => seq);
-  const script = 'echo "$COTAL_SEQ,$COTAL_HOPS,$COTAL_REPLY_TO,$COTAL_CONTEXT_ID" >> vars';
+  const script = 'echo "$COTAL_SPACE,$COTAL_SEQ,$COTAL_HOPS,$COTAL_REPLY_TO,$COTAL_CONTEXT_ID" >> vars';
   // As in a worker that another worker has started.
   const env = { COTAL_HOPS: '9', COTAL_REPLY_TO: 'outer', COTAL_CONTEXT_ID: 'outer' };
   const { code, stderr } = await ws.run(words('vars', '--limit 2', script), { ...here, env });
   expect(code, stderr).toBe(0);
-  expect(read('vars')).toBe(`${first},3,q%00%0A1,%1B%5B2J%09c\n${second},0,,\n`);
+  expect(read('vars')).toBe(`main,${first},3,q%00%0A1,%1B%5B2J%09c\nmain,${second},0,,\n`);
 });
 
 it('cotal work parks a post after --attempts failed runs, and cotal parked can list, drop or retry it', async () => {
@@ -147,16 +149,20 @@ it('cotal work --reply parks a post when the command’s output is endless, too 
   expect((await replies()).map((reply) => [textOf(reply).length, reply.hops])).toEqual([[900_000, 2]]);
 });
 
-it('a run gets COTAL_SPACE, and cotal warns inside a run whose space is not the default', async () => {
-  const { replies } = await member('sam', 'where?');
-  await worked('sam', '--reply --limit 1', 'echo "$COTAL_SPACE"');
-  expect((await replies()).map(textOf)).toEqual(['main']);
-  const post = async (variables: string, flags = '') =>
-    (await mesh.shell(`${variables} cotal post team.sam hello --as to_sam ${flags}`)).output;
-  const inRun = 'COTAL_SEQ=1 COTAL_SPACE';
-  expect(await post(`${inRun}=test`)).toMatch(/^! this command uses the space main, but its worker is in test.*\n✓/);
-  const quiet = [post(`${inRun}=main`), post(`${inRun}=test`, '--space main'), post('COTAL_SPACE=test')];
-  for (const output of await Promise.all(quiet)) expect(output).toMatch(/^✓/);
+it('cotal warns inside a run whose space is not the default', async () => {
+  await member('sam');
+  const post = 'post team.sam hello --as to_sam';
+  const inRun = (space: string) => ({ COTAL_SEQ: '1', COTAL_SPACE: space });
+  expect((await cotal(post, inRun('test'))).output).toMatch(
+    /^✓.*^! this command uses the space main, but its worker is in test/ms,
+  );
+  for (const [line, variables] of [
+    [post, inRun('main')],
+    [`${post} --space main`, inRun('test')],
+    [post, { COTAL_SPACE: 'test' }],
+  ]) {
+    expect(await cotal(line, variables)).toEqual({ code: 0, output: expect.stringMatching(/^✓[^!]*$/) });
+  }
 });
 
 it('cotal work does not reply with output that exceeds the broker’s lowered max_payload', () => {
@@ -263,11 +269,19 @@ it('parked posts are restored from a backup, and removed when their agent is ret
   const [kim, lee] = [await member('kim', 'kept'), await member('lee', 'secret')];
   const max = await member('max', 'retired');
   for (const { agent } of [kim, lee, max]) await (await agent.take()).posts[0]?.park('failed');
-  const backup = join(ws.folder, 'main.backup');
-  const up = `cotal up --detach --no-manager --port ${new URL(mesh.url).port}`;
-  const restored = await ws.shell(`cotal backup ${backup}; cotal down; rm -r .cotal; cotal restore ${backup}; ${up}
-    cotal agent retire max; cotal down delivery; COTAL_MANAGER_COMMAND_WAIT_MS=500 cotal agent grant lee --read other; ${up}`);
-  expect(restored.code, restored.stderr).toBe(0);
+  const succeed = async (line: string, variables = {}) =>
+    expect(await cotal(line, variables)).toMatchObject({ code: 0 });
+  const up = async () =>
+    expect(await ws.run(['up', '--detach', '--port', new URL(mesh.url).port])).toMatchObject({ code: 0 });
+  await succeed('backup ../main.backup');
+  await succeed('down');
+  rmSync(join(ws.root, '.cotal'), { recursive: true });
+  await succeed('restore ../main.backup');
+  await up();
+  await succeed('agent retire max');
+  await succeed('down delivery');
+  await succeed('agent grant lee --read other', { COTAL_MANAGER_COMMAND_WAIT_MS: '500' });
+  await up();
   const parked = async () => /parked posts: .*/.exec((await ws.run(['status'])).stdout)?.[0];
   await until(async () => !/lee|max/.test((await parked()) ?? 'lee'), parked);
   const listed = await ws.run(['parked', '--as', 'kim', '--json']);
