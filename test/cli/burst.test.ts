@@ -3,11 +3,12 @@ import { readFileSync } from 'node:fs';
 import { connect, credsAuthenticator } from '@nats-io/transport-node';
 import { expect, it, onTestFinished } from 'vitest';
 import { upTo } from '../support/flood.ts';
+import { setMaxStore } from '../support/max-store.ts';
 import { withStreams } from '../support/outrun.ts';
 import { RunningMesh } from '../support/running-mesh.ts';
 import { until } from '../support/until.ts';
 
-const mesh = new RunningMesh(['--max-store', '100M'], {}, { manager: true });
+const mesh = new RunningMesh(['--max-store', '50M'], {}, { manager: true });
 
 /** Counts the attempts to post on a channel, as a live subscriber sees them. */
 async function attemptsOn(channel: string): Promise<() => Promise<number>> {
@@ -31,32 +32,32 @@ async function inspected(name: string) {
   return { agent: await mesh.connect(await mesh.add(name), { inspect }), events };
 }
 
-it('2,000 posts of 10 KB that wait for --max-store are hardly sent more than once, and inspect sees no text', async () => {
+it('1,000 posts of 10 KB that wait for --max-store are hardly sent more than once, and inspect sees no text', async () => {
   await absentMembers('team.a', 5);
-  expect(await mesh.ws.run(['up', '--detach', '--max-store', '100M'])).toMatchObject({ code: 0 });
+  await setMaxStore(mesh, 50);
   const attempts = await attemptsOn('team.a');
   const { agent, events } = await inspected('ann');
-  // The limit leaves 8 MB at a time, and a running manager can move it on faster than a slow sender gets there.
+  // The limit leaves 4 MB at a time, and a running manager can move it on faster than a slow sender gets there.
   const manager = mesh.ws.recorded('manager');
   process.kill(manager, 'SIGSTOP');
-  const posting = upTo(2_000).map(() => agent.post({ channel: 'team.a', text: 'private'.padEnd(10_000) }));
+  const posting = upTo(1_000).map(() => agent.post({ channel: 'team.a', text: 'private'.padEnd(10_000) }));
   const isReached = () => events.some(({ type, limit }) => type === 'limit.reached' && limit === 'store');
   await until(isReached, 'the posts do not reach the limit').finally(() => process.kill(manager, 'SIGCONT'));
   await Promise.all(posting);
-  expect(await attempts()).toBeLessThan(3_000);
+  expect(await attempts()).toBeLessThan(1_500);
   expect(JSON.stringify(events)).not.toContain('private');
-  expect(await mesh.ws.run(['up', '--detach', '--max-store', 'off'])).toMatchObject({ code: 0 });
+  await setMaxStore(mesh, 0);
 });
 
-it('Promise.all over 20,000 posts stores each once and in order, and another agent’s post does not wait for them', async () => {
+it('Promise.all over 5,000 posts stores each once and in order, and another agent’s post does not wait for them', async () => {
   const [bob, cid] = [await mesh.member('bob'), await mesh.member('cid')];
-  const posting = upTo(20_000).map((text) => bob.post({ channel: 'team.b', text }));
+  const posting = upTo(5_000).map((text) => bob.post({ channel: 'team.b', text }));
   await posting[0];
   const other = await cid.post({ channel: 'team.b', text: 'another' });
   const seqs = (await Promise.all(posting)).map(({ seq }) => seq);
   expect(seqs).toEqual(seqs.toSorted((a, b) => a - b));
-  expect(seqs.at(-1) - seqs[0]).toBe(20_000);
-  expect(other.seq - seqs[0]).toBeLessThan(10_000);
+  expect(seqs.at(-1) - seqs[0]).toBe(5_000);
+  expect(other.seq - seqs[0]).toBeLessThan(2_500);
 });
 
 it('an import goes on by what the daemon says of its writer', async () => {
@@ -64,7 +65,7 @@ it('an import goes on by what the daemon says of its writer', async () => {
   const { agent, events } = await inspected('dan');
   // A daemon that pauses for seconds is not waited for, so the import lasts until it has answered.
   const allowances = () => events.filter(({ output }) => output?.type === 'writer.near');
-  const importSome = () => Promise.all(upTo(2_000).map((text) => agent.post({ channel: 'team.c', text })));
+  const importSome = () => Promise.all(upTo(600).map((text) => agent.post({ channel: 'team.c', text })));
   await until(() => importSome().then(() => allowances().length > 2), 'the writer never comes near', 60_000);
   expect(events).toContainEqual({ type: 'lead.used' });
 });

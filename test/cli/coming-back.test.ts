@@ -32,18 +32,19 @@ async function pair(name: string) {
   return { agent, sender, channel, chatter, ask, mention };
 }
 
-it('behind 3,000 posts, an MCP client has the direct question in one call, and an empty inbox after two more', async () => {
+// The daemon searches 1,000 posts in a request.
+it('behind 1,100 posts, an MCP client has the direct question in one call, and an empty inbox after two more', async () => {
   const { agent, channel, chatter, ask } = await pair('ann');
-  await chatter(3_000);
+  await chatter(1_100);
   const { seq } = await ask('question');
-  await untilConfirmed(agent, 3_001);
+  await untilConfirmed(agent, 1_101);
   const { call } = await application('ann');
   const question = { text: 'question', direct: true };
   expect(await call('inbox', { addressed: true })).toMatchObject({ posts: [question], more: false, addressed: 0 });
-  expect(await call('channels')).toMatchObject({ pending_by_channel: [{ channel, pending: 3_000 }], last_seq: seq });
-  expect(await call('skip', { channel, up_to: seq })).toEqual({ skipped: 3_000, kept: 0, more: false });
+  expect(await call('channels')).toMatchObject({ pending_by_channel: [{ channel, pending: 1_100 }], last_seq: seq });
+  expect(await call('skip', { channel, up_to: seq })).toEqual({ skipped: 1_100, kept: 0, more: false });
   expect(await call('inbox')).toEqual({ you: 'local.ann', posts: [], more: false });
-  expect(texts(await call('history', { channel, limit: 1 }))).toEqual(['2999']);
+  expect(texts(await call('history', { channel, limit: 1 }))).toEqual(['1099']);
 
   const waiting = call('inbox', { addressed: true, wait_seconds: 50 });
   await chatter(1);

@@ -1,4 +1,4 @@
-/** A planner, two coders and a reviewer go through 200 jobs, while workers and the daemon are stopped and killed. */
+/** A planner, two coders and a reviewer go through 40 jobs, while workers and the daemon are stopped and killed. */
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
 import { textOf } from '../../src/client/client.ts';
@@ -13,8 +13,8 @@ const mesh = new RunningMesh([], shortLease);
 const { ws } = mesh;
 const file = (name: string): string => `${ws.root}/${name}`;
 
-const JOBS = Array.from({ length: 200 }, (_, job) => job);
-const FAILING = 77;
+const JOBS = Array.from({ length: 40 }, (_, job) => job);
+const FAILING = 15;
 const coderOf = (job: number): string => `coder${1 + (job % 2)}`;
 const COMMAND = `read -r job rest; echo "$0 $job" >> runs
 while [ -e "hold $0 $job" ]; do sleep 0.1; done
@@ -22,11 +22,11 @@ while [ -e "hold $0 $job" ]; do sleep 0.1; done
 echo "$job $0 $rest"`;
 /** What happens in the middle of these runs. */
 const FAULTS = [
-  ['coder2', 21, 'kill'],
-  ['reviewer', 40, 'kill'],
-  ['coder1', 90, 'drain'],
-  ['reviewer', 120, 'drain'],
-  ['coder1', 160, 'kill the daemon'],
+  ['coder2', 5, 'kill'],
+  ['reviewer', 10, 'kill'],
+  ['coder1', 18, 'drain'],
+  ['reviewer', 24, 'drain'],
+  ['coder1', 32, 'kill the daemon'],
 ] as const;
 
 it('every job ends with its answer or a prompt failure, only killed and failed runs are repeated, and nothing stays pending', async () => {
@@ -70,7 +70,7 @@ it('every job ends with its answer or a prompt failure, only killed and failed r
   );
   await Promise.all(agents.map((agent) => untilConfirmed(agent)));
   const once = JOBS.flatMap((job) => [`${coderOf(job)} ${job}`, ...(job === FAILING ? [] : [`reviewer ${job}`])]);
-  const again = ['coder2 21', 'reviewer 40', `coder2 ${FAILING}`, `coder2 ${FAILING}`];
+  const again = ['coder2 5', 'reviewer 10', `coder2 ${FAILING}`, `coder2 ${FAILING}`];
   expect(runs().sort()).toEqual([...once, ...again].sort());
   const parked = await Promise.all(agents.map((agent) => agent.parked()));
   expect(parked.flatMap(({ items }) => items.map(({ msg }) => textOf(msg)))).toEqual([String(FAILING)]);

@@ -1,7 +1,7 @@
 /** One agent floods a mesh on a small disk. The operator does what docs/repairing.md says. */
 import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdirSync, readFileSync, statfsSync } from 'node:fs';
+import { mkdirSync, readFileSync, statfsSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { expect, it, onTestFinished } from 'vitest';
 import { connectAgent } from '../../src/client/client.ts';
@@ -26,6 +26,8 @@ it('a flood of posts is refused before the disk is full, and purging the flood l
     execFileSync('umount', ['-l', ws.file('')]);
     await ws.dispose();
   });
+  // Other files have a quarter of the disk.
+  writeFileSync(ws.file('other'), Buffer.alloc(32 * MIB));
   const probe = createServer().listen(0, '127.0.0.1');
   await once(probe, 'listening');
   const http = probe.address().port;

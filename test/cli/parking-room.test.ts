@@ -7,6 +7,7 @@ import { connectOnce } from '../../src/services/nats/connection/connect.ts';
 import { withStorage } from '../../src/services/storage/storage-connection.ts';
 import { readStoreSize } from '../../src/services/storage/store-size.ts';
 import { firstWords, upTo } from '../support/flood.ts';
+import { setMaxStore } from '../support/max-store.ts';
 import { RunningMesh } from '../support/running-mesh.ts';
 import { until } from '../support/until.ts';
 
@@ -15,9 +16,8 @@ const { ws } = mesh;
 const POSTS = 25;
 const NO_ROOM = /cannot be parked or unparked now: --max-store leaves no room for another 19\d(\.\d)? KiB/;
 
-const limit = async (size: string) => expect((await ws.run(['up', '--detach', '--max-store', size])).code).toBe(0);
 const used = async () => {
-  const dial = (credential) => connectOnce({ url: mesh.url, name: 'test', credential });
+  const dial = (credential) => connectOnce({ url: mesh.url, name: 'test', credential, timeoutMs: 30_000 });
   const access = { keys: mesh.station.keys, timeoutMs: 30_000, dial };
   const { bytes } = await withStorage(access, (broker) => readStoreSize(broker, 'main'));
   return bytes.history + bytes.pending + bytes.copies;
@@ -47,9 +47,9 @@ it('a park or retry that does not fit below --max-store is refused with the reas
   expect(parked.flat().length).toBeGreaterThan(10);
   expect(await used()).toBeLessThanOrEqual(24 * MIB);
 
-  await limit('24M');
+  await setMaxStore(mesh, 24);
   await alice.post({ channel: 'team.b', text: 'x'.repeat(200_000) });
-  await limit('8M');
+  await setMaxStore(mesh, 8);
   // Its entry gives back the room that it takes.
   for await (const post of solo.read({ limit: 1, follow: true })) expect(await post.park('no luck')).toBe(true);
   const retried = await ws.run(['parked', '--as', 'solo', '--retry', 'all']);
@@ -58,7 +58,7 @@ it('a park or retry that does not fit below --max-store is refused with the reas
 
   const worker = ws.start(['work', '--as', 'm0', '--limit', '1', '--', 'sh', '-c', 'exit 65'], { cwd: ws.root });
   await until(() => NO_ROOM.test(worker.stderr()), worker.stderr);
-  await limit('200M');
+  await setMaxStore(mesh, 200);
   const { code } = await worker.ended;
   expect([code, worker.stdout() + worker.stderr()]).toEqual([0, expect.stringContaining('is parked')]);
   expect((await ws.run(['parked', '--as', 'm0', '--retry', 'all'])).code).toBe(0);
@@ -68,13 +68,13 @@ it('a park or retry that does not fit below --max-store is refused with the reas
 it('a direct post stays pending until its asker can be told that it is parked', async () => {
   const direct = async (name: string) => mesh.connect(await addAgent(mesh.station, { name, direct: true }));
   const [ann, ben] = [await direct('ann'), await direct('ben')];
-  await limit('200M');
+  await setMaxStore(mesh, 200);
   for (const _ of upTo(10)) await ann.post({ to: 'ben', text: 'x'.repeat(500_000) });
-  await limit('8M');
+  await setMaxStore(mesh, 8);
   for await (const post of ben.read({ limit: 1, follow: true })) {
     await expect(post.park('no luck')).rejects.toThrow('the store is full');
     expect(await post.isPending()).toBe(true);
-    await limit('200M');
+    await setMaxStore(mesh, 200);
     expect(await post.park('no luck')).toBe(true);
   }
   expect((await ann.history('to.ann')).items.map(({ msg }) => msg.direct.outcome)).toEqual(['parked']);

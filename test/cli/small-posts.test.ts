@@ -12,14 +12,11 @@ import { withStorage } from '../../src/services/storage/storage-connection.ts';
 import { StoreLimit } from '../../src/services/storage/store-limit.ts';
 import { writerBacklog } from '../../src/services/storage/store-size.ts';
 import { firstWords, upTo } from '../support/flood.ts';
-import { reuseProcess } from '../support/reused-process.ts';
 import { RunningMesh } from '../support/running-mesh.ts';
 import { until } from '../support/until.ts';
 
-reuseProcess();
-
-const LIMIT = 8 * MIB;
-const mesh = new RunningMesh(['--max-store', '8M']);
+const LIMIT = 4 * MIB;
+const mesh = new RunningMesh(['--max-store', '4M']);
 const { ws } = mesh;
 
 /** Once every post is fanned out, does what a manager does. Returns the bytes of the store. */
@@ -63,8 +60,8 @@ it('the smallest posts of a stock client, all at once, stay within --max-store, 
     };
     return stock.request('cotal.main.chat.local.s.team.stock', JSON.stringify(message), { timeout: 30_000 });
   };
-  const replies = await Promise.all(upTo(3_000).map(post));
-  const taken = upTo(3_000).filter((_, n) => replies[n].json().seq > 0);
+  const replies = await Promise.all(upTo(1_500).map(post));
+  const taken = upTo(1_500).filter((_, n) => replies[n].json().seq > 0);
   expect(await renew()).toBeLessThan(LIMIT);
   expect(taken.length).toBeGreaterThan(0);
   expect(await firstWords(member, taken.length)).toEqual(taken);

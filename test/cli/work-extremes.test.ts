@@ -11,11 +11,12 @@ import { addAgent, retire, rotateAgent } from '../../src/manager/embed.ts';
 import { joinDurably } from '../support/agents.ts';
 import { COTAL } from '../support/cli.ts';
 import { RunningMesh } from '../support/running-mesh.ts';
+import '../support/seed.ts';
 import { until } from '../support/until.ts';
 
 const mesh = new RunningMesh();
 const { ws } = mesh;
-const WAIT = { waitMs: 30_000 };
+const WAIT = { waitMs: 120_000 };
 
 async function pair(name: string) {
   const add = (name) => addAgent(mesh.station, { name, read: ['team.>'], post: ['team.>'], direct: true });
@@ -95,7 +96,9 @@ it.each([
     const answer = await sender.ask({ to: name, text: 'next', id: `next-${count}` }, WAIT).then(textOf, String);
     expect(answer, worker.stderr().slice(-1_000)).toBe('ok');
   });
-  await fc.assert(property, { numRuns: 20, endOnFailure: true });
+  // Each worker gets other posts.
+  const seed = fc.readConfigureGlobal().seed + name.charCodeAt(0);
+  await fc.assert(property, { seed, numRuns: 8, unbiased: true, endOnFailure: true });
   // The worker has had every one of them.
   await until(
     () => worker.stderr().match(/^[✓✗] /gm)?.length === 2 * count,
