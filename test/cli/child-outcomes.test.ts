@@ -11,8 +11,9 @@ import { echo, hasParked, hasPending, passTo, teamsOn } from '../support/teams.t
 import { until } from '../support/until.ts';
 
 reuseProcess();
-const HISTORY = 20;
-const mesh = new RunningMesh(['--history', `${HISTORY}`], {}, { manager: true });
+/** Without a manager the broker evicts at once, so no agent here sends more posts at a time. */
+const HISTORY = 12;
+const mesh = new RunningMesh(['--history', `${HISTORY}`]);
 const { ws } = mesh;
 const { team, tree, startWorker } = teamsOn(mesh);
 const parked = { facts: { outcome: 'parked' } };
@@ -22,8 +23,8 @@ const succeed = async (...words) => expect(await ws.run(words)).toMatchObject({ 
 const up = () => succeed('up', '--detach', '--port', new URL(mesh.url).port);
 
 /** Other requests pass until the history between planner and payer has nothing else. */
-async function traffic(user, planner, payer, count = 2 * HISTORY) {
-  await Promise.all(Array.from({ length: count }, (_, n) => user.ask({ to: planner.name, text: `other ${n}` })));
+async function traffic(user, planner, payer) {
+  await Promise.all(Array.from({ length: HISTORY }, (_, n) => user.ask({ to: planner.name, text: `other ${n}` })));
   const isTrimmed = async (reader, sender) => {
     const { items } = await reader.history(`to.${reader.name}`, { limit: 200 });
     return items.every(({ msg }) => msg.from.id !== sender.principal || textOf(msg).includes('other'));
@@ -32,7 +33,7 @@ async function traffic(user, planner, payer, count = 2 * HISTORY) {
 }
 
 /** A request whose refund is paid, and that waits for an approval while its planner is down. */
-async function halfDone(pay = echo, others = undefined) {
+async function halfDone(pay = echo) {
   const [user, planner, payer, approver] = await team('user', 'planner', 'payer', 'approver');
   payer.serve((job) => (isOther(job) ? echo(job) : pay(job)), { concurrency: 8 });
   const plan = async (job) => {
@@ -43,7 +44,7 @@ async function halfDone(pay = echo, others = undefined) {
   const id = `refund-of-${user.name}`;
   const answer = user.ask({ to: planner.name, id, text: 'refund' });
   await hasPending(approver, 1);
-  await traffic(user, planner, payer, others);
+  await traffic(user, planner, payer);
   await stop();
   const finish = async ({ hasApprover = false } = {}) => {
     planner.serve(plan);
@@ -53,12 +54,16 @@ async function halfDone(pay = echo, others = undefined) {
   return { id, planner, payer, approver, finish };
 }
 
-it('a refund is paid once, although 100 other requests pass and the planner is deployed', async () => {
-  const { payer, finish } = await halfDone(echo, 100);
-  const facts = (await ws.run(['doctor', '--json'])).stdout;
+it('a refund is paid once, although it leaves the history and the planner is deployed, and the tree says so', async () => {
+  const { id, payer, finish } = await halfDone();
+  expect((await tree(id)).text).toMatch(/\n├─ 1 earlier job left out: no longer in the history\n└─ approver/);
+  expect((await tree(id, '--json')).text).toContain('"leftOut":1');
+  // The request and its approval are pending. What is kept for them does not count.
+  const owed = async () =>
+    (await ws.run(['doctor', '--json'])).json().facts.find(({ name }) => name === 'delivery.owed');
+  await until(async () => (await owed()).value.entries === 2, owed, 120_000);
   expect(await finish()).toBe('re refund, approved');
   expect(paid(payer)).toEqual(['refund']);
-  expect(Number(/"entries":(\d+)/.exec(facts)[1]), 'what is kept counts as pending').toBeLessThan(100);
 });
 
 it('usage counts a kept outcome, and a purge removes it after its preview has warned', async () => {
@@ -247,13 +252,6 @@ it('--retry --anew renews all silent children of that agent and of no other, als
   expect((await retry('--anew', writer.name)).stdout).toContain(`asked anew: 10 children for ${writer.name}`);
   expect(textOf(await user.ask(question))).toBe('11 parts');
   expect([payer.runs.length, writer.runs.length, planner.runs.length]).toEqual([1, 11 + 1 + 10, 3]);
-});
-
-it('the tree says how many children have left the history', async () => {
-  const { id, finish } = await halfDone();
-  expect((await tree(id)).text).toMatch(/\n├─ 1 earlier job left out: no longer in the history\n└─ approver/);
-  expect((await tree(id, '--json')).text).toContain('"leftOut":1');
-  await finish();
 });
 
 it('--retry leaves the parked children of an answered request as they are', async () => {

@@ -13,7 +13,7 @@ import { Workstation } from '../support/workstation.ts';
 
 reuseProcess();
 
-const ws = new Workstation({}, { manager: true });
+const ws = new Workstation();
 let url: string;
 let alice: Agent;
 
