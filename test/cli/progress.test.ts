@@ -2,7 +2,7 @@
 import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
 import { inspect as print } from 'node:util';
-import { expect, it } from 'vitest';
+import { expect, it, onTestFinished } from 'vitest';
 import { NotNowError, textOf } from '../../src/client/client.ts';
 import { joinDurably } from '../support/agents.ts';
 import { TestJournal } from '../support/delivery/daemon.ts';
@@ -12,9 +12,12 @@ import { until } from '../support/until.ts';
 
 const SECRET = 'confidential note';
 const meshJournal = new TestJournal();
+/** Only one test looks: printing every step is slow. */
+let isInspecting = false;
 let inspected = 0;
 const leaks = [];
 function inspect({ event, snapshot }) {
+  if (!isInspecting) return;
   inspected++;
   const shown = print([event, snapshot?.context], { depth: 4 });
   if (shown.includes(SECRET)) leaks.push(shown);
@@ -34,6 +37,10 @@ function driven() {
 }
 
 it('the sender sees the latest note, and neither another agent, a log, the inspector nor the store has it', async () => {
+  isInspecting = true;
+  onTestFinished(() => {
+    isInspecting = false;
+  });
   const { to, boss, clerk, journal, seen } = await office({ inspect });
   const { handler, run } = driven();
   void clerk.work(handler);
@@ -92,9 +99,10 @@ it('the notes of 256 jobs, which are too large for one report, all arrive', asyn
   void clerk.work(handler, { concurrency: 256 });
   const ids = Array.from({ length: 256 }, (_, n) => `job ${n}`);
   await Promise.all(ids.map((id) => boss.post({ to, id, text: 'go' })));
-  const notes = async () => (await Promise.all(ids.map((id) => boss.job({ to, id })))).map((job) => job.progress);
-  await until(async () => (await notes()).every(Boolean), 'all notes', 120_000);
-  expect(await notes()).toEqual(ids.map(noteOf));
+  const shownNote = (id: string) =>
+    until(async () => (await boss.job({ to, id })).progress, `no note of ${id}`, 120_000);
+  await shownNote(ids.at(-1));
+  expect(await Promise.all(ids.map(shownNote))).toEqual(ids.map(noteOf));
 });
 
 it('cotal job shows a note, and cotal ask prints it on stderr, except inside a run', async () => {
