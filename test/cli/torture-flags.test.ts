@@ -2,14 +2,18 @@
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { Command } from 'commander';
 import { expect, it, onTestFinished, vi } from 'vitest';
+import { define } from '../../src/cli/tools/torture.ts';
 import { judge } from '../../src/torture/checker/verdict.ts';
+import { whyNoDisk } from '../../src/torture/disk.ts';
 import { plantFile } from '../../src/torture/plants.ts';
-import { run } from '../../src/torture/run.ts';
+import { LEASE_TTL_MS, run } from '../../src/torture/run.ts';
+import { needsDisk, scriptOf } from '../../src/torture/schedule.ts';
 import { cotalInProcess } from '../support/cli-in-process.ts';
 
 vi.mock('../../src/torture/run.ts', () => ({ LEASE_TTL_MS: 6_000, run: vi.fn() }));
-vi.mock('../../src/torture/disk.ts', () => ({ whyNoDisk: () => undefined }));
+vi.mock('../../src/torture/disk.ts', () => ({ whyNoDisk: vi.fn() }));
 
 /** Each run takes 25 s of simulated time, and fails as one that did not come to its end. */
 async function tortured(flags: string) {
@@ -44,4 +48,27 @@ it('after a failed run, cotal torture --shrink 1 tries shorter scripts for a min
   expect(lengths).toHaveLength(4);
   expect(kept.steps).toHaveLength(Math.min(...lengths));
   expect(kept.steps.length).toBeLessThan(lengths[0] ?? 0);
+});
+
+it('cotal torture leaves the disk faults out of a random run when it lacks the right to mount, and says how many', async () => {
+  const folder = mkdtempSync(join(tmpdir(), 'plane3-flags-'));
+  onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
+  vi.mocked(whyNoDisk).mockReturnValueOnce('mount: not permitted');
+  const played = vi
+    .mocked(run)
+    .mockReset()
+    .mockResolvedValue({ verdict: judge([]), server: 'simulated' });
+  const out = { remark: vi.fn(), answer: vi.fn(), paint: (_, text) => text };
+  const call = { out, stopped: () => new AbortController().signal };
+  const command = new Command();
+  define(command, { action: (torture) => (options) => torture(call, options) });
+  await command.parseAsync(['--seed', '7', '--minutes', '10', '--keep', folder], { from: 'user' });
+
+  const { steps } = scriptOf({ seed: 7, minutes: 10, servers: 1, leaseTtlMs: LEASE_TTL_MS });
+  const leftOut = steps.filter(needsDisk).length;
+  expect(played.mock.calls.map(([{ script }]) => script.steps)).toEqual([steps.filter((step) => !needsDisk(step))]);
+  expect(out.remark.mock.calls[0][0]).toContain(
+    `! ${leftOut} faults left out: faults of the disk need the right to mount`,
+  );
+  expect(out.answer.mock.calls).toMatchObject([[{ leftOut }, expect.any(String)]]);
 });

@@ -3,8 +3,8 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { findNatsServer } from '../../src/services/local/nats-binary.ts';
-import { LEASE_TTL_MS, run } from '../../src/torture/run.ts';
-import { needsDisk, type Script, type Step, scriptOf } from '../../src/torture/schedule.ts';
+import { run } from '../../src/torture/run.ts';
+import type { Script, Step } from '../../src/torture/schedule.ts';
 import { Workstation } from '../support/workstation.ts';
 
 let ws: Workstation;
@@ -62,12 +62,12 @@ it('cotal torture refuses a script with a disk fault when it lacks the right to 
   await expect(run({ script: FILL, folder: ws.root, drainMs: 1_000 })).rejects.toThrow('not permitted');
 });
 
-it('cotal torture says how many disk faults it leaves out of a random run when it lacks the right to mount', async () => {
-  const minutes = 0.15;
-  const diskFaults = (seed: number) =>
-    scriptOf({ seed, minutes, servers: 1, leaseTtlMs: LEASE_TTL_MS }).steps.filter(needsDisk).length;
-  const seed = Array.from({ length: 500 }, (_, n) => n).find((each) => diskFaults(each) === 1) ?? expect.unreachable();
-  const ran = await ws.run(['torture', '--seed', seed, '--minutes', minutes, '--json'], { env: withoutMount() });
-  expect(ran.stderr).toContain('! 1 fault left out: faults of the disk need the right to mount');
-  expect(ran.json()).toMatchObject({ verdict: 'clean', leftOut: 1 });
+it('cotal torture exits with code 0 and a clean verdict after a run in which nothing went wrong', async () => {
+  const script = scriptWith(
+    { at: 0, do: 'join', agent: 'agent1', channel: 'ops' },
+    { at: 500, do: 'post', agent: 'agent0', channel: 'ops', id: 'p1', mentions: [] },
+    { at: 500, do: 'cut', target: 'agent1' },
+  );
+  const ran = await ws.run(['torture', '--script', file('script.json', JSON.stringify(script)), '--json']);
+  expect([ran.code, ran.json()], ran.stderr).toMatchObject([0, { verdict: 'clean', faults: 1, leftOut: 0 }]);
 });
