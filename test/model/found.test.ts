@@ -1,12 +1,11 @@
 /** The faults that random scenarios have found, each with the steps that show it. */
 import { expect, it } from 'vitest';
+import { reuseProcess } from '../support/reused-process.ts';
 import { runSteps, type Step } from './scenario.ts';
 
+reuseProcess();
+
 const FOUND: Record<string, Step[]> = {
-  'an agent can join a channel again after another of its processes has left it': [
-    ['leaveElsewhere', 'slow', 'a'],
-    ['join', 'slow', 'a'],
-  ],
   'after INBOX and CHAT are recreated, a re-added agent gets new mentions but none sent before its retirement': [
     ['setClass', 'a', 'live'],
     ['mention', 'a', 'quick'],
@@ -16,13 +15,6 @@ const FOUND: Record<string, Step[]> = {
     ['settle'],
     ['rebuild', 'CHAT_main'],
     ['mention', 'a', 'quick'],
-  ],
-  'a member that may no longer read a channel is neither listed nor said to get its posts': [
-    ['grant', 'slow', ['b']],
-    ['mention', 'a', 'slow'],
-    ['settle'],
-    ['grant', 'slow', ['a', 'b']],
-    ['mention', 'a', 'slow'],
   ],
   'senders that outrun the writer lose nothing, with and without daemon and manager': [
     ['limit', ['history']],

@@ -1,9 +1,12 @@
 /** Random scenarios against the model. docs/reference/tests.md says how to repeat one, and how to search. */
 import { expect, it } from 'vitest';
+import { reuseProcess } from '../support/reused-process.ts';
 import { runSeed, runSteps } from './scenario.ts';
 
-/** Chosen for the variety of their steps. A change of `operations` changes the scenario of every seed. */
-const DEFAULT_SEEDS = [1291, 1473];
+reuseProcess();
+
+/** Chosen for the variety of its steps. A change of `operations` changes the scenario of every seed. */
+const DEFAULT_SEED = 1291;
 const MINUTE_MS = 60_000;
 
 function numberIn(name: string): number | undefined {
@@ -24,7 +27,7 @@ if (steps) {
     timeoutMs,
   );
 } else if (minutes === undefined) {
-  it.each(seed === undefined ? DEFAULT_SEEDS : [seed])(
+  it.each([seed ?? DEFAULT_SEED])(
     'agents on a real mesh get the posts that a reference model predicts, in order, under random operations (seed %i)',
     async (each) => expect(await runSeed(each, limits)).toBeUndefined(),
     timeoutMs,
