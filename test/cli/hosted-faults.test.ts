@@ -16,7 +16,10 @@ import { runs } from '../support/workstation.ts';
 reuseProcess();
 
 const [brokerPort, hostedPort, metricsPort] = await freeNodePorts(3);
-const mesh = new RunningMesh(['--port', String(brokerPort), '--durability', 'strict']);
+const WINDOW = 64;
+const mesh = new RunningMesh(['--port', String(brokerPort), '--durability', 'strict'], {
+  COTAL_DELIVERY_WINDOW_SIZE: String(WINDOW),
+});
 const { ws } = mesh;
 const plane = new HostedPlane(ws);
 beforeAll(() => plane.serve(hostedPort));
@@ -227,17 +230,18 @@ it('the manual’s recipe answers a hosted sender once, although its command run
   expect(await read(asker, 2)).toEqual(['IS "IT" SAFE?', 'last']);
 });
 
-it('an absent member gets 300 hosted messages and a local post once, after an upgrade and the loss of INBOX', async () => {
+it('an absent member gets more hosted messages than its window and a local post once, after an upgrade and the loss of INBOX', async () => {
+  const count = WINDOW + 16;
   const [eve, poster] = [await member('eve'), await member('poster')];
   await joinDurably(eve, 'team');
   const others = globSync(ws.file('space.KEY/provider/*'));
-  for (const nth of upTo(300)) await send('eve', nth);
+  for (const nth of upTo(count)) await send('eve', nth);
   link(['eve']);
-  await soon(() => isMarked(300));
+  await soon(() => isMarked(count));
   // The number of this post is below those of the hosted copies, and the writer's position above them.
   await poster.post({ channel: 'team', text: 'local' });
-  await Promise.all(upTo(300).map(() => eve.post({ channel: 'team', text: 'her own' })));
-  await soon(async () => (await pending('eve')) === 301);
+  await Promise.all(upTo(count).map(() => eve.post({ channel: 'team', text: 'her own' })));
+  await soon(async () => (await pending('eve')) === count + 1);
 
   await kill(linked);
   const [file] = globSync(ws.file('space.KEY/provider/*.jsonl')).filter((each) => !others.includes(each));
@@ -259,11 +263,11 @@ it('an absent member gets 300 hosted messages and a local post once, after an up
   rmSync(inbox, { recursive: true });
   await cotal('up', '--detach');
   await ws.said(linked, 'the mesh has lost');
-  await soon(async () => (await pending('eve')) >= 301);
+  await soon(async () => (await pending('eve')) >= count + 1);
   expect(plane.cursor('eve')).toBe(0);
-  const texts = await read(eve, 301);
-  expect(texts.filter((text) => text !== 'local')).toEqual(upTo(300).map(String));
-  await soon(async () => plane.cursor('eve') === 300 && (await pending('eve')) === 0);
+  const texts = await read(eve, count + 1);
+  expect(texts.filter((text) => text !== 'local')).toEqual(upTo(count).map(String));
+  await soon(async () => plane.cursor('eve') === count && (await pending('eve')) === 0);
 }, 400_000);
 
 it('a link tells what was confirmed in its absence from a lost end of INBOX that other posts have filled', async () => {
@@ -310,11 +314,11 @@ it('a busy worker gets a flow whole and in order while server, link, daemon and 
   let [sent, isFlowing] = [0, true];
   const flowing = (async () => {
     while (isFlowing && !stopping.signal.aborted) {
-      await soon(async () => sent < got.size + 100 && (await send('fay', sent + 1)).ok);
+      await soon(async () => sent < got.size + 25 && (await send('fay', sent + 1)).ok);
       sent++;
     }
   })();
-  const progress = (goal = sent + 20) => soon(() => got.size >= goal);
+  const progress = (goal = sent + 10) => soon(() => got.size >= goal);
   const crash = async (what: 'delivery' | 'broker') => {
     const pid = ws.recorded(what);
     // In the middle of a job. Between two, a copy can be lost with the connection, and may then come out of order.

@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { linkFacts } from '../../src/launcher/doctor/link-fact.ts';
+import { addHostedWorkspace } from '../../src/provider/server/serve.ts';
 import { Linked } from '../provider/support/linked.ts';
 import { type Cotal, cotalOf, type Running } from '../support/cli.ts';
 import { type InProcess, startInProcess } from '../support/delivery/daemon.ts';
@@ -21,9 +22,13 @@ const until: typeof untilIn = (condition, diagnostics) => untilIn(condition, dia
 let mesh: Mesh;
 let cotal: Cotal;
 let daemon: InProcess | undefined;
+/** Runs the server of those tests that neither end one nor give it settings. */
+let lasting: Cotal;
+let shared: Served;
 beforeAll(async () => {
   mesh = await startMesh();
-  cotal = cotalOf(mesh);
+  [cotal, lasting] = [cotalOf(mesh), cotalOf(mesh)];
+  shared = await serve(lasting, join(mesh.root, 'shared.db'));
 });
 afterEach(async () => {
   await cotal?.dispose();
@@ -32,6 +37,7 @@ afterEach(async () => {
 });
 afterAll(async () => {
   await cotal?.dispose();
+  await lasting?.dispose();
   await mesh?.dispose();
 });
 
@@ -48,24 +54,31 @@ const answered = async (running: Running): Promise<Record<string, unknown>> => {
   return json(running.lines[0] ?? '{}');
 };
 
-interface Plane {
+interface Served {
   readonly url: string;
-  readonly key: string;
+  readonly file: string;
   readonly server: Running;
+}
+
+async function serve(serving = cotal, file = db()): Promise<Served> {
+  const server = serving.start('hosted', 'serve', '--db', file, '--port', '0', '--json');
+  return { url: String((await answered(server)).url), file, server };
+}
+
+interface Plane extends Served {
+  readonly key: string;
   post(text: string): Promise<void>;
   agent(name: string): Record<string, unknown> | undefined;
 }
 
-async function openPlane(serving = cotal): Promise<Plane> {
-  const running = serving.start('hosted', 'serve', '--db', db(), '--port', '0', '--json');
-  const url = String((await answered(running)).url);
-  const { key } = (await cotal.run('hosted', 'workspace', 'add', 'acme', '--db', db(), '--json')).last<{
-    key: string;
-  }>();
+/** A new workspace on this server. */
+async function openPlane({ url, file, server } = shared): Promise<Plane> {
+  const { key } = await addHostedWorkspace({ db: file, name: 'acme' });
   return {
     url,
+    file,
     key,
-    server: running,
+    server,
     async post(text) {
       const response = await fetch(`${url}/v1/channels/general/messages`, {
         method: 'POST',
@@ -75,7 +88,7 @@ async function openPlane(serving = cotal): Promise<Plane> {
       expect(response.status).toBe(201);
     },
     agent(name) {
-      const database = new DatabaseSync(db(), { readOnly: true, timeout: 30_000 });
+      const database = new DatabaseSync(file, { readOnly: true, timeout: 30_000 });
       try {
         return database
           .prepare(
@@ -100,7 +113,7 @@ describe('cotal provider', () => {
     // No survey finds the entry: the link has to tell the daemon.
     daemon = await startInProcess(mesh, { COTAL_DELIVERY_SURVEY_MS: '3600000' });
     await cotal.run('agent', 'add', 'ann', '--read', 'hosted.>');
-    const plane = await openPlane();
+    const plane = await openPlane(await serve());
     const link = ['provider', '--url', plane.url.replace('http', 'ws'), '--node-id', NODE, '--map', 'Ann=local.ann'];
     const withKey = cotalOf(mesh, { env: { COTAL_WORKSPACE_KEY: plane.key } });
     const health = join(mesh.root, 'health.json');
@@ -161,7 +174,7 @@ describe('cotal provider', () => {
     const to = ['--url', plane.url.replace('http', 'ws'), '--node-id', 'n4', '--map', 'Dan=local.dan'];
     const link = withKey.start('provider', ...to, '--node-name', 'laptop', '--poll', '100', '--json');
     await until(() => plane.agent('Dan'), 'the hosted agent is registered');
-    using database = new DatabaseSync(db(), { readOnly: true, timeout: 30_000 });
+    using database = new DatabaseSync(plane.file, { readOnly: true, timeout: 30_000 });
     expect(database.prepare("SELECT name FROM nodes WHERE id = 'n4'").get()).toEqual({ name: 'laptop' });
     const owed = (count: number) =>
       until(
@@ -342,7 +355,7 @@ describe('cotal provider', () => {
 
   it('cotal provider refuses a mistyped key and that of another workspace at a restart, and keeps its stored token', async () => {
     const plane = await openPlane();
-    const other = (await cotal.run('hosted', 'workspace', 'add', 'other', '--db', db(), '--json')).last();
+    const other = (await cotal.run('hosted', 'workspace', 'add', 'other', '--db', plane.file, '--json')).last();
     const words = ['provider', '--url', plane.url, '--node-id', 'kept', '--agent', 'Kim', '--json'];
     const withKey = (key) => cotalOf(mesh, { env: { COTAL_WORKSPACE_KEY: key } });
     const right = withKey(plane.key);
@@ -384,7 +397,7 @@ describe('cotal hosted', () => {
     const env = { HOSTED_STUCK_MS: '1', HOSTED_RETRY_MS: '200', COTAL_LOG_LEVEL: 'silent' };
     const hasty = cotalOf(mesh, { env });
     test.onTestFinished(() => hasty.dispose());
-    const { url, key, post, server } = await openPlane(hasty);
+    const { url, key, post, server } = await openPlane(await serve(hasty));
     let said = '';
     server.child.stderr?.on('data', (text) => {
       said += text;
