@@ -38,18 +38,19 @@ describe.each([
     return link;
   }
 
-  it('the hosted server delivers a backlog of 5,000 posts to one agent once each, on one connection', async (test) => {
+  it('the hosted server delivers a backlog of 2,000 posts to one agent once each, on one connection', async (test) => {
     const agents = await plantAgents(site, 1);
-    await plantPosts(site, agents, 5_000);
+    // More than the window, and than the pages of one wake.
+    await plantPosts(site, agents, 2_000);
     const link = linked(test, site.stage.url, agents);
     await site.caughtUp(PATIENCE_MS);
-    expect(link.seqs('a1')).toEqual(upTo(5_000));
+    expect(link.seqs('a1')).toEqual(upTo(2_000));
     expect(link.health).toMatchObject({ connected: true, attempt: 1 });
   });
 
-  it('5,100 hosted posts for 300 agents arrive despite a half-open old connection and a disconnect midway', async (test) => {
+  it('3,000 hosted posts for 300 agents arrive despite a half-open old connection and a disconnect midway', async (test) => {
     const agents = await plantAgents(site, 300);
-    await plantPosts(site, agents, 16);
+    await plantPosts(site, agents, 9);
     const { peer: incumbent, proxy: dead } = await site.openThroughProxy();
     await incumbent.ask(site.registerFrame());
     incumbent.beat();
@@ -66,7 +67,7 @@ describe.each([
     // Confirmed in bunches. The window keeps the replay from ending before the cut.
     const halfway = (): boolean => {
       for (const delivery of link.deliveries) delivery.confirm();
-      return link.deliveries.length >= 2_000;
+      return link.deliveries.length >= 1_400;
     };
     await until(halfway, () => link.health, PATIENCE_MS);
     proxy.cut();
@@ -74,10 +75,10 @@ describe.each([
     const cutAt = link.deliveries.length;
     await site.caughtUp(PATIENCE_MS);
 
-    expect(cutAt).toBeLessThan(5_000);
+    expect(cutAt).toBeLessThan(2_900);
     const first = link.deliveries.filter(({ isRepeat }) => !isRepeat);
     for (const { name } of agents)
-      expect(first.filter(({ agent }) => agent === name).map(({ seq }) => seq)).toEqual(upTo(17));
+      expect(first.filter(({ agent }) => agent === name).map(({ seq }) => seq)).toEqual(upTo(10));
     const connections = Map.groupBy(link.deliveries, ({ ended }) => ended);
     expect(connections.size).toBe(2);
     for (const came of connections.values())

@@ -29,43 +29,44 @@ const deliver = (agent: string, seq: number): DeliverFrame => ({
   payload: { type: 'message', data: { text: 'x' } },
 });
 
+let workerd: WorkerdStage;
+beforeAll(async () => {
+  workerd = await openWorkerd({ bounds });
+});
+afterAll(() => workerd?.close());
+
 describe('the hosted server’s Durable Object, which holds a node’s WebSockets', () => {
-  let stage: WorkerdStage;
   let site: Site;
-  beforeAll(async () => {
-    stage = await openWorkerd({ bounds });
-  });
-  afterAll(() => stage?.close());
   afterEach(() => site?.leave());
 
   it('a request to deliver a post gets 400 if it is malformed, and 403 if it names another workspace or node', async () => {
-    site = await Site.make(stage);
+    site = await Site.make(workerd);
     const peer = await site.bound();
     const ann = await site.agent(peer, 'Ann');
     const body = { ...site.at, provider: 'broker', frames: [deliver(ann, 1)] };
-    const status = async (changed: unknown) => (await stage.rawSend(site.at, changed)).status;
+    const status = async (changed: unknown) => (await workerd.rawSend(site.at, changed)).status;
     expect(await status({ ...body, frames: [{ ...deliver(ann, 1), seq: 0 }] })).toBe(400);
     expect(await status({ ...body, extra: 1 })).toBe(400);
     expect(await status('text')).toBe(400);
     expect(await status({ ...body, workspace: 'ws_other' })).toBe(403);
     expect(await status({ ...body, node: 'other' })).toBe(403);
     expect(peer.deliveries).toEqual([]);
-    const one = await stage.rawSend(site.at, { ...site.at, provider: 'broker', frame: deliver(ann, 1) });
+    const one = await workerd.rawSend(site.at, { ...site.at, provider: 'broker', frame: deliver(ann, 1) });
     expect(await one.json()).toEqual({ delivered: true });
   });
 
   it('a request to deliver a post is answered as undelivered (no_provider) if the node never had a connection', async () => {
-    site = await Site.make(stage);
-    expect(await stage.send({ ...site.at, provider: 'broker', frames: [deliver('a', 1)] })).toEqual([
+    site = await Site.make(workerd);
+    expect(await workerd.send({ ...site.at, provider: 'broker', frames: [deliver('a', 1)] })).toEqual([
       { delivered: false, reason: 'no_provider' },
     ]);
   });
 
   it('a request to deliver a post is answered as undelivered, and sends nothing, if the only socket has not registered', async () => {
-    site = await Site.make(stage);
+    site = await Site.make(workerd);
     const peer = await site.open();
     const frames = [deliver('a', 1)];
-    expect(await stage.send({ ...site.at, provider: 'broker', frames })).toEqual([
+    expect(await workerd.send({ ...site.at, provider: 'broker', frames })).toEqual([
       { delivered: false, reason: 'unbound' },
     ]);
     expect(peer.frames).toEqual([]);
@@ -74,7 +75,7 @@ describe('the hosted server’s Durable Object, which holds a node’s WebSocket
 
 for (const [kind, open] of [
   ['the hosted server on Node.js', openInProcess],
-  ['the hosted server on workerd', openWorkerd],
+  ['the hosted server on workerd', async () => ({ ...workerd, close: async () => {} })],
 ] as const)
   describe(`delivery by ${kind}`, () => {
     let stage: Stage;

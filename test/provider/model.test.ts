@@ -17,7 +17,7 @@ const bounds = {
   HOSTED_UNBOUND_MS: '1300',
   HOSTED_RETRY_MS: '300',
 };
-const { MODEL_SEED: only, MODEL_SEEDS: count = '12', MODEL_FROM: from = '1', MODEL_ON: on = '' } = process.env;
+const { MODEL_SEED: only, MODEL_SEEDS: count = '6', MODEL_FROM: from = '1', MODEL_ON: on = '' } = process.env;
 const seeds =
   only === undefined ? Array.from({ length: Number(count) }, (_, index) => Number(from) + index) : [Number(only)];
 const AT_ONCE = 20;

@@ -59,7 +59,7 @@ export function badInputOver(name: string, open: () => Promise<Stage>): void {
       await unchanged(before);
     });
 
-    it.each([
+    const invalid = [
       ['a frame with an unknown key', { type: 'agent.register', name: 'Eve', provider_name: 'default' }],
       ['null as an agent’s name', { type: 'agent.register', name: null }],
       [
@@ -79,13 +79,16 @@ export function badInputOver(name: string, open: () => Promise<Stage>): void {
         'a remote call’s result that has both an output and an error',
         { type: 'action.result', invocation_id: 'i', output: 1, error: 1 },
       ],
-    ])('the hosted server refuses %s as invalid_message, and changes nothing', async (_, frame) => {
+    ] as const;
+
+    it('the hosted server refuses frames of an invalid type or with an invalid field as invalid_message, and changes nothing', async () => {
       const { peer, before } = await ready();
-      expect(await peer.ask(frame)).toMatchObject({ type: 'error', ok: false, code: 'invalid_message' });
+      for (const [what, frame] of invalid)
+        expect(await peer.ask(frame), what).toMatchObject({ type: 'error', ok: false, code: 'invalid_message' });
       await unchanged(before);
     });
 
-    it.each([
+    const mistaken = [
       [
         'to remove an agent whose name and id do not match',
         { type: 'agent.deregister', name: 'Bob' },
@@ -123,10 +126,14 @@ export function badInputOver(name: string, open: () => Promise<Stage>): void {
         { type: 'node.heartbeat', provider: { name: 'other', instance_id: 'i1' }, active_agents: 0, handlers_live: 0 },
         'provider_not_registered',
       ],
-    ])('the hosted server refuses %s, and changes nothing', async (_, frame, code) => {
+    ] as const;
+
+    it('the hosted server refuses each request that names an unknown or wrong party with its own code, and changes nothing', async () => {
       const { peer, ann, before } = await ready();
-      const full = frame.type === 'agent.deregister' ? { agent_id: ann, ...frame } : frame;
-      expect(await peer.ask(full)).toMatchObject({ type: 'error', code });
+      for (const [what, frame, code] of mistaken) {
+        const full = frame.type === 'agent.deregister' ? { agent_id: ann, ...frame } : frame;
+        expect(await peer.ask(full), what).toMatchObject({ type: 'error', code });
+      }
       await unchanged(before);
     });
 
