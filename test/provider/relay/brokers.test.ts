@@ -3,21 +3,27 @@
  * the tests assert on what it was shown. Most of their time is the broker's own waiting, so they run side by side.
  */
 import { randomUUID } from 'node:crypto';
-import { describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { runRepair } from '../../../src/provider/repair/run.ts';
 import type { Statement } from '../../../src/provider/storage/port.ts';
-import { brokersOn, posts } from './started.ts';
+import type { Stage } from '../support/stage.ts';
+import { openWorkerd } from '../support/workerd-stage.ts';
+import { bounds, posts, started } from './started.ts';
 
-const on = brokersOn();
+let workerd: Stage;
+beforeAll(async () => {
+  workerd = await openWorkerd({ bounds });
+});
+afterAll(() => workerd?.close());
 
 describe.concurrent.each(['Node.js', 'workerd'])(
   'third-party relay brokers as WebSocket clients of the hosted server on %s',
   { timeout: 240_000 },
   (runtime) => {
-    const started = on(runtime);
+    const start = (test, version?) => started(test, { version, shared: runtime === 'workerd' ? workerd : undefined });
 
     it('a restarted relay broker, at first refused as a duplicate of its dead connection, reconnects and misses no post', async (test) => {
-      const { site, proxy, broker, token } = await started(test);
+      const { site, proxy, broker, token } = await start(test);
       proxy.strand();
       await broker.stop('SIGKILL');
       await site.post('into the dead socket');
@@ -38,7 +44,7 @@ describe.concurrent.each(['Node.js', 'workerd'])(
     it.for(['12.4.1', '9.1.6'] as const)(
       'relay broker %s sends channel posts and direct messages, and passes incoming ones to its worker',
       async (version, test) => {
-        const { site, broker, token } = await started(test, version);
+        const { site, broker, token } = await start(test, version);
         const peer = await site.bound();
         await site.agent(peer, 'ann');
         await site.api('POST', '/v1/channels/general/messages', { from: 'ann', text: 'grün 世界' });
@@ -67,7 +73,7 @@ describe.concurrent.each(['Node.js', 'workerd'])(
     );
 
     it('a relay broker’s worker gets unacknowledged posts once and in order, across restarts of the server and the relay broker', async (test) => {
-      const { stage, site, proxy, broker, token, has, at } = await started(test);
+      const { stage, site, proxy, broker, token, has, at } = await start(test);
       await has('w', 'status', 'online');
       proxy.hold('toBroker');
       await site.post('shown, not acknowledged');
@@ -90,7 +96,7 @@ describe.concurrent.each(['Node.js', 'workerd'])(
     });
 
     it('a worker wrongly assigned to the provider "default" gets its missed posts after cotal repair default-provider', async (test) => {
-      const { stage, site, proxy, broker } = await started(test);
+      const { stage, site, proxy, broker } = await start(test);
       await site.rows(
         "UPDATE agents SET provider_name = 'default' WHERE workspace_id = ? AND name = 'w'",
         site.workspace,
