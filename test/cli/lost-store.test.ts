@@ -1,10 +1,10 @@
 /**
- * Every stream, bucket and consumer is lost twice: deleted while the mesh runs, and removed from the disk while it is
- * down. All losses hit one mesh, so each start is also the start after the one before.
+ * Every stream, bucket and consumer is lost twice, alone or with others: deleted while the mesh runs, and removed from the
+ * disk while it is down. All losses hit one mesh, so each start is also the start after the one before.
  */
 import { globSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { jetstreamManager } from '@nats-io/jetstream';
-import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
+import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
 import { type Agent, connectAgent } from '../../src/client/client.ts';
 import { numbers } from '../../src/domain/daemon/numbers.ts';
 import { standingConsumers, streamLayouts } from '../../src/domain/wire/layout.ts';
@@ -47,6 +47,19 @@ const LOST: Readonly<Record<string, string>> = {
   KV_cotal_members_main: 'memberships that had no pending post',
   KV_cotal_auth_main: 'the records of sessions',
 };
+
+/** No step of a rebuild refills these. */
+const ONLY_CREATED = ['EPT_REQ_main', 'EPT_main', 'KV_cotal_channels_main', 'KV_cotal_manager_main'];
+/** The streams of the posts, which are rebuilt from each other, and the consumers, which go with their streams. */
+const ALONE_WHEN_DOWN = ['CHAT_main', 'INBOX_main', 'DLV_main', 'fanout', 'timerw_main', 'dlv_local-bob'];
+
+const nameOf = ({ stream, consumer }: Part): string => consumer ?? stream;
+/** One loss for each part that is alone, and one of all the others. */
+function lossesOf(isAlone: (name: string) => boolean): [string, Part[]][] {
+  const alone = PARTS.filter((part) => isAlone(nameOf(part)));
+  const losses = [...alone.map((part) => [part]), PARTS.filter((part) => !alone.includes(part))];
+  return losses.map((parts) => [parts.map(nameOf).join(', '), parts]);
+}
 
 const url = (): string => findMesh(place)?.url ?? expect.fail('the mesh is not recorded');
 const credsOf = (name: string): string => ws.file(`space.KEY/agents/local.${name}.creds`);
@@ -163,39 +176,52 @@ afterAll(async () => {
   await ws.dispose();
 });
 
-describe.each(PARTS.map((part) => [part.consumer ?? part.stream, part] as const))(
-  'data loss in the broker',
-  (name, part) => {
-    const kind = part.consumer ? 'consumer' : name.startsWith('KV_') ? 'bucket' : 'stream';
-    const report = name in LOST ? 'says what is gone for good' : 'reports no permanent loss';
-    it.each(['down', 'running'])(
-      `if the ${kind} ${name} is lost while the mesh is %s, cotal up ${report}, and pending posts still arrive`,
-      async (when) => {
-        const { stream, consumer } = part;
-        const pending = await backlog();
-        if (when === 'down') {
-          expect(await loseFolders(consumer === undefined ? stream : `${stream}/obs/${consumer}*`)).toBe(
-            name.includes('presence') ? 0 : 1,
-          );
-        } else {
-          await loseRunning(part);
-          if (name === 'CHAT_main' || name === 'DLV_main') await expect(post(1)).rejects.toThrow();
-          else pending.push(...(await post(1)));
-          // The daemon replaces the writer's consumer by itself, and that of the timers.
-          if (name === 'fanout') await bobHas(pending.length);
-          else if (name !== 'timerw_main')
-            expect(await failing()).toContainEqual(
-              expect.objectContaining({ ok: false, words: expect.stringContaining(name) }),
-            );
-        }
-        const said = LOST[name] === undefined ? [] : [expect.stringContaining(LOST[name])];
-        expect((await up()).slice(1)).toEqual(said);
-        await expectDelivery(pending, { mayRepeat: name === 'fanout' });
-        expect(await up()).toEqual([]);
-        await until(async () => (await failing()).every((fact) => fact.name === 'store.lost'), failing);
-        expect((await failing()).map(({ words }) => words)).toEqual(said);
-      },
-    );
+/** `up` and then `doctor` name exactly what is lost for good, and a second `up` finds nothing to rebuild. */
+async function expectRebuild(parts: readonly Part[], pending: readonly string[]): Promise<void> {
+  const names = parts.map(nameOf);
+  const gone = names.flatMap((name) => LOST[name] ?? []);
+  const expectGone = (lines: string[]) => {
+    expect(lines).toHaveLength(gone.length);
+    for (const what of gone) expect(lines).toContainEqual(expect.stringContaining(what));
+  };
+  expectGone((await up()).slice(1));
+  await expectDelivery(pending, { mayRepeat: names.includes('fanout') });
+  expect(await up()).toEqual([]);
+  const facts = await until(async () => {
+    const wrong = await failing();
+    return wrong.every(({ name, ok }) => name === 'store.lost' && ok === false) && wrong;
+  }, failing);
+  expectGone(facts.flatMap(({ value }) => value));
+}
+
+it.each(lossesOf((name) => !ONLY_CREATED.includes(name)))(
+  'after a loss of %s while the mesh runs, cotal up says what is gone for good, and pending posts still arrive',
+  async (_, parts) => {
+    const names = parts.map(nameOf);
+    const pending = await backlog();
+    for (const part of parts) await loseRunning(part);
+    if (names.includes('CHAT_main') || names.includes('DLV_main')) await expect(post(1)).rejects.toThrow();
+    else pending.push(...(await post(1)));
+    // The daemon replaces the writer's consumer by itself, and that of the timers.
+    if (names.includes('fanout')) await bobHas(pending.length);
+    else if (!names.includes('timerw_main')) {
+      const facts = await failing();
+      for (const name of names)
+        expect(facts).toContainEqual(expect.objectContaining({ ok: false, words: expect.stringContaining(name) }));
+    }
+    await expectRebuild(parts, pending);
+  },
+);
+
+it.each(lossesOf((name) => ALONE_WHEN_DOWN.includes(name)))(
+  'after a loss of %s while the mesh is down, cotal up says what is gone for good, and pending posts still arrive',
+  async (_, parts) => {
+    const pending = await backlog();
+    for (const { stream, consumer } of parts) {
+      const removed = await loseFolders(consumer === undefined ? stream : `${stream}/obs/${consumer}*`);
+      expect(removed, stream).toBe(stream.includes('presence') ? 0 : 1);
+    }
+    await expectRebuild(parts, pending);
   },
 );
 
