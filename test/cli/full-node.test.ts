@@ -68,7 +68,7 @@ it('a cluster whose disks are full says so and recovers, and one that tells its 
   for (const { folder } of nodes) {
     const [disk, path] = [join(folder, 'store'), join(folder, 'nats.conf')];
     mkdirSync(disk);
-    execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=150m', 'tmpfs', disk]);
+    execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=60m', 'tmpfs', disk]);
     disks.push(disk);
     const config = JSON.parse(readFileSync(path, 'utf8'));
     writeFileSync(path, JSON.stringify({ ...config, jetstream: { ...config.jetstream, max_file_store: 2 ** 52 } }));
