@@ -1,7 +1,9 @@
 /** The broker goes by the real time, and the workspace with its daemon and manager by another. */
 import { expect, it } from 'vitest';
 import { HOUR_S, MINUTE_S } from '../support/clock/shifted.ts';
-import { ShiftedStation, UP } from '../support/clock/station.ts';
+import { reuseShiftedProcess, ShiftedStation, UP } from '../support/clock/station.ts';
+
+reuseShiftedProcess();
 
 async function startBroker(aheadS: number) {
   const station = new ShiftedStation();
@@ -12,9 +14,7 @@ async function startBroker(aheadS: number) {
 }
 
 it.each([
-  ['45 s ahead of', 45, /\d\d s ahead of/],
   ['5 minutes ahead of', 5 * MINUTE_S, /5 min ahead of/],
-  ['2 minutes behind', -2 * MINUTE_S, /1\d\d s behind/],
   ['5 minutes behind', -5 * MINUTE_S, /5 min behind/],
 ])('a workspace that is %s its broker works, and "doctor" names the difference', async (_, aheadS, named) => {
   const station = await startBroker(aheadS);
@@ -23,7 +23,6 @@ it.each([
   const doctor = await station.eventually('doctor');
   expect(doctor).toMatch(/✓ manager.lease/);
   expect(doctor.match(/✓ broker.clock.*/)[0]).toMatch(named);
-  if (Math.abs(aheadS) < 5 * MINUTE_S) return;
 
   const worker = await station.startWorker();
   await station.cotal('post team.news young --as alice');
@@ -37,8 +36,13 @@ it.each([
   expect(await station.cotal('channel history team.news --as alice')).toContain('young');
 });
 
-it('a workspace that is hours off is told that it is the clock', async () => {
-  const station = await startBroker(-4 * HOUR_S);
+it('"doctor" names a difference of seconds, and a workspace that is hours off is told that it is the clock', async () => {
+  const station = await startBroker(45);
+  expect((await station.run(['doctor'])).stdout).toMatch(/✓ broker.clock .* \d\d s ahead of/);
+  station.clock.set(-2 * MINUTE_S);
+  expect((await station.run(['doctor'])).stdout).toMatch(/✓ broker.clock .* 1\d\d s behind/);
+
+  station.clock.set(-4 * HOUR_S);
   for (const line of ['up --detach', 'status', 'doctor', 'agent list', 'agent add alice --direct', 'timer list'])
     expect(await station.cotal(line, line === 'status' ? 0 : 1), line).toContain(
       'the clock of this machine is 4 h behind',

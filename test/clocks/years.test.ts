@@ -2,8 +2,10 @@ import { X509Certificate } from 'node:crypto';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { DAY_S } from '../support/clock/shifted.ts';
-import { FLOW, ShiftedStation, UP } from '../support/clock/station.ts';
+import { FLOW, reuseShiftedProcess, ShiftedStation, UP } from '../support/clock/station.ts';
 import { runs } from '../support/workstation.ts';
+
+reuseShiftedProcess();
 
 /** To shortly before the end of the certificate, beyond that of the next, back to before the third was made, and on. */
 const STEPS_IN_DAYS = [380, 400, -10, 330];

@@ -13,24 +13,27 @@ const SOURCE = join(import.meta.dirname, 'shift.c');
 
 /**
  * Call it in a test. A process with `env` goes by this clock, and so does all that it starts. Its monotonic clock does not move, so a
- * step forward is what a sleep looks like. A process of `reuseProcess()` is not shifted.
+ * step forward is what a sleep looks like. A process of `reuseProcess()` is not shifted: see `reuseShiftedProcess`.
+ * @param atEnd `afterAll` makes it a clock for all tests of a file.
  */
-export function shiftedClock(seconds = 0) {
+export function shiftedClock(seconds = 0, atEnd = onTestFinished) {
   const folder = mkdtempSync(join(tmpdir(), 'plane3-clock-'));
-  onTestFinished(() => rmSync(folder, { recursive: true }));
+  atEnd(() => rmSync(folder, { recursive: true }));
   const env = { LD_PRELOAD: join(folder, 'shift.so'), CLOCK_SHIFT_FILE: join(folder, 'seconds') };
   execFileSync('cc', ['-O2', '-shared', '-fPIC', '-Wl,-z,now,-Bsymbolic', '-o', env.LD_PRELOAD, SOURCE]);
   const shift = new BigInt64Array([BigInt(seconds)]);
   writeFileSync(env.CLOCK_SHIFT_FILE, shift);
   refuseStaticBroker();
+  const set = (toSeconds: number): void => {
+    shift[0] = BigInt(toSeconds);
+    // In place, because the processes have mapped the file.
+    writeFileSync(env.CLOCK_SHIFT_FILE, shift, { flag: 'r+' });
+  };
   return {
     env,
     now: () => Date.now() + Number(shift[0]) * 1000,
-    step(bySeconds: number) {
-      shift[0] += BigInt(bySeconds);
-      // In place, because the processes have mapped the file.
-      writeFileSync(env.CLOCK_SHIFT_FILE, shift, { flag: 'r+' });
-    },
+    set,
+    step: (bySeconds: number) => set(Number(shift[0]) + bySeconds),
   };
 }
 

@@ -1,4 +1,5 @@
-import { expect, onTestFinished } from 'vitest';
+import { afterAll, beforeEach, expect, onTestFinished, vi } from 'vitest';
+import { reuseProcess } from '../reused-process.ts';
 import { until } from '../until.ts';
 import { runs, Workstation } from '../workstation.ts';
 import { shiftedClock } from './shifted.ts';
@@ -7,12 +8,24 @@ export const UP = 'up --detach --port 0 --durability relaxed';
 export const FLOW = '--endpoint flow --instance i1 --epoch 1';
 export const PATIENCE_MS = 120_000;
 
+let clockOfFile: ReturnType<typeof shiftedClock> | undefined;
+
+/** `reuseProcess()` for a file whose tests have one station each. They share a clock, which each finds at the real time. */
+export function reuseShiftedProcess(): void {
+  const clock = shiftedClock(0, afterAll);
+  clockOfFile = clock;
+  // The reused process inherits them.
+  for (const [name, value] of Object.entries(clock.env)) vi.stubEnv(name, value);
+  beforeEach(() => clock.set(0));
+  reuseProcess();
+}
+
 /** A workstation with a clock of its own, a manager and the usual limits, for one test. */
 export class ShiftedStation extends Workstation {
   readonly clock: ReturnType<typeof shiftedClock>;
 
   constructor({ manager = true, scaled = false, env = {} } = {}) {
-    const clock = shiftedClock();
+    const clock = clockOfFile ?? shiftedClock();
     super({ ...clock.env, ...env }, { manager, scaled });
     this.clock = clock;
     onTestFinished(() => this.dispose());
