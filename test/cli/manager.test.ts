@@ -1,12 +1,13 @@
 /** `cotal up` with its manager, and everything that goes through it, as a person does it. */
 import { join } from 'node:path';
-import { afterEach, beforeEach, expect, it } from 'vitest';
+import { beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { endpointGateKey, gateSchema } from '../../src/domain/manager/auth-rows.ts';
 import { LEASE_KEY, managerSubject } from '../../src/domain/wire/subjects.ts';
 import { openWorkstation } from '../../src/manager/embed.ts';
 import { managerIdentity } from '../../src/services/local/manager-identity.ts';
 import { mint } from '../../src/services/local/mint.ts';
 import { connectOnce } from '../../src/services/nats/connection/connect.ts';
+import { withStreams } from '../support/outrun.ts';
 import { reuseProcess } from '../support/reused-process.ts';
 import { until } from '../support/until.ts';
 import { runs, Workstation } from '../support/workstation.ts';
@@ -15,18 +16,18 @@ reuseProcess();
 
 const WAIT_MS = 90_000;
 
+const ENV = { COTAL_MANAGER_EXECUTOR_WINDOW_MS: '60000' };
+
 let ws: Workstation;
-beforeEach(() => {
-  ws = new Workstation({ COTAL_MANAGER_EXECUTOR_WINDOW_MS: '60000' }, { manager: true, scaled: true });
-});
-afterEach(async () => {
-  await ws.run(['down']);
-  await ws.dispose();
-});
+function useOwnWorkstation(): void {
+  ws = new Workstation(ENV, { manager: true, scaled: true });
+  onTestFinished(() => ws.dispose());
+}
 
 const ledger = async () => (await ws.run(['agent', 'list', '--json'])).stdout;
 
 it('the manager that cotal up starts adds, changes and retires agents, and the next cotal up replaces it when killed', async () => {
+  useOwnWorkstation();
   const up = await ws.run(['up', '--detach', '--port', 0, '--json']);
   expect(up.code, up.stderr).toBe(0);
   const first = up.json<{ healthy: boolean; manager: { pid: number } }>();
@@ -70,6 +71,7 @@ it('the manager that cotal up starts adds, changes and retires agents, and the n
 });
 
 it('cotal up reports a manager that is still starting as not serving yet, and exits 1', async () => {
+  useOwnWorkstation();
   const up = await ws.run(['up', '--detach', '--port', 0], { env: { COTAL_DELIVERY_LAUNCH_PATIENCE_MS: '1' } });
   expect(up.code, up.stderr).toBe(1);
   expect(up.stdout).toMatch(/^ {2}manager +not serving yet$/m);
@@ -105,6 +107,7 @@ const FACTS = ['manager.process', 'manager.lease', 'manager.rail'];
 const all = (wanted: boolean) => (ok: Doctor['ok']) => FACTS.every((name) => ok[name] === wanted);
 
 it('cotal doctor exits 1 for a manager that exited or hangs, and expects no manager after cotal up --no-manager', async () => {
+  useOwnWorkstation();
   expect((await ws.run(['up', '--detach', '--port', 0])).code).toBe(0);
   await doctorSays(0, all(true));
   const ended = ws.recorded('manager') ?? 0;
@@ -130,95 +133,101 @@ it('cotal doctor exits 1 for a manager that exited or hangs, and expects no mana
   await doctorSays(0, (ok) => Object.keys(ok).length === 0);
 });
 
-it('cotal manager exits 1 after waiting for a missing daemon, and doctor reports one that waits, even after up --no-manager', async () => {
-  await ws.run(['up', '--detach', '--port', 0, '--no-manager']);
-  await ws.run(['down', 'delivery']);
-  const env = { COTAL_MANAGER_RAIL_WAIT_MS: '1500' };
-  const alone = await ws.run(['manager'], { env });
-  expect(alone.code).toBe(1);
-  expect(alone.stderr).toContain('nobody answered reloadStoreIdentity on ctl.delivery-admin within 1.5 s');
-  expect(ws.read('manager.KEY.log')).toContain('ctl.delivery-admin');
-
-  const waiting = ws.start(['manager'], { env: { COTAL_MANAGER_RAIL_WAIT_MS: '600000' } });
-  const began = () => ws.read(`manager.KEY.starting.${waiting.pid}`) !== undefined;
-  await until(began, waiting.stderr, WAIT_MS);
-  const said = await doctor();
-  expect(said.ok).toMatchObject({ 'manager.process': false });
-  expect(said.manager[0]?.value?.starting, waiting.stderr()).toEqual([waiting.pid]);
-});
-
-it('cotal manager --http serves health, readiness and metrics, and cotal replay accepts the file that --record wrote', async () => {
-  await ws.run(['up', '--detach', '--port', 0, '--no-manager']);
-  const file = join(ws.folder, 'manager.jsonl');
-  const manager = ws.start(['manager', '--http', 0, '--record', file]);
-  const url = await until(() => /manager: metrics at (\S+)/.exec(manager.stderr())?.[1], manager.stderr, WAIT_MS);
-  await until(async () => (await fetch(`${url}/readyz`)).status === 200, manager.stderr, WAIT_MS);
-  expect((await fetch(`${url}/healthz`)).status).toBe(200);
-  const metrics = await (await fetch(`${url}/metrics`)).text();
-  expect(metrics).toMatch(/^plane3_ready 1$/m);
-  expect(metrics).toMatch(/^plane3_lease_held 1$/m);
-  expect(metrics).toMatch(/^plane3_actors\{machine="manager",state="\S+"\} 1$/m);
-  manager.kill('SIGTERM');
-  expect((await manager.ended).code, manager.stderr()).toBe(0);
-  const replayed = await ws.run(['replay', file, '--json']);
-  expect(replayed.code, replayed.stdout).toBe(0);
-  expect((await ws.run(['manager', '--record', file])).code).not.toBe(0);
-});
-
-it('cotal agent retire does not delete the credential of a newer agent with the same name', async () => {
-  const up = await ws.run(['up', '--detach', '--port', 0, '--no-manager', '--json']);
-  const { url } = up.json<{ broker: { url: string } }>().broker;
-  const added = await ws.run(['agent', 'add', 'bob', '--json']);
-  expect(added.code, added.stderr).toBe(0);
-  const kept = ws.read('space.KEY/agents/local.bob.creds');
-  // A manager in all but its work: it says of the lifecycle before that it is retired.
-  const station = await openWorkstation({ root: ws.root, space: 'main', url });
-  const lease = await station.ports.rows.write({ bucket: 'manager', key: LEASE_KEY, value: {}, expect: 0 });
-  expect(lease).toMatchObject({ type: 'written' });
-  const serve = { profile: 'serve', space: 'main', principal: 'local.serve' } as const;
-  const credential = await mint(station.keys, { profile: serve, name: 'local.serve' });
-  const connection = await connectOnce({ url, name: 'serve', credential });
-  const gone = { principal: 'local.bob', end: 'retired', reason: '', uid: 'b'.repeat(26) };
-  const data = { ...gone, durables: 1, memberships: 0, marks: 0 };
-  connection.subscribe(managerSubject('main', '*.*'), {
-    callback: (_, message) => void message.respond(JSON.stringify({ ok: true, data })),
+describe('one mesh without a manager, whose daemon is stopped in the end', () => {
+  let url: string;
+  beforeAll(async () => {
+    ws = new Workstation(ENV);
+    const up = await ws.run(['up', '--detach', '--port', 0, '--json']);
+    expect(up.code, up.stderr).toBe(0);
+    url = up.json<{ broker: { url: string } }>().broker.url;
+    return () => ws.dispose();
   });
-  await connection.flush();
-  const retired = await ws.run(['agent', 'retire', 'bob', '--json']);
-  expect(retired.json(), retired.stderr).toMatchObject({ state: 'retired', lifecycleUid: 'b'.repeat(26) });
-  expect(kept).toContain('USER JWT');
-  expect(ws.read('space.KEY/agents/local.bob.creds')).toBe(kept);
-  await connection.close();
-  await station.close();
-});
 
-it('cotal reconcile-gate reopens a gate left frozen by a dead manager, but refuses while no daemon runs', async () => {
-  const up = await ws.run(['up', '--detach', '--port', 0, '--no-manager', '--json']);
-  const { root } = ws;
-  const { url } = up.json<{ broker: { url: string } }>().broker;
-  const station = await openWorkstation({ root, space: 'main', url });
-  const { instance } = await managerIdentity({ root, space: 'main' });
-  const key = endpointGateKey('manager', instance);
-  const { rows } = station.ports;
-  const gate = async () => {
-    const read = await rows.read({ key, schema: gateSchema });
-    return read.type === 'found' ? { state: read.row.state, generation: read.row.generation } : read;
-  };
-  const freeze = async () => {
-    const { revision = 0 } = (await rows.read({ key, schema: gateSchema })) as { revision?: number };
-    const op = { opId: 'op0', kind: 'registration' };
-    const value = { state: 'frozen', generation: 4, principal: 'local.dead', op };
-    expect(await rows.write({ key, value, expect: revision })).toMatchObject({ type: 'written' });
-  };
-  await freeze();
-  const opened = await ws.run(['reconcile-gate', '--json']);
-  expect([opened.code, opened.json<{ end: string }>().end], opened.stderr).toEqual([0, 'repaired']);
-  expect(await gate()).toEqual({ state: 'open', generation: 5 });
-  await freeze();
-  await ws.run(['down', 'delivery']);
-  const refused = await ws.run(['reconcile-gate', '--json'], { env: { COTAL_MANAGER_RAIL_WAIT_MS: '1500' } });
-  expect([refused.code, refused.json<{ end: string }>().end]).toEqual([2, 'liveness-unestablishable']);
-  expect(refused.stderr).toContain('nobody holds the delivery lease');
-  expect(await gate()).toEqual({ state: 'frozen', generation: 4 });
-  await station.close();
+  it('cotal agent retire does not delete the credential of a newer agent with the same name', async () => {
+    const added = await ws.run(['agent', 'add', 'bob', '--json']);
+    expect(added.code, added.stderr).toBe(0);
+    const kept = ws.read('space.KEY/agents/local.bob.creds');
+    // A manager in all but its work: it says of the lifecycle before that it is retired.
+    const station = await openWorkstation({ root: ws.root, space: 'main', url });
+    const lease = await station.ports.rows.write({ bucket: 'manager', key: LEASE_KEY, value: {}, expect: 0 });
+    expect(lease).toMatchObject({ type: 'written' });
+    const serve = { profile: 'serve', space: 'main', principal: 'local.serve' } as const;
+    const credential = await mint(station.keys, { profile: serve, name: 'local.serve' });
+    const connection = await connectOnce({ url, name: 'serve', credential });
+    const gone = { principal: 'local.bob', end: 'retired', reason: '', uid: 'b'.repeat(26) };
+    const data = { ...gone, durables: 1, memberships: 0, marks: 0 };
+    connection.subscribe(managerSubject('main', '*.*'), {
+      callback: (_, message) => void message.respond(JSON.stringify({ ok: true, data })),
+    });
+    await connection.flush();
+    const retired = await ws.run(['agent', 'retire', 'bob', '--json']);
+    expect(retired.json(), retired.stderr).toMatchObject({ state: 'retired', lifecycleUid: 'b'.repeat(26) });
+    expect(kept).toContain('USER JWT');
+    expect(ws.read('space.KEY/agents/local.bob.creds')).toBe(kept);
+    await connection.close();
+    await station.close();
+    await withStreams(ws, url, (streams) => streams.purge('KV_cotal_manager_main'));
+  });
+
+  it('cotal manager --http serves health, readiness and metrics, and cotal replay accepts the file that --record wrote', async () => {
+    const file = join(ws.folder, 'manager.jsonl');
+    const manager = ws.start(['manager', '--http', 0, '--record', file]);
+    const door = await until(() => /manager: metrics at (\S+)/.exec(manager.stderr())?.[1], manager.stderr, WAIT_MS);
+    await until(async () => (await fetch(`${door}/readyz`)).status === 200, manager.stderr, WAIT_MS);
+    expect((await fetch(`${door}/healthz`)).status).toBe(200);
+    const metrics = await (await fetch(`${door}/metrics`)).text();
+    expect(metrics).toMatch(/^plane3_ready 1$/m);
+    expect(metrics).toMatch(/^plane3_lease_held 1$/m);
+    expect(metrics).toMatch(/^plane3_actors\{machine="manager",state="\S+"\} 1$/m);
+    manager.kill('SIGTERM');
+    expect((await manager.ended).code, manager.stderr()).toBe(0);
+    const replayed = await ws.run(['replay', file, '--json']);
+    expect(replayed.code, replayed.stdout).toBe(0);
+    expect((await ws.run(['manager', '--record', file])).code).not.toBe(0);
+  });
+
+  it('cotal reconcile-gate reopens a gate left frozen by a dead manager, but refuses while no daemon runs', async () => {
+    const { root } = ws;
+    const station = await openWorkstation({ root, space: 'main', url });
+    const { instance } = await managerIdentity({ root, space: 'main' });
+    const key = endpointGateKey('manager', instance);
+    const { rows } = station.ports;
+    const gate = async () => {
+      const read = await rows.read({ key, schema: gateSchema });
+      return read.type === 'found' ? { state: read.row.state, generation: read.row.generation } : read;
+    };
+    const freeze = async () => {
+      const { revision = 0 } = (await rows.read({ key, schema: gateSchema })) as { revision?: number };
+      const op = { opId: 'op0', kind: 'registration' };
+      const value = { state: 'frozen', generation: 4, principal: 'local.dead', op };
+      expect(await rows.write({ key, value, expect: revision })).toMatchObject({ type: 'written' });
+    };
+    await freeze();
+    const opened = await ws.run(['reconcile-gate', '--json']);
+    expect([opened.code, opened.json<{ end: string }>().end], opened.stderr).toEqual([0, 'repaired']);
+    expect(await gate()).toEqual({ state: 'open', generation: 5 });
+    await freeze();
+    await ws.run(['down', 'delivery']);
+    const refused = await ws.run(['reconcile-gate', '--json'], { env: { COTAL_MANAGER_RAIL_WAIT_MS: '1500' } });
+    expect([refused.code, refused.json<{ end: string }>().end]).toEqual([2, 'liveness-unestablishable']);
+    expect(refused.stderr).toContain('nobody holds the delivery lease');
+    expect(await gate()).toEqual({ state: 'frozen', generation: 4 });
+    await station.close();
+  });
+
+  it('cotal manager exits 1 after waiting for a missing daemon, and doctor reports one that waits, even after up --no-manager', async () => {
+    await ws.run(['down', 'delivery']);
+    const env = { COTAL_MANAGER_RAIL_WAIT_MS: '1500' };
+    const alone = await ws.run(['manager'], { env });
+    expect(alone.code).toBe(1);
+    expect(alone.stderr).toContain('nobody answered reloadStoreIdentity on ctl.delivery-admin within 1.5 s');
+    expect(ws.read('manager.KEY.log')).toContain('ctl.delivery-admin');
+
+    const waiting = ws.start(['manager'], { env: { COTAL_MANAGER_RAIL_WAIT_MS: '600000' } });
+    const began = () => ws.read(`manager.KEY.starting.${waiting.pid}`) !== undefined;
+    await until(began, waiting.stderr, WAIT_MS);
+    const said = await doctor();
+    expect(said.ok).toMatchObject({ 'manager.process': false });
+    expect(said.manager[0]?.value?.starting, waiting.stderr()).toEqual([waiting.pid]);
+  });
 });

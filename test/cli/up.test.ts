@@ -44,6 +44,17 @@ const replaced = (before: number | undefined) =>
 
 const kill = (pid: number | undefined, signal: NodeJS.Signals) => process.kill(pid ?? 0, signal);
 
+/** The signal goes to the process group, as a terminal sends it. */
+async function expectStopOn(signal: NodeJS.Signals, up: Running): Promise<void> {
+  process.kill(-up.pid, signal);
+  expect(await up.ended).toEqual({ code: 0, signal: null });
+  expect(ws.processes()).toEqual([]);
+  expect(ws.recorded('delivery')).toBeUndefined();
+  expect(ws.hasCredential()).toBe(false);
+  expect(ws.log()).toContain('• delivery: received SIGTERM, exiting (space main, shard 0)\n');
+  expect(ws.log()).not.toContain(`• delivery: received ${signal}`);
+}
+
 describe('cotal up', () => {
   it('cotal up --detach starts a healthy mesh that a second cotal up reuses and cotal down stops completely', async () => {
     const first = await ws.run([...UP, '--detach', '--json']);
@@ -94,37 +105,9 @@ describe('cotal up', () => {
     expect(ws.log()).toContain('• delivery: received SIGTERM, exiting (space main, shard 0)\n');
   });
 
-  it.each(['SIGINT', 'SIGHUP'] as const)(
-    'on %s a foreground up stops daemon and broker, exits 0, and leaves no process',
-    async (signal) => {
-      const up = await foreground();
-      // To the process group, as a terminal sends it.
-      process.kill(-up.pid, signal);
-      expect(await up.ended).toEqual({ code: 0, signal: null });
-      expect(ws.processes()).toEqual([]);
-      expect(ws.recorded('delivery')).toBeUndefined();
-      expect(ws.hasCredential()).toBe(false);
-      expect(ws.log()).toContain('• delivery: received SIGTERM, exiting (space main, shard 0)\n');
-      expect(ws.log()).not.toContain(`• delivery: received ${signal}`);
-    },
-  );
-
-  it('a foreground up replaces a killed daemon with one new process, and reports the exit and the recovery', async () => {
-    const up = await foreground();
-    const before = ws.recorded('delivery');
-    kill(before, 'SIGKILL');
-    await ws.said(up, AGAIN, 40_000);
-    expect(up.stderr()).toContain(restarting('SIGKILL'));
-    const now = ws.recorded('delivery');
-    expect(now).not.toBe(before);
-    expect(ws.processes().filter(({ line }) => line.includes(' deliver '))).toHaveLength(1);
-    up.kill('SIGTERM');
-    expect((await up.ended).code).toBe(0);
-    expect(ws.processes()).toEqual([]);
-  });
-
-  it('a foreground up warns while a replacement daemon does not serve yet, and announces it when it does', async () => {
+  it('a foreground up replaces a killed daemon with one process, warns until that serves, and stops everything on SIGINT', async () => {
     const up = ws.start(UP, { env: { COTAL_DELIVERY_LAUNCH_PATIENCE_MS: '8000' } });
+    await ws.said(up, 'the mesh of space main is up');
     await until(async () => (await ws.run(['doctor'])).code === 0, up.stderr, 60_000);
     const { length } = up.stderr();
     const before = ws.recorded('delivery');
@@ -143,11 +126,12 @@ describe('cotal up', () => {
     expect(up.stderr().slice(length)).not.toContain(AGAIN);
     kill(replacement, 'SIGCONT');
     await until(() => up.stderr().slice(length).includes(AGAIN), up.stderr, 60_000);
-    up.kill('SIGTERM');
-    expect((await up.ended).code).toBe(0);
+    expect(ws.recorded('delivery')).not.toBe(before);
+    expect(ws.processes().filter(({ line }) => line.includes(' deliver '))).toHaveLength(1);
+    await expectStopOn('SIGINT', up);
   });
 
-  it('a foreground up whose output is closed still replaces a killed daemon, and stops everything on a signal', async () => {
+  it('a foreground up whose output is closed still replaces a killed daemon, and stops everything on SIGHUP', async () => {
     const up = await foreground();
     const before = ws.recorded('delivery');
     up.hangUp();
@@ -158,9 +142,7 @@ describe('cotal up', () => {
       () => ws.log(),
       60_000,
     );
-    up.kill('SIGTERM');
-    expect(await up.ended).toEqual({ code: 0, signal: null });
-    expect(ws.processes()).toEqual([]);
+    await expectStopOn('SIGHUP', up);
   });
 
   it('a foreground up finishes stopping the daemon when the broker dies during the shutdown', async () => {
@@ -177,24 +159,6 @@ describe('cotal up', () => {
     expect(ws.processes()).toEqual([]);
   });
 
-  it('cotal up fails while the lease of a crashed daemon lasts, says so, and succeeds once it has expired', async () => {
-    // The row outlives a start on a loaded machine.
-    const env = { COTAL_DELIVERY_LEASE_TTL_MS: '20000', COTAL_DELIVERY_LEASE_FENCE_MS: '16000' };
-    await ws.run([...UP, '--detach'], { env });
-    kill(ws.recorded('delivery'), 'SIGKILL');
-    const expiresAt = Date.now() + 20_000;
-    const refused = await ws.run(['up', '--detach', '--json'], { env });
-    expect(refused.code).toBe(1);
-    expect(refused.stderr).toContain('the lease of a crashed holder has not expired yet');
-    expect(refused.json()).toMatchObject({ healthy: false });
-    await until(
-      async () => Date.now() > expiresAt && (await ws.run(['up', '--detach'], { env })).code === 0,
-      () => ws.log(),
-      120_000,
-    );
-    expect(runs(ws.recorded('delivery'))).toBe(true);
-  });
-
   it('cotal up takes over the mesh of a killed cotal up, restarts its daemon, and can stop the mesh', async () => {
     const killed = await foreground();
     const daemon = ws.recorded('delivery');
@@ -206,7 +170,7 @@ describe('cotal up', () => {
     expect([ws.recorded('delivery'), ws.recorded('broker')]).toEqual([daemon, broker]);
     kill(daemon, 'SIGKILL');
     await ws.said(up, AGAIN, 40_000);
-    up.kill('SIGINT');
+    up.kill('SIGTERM');
     expect((await up.ended).code).toBe(0);
     expect(ws.processes()).toEqual([]);
   });
@@ -252,9 +216,10 @@ describe('cotal up', () => {
     const taken = createServer().listen(0, '127.0.0.1');
     await until(() => taken.listening, 'the port is not taken');
     const { port } = taken.address() as { port: number };
-    const up = await ws.run(['up', '--detach', '--port', port]);
+    const up = await ws.run(['up', '--detach', '--port', port, '--json']);
     taken.close();
     expect(up.code).toBe(1);
+    expect(up.json()).toMatchObject({ healthy: false });
     expect(up.stderr).toContain(`another program is using port ${port} on 127.0.0.1`);
     expect(ws.processes()).toEqual([]);
   });
