@@ -2,9 +2,11 @@ import { cpSync, renameSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { DAY_S } from '../support/clock/shifted.ts';
-import { ShiftedStation, UP } from '../support/clock/station.ts';
+import { reuseShiftedProcess, ShiftedStation, UP } from '../support/clock/station.ts';
 import { startNodes } from '../support/nodes.ts';
 import { Runbook } from '../support/runbook.ts';
+
+reuseShiftedProcess();
 
 const RENEWED = "the broker's certificate was renewed";
 
@@ -16,12 +18,6 @@ async function startExpired() {
   return { station, url: broker.url };
 }
 
-it('a manager renews an expired certificate before its first dial', async () => {
-  const { station } = await startExpired();
-  await station.said(station.start(['manager']), RENEWED);
-  await station.cotal('channel list');
-});
-
 it('without a manager, the error and "doctor" say that "cotal up" renews the certificate, and it does', async () => {
   const { station } = await startExpired();
   expect(await station.cotal('channel list', 1)).toMatch(/certificate has expired.*single broker with "cotal up"/s);
@@ -30,7 +26,7 @@ it('without a manager, the error and "doctor" say that "cotal up" renews the cer
   await station.eventually('doctor');
 });
 
-it('a manager without the key of the authority warns, and makes no new one', async () => {
+it('a manager renews an expired certificate before its first dial, but without the key of the authority it warns and makes none', async () => {
   const { station } = await startExpired();
   const files = () =>
     ['ca.pem', 'ca.key', 'server.pem', 'server.key'].map((name) => station.read(`broker/tls/${name}`));
@@ -38,6 +34,10 @@ it('a manager without the key of the authority warns, and makes no new one', asy
   const before = files();
   expect(await station.cotal('manager', 1)).toMatch(/was not renewed: .*ca\.key is missing/);
   expect(files()).toEqual(before);
+
+  renameSync(join(station.folder, 'ca.key'), station.file('broker/tls/ca.key'));
+  await station.said(station.start(['manager']), RENEWED);
+  await station.cotal('channel list');
 });
 
 it('a manager in a copy of the workspace warns, and does not signal the broker that its record names', async () => {

@@ -1,8 +1,10 @@
 import { expect, it } from 'vitest';
 import { freeNodePorts } from '../../src/torture/brokers.ts';
 import { HOUR_S } from '../support/clock/shifted.ts';
-import { ShiftedStation, UP } from '../support/clock/station.ts';
+import { reuseShiftedProcess, ShiftedStation, UP } from '../support/clock/station.ts';
 import { until } from '../support/until.ts';
+
+reuseShiftedProcess();
 
 it('a running worker comes back when the mesh restarts after the clock was set back an hour', async () => {
   const station = new ShiftedStation({ manager: false });
