@@ -46,10 +46,14 @@ async function staysStopped(up: Running): Promise<void> {
 }
 
 describe('cotal down delivery', () => {
-  it('cotal down delivery stops the daemon, and a cotal up that runs in the foreground does not restart it', async () => {
+  it('cotal down delivery stops the daemon and one that has no pid file yet, and a foreground cotal up restarts neither', async () => {
     const up = await foreground();
+    const standby = ws.start(['deliver', '--space', 'main', '--standby']);
+    await ws.said(standby, 'standing by');
+    expect(ws.recorded('delivery')).not.toBe(standby.pid);
     const down = await ws.run(['down', 'delivery']);
     expect(down.code, down.stderr).toBe(0);
+    expect((await standby.ended).code).toBe(0);
     expect(ws.hasCredential()).toBe(false);
     await staysStopped(up);
   });
@@ -128,22 +132,9 @@ describe('cotal down delivery', () => {
     await staysStopped(up);
   });
 
-  it('cotal down delivery also finds and stops a daemon that has no pid file yet', async () => {
-    expect((await ws.run([...UP, '--detach'])).code).toBe(0);
-    const standby = ws.start(['deliver', '--space', 'main', '--standby']);
-    await ws.said(standby, 'standing by');
-    expect(ws.recorded('delivery')).not.toBe(standby.pid);
-    const down = await ws.run(['down', 'delivery']);
-    expect(down.code, down.stderr).toBe(0);
-    expect((await standby.ended).code).toBe(0);
-    expect(daemons()).toEqual([]);
-  });
-
   it('cotal down delivery removes an invalid pid file without signalling any process', async () => {
-    await ws.run([...UP, '--detach']);
-    const daemon = ws.recorded('delivery');
-    kill(daemon, 'SIGKILL');
-    await until(() => !runs(daemon), 'it lives');
+    mkdirSync(ws.file('space.KEY'), { recursive: true });
+    writeFileSync(ws.file('space.KEY/delivery.creds'), 'of a daemon that was killed');
     const ofAnotherBoot = '1\nffffffff-0000-0000-0000-000000000000 17\n';
     for (const text of ['123', 'hello\nthere\n', '', ofAnotherBoot]) {
       expect(ws.hasCredential()).toBe(true);
@@ -213,7 +204,7 @@ describe('cotal down', () => {
     expect(ws.processes()).toEqual([]);
   });
 
-  it('cotal down broker is refused while a daemon runs, even one that was started by hand', async () => {
+  it('cotal down broker is refused while a daemon runs, even one that was started by hand; status and down work from a subdirectory', async () => {
     await ws.run([...UP, '--detach']);
     const launched = ws.recorded('delivery');
     kill(launched, 'SIGTERM');
@@ -229,7 +220,14 @@ describe('cotal down', () => {
     expect(refused.code).toBe(1);
     expect(refused.stderr).toContain(`the broker is still needed by delivery of space main (process ${byHand.pid})`);
     expect(runs(ws.recorded('broker'))).toBe(true);
-    expect((await ws.run(['down'])).code).toBe(0);
+
+    const below = ws.file('space.KEY');
+    const status = await ws.run(['status', '--json'], { cwd: below });
+    expect(status.stdout).toContain(`"pid":${byHand.pid}`);
+    const nowhere = await ws.run(['down'], { cwd: ws.folder });
+    expect(nowhere.code).toBe(1);
+    expect(nowhere.stderr).toContain(ws.folder);
+    expect((await ws.run(['down'], { cwd: below })).code).toBe(0);
     expect((await byHand.ended).code).toBe(0);
     expect(ws.processes()).toEqual([]);
   });
@@ -249,18 +247,6 @@ describe('cotal down', () => {
       60_000,
     );
     expect((await ws.run(['down', '--space', 'two'])).code).toBe(0);
-    expect(ws.processes()).toEqual([]);
-  });
-
-  it('cotal status and down find the workspace from a subdirectory, and down fails outside of it', async () => {
-    expect((await ws.run([...UP, '--detach'])).code).toBe(0);
-    const below = `${ws.root}/.cotal/space.6d61696e`;
-    const status = await ws.run(['status', '--json'], { cwd: below });
-    expect(status.stdout).toContain(`"pid":${ws.recorded('delivery')}`);
-    const nowhere = await ws.run(['down'], { cwd: ws.folder });
-    expect(nowhere.code).toBe(1);
-    expect(nowhere.stderr).toContain(ws.folder);
-    expect((await ws.run(['down'], { cwd: below })).code).toBe(0);
     expect(ws.processes()).toEqual([]);
   });
 });

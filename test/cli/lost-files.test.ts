@@ -2,7 +2,7 @@
 import { execFileSync } from 'node:child_process';
 import { cpSync, readdirSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterEach, beforeEach, expect, it } from 'vitest';
+import { afterEach, expect, it } from 'vitest';
 import { reuseProcess } from '../support/reused-process.ts';
 import { type Ran, runs, Workstation } from '../support/workstation.ts';
 
@@ -26,15 +26,16 @@ function remove(pattern: RegExp): void {
   for (const file of files) rmSync(file);
 }
 
-beforeEach(async () => {
-  ws = new Workstation({}, { manager: true });
+async function start({ manager }: { manager: boolean }): Promise<void> {
+  ws = new Workstation({}, { manager });
   await ran(0, ...UP);
   started = pids();
-  expect(started).toHaveLength(3);
-});
+  expect(started).toHaveLength(manager ? 3 : 2);
+}
 afterEach(() => ws.dispose());
 
 it('with the pid files lost, cotal up finds the running processes again and cotal down stops them one by one', async () => {
+  await start({ manager: true });
   const daemon = ws.recorded('delivery');
   remove(/\.pid$/);
   expect((await ran(1, 'doctor')).stdout).toContain(`running (pid ${daemon}), but its record is lost`);
@@ -55,6 +56,7 @@ it('with the pid files lost, cotal up finds the running processes again and cota
 });
 
 it('a copy of a running workspace can neither stop the original’s processes nor start a second broker on its store', async () => {
+  await start({ manager: true });
   const [copy, moved] = [join(ws.folder, 'copy'), join(ws.folder, 'moved')];
   cpSync(ws.root, copy, { recursive: true, filter: (path) => !path.endsWith('/store') });
   symlinkSync(ws.file('broker/store'), join(copy, '.cotal/broker/store'));
@@ -68,6 +70,7 @@ it('a copy of a running workspace can neither stop the original’s processes no
 });
 
 it('a second workspace with the same space name does not interfere with the mesh of the first', async () => {
+  await start({ manager: false });
   const other = ['--root', join(ws.folder, 'other')];
   await ran(0, ...UP, ...other);
   await ran(0, 'agent', 'add', 'alice', '--post', 'team.>');
@@ -78,6 +81,7 @@ it('a second workspace with the same space name does not interfere with the mesh
 });
 
 it('cotal down can still stop a running mesh whose .cotal folder was deleted', async () => {
+  await start({ manager: true });
   const git = (...words: string[]) => execFileSync('git', words, { cwd: ws.root, encoding: 'utf8' });
   git('init', '--quiet');
   expect(git('add', '-A', '--dry-run')).toBe('');
