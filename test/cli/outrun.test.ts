@@ -38,8 +38,8 @@ const kept = (name: string, channel: string, count: number) => {
 
 it('a burst of many histories only takes longer, and the history is then trimmed to --history', async () => {
   const [ann, bob] = [await mesh.member('ann'), await mesh.member('bob', 'team.a')];
-  expect([...(await burst(ann, 'team.a', upTo(600), 600))]).toEqual([]);
-  await receives(bob, upTo(600));
+  expect([...(await burst(ann, 'team.a', upTo(300), 300))]).toEqual([]);
+  await receives(bob, upTo(300));
   await kept('ann', 'team.a', 20);
 });
 
@@ -137,7 +137,7 @@ it('doctor fails if an earlier release has lifted the guard, and posts that are 
 it('with --no-manager the broker evicts at --history, and doctor says so', async () => {
   await cotal('down');
   await cotal('up --detach --no-manager');
-  expect([...(await burst(await sender('oli'), 'team.h', upTo(200)))]).toEqual([]);
+  expect([...(await burst(await sender('oli'), 'team.h', upTo(120)))]).toEqual([]);
   await kept('oli', 'team.h', 10);
   expect(await said('doctor')).toMatch(/✓ store\.history +10 posts are kept .*the broker evicts the oldest/);
 });

@@ -54,13 +54,24 @@ async function kill(ws: Workstation, url: string, what: 'delivery' | 'manager'):
 
 /** For a mesh with `--history 20` and a slack of 80. */
 export async function outrunsThroughKills({ ws, url }, sender: Agent, members: Agent[], channel: string) {
-  const texts = upTo(1_000);
-  const posting = burst(sender, channel, texts, 50);
   const counted = async (streams) => (await streams.info('CHAT_main')).state.last_seq;
   const first = await withStreams(ws, url, counted);
+  const [texts, refused] = [[] as string[], new Map<string, string>()];
+  let areKilled = false;
+  const postUntilRefused = async () => {
+    for (const left = upTo(2_000); left.length > 0; ) {
+      const next = left.splice(0, 100);
+      texts.push(...next);
+      const refusals = await burst(sender, channel, next, 50);
+      for (const [text, message] of refusals) refused.set(text, message);
+      if (areKilled && refusals.size > 0) return;
+    }
+  };
+  const posting = postUntilRefused();
   await until(async () => (await withStreams(ws, url, counted)) > first + 150, 'the burst does not advance');
   await Promise.all([kill(ws, url, 'delivery'), kill(ws, url, 'manager')]);
-  const refused = await posting;
+  areKilled = true;
+  await posting;
   expect(refused.size).toBeGreaterThan(0);
   for (const message of refused.values()) expect(message).toMatch(/as far ahead on this channel/);
   expect(await ws.run(['up', '--detach'])).toMatchObject({ code: 0 });
