@@ -145,13 +145,13 @@ it(
     clearInterval(supplying);
     const expiresAt = Date.now() + STANDBY_LIFE_S * 1000;
     await book.run(LOST, fresh);
-    await Promise.all([
-      cotal(fresh, 'post team.b no --as narrowed', 1),
-      cotal(fresh, 'post team.b yes --as late'),
-      cotal(fresh, 'agent retire old').then(() => expectRefused('old')),
-      // The credential of the backup would show nothing that this takes away.
-      cotal(fresh, 'agent grant widened --post team.>').then(() => expectRefused('widened')),
-    ]);
+    await cotal(fresh, 'post team.b no --as narrowed', 1);
+    await cotal(fresh, 'post team.b yes --as late');
+    await cotal(fresh, 'agent retire old');
+    await expectRefused('old');
+    // The credential of the backup would show nothing that this takes away.
+    await cotal(fresh, 'agent grant widened --post team.>');
+    await expectRefused('widened');
     await book.run(LOST, fresh);
     await cotal(fresh, 'down');
     await until(() => Date.now() > expiresAt + 1_000, 'the old credentials of the standby have not expired');

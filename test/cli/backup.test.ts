@@ -52,12 +52,11 @@ async function readUpTo(root: string, name: string, last: string, seen = new Set
 
 beforeAll(async () => {
   await cotal('first', 'up --detach --port 0 --quota 50000 --durability relaxed');
-  await Promise.all([
-    ...['alice', 'bob', 'carol'].map((name) => cotal('first', `agent add ${name} --read team.> --post team.>`)),
-    cotal('first', 'agent add gone').then(() => cotal('first', 'agent retire gone')),
-    cotal('first', 'timer arm pause --endpoint flow --instance i1 --epoch 1 --at 2200-01-01T00:00:00Z'),
-  ]);
-  await Promise.all(['bob', 'carol'].map((name) => cotal('first', `join ${channel} --as ${name}`)));
+  for (const name of ['alice', 'bob', 'carol']) await cotal('first', `agent add ${name} --read team.> --post team.>`);
+  await cotal('first', 'agent add gone');
+  await cotal('first', 'agent retire gone');
+  await cotal('first', 'timer arm pause --endpoint flow --instance i1 --epoch 1 --at 2200-01-01T00:00:00Z');
+  for (const name of ['bob', 'carol']) await cotal('first', `join ${channel} --as ${name}`);
   const alice = await connect('first', 'alice');
   const reading = readUpTo('first', 'carol', 'end', confirmed);
   const posted: string[] = [];
@@ -127,7 +126,8 @@ it('cotal backup warns when its file is in a git repository and not ignored', as
 it('pending posts survive a backup, an interrupted restore, and a second backup that is restored on a cluster', {
   timeout: 400_000,
 }, async () => {
-  await Promise.all([cotal('first', 'down'), cotal('second', `restore ${FILE}`)]);
+  await cotal('first', 'down');
+  await cotal('second', `restore ${FILE}`);
   const killed = ws.start(['up', '--detach', '--root', at('second')]);
   const state = at('second/.cotal/space.6d61696e/restore.json');
   await until(() => !existsSync(state) || readFileSync(state, 'utf8').includes('INBOX'), killed.stderr, 60_000);
@@ -143,7 +143,8 @@ it('pending posts survive a backup, an interrupted restore, and a second backup 
   await cotal('second', `post ${channel} uncopied --as alice`);
   await cotal('second', 'backup second.backup');
   expect(statSync(at('second.backup')).mode & 0o777).toBe(0o600);
-  await Promise.all([cotal('second', 'down'), cotal('third', 'restore second.backup')]);
+  await cotal('second', 'down');
+  await cotal('third', 'restore second.backup');
 
   const nodes = await startNodes(ws, ['--durability', 'relaxed', '--root', at('third')]);
   await cotal('third', `up --detach --server ${nodes.map(({ url }) => url)} --replicas 3`);
@@ -159,7 +160,5 @@ it('pending posts survive a backup, an interrupted restore, and a second backup 
     'agent list': /gone.*retired/,
     doctor: /store/,
   };
-  await Promise.all(
-    Object.entries(shown).map(async ([words, text]) => expect((await cotal('third', words)).stdout).toMatch(text)),
-  );
+  for (const [words, text] of Object.entries(shown)) expect((await cotal('third', words)).stdout).toMatch(text);
 });
