@@ -1,7 +1,9 @@
 /** The broker waits for its next schedule on a monotonic timer, which a step of its clock does not move. */
 import { expect, it } from 'vitest';
 import { HOUR_S } from '../support/clock/shifted.ts';
-import { FLOW, ShiftedStation, UP } from '../support/clock/station.ts';
+import { FLOW, reuseShiftedProcess, ShiftedStation, UP } from '../support/clock/station.ts';
+
+reuseShiftedProcess();
 
 it('timers fire after the clock was an hour behind for a moment', async () => {
   const station = new ShiftedStation({ manager: false });
