@@ -36,9 +36,9 @@ async function startWorker(name: string, handler, options = {}) {
   return { agent, stop, ended, outcomes, facts, stalled };
 }
 
-it('a coordinator and two workers do 72 jobs through a restart, a drain and a cancel, and no handler runs twice', async () => {
+it('a coordinator and two workers do 300 jobs through a restart, a drain and a cancel, and no handler runs twice', async () => {
   const coordinator = await mesh.connect(agents.coordinator, { journal: new TestJournal() });
-  const jobs = Array.from({ length: 72 }, (_, index) => String(index));
+  const jobs = Array.from({ length: 300 }, (_, index) => String(index));
   const stored = Promise.withResolvers();
   let storedCount = 0;
   const onAsked = () => ++storedCount === jobs.length && stored.resolve();
@@ -52,9 +52,9 @@ it('a coordinator and two workers do 72 jobs through a restart, a drain and a ca
   const runs = [];
   const handler = async ({ message, signal }) => {
     const count = runs.push(message.id);
-    if (count > 8) await meshIsDown.promise;
-    if (count > 32) await isDraining.promise;
-    if (count === 56) await once(signal, 'abort');
+    if (count > 100) await meshIsDown.promise;
+    if (count > 200) await isDraining.promise;
+    if (count === 250) await once(signal, 'abort');
     return `${textOf(message)} is done`;
   };
   const started = (count: number) =>
@@ -66,19 +66,19 @@ it('a coordinator and two workers do 72 jobs through a restart, a drain and a ca
   const options = { concurrency: 8, drainMs: 600_000 };
   const [first, second] = await Promise.all([1, 2].map(() => startWorker('pool', handler, options)));
 
-  await started(24);
+  await started(116);
   await cotal('down');
   meshIsDown.resolve();
   await Promise.all([first.stalled(), second.stalled()]);
   await cotal(UP);
 
-  await started(48);
+  await started(216);
   first.stop.abort();
   isDraining.resolve();
   await first.ended;
 
-  await started(56);
-  const cancelled = runs[55];
+  await started(250);
+  const cancelled = runs[249];
   await coordinator.cancel({ to: 'pool', id: cancelled });
 
   expect(await Promise.all(answers)).toEqual(jobs.map((id) => (id === cancelled ? 'gone' : `${id} is done`)));

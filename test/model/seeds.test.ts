@@ -5,8 +5,8 @@ import { runSeed, runSteps } from './scenario.ts';
 
 reuseProcess();
 
-/** Chosen for the variety of its steps. A change of `operations` changes the scenario of every seed. */
-const DEFAULT_SEED = 1291;
+/** Chosen for the variety of their steps. A change of `operations` changes the scenario of every seed. */
+const DEFAULT_SEEDS = [1291, 1473];
 const MINUTE_MS = 60_000;
 
 function numberIn(name: string): number | undefined {
@@ -27,7 +27,7 @@ if (steps) {
     timeoutMs,
   );
 } else if (minutes === undefined) {
-  it.each([seed ?? DEFAULT_SEED])(
+  it.each(seed === undefined ? DEFAULT_SEEDS : [seed])(
     'agents on a real mesh get the posts that a reference model predicts, in order, under random operations (seed %i)',
     async (each) => expect(await runSeed(each, limits)).toBeUndefined(),
     timeoutMs,
