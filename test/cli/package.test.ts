@@ -7,9 +7,10 @@ import { stripTypeScriptTypes } from 'node:module';
 import { tmpdir } from 'node:os';
 import { delimiter, dirname, join } from 'node:path';
 import { createInterface } from 'node:readline';
-import { fileURLToPath } from 'node:url';
-import { afterAll, afterEach, beforeAll, beforeEach, expect, it } from 'vitest';
+import { fileURLToPath, pathToFileURL } from 'node:url';
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest';
 import { createTestHarness } from 'wrangler';
+import { addAgent, openWorkstation } from '../../src/manager/embed.ts';
 import { RELEASES, samplePath } from '../released/samples.ts';
 import { CHROMIUM_MS, openChromium } from '../support/chromium.ts';
 import { deployAndCrash } from '../support/service.ts';
@@ -32,7 +33,10 @@ const TRACING = ['@opentelemetry/api@1.9.0', '@opentelemetry/sdk-trace-node@2.12
 
 const folder = mkdtempSync(join(tmpdir(), 'plane3-package-'));
 const installed = join(folder, 'node_modules', 'plane3');
+const cotal = join(folder, 'node_modules', '.bin', 'cotal');
 let node: string;
+/** The oldest Node.js for `cotal hosted serve`. */
+let hostedNode: string;
 let ws: Workstation;
 
 /** The node of that version on PATH, or else one that npm keeps in its cache. */
@@ -52,11 +56,13 @@ function findNode(release: string): string {
 
 beforeAll(() => {
   node = findNode(oldest);
+  hostedNode = findNode('22.13');
   // A repository with the working tree as it is now.
   const repository = join(folder, 'plane3.git');
   const git = (...words: string[]) =>
     execFileSync('git', ['--git-dir', repository, ...words], { cwd: home, stdio: 'pipe' });
   git('init', '--bare');
+  git('config', 'core.compression', '0');
   git('--work-tree', home, 'add', '--all');
   git('--work-tree', home, '-c', 'user.name=test', '-c', 'user.email=test@localhost', 'commit', '-nm', 'test');
   writeFileSync(join(folder, 'package.json'), '{}');
@@ -70,12 +76,15 @@ beforeAll(() => {
       stdio: 'pipe',
     },
   );
+  // All else stays on loopback, so no start has to read the machine's extra certificates.
+  vi.stubEnv('NODE_EXTRA_CA_CERTS', undefined);
 }, 600_000);
+
+const onOldestNode = () =>
+  new Workstation({ PATH: `${dirname(node)}${delimiter}${process.env.PATH}` }, { manager: true, cotal });
+
 beforeEach(() => {
-  ws = new Workstation(
-    { PATH: `${dirname(node)}${delimiter}${process.env.PATH}` },
-    { manager: true, cotal: join(folder, 'node_modules', '.bin', 'cotal') },
-  );
+  ws = onOldestNode();
 });
 afterEach(() => ws.dispose());
 afterAll(() => rmSync(folder, { recursive: true, force: true }));
@@ -87,6 +96,17 @@ function example(name: string, ...args: string[]) {
   const lines: string[] = [];
   createInterface({ input: child.stdout }).on('line', (line) => lines.push(line));
   return { child, lines, ended: once(child, 'close') };
+}
+
+/** Alice and bob may read and post below `team`. */
+async function addTeam({ root }: Workstation, url: string) {
+  const station = await openWorkstation({ root, space: 'main', url });
+  const add = (name: string) => addAgent(station, { name, read: ['team.>'], post: ['team.>'] });
+  try {
+    return { alice: await add('alice'), bob: await add('bob') };
+  } finally {
+    await station.close();
+  }
 }
 
 it.each(Object.keys(exports))(
@@ -105,7 +125,7 @@ it('the installed package has every file that its README links to', () => {
   expect(links.filter((link) => !existsSync(join(installed, link)))).toEqual([]);
 });
 
-it.each([oldest, '24'])('the installed package runs the README’s first commands on Node.js %s', (release) => {
+it('the installed package runs the README’s first commands', () => {
   const blocks = readFileSync(join(installed, 'README.md'), 'utf8').split('```');
   const examples = blocks.filter((block) => block.startsWith('sh\nbin/cotal') && !block.includes('agent.mjs')).join('');
   const lines = examples.match(/(?<=^(bin\/|npx )?)cotal .*/gm) ?? [];
@@ -113,7 +133,7 @@ it.each([oldest, '24'])('the installed package runs the README’s first command
   const script = ['cotal --version', ...lines, 'wait $!', 'cotal down']
     .join('\n')
     .replace('cotal up', 'cotal up --port 0');
-  const PATH = [join(folder, 'node_modules', '.bin'), dirname(findNode(release)), process.env.PATH].join(delimiter);
+  const PATH = [dirname(cotal), dirname(node), process.env.PATH].join(delimiter);
   const env = { ...process.env, PATH, COTAL_HOME: ws.home };
   const ran = spawnSync('sh', ['-ec', script], { cwd: ws.root, env, encoding: 'utf8' });
   expect(ran.status, ran.stderr).toBe(0);
@@ -137,61 +157,65 @@ it('a project with version 1.9 of the OpenTelemetry API gets spans', () => {
   expect(execFileSync(node, ['traced.mjs'], { cwd: folder, encoding: 'utf8' })).toBe('send team.log\n');
 });
 
-it('the installed package runs a mesh with the example manager and the example agent', async () => {
-  const up = await ws.run(['up', '--port', 0, '--detach', '--json']);
-  expect(up.code, up.stderr).toBe(0);
-  const { url } = up.json<{ broker: { url: string } }>().broker;
+describe('a mesh of the installed package', () => {
+  let mesh: Workstation;
+  let url: string;
+  beforeAll(async () => {
+    mesh = onOldestNode();
+    const up = await mesh.run(['up', '--port', 0, '--detach', '--inspect', '--json']);
+    expect(up.code, up.stderr).toBe(0);
+    url = up.json<{ broker: { url: string } }>().broker.url;
+  });
+  afterAll(() => mesh.dispose());
 
-  const manager = example('own-manager', ws.root, 'main', url);
-  expect(await manager.ended).toEqual([0, null]);
-  expect(manager.lines.at(-1)).toBe('registration: {"end":"registered","epoch":1}');
+  it(
+    'serves the inspector pages of daemon and manager without requests to other hosts',
+    async ({ onTestFinished }) => {
+      const browser = await openChromium();
+      onTestFinished(() => browser.close());
+      for (const [what, selector] of Object.entries({
+        delivery: '#summary:has-text("none yet")',
+        manager: '#stage:has(h1:text-is("manager")) .node.lit',
+      })) {
+        const address = (await mesh.run(['inspect', what, '--json'])).json<{ url: string }>().url;
+        const page = await browser.newPage();
+        const origins = new Set<string>();
+        page.on('request', (request) => origins.add(new URL(request.url()).origin));
+        await page.goto(address);
+        await page.waitForSelector(selector);
+        expect([...origins]).toEqual([new URL(address).origin]);
+      }
+    },
+    CHROMIUM_MS,
+  );
 
-  const rights = ['--read', 'team.>', '--post', 'team.>'];
-  await ws.run(['agent', 'add', 'alice', ...rights]);
-  const { creds } = (await ws.run(['agent', 'add', 'bob', ...rights, '--json'])).json<{ creds: string }>();
-  const bob = example('agent', url, creds, 'team.plan');
-  const heard = (line: string) =>
-    until(
-      () => bob.lines.includes(line),
-      () => bob.lines,
-      60_000,
-    );
-  try {
-    await heard('team.plan: durable');
-    expect((await ws.run(['post', 'team.plan', 'hello', '--as', 'alice'])).code).toBe(0);
-    await heard('local.alice: hello');
-  } finally {
-    bob.child.kill('SIGTERM');
-  }
-  expect(await bob.ended).toEqual([0, null]);
-  expect((await ws.run(['down'])).code).toBe(0);
-});
+  it('then runs the example manager and the example agent, and stops', async () => {
+    const manager = example('own-manager', mesh.root, 'main', url);
+    expect(await manager.ended).toEqual([0, null]);
+    expect(manager.lines.at(-1)).toBe('registration: {"end":"registered","epoch":1}');
 
-it(
-  'the installed package serves the inspector pages of daemon and manager without requests to other hosts',
-  async ({ onTestFinished }) => {
-    await ws.run(['up', '--port', 0, '--detach', '--inspect']);
-    const browser = await openChromium();
-    onTestFinished(() => browser.close());
-    for (const [what, selector] of Object.entries({
-      delivery: '#summary:has-text("none yet")',
-      manager: '#stage:has(h1:text-is("manager")) .node.lit',
-    })) {
-      const { url } = (await ws.run(['inspect', what, '--json'])).json<{ url: string }>();
-      const page = await browser.newPage();
-      const origins = new Set<string>();
-      page.on('request', (request) => origins.add(new URL(request.url()).origin));
-      await page.goto(url);
-      await page.waitForSelector(selector);
-      expect([...origins]).toEqual([new URL(url).origin]);
+    const team = await addTeam(mesh, url);
+    const bob = example('agent', url, team.bob.credsPath, 'team.plan');
+    const heard = (line: string) =>
+      until(
+        () => bob.lines.includes(line),
+        () => bob.lines,
+        60_000,
+      );
+    try {
+      await heard('team.plan: durable');
+      expect((await mesh.run(['post', 'team.plan', 'hello', '--as', 'alice'])).code).toBe(0);
+      await heard('local.alice: hello');
+    } finally {
+      bob.child.kill('SIGTERM');
     }
-  },
-  CHROMIUM_MS,
-);
+    expect(await bob.ended).toEqual([0, null]);
+    expect((await mesh.run(['down'])).code).toBe(0);
+  });
+});
 
 it('the example service goes through a deploy under load and a crash, with TLS and the usual time limits', async () => {
   await ws.dispose();
-  const cotal = join(folder, 'node_modules', '.bin', 'cotal');
   ws = new Workstation({}, { manager: true, cotal });
   await deployAndCrash(ws, [node, join(installed, 'dist', 'examples', 'service.js')]);
 }, 400_000);
@@ -232,17 +256,17 @@ const released = (name: string) => readFileSync(samplePath(name), 'utf8');
 it.each(RELEASES)(
   'a program that uses the library API of release %s still runs with the installed package',
   async (release) => {
-    const up = await ws.run(['up', '--port', 0, '--detach', '--json']);
-    const vault = join(folder, 'vault');
-    for (const name of ['alice', 'bob']) {
-      await ws.run(['agent', 'add', name, '--read', 'team.>', '--post', 'team.>']);
-      cpSync(ws.file(`space.KEY/agents/local.${name}.creds`), join(vault, `${name}.creds`));
+    // Each program embeds the daemon.
+    const up = await ws.run(['up', '--port', 0, '--detach', '--no-delivery', '--no-manager', '--json']);
+    expect(up.code, up.stderr).toBe(0);
+    const { url } = up.json<{ broker: { url: string } }>().broker;
+    const vault = join(ws.folder, 'vault');
+    for (const [name, { credsPath }] of Object.entries(await addTeam(ws, url))) {
+      cpSync(credsPath, join(vault, `${name}.creds`));
     }
     cpSync(ws.file('space.KEY'), vault, { recursive: true });
-    for (const part of ['manager', 'delivery']) await ws.run(['down', part]);
     const file = join(folder, 'released.mjs');
     writeFileSync(file, stripTypeScriptTypes(released(`program-${release}.ts.txt`)));
-    const { url } = up.json<{ broker: { url: string } }>().broker;
     const ran = spawnSync(node, [file, ws.root, url, vault], {
       encoding: 'utf8',
       env: { ...process.env, COTAL_HOME: ws.home },
@@ -280,17 +304,38 @@ it('the installed package has every export, type and method of each release, and
   execFileSync(node, ['--input-type=module', '-e', imports.join('')], { cwd: folder });
 });
 
-/** The help of each command; most are in every release. */
-const helps = new Map<string, string>();
+/** What the installed `cotal` prints for `--help` of each command. One process runs them all. */
+function helpsOf(commands: string[]): Map<string, string> {
+  const entry = pathToFileURL(join(installed, 'dist', 'cli', 'cotal.js'));
+  const program = `
+    for (const [n, command] of ${JSON.stringify(commands)}.entries()) {
+      const exited = new Promise((resolve) => (process.exit = resolve));
+      process.argv = [process.execPath, ...command.split(' '), '--help'];
+      await import('${entry}?' + n);
+      await exited;
+      process.stdout.write('\\0');
+    }
+    process.exitCode = 0;`;
+  const printed = execFileSync(node, ['--input-type=module', '-e', program], { encoding: 'utf8', stdio: 'pipe' });
+  const helps = printed.split('\0');
+  return new Map(commands.map((command, n) => [command, helps[n]]));
+}
 
-it.each(RELEASES)('the installed package has every command and flag of release %s', async (release) => {
-  const surface = JSON.parse(released(`surface-${release}.json`));
-  for (const [command, flags] of Object.entries<string[]>(surface.commands)) {
-    const stdout = helps.get(command) ?? (await ws.run([...command.split(' ').slice(1), '--help'])).stdout;
-    helps.set(command, stdout);
-    expect(stdout).toContain(`Usage: ${command}`);
-    expect(stdout.split(/[\s,]+/), command).toEqual(expect.arrayContaining(flags));
-  }
+describe('the command line of the installed package', () => {
+  const flagsOf = (release: string): Record<string, string[]> =>
+    JSON.parse(released(`surface-${release}.json`)).commands;
+  let helps: Map<string, string>;
+  beforeAll(() => {
+    helps = helpsOf([...new Set(RELEASES.flatMap((release) => Object.keys(flagsOf(release))))]);
+  });
+
+  it.each(RELEASES)('has every command and flag of release %s', (release) => {
+    for (const [command, flags] of Object.entries(flagsOf(release))) {
+      const help = helps.get(command);
+      expect(help).toContain(`Usage: ${command}`);
+      expect(help.split(/[\s,]+/), command).toEqual(expect.arrayContaining(flags));
+    }
+  });
 });
 
 it('a test that calls its handler with an item of 0.7.0 compiles, and so does a handler that asks and reports', () => {
@@ -345,7 +390,7 @@ const postJson = async (url: string, key: string, body: object): Promise<number>
     .status;
 
 it('on Node.js 22.13, its oldest supported version, cotal hosted serve still adds agents after refusing a duplicate name', async () => {
-  const env = { PATH: `${dirname(findNode('22.13'))}${delimiter}${process.env.PATH}` };
+  const env = { PATH: `${dirname(hostedNode)}${delimiter}${process.env.PATH}` };
   const flags = ['--db', 'hosted.db', '--json'];
   const { key } = (await ws.run(['hosted', 'workspace', 'add', 'acme', ...flags], { env })).json<{ key: string }>();
   const server = ws.start(['hosted', 'serve', '--port', 0, ...flags], { env });

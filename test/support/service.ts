@@ -69,9 +69,10 @@ export async function deployAndCrash(ws, command) {
   const isHalfRetired = async () => (await living()).some(({ state }) => state === 'retiring');
 
   const old = await startService(ws, command);
+  await hasSaid(old, /manager: serving/);
+  const next = await startService(ws, command);
   const load = startLoad(old);
   await load.answered(4);
-  const next = await startService(ws, command);
   load.service = next;
   // The old process still has requests when it is stopped, but none that are on their way to it.
   await load.answered(1);
@@ -100,6 +101,7 @@ export async function deployAndCrash(ws, command) {
   const { principal: overdue } = await addAgent(station, { name: 'task_1_overdue' });
 
   const last = await startService(ws, command);
+  await hasSaid(last, /manager: serving/);
   const isCleared = async () =>
     (await living()).every(({ principal, state }) => state !== 'retiring' && principal !== overdue);
   await until(isCleared, () => last.said, PATIENT);
