@@ -68,7 +68,7 @@ async function flowOfPosts(ws: Workstation, url: string) {
         () => acknowledged.push(text),
         () => {},
       );
-      await pause(100);
+      await pause(500);
     }
     await sender.close();
   })();

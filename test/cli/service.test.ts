@@ -4,8 +4,11 @@ import { cpSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { shownCertificate } from '../../src/services/nats/connection/shown-certificate.ts';
+import { reuseProcess } from '../support/reused-process.ts';
 import { until } from '../support/until.ts';
 import { type Running, Workstation } from '../support/workstation.ts';
+
+reuseProcess();
 
 const LONG = { timeout: 180_000 };
 const JSON_LOG = { COTAL_LOG_FORMAT: 'json' };
@@ -69,7 +72,7 @@ const certificate = () => new X509Certificate(ws.read('broker/tls/server.pem'));
 const port = () => JSON.parse(ws.read('broker/mesh.json')).port;
 
 beforeAll(async () => {
-  await startMesh(['--port', '0', '--tls', '--durability', 'relaxed']);
+  await startMesh(['--port', '0', '--tls', '--durability', 'relaxed'], POD);
   await ok(['agent', 'add', 'bob', '--read', 'jobs', '--post', 'jobs']);
   await ok(['agent', 'add', 'alice', '--read', 'jobs', '--post', 'jobs']);
   await ok(['join', 'jobs', '--as', 'bob']);
@@ -115,38 +118,8 @@ it('an export and a standby’s folder warn of a name that the certificate lacks
   }
 });
 
-it('--advertise puts its names into certificate, exports and backups, and is remembered', LONG, async () => {
-  for (const wrong of ['', '0.0.0.0', 'a b', 'mesh:0', '10.0.0.256']) {
-    expect([wrong, (await ws.run(['up', '--advertise', wrong])).code]).toEqual([wrong, 64]);
-  }
-  await stopMesh();
-  await ok(['up', '--detach']);
-  await ok(['up', '--detach', '--advertise', 'Mesh.invalid, 192.0.2.7:14222,2001:db8::7']);
-  const isShown = async () =>
-    (await shownCertificate(`nats://127.0.0.1:${port()}`, 5_000, AbortSignal.timeout(60_000))) ===
-    certificate().fingerprint256;
-  await until(isShown, 'the running broker shows the new certificate');
-  await ok(['down']);
-  await startMesh([]);
-  expect(certificate().checkHost('mesh.invalid')).toBe('mesh.invalid');
-  for (const address of ['192.0.2.7', '2001:db8::7']) expect(certificate().checkIP(address)).toBe(address);
-  const env = { COTAL_HOME: at('other-home') };
-  const exported = await ok(['agent', 'export', 'bob', '--out', at('bob.creds'), '--json'], { env });
-  expect([exported.json().servers, exported.stderr]).toEqual([`nats://mesh.invalid:${port()}`, '']);
-  expect(readFileSync(at('bob.creds'), 'utf8')).toContain(`nats://mesh.invalid:${port()}`);
-
-  await ok(['backup', at('main.backup')]);
-  await ok(['restore', at('main.backup'), '--root', at('restored')]);
-  expect(readFileSync(at('restored/.cotal/broker/advertise.json'), 'utf8')).toBe(ws.read('broker/advertise.json'));
-  await stopMesh();
-  await startMesh(['--advertise', 'off']);
-  const local = await ok(['agent', 'export', 'bob', '--out', at('bob.creds'), '--json']);
-  expect(local.json().servers).toBe(`nats://127.0.0.1:${port()}`);
-});
-
 it('the variables of Kubernetes Services and empty log settings are ignored, a misspelt one is not', LONG, async () => {
-  await stopMesh();
-  await startMesh([], POD);
+  // The mesh was started with them too.
   await ok(['doctor'], { env: POD });
   for (const env of [{ COTAL_MANAGER_LEASE_TTL: '1' }, { COTAL_MANAGER_PORT: '9465' }, { COTAL_LOG_FORMAT: 'jsn' }]) {
     const ran = await ws.run(['up'], { env });
@@ -209,4 +182,34 @@ it('status and doctor say that the daemon is of another version than the command
     for (const part of ['delivery', 'manager']) expect(ran.stdout).toMatch(new RegExp(`${part}\\.lease${warning}`));
     expect((await ok([command])).stdout).not.toContain('it runs plane3');
   }
+});
+
+it('--advertise puts its names into certificate, exports and backups, and is remembered', LONG, async () => {
+  for (const wrong of ['', '0.0.0.0', 'a b', 'mesh:0', '10.0.0.256']) {
+    expect([wrong, (await ws.run(['up', '--advertise', wrong])).code]).toEqual([wrong, 64]);
+  }
+  const brokerOnly = ['--no-delivery', '--no-manager'];
+  await stopMesh();
+  await ok(['up', '--detach', ...brokerOnly]);
+  await ok(['up', '--detach', ...brokerOnly, '--advertise', 'Mesh.invalid, 192.0.2.7:14222,2001:db8::7']);
+  const isShown = async () =>
+    (await shownCertificate(`nats://127.0.0.1:${port()}`, 5_000, AbortSignal.timeout(60_000))) ===
+    certificate().fingerprint256;
+  await until(isShown, 'the running broker shows the new certificate');
+  await ok(['down']);
+  await startMesh(brokerOnly);
+  expect(certificate().checkHost('mesh.invalid')).toBe('mesh.invalid');
+  for (const address of ['192.0.2.7', '2001:db8::7']) expect(certificate().checkIP(address)).toBe(address);
+  const env = { COTAL_HOME: at('other-home') };
+  const exported = await ok(['agent', 'export', 'bob', '--out', at('bob.creds'), '--json'], { env });
+  expect([exported.json().servers, exported.stderr]).toEqual([`nats://mesh.invalid:${port()}`, '']);
+  expect(readFileSync(at('bob.creds'), 'utf8')).toContain(`nats://mesh.invalid:${port()}`);
+
+  await ok(['backup', at('main.backup')]);
+  await ok(['restore', at('main.backup'), '--root', at('restored')]);
+  expect(readFileSync(at('restored/.cotal/broker/advertise.json'), 'utf8')).toBe(ws.read('broker/advertise.json'));
+  await stopMesh();
+  await startMesh([...brokerOnly, '--advertise', 'off']);
+  const local = await ok(['agent', 'export', 'bob', '--out', at('bob.creds'), '--json']);
+  expect(local.json().servers).toBe(`nats://127.0.0.1:${port()}`);
 });
