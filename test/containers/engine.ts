@@ -77,7 +77,9 @@ export class Engine {
   }
 
   #withEnv(command: string[]) {
-    return ['/usr/bin/env', '-i', 'HOME=/home/cotal', ...this.#image.config.Env, ...command];
+    // Only the build needs the machine's certificates, which Node.js would read at each start.
+    const env = this.#image.config.Env.filter((each) => !each.startsWith('NODE_EXTRA_CA_CERTS='));
+    return ['/usr/bin/env', '-i', 'HOME=/home/cotal', ...env, ...command];
   }
 
   /** The name of a service leads to all its containers. */

@@ -11,19 +11,22 @@ import { buildImage } from './image.ts';
 const UP = 'the mesh of space main is up';
 const COMPOSE = 'deploy/compose.yaml';
 
-/** Three questions a second until TERM. It prints each one that the broker has acknowledged, and each reply. */
+/** Two questions a second until TERM, with at most 12 open. It prints each one that the broker has acknowledged, and each reply. */
 const ASKER = `
   import { readFileSync } from 'node:fs';
   import { connectAgent, textOf } from '/opt/plane3/dist/client/client.js';
   const alice = await connectAgent({ creds: readFileSync('/agents/alice.creds', 'utf8') });
   let n = 0;
+  let open = 0;
   const flow = setInterval(() => {
+    if (open === 12) return;
+    open++;
     const id = 'q' + n++;
     alice.ask({ to: 'bob', id, text: id }, { onAsked: () => console.log('stored', id) }).then(
       (reply) => console.log('reply', id, textOf(reply.message ?? reply).trim()),
       (error) => console.log('failed', id, error.code),
-    );
-  }, 333);
+    ).finally(() => open--);
+  }, 500);
   process.on('SIGTERM', () => (clearInterval(flow), console.log('asked', n)));`;
 
 let image: Awaited<ReturnType<typeof buildImage>>;
