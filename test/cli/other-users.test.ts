@@ -30,22 +30,29 @@ const SERVICE = 65_534;
 const STRANGER = 54_321;
 const asUser = (uid: number) => `setpriv --reuid ${uid} --regid ${uid} --clear-groups`;
 
-/** Runs `cotal` behind the words in WRAPPER. The checkout is mounted elsewhere if other users cannot reach it. */
+const tools = new Workstation();
+const checkout = resolve('.');
+const isOpen = spawnSync('sh', ['-c', `${asUser(STRANGER)} test -x '${checkout}/bin/cotal'`]).status === 0;
+/** The checkout is mounted elsewhere if other users cannot reach it. */
+const reachable = isOpen ? checkout : join(tools.folder, 'plane3');
+
+/** Runs `cotal` behind the words in WRAPPER. */
 function writeWrapper(folder: string): string {
-  const checkout = resolve('.');
-  const isOpen = spawnSync('sh', ['-c', `${asUser(STRANGER)} test -x '${checkout}/bin/cotal'`]).status === 0;
   mkdirSync(join(folder, 'plane3'));
-  const mounted = `unshare -m sh -c 'mount --bind "${checkout}" ${folder}/plane3 && exec "$@"' sh`;
-  const line = isOpen ? `$WRAPPER '${checkout}/bin/cotal'` : `${mounted} $WRAPPER ${folder}/plane3/bin/cotal`;
-  writeFileSync(join(folder, 'cotal'), `#!/bin/sh\nexec ${line} "$@"\n`, { mode: 0o755 });
+  const mounting = isOpen ? '' : `unshare -m sh -c 'mount --bind "${checkout}" ${reachable} && exec "$@"' sh`;
+  const script = `#!/bin/sh\nexec ${mounting} $WRAPPER '${reachable}/bin/cotal' "$@"\n`;
+  writeFileSync(join(folder, 'cotal'), script, { mode: 0o755 });
   copyFileSync(process.env.COTAL_NATS_SERVER, join(folder, 'nats-server'));
   chmodSync(folder, 0o755);
   return join(folder, 'cotal');
 }
 
-const tools = new Workstation();
 const ws = new Workstation(
-  { COTAL_NATS_SERVER: join(tools.folder, 'nats-server'), COTAL_HOME: '' },
+  {
+    COTAL_NATS_SERVER: join(tools.folder, 'nats-server'),
+    COTAL_HOME: '',
+    NODE_OPTIONS: process.env.NODE_OPTIONS.replaceAll(`${checkout}/`, `${reachable}/`),
+  },
   { manager: true, cotal: writeWrapper(tools.folder) },
 );
 const at = (name: string) => join(ws.folder, name);
@@ -71,7 +78,9 @@ beforeAll(async () => {
   chownSync(ws.root, SERVICE, SERVICE);
   mkdirSync(at('private'), { mode: 0o700 });
   mkdirSync(at('read-only'), { mode: 0o755 });
-  await ran(0, service, 'up', '--detach', '--port', '0', '--tls', '--durability', 'relaxed');
+  // This start has no bundle, like a user's: it loads the source of a checkout that the service may not write.
+  const fromSource = { env: { ...service.env, NODE_OPTIONS: '' } };
+  await ran(0, fromSource, 'up', '--detach', '--port', '0', '--tls', '--durability', 'relaxed');
 }, 180_000);
 afterAll(async () => {
   await ws.dispose();

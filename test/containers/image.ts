@@ -1,6 +1,6 @@
 /**
- * Builds deploy/Dockerfile without an engine or a registry of images: with buildah, on a base from debootstrap that has this
- * machine's mirror, Node.js and npm. The base and the layers are kept in ~/.cache/plane3/image; delete it to build anew.
+ * Builds deploy/Dockerfile without an engine or a registry of images: with buildah, on a base from mmdebstrap that has this
+ * machine's mirror, Node.js and npm. The base is kept in ~/.cache/plane3/image; delete it to build anew.
  */
 import { cpSync, globSync, mkdirSync, readFileSync, realpathSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { homedir } from 'node:os';
@@ -24,16 +24,21 @@ async function buildBase() {
   if (mirror === undefined) throw new Error("apt's sources name no Debian mirror");
   const container = await buildah('from', 'scratch');
   const root = await buildah('mount', container);
-  // The folder is thrown away if this fails, so dpkg need not sync each file.
-  mkdirSync(join(root, 'etc/dpkg/dpkg.cfg.d'), { recursive: true });
-  writeFileSync(join(root, 'etc/dpkg/dpkg.cfg.d/unsafe-io'), 'force-unsafe-io\n');
-  await run('unshare', '--mount', 'debootstrap', '--variant=minbase', SUITE, root, mirror);
-  for (const each of globSync(join(root, 'var/cache/apt/archives/*.deb'))) rmSync(each);
-  // Such as a proxy that the mirror needs.
+  // Such as a proxy that the mirror needs. Like the options of dpkg, they stay in the base.
   const settings = (await run('apt-config', 'dump', 'Acquire'))
     .split('\n')
     .filter((line) => !line.includes('IndexTargets'));
-  writeFileSync(join(root, 'etc/apt/apt.conf.d/99machine'), `${settings.join('\n')}\n`);
+  const aptOptions = join(CACHE, 'apt.conf');
+  writeFileSync(aptOptions, `${settings.join('\n')}\n`);
+  const options = [
+    '--variant=minbase',
+    `--aptopt=${aptOptions}`,
+    // The folder is thrown away if this fails, so dpkg need not sync each file.
+    '--dpkgopt=force-unsafe-io',
+    // Debian's slim images lack these too.
+    ...['doc', 'info', 'locale'].map((name) => `--dpkgopt=path-exclude=/usr/share/${name}/*`),
+  ];
+  await run('unshare', '--mount', 'mmdebstrap', ...options, SUITE, root, mirror);
 
   const npm = resolve(realpathSync(await run('sh', '-c', 'command -v npm')), '../..');
   cpSync(npm, join(root, 'usr/local/lib/node_modules/npm'), { recursive: true });
@@ -66,13 +71,10 @@ export async function buildImage() {
   await buildah('rm', '--all');
   if (!(await buildah('images', '--format', '{{.Name}}:{{.Tag}}')).includes(BASE)) await buildBase();
   const clone = await awkwardClone();
-  const build = [
-    ...['bud', '--isolation', 'chroot', '--format', 'docker', '--layers', '--pull-never'],
-    ...['--build-arg', `BASE=${BASE}`, '--file', 'deploy/Dockerfile'],
-  ];
-  // With a name, the layers of this stage outlast the removal of those from earlier runs.
-  await buildah(...build, '--target', 'build', '--tag', `${IMAGE}-build`, clone);
-  await buildah(...build, '--tag', IMAGE, clone);
+  await buildah(
+    ...['bud', '--isolation', 'chroot', '--format', 'docker', '--pull-never'],
+    ...['--build-arg', `BASE=${BASE}`, '--file', 'deploy/Dockerfile', '--tag', IMAGE, clone],
+  );
   await buildah('rmi', '--prune');
   const container = await buildah('from', '--pull-never', IMAGE);
   return {
