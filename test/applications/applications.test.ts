@@ -64,7 +64,7 @@ beforeAll(async () => {
   const installing = promisify(execFile)('npm', [...npm, ...packages]);
   island = await startIsland();
   model = serveModel(island.listener);
-  const mesh = succeed(`cotal up --detach --durability relaxed
+  const mesh = succeed(`cotal up --detach --no-manager --durability relaxed
     for name in alice bob carol; do cotal agent add $name --direct --read 'team.>' --post 'team.>'; done
     cotal join team.plan --as bob`);
   await Promise.all([installing, mesh]);
@@ -144,20 +144,24 @@ describe.each(applications)('$name', (application) => {
     expect(await succeed('cotal inbox --as carol')).toBe('no new posts\n');
   });
 
-  it(`${name} under cotal work answers a waiting question once, although its first run fails and the daemon is killed`, async () => {
+  // Only the worker notices that the daemon is gone, so one application is enough for that.
+  const killsDaemon = application === applications[0];
+  const mishaps = `its first run fails${killsDaemon ? ' and the daemon is killed' : ''}`;
+
+  it(`${name} under cotal work answers a waiting question once, although ${mishaps}`, async () => {
     configure(application, false);
     const [line] = new RegExp(`^cotal work .* -- ${name} .*`, 'm').exec(page) ?? [];
     const question = `What is six times seven, ${name}?`;
     const asked = succeed(`cotal ask team.plan '${question}' --as alice`);
     await succeed('cotal inbox --as bob --no-confirm --wait 2m');
     const seen = model.play(application, { status: 429 }, () => {
-      process.kill(ws.recorded('delivery') ?? Number.NaN, 'SIGKILL');
+      if (killsDaemon) process.kill(ws.recorded('delivery') ?? Number.NaN, 'SIGKILL');
       return { text: '42' };
     });
     await succeed(`${line?.replace(' -- ', ' --limit 1 -- ')}`);
     expect(await asked).toBe('42\n');
     expect(seen.map(({ prompt }) => prompt.includes(question))).toEqual([true, true]);
-    await succeed('cotal up --detach --standby');
+    if (killsDaemon) await succeed('cotal up --detach --no-manager --standby');
     await untilNothingPending();
     const history = await succeed('cotal channel history team.plan --as alice');
     expect(history.slice(history.indexOf(question)).match(/: 42$/gm)).toHaveLength(1);

@@ -4,7 +4,19 @@ const { registerHooks } = require('node:module');
 const { join } = require('node:path');
 const { pathToFileURL } = require('node:url');
 
-const COMMANDS = ['up', 'deliver', 'manager', 'work', 'mcp', 'provider', 'timer', 'backup', 'cluster'];
+const COMMANDS = [
+  'up',
+  'deliver',
+  'manager',
+  'work',
+  'mcp',
+  'provider',
+  'timer',
+  'backup',
+  'cluster',
+  'hosted',
+  'history',
+];
 const ENTRY = join(__dirname, '../../src/cli/cotal.ts');
 const SHORT = join(__dirname, '../../bin/short.cjs');
 
