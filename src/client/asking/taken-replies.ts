@@ -22,6 +22,8 @@ interface Due {
   seq: number | undefined;
   /** The sequence of the question that this reply answers. */
   readonly asked: number;
+  /** When `ask` consumed the reply. */
+  readonly takenAt: number;
   /** Whether a series of attempts to confirm it has begun and not ended. */
   isTried?: boolean;
 }
@@ -29,7 +31,7 @@ interface Due {
 /** The state of each reply just before the daemon tried to confirm it. `pending` therefore means that it is now confirmed. */
 type States = Map<Due, PostState['state'] | undefined>;
 
-/** How long replies are gathered for one batch. */
+/** How long the oldest reply of a batch waits. Meanwhile more are gathered, and the client's reader may confirm some. */
 const GATHER_MS = 200;
 const AGAIN_MS = 3_000;
 /**
@@ -82,7 +84,8 @@ export class TakenReplies {
       const [oldest = key] = this.#taken;
       this.#taken.delete(oldest);
     }
-    this.#due.set(key, { key, reply: replyOf(message), identity: identityOf(message), ...seqs });
+    const takenAt = performance.now();
+    this.#due.set(key, { key, reply: replyOf(message), identity: identityOf(message), takenAt, ...seqs });
     this.#confirmAfter(GATHER_MS);
   }
 
@@ -119,8 +122,18 @@ export class TakenReplies {
     this.#timerAt = at;
     this.#timer = setTimeout(() => {
       this.#timerAt = Number.POSITIVE_INFINITY;
-      void this.#tryToConfirm([...this.#due.values()].filter(({ isTried }) => !isTried));
+      this.#confirmIfOverdue();
     }, ms).unref();
+  }
+
+  /** Starts a batch once its oldest reply has waited long enough. A reader that keeps up with the replies thus needs no batch. */
+  #confirmIfOverdue(): void {
+    const untried = [...this.#due.values()].filter(({ isTried }) => !isTried);
+    const [oldest] = untried;
+    if (oldest === undefined) return;
+    const leftMs = oldest.takenAt + GATHER_MS - performance.now();
+    if (leftMs > 0) this.#confirmAfter(leftMs);
+    else void this.#tryToConfirm(untried);
   }
 
   /** Makes a series of attempts. Its pauses hold up no other series, so a reply that is not found delays no later one. */

@@ -57,6 +57,25 @@ it('a reader that confirms the replies one by one does not put off the batch for
   expect(await batch.promise).toBe(6);
 });
 
+it('no batch is sent for young replies while a reader keeps up, and none waits longer than 200 ms', async () => {
+  vi.useFakeTimers();
+  onTestFinished(() => vi.useRealTimers());
+  const batch = Promise.withResolvers();
+  const { ask } = daemon({ settlePosts: ({ replies }) => new Promise(() => batch.resolve(replies)) });
+  const taken = new TakenReplies(ask, 'to.ann', { tell: expect.fail });
+  for (const id of ids.slice(0, 10)) {
+    taken.add(replyTo(id), { seq: undefined, asked: 1 });
+    vi.advanceTimersByTime(60);
+    expect(vi.getTimerCount()).toBe(1);
+    taken.has(replyTo(id), true);
+  }
+  taken.add(replyTo('unread'), { seq: undefined, asked: 1 });
+  vi.advanceTimersByTime(200);
+  expect(vi.getTimerCount()).toBe(0);
+  vi.useRealTimers();
+  expect(await batch.promise).toMatchObject([{ replyTo: 'unread' }]);
+});
+
 it('a reply that the daemon does not find holds up no later reply', async () => {
   const [search, later] = [Promise.withResolvers(), Promise.withResolvers()];
   const { ask } = daemon({
