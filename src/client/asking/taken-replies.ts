@@ -22,10 +22,8 @@ interface Due {
   seq: number | undefined;
   /** The sequence of the question that this reply answers. */
   readonly asked: number;
-  /** When `ask` consumed the reply. */
-  readonly takenAt: number;
-  /** Whether a series of attempts to confirm it has begun and not ended. */
-  isTried?: boolean;
+  /** When the next series of attempts to confirm it has to begin. Infinite during a series. */
+  dueAt: number;
 }
 
 /** The state of each reply just before the daemon tried to confirm it. `pending` therefore means that it is now confirmed. */
@@ -84,9 +82,9 @@ export class TakenReplies {
       const [oldest = key] = this.#taken;
       this.#taken.delete(oldest);
     }
-    const takenAt = performance.now();
-    this.#due.set(key, { key, reply: replyOf(message), identity: identityOf(message), takenAt, ...seqs });
-    this.#confirmAfter(GATHER_MS);
+    const dueAt = performance.now() + GATHER_MS;
+    this.#due.set(key, { key, reply: replyOf(message), identity: identityOf(message), dueAt, ...seqs });
+    this.#wakeAt(dueAt);
   }
 
   /**
@@ -115,31 +113,29 @@ export class TakenReplies {
   }
 
   /** Sets the timer, unless it is set to fire sooner. */
-  #confirmAfter(ms: number): void {
-    const at = performance.now() + ms;
+  #wakeAt(at: number): void {
     if (at >= this.#timerAt) return;
     clearTimeout(this.#timer);
     this.#timerAt = at;
-    this.#timer = setTimeout(() => {
-      this.#timerAt = Number.POSITIVE_INFINITY;
-      this.#confirmIfOverdue();
-    }, ms).unref();
+    this.#timer = setTimeout(() => this.#confirmOverdue(), Math.max(0, at - performance.now())).unref();
   }
 
-  /** Starts a batch once its oldest reply has waited long enough. A reader that keeps up with the replies thus needs no batch. */
-  #confirmIfOverdue(): void {
-    const untried = [...this.#due.values()].filter(({ isTried }) => !isTried);
-    const [oldest] = untried;
-    if (oldest === undefined) return;
-    const leftMs = oldest.takenAt + GATHER_MS - performance.now();
-    if (leftMs > 0) this.#confirmAfter(leftMs);
-    else void this.#tryToConfirm(untried);
+  /**
+   * Starts a batch if a reply is overdue, and adds the replies that would soon follow. No batch is needed while the client's
+   * reader confirms each reply in time.
+   */
+  #confirmOverdue(): void {
+    this.#timerAt = Number.POSITIVE_INFINITY;
+    const now = performance.now();
+    const batch = [...this.#due.values()].filter(({ dueAt }) => dueAt <= now + GATHER_MS);
+    if (batch.some(({ dueAt }) => dueAt <= now)) void this.#tryToConfirm(batch);
+    for (const { dueAt } of this.#due.values()) this.#wakeAt(dueAt);
   }
 
   /** Makes a series of attempts. Its pauses hold up no other series, so a reply that is not found delays no later one. */
   async #tryToConfirm(replies: readonly Due[]): Promise<void> {
     const stillDue = (): Due[] => replies.filter(({ key }) => this.#due.has(key));
-    for (const due of replies) due.isTried = true;
+    for (const due of replies) due.dueAt = Number.POSITIVE_INFINITY;
     try {
       for (const waitMs of STORED_WAITS_MS) {
         if (stillDue().length === 0) return;
@@ -147,7 +143,9 @@ export class TakenReplies {
         if (waitMs > 0) await Promise.all(stillDue().map((due) => this.#findInHistory(due)));
         const isLastTry = waitMs === STORED_WAITS_MS.at(-1);
         // Decided before the request: another series may find the reply in the history while an older `absent` is on its way.
-        for (const due of stillDue()) this.#queued.set(due, isLastTry || due.seq !== undefined);
+        for (const due of stillDue()) {
+          this.#queued.set(due, isLastTry || due.seq !== undefined || this.#queued.get(due) === true);
+        }
         await this.#attempt('');
       }
       this.#whyUnconfirmed = 'the daemon has not found them yet';
@@ -156,8 +154,9 @@ export class TakenReplies {
       // The agent was retired, so it has no pending posts left to confirm.
       if (isRefusal(error, 'rail.no-lifecycle')) this.#due.clear();
     }
-    for (const due of replies) due.isTried = false;
-    if (stillDue().length > 0) this.#confirmAfter(AGAIN_MS);
+    const againAt = performance.now() + AGAIN_MS;
+    for (const due of replies) due.dueAt = againAt;
+    if (stillDue().length > 0) this.#wakeAt(againAt);
   }
 
   /** Makes one attempt for all queued replies. `batched` makes sure that only one attempt runs at a time. */

@@ -76,6 +76,28 @@ it('no batch is sent for young replies while a reader keeps up, and none waits l
   expect(await batch.promise).toMatchObject([{ replyTo: 'unread' }]);
 });
 
+it('after a failed batch, a new reply does not bring the failed ones back before their pause is over', async () => {
+  const batches = [];
+  const { ask } = daemon({
+    settlePosts: ({ replies }) => {
+      if (batches.push(replies.map((reply) => reply.replyTo)) === 1) throw new Error('too many reads');
+      return { states: replies.map(() => ({ state: 'pending' })) };
+    },
+  });
+  vi.useFakeTimers({ toFake: ['performance', 'setTimeout', 'clearTimeout'] });
+  onTestFinished(() => vi.useRealTimers());
+  const taken = new TakenReplies(ask, 'to.ann', { tell: expect.fail });
+  taken.add(replyTo('failed'), { seq: undefined, asked: 1 });
+  await taken.confirm();
+  taken.add(replyTo('new'), { seq: undefined, asked: 1 });
+  for (const [at, ms] of [200, 2_800].entries()) {
+    vi.advanceTimersByTime(ms);
+    while (batches.length < at + 2) await setImmediate();
+    await setImmediate();
+  }
+  expect(batches).toEqual([['failed'], ['new'], ['failed']]);
+});
+
 it('a reply that the daemon does not find holds up no later reply', async () => {
   const [search, later] = [Promise.withResolvers(), Promise.withResolvers()];
   const { ask } = daemon({
