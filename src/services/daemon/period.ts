@@ -197,6 +197,8 @@ export class ServingPeriod {
       ...shared,
       isRouted: (seq) => this.fanout.isSettled(seq),
       routed: (seq) => this.fanout.settledTo(seq),
+      writerFloor: () => this.fanout.floor,
+      isWriterBehind: (seq) => this.fanout.isBehind(seq),
       record: this.#record,
       settle: (member, entries) => this.#review(memberKey(member), { kind: 'settle', entries }),
       moving: (agent, move) => moves.run(nameOf(agent), '', move),

@@ -468,6 +468,19 @@ export class FanoutWork {
     return this.#position >= seq && this.#buffer.every((post) => post.seq > seq);
   }
 
+  /**
+   * Whether a post up to `seq` still has to be fanned out; true if CHAT does not answer. Unlike `isSettled`, it overlooks posts
+   * that were deleted before the writer got them: the writer passes their sequences only with the next post.
+   */
+  async isBehind(seq: number): Promise<boolean> {
+    const includesPost = (posts: readonly StoredPost[]): boolean => posts.some((post) => post.seq <= seq);
+    if (this.#position < seq && !includesPost(this.#buffer)) {
+      const next = await this.#ports.posts.page({ channel: '>', after: this.#position, limit: 1 });
+      if (next.kind === 'silent' || includesPost(next.posts)) return !this.isSettled(seq);
+    }
+    return includesPost(this.#buffer);
+  }
+
   #wakeWaiters(): void {
     const isFailing = this.uncopied !== 0;
     for (const waiter of this.#settleWaiters.splice(0)) {

@@ -1,5 +1,5 @@
 /** The daemon's rules for jobs that no seed is sure to reach, in the simulated mesh. Its ledger watches each case too. */
-import { expect, it, onTestFinished } from 'vitest';
+import { expect, it, onTestFinished, vi } from 'vitest';
 import { startJobs, wait } from '../../support/world/job-schedule.ts';
 
 const times = <T>(length: number, make: (n: number) => T): T[] => Array.from({ length }, (_, n) => make(n));
@@ -141,17 +141,48 @@ it.each(['pendingCount', 'peekPending', 'peekAddressed'])(
   },
 );
 
-it('nothing waits for the writer to reach a last post that was deleted', async () => {
-  const { world, people, holdWriter } = await start();
-  const [ann, ben, cat] = people;
-  await holdWriter();
-  const job = world.postDirect(ann, ben);
-  job.cause = 'deleted';
-  world.broker.chat.remove(job.seq);
+/** Posts to each of `recipients` while CHAT delivers nothing to the writer, and deletes the last of these posts. */
+function postAndDeleteLast(world, recipients) {
+  const withheld = vi.spyOn(world.broker.fanout, 'next').mockReturnValue(undefined);
+  const last = recipients.map((to) => world.postDirect(world.people[0], to)).at(-1);
+  last.cause = 'deleted';
+  world.broker.chat.remove(last.seq);
+  return () => withheld.mockRestore();
+}
+
+it.each([
+  ['pendingCount', {}, { pending: 0 }],
+  ['settlePosts', { replies: [{ from: 'local.ann', id: 'reply', replyTo: 'job' }] }, { states: [{ state: 'absent' }] }],
+  ['skipPosts', { channel: 'ops', upTo: 1_000 }, { more: false }],
+])('%s does not wait for the writer to reach a last post that was deleted', async (op, args, expected) => {
+  const { world, people } = await start();
+  const [, ben, cat] = people;
+  postAndDeleteLast(world, [ben])();
+  const answers = [];
+  world.ask(cat, { op, args }, (answer) => answers.push(answer));
+  await world.network.quiesce();
+  expect(answers).toMatchObject([expected]);
+});
+
+it('a post that has not reached the writer is counted although the post after it was deleted', async () => {
+  const { world, people } = await start();
+  const [, ben, cat] = people;
+  const release = postAndDeleteLast(world, [cat, ben]);
   const answers = [];
   world.ask(cat, { op: 'pendingCount', args: {} }, ({ pending }) => answers.push(pending));
   await world.network.quiesce();
-  expect(answers).toEqual([0]);
+  release();
+  await wait(world, () => answers.length > 0, 5_000);
+  expect(answers).toEqual([1]);
+});
+
+it.each([0, 1])('%i pending posts are counted while CHAT does not answer', async (count) => {
+  const { world, people, rest, ask } = await start();
+  const [ann, , cat] = people;
+  times(count, () => world.postDirect(ann, cat));
+  await rest();
+  onTestFinished(world.faults.hold('posts.frontier', 1));
+  expect(await ask(cat, 'pendingCount', {})).toMatchObject({ pending: count });
 });
 
 it.each(['the same', 'the next'])(

@@ -7,7 +7,7 @@ import type { Member } from '../../../domain/names.ts';
 import type { Entry } from '../../../domain/wire/entry.ts';
 import type { ArgsOf, DataOf } from '../../../domain/wire/rail.ts';
 import { readChatSubject } from '../../../domain/wire/subjects.ts';
-import type { Entries, HeldEntry, Pause, Posts } from '../../ports.ts';
+import type { Entries, HeldEntry } from '../../ports.ts';
 import type { OwedPorts } from '../../reader/queries/owed-answers.ts';
 import { stillPending } from '../../reader/queries/peek.ts';
 import type { Found, PostRecord } from '../../reader/queries/record.ts';
@@ -15,17 +15,13 @@ import { entriesAt } from '../../reader/queries/sorted-entries.ts';
 import { shortId } from '../../short-id.ts';
 import { answered } from '../../silence.ts';
 import type { Aside } from './read-turns.ts';
-import { briefly, onceListed } from './short-waits.ts';
+import { awaitWriter, onceListed, type WriterPorts } from './short-waits.ts';
 
-export interface ConfirmPorts {
+export interface ConfirmPorts extends WriterPorts {
   readonly space: string;
-  readonly posts: Posts;
-  readonly pause: Pause;
   readonly record: PostRecord;
   /** Whether the writer has stored the entries of this post. */
   isRouted(seq: number): boolean;
-  /** Resolves once the writer has stored the entries of this post, or as soon as the writer fails to fan posts out. */
-  routed(seq: number): Promise<void>;
   /**
    * Removes these entries of the member, and their copies. `entries` maps each entry's sequence in INBOX to its post's sequence
    * in CHAT.
@@ -47,8 +43,7 @@ export async function confirmReplies(
   const named = replies.map(({ from, id, replyTo = '' }) => ({ from, id: shortId(id), replyTo: shortId(replyTo) }));
   const wanted = new Set(named.map(keyOf));
   const frontier = answered(await ports.posts.frontier());
-  if (!ports.isRouted(frontier.seq)) await aside(briefly(ports, ports.routed(frontier.seq)));
-  const isRouted = ports.isRouted(frontier.seq);
+  const isRouted = await awaitWriter(ports, aside, frontier.seq);
   const query = { member, channel: directChannel(member.actor), ids: named.map(({ id }) => id), isForRemoval: true };
   const found = await onceListed(ports, aside, () =>
     ports.record.find(query, (post) => wanted.has(keyOf(post)), ['pending']),

@@ -4,16 +4,27 @@
  */
 import type { Pause, Posts } from '../../ports.ts';
 import type { PostRecord } from '../../reader/queries/record.ts';
-import { answered } from '../../silence.ts';
 import type { Aside } from './read-turns.ts';
+
+export interface WriterPorts {
+  readonly posts: Posts;
+  readonly pause: Pause;
+  /** The sequence up to which the writer has stored the entries of all posts. */
+  writerFloor(): number;
+  /** Whether the writer has yet to store the entries of a post up to this sequence. Deleted posts do not count. */
+  isWriterBehind(seq: number): Promise<boolean>;
+  /** Resolves once the writer has stored the entries of this post, or as soon as the writer fails to fan posts out. */
+  routed(seq: number): Promise<void>;
+}
 
 const WAIT_MS = 1_000;
 
-export const briefly = (
+/** Resolves with the value of `awaited`, or with undefined once the time is over. */
+export const briefly = <T>(
   { pause }: { pause: Pause },
-  awaited: Promise<unknown>,
+  awaited: Promise<T>,
   mostMs: number = WAIT_MS,
-): Promise<unknown> => Promise.race([awaited, pause(mostMs)]);
+): Promise<T | undefined> => Promise.race([awaited, pause(mostMs).then(() => undefined)]);
 
 /**
  * Calls `read`, which looks up pending or parked posts. If the result is `unknown`, because a long backlog is still being
@@ -30,25 +41,29 @@ export async function onceListed<T>(
   return read();
 }
 
+/** Waits briefly for the writer to fan out all posts up to `seq`. Returns whether it has. */
+export async function awaitWriter(ports: WriterPorts, aside: Aside, seq: number): Promise<boolean> {
+  if (!(await ports.isWriterBehind(seq))) return true;
+  await aside(briefly(ports, ports.routed(seq)));
+  return !(await ports.isWriterBehind(seq));
+}
+
 /**
  * Calls `read`, which looks for a member's pending posts. A post that was just stored is pending only once the writer has fanned
  * it out. So if `read` finds none while the writer is behind, this waits briefly for the writer and calls `read` once more.
  */
 export async function onceRouted<T>(
-  ports: { posts: Posts; pause: Pause; isRouted(seq: number): boolean; routed(seq: number): Promise<void> },
+  ports: WriterPorts,
   aside: Aside,
   read: () => Promise<T>,
   isEmpty: (answer: T) => boolean,
 ): Promise<T> {
-  const frontier = await ports.posts.frontier();
-  // Pending posts can be read without CHAT.
-  if (frontier.kind === 'silent') return read();
-  const { seq } = frontier;
-  const wasRouted = ports.isRouted(seq);
+  const floor = ports.writerFloor();
   const first = await read();
-  if (wasRouted || !isEmpty(first)) return first;
-  // If the last post was deleted before the writer got it, the writer stays behind until the next post.
-  const last = answered(await ports.posts.between({ after: seq - 1, upTo: seq }));
-  if (last.posts.length > 0) await aside(briefly(ports, ports.routed(seq)));
+  if (!isEmpty(first)) return first;
+  // Pending posts can be read without CHAT, so the answer stands if that stream is silent.
+  const frontier = await briefly(ports, ports.posts.frontier());
+  if (frontier?.kind !== 'frontier' || frontier.seq <= floor) return first;
+  await awaitWriter(ports, aside, frontier.seq);
   return read();
 }

@@ -15,7 +15,7 @@ import { readSorted } from '../../reader/queries/sorted-entries.ts';
 import { answered } from '../../silence.ts';
 import type { ConfirmPorts } from './confirm-posts.ts';
 import type { Aside } from './read-turns.ts';
-import { briefly } from './short-waits.ts';
+import { awaitWriter } from './short-waits.ts';
 
 export async function skipPosts(
   ports: ConfirmPorts & OwedPorts,
@@ -24,8 +24,7 @@ export async function skipPosts(
   aside: Aside,
 ): Promise<DataOf<'skipPosts'>> {
   const upTo = Math.min(named, answered(await ports.posts.frontier()).seq);
-  if (!ports.isRouted(upTo)) await aside(briefly(ports, ports.routed(upTo)));
-  const isComing = await awaitsWriter(ports, upTo);
+  const isRouted = await awaitWriter(ports, aside, upTo);
   const page = await readSorted(ports, { member, channel, after, limit: ports.window });
   const inRange = page.entries.filter(({ entry }) => entry.seq <= upTo);
   const posts = inRange.map(({ entry }) => entry);
@@ -37,15 +36,6 @@ export async function skipPosts(
   // A parked post that is retried goes to the end of INBOX, behind newer posts. So one post beyond `upTo` does not mean that no
   // older ones follow, and skipping ends only at a whole page of posts beyond `upTo`.
   const isPast = inRange.length === 0 && page.entries.length > 0;
-  const more = !isPast && (page.more || isComing);
+  const more = !isPast && (page.more || !isRouted);
   return { skipped: skipped.length, kept: released.length - skipped.length, upTo, after: page.upTo, more };
-}
-
-/**
- * Whether the writer has yet to fan out this post. False if the post has left the history, since the writer will never see
- * it.
- */
-async function awaitsWriter(ports: ConfirmPorts, seq: number): Promise<boolean> {
-  if (ports.isRouted(seq)) return false;
-  return answered(await ports.posts.between({ after: seq - 1, upTo: seq })).posts.length > 0;
 }
