@@ -202,6 +202,20 @@ it('in a race with the answer, a reply counts whenever it comes, and every other
     expect(again).toBe(isAnswered ? job.id : 'gone');
   }
   await read.end();
+
+  const pool = [worker('jon'), worker('jon')];
+  for (const each of pool) await mesh.ws.said(each, 'working as');
+  finish('quick', 'echo yes');
+  const raced = Array.from({ length: 12 }, (_, n) => ({ to: 'jon', id: `pool${n}` }));
+  for (const job of raced) await ida.post({ ...job, text: 'quick' });
+  await Promise.all(raced.map((job) => ida.cancel(job)));
+  await untilConfirmed(jon);
+  for (const each of pool) each.kill('SIGTERM');
+  await Promise.all(pool.map(({ ended }) => ended));
+  const replied = (await ida.history('to.ida')).items.flatMap(({ msg }) => (textOf(msg) === 'yes' ? msg.replyTo : []));
+  expect(await Promise.all(raced.map((job) => ida.job(job)))).toMatchObject(
+    raced.map(({ id }) => (replied.includes(id) ? { state: 'answered' } : { state: 'gone', why: 'cancelled' })),
+  );
 });
 
 it('a job that has left the history is still found and cancelled, and one that a stock client has is unknown', async () => {

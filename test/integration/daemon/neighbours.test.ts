@@ -1,5 +1,6 @@
 /** Ordinary work of one agent stalls nobody, and cancelled jobs do not hold up the next. */
-import { afterEach, beforeEach, expect, it } from 'vitest';
+import { afterEach, beforeEach, expect, it, onTestFinished, vi } from 'vitest';
+import { FanoutWork } from '../../../src/services/writer/fanout-work.ts';
 import { costOf } from '../../support/cost/meter.ts';
 import { all, startStage, times } from '../../support/cost/stage.ts';
 import { until } from '../../support/until.ts';
@@ -53,6 +54,27 @@ it('large jobs are not read again while their runs and states are checked, nor w
   const cancel = await costOf(() => statesOf([seqs[0]], 'settlePosts'));
   expect(cancel.bytes).toBeLessThan(2 * size);
   expect(await check()).toEqual([false, true, true, true]);
+});
+
+it("a client finds and cancels a job that waits behind another agent's burst", async () => {
+  const client = await stage.client(ann);
+  const { storeRound } = FanoutWork.prototype;
+  const burst = Promise.withResolvers<void>();
+  const held = vi.spyOn(FanoutWork.prototype, 'storeRound').mockImplementation(async function () {
+    await burst.promise;
+    return storeRound.call(this);
+  });
+  onTestFinished(() => held.mockRestore());
+  await (await stage.agent('cy')).join('team.burst');
+  // The burst is longer than what the writer pulls ahead.
+  await all(1_100, () => stage.post('local.crowd', 'team.burst'));
+  await until(() => held.mock.calls.length > 0, 'the writer is not held');
+  const seq = await sendJob('unwanted');
+  await sendJob('wanted');
+  expect(await client.job({ to: 'bob', id: 'unwanted' })).toMatchObject({ state: 'queued', seq });
+  expect(await client.cancel({ to: 'bob', id: 'unwanted' })).toMatchObject({ cancelled: true, why: 'cancelled' });
+  burst.resolve();
+  expect((await bob.take(1, 120_000)).map(({ id }) => id)).toEqual(['wanted']);
 });
 
 it.each([2, 256])('after %i delivered jobs were cancelled together, the next one is queued', async (count) => {
