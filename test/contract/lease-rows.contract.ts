@@ -94,6 +94,8 @@ export function leaseRowsContract(on: () => Fixture): void {
       });
       await until(() => heard.includes('bound'), 'the watch');
       const first = await claim('watched');
+      // The bucket keeps only a row's last revision, so a write that follows at once can replace it before the watch gets it.
+      await until(() => heard.includes(`row watched ${first}`), 'the first write');
       const broken = await fixture.putRow({ bucket: 'delivery', key: LEASE_KEY, row: { holder: 5 } });
       await until(
         () => heard.includes(`row unreadable ${broken}`),
