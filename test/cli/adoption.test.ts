@@ -152,10 +152,12 @@ it(
     // The credential of the backup would show nothing that this takes away.
     await cotal(fresh, 'agent grant widened --post team.>');
     await expectRefused('widened');
+    // The standby does not serve while it changes its connection, and doctor would say so.
+    await until(() => Date.now() > expiresAt + 1_000, 'the old credentials of the standby have not expired');
+    await expectDelivery('after the change of credentials');
     await book.run(LOST, fresh);
     await cotal(fresh, 'down');
-    await until(() => Date.now() > expiresAt + 1_000, 'the old credentials of the standby have not expired');
-    await expectDelivery('with the new credentials');
+    await expectDelivery('by the standby, with the new credentials');
     expect(book.left).toEqual([]);
     await posts.return();
     await cotal(fresh, 'agent retire late');
