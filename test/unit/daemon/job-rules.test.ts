@@ -176,6 +176,17 @@ it('a post that has not reached the writer is counted although the post after it
   expect(answers).toEqual([1]);
 });
 
+it('an empty count is answered while CHAT does not tell whether the writer is behind', async () => {
+  const { world, people } = await start();
+  const [, ben, cat] = people;
+  postAndDeleteLast(world, [ben])();
+  onTestFinished(world.faults.hold('posts.page', 1));
+  const answers = [];
+  world.ask(cat, { op: 'pendingCount', args: {} }, ({ pending }) => answers.push(pending));
+  await wait(world, () => answers.length > 0, 2_500);
+  expect(answers).toEqual([0]);
+});
+
 it.each([0, 1])('%i pending posts are counted while CHAT does not answer', async (count) => {
   const { world, people, rest, ask } = await start();
   const [ann, , cat] = people;

@@ -41,11 +41,12 @@ export async function onceListed<T>(
   return read();
 }
 
-/** Waits briefly for the writer to fan out all posts up to `seq`. Returns whether it has. */
+/** Waits briefly for the writer to fan out all posts up to `seq`. Returns whether it is known to have done so. */
 export async function awaitWriter(ports: WriterPorts, aside: Aside, seq: number): Promise<boolean> {
-  if (!(await ports.isWriterBehind(seq))) return true;
+  const isBehind = await briefly(ports, ports.isWriterBehind(seq));
+  if (isBehind !== true) return isBehind === false;
   await aside(briefly(ports, ports.routed(seq)));
-  return !(await ports.isWriterBehind(seq));
+  return (await briefly(ports, ports.isWriterBehind(seq))) === false;
 }
 
 /**
