@@ -2,7 +2,7 @@
  * Confirms in bulk the pending posts that a worker skips, at two round trips for each batch ("page"). Pulling many at once would
  * also take posts that must be run, so the worker only peeks at its pending posts, and tells the daemon which ones to remove.
  *
- *   N1  a page ends before the first post that needs a run, or that was delivered before and is not held by this worker
+ *   N1  a page ends before the first post that needs a run, or that was delivered before and may be the next to be pulled
  *   N2  each removed post is reported as an outcome, and counts towards the worker's option `limit`
  *   N3  if the daemon does not answer or is too old, the posts are pulled one by one
  */
@@ -41,6 +41,8 @@ export class Dismissal {
   #pulled = 0;
   /** Bulk confirmation is next tried when `#pulled` reaches this value. It doubles after each try that confirmed nothing. */
   #dueAfter = ROUND_TRIPS;
+  /** The sequence of the post that was pulled last. */
+  #pulledSeq = 0;
 
   constructor(setting: DismissalSetting) {
     this.#setting = setting;
@@ -51,7 +53,8 @@ export class Dismissal {
   }
 
   /** Records whether the worker will run or skip a post that it has pulled. */
-  note(getsRun: boolean): void {
+  note(getsRun: boolean, seq: number): void {
+    this.#pulledSeq = seq;
     this.#streak = getsRun ? 0 : this.#streak + 1;
     this.#pulled = getsRun ? 0 : this.#pulled + 1;
   }
@@ -93,9 +96,12 @@ export class Dismissal {
     const held = new Set(this.#setting.held().map(identityOf));
     const limit = Math.min(size + held.size, HISTORY_MAX);
     const page = await client.daemon.ask('peekPending', { limit, keys: true }, { signal });
+    // A delivered post that a pull has passed is put off or held, perhaps by a worker that was killed. The page passes it too.
+    const isPassed = ({ msg, seq, delivered }: Peeked): boolean =>
+      held.has(identityOf(msg)) || (delivered && seq < this.#pulledSeq);
     // If the daemon left out a post because it is too large, ignore the whole page: that post may need a run, and its position
     // among the others is unknown.
-    const items = page.omitted ? [] : page.items.filter(({ msg }) => !held.has(identityOf(msg))).slice(0, size);
+    const items = page.omitted ? [] : page.items.filter((item) => !isPassed(item)).slice(0, size);
     const worker = { principal: client.principal, lookups: sharedLookups(client.lookups) };
     const unwanted: Unwanted[] = [];
     // Check the posts one at a time. A check may search the history, which is wasted on posts after the first that needs a run.

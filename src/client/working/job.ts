@@ -41,7 +41,7 @@ export interface JobSetting {
   /** Aborts when a worker that is stopping gives up waiting for the broker or the daemon. */
   readonly deadline: AbortSignal;
   /** Called whenever the worker has decided whether to run a post or to skip it. */
-  judged(getsRun: boolean): void;
+  judged(getsRun: boolean, seq: number): void;
 }
 
 interface Attempt {
@@ -118,7 +118,7 @@ export class Job {
     const mayBeContested = redelivered && retries === 0 && !this.#hasYielded;
     return this.#unlessStalled(async () => {
       const reason = this.#lastAttempt === undefined ? await whyNoRun(message, client, rules) : undefined;
-      this.#setting.judged(reason === undefined);
+      this.#setting.judged(reason === undefined, this.#post.seq ?? 0);
       if (reason !== undefined) {
         this.#details = { reason: notRun(reason) };
         return { type: 'post.answered' };

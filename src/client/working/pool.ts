@@ -70,7 +70,7 @@ class Pool {
       },
     });
     this.#intake = new Intake(this.#read, dismissal, rules.limit);
-    this.#jobSetting = { ...shared, listener, outages: this.#outages, judged: (getsRun) => dismissal.note(getsRun) };
+    this.#jobSetting = { ...shared, listener, outages: this.#outages, judged: dismissal.note.bind(dismissal) };
 
     const { concurrency, drainMs, attempts, graceMs, backoffMs, pauseMs } = rules;
     const input = { concurrency, drainMs, attempts, graceMs, backOffMs: backoffMs, pauseMs };

@@ -143,10 +143,11 @@ it('a free slot confirms pages behind the job that another slot runs', async () 
   expect(way.sent().ack).toBeLessThan(20);
 });
 
-it('no page takes a post that another reader holds, and ever fewer peeks are made in vain', async () => {
+it('no page takes a post that another reader holds, but pages take those behind it', async () => {
   const { clerk, other, way, pending } = await clerkWith(chatter(31));
   const batch = await other.take({ limit: 1 });
   await workThrough(clerk, { limit: 30 });
-  expect([await pending(), way.sent().peekPending, way.sent().confirmPosts]).toEqual([[[0, true]], 3, undefined]);
+  expect(await pending()).toEqual([[0, true]]);
+  expect(way.sent().ack).toBeLessThan(10);
   await batch.confirm();
 });

@@ -10,7 +10,7 @@ const tooOld = () => new Plane3Error('rail.refused', { op: 'peekPending', reason
 const items = ['a', 'b', 'c'].map((id, at) => ({ key: at + 1, seq: at + 11, msg: post(id), delivered: false }));
 
 /** A worker with `addressed` that has pulled two posts without a run. The daemon gives these answers in turn. */
-function worker(answers, { taken = [], isLeaving = false, lookups = {} } = {}) {
+function worker(answers, { taken = [], isLeaving = false, lookups = {}, pulled = [9, 10] } = {}) {
   const ask = vi.fn(async () => {
     const answer = await answers.shift();
     if (answer instanceof Error) throw answer;
@@ -27,8 +27,7 @@ function worker(answers, { taken = [], isLeaving = false, lookups = {} } = {}) {
   const told = [];
   const dismissed = ({ id }) => told.push(id);
   const dismissal = new Dismissal({ client, runner: {}, rules: { addressed: true }, held: () => [], dismissed });
-  dismissal.note(false);
-  dismissal.note(false);
+  for (const seq of pulled) dismissal.note(false, seq);
   const stop = new AbortController();
   return { dismissal, ask, told, stop, page: () => dismissal.dismissPage(100, stop.signal) };
 }
@@ -56,6 +55,26 @@ it('a reply that a question takes is left to that question', async () => {
   const { ask, told, page } = worker([{ items }, { states: ['confirmed', 'confirmed'] }], { taken: ['b'] });
   await page();
   expect([ask.mock.lastCall[1].posts.map(({ key }) => key), told.join()]).toEqual([[1, 3], 'a,c']);
+});
+
+it.each([
+  ['before', 'goes past', 7, ['a', 'b', 'c']],
+  ['after', 'ends at', 10, []],
+])('of a delivered post %s the last one that was pulled, a page %s it', async (_, __, seq, expected) => {
+  const delivered = { key: 100, seq, msg: post('delivered'), delivered: true };
+  const answers = [{ items: [delivered, ...items] }, { states: items.map(() => 'confirmed') }];
+  const { told, page } = worker(answers, { pulled: [8, 9] });
+  expect([await page(), told]).toEqual([expected.length, expected]);
+});
+
+it('after each peek in vain, twice as many posts are pulled before the next', async () => {
+  const { dismissal, page } = worker([tooOld(), tooOld(), tooOld()]);
+  const pulls = [0, 0, 0];
+  for (const turn of pulls.keys()) {
+    await page();
+    while (!dismissal.isDue) dismissal.note(false, pulls[turn]++);
+  }
+  expect(pulls).toEqual([4, 8, 16]);
 });
 
 it('a stop during the peek confirms nothing', async () => {
