@@ -1,11 +1,14 @@
-/** The two slow path tests of every machine: a live actor takes each path, and the chart is drawn anew. */
+/** The slow path tests of every machine share one exploration: a live actor takes each path, the chart is drawn, and mutants are judged. */
 import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { chartOf } from '../../scripts/diagrams/chart.ts';
 import { definitionFile, drawingOf } from '../../scripts/diagrams/drawing.ts';
 import { catalogue, chartFile, pathOf } from '../../src/machines/catalogue.ts';
 import { type Exploration, explore } from '../support/paths/explore.ts';
+import { goldenTable } from '../support/paths/golden.ts';
+import { judge, quickly } from '../support/paths/judge.ts';
 import { differences, routesOver } from '../support/paths/live.ts';
+import { mutantsOf } from '../support/paths/mutants.ts';
 import { told } from '../support/paths/prove.ts';
 import { samplesFor } from '../support/paths/proved.ts';
 
@@ -28,6 +31,19 @@ describe.each(catalogue)('$name', (entry) => {
     `${name} machine behaves at run time as its transition table says: same states, same effects`,
     () => {
       expect(told(routesOver(explored).flatMap((route) => differences(explored, route)))).toBe('');
+    },
+    REPLAY_MS,
+  );
+
+  it(
+    `the mutants of the ${name} machine that survive are those that its samples call equivalent`,
+    () => {
+      const { samples } = explored;
+      const [golden, quick] = [goldenTable(name, explored), quickly(explored)];
+      const survivors = mutantsOf(machine, samples.untaken ?? {}).filter(
+        (mutant) => judge(mutant, samples, golden, quick).fate === 'survived',
+      );
+      expect(new Set(survivors.map((mutant) => mutant.name))).toEqual(new Set(Object.keys(samples.equivalent ?? {})));
     },
     REPLAY_MS,
   );
