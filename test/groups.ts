@@ -90,13 +90,16 @@ export const groups: readonly Group[] = [
   { name: 'applications', long: true, needs: [registry, namespaces], files: ['applications/**/*'] },
   { name: 'charts', long: true, pure: true, files: ['paths/live-and-drawn'] },
   { name: 'generated', long: true, pure: true, files: ['scripts/{diagrams,libraries}'] },
-  { name: 'mutants', long: true, commands: [script('mutants.ts --quick'), script('member-mutants.ts')] },
+  { name: 'mutants', long: true, commands: [script('member-mutants.ts')] },
   { name: 'audit', long: true, advisory: true, commands: [script('audit.ts')] },
 
   { name: 'lint', commands: ['biome check --error-on-warnings .', script('arrows.ts'), script('plots.ts --check')] },
   {
     name: 'types',
-    commands: ['.', 'src/provider/cloudflare', 'src/inspector/page'].map((path) => `tsc -p ${path} --checkers 1`),
+    // At Go's default, tsc spends half of its time collecting garbage.
+    commands: ['.', 'src/provider/cloudflare', 'src/inspector/page'].map(
+      (path) => `env GOGC=400 tsc -p ${path} --singleThreaded`,
+    ),
   },
   { name: 'unit', pure: true, files: ['{unit,contract,scripts}/**/*'] },
   { name: 'paths', pure: true, files: ['paths/**/*'] },

@@ -22,7 +22,8 @@ function shell(lines: string): Promise<{ code: unknown; stdout: string; stderr: 
   const folders = [...applications.flatMap(({ folder }) => folder ?? []), '.bin'];
   const programs = folders.map((folder) => join(installed, 'node_modules', folder));
   const PATH = [dirname(COTAL), ...programs, dirname(process.execPath), process.env.PATH].join(':');
-  const own = { PATH, HOME: home, COTAL_NATS_SERVER: process.env.COTAL_NATS_SERVER, ...SCALED_LEASE };
+  const { COTAL_NATS_SERVER, NODE_COMPILE_CACHE } = process.env;
+  const own = { PATH, HOME: home, COTAL_NATS_SERVER, NODE_COMPILE_CACHE, ...SCALED_LEASE };
   const env = Object.assign(own, ...applications.map((application) => application.env(model.url)));
   const [program, ...words] = [...island.enter, 'sh', '-ec', `exec </dev/null; ${lines}`];
   return new Promise((resolve) => {

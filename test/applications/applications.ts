@@ -82,7 +82,7 @@ const gemini: Application = {
       security: { auth: { selectedType: 'gemini-api-key' }, folderTrust: { enabled: false } },
       ...JSON.parse(entry),
     }),
-  env: (url) => ({ GEMINI_API_KEY: 'none', GOOGLE_GEMINI_BASE_URL: url }),
+  env: (url) => ({ GEMINI_API_KEY: 'none', GOOGLE_GEMINI_BASE_URL: url, GEMINI_CLI_NO_RELAUNCH: 'true' }),
   turn: 'gemini -p "Do your posts."',
   read: ({ tools = [], contents }) => {
     const parts = contents.flatMap(({ role, parts }) => (role === 'user' ? parts : []));

@@ -72,7 +72,8 @@ beforeAll(() => {
     ['install', '--prefer-offline', '--no-audit', `git+file://${repository}`, `xstate@${NEWER_XSTATE}`, ...TRACING],
     {
       cwd: folder,
-      env: { ...process.env, PATH: [dirname(node), ...path].join(delimiter) },
+      // At Go's default, tsc spends half of its time collecting garbage.
+      env: { ...process.env, GOGC: '400', PATH: [dirname(node), ...path].join(delimiter) },
       stdio: 'pipe',
     },
   );
@@ -256,8 +257,11 @@ const released = (name: string) => readFileSync(samplePath(name), 'utf8');
 it.each(RELEASES)(
   'a program that uses the library API of release %s still runs with the installed package',
   async (release) => {
-    // Each program embeds the daemon.
-    const up = await ws.run(['up', '--port', 0, '--detach', '--no-delivery', '--no-manager', '--json']);
+    // The oldest Node.js keeps no compiled code, and each program embeds the daemon. So only the newest program runs on it.
+    const runner = release === RELEASES.at(-1) ? node : process.execPath;
+    const up = await ws.run(['up', '--port', 0, '--detach', '--no-delivery', '--no-manager', '--json'], {
+      env: { PATH: `${dirname(runner)}${delimiter}${process.env.PATH}` },
+    });
     expect(up.code, up.stderr).toBe(0);
     const { url } = up.json<{ broker: { url: string } }>().broker;
     const vault = join(ws.folder, 'vault');
@@ -267,7 +271,7 @@ it.each(RELEASES)(
     cpSync(ws.file('space.KEY'), vault, { recursive: true });
     const file = join(folder, 'released.mjs');
     writeFileSync(file, stripTypeScriptTypes(released(`program-${release}.ts.txt`)));
-    const ran = spawnSync(node, [file, ws.root, url, vault], {
+    const ran = spawnSync(runner, [file, ws.root, url, vault], {
       encoding: 'utf8',
       env: { ...process.env, COTAL_HOME: ws.home },
       timeout: 120_000,

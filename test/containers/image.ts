@@ -35,10 +35,10 @@ async function buildBase() {
     `--aptopt=${aptOptions}`,
     // The folder is thrown away if this fails, so dpkg need not sync each file.
     '--dpkgopt=force-unsafe-io',
-    // Debian's slim images lack these too.
-    ...['doc', 'info', 'locale'].map((name) => `--dpkgopt=path-exclude=/usr/share/${name}/*`),
   ];
   await run('unshare', '--mount', 'mmdebstrap', ...options, SUITE, root, mirror);
+  // Debian's slim images lack these too.
+  for (const name of ['doc', 'info', 'locale']) rmSync(join(root, 'usr/share', name), { recursive: true });
 
   const npm = resolve(realpathSync(await run('sh', '-c', 'command -v npm')), '../..');
   cpSync(npm, join(root, 'usr/local/lib/node_modules/npm'), { recursive: true });
@@ -48,6 +48,8 @@ async function buildBase() {
   const env = [
     'PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin',
     'NODE_EXTRA_CA_CERTS=/usr/local/share/authorities.pem',
+    // At Go's default, tsc spends half of its time collecting garbage. The image does not keep this.
+    'GOGC=400',
     `npm_config_registry=${await run('npm', 'config', 'get', 'registry')}`,
   ];
   await buildah('config', ...env.flatMap((each) => ['--env', each]), container);
@@ -72,7 +74,7 @@ export async function buildImage() {
   if (!(await buildah('images', '--format', '{{.Name}}:{{.Tag}}')).includes(BASE)) await buildBase();
   const clone = await awkwardClone();
   await buildah(
-    ...['bud', '--isolation', 'chroot', '--format', 'docker', '--pull-never'],
+    ...['bud', '--isolation', 'chroot', '--format', 'docker', '--pull-never', '--unsetenv', 'GOGC'],
     ...['--build-arg', `BASE=${BASE}`, '--file', 'deploy/Dockerfile', '--tag', IMAGE, clone],
   );
   await buildah('rmi', '--prune');

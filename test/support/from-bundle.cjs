@@ -1,5 +1,6 @@
 // A preload. In a test, half of what these commands cost is the loading of their modules, so this starts
-// them as `bin/short.cjs` starts a short command. Their command lines stay as they are.
+// them as `bin/short.cjs` starts a short command. Their command lines stay as they are. Other programs that
+// run from source get `resolve-once.ts`.
 const { registerHooks } = require('node:module');
 const { join } = require('node:path');
 const { pathToFileURL } = require('node:url');
@@ -32,6 +33,8 @@ if (main === ENTRY && COMMANDS.includes(command) && preloads?.length === 1) {
       return { url: pathToFileURL(SHORT).href, shortCircuit: true };
     },
   });
+} else if (process.execArgv.includes('--conditions=plane3-source') && !/short\.cjs$|\/vitest\//.test(main)) {
+  require('./resolve-once.ts');
 }
 
 module.exports = { COMMANDS };
