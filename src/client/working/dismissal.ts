@@ -2,7 +2,7 @@
  * Confirms in bulk the pending posts that a worker skips, at two round trips for each batch ("page"). Pulling many at once would
  * also take posts that must be run, so the worker only peeks at its pending posts, and tells the daemon which ones to remove.
  *
- *   N1  a page ends before the first post that needs a run, or that was delivered before and may be the next to be pulled
+ *   N1  a page ends before the first post that needs a run, or at a delivered one after the last that this worker pulled
  *   N2  each removed post is reported as an outcome, and counts towards the worker's option `limit`
  *   N3  if the daemon does not answer or is too old, the posts are pulled one by one
  */
@@ -41,7 +41,7 @@ export class Dismissal {
   #pulled = 0;
   /** Bulk confirmation is next tried when `#pulled` reaches this value. It doubles after each try that confirmed nothing. */
   #dueAfter = ROUND_TRIPS;
-  /** The sequence of the post that was pulled last. */
+  /** The sequence of the post that was judged last, of those that were pulled. */
   #pulledSeq = 0;
 
   constructor(setting: DismissalSetting) {
@@ -96,12 +96,10 @@ export class Dismissal {
     const held = new Set(this.#setting.held().map(identityOf));
     const limit = Math.min(size + held.size, HISTORY_MAX);
     const page = await client.daemon.ask('peekPending', { limit, keys: true }, { signal });
-    // A delivered post that a pull has passed is put off or held, perhaps by a worker that was killed. The page passes it too.
-    const isPassed = ({ msg, seq, delivered }: Peeked): boolean =>
-      held.has(identityOf(msg)) || (delivered && seq < this.#pulledSeq);
+    const others = page.items.filter(({ msg }) => !held.has(identityOf(msg)));
     // If the daemon left out a post because it is too large, ignore the whole page: that post may need a run, and its position
     // among the others is unknown.
-    const items = page.omitted ? [] : page.items.filter((item) => !isPassed(item)).slice(0, size);
+    const items = page.omitted ? [] : others.filter((item) => !this.#wasPassed(item)).slice(0, size);
     const worker = { principal: client.principal, lookups: sharedLookups(client.lookups) };
     const unwanted: Unwanted[] = [];
     // Check the posts one at a time. A check may search the history, which is wasted on posts after the first that needs a run.
@@ -113,7 +111,15 @@ export class Dismissal {
       // Leave out a reply to one of this client's own `ask` calls. `TakenReplies` confirms it, and the worker reports no outcome.
       if (!client.receiver.isTaken(msg, seq)) unwanted.push({ key, seq, msg, reason });
     }
-    return { unwanted, goesOn: page.more };
+    return { unwanted, goesOn: page.more && !others.some((item) => this.#wasPassed(item)) };
+  }
+
+  /**
+   * Whether a pull has passed this delivered post, such as one that a killed worker holds. A page passes it too, but is
+   * followed by a pull, because the post may be due again.
+   */
+  #wasPassed({ seq, delivered }: Peeked): boolean {
+    return delivered && seq < this.#pulledSeq;
   }
 
   /**

@@ -67,6 +67,18 @@ it.each([
   expect([await page(), told]).toEqual([expected.length, expected]);
 });
 
+it('a pull follows a page that has passed a delivered post, which may be due again', async () => {
+  const delivered = { key: 100, seq: 7, msg: post('delivered'), delivered: true };
+  const confirmed = { states: items.map(() => 'confirmed') };
+  const { dismissal, page } = worker([
+    { items, more: true },
+    confirmed,
+    { items: [delivered, ...items], more: true },
+    confirmed,
+  ]);
+  expect([await page(), dismissal.isDue, await page(), dismissal.isDue]).toEqual([3, true, 3, false]);
+});
+
 it('after each peek in vain, twice as many posts are pulled before the next', async () => {
   const { dismissal, page } = worker([tooOld(), tooOld(), tooOld()]);
   const pulls = [0, 0, 0];
