@@ -1,4 +1,4 @@
-/** The package, installed from git by another program, on the oldest Node.js that it supports. */
+/** The package, installed from git by another program, mostly on the oldest Node.js that it supports. */
 
 import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';

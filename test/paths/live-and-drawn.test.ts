@@ -4,6 +4,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { chartOf } from '../../scripts/diagrams/chart.ts';
 import { definitionFile, drawingOf } from '../../scripts/diagrams/drawing.ts';
 import { catalogue, chartFile, pathOf } from '../../src/machines/catalogue.ts';
+import { faultsOf } from '../support/paths/checks.ts';
 import { type Exploration, explore } from '../support/paths/explore.ts';
 import { goldenTable } from '../support/paths/golden.ts';
 import { judge, quickly } from '../support/paths/judge.ts';
@@ -38,6 +39,8 @@ describe.each(catalogue)('$name', (entry) => {
   it(
     `the mutants of the ${name} machine that survive are those that its samples call equivalent`,
     () => {
+      // Of a machine that has a fault, every mutant would count as killed.
+      expect([...faultsOf(explored)]).toEqual([]);
       const { samples } = explored;
       const [golden, quick] = [goldenTable(name, explored), quickly(explored)];
       const survivors = mutantsOf(machine, samples.untaken ?? {}).filter(

@@ -29,7 +29,7 @@ const withDescendants = (actor: Supervised): Supervised[] => [
 ];
 const actors = supervision.flatMap(({ roots }) => roots.flatMap(withDescendants));
 
-/** Registers the path tests of a machine of the catalogue. Two slow ones are in `test/paths/live-and-drawn.test.ts`. */
+/** Registers the path tests of a machine of the catalogue. Three slow ones are in `test/paths/live-and-drawn.test.ts`. */
 export function provesPaths(name: string, samples: AnySamples): void {
   describe(`the machine that ${actors.find((actor) => actor.name === name)?.about}`, () => {
     const subject = `${name} machine`;
