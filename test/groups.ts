@@ -96,7 +96,7 @@ export const groups: readonly Group[] = [
   { name: 'lint', commands: ['biome check --error-on-warnings .', script('arrows.ts'), script('plots.ts --check')] },
   {
     name: 'types',
-    // At Go's default, tsc spends half of its time collecting garbage.
+    // At Go's default, tsc spends a third of its time collecting garbage.
     commands: ['.', 'src/provider/cloudflare', 'src/inspector/page'].map(
       (path) => `env GOGC=400 tsc -p ${path} --singleThreaded`,
     ),

@@ -72,7 +72,7 @@ beforeAll(() => {
     ['install', '--prefer-offline', '--no-audit', `git+file://${repository}`, `xstate@${NEWER_XSTATE}`, ...TRACING],
     {
       cwd: folder,
-      // At Go's default, tsc spends half of its time collecting garbage.
+      // At Go's default, tsc spends a third of its time collecting garbage.
       env: { ...process.env, GOGC: '400', PATH: [dirname(node), ...path].join(delimiter) },
       stdio: 'pipe',
     },

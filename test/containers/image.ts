@@ -48,7 +48,7 @@ async function buildBase() {
   const env = [
     'PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin',
     'NODE_EXTRA_CA_CERTS=/usr/local/share/authorities.pem',
-    // At Go's default, tsc spends half of its time collecting garbage. The image does not keep this.
+    // At Go's default, tsc spends a third of its time collecting garbage. The image does not keep this.
     'GOGC=400',
     `npm_config_registry=${await run('npm', 'config', 'get', 'registry')}`,
   ];
