@@ -4,6 +4,7 @@ import { z } from 'zod';
 import { type Agent, type Message, Plane3Error, type Posted, textOf } from '../client/client.ts';
 import { jobText } from '../domain/client/job.ts';
 import { mentionsIn } from '../domain/client/mentions.ts';
+import { isNamed } from '../domain/client/thread.ts';
 import { postWarnings } from '../notices/post-warnings.ts';
 import { jobFields, shownJob } from './cancel.ts';
 import type { ChildQuestions } from './child-questions.ts';
@@ -76,7 +77,8 @@ export class McpAsk {
     let id = given.id || randomUUID();
     const known = this.#asked.get(id)?.input;
     const input = given.to || given.channel ? given : { ...known, wait_seconds: given.wait_seconds, text: given.text };
-    const { from, context_id: contextId } = input;
+    const [from, contextId] = [given.from || input.from, input.context_id];
+    refuseUnused(given, input);
     if (given.id && !input.to && !input.channel) throw new Plane3Error('mcp.which-question', { id });
     const where = destinationOf(input);
     const before = known !== undefined && known.to === input.to && known.channel === input.channel ? known : undefined;
@@ -166,6 +168,16 @@ export class McpAsk {
     const [oldest = id] = this.#asked.set(id, memory).keys();
     if (this.#asked.size > REMEMBERED) this.#asked.delete(oldest);
     return memory;
+  }
+}
+
+/** @param asked The arguments with which the question is asked, or was asked before. */
+function refuseUnused({ from, context_id: contextId }: Input, asked: Input): void {
+  if (from && asked.to && !isNamed(asked.to, from) && !isNamed(from, asked.to)) {
+    throw new Plane3Error('mcp.unused', { name: 'from', other: 'to' });
+  }
+  if (contextId && (asked.to || asked.channel) && contextId !== asked.context_id) {
+    throw new Plane3Error('mcp.unused', { name: 'context_id', other: 'the id of an earlier question' });
   }
 }
 

@@ -12,8 +12,9 @@ import {
 import { coveredByAny, typedChannel, typedPattern } from '../domain/names.ts';
 import { HISTORY_MAX } from '../domain/wire/rail.ts';
 import type { LongPosts } from './long-posts.ts';
-import { integer, parameters, READS, within } from './parameters.ts';
+import { asPostNumber, integer, parameters, READS, unlessZero, within } from './parameters.ts';
 import { fitting, LONGEST_ID, pageOf, type Shown, shareOf, shownSchema, shownTo } from './shown.ts';
+import type { ShownTimes } from './shown-times.ts';
 
 /** A search answers with what it has by then, well before an application gives up on the call. */
 const SEARCH_MS = 20_000;
@@ -33,14 +34,27 @@ const filters = z
 export const historyTool = {
   description:
     'Reads or searches past posts, oldest first: the newest that match, or the first from since, after or thread on. Your inbox stays as it is. With id: one post, such as a truncated one.',
-  inputSchema: parameters({
-    channel: z.string().describe('The full name, such as team.plan, or a pattern such as team.>'),
-    limit: within(integer, 1, HISTORY_MAX, 20, 'How many posts at most'),
-    ...filters.shape,
-    id: z.string().optional(),
-    seq: integer.optional().describe('With id, if several posts have it'),
-    offset: integer.default(0).describe('With id: the next_offset of the part that you have read'),
-  }),
+  inputSchema: parameters(
+    {
+      channel: z.string().describe('The full name, such as team.plan, or a pattern such as team.>'),
+      limit: within(integer, 1, HISTORY_MAX, 20, 'How many posts at most'),
+      ...filters.shape,
+      id: z.string().optional(),
+      seq: integer.optional().describe('With id, if several posts have it'),
+      offset: integer.default(0).describe('With id: the next_offset of the part that you have read'),
+    },
+    {
+      search: unlessZero,
+      from: unlessZero,
+      since: unlessZero,
+      until: unlessZero,
+      id: unlessZero,
+      after: asPostNumber,
+      before: asPostNumber,
+      thread: asPostNumber,
+      seq: asPostNumber,
+    },
+  ),
   outputSchema: z.object({
     posts: z.array(shownSchema.extend({ stored_at: z.string().optional().describe("By the broker's clock") })),
     complete: z.boolean().describe('false: not all of it fitted'),
@@ -54,15 +68,25 @@ type Input = z.infer<typeof historyTool.inputSchema>;
 type Output = z.infer<typeof historyTool.outputSchema>;
 
 /** Models fill in "" and 0 for what they do not mean. */
-export async function history(agent: Agent, kept: LongPosts, input: Input, signal: AbortSignal): Promise<Output> {
+export async function history(
+  agent: Agent,
+  { kept, times }: { kept: LongPosts; times: ShownTimes },
+  input: Input,
+  signal: AbortSignal,
+): Promise<Output> {
   // A post may have the id "", though.
   const [id, seq, offset] = [input.id?.slice(0, LONGEST_ID), input.seq || undefined, Math.max(input.offset, 0)];
   if (id || seq !== undefined || offset > 0) {
+    const name = HISTORY_FILTERS.find((filter) => input[filter]);
+    if (name && (id || seq)) throw new Plane3Error('mcp.unused', { name, other: id ? 'id' : 'seq' });
     const page = pageOf(await findPost(agent, kept, { channel: typedChannel(input.channel), id, seq }), offset);
     return { posts: [page], complete: page.truncated !== true };
   }
   const meant = Object.fromEntries(HISTORY_FILTERS.map((name) => [name, input[name] || undefined]));
-  const [query, began] = [readFilters(meant, Date.now()), performance.now()];
+  const [query, began] = [
+    readFilters({ ...meant, ...(await times.rangeOf(agent, input)) }, Date.now()),
+    performance.now(),
+  ];
   const page = await readHistoryPage(
     agent.historyRequests({ signal }),
     { channel: typedPattern(input.channel), query, limit: input.limit },

@@ -1,6 +1,7 @@
 /**
  * Parameters of tools. Applications rewrite a schema before their model sees it: they remove bounds and defaults, allow
- * null for what is optional, and add parameters of their own. Whatever a model is offered then must work.
+ * null for what is optional, and add parameters of their own. Some also send every value as text, or every text of digits
+ * as a number, which their model cannot correct. Whatever a model is offered then must work.
  */
 import { z } from 'zod';
 
@@ -14,15 +15,68 @@ export const READS = { readOnlyHint: true, openWorldHint: false };
 /** A call that works through a backlog answers after this long, because applications give up after a minute. */
 export const WORK_MS = 40_000;
 
-/** Other unknown parameters are refused by name, because they are mostly misspelled. */
-export const parameters = <Shape extends z.ZodRawShape>(shape: Shape) =>
-  z.preprocess(
-    (given) =>
-      Object.fromEntries(
-        Object.entries(given ?? {}).filter(([name, value]) => value !== null && !ADDED.includes(name)),
-      ),
-    z.strictObject(shape),
-  );
+/** Converts a value that an application has sent. Undefined means not given; what cannot be converted is left to be refused. */
+type Conversion = (value: unknown) => unknown;
+
+/** A larger number has lost digits on its way. */
+const asText: Conversion = (value) =>
+  typeof value === 'boolean' || (typeof value === 'number' && Math.abs(value) <= Number.MAX_SAFE_INTEGER)
+    ? String(value)
+    : value;
+
+const fromJson: Conversion = (value) => {
+  if (typeof value !== 'string') return value;
+  if (value.trim() === '') return undefined;
+  try {
+    return JSON.parse(value.replace(/^\s*(true|false)\s*$/i, (word) => word.toLowerCase())) ?? undefined;
+  } catch {
+    return value;
+  }
+};
+
+/** All lists are of texts. A single text is a list of one. */
+const asList: Conversion = (value) => {
+  const list = fromJson(value);
+  return list === undefined ? undefined : (Array.isArray(list) ? list : [value]).map(asText);
+};
+
+/** By the type that the schema offers to the model. */
+const CONVERSIONS: Record<string, Conversion> = { string: asText, array: asList };
+
+/** For a post's number, which may have the `#` that it is printed with. */
+export const asPostNumber: Conversion = (value) =>
+  typeof value === 'string' ? value.replace(/^\s*#(?=\d)/, '') : value;
+
+/** For a post's id, in whose place a number means the post with that number. A number that no post can have is refused. */
+export const asPostName: Conversion = (value) => {
+  if (typeof value !== 'number') return value;
+  return Number.isSafeInteger(value) && value > 0 ? `#${value}` : Number.NaN;
+};
+
+/** For a text in whose place models fill in 0 if they do not mean it. */
+export const unlessZero: Conversion = (value) => (value === 0 ? undefined : value);
+
+/**
+ * Other unknown parameters are refused by name, because they are mostly misspelled.
+ * @param special Conversions that come before the one for the parameter's type.
+ */
+export function parameters<Shape extends z.ZodRawShape>(
+  shape: Shape,
+  special: { readonly [Name in keyof Shape]?: Conversion } = {},
+) {
+  const schema = z.strictObject(shape);
+  const convert = (name: string, sent: unknown): unknown => {
+    if (sent === null || ADDED.includes(name)) return undefined;
+    const field = Object.hasOwn(shape, name) ? shape[name] : undefined;
+    if (field === undefined) return sent;
+    const { type } = z.toJSONSchema(field, { io: 'input' });
+    return (CONVERSIONS[String(type)] ?? fromJson)(special[name] ? special[name](sent) : sent);
+  };
+  return z.preprocess((given) => {
+    const converted = Object.entries(given ?? {}).map(([name, sent]) => [name, convert(name, sent)]);
+    return Object.fromEntries(converted.filter(([, value]) => value !== undefined));
+  }, schema);
+}
 
 /** Without the bounds of a safe integer, which a model would take for those of the parameter. */
 export const integer = z.int().meta({ minimum: undefined, maximum: undefined });

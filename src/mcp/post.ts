@@ -11,7 +11,7 @@ import { postWarnings } from '../notices/post-warnings.ts';
 import { replyTarget } from '../notices/reply-target.ts';
 import type { McpInbox } from './inbox.ts';
 import type { Item } from './keeper.ts';
-import { parameters, WRITES } from './parameters.ts';
+import { asPostName, parameters, WRITES } from './parameters.ts';
 import { fitting, LONGEST_ID } from './shown.ts';
 
 export const destination = {
@@ -34,18 +34,21 @@ export function destinationOf({
 export const postTool = {
   description:
     'Post to a channel, or to one agent. Unless the channel is live, they get the post even if they are away now. @name in the text mentions an agent.',
-  inputSchema: parameters({
-    ...destination,
-    text: z.string().describe('Not empty'),
-    reply_to: z.string().optional().describe('The id of the post that you answer; give its channel too'),
-    context_id: z.string().optional().describe('Names a conversation. A reply keeps that of its post'),
-    mention: z.array(z.string()).optional().describe('Names of further agents to mention'),
-    id: z
-      .string()
-      .max(LONGEST_ID)
-      .optional()
-      .describe(`Only for trying again: posts with the same id count as one. At most ${LONGEST_ID} characters`),
-  }),
+  inputSchema: parameters(
+    {
+      ...destination,
+      text: z.string().describe('Not empty'),
+      reply_to: z.string().optional().describe('The id of the post that you answer; give its channel too'),
+      context_id: z.string().optional().describe('Names a conversation. A reply keeps that of its post'),
+      mention: z.array(z.string()).optional().describe('Names of further agents to mention'),
+      id: z
+        .string()
+        .max(LONGEST_ID)
+        .optional()
+        .describe(`Only for trying again: posts with the same id count as one. At most ${LONGEST_ID} characters`),
+    },
+    { reply_to: asPostName },
+  ),
   outputSchema: z.object({
     id: z.string(),
     seq: z.number().nullable(),

@@ -14,6 +14,7 @@ import { history, historyTool } from './history-tool.ts';
 import { confirmTool, explicitInboxTool, inboxTool, McpInbox } from './inbox.ts';
 import { LongPosts } from './long-posts.ts';
 import { post, postTool } from './post.ts';
+import { ShownTimes } from './shown-times.ts';
 import { skip, skipTool } from './skip.ts';
 import { channels, channelsTool } from './tools.ts';
 import { WatchedStdio } from './transport.ts';
@@ -45,22 +46,25 @@ export async function serveMcp(
   const inbox = new McpInbox({ withAgent, transport, longPosts, isExplicit });
   const { explicit } = inbox;
   const questions = new McpAsk(withAgent, { children: parent && new ChildQuestions(parent) });
+  const times = new ShownTimes();
   const create = (): McpServer => {
     const instructions = isExplicit ? INSTRUCTIONS + CONFIRMING : INSTRUCTIONS;
     const server = new McpServer({ name: 'plane3', version }, { instructions });
     const reading = (explicit ? explicitInboxTool : inboxTool) as typeof explicitInboxTool;
-    server.registerTool('inbox', reading, (input, { mcpReq }) => resultOf(inbox.read(input, mcpReq)));
+    server.registerTool('inbox', reading, (input, { mcpReq }) => resultOf(inbox.read(input, mcpReq).then(times.note)));
     if (explicit !== undefined) {
       server.registerTool('confirm', confirmTool, ({ receipts }) =>
         resultOf(explicit.confirm(receipts).then(() => ({ unconfirmed: explicit.shown.length }))),
       );
     }
     server.registerTool('post', postTool, (input) => resultOf(withAgent((agent) => post(agent, inbox, input))));
-    server.registerTool('ask', askTool, (input, { mcpReq }) => resultOf(questions.ask(input, mcpReq.signal)));
+    server.registerTool('ask', askTool, (input, { mcpReq }) =>
+      resultOf(questions.ask(input, mcpReq.signal).then(times.note)),
+    );
     server.registerTool('cancel', cancelTool, (input) => resultOf(withAgent((agent) => cancel(agent, input))));
     server.registerTool('channels', channelsTool, () => resultOf(inbox.lastAnswered.then(() => withAgent(channels))));
     server.registerTool('history', historyTool, (input, { mcpReq }) =>
-      resultOf(withAgent((agent) => history(agent, longPosts, input, mcpReq.signal))),
+      resultOf(withAgent((agent) => history(agent, { kept: longPosts, times }, input, mcpReq.signal)).then(times.note)),
     );
     server.registerTool('skip', skipTool, (input, { mcpReq }) =>
       resultOf(inbox.lastAnswered.then(() => withAgent((agent) => skip(agent, input, mcpReq.signal)))),

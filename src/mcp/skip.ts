@@ -2,21 +2,24 @@
 import { z } from 'zod';
 import type { Agent } from '../client/client.ts';
 import { typedChannel } from '../domain/names.ts';
-import { integer, parameters, WORK_MS, WRITES } from './parameters.ts';
+import { asPostNumber, integer, parameters, WORK_MS, WRITES } from './parameters.ts';
 
 export const skipTool = {
   description:
     'Skip your pending posts of one channel without reading them; history may still have them. Direct posts and those that mention you stay.',
-  inputSchema: parameters({
-    channel: z.string().describe('The full name, such as team.plan'),
-    up_to: integer.describe('The seq of the last post to skip. For all, give the last_seq that channels shows'),
-  }),
+  inputSchema: parameters(
+    {
+      channel: z.string().describe('The full name, such as team.plan'),
+      up_to: integer.describe('The seq of the last post to skip. For all, give the last_seq that channels shows'),
+    },
+    { up_to: asPostNumber },
+  ),
   outputSchema: z.object({
     skipped: z.number(),
     kept: z.number().describe('They stay pending, because they are for you or a reader has had them'),
     more: z.boolean().describe('true: the time was not enough, so call it again'),
   }),
-  annotations: { ...WRITES, idempotentHint: true },
+  annotations: { ...WRITES, destructiveHint: true, idempotentHint: true },
 };
 type Skipped = z.infer<typeof skipTool.outputSchema>;
 

@@ -27,6 +27,11 @@ export const mcpErrors = defineErrors({
     template: 'give either channel or to',
     help: 'Nothing was sent.',
   },
+  'mcp.unused': {
+    kind: 'refuse',
+    template: '{name} cannot go with {other}',
+    help: 'Nothing was done. Leave one of them out.',
+  },
   'mcp.offset': {
     kind: 'refuse',
     template: 'offset needs an id',
