@@ -122,7 +122,7 @@ export const groups: readonly Group[] = [
       // The README's examples.
       'cli/readme',
       // What the last release stored.
-      'released/{outcomes,recordings}',
+      'released/{talk,recordings}',
     ],
   },
 

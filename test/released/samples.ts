@@ -11,6 +11,7 @@ export const RELEASES = [
   '6dd6145',
   '6f1a35e',
   'edc5776',
+  '0ad03b1',
 ] as const;
 
 export const samplePath = (name: string): string => join(import.meta.dirname, name);
