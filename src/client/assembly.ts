@@ -232,7 +232,7 @@ function postingParts(shared: Shared, tell: (fact: OutboxFact) => void): Posting
 function askingParts(shared: Shared, { direct }: PostingParts): AskingParts {
   const { daemon, member, principal, journal } = shared;
   return {
-    jobs: new Jobs({ ...shared, direct, ask: daemon.ask }),
+    jobs: new Jobs({ ...shared, direct, ask: daemon.ask, epochs: daemon.epochs }),
     listeners: new ReplyListeners({ ...shared, member: principal }),
     taken: new TakenReplies(daemon.askWhileClosing, directChannel(member.actor), journal),
   };
@@ -267,7 +267,7 @@ function readingParts(options: Connected, shared: Shared, others: PostingParts &
     },
     isJoined: (channel) => memberships.isJoined(channel),
     isLeaving: (copy) => memberships.isLeaving(copy),
-    isPending: (copy, signal) => lookups.isPending(copy, signal),
+    isPending: async (copy, signal) => (await lookups.isPending(copy, signal)) && !daemon.epochs.isPast(copy.epoch),
     isChildPending: ({ copySeq, channel, seq }, id, signal) =>
       lookups.isChildPending({ copySeq, channel, seq, id: shortId(id) }, signal),
     isTaken: (message, seq, isCopy) => {
@@ -275,7 +275,7 @@ function readingParts(options: Connected, shared: Shared, others: PostingParts &
       listeners.offer(message, seq ?? undefined);
       return taken.has(message, isCopy);
     },
-    park: ({ copySeq, seq }, note, signal) => parkCopy(daemon, { copySeq, seq, ...note }, { signal }),
+    park: ({ copySeq, seq, epoch }, note, signal) => parkCopy(daemon, { copySeq, seq, ...note }, { signal, epoch }),
     beforePark: (post, { exitCode }, signal) => replies.tellParked(post, { exitCode, signal }),
     beforeClose: (attempt) => entrance.enter({ channel: undefined }, attempt),
     patience: shared.patience,

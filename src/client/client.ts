@@ -368,7 +368,8 @@ export class Agent implements AsyncDisposable {
 
   /** @internal Returns a function that sends one `readHistory` request, for callers that do their own paging. */
   historyRequests(options?: Abortable): AskHistory {
-    return (args) => askWithNewArgs(this.#parts.daemon.ask, 'readHistory', args, options);
+    const ask = this.#parts.daemon.inOneEpoch();
+    return (args) => askWithNewArgs(ask, 'readHistory', args, options);
   }
 
   /** @internal The reason why no request can be sent to the broker now, or undefined while the connection is up. */

@@ -4,9 +4,14 @@ import { type ArgsOf, type DataOf, type DeliveryOp, deliveryOps } from '../domai
 import { askRail, type RailAnswer } from '../services/nats/rails/rail-client.ts';
 import { type Abortable, abortably } from './abort.ts';
 import type { AgentConnection } from './agent-connection.ts';
+import { type Epoch, Epochs } from './epochs.ts';
 
 export type { RailAnswer };
-export type AskDaemon = <O extends DeliveryOp>(op: O, args: ArgsOf<O>, options?: Abortable) => Promise<DataOf<O>>;
+export interface RequestOptions extends Abortable {
+  /** When the sequences in the request were learnt. If the store has another epoch now, the daemon refuses: `rail.other-epoch`. */
+  readonly epoch?: Epoch | undefined;
+}
+export type AskDaemon = <O extends DeliveryOp>(op: O, args: ArgsOf<O>, options?: RequestOptions) => Promise<DataOf<O>>;
 
 export interface DaemonSetting {
   readonly link: AgentConnection;
@@ -21,6 +26,7 @@ export interface DaemonSetting {
 const TOO_OLD = 'the daemon is of an earlier release than this client, so upgrade it';
 
 export class Daemon {
+  readonly epochs = new Epochs(() => this.#setting.link.connection);
   readonly #setting: DaemonSetting;
 
   constructor(setting: DaemonSetting) {
@@ -31,9 +37,15 @@ export class Daemon {
    * Sends a request, even while the client is closing. A refusal or a missing answer is returned as an outcome, not thrown.
    * @throws the reason of the signal.
    */
-  request<O extends DeliveryOp>(op: O, args: ArgsOf<O>, { signal }: Abortable = {}): Promise<RailAnswer<O>> {
+  request<O extends DeliveryOp>(
+    op: O,
+    args: ArgsOf<O>,
+    { signal, epoch }: RequestOptions = {},
+  ): Promise<RailAnswer<O>> {
     const { link, space, principal } = this.#setting;
-    return abortably(signal, () => askRail({ broker: link.broker, space, principal, op, args }));
+    const heard = (value: number): void => this.epochs.heard(value);
+    const asked = { broker: link.broker, space, principal, op, args, epoch: epoch?.value, heard };
+    return abortably(signal, () => askRail(asked));
   }
 
   /**
@@ -41,6 +53,16 @@ export class Daemon {
    * @throws Plane3Error `rail.silent`, `rail.refused`, `rail.unreadable`, `client.closed`; the reason of the signal.
    */
   readonly ask: AskDaemon = (op, args, options) => this.dataFrom(op, () => this.request(op, args, options));
+
+  /** Returns an `ask` for requests that go on from each other's sequences. All are of the epoch of the first answer. */
+  inOneEpoch(): AskDaemon {
+    let epoch: Epoch | undefined;
+    return async (op, args, options) => {
+      const data = await this.ask(op, args, { ...options, epoch });
+      epoch ??= this.epochs.now;
+      return data;
+    };
+  }
 
   /** Like `ask`, but still allowed while the client is closing, so that it can finish its work. */
   readonly askWhileClosing: AskDaemon = async (op, args, options) => dataOf(op, await this.request(op, args, options));

@@ -457,6 +457,8 @@ export interface DeliveryPorts {
   maxPayload(): number;
   /** How many bytes have come from the broker so far. */
   receivedBytes(): number;
+  /** The store's epoch (`domain/wire/epoch.ts`). Default: 0. */
+  epoch?(): number;
 }
 
 /** Where a daemon's credentials come from: files on this machine, or a store provided by the program that embeds it. */

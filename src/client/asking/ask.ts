@@ -29,7 +29,7 @@ const CANCELLED = 'does not have it: it was cancelled';
 const WHY_GONE: Readonly<Record<string, string>> = {
   recipient: 'it was retired, has left its channel, or took no direct posts',
   quota: 'it was at its quota of pending posts',
-  removed: 'it is neither pending nor in the history, as after a purge',
+  removed: 'it is neither pending nor in the history, as after a purge or a restore',
 };
 
 /** Posts a question and waits for its reply. If `parent` is given, the question is posted as a child of that job. */

@@ -2,6 +2,7 @@
 import type { AnyActorRef } from 'xstate';
 import type { Message } from '../../domain/wire/message.ts';
 import type { AgentConnection } from '../agent-connection.ts';
+import type { Daemon } from '../daemon.ts';
 import type { Ignored } from '../ignored.ts';
 import type { Lookups } from '../lookups.ts';
 import type { Address, Addresses } from '../posting/addresses.ts';
@@ -47,6 +48,7 @@ export interface Asker {
   readonly actor: AnyActorRef;
   readonly entrance: Entrance;
   readonly link: AgentConnection;
+  readonly daemon: Pick<Daemon, 'epochs'>;
   readonly addresses: Addresses;
   readonly direct: Direct;
   readonly jobs: Jobs;

@@ -9,6 +9,7 @@ import type { PostState } from '../../domain/wire/rail.ts';
 import type { Abortable } from '../abort.ts';
 import { batched } from '../batches.ts';
 import { type AskDaemon, ifKnown, isRefusal, isSilence } from '../daemon.ts';
+import type { Epoch, Epochs } from '../epochs.ts';
 import type { Lookups, ThreadRead } from '../lookups.ts';
 import type { Direct } from '../posting/direct.ts';
 
@@ -36,6 +37,7 @@ export interface JobsSetting {
   readonly direct: Direct;
   readonly lookups: Lookups;
   readonly ask: AskDaemon;
+  readonly epochs: Epochs;
 }
 
 /** The most times to send a request to a daemon that keeps answering "not known yet". Each such answer may take a second. */
@@ -76,10 +78,11 @@ export class Jobs {
    * Asks the daemon to remove a job, and returns the state that the job had. If the caller aborts before the request is sent, the
    * job is left alone. After that an abort is ignored, so that the caller gets the answer and records the cancellation.
    */
-  readonly #takeBack = batched<{ seq: number } & Abortable, PostState>(async (to, calls) => {
+  readonly #takeBack = batched<{ seq: number; epoch: Epoch } & Abortable, PostState>(async (to, calls) => {
     const wanted = calls.filter(({ signal }) => !signal?.aborted);
     const seqs = wanted.map(({ seq }) => seq);
-    const answer = seqs.length > 0 ? await this.#setting.ask('settlePosts', { to, seqs }) : undefined;
+    // The first call has the oldest epoch.
+    const answer = wanted[0] && (await this.#setting.ask('settlePosts', { to, seqs }, { epoch: wanted[0].epoch }));
     return calls.map((call) => answer?.states[wanted.indexOf(call)] ?? { state: 'unknown' });
   });
 
@@ -111,12 +114,13 @@ export class Jobs {
   async cancel(request: JobRequest, options: Abortable): Promise<Cancelled> {
     const job = checked(request);
     const seq = await this.#find(job, options);
+    const epoch = this.#setting.epochs.now;
     const unchanged = async (): Promise<Cancelled> => ({ ...(await this.#judge(job, seq, options)), cancelled: false });
     if (typeof seq !== 'number') return unchanged();
 
     const takeBack = (): Promise<PostState> => {
       options.signal?.throwIfAborted();
-      return this.#takeBack(nameOf(job.to), { seq, signal: options.signal });
+      return this.#takeBack(nameOf(job.to), { seq, epoch, signal: options.signal });
     };
     const before = await untilKnown(takeBack, isKnown);
     const cancelled = before.state === 'pending' || before.state === 'parked';

@@ -149,7 +149,7 @@ export class Question {
     const how = { ticket, signal };
     const posted = await (address ? direct.send(address, message, how) : direct.sendOnChannel(message, how));
     ticket.end();
-    this.findings.thread.seq = posted.seq;
+    this.search.posted(posted.seq);
     // If the caller gave no id, the id is random. A duplicate is then only this call's own retry, and is not reported.
     const duplicate = !hasRandomId && posted.duplicate;
     if (duplicate) this.#warnOfUsedId(undefined);
@@ -242,7 +242,7 @@ export class Question {
     const { thread, notices } = this.findings;
     const used = this.answer === undefined ? notices : [...notices, this.answer];
     for (const reply of used.filter((each) => markOf(each)?.reply)) {
-      this.#asker.taken.add(reply, { seq: thread.seqOf(reply), asked: thread.seq ?? 0 });
+      this.#asker.taken.add(reply, { seq: thread.seqOf(reply), asked: thread.seq ?? 0, epoch: this.search.epoch });
     }
   }
 }

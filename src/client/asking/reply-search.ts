@@ -5,6 +5,7 @@ import { messageOf, Plane3Error } from '../../domain/errors/catalogue.ts';
 import type { Message } from '../../domain/wire/message.ts';
 import type { PostState } from '../../domain/wire/rail.ts';
 import { isSilence } from '../daemon.ts';
+import type { Epoch } from '../epochs.ts';
 import type { ThreadRead } from '../lookups.ts';
 import type { Asker, Call } from './call.ts';
 import type { Progress } from './progress.ts';
@@ -25,6 +26,10 @@ interface Look {
 }
 
 export class ReplySearch {
+  /** When the sequences of the question and its thread were learnt. */
+  epoch: Epoch;
+  /** A restore has undone the direct question. */
+  #isLost = false;
   readonly #setting: SearchSetting;
   /** The sequence up to which the history was searched for replies; undefined before the first search. */
   #readUpTo: number | undefined;
@@ -33,6 +38,14 @@ export class ReplySearch {
 
   constructor(setting: SearchSetting) {
     this.#setting = setting;
+    this.epoch = setting.asker.daemon.epochs.now;
+  }
+
+  /** Notes the sequence with which the broker has stored the question. */
+  posted(seq: number | null): void {
+    const { asker, findings } = this.#setting;
+    findings.thread.seq = seq;
+    this.epoch = asker.daemon.epochs.now;
   }
 
   /** Why a stored reply may have been missed; undefined if none was. */
@@ -82,9 +95,9 @@ export class ReplySearch {
   look(signal: AbortSignal): Promise<Look | undefined> {
     const { asker, call, findings } = this.#setting;
     const { id, channel } = call;
-    const questionSeq = findings.thread.seq ?? 0;
-    return this.#tryToRead(signal, async () => {
+    const read = async (): Promise<Look | undefined> => {
       if (findings.answer !== undefined) return undefined;
+      const questionSeq = findings.thread.seq ?? 0;
       // Read the question's state before the replies. Otherwise a reply sent just before the job ended could be missed.
       const record = await this.#readRecord(questionSeq, signal);
 
@@ -97,7 +110,29 @@ export class ReplySearch {
       this.#keep(pending);
       if (record !== undefined) findings.addRecord(record);
       return { record, pending: pending.items.map(({ msg }) => msg) };
+    };
+    return this.#tryToRead(signal, async () => {
+      for (;;) {
+        const look = await read();
+        if (!asker.daemon.epochs.mayBePast(this.epoch)) return look;
+        if (!(await this.#findAgain(signal))) return undefined;
+      }
     });
+  }
+
+  /**
+   * Finds the question by its id, because its sequence may name another post by now. On a channel, all replies to the id count.
+   * @returns False if the daemon cannot tell yet.
+   */
+  async #findAgain(signal: AbortSignal): Promise<boolean> {
+    const { asker, call, findings } = this.#setting;
+    const { id, address } = call;
+    const epoch = asker.daemon.epochs.now;
+    const job = address && (await asker.jobs.look({ to: address.name, id }, { signal }));
+    if (job?.why === 'daemon') return false;
+    findings.renumber(job?.seq ?? undefined);
+    [this.epoch, this.#readUpTo, this.#isLost] = [epoch, undefined, job?.seq === null];
+    return true;
   }
 
   #keep({ items, isCut }: ThreadRead): void {
@@ -109,6 +144,7 @@ export class ReplySearch {
   async #readRecord(seq: number, signal: AbortSignal): Promise<PostState | undefined> {
     const { asker, call } = this.#setting;
     if (call.address === undefined) return undefined;
+    if (this.#isLost) return { state: 'gone', why: 'removed' };
     try {
       return await asker.lookups.state(nameOf(call.address.name), seq, signal);
     } catch (error) {

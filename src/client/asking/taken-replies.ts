@@ -9,6 +9,7 @@ import type { PostState } from '../../domain/wire/rail.ts';
 import type { Journal } from '../../services/ports.ts';
 import { batched, fits, fittingCount } from '../batches.ts';
 import { type AskDaemon, ifKnown, isRefusal } from '../daemon.ts';
+import type { Epoch } from '../epochs.ts';
 import { Lookups } from '../lookups.ts';
 
 type Reply = { from: string; id: string; replyTo: string };
@@ -22,6 +23,8 @@ interface Due {
   seq: number | undefined;
   /** The sequence of the question that this reply answers. */
   readonly asked: number;
+  /** When these sequences were learnt. */
+  readonly epoch?: Epoch;
   /** When the next series of attempts to confirm it has to begin. Infinite during a series. */
   dueAt: number;
 }
@@ -74,7 +77,7 @@ export class TakenReplies {
     this.#journal = journal;
   }
 
-  add(message: Message, seqs: Pick<Due, 'seq' | 'asked'>): void {
+  add(message: Message, seqs: Pick<Due, 'seq' | 'asked' | 'epoch'>): void {
     const key = keyOf(message);
     if (this.#taken.has(key)) return;
     this.#taken.add(key);
@@ -201,7 +204,12 @@ export class TakenReplies {
       if (due.seq === undefined) {
         states.set(due, 'absent');
       } else {
-        const { again } = await this.#ask('confirmPost', { seq: due.seq });
+        const { again } = await this.#ask('confirmPost', { seq: due.seq }, { epoch: due.epoch }).catch(
+          (error: unknown) => {
+            if (!isRefusal(error, 'rail.other-epoch')) throw error;
+            return { again: false };
+          },
+        );
         states.set(due, again ? 'unknown' : 'pending');
       }
     }

@@ -6,7 +6,7 @@ import type { Msg } from '@nats-io/nats-core';
 import { z } from 'zod';
 import { messageOf, Plane3Error } from '../../domain/errors/catalogue.ts';
 import { isSameMember, type Member } from '../../domain/names.ts';
-import { COPY_RESTORE_HEADER, readCopy } from '../../domain/wire/copy.ts';
+import { COPY_EARLIER_HEADER, COPY_RESTORE_HEADER, readCopy } from '../../domain/wire/copy.ts';
 import type { HeaderLookup } from '../../domain/wire/entry.ts';
 import type { Message } from '../../domain/wire/message.ts';
 import { deliveryConsumer, streams } from '../../domain/wire/subjects.ts';
@@ -17,6 +17,7 @@ import { type Pull, type PullEnd, startPull } from '../../services/nats/streams/
 import type { Journal } from '../../services/ports.ts';
 import type { Tally } from '../../services/tally.ts';
 import { type Daemon, ifKnown } from '../daemon.ts';
+import type { Epoch } from '../epochs.ts';
 import { Deliveries, type Delivery } from './deliveries.ts';
 
 /** The outcome of a confirmation. */
@@ -48,6 +49,10 @@ export interface PulledCopy {
   readonly behind: number;
   /** Identifies the latest restore of the store from a backup. Absent if there was none, or the daemon is older than 0.10.0. */
   readonly restore?: string | undefined;
+  /** The post is older than the latest restore or rebuild. */
+  readonly isEarlier?: boolean;
+  /** When the copy was delivered. */
+  readonly epoch: Epoch;
   confirm(): Promise<Confirmed>;
   /**
    * Returns the copy to the broker, which redelivers it after `delayMs`. Resolves once the broker has answered, or the
@@ -67,7 +72,7 @@ const infoSchema = z.looseObject({
 const MILLISECOND = 1_000_000;
 
 /** A delivered copy, with the subject on which it is acknowledged. */
-interface Delivered extends Pick<PulledCopy, 'copySeq' | 'seq'> {
+interface Delivered extends Pick<PulledCopy, 'copySeq' | 'seq' | 'epoch'> {
   readonly reply: string;
   readonly delivery: Delivery;
   /** The id of the NATS server that delivered the copy. A server gets a new id each time it starts. */
@@ -210,8 +215,9 @@ export class OwnCopies {
     if (!isSameMember(read.member, member)) return this.#foreign('foreign-member', reply);
     const { channel, seq, generation, msg } = read.copy;
     if (msg.space !== space) return this.#foreign('foreign-space', reply);
-    const { broker } = this.#setting;
-    const delivered: Delivered = { copySeq, seq, reply, delivery, server: broker.connection.info?.server_id };
+    const { broker, daemon } = this.#setting;
+    const epoch = daemon.epochs.now;
+    const delivered: Delivered = { copySeq, seq, epoch, reply, delivery, server: broker.connection.info?.server_id };
     return {
       message: msg,
       copy: {
@@ -222,6 +228,8 @@ export class OwnCopies {
         deliveries,
         behind,
         restore: header(COPY_RESTORE_HEADER) || undefined,
+        isEarlier: Boolean(header(COPY_EARLIER_HEADER)),
+        epoch,
         confirm: () => this.#confirm(delivered),
         giveBack: (delayMs) =>
           this.#acknowledge(delivered, delayMs === 0 ? '-NAK' : `-NAK {"delay":${Math.ceil(delayMs) * MILLISECOND}}`),
@@ -237,12 +245,12 @@ export class OwnCopies {
    */
   async #confirm(copy: Delivered): Promise<Confirmed> {
     const { broker, daemon } = this.#setting;
-    const { copySeq, seq, server, delivery } = copy;
+    const { copySeq, seq, epoch, server, delivery } = copy;
     if (server !== broker.connection.info?.server_id && delivery.standing() === 'valid') {
       const checked = await daemon.request('checkCopy', { copySeq, seq });
       if (checked.kind === 'answered' && !checked.data.pending) return { kind: 'noted' };
     }
-    return this.#acknowledge(copy, '+ACK');
+    return daemon.epochs.isPast(epoch) ? { kind: 'noted' } : this.#acknowledge(copy, '+ACK');
   }
 
   /**
@@ -273,11 +281,13 @@ export class OwnCopies {
    * Asks the daemon whether the copy still exists. Returns undefined if it does, so that it can be acknowledged. Otherwise the
    * copy must not be acknowledged, and this returns the outcome to give to the caller instead.
    */
-  async #verify({ copySeq, seq, delivery }: Delivered): Promise<Confirmed | undefined> {
-    if (delivery.standing() === 'replaced') return { kind: 'noted' };
+  async #verify({ copySeq, seq, epoch, delivery }: Delivered): Promise<Confirmed | undefined> {
+    const { daemon } = this.#setting;
+    const isReplaced = (): boolean => delivery.standing() === 'replaced' || daemon.epochs.isPast(epoch);
+    if (isReplaced()) return { kind: 'noted' };
     try {
-      const checked = await ifKnown(this.#setting.daemon.askWhileClosing('checkCopy', { copySeq, seq }));
-      if (checked?.pending !== true || delivery.standing() === 'replaced') return { kind: 'noted' };
+      const checked = await ifKnown(daemon.askWhileClosing('checkCopy', { copySeq, seq }));
+      if (checked?.pending !== true || isReplaced()) return { kind: 'noted' };
     } catch (error) {
       return { kind: 'unanswered', why: messageOf(error) };
     }

@@ -6,8 +6,7 @@ import { plainCopy } from '../../domain/plain-copy.ts';
 import { firstIssue } from '../../domain/wire/message.ts';
 import { type Note, noteSchema, REASON_CHARS, type SilentChild, STDERR_CHARS } from '../../domain/wire/parked.ts';
 import type { ArgsOf } from '../../domain/wire/rail.ts';
-import type { Abortable } from '../abort.ts';
-import { type Daemon, isRefusal } from '../daemon.ts';
+import { type Daemon, isRefusal, type RequestOptions } from '../daemon.ts';
 import { isError, reasonOf } from './thrown.ts';
 
 /** The exit code and the error output of the command that failed. */
@@ -40,10 +39,11 @@ export function noteOf(why: string | Error, details: ParkDetails = {}): Note {
  * Asks the daemon to park a post, and returns false if its copy is gone. A daemon before 0.9.0 refuses `silentChildren`, so the
  * request is then repeated without that field.
  */
-export async function parkCopy(daemon: Daemon, args: ArgsOf<'parkPost'>, options: Abortable): Promise<boolean> {
+export async function parkCopy(daemon: Daemon, args: ArgsOf<'parkPost'>, options: RequestOptions): Promise<boolean> {
   try {
     return (await daemon.askWhileClosing('parkPost', args, options)).parked;
   } catch (error) {
+    if (isRefusal(error, 'rail.other-epoch')) return false;
     const { silentChildren, ...known } = args;
     if (silentChildren === undefined || !isRefusal(error, 'rail.bad-args')) throw error;
     return parkCopy(daemon, known, options);

@@ -33,6 +33,8 @@ export interface Surfaced {
   readonly source: Source;
   /** True if this durable copy was delivered before and was not confirmed then. */
   readonly redelivered: boolean;
+  /** @internal The post is older than a restore or a rebuild, which may have undone its confirmation and kept its reply. */
+  readonly isEarlier?: true;
   /** The number of this delivery, starting at 1. For a durable copy, deliveries to all processes of the agent are counted. */
   readonly attempt: number;
   /**
@@ -259,14 +261,15 @@ export class Receiver {
       }
       const deliveries = copy.deliveries - receipt.unseen;
       receipt.attempt = Math.max(receipt.attempt + 1, deliveries);
-      return this.#surface(receipt, { message, channel, seq, source: 'durable', redelivered: deliveries > 1 });
+      const before = { redelivered: deliveries > 1, ...(copy.isEarlier && { isEarlier: true as const }) };
+      return this.#surface(receipt, { message, channel, seq, source: 'durable', ...before });
     }
     return undefined;
   }
 
   #surface(
     receipt: Receipt,
-    post: Pick<Surfaced, 'message' | 'channel' | 'seq' | 'source' | 'redelivered'>,
+    post: Pick<Surfaced, 'message' | 'channel' | 'seq' | 'source' | 'redelivered' | 'isEarlier'>,
     uncopied?: Uncopied,
   ): Surfaced {
     const { key, attempt } = receipt;

@@ -17,6 +17,7 @@ import type {
 import { orAborted, pauseUnlessAborted } from '../abort.ts';
 import type { Assembly } from '../assembly.ts';
 import { isRefusal } from '../daemon.ts';
+import type { Epoch } from '../epochs.ts';
 import { isDaemonAway, type WaitOptions } from '../patience.ts';
 import type { FindAsker } from '../posting/addresses.ts';
 import type { PostRequest } from '../posting/posting.ts';
@@ -81,7 +82,7 @@ export class Job {
    */
   #hasYielded = false;
   /** The history was searched up to this sequence without finding a reply to the post. */
-  #searchedTo: number;
+  #searched: { readonly to: number; readonly epoch: Epoch } | undefined;
 
   constructor(setting: JobSetting, post: Surfaced, chain: Chain) {
     this.#setting = setting;
@@ -90,7 +91,6 @@ export class Job {
     this.#standstill = new Standstill(setting.client, post);
     this.#note = new JobNote(setting.client, post);
     this.#isChild = linkOf(post.message) !== undefined;
-    this.#searchedTo = post.seq ?? 0;
   }
 
   get message(): Message {
@@ -113,7 +113,7 @@ export class Job {
    */
   check(retries: number): Promise<CheckFact> {
     const { client, runner, rules } = this.#setting;
-    const { message, redelivered, attempt: deliveries } = this.#post;
+    const { message, redelivered, isEarlier, attempt: deliveries } = this.#post;
     const wasKept = retries > 0 || this.#stalledBy !== undefined || this.#hasYielded;
     const mayBeContested = redelivered && retries === 0 && !this.#hasYielded;
     return this.#unlessStalled(async () => {
@@ -129,7 +129,7 @@ export class Job {
         this.#hasYielded = true;
         return { type: 'post.contested' };
       }
-      const mayHaveReply = runner.replies && (wasKept || redelivered);
+      const mayHaveReply = runner.replies && (wasKept || redelivered || isEarlier);
       if (mayHaveReply && (await this.#isAnswered().catch(lastingAs(false)))) {
         this.#details = { reason: 'it was answered before' };
         return { type: 'post.answered' };
@@ -186,13 +186,16 @@ export class Job {
   }
 
   async #isAnswered(): Promise<boolean> {
-    const { direct, lookups, principal } = this.#setting.client;
+    const { direct, daemon, lookups, principal } = this.#setting.client;
+    const searched = this.#searched;
+    const after =
+      searched === undefined || daemon.epochs.mayBePast(searched.epoch) ? (this.#post.seq ?? 0) : searched.to;
     const ids = [...new Set([replyId(this.#post, principal), commonReplyId(this.#post)])];
     const channel = await direct.replyChannel(this.#post.message);
-    const reads = await Promise.all(ids.map((id) => lookups.history(channel, { id, after: this.#searchedTo })));
+    const reads = await Promise.all(ids.map((id) => lookups.history(channel, { id, after })));
     const found = reads.flatMap(({ items }) => items);
     if (found.some(({ msg }) => ids.includes(msg.id) && msg.from.id === principal)) return true;
-    this.#searchedTo = Math.min(...reads.map(({ after }) => after));
+    this.#searched = { to: Math.min(...reads.map((read) => read.after)), epoch: daemon.epochs.now };
     return false;
   }
 

@@ -23,12 +23,12 @@ const NO_RECORD: PostState = { state: 'unknown' };
 const parkedBy = ({ exitCode }: DirectMark): PostState => ({ state: 'parked', exitCode });
 
 export class Findings {
-  readonly thread: Thread;
+  thread: Thread;
   /** A post of the thread may be missing, because it was too large to be read. */
   isCut = false;
   readonly #asked: Asked;
   /** The sequences of the asker's posts with this id that it has taken back. */
-  readonly #cancelled: number[] = [];
+  #cancelled: number[] = [];
   /** The notice of a park that has happened during this call. */
   #newPark: DirectMark | undefined;
   /** The daemon has reported the question as pending during this call. */
@@ -46,6 +46,14 @@ export class Findings {
     const mark = message.replyTo === id ? this.#markOf(message) : undefined;
     if (mark?.cancelled !== undefined && message.from.id === asker) this.#cancelled.push(mark.cancelled);
     if (mark?.outcome === 'parked' && seq === undefined && this.#isFromRecipient(message)) this.#newPark = mark;
+  }
+
+  /** Starts anew after a restore or a rebuild. @param seq The question's sequence now; undefined if the store lacks it. */
+  renumber(seq: number | undefined): void {
+    this.thread = new Thread(this.#asked.id, this.#asked.asker);
+    this.thread.seq = seq;
+    this.#cancelled = [];
+    this.#wasPending = false;
   }
 
   addRecord({ state }: PostState): void {

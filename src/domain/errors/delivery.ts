@@ -22,6 +22,11 @@ export const deliveryErrors = defineErrors({
     template: '{principal} has {limit} reads in progress already',
     help: 'Wait for their answers, then ask again.',
   },
+  'rail.other-epoch': {
+    kind: 'refuse',
+    template: 'the store was restored or rebuilt meanwhile, and its numbers now name other posts',
+    help: 'Nothing was changed. Look the posts up again.',
+  },
   'rail.not-wired': {
     kind: 'refuse',
     template: '{op} is not available on this daemon: {reason}',

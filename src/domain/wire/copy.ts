@@ -13,6 +13,8 @@ export const COPY_ENTRY_HEADER = 'Plane3-Entry';
 export const COPY_FRAME_HEADER = 'Cotal-Delivery-Frame';
 /** The mark of the latest restore of the store, if there was one. Each restore has another. */
 export const COPY_RESTORE_HEADER = 'Plane3-Restore';
+/** The post is older than the latest restore or rebuild, so its member may have handled it although the copy is new. */
+export const COPY_EARLIER_HEADER = 'Plane3-Earlier';
 const COPY_FRAME = '1';
 
 export const copySchema = z.object({
@@ -59,13 +61,21 @@ export const copyHeaders = (of: {
   entrySeq: number;
   incarnation: string;
   restore?: string | undefined;
+  isEarlier?: boolean;
 }): Record<string, string> => ({
   [COPY_FRAME_HEADER]: COPY_FRAME,
   [COPY_ENTRY_HEADER]: String(of.entrySeq),
   [WRITER_HEADER]: of.incarnation,
   [MEMBER_HEADER]: memberKey(of.member),
   ...(of.restore && { [COPY_RESTORE_HEADER]: of.restore }),
+  ...(of.isEarlier && { [COPY_EARLIER_HEADER]: '1' }),
 });
+
+const tailOf = (data: Uint8Array): RegExpExecArray | null =>
+  TAIL.exec(decoder.decode(data.subarray(Math.max(0, data.length - TAIL_BYTES))));
+
+/** Whether the post of this encoded copy has at most this sequence. */
+export const isCopyUpTo = (data: Uint8Array, seq: number): boolean => seq > 0 && Number(tailOf(data)?.[1]) <= seq;
 
 /** Reads the recipient from subject and headers, for both functions below. */
 function addressed(
@@ -100,7 +110,7 @@ export function readEnvelope(space: string, subject: string, header: HeaderLooku
   const address = addressed(space, subject, header);
   if (address.kind === 'foreign') return address;
   const head = headOf(address.channel);
-  const tail = TAIL.exec(decoder.decode(data.subarray(Math.max(0, data.length - TAIL_BYTES))));
+  const tail = tailOf(data);
   if (tail === null || decoder.decode(data.subarray(0, head.length)) !== head) return foreign('not-a-copy');
   const envelope = { channel: address.channel, seq: Number(tail[1]), generation: Number(tail[2]) };
   return { kind: 'copy', member: address.member, envelope, entrySeq: address.entrySeq };

@@ -38,6 +38,8 @@ export const requestSchema = z.looseObject({
   announces: z.unknown().optional(),
   /** How many milliseconds the sender waits for the answer. */
   waitsMs: z.unknown().optional(),
+  /** The epoch of the store in which the sender has learnt the sequences in `args` (`epoch.ts`). */
+  epoch: z.int().optional(),
 });
 
 /** An announced read counts for this long. */
@@ -57,9 +59,12 @@ export function clientOf(body: unknown): 'announcing' | 'other' | undefined {
 export const replySchema = z.looseObject({
   ok: z.boolean(),
   data: z.unknown().optional(),
+  epoch: z.int().optional(),
   error: z.looseObject({ code: z.string(), message: z.string() }).optional(),
 });
-export type RailReply = { ok: true; data: unknown } | { ok: false; error: { code: string; message: string } };
+export type RailReply = ({ ok: true; data: unknown } | { ok: false; error: { code: string; message: string } }) & {
+  epoch?: number | undefined;
+};
 
 export const HISTORY_DEFAULT = 100;
 export const HISTORY_MAX = 200;
@@ -710,7 +715,7 @@ export type ParsedRequest =
   | { kind: 'refused'; error: Plane3Error };
 
 /** Reads a request of a rail. `body` is the parsed JSON; undefined if it was not valid. */
-export function readRequest(rail: RailName, principal: string, body: unknown): ParsedRequest {
+export function readRequest(rail: RailName, principal: string, body: unknown, epoch = 0): ParsedRequest {
   const request = requestSchema.safeParse(body);
   if (!request.success)
     return refused('rail.bad-args', { op: 'request', reason: 'not a JSON object with op and args' });
@@ -723,10 +728,11 @@ export function readRequest(rail: RailName, principal: string, body: unknown): P
   if (known === undefined) return refused('rail.unknown-op', { op, rail: `ctl.${rail}` });
   const parsed = known.args.safeParse(args ?? {});
   if (!parsed.success) return refused('rail.bad-args', { op, reason: firstIssue(parsed.error) });
+  if ((request.data.epoch ?? epoch) !== epoch) return refused('rail.other-epoch', {});
   return { kind: 'request', op: op as DeliveryOp | AdminOp, args: parsed.data as never };
 }
 
-const refused = <C extends 'rail.bad-args' | 'rail.unknown-op'>(
+const refused = <C extends 'rail.bad-args' | 'rail.unknown-op' | 'rail.other-epoch'>(
   code: C,
   facts: ConstructorParameters<typeof Plane3Error<C>>[1],
 ): ParsedRequest => ({ kind: 'refused', error: new Plane3Error(code, facts) as unknown as Plane3Error });

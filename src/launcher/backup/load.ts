@@ -3,6 +3,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { headers } from '@nats-io/nats-core';
 import { messageOf, Plane3Error } from '../../domain/errors/catalogue.ts';
 import { UNLIMITED } from '../../domain/storage/chat-limit.ts';
+import { EPOCH_METADATA, epochMark } from '../../domain/wire/epoch.ts';
 import { RESTORE_METADATA, savedStreams } from '../../domain/wire/saved-streams.ts';
 import { restoreMachine } from '../../machines/launcher/restore.machine.ts';
 import { accountsOf } from '../../services/local/auth-store.ts';
@@ -46,6 +47,8 @@ function restore(options: LoadOptions, link: BackupLink, manifest: Manifest, res
   const workspace = workspaceOf(options);
   const path = restorePath(workspace, 'backup');
   const total = manifest.streams.at(-1)?.to ?? 1;
+  const { inbox, chat } = savedStreams(workspace.space);
+  const lastSeq = manifest.streams.find(({ config }) => config.name === chat)?.state.last_seq ?? 0;
   let loaded: string[] = [];
   const note = (whole: string[]): void => {
     loaded = whole;
@@ -81,7 +84,9 @@ function restore(options: LoadOptions, link: BackupLink, manifest: Manifest, res
           const { config, state, from, to, later } = manifest.streams.find(
             (each) => each.config.name === name,
           ) as SavedStream;
-          const metadata = { ...config.metadata, [RESTORE_METADATA]: restoring.id };
+          const isInbox = name === inbox;
+          const epoch = isInbox && { [EPOCH_METADATA]: epochMark(Date.now(), lastSeq) };
+          const metadata = { ...config.metadata, [RESTORE_METADATA]: restoring.id, ...epoch };
           // The limit was made for the old disk, and the broker refuses one that exceeds the new. `up` sets it again.
           await loadSnapshot(
             link.connection,
@@ -89,7 +94,6 @@ function restore(options: LoadOptions, link: BackupLink, manifest: Manifest, res
             chunksOf(path, from, to, (at) => options.progress(`loading ${name}`, at / total)),
           );
           // A snapshot may reach beyond the end that it named. A row can be stored twice, but a post would be repeated.
-          const isInbox = name === savedStreams(workspace.space).inbox;
           const end = isInbox && later.length > 0 ? (await link.api.streams.info(name)).state.last_seq : 0;
           await storeLater(
             link,

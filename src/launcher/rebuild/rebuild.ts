@@ -1,11 +1,13 @@
 /** Binds the machine `rebuild` to a store and its workspace. */
 import type { Numbers } from '../../domain/daemon/numbers.ts';
 import { messageOf, Plane3Error } from '../../domain/errors/catalogue.ts';
+import { EPOCH_METADATA, epochMark } from '../../domain/wire/epoch.ts';
 import { bucketStream, buckets, FANOUT_CONSUMER, streams } from '../../domain/wire/subjects.ts';
 import { type RefilledPart, rebuildMachine } from '../../machines/launcher/rebuild.machine.ts';
 import { hostOf } from '../../services/local/process-record.ts';
 import { askLiveness } from '../../services/nats/rails/liveness.ts';
 import type { Journal } from '../../services/ports.ts';
+import { withBackupLink } from '../backup/access.ts';
 import { Steps } from '../steps.ts';
 import { stopOf } from '../stopper.ts';
 import {
@@ -119,13 +121,24 @@ function rebuild(store: Store, options: RebuildOptions): Promise<void> {
         restoreConsumers: steps.do(async () =>
           restoreConsumers(store, await (isLost('dlv') ? grantedMembers(store) : completeAgents(store))),
         ),
-        finish: steps.do(() => {
+        finish: steps.do(async () => {
+          if (isLost('chat') || isLost('inbox') || isLost('dlv')) await beginEpoch(store, options);
           for (const [part, what] of withoutSource) if (parts.includes(part)) lostForGood(part, what);
           keepLosses(store, { version: 1, lost });
         }),
       },
     }),
   );
+}
+
+/** Tells daemon and clients that a stream gives out its sequences again. */
+async function beginEpoch(store: Store, access: StoreAccess): Promise<void> {
+  const { chat, inbox } = streams(store.space);
+  const mark = epochMark(Date.now(), (await store.state(chat)).last_seq);
+  await withBackupLink(access, async ({ api }) => {
+    const { config } = await api.streams.info(inbox);
+    await api.streams.update(inbox, { ...config, metadata: { ...config.metadata, [EPOCH_METADATA]: mark } });
+  });
 }
 
 async function lostParts(store: Store, { missing, wasCreated, journal }: RebuildOptions): Promise<string[]> {

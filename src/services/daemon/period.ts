@@ -48,6 +48,7 @@ import { ChildSweep } from './jobs/child-sweep.ts';
 import { OpenPosts } from './jobs/open-posts.ts';
 import type { OrphanPorts } from './jobs/orphans.ts';
 import { PendingRequests } from './pending-requests.ts';
+import { withEpochKeys } from './rails/epoch-keys.ts';
 import { InOrder } from './rails/in-order.ts';
 import { answerRequest, deliveryHandlers, type Handlers } from './rails/rail-work.ts';
 import { readerHandlers, trackClient } from './rails/readers.ts';
@@ -301,13 +302,15 @@ export class ServingPeriod {
       ...readerHandlers(this),
       ...handlers,
     };
+    const epoch = this.ports.epoch?.() ?? 0;
+    const keyed = withEpochKeys(all, epoch);
     this.reports.listening();
     const requestLimit = new RequestLimit({ ...this.#setting, receivedBytes: this.ports.receivedBytes });
     return this.ports.rails.serve({
       ...listener,
       request: (request) => {
         const answered = requestLimit.take(request, (aside) =>
-          trackClient(this, request, (each) => answerRequest(all, each, aside)),
+          trackClient(this, request, (each) => answerRequest(keyed, each, aside, epoch)),
         );
         answered.catch((error: unknown) => {
           const message = messageOf(error);

@@ -35,6 +35,8 @@ export class ServingPeriods {
   readonly #of: PeriodParts;
   #open: { serving: ServingPeriod; gate: PeriodGate } | undefined;
   #unsettled: Unsettled | undefined;
+  /** The store's epoch when the last period opened. */
+  #epoch: number | undefined;
 
   constructor(of: PeriodParts) {
     this.#of = of;
@@ -95,7 +97,14 @@ export class ServingPeriods {
     });
     this.#open = { serving, gate };
     const read = await restore.read(this.broker(gate.why), space);
-    return read.kind === 'silent' ? read : serving.open();
+    if (read.kind === 'silent') return read;
+    const isRenumbered = (this.#epoch ?? restore.epoch) !== restore.epoch;
+    this.#epoch = restore.epoch;
+    if (!isRenumbered) return serving.open();
+    // The sequences of the inherited posts name other posts now. The machine opens another period.
+    this.close();
+    this.#unsettled = undefined;
+    return { kind: 'silent', why: 'the store was restored or rebuilt' };
   }
 
   close(): void {

@@ -31,7 +31,9 @@ export function natsDeliveryPorts(of: {
   const { resident, gate, space, incarnation, timeoutMs, journal, tally } = of;
   const { connection, inboxPrefix } = resident;
   const broker = new GatedBroker({ connection, gate, timeoutMs, inboxPrefix });
+  const epoch = (): number => of.restore?.epoch ?? 0;
   return {
+    epoch,
     posts: natsPosts({ broker, space }),
     entries: natsEntries({ broker, space, incarnation }),
     copies: natsCopies({ broker, space, incarnation, restore: of.restore }),
@@ -39,7 +41,7 @@ export function natsDeliveryPorts(of: {
     kept: natsKept({ broker, space }),
     rows: natsRows({ broker, space }),
     rowWatch: natsRowWatch({ broker, space }),
-    rails: natsRails({ broker, space, journal, tally }),
+    rails: natsRails({ broker, space, journal, tally, epoch }),
     maxPayload: () => broker.maxPayload,
     receivedBytes: () => connection.stats().inBytes,
   };

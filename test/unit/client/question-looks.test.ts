@@ -1,6 +1,7 @@
 /** How often a waiting question looks at the stores, by a clock that the test moves. */
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { Question } from '../../../src/client/asking/question.ts';
+import { Epochs } from '../../../src/client/epochs.ts';
 
 const child = { parent: { channel: 'to.ann', seq: 1, id: 'job' } };
 
@@ -20,6 +21,7 @@ it.each([
   };
   const asker = {
     principal: 'local.ann',
+    daemon: { epochs: new Epochs(() => ({})) },
     listeners: { add, openCount: () => open },
     direct: { send: async () => ({ seq: 2 }) },
     lookups: { state, history: noPosts, pending: noPosts },

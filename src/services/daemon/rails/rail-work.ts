@@ -99,8 +99,13 @@ const isEmptyEnd = ({ items, more }: { items: readonly unknown[]; more: boolean 
   items.length === 0 && !more;
 
 /** Answers one request, at most once. */
-export async function answerRequest(handlers: Handlers, request: RailRequest, aside: Aside): Promise<void> {
-  const read = readRequest(request.rail, request.principal, request.body);
+export async function answerRequest(
+  handlers: Handlers,
+  request: RailRequest,
+  aside: Aside,
+  epoch: number,
+): Promise<void> {
+  const read = readRequest(request.rail, request.principal, request.body, epoch);
   const op = read.kind === 'request' ? read.op : 'request';
   try {
     if (read.kind === 'refused') throw read.error;

@@ -33,6 +33,10 @@ export interface RailQuestion<O extends DeliveryOp | AdminOp> {
   readonly principal: string;
   readonly op: O;
   readonly args: ArgsOf<O>;
+  /** The request is refused unless the store has this epoch. */
+  readonly epoch?: number | undefined;
+  /** Called with the epoch that the reply names. */
+  heard?(epoch: number): void;
 }
 
 const ALL_OPS = { ...deliveryOps, ...adminOps };
@@ -40,14 +44,17 @@ const ALL_OPS = { ...deliveryOps, ...adminOps };
 const railOf = (op: DeliveryOp | AdminOp): RailName => (op in deliveryOps ? 'delivery' : 'delivery-admin');
 
 export async function askRail<O extends DeliveryOp | AdminOp>(asked: RailQuestion<O>): Promise<RailAnswer<O>> {
-  const { broker, space, principal, op, args } = asked;
+  const { broker, space, principal, op, args, epoch } = asked;
   const shut = broker.shut();
   if (shut !== undefined) return shut;
   const subject = railSubject(space, railOf(op), principal);
   const { connection, timeoutMs } = broker;
   const announces = railOf(op) === 'delivery' || undefined;
   try {
-    return readAnswer(op, await requestOnRail({ connection, subject, principal, op, args, timeoutMs, announces }));
+    return readAnswer(
+      asked,
+      await requestOnRail({ connection, subject, principal, op, args, timeoutMs, announces, epoch }),
+    );
   } catch (error) {
     return failureOf(error);
   }
@@ -65,17 +72,19 @@ export function requestOnRail(of: {
   args: unknown;
   timeoutMs: number;
   announces?: true | undefined;
+  epoch?: number | undefined;
 }): Promise<Msg> {
-  const { connection, subject, principal, op, args, announces, timeoutMs: timeout } = of;
+  const { connection, subject, principal, op, args, announces, epoch, timeoutMs: timeout } = of;
   const from = { id: principal, name: principal.slice(principal.indexOf('.') + 1) };
-  const body = JSON.stringify({ op, args, from, announces, waitsMs: announces && timeout });
+  const body = JSON.stringify({ op, args, from, announces, waitsMs: announces && timeout, epoch });
   const reply = `${replyPrefix(subject)}${nuid.next()}`;
   return requestWithReply(connection, subject, body, { reply, timeout });
 }
 
-function readAnswer<O extends DeliveryOp | AdminOp>(op: O, message: Msg): RailAnswer<O> {
+function readAnswer<O extends DeliveryOp | AdminOp>({ op, heard }: RailQuestion<O>, message: Msg): RailAnswer<O> {
   const reply = shaped(replySchema, readJson(message.data));
   if (reply === undefined) return { kind: 'unreadable' };
+  if (reply.epoch !== undefined) heard?.(reply.epoch);
   if (!reply.ok) {
     return reply.error === undefined
       ? { kind: 'unreadable' }

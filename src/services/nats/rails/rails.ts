@@ -14,7 +14,14 @@ import type { Tally } from '../../tally.ts';
 import type { GatedBroker } from '../connection/gated-broker.ts';
 import { listen } from '../connection/listening.ts';
 
-export function natsRails(of: { broker: GatedBroker; space: string; journal: Journal; tally: Tally }): Rails {
+export function natsRails(of: {
+  broker: GatedBroker;
+  space: string;
+  journal: Journal;
+  tally: Tally;
+  /** Every answer names the store's epoch. */
+  epoch?(): number;
+}): Rails {
   const { broker, space, journal, tally } = of;
   return {
     serve(listener) {
@@ -45,7 +52,8 @@ export function natsRails(of: { broker: GatedBroker; space: string; journal: Jou
           reply: (op, answer) => {
             if (answered) throw new Error('a request is answered once');
             answered = true;
-            if (!listening.isOver()) broker.publish(reply, encodeReply(op, answer, broker.maxPayload));
+            const dated = { ...answer, epoch: of.epoch?.() };
+            if (!listening.isOver()) broker.publish(reply, encodeReply(op, dated, broker.maxPayload));
           },
         });
       };

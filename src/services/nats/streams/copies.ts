@@ -1,7 +1,7 @@
 /** The port `Copies` on the stream DLV, including the events that tell when a member confirmed or terminated a copy. */
 import type { Msg } from '@nats-io/nats-core';
 import { z } from 'zod';
-import { copyHeaders } from '../../../domain/wire/copy.ts';
+import { copyHeaders, isCopyUpTo } from '../../../domain/wire/copy.ts';
 import { readJson, shaped } from '../../../domain/wire/message.ts';
 import { heldCopy } from '../../../domain/wire/stored.ts';
 import {
@@ -41,7 +41,7 @@ export function natsCopies({
   broker: GatedBroker;
   space: string;
   incarnation: string;
-  restore?: Pick<RestoreMark, 'value'> | undefined;
+  restore?: Pick<RestoreMark, 'value' | 'earlierUpTo'> | undefined;
 }): Copies {
   const stream = streams(space).dlv;
   const store = new StreamStore(broker, stream);
@@ -53,7 +53,13 @@ export function natsCopies({
         copies.map(({ entrySeq, channel, data }) => ({
           subject: copySubject(space, member, channel),
           data,
-          headers: copyHeaders({ member, entrySeq, incarnation, restore: restore?.value }),
+          headers: copyHeaders({
+            member,
+            entrySeq,
+            incarnation,
+            restore: restore?.value,
+            isEarlier: isCopyUpTo(data, restore?.earlierUpTo ?? 0),
+          }),
         })),
       ),
     barrier: () => barrier.barrier(),

@@ -1,5 +1,7 @@
-/** Tells readers a restore from a crash. After a restore, what they have confirmed since the backup is to be done again. */
+/** Tells readers a restore or a rebuild from a crash, by the metadata of INBOX. */
+import { hash } from 'node:crypto';
 import { z } from 'zod';
+import { EPOCH_METADATA, lastSeqIn } from '../../../domain/wire/epoch.ts';
 import { RESTORE_METADATA } from '../../../domain/wire/saved-streams.ts';
 import { streams } from '../../../domain/wire/subjects.ts';
 import type { Silent } from '../../ports.ts';
@@ -10,11 +12,20 @@ const infoSchema = z.object({ config: z.object({ metadata: z.record(z.string(), 
 export class RestoreMark {
   /** Undefined unless INBOX has come from a backup. It is short, because every copy carries it. */
   value: string | undefined;
+  /** See `domain/wire/epoch.ts`. */
+  epoch = 0;
+  /** The posts up to this sequence are older than the epoch. */
+  earlierUpTo = 0;
 
   async read(broker: GatedBroker, space: string): Promise<{ kind: 'read' } | Silent> {
     const info = await broker.api(`STREAM.INFO.${streams(space).inbox}`, {}, infoSchema);
     if (info.kind === 'silent') return info;
-    if (info.kind === 'reply') this.value = info.value.config.metadata?.[RESTORE_METADATA]?.split('-')[0];
+    const metadata = info.kind === 'reply' ? info.value.config.metadata : undefined;
+    const { [RESTORE_METADATA]: restore, [EPOCH_METADATA]: mark = '' } = metadata ?? {};
+    this.value = restore?.split('-')[0];
+    this.earlierUpTo = lastSeqIn(mark);
+    // A restore by an earlier release writes only its id.
+    if (restore || mark) this.epoch = Number.parseInt(hash('sha256', `${restore} ${mark}`).slice(0, 13), 16);
     return { kind: 'read' };
   }
 }

@@ -1,4 +1,5 @@
 /** Fills the page of an answer, so that its reply stays within the broker's `max_payload`. */
+import { KEY_GROWTH } from '../../../domain/wire/epoch.ts';
 import { REPLY_FRAME } from '../../../domain/wire/rail.ts';
 
 /** A post that fits into no reply, with its size. */
@@ -7,8 +8,9 @@ export interface Omitted {
   readonly bytes: number;
 }
 
-/** The size of a value in a JSON array, with its comma. */
-const bytesOf = (value: unknown): number => Buffer.byteLength(JSON.stringify(value)) + 1;
+/** The size of a value in a JSON array, with its comma. A `key` gets the store's epoch before it is sent. */
+const bytesOf = (value: unknown): number =>
+  Buffer.byteLength(JSON.stringify(value)) + 1 + (Object(value).key === undefined ? 0 : KEY_GROWTH);
 
 export class PageFiller<Item> {
   readonly items: Item[] = [];
