@@ -27,7 +27,8 @@ export const createProgram = (): Command =>
         showGlobalOptions: true,
         optionDescription(option) {
           const text = Help.prototype.optionDescription.call(this, option);
-          return option.mandatory ? `${text} (required)` : text;
+          if (!option.mandatory) return text;
+          return `${text} (${option.long === '--as' ? 'required, unless COTAL_AS is set' : 'required'})`;
         },
       })
       .helpCommand(false),
@@ -54,7 +55,15 @@ export function addCommands(parent: Command, frame: Frame, entries = frame.comma
     const file = await known.get(command.name())?.load?.();
     file?.define(command, frame);
     checkValues(command, frame.warn);
+    presetAgent(command);
   });
+}
+
+/** COTAL_AS is the default of `--as` only where that is required: elsewhere, leaving it out has a meaning of its own. */
+function presetAgent(command: Command): void {
+  const name = process.env.COTAL_AS;
+  const isRequired = command.options.some(({ long, mandatory }) => long === '--as' && mandatory);
+  if (name && isRequired) command.setOptionValueWithSource('as', name, 'env');
 }
 
 const VALUED = withSharedOptions(new Command()).options.flatMap(({ required, long }) => (required ? [long] : []));

@@ -70,6 +70,9 @@ export class CommandRun implements Run {
         ...variablesOf(post, attempt, rules.maxHops),
         ...jobVariable(post, setting.agent.member, setting.origin),
         COTAL_ASK_LOG: this.#askLog,
+        // A worker may have been started inside of `cotal session`. Its runs are not that session, nor its agent.
+        COTAL_AS: undefined,
+        COTAL_SESSION: undefined,
       },
       stdout: replies ? { most: REPLY_BYTES } : output,
       stderr,

@@ -13,7 +13,8 @@ import { killSession, terminateSession } from './session.ts';
 export interface SubprocessSetting {
   readonly command: readonly string[];
   readonly stdin: string;
-  readonly variables: Readonly<Record<string, string>>;
+  /** One that is undefined is not inherited either. */
+  readonly variables: Readonly<Record<string, string | undefined>>;
   /** Where it goes, or how many bytes of it to keep. */
   readonly stdout: Outlet | { readonly most: number };
   readonly stderr: Outlet;

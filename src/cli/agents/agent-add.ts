@@ -1,19 +1,23 @@
-/** `cotal agent add`: adds an agent with its permissions, and writes its credential. */
+/** `cotal agent add`: adds an agent with its permissions, writes its credential, and joins its channels. */
 import { dirname } from 'node:path';
+import type { Standing } from '../../client/client.ts';
 import { withDirect } from '../../domain/client/direct.ts';
-import { parseToken } from '../../domain/names.ts';
+import { coveredByAny, parseToken, typedChannel } from '../../domain/names.ts';
 import { SECRET_FOLDER } from '../../services/local/files.ts';
 import { agentCredsPath } from '../../services/local/mint.ts';
 import { makeFolder } from '../../services/local/workspace-fs.ts';
+import { asAgent } from '../shared/as-agent.ts';
 import { askManager } from '../shared/ask-manager.ts';
-import { patterns } from '../shared/flags.ts';
-import { type Define, examples } from '../shared/frame.ts';
+import { list, nonEmpty, patterns } from '../shared/flags.ts';
+import { type Call, type Define, examples } from '../shared/frame.ts';
 import { principalNamed } from '../shared/open-mesh.ts';
 import { warnOfReaders } from './direct-readers.ts';
+import { joinChannel, textOf } from './join.ts';
 
 interface Options {
   readonly read?: readonly string[];
   readonly post?: readonly string[];
+  readonly join?: readonly string[];
   readonly direct?: true;
 }
 
@@ -22,32 +26,64 @@ export const define: Define = (command, frame) => {
     .argument('<name>', 'name of the new agent: letters, digits and _', parseToken)
     .option('--read <patterns>', 'channels it may read, as patterns separated by commas', patterns)
     .option('--post <patterns>', 'channels it may post to, as patterns separated by commas', patterns)
+    .option('--join <channels>', 'channels it joins, and may read and post to, separated by commas', channels)
     .option('--direct', DIRECT)
     .action(
-      frame.action<[name: string, options: Options]>(async (call, name, { direct, ...given }) => {
-        const { read, post } = withDirect({ read: [], post: [], ...given }, name, direct);
+      frame.action<[name: string, options: Options]>(async (call, name, { direct, join = [], ...given }) => {
+        const { out } = call;
+        const rights = { read: covering(given.read, join), post: covering(given.post, join) };
+        const { read, post } = withDirect(rights, name, direct);
         const workspace = call.workspace();
         const principal = principalNamed(name);
         const path = agentCredsPath(workspace, principal);
         // Create the directory first: if that fails, nothing was changed on the mesh.
         makeFolder(dirname(path), SECRET_FOLDER);
         const { lifecycleUid } = await askManager(workspace, 'provision', { name, read, post, direct });
-        call.out.answer(
-          { name, principal, lifecycleUid, read, post, direct, creds: path },
-          `${call.out.paint('green', '✓')} ${call.out.paint('bold', principal)} may read ${listText(read)} and post to ${listText(post)}\n  credential: ${path}${read.length + post.length === 0 ? NO_RIGHTS : ''}`,
+        const joined = join.length === 0 ? undefined : await joinAll(call, name, join);
+        out.answer(
+          { name, principal, lifecycleUid, read, post, direct, creds: path, joined },
+          [
+            `${out.paint('green', '✓')} ${out.paint('bold', principal)} may read ${listText(read)} and post to ${listText(post)}\n  credential: ${path}${read.length + post.length === 0 ? NO_RIGHTS : ''}`,
+            ...(joined ?? []).map((standing) => textOf(out, principal, standing, false)),
+          ].join('\n'),
         );
-        await warnOfReaders(call.out, workspace, { principal, read, direct: direct === true });
+        await warnOfReaders(out, workspace, { principal, read, direct: direct === true });
         return 0;
       }),
     );
   command.addHelpText('after', PATTERNS);
   examples(
     command,
+    'cotal agent add ann --join team.plan --direct',
     'cotal agent add carol --direct',
     "cotal agent add alice --read 'team.>' --post 'team.>'",
     'cotal agent add bob --read team.plan,team.general',
   );
 };
+
+const channels = (text: string, before?: readonly string[]): string[] => [
+  ...new Set(list(nonEmpty('--join')(text.trim()), before).map(typedChannel)),
+];
+
+/** The patterns, and those of the channels that they do not cover. */
+const covering = (granted: readonly string[] = [], joined: readonly string[]): string[] => [
+  ...granted,
+  ...joined.filter((channel) => !coveredByAny(granted, channel)),
+];
+
+async function joinAll(call: Call, name: string, wanted: readonly string[]): Promise<Standing[]> {
+  const standings: Standing[] = [];
+  try {
+    await asAgent(call, name, async (agent, workspace) => {
+      for (const channel of wanted) standings.push(await joinChannel(call.out, agent, workspace, channel));
+    });
+  } catch (error) {
+    const rest = listText(wanted.slice(standings.length));
+    call.out.remark(`! ${name} was added, but has not joined ${rest}; "cotal join CHANNEL --as ${name}" does that`);
+    throw error;
+  }
+  return standings;
+}
 
 const NO_RIGHTS = '\n  Give it permissions with "cotal agent grant" and --add-read or --add-post.';
 

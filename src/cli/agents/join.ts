@@ -9,6 +9,7 @@ import { asAgent } from '../shared/as-agent.ts';
 import { type Define, examples } from '../shared/frame.ts';
 import type { Output } from '../shared/output.ts';
 import { plural } from '../shared/table.ts';
+import type { Workspace } from '../shared/workspace.ts';
 
 export const define: Define = (command, frame) => {
   command
@@ -17,17 +18,7 @@ export const define: Define = (command, frame) => {
     .action(
       frame.action<[channel: string, options: { as: string }]>(async (call, channel, { as }) => {
         const { standing, member, open, isUnused } = await asAgent(call, as, async (agent, workspace) => {
-          const standing = await call.out.waiting(`joining ${channel}`, agent.join(channel));
-          const joined = new JoinedChannels(workspace, agent.member);
-          await joined.add(channel, { generation: standing.generation }).catch((error: unknown) => {
-            if (!joined.isHomeless(error)) throw error;
-            if (standing.state === 'durable') return;
-            throw new Plane3Error('join.unremembered', {
-              channel,
-              why: standing.reason ?? standing.state,
-              reason: messageOf(error),
-            });
-          });
+          const standing = await joinChannel(call.out, agent, workspace, channel);
           // The join stands, whether or not the daemon answers this.
           const isUnused = standing.state === 'durable' && (await isOnlyUser(agent, channel).catch(() => false));
           return { standing, member: agent.principal, open: agent.open, isUnused };
@@ -43,6 +34,22 @@ export const define: Define = (command, frame) => {
     );
   examples(command, 'cotal join team.general --as alice');
 };
+
+/** Joins, and remembers that in the workspace, so that a later command can make the join durable. */
+export async function joinChannel(out: Output, agent: Agent, workspace: Workspace, channel: string): Promise<Standing> {
+  const standing = await out.waiting(`joining ${channel}`, agent.join(channel));
+  const joined = new JoinedChannels(workspace, agent.member);
+  await joined.add(channel, { generation: standing.generation }).catch((error: unknown) => {
+    if (!joined.isHomeless(error)) throw error;
+    if (standing.state === 'durable') return;
+    throw new Plane3Error('join.unremembered', {
+      channel,
+      why: standing.reason ?? standing.state,
+      reason: messageOf(error),
+    });
+  });
+  return standing;
+}
 
 /** Whether the channel has no settings, no other member and no posts, as when its name is mistyped. */
 async function isOnlyUser(agent: Agent, channel: string): Promise<boolean> {
