@@ -24,7 +24,7 @@ const ACCESS = 'src/services/reader/access/';
 const accessPattern = /(?<=\/)disposition\.ts(?=['"])|\bas (?:Released\w*|Answer(?=<))/;
 const PIECES = ['writer', 'reader', 'registry', 'children'].map((piece) => `src/services/${piece}/`);
 const WORKSPACE_FS = 'src/services/local/workspace-fs.ts';
-const HELPERS = ['src/services/tally.ts', 'src/services/short-id.ts', 'src/services/silence.ts'];
+const HELPERS = ['tally', 'short-id', 'post-print', 'silence'].map((name) => `src/services/${name}.ts`);
 const ON_PORTS = ['src/domain/', 'src/services/ports.ts', ...HELPERS, ...PIECES];
 
 export const RULES: readonly Rule[] = [
@@ -58,6 +58,7 @@ export const RULES: readonly Rule[] = [
   { from: 'src/services/tally.ts', to: [], packages: [] },
   { from: 'src/services/silence.ts', to: [], packages: [] },
   { from: 'src/services/short-id.ts', to: [], packages: ['node:crypto'] },
+  { from: 'src/services/post-print.ts', to: ['src/domain/'], packages: ['node:crypto'] },
   { from: 'src/services/fence.ts', to: ['src/domain/', 'src/services/ports.ts'], packages: [] },
   {
     from: 'src/services/credential.ts',
@@ -91,7 +92,14 @@ export const RULES: readonly Rule[] = [
       'src/notices/',
       'src/services/local/',
       'src/services/bind-effects.ts',
+      'src/services/post-print.ts',
+      'src/services/short-id.ts',
     ],
+    packages: 'any',
+  },
+  {
+    from: 'src/listen/',
+    to: ['src/domain/', 'src/machines/', 'src/client/', 'src/mcp/connection.ts', 'src/services/bind-effects.ts'],
     packages: 'any',
   },
   { from: 'src/notices/', to: ['src/client/', 'src/domain/'], packages: 'any' },

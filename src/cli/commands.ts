@@ -33,6 +33,7 @@ const daily: readonly CommandEntry[] = [
     summary: 'let an AI application read and post as an agent, over MCP',
     load: () => import('./posts/mcp.ts'),
   },
+  { name: 'listen', summary: 'print a line when posts are for an agent', load: () => import('./posts/listen.ts') },
 ];
 
 const agents: readonly CommandEntry[] = [

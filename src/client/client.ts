@@ -27,7 +27,7 @@ import { ask } from './asking/ask.ts';
 import type { AskOptions } from './asking/call.ts';
 import type { Cancelled, Job, JobRequest } from './asking/jobs.ts';
 import { type Assembly, assemble, type Connected, connect, ignoredOf, warnUnlessReady } from './assembly.ts';
-import { askWithNewArgs } from './daemon.ts';
+import { type AskDaemon, askWithNewArgs } from './daemon.ts';
 import { type AskHistory, readHistoryPage } from './history.ts';
 import type { ThreadRead } from './lookups.ts';
 import { type JoinOptions, join } from './membership/join.ts';
@@ -370,6 +370,16 @@ export class Agent implements AsyncDisposable {
   historyRequests(options?: Abortable): AskHistory {
     const ask = this.#parts.daemon.inOneEpoch();
     return (args) => askWithNewArgs(ask, 'readHistory', args, options);
+  }
+
+  /** @internal Sends a request to the daemon. If the connection is lost meanwhile, it fails at once. */
+  get askDaemon(): AskDaemon {
+    return this.#parts.daemon.lookUp;
+  }
+
+  /** @internal How long a request waits for its answer, in milliseconds. */
+  get timeoutMs(): number {
+    return this.#parts.broker.timeoutMs;
   }
 
   /** @internal The reason why no request can be sent to the broker now, or undefined while the connection is up. */

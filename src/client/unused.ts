@@ -21,6 +21,7 @@ export const ASK_OPTIONS = namesOf<AskOptions>({
   onAsked: true,
   onQuestion: true,
   onNoReader: true,
+  onListening: true,
   onProgress: true,
   onAway: true,
   isNewId: true,

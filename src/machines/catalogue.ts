@@ -24,6 +24,7 @@ import { rebuildMachine } from './launcher/rebuild.machine.ts';
 import { replacementMachine } from './launcher/replacement.machine.ts';
 import { restoreMachine } from './launcher/restore.machine.ts';
 import { stopMachine } from './launcher/stop.machine.ts';
+import { listenerMachine } from './listen/listener.machine.ts';
 import { attachMachine } from './manager/attach.machine.ts';
 import { certificateMachine } from './manager/certificate.machine.ts';
 import { evictionMachine } from './manager/eviction.machine.ts';
@@ -118,6 +119,7 @@ const parts: Readonly<Record<string, readonly AnyStateMachine[]>> = {
     repairRunMachine,
   ],
   mcp: [inboxCallMachine],
+  listen: [listenerMachine],
   inspector: [doorMachine],
   work: [workPoolMachine, workerMachine],
 };

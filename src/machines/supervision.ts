@@ -230,6 +230,10 @@ export const supervision: readonly Program[] = [
     roots: [each('inbox-call', 'call', 'answers an MCP inbox call, then confirms')],
   },
   {
+    name: 'cotal listen, beside its agent',
+    roots: [{ name: 'listener', restart: 'never', about: 'tells a session when posts are for it' }],
+  },
+  {
     name: 'cotal provider',
     roots: [
       nameWait,

@@ -58,16 +58,20 @@ export const define: Define = (command, frame) => {
       const unnamed = present?.unnamed ?? 0;
       const reason = subscribers.kind === 'incomplete' ? { reason: subscribers.why } : {};
       const unsubscribed = (count: number | undefined) =>
-        readers.flatMap(({ member, readers }) => (readers === count && away?.includes(member) ? [member] : []));
+        readers.flatMap(({ member, readers, listening }) =>
+          readers === count && !listening && away?.includes(member) ? [member] : [],
+        );
       const notes = Object.entries({ offline: unsubscribed(0), 'unknown whether connected': unsubscribed(undefined) })
         .flatMap(([what, names]) => (names.length === 0 ? [] : [` (${what}: ${names.join(', ')})`]))
         .join('');
+      const listening = readers.flatMap((each) => (each.listening ? each.member : []));
       out.answer(
         { channel, ...groups, live, pending, away, readers, ...(unnamed === 0 ? {} : { unnamed }), ...reason },
         [
           `${out.paint('bold', channel)}${deliveryClass === 'live' ? ` is live: ${LIVE_MEANS}` : ''}`,
           `  members    ${listText(durable)}${notes && out.paint('dim', notes)}`,
           ...readers.flatMap((each) => (each.readers ? [`  reading    ${each.member}: ${attendanceText(each)}`] : [])),
+          ...(listening.length === 0 ? [] : [`  listening  ${listText(listening)}`]),
           `  live only  ${live === null ? `unknown: ${reason.reason}` : listText(live)}${unnamed === 0 ? '' : ` (and ${unnamed} unknown)`}`,
           ...(pending.length === 0 ? [] : [`  joining    ${listText(pending)}`]),
           ...(barred.length === 0 ? [] : [`  barred     ${listText(barred)} (joined, but may no longer read it)`]),

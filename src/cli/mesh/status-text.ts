@@ -43,6 +43,7 @@ export function statusText(out: Painter, facts: readonly Fact[]): string {
   };
   if (of('mode')?.value === 'standby') sumUp('delivery.process', 'standby');
   sumUp('delivery.owed', 'behind', () => behindText(facts.find(({ members }) => members)?.members));
+  sumUp('delivery.listening', 'listening');
   const delivery = deliveryLine(of, hostIn(facts));
   const { posts: waiting = 0 } = (of('delivery.waiting')?.value ?? {}) as { posts?: number };
   if (waiting > (delivery.ok ? UNDER_WAY : 0)) sumUp('delivery.waiting', 'fan-out');
@@ -79,9 +80,10 @@ function deliveryLine(of: (name: string) => Fact | undefined, host: string | und
 function behindText(members: Fact['members']): string | undefined {
   if (members === undefined) return undefined;
   const behind = members.filter(({ pending }) => pending > 0).sort((a, b) => b.pending - a.pending);
-  const named = behind.slice(0, NAMED).map(({ member, pending, oldestAgeMs, readers, running }) => {
+  const named = behind.slice(0, NAMED).map(({ member, pending, oldestAgeMs, readers, running, listening }) => {
     const age = oldestAgeMs === null ? '' : `, for ${ageText(oldestAgeMs)}`;
-    const who = readers === undefined ? '' : `; ${attendanceText({ readers, running }, pending)}`;
+    const who =
+      readers === undefined && !listening ? '' : `; ${attendanceText({ readers, running, listening }, pending)}`;
     return `${member.slice(0, member.lastIndexOf('.'))} (${plural(pending, 'post')}${age}${who})`;
   });
   const more = behind.length > NAMED ? ` and ${behind.length - NAMED} more: "cotal pending"` : '';

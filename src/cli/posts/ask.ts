@@ -85,6 +85,7 @@ export const define: Define = (command, frame) => {
           const [linked, ofTarget] = await withReplyTarget(agent, request);
           void ofTarget.then((warnings) => warnings.map((warning) => out.remark(`! ${warning}`)));
           let asked: Asked | undefined;
+          let isListening = false;
           const how: ChildOptions = {
             ...(hasWait && { waitMs }),
             onAsked: (posted) => {
@@ -96,7 +97,13 @@ export const define: Define = (command, frame) => {
               if (isOnlyWaiting) out.remark(`• waiting for a reply to ${terminalText(posted.id)}`);
               else void printQuestionId(out, agent, { from, request }, posted);
             },
-            onNoReader: () => out.remark(`! no reader of ${options.to} is connected; the question waits for one`),
+            onListening: () => {
+              isListening = true;
+              out.remark(`• ${options.to} is listening; the question waits for its session`);
+            },
+            onNoReader: () => {
+              if (!isListening) out.remark(`! no reader of ${options.to} is connected; the question waits for one`);
+            },
             ...('to' in request &&
               showsNotes() && { onProgress: (text) => out.remark(`• ${options.to}: ${terminalLine(text)}`) }),
             onQuestion: ({ from, id }) =>

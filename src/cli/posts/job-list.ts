@@ -1,6 +1,6 @@
 /** `cotal job` without an id: the requests that are pending or parked, oldest first. */
 import { recipientOf } from '../../domain/client/direct.ts';
-import { judgeJob, untilText } from '../../domain/client/job.ts';
+import { judgeJob, takerText, untilText } from '../../domain/client/job.ts';
 import { nameOf } from '../../domain/client/thread.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { idText } from '../../domain/terminal-text.ts';
@@ -37,7 +37,7 @@ function rowOf({ record, ts, channel, ...request }: List['requests'][number], no
   const details = [
     open > 0 && `${plural(open, 'open job')} below`,
     !isDirect && `on ${channel}`,
-    job.readers === 0 && 'no reader is connected',
+    takerText(job),
     job.pausedUntil !== undefined && `its worker pauses ${untilText(job.pausedUntil, now)}`,
   ];
   return {

@@ -102,12 +102,14 @@ function textOf({
   parked,
   readers,
   running,
+  listening,
 }: Omit<Owed, 'member'>): string {
   const waiting = pending <= handedOff ? '' : `, ${pending - handedOff} of them not handed off yet`;
   const age = oldestAgeMs === null ? '' : `, the oldest for ${Math.round(oldestAgeMs / 1000)} s`;
   const given = givenUp === 0 ? '' : `; ${givenUp} kept until its permissions can be found`;
   const short = shortfall === undefined ? '' : `; ${shortfall.count} missed, because its quota was reached`;
   const stuck = blocked ? `; blocked: it has read ${handedOff} without confirming them, and gets no later post` : '';
-  const who = pending === 0 && !readers ? '' : `; ${attendanceText({ readers, running }, pending)}`;
+  const who =
+    pending === 0 && !readers && !listening ? '' : `; ${attendanceText({ readers, running, listening }, pending)}`;
   return `${pending === 0 ? 'nothing' : pending} pending${waiting}${age}${who}${given}${short}${stuck}${parked ? `; ${parked} parked` : ''}`;
 }

@@ -27,6 +27,8 @@ export interface AskOptions {
   readonly onQuestion?: (question: Message) => void;
   /** Called once if a direct question is pending while no reader of its recipient is connected. */
   readonly onNoReader?: () => void;
+  /** Called once if a direct question is pending while its recipient has a listener (`cotal listen`), which is no reader. */
+  readonly onListening?: () => void;
   /** For a direct question, called with the latest progress note of the recipient's handler, within 5 s of a change. */
   readonly onProgress?: (text: string) => void;
   /** Promises that the `id` was never used before, so that the history need not be searched for it. */

@@ -8,6 +8,7 @@ export class Progress {
   readonly #askedBack: string[] = [];
   #note: string | undefined;
   #hadNoReader = false;
+  #wasListening = false;
   #isAway = false;
 
   constructor(options: AskOptions) {
@@ -32,6 +33,12 @@ export class Progress {
     if (this.#hadNoReader) return;
     this.#hadNoReader = true;
     this.#options.onNoReader?.();
+  }
+
+  listening(): void {
+    if (this.#wasListening) return;
+    this.#wasListening = true;
+    this.#options.onListening?.();
   }
 
   away(what: 'broker' | 'daemon'): void {

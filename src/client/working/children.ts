@@ -59,6 +59,7 @@ const CHILD_OPTIONS: Readonly<Record<keyof ChildOptions, Expected>> = {
   onAsked: aFunction,
   onQuestion: aFunction,
   onNoReader: aFunction,
+  onListening: aFunction,
   onProgress: aFunction,
   onAway: aFunction,
 };

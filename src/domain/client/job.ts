@@ -33,6 +33,8 @@ export interface JobState {
   readonly pausedUntil?: number;
   /** Of a pending job: how many readers of the recipient are connected, if that is known. */
   readonly readers?: number;
+  /** Of a pending job: the recipient has a listener (`cotal listen`), which is no reader. */
+  readonly listening?: true;
   /** Of the run that has parked or finished it. */
   readonly exitCode?: number;
   readonly reply?: Message;
@@ -81,8 +83,8 @@ export function judgeJob({ record, replies, isCancelled, isCut }: JobEvidence, n
 }
 
 function judgePending(record: PostState, now: number | undefined): JobState {
-  const { delivered, returned, runningMs, nextRunMs, note, readers, pausedMs } = record;
-  const known = readers === undefined ? {} : { readers };
+  const { delivered, returned, runningMs, nextRunMs, note, readers, listening, pausedMs } = record;
+  const known = { ...(readers !== undefined && { readers }), ...(listening && { listening }) };
   if (runningMs !== undefined) {
     return {
       state: 'running',
@@ -105,14 +107,21 @@ export const untilText = (end: number, now: number): string =>
 
 /** For people, such as `running since 2026-01-01T12:00:00.000Z (40 s)`. */
 export function jobText(job: JobState, now: number): string {
-  const { state, why, since, nextRunAt, pausedUntil, readers, exitCode } = job;
+  const { state, why, since, nextRunAt, pausedUntil, exitCode } = job;
   const time =
     since === undefined ? '' : ` since ${new Date(since).toISOString()} (${Math.round((now - since) / 1_000)} s)`;
   const more = `${exitCode ? ` (exit code ${exitCode})` : ''}${why === undefined ? '' : `: ${REASONS[why]}`}`;
   const wait = nextRunAt === undefined ? '' : `; next run in ${Math.max(0, Math.ceil((nextRunAt - now) / 1_000))} s`;
   const pause =
     pausedUntil === undefined ? '' : `; its worker keeps failing, and pauses ${untilText(pausedUntil, now)}`;
-  return `${state}${time}${more}${wait}${pause}${readers === 0 ? '; no reader is connected' : ''}`;
+  const who = takerText(job);
+  return `${state}${time}${more}${wait}${pause}${who ? `; ${who}` : ''}`;
+}
+
+/** What a sender should know of who is there to take a pending job. */
+export function takerText({ readers, listening }: JobState): string | undefined {
+  if (listening) return 'its agent is listening';
+  return readers === 0 ? 'no reader is connected' : undefined;
 }
 
 /** `jobText` with the handler's note in quotes. It is only for an output that no log, parked post or model gets. */

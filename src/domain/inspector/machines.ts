@@ -126,6 +126,7 @@ export const contextReviews: Readonly<Record<string, ContextReview>> = {
   reading: { shown: ['connected', 'follow', 'failures', 'why'] },
   'durable-membership': { shown: ['channel', 'backstop', 'asked', 'failures', 'why', 'dropped'] },
   'inbox-call': { shown: ['explicit'] },
+  listener: { shown: [] },
   question: { shown: ['named', 'waitMs', 'outcome'] },
   'provider-link': {
     shown: ['failures', 'unauthorized', 'end', 'failure', 'guidanceMs', 'waitMs'],

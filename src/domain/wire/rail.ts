@@ -21,6 +21,7 @@ import { firstIssue, messageSchema } from './message.ts';
 import { noteSchema } from './parked.ts';
 import {
   attendanceSchema,
+  listeningAgentSchema,
   pausedWorkerSchema,
   readingSchema,
   reportAnswerSchema,
@@ -28,6 +29,7 @@ import {
   stalledWorkerSchema,
 } from './reports.ts';
 import { floorRowSchema, memberRowSchema, shortfallSchema } from './rows.ts';
+import { holdsSchema, listenSchema, wakingListSchema, wordSchema } from './sessions.ts';
 import type { RailName } from './subjects.ts';
 
 export const requestSchema = z.looseObject({
@@ -118,6 +120,8 @@ const postStateSchema = z.object({
   note: z.string().optional(),
   /** Of a pending post: the recipient's connected readers, if that is known. */
   readers: attendanceSchema.shape.readers,
+  /** Of a pending post: the recipient has a listener. */
+  listening: attendanceSchema.shape.listening,
   /** Of a pending post: a worker of the recipient pauses for so many more milliseconds. */
   pausedMs: z.int().optional(),
   /** Of the run that has parked it. */
@@ -370,9 +374,22 @@ export const deliveryOps = {
     }),
   },
   pendingByChannel: { args: z.strictObject({}), data: byChannelSchema },
-  /** As `peekPending`, but only posts that are addressed to the caller, and that no reader holds. */
+  /** The newest pending posts that are addressed to the caller and may wake it. */
+  listWaking: { args: z.strictObject({}), data: wakingListSchema },
+  /** The caller has a listener. The answer comes when `listWaking` may have changed, or else after `waitMs`. */
+  listen: { args: listenSchema, data: z.object({ changed: z.boolean() }) },
+  reportHolds: { args: holdsSchema, data: z.object({ noted: z.literal(true) }) },
+  /**
+   * As `peekPending`, but only posts that are addressed to the caller, and that no reader holds. With `holder`, the posts of the
+   * answer are held as by `reportHolds`. `replyTo`: only replies to the post with this `shortId`.
+   */
   peekAddressed: {
-    args: z.strictObject({ after: sequenceSchema.optional(), limit: z.int().min(0).max(HISTORY_MAX).optional() }),
+    args: z.strictObject({
+      after: sequenceSchema.optional(),
+      limit: z.int().min(0).max(HISTORY_MAX).optional(),
+      holder: wordSchema.optional(),
+      replyTo: wordSchema.optional(),
+    }),
     data: threadSchema.extend({
       /** `key`: for `confirmPosts`. */
       items: z.array(
@@ -584,6 +601,8 @@ export const adminOps = {
       stalled: z.array(stalledWorkerSchema).optional(),
       /** Workers of the whole space that pause. A daemon before 0.9.0 does not say. */
       paused: z.array(pausedWorkerSchema).optional(),
+      /** The first agents of the whole space that have a listener, and their number. A daemon before 0.11.0 does not say. */
+      listeners: z.object({ agents: z.array(listeningAgentSchema), count: z.int().min(0) }).optional(),
     }),
   },
   /** As `pendingByChannel`. The `sender` has most `posts` of the first `of` on the first channel. Added by plane3. */
@@ -691,6 +710,9 @@ const STORE_READS: readonly DeliveryOp[] = [
   'pendingByChannel',
   'peekPending',
   'peekAddressed',
+  'listWaking',
+  'listen',
+  'reportHolds',
   'checkCopy',
   'checkCopies',
   'checkJobs',

@@ -34,6 +34,10 @@ export type StalledWorker = z.infer<typeof stalledWorkerSchema>;
 export const pausedWorkerSchema = z.object({ agent: z.string(), ms: z.int().min(0) });
 export type PausedWorker = z.infer<typeof pausedWorkerSchema>;
 
+/** An agent that has a listener. `limitedMs`: that is at its limit, and gives no notice for so long. */
+export const listeningAgentSchema = z.object({ agent: z.string(), limitedMs: z.int().min(0).optional() });
+export type ListeningAgent = z.infer<typeof listeningAgentSchema>;
+
 export const NOTE_CHARS = 256;
 
 /** What the sender may see of a run. It replaces the post's earlier note. */
@@ -80,11 +84,17 @@ export const reportAnswerSchema = z.object({
 });
 
 /** How many readers of an agent are connected, and on how many posts they work. Both are absent if that is unknown. */
-export const attendanceSchema = z.object({ readers: z.int().min(0).optional(), running: z.int().min(0).optional() });
+export const attendanceSchema = z.object({
+  readers: z.int().min(0).optional(),
+  running: z.int().min(0).optional(),
+  /** The agent has a listener, which is no reader. */
+  listening: z.literal(true).optional(),
+});
 export type Attendance = z.infer<typeof attendanceSchema>;
 
 /** For people. @param pending Of the agent, to tell how many of them wait. */
-export function attendanceText({ readers, running = 0 }: Attendance, pending = 0): string {
+export function attendanceText({ readers, running = 0, listening }: Attendance, pending = 0): string {
+  if (listening) return readers ? `listening, ${attendanceText({ readers, running }, pending)}` : 'listening';
   if (readers === undefined) return 'unknown whether a reader is connected';
   if (readers === 0) return 'no reader connected';
   const waiting = pending > running ? `, ${pending - running} waiting` : '';

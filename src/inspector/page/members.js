@@ -6,13 +6,13 @@ import { duration, number, withoutUids } from './words.js';
 /** @typedef {import('../../domain/inspector/overview.ts').MemberBacklog} MemberBacklog */
 
 /** Whose turn it is, for an operator. The reader's phase only says what the daemon has to do. @param {MemberBacklog} row */
-function statusOf({ phase, pending, blocked, givenUp, readers, running }) {
+function statusOf({ phase, pending, blocked, givenUp, readers, running, listening }) {
   if (pending === 0) return 'up to date';
   if (blocked || givenUp > 0) return 'stuck';
   if (running) return 'working';
   if (phase === 'queued' || phase === 'lane') return 'being checked';
   if (phase === 'due' || phase === 'step') return 'delivering';
-  return readers === 0 ? 'needs a reader' : 'unconfirmed';
+  return readers === 0 && !listening ? 'needs a reader' : 'unconfirmed';
 }
 
 /** @param {MemberBacklog} row @param {number} most the largest backlog in the table */
@@ -35,7 +35,7 @@ function rowOf(row, most) {
     make(
       'td',
       readers ? '' : 'faint',
-      readers ? `${number(readers)} connected` : readers === 0 ? 'offline' : 'unknown',
+      readers ? `${number(readers)} connected` : row.listening ? 'listening' : readers === 0 ? 'offline' : 'unknown',
     ),
     make('td', 'figure', oldestAgeMs === null ? '' : duration(oldestAgeMs)),
     make('td', '', ...notes.map((note) => make('span', 'badge warn', note))),

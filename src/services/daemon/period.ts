@@ -172,6 +172,7 @@ export class ServingPeriod {
       stored: (stored) => {
         for (const { key, held } of stored.entries ?? []) this.#record.entered(key, held);
         members.stored(stored);
+        reports.listeners.stored(stored);
       },
     });
     const grantsIndexed = async () => (await this.#watch?.caughtUp()) ?? NOT_FOLLOWED;

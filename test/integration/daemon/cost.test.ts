@@ -30,6 +30,12 @@ const childOf = (n) => ({ parent: { channel: 'to.ann', seq: n, id: `reply${n}` }
 const everyThird = (seqs: number[], count: number) => times(count, (n) => seqs[3 * n]);
 const BACKLOG = { what: "the member's backlog on that channel", most: 3_000, once: true } as const;
 const PAGE = { what: "a page of the channel's history", most: 256 };
+const ADDRESSED = { what: "the member's addressed posts, in memory, and the newest in the store", most: 256 };
+const holding = (count: number) => ({
+  holder: 'one',
+  posts: times(count, (n) => ({ print: `${n}`, ms: 0 })),
+  asking: [],
+});
 const HISTORY = { what: "the channel's history, a page in each turn", most: 3_000 };
 
 /** A name begins with that of its operation. */
@@ -99,6 +105,13 @@ const table: Record<string, Row> = {
     before: ({ client }) => client.addressed({ after: Number.MAX_SAFE_INTEGER }),
     args: () => ({ limit: 10 }),
     sized: [HISTORY_MAX, (_, limit) => ({ limit })],
+  },
+  listWaking: { args: () => ({}), scans: ADDRESSED },
+  listen: { args: () => ({ listener: 'one', known: 'nothing' }), scans: ADDRESSED },
+  reportHolds: {
+    args: () => holding(1),
+    scans: ADDRESSED,
+    sized: [1_024, (_, count) => holding(count)],
   },
   checkCopy: { args: ({ copies }) => copies[20] },
   checkCopies: {

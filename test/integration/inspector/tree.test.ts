@@ -8,6 +8,7 @@ import { endpointGateKey } from '../../../src/domain/manager/auth-rows.ts';
 import { streams } from '../../../src/domain/wire/subjects.ts';
 import { watchProcess } from '../../../src/inspector/watch.ts';
 import { createUp, type UpOptions } from '../../../src/launcher/up.ts';
+import { Listener } from '../../../src/listen/listener.ts';
 import { McpInbox } from '../../../src/mcp/inbox.ts';
 import { LongPosts } from '../../../src/mcp/long-posts.ts';
 import { addHostedWorkspace, serveHosted } from '../../../src/provider/server/serve.ts';
@@ -90,6 +91,9 @@ async function runAgents(mesh: Mesh): Promise<void> {
     await inbox.read({ limit: 1, wait_seconds: 0 }, { id: 1, signal: new AbortController().signal });
     await inbox.close();
   });
+  await tree.during('cotal listen, beside its agent', () =>
+    new Listener({ withAgent: (run) => run(ann), onNotice: () => {}, remark: () => {} }).run(AbortSignal.abort()),
+  );
   await tree.during('an agent', async () => {
     const stop = new AbortController();
     const working = ann.work(() => {}, { signal: stop.signal });

@@ -159,7 +159,7 @@ async function describe(ports: Ports, found: readonly { member: Member; post: Fo
       items.push([at, { ...item, record: { state, exitCode }, key: at, reason: whyParked, silentChildren }]);
     } else {
       const run = reportedRun(ports, { principal: to, channel, seq }, true);
-      const record = { state, delivered, readers: ports.reports.readerCount(to), ...run };
+      const record = { state, delivered, ...ports.reports.presence(to), ...run };
       items.push([at, { ...item, record, backlog: backlog.pending }]);
     }
   }

@@ -25,10 +25,7 @@ import { reportedRun } from './reported-runs.ts';
 export interface StatePorts extends DirectPorts, ConfirmPorts {
   readonly parked: Parked;
   readonly cancelled: Pick<CancelledPosts, 'isFinal' | 'noteFinal'>;
-  readonly reports: Pick<
-    ReaderReports,
-    'attendance' | 'readerCount' | 'runOf' | 'noteOf' | 'stalled' | 'paused' | 'pausedMs'
-  >;
+  readonly reports: ReaderReports;
   readonly shortfalls: Pick<Shortfalls, 'hasMissed'>;
   /**
    * Makes the writer skip these posts, and stores that decision. Returns the sequences of the posts for which this came in
@@ -76,7 +73,7 @@ async function lookAtSent(
 
   const isOwn = ownPosts(ports, sender);
   const channel = directChannel(to);
-  const readers = ports.reports.readerCount(principal);
+  const presence = ports.reports.presence(principal);
   const found: Found[] = [];
   const lookInRecord = async (seqs: number[]): Promise<'read' | 'unknown'> => {
     const query = { member: recipient, channel, seqs, isForRemoval, isLook: !isForRemoval };
@@ -90,7 +87,7 @@ async function lookAtSent(
       // A post that is being parked or retried at this moment is found both as pending and as parked. It counts as pending.
       if (state === 'pending') {
         const run = reportedRun(ports, { principal, channel, seq }, notes);
-        states.set(seq, { state, delivered, readers, ...run });
+        states.set(seq, { state, delivered, ...presence, ...run });
       } else if (!states.has(seq)) states.set(seq, { state, exitCode });
     }
     return 'read';
@@ -108,7 +105,7 @@ async function lookAtSent(
     } else if (routed.has(seq)) {
       states.set(seq, post === undefined ? { state: 'gone', why: 'removed' } : withoutEntry(ports, recipient, seq));
     } else if (post?.isForRecipient) {
-      states.set(seq, { state: 'pending', delivered: false, readers });
+      states.set(seq, { state: 'pending', delivered: false, ...presence });
       unrouted.push(post.print);
     }
   }

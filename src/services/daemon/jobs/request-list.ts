@@ -111,10 +111,10 @@ async function statesOf(ports: Ports, jobs: readonly OpenJob[]): Promise<Map<Ope
       member,
       entries.sort((a, b) => a.seq - b.seq),
     );
-    const readers = ports.reports.readerCount(principal);
+    const presence = ports.reports.presence(principal);
     for (const job of own.filter(({ post }) => delivered.has(post.at))) {
       const run = reportedRun(ports, { ...job.post, principal });
-      states.set(job, { state: 'pending', delivered: delivered.get(job.post.at), readers, ...run });
+      states.set(job, { state: 'pending', delivered: delivered.get(job.post.at), ...presence, ...run });
     }
   });
   await allAnswered(reads);

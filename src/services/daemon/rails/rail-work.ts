@@ -52,6 +52,7 @@ import { directAddress } from './direct.ts';
 import { InOrder } from './in-order.ts';
 import { pendingFor } from './pending-for.ts';
 import type { Aside } from './read-turns.ts';
+import { listen, listWaking, reportHolds } from './sessions.ts';
 import { onceRouted } from './short-waits.ts';
 import { skipPosts } from './skip-posts.ts';
 
@@ -298,6 +299,9 @@ export function deliveryHandlers(ports: RailPorts): Handlers {
         isEmptyEnd,
       ),
     ),
+    listWaking: forMember(listWaking),
+    listen: forMember(listen),
+    reportHolds: forMember(reportHolds),
     pendingByChannel: whileCopying(forMember(pendingByChannel)),
     parkPost: (asked) => moving(asked.principal, () => forMember(parkPost)(asked)),
     listParked: forMember(listWithOrphans),
@@ -325,6 +329,7 @@ export function deliveryHandlers(ports: RailPorts): Handlers {
           invalid: ports.invalid(),
           stalled: ports.reports.stalled(),
           paused: ports.reports.paused(),
+          listeners: ports.reports.listenerList(),
         };
       }
       const lifecycle = await lifecycleOf(principal);

@@ -34,17 +34,28 @@ export class AddressedLists {
   }
 
   /** The next addressed entries above `after`; some may be confirmed. There are no others up to the sequence `upTo`. */
-  async next(member: Member, after: number): Promise<{ entries: SortedEntry[]; upTo: number; more: boolean }> {
-    const key = memberKey(member);
-    const list = this.#lists.get(key) ?? new AddressedList();
-    this.#lists.keep(key, list, MOST_LISTED / 2);
-    const isUnread = list.above(after).length >= NAMED_MAX || (await this.#extend(member, list));
-    // A review may have dropped the list meanwhile.
-    if (this.#lists.get(key) === list) this.#lists.keep(key, list, MOST_LISTED / 2);
-    const all = list.above(after);
+  async next(
+    member: Member,
+    after: number,
+    isWanted: (held: SortedEntry) => boolean = () => true,
+  ): Promise<{ entries: SortedEntry[]; upTo: number; more: boolean }> {
+    const list = this.#listOf(member);
+    const wanted = (): SortedEntry[] => list.above(after).filter(isWanted);
+    const isUnread = wanted().length >= NAMED_MAX || (await this.#extend(member, list));
+    const all = wanted();
     const entries = all.slice(0, NAMED_MAX);
     const upTo = Math.max(after, (all[NAMED_MAX]?.seq ?? list.readTo + 1) - 1);
     return { entries, upTo, more: isUnread || entries.length < all.length };
+  }
+
+  /** All such entries of the backlog as far as it has been read; some may be confirmed. `more`: it was not read to its end. */
+  async matching(
+    member: Member,
+    isWanted: (held: SortedEntry) => boolean,
+  ): Promise<{ entries: SortedEntry[]; more: boolean }> {
+    const list = this.#listOf(member);
+    const more = await this.#extend(member, list);
+    return { entries: list.above(0).filter(isWanted), more };
   }
 
   /** @param removed Entries that are no longer pending. Default: any may be gone. */
@@ -53,12 +64,20 @@ export class AddressedLists {
     for (const seq of removed ?? []) this.#lists.get(key)?.entries.delete(seq);
   }
 
+  #listOf(member: Member): AddressedList {
+    const list = this.#lists.get(memberKey(member)) ?? new AddressedList();
+    this.#lists.keep(memberKey(member), list, MOST_LISTED / 2);
+    return list;
+  }
+
   /** Reads one further page. Returns whether there are more. */
   async #extend(member: Member, list: AddressedList): Promise<boolean> {
     const page = await readSorted(this.#ports, { member, after: list.readTo, limit: NAMED_MAX });
     // In V8, a substring keeps the whole text that it was cut from in memory.
     for (const held of page.entries) if (held.isAddressed) list.entries.set(held.seq, structuredClone(held));
     list.readTo = page.upTo;
+    // A review may have dropped the list meanwhile.
+    if (this.#lists.get(memberKey(member)) === list) this.#lists.keep(memberKey(member), list, MOST_LISTED / 2);
     return page.more;
   }
 }

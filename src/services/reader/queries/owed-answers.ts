@@ -24,10 +24,7 @@ export interface OwedPorts {
   /** The copies that a member may have at a time. */
   readonly window: number;
   readonly members: Pick<Members, 'find' | 'known'>;
-  readonly reports: Pick<
-    ReaderReports,
-    'attendance' | 'readerCount' | 'runOf' | 'noteOf' | 'stalled' | 'paused' | 'pausedMs'
-  >;
+  readonly reports: ReaderReports;
 }
 
 type Owed = DataOf<'pendingCount'>;
@@ -38,8 +35,8 @@ export const collectedOf = ({ members }: Pick<OwedPorts, 'members'>, key: string
 
 /** A report may be older than the confirmation of its run. */
 export function attendanceOf({ reports }: OwedPorts, member: Member, { pending }: Owed): Attendance {
-  const { readers, running = 0 } = reports.attendance(principalOf(member));
-  return readers === undefined ? {} : { readers, running: Math.min(running, pending) };
+  const { running, ...presence } = reports.attendance(principalOf(member));
+  return running === undefined ? presence : { ...presence, running: Math.min(running, pending) };
 }
 
 /** What is pending for one member. */

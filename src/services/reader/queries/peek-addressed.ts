@@ -1,4 +1,4 @@
-/** Shows a member the pending posts that are addressed to it, ahead of the others. Nothing is delivered or reserved. */
+/** Shows a member the pending posts that are addressed to it, ahead of the others. Nothing is delivered. */
 import { type Member, memberKey, principalOf } from '../../../domain/names.ts';
 import { type ArgsOf, HISTORY_DEFAULT } from '../../../domain/wire/rail.ts';
 import type { HeldEntry } from '../../ports.ts';
@@ -18,13 +18,17 @@ type Page = Answer<'peekAddressed'>;
 export async function peekAddressed(
   ports: AddressedPorts,
   member: Member,
-  { after = 0, limit = HISTORY_DEFAULT }: ArgsOf<'peekAddressed'>,
+  { after = 0, limit = HISTORY_DEFAULT, holder, replyTo }: ArgsOf<'peekAddressed'>,
 ): Promise<Page> {
-  const { entries, upTo, more } = await ports.addressed.next(member, after);
+  const [{ holds }, principal] = [ports.reports, principalOf(member)];
+  const isWanted = (held: SortedEntry): boolean => replyTo === undefined || held.replyTo === replyTo;
+  const { entries, upTo, more } = await ports.addressed.next(member, after, isWanted);
   if (entries.length === 0) return { items: [], after: upTo, more, count: 0, counted: !more };
   const delivered = await stillPending(ports, member, entries);
   const pending = entries.filter(({ seq }) => delivered.has(seq));
-  const free = pending.filter(({ seq, entry }) => !delivered.get(seq) || isGivenBack(ports, member, entry.seq));
+  const free = pending
+    .filter(({ seq, entry }) => !delivered.get(seq) || isGivenBack(ports, member, entry.seq))
+    .filter((held) => holds.stateOf(principal, held) === undefined);
   const chosen = firstOf(free, limit, ports.maxPayload());
   const read = await entriesAt(ports, member, chosen);
   const whole = answered(await withPosts(ports, read)).entries;
@@ -44,6 +48,9 @@ export async function peekAddressed(
     return filler.addPost({ key: held.seq, seq: released.entry.seq, msg, delivered: delivered.get(held.seq) === true });
   };
   const next = whole.find((held) => !fits(held)) ?? free[chosen.length];
+  const shown = chosen.filter(({ seq }) => filler.items.some(({ key }) => key === seq));
+  // The reads of one agent take turns, so no other has chosen these posts meanwhile.
+  if (holder !== undefined) holds.add(principal, holder, shown);
   return {
     ...filler.content,
     after: next === undefined ? upTo : next.seq - 1,
@@ -54,9 +61,9 @@ export async function peekAddressed(
 }
 
 /** Whether the reports say that no reader holds this delivered post. While that is unknown, it counts as held. */
-function isGivenBack({ reports }: OwedPorts, member: Member, seq: number): boolean {
+export function isGivenBack({ reports }: OwedPorts, member: Member, seq: number): boolean {
   const principal = principalOf(member);
-  return reports.readerCount(principal) === 0 || reports.runOf(principal, seq) === 'returned';
+  return reports.pullerCount(principal) === 0 || reports.runOf(principal, seq) === 'returned';
 }
 
 /** The first entries, up to the one that fills a page. */

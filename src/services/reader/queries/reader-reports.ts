@@ -5,6 +5,7 @@
  */
 import {
   type Attendance,
+  type ListeningAgent,
   type PausedWorker,
   REPORT_MS,
   REPORTED_MAX,
@@ -12,6 +13,8 @@ import {
   type StalledWorker,
 } from '../../../domain/wire/reports.ts';
 import type { Clock } from '../../ports.ts';
+import { Holds } from './holds.ts';
+import { Listeners } from './listeners.ts';
 import { ReportedNotes } from './reported-notes.ts';
 
 /**
@@ -19,7 +22,7 @@ import { ReportedNotes } from './reported-notes.ts';
  * work.
  */
 const READERS_MAX = 256;
-/** So many agents with a stalled worker are named, and as many with a paused one. */
+/** So many agents with a stalled worker are named, and as many with a paused one, or with a listener. */
 const STALLED_MAX = 50;
 const FIRST_REPORTS_MS = 1.5 * REPORT_MS.idle.every;
 /** What a reader did last may be heard so long after its last report. */
@@ -48,12 +51,16 @@ interface Agent {
 }
 
 export class ReaderReports {
+  readonly listeners: Listeners;
+  readonly holds: Holds;
   readonly #clock: Clock;
   readonly #agents = new Map<string, Agent>();
   #listeningSince = Number.POSITIVE_INFINITY;
 
   constructor({ clock }: { clock: Clock }) {
     this.#clock = clock;
+    this.listeners = new Listeners(clock);
+    this.holds = new Holds(clock);
   }
 
   /** Reports are heard from now on. */
@@ -72,6 +79,8 @@ export class ReaderReports {
 
   retired(principal: string): void {
     this.#agents.delete(principal);
+    this.listeners.retired(principal);
+    this.holds.retired(principal);
   }
 
   report(principal: string, { reader, runs, returned = [], ended, stalled, pausedMs = 0, notes = [] }: Report): void {
@@ -97,8 +106,15 @@ export class ReaderReports {
     agent.returned.clear();
   }
 
-  /** Undefined if it is not known whether the agent has a connected reader. */
+  /** Undefined if it is not known whether the agent has a connected reader. An MCP server that holds a post is one. */
   readerCount(principal: string): number | undefined {
+    const holders = this.holds.working(principal).filter(({ reads }) => !reads).length;
+    const pullers = this.pullerCount(principal);
+    return holders > 0 ? holders + (pullers ?? 0) : pullers;
+  }
+
+  /** As `readerCount`, but only the readers that pull copies. */
+  pullerCount(principal: string): number | undefined {
     const agent = this.#find(principal);
     const count = agent?.readers.size ?? 0;
     const completeAt = this.#listeningSince + FIRST_REPORTS_MS;
@@ -106,18 +122,28 @@ export class ReaderReports {
     return count === 0 && this.#now() < knownFrom ? undefined : count;
   }
 
+  /** Who could take a pending post of the agent. */
+  presence(principal: string): Omit<Attendance, 'running'> {
+    const readers = this.readerCount(principal);
+    return { ...(readers !== undefined && { readers }), ...(this.listeners.has(principal) && { listening: true }) };
+  }
+
   attendance(principal: string): Attendance {
-    if (this.readerCount(principal) === undefined) return {};
-    const readers = [...(this.#agents.get(principal)?.readers.values() ?? [])];
-    return { readers: readers.length, running: new Set(readers.flatMap(({ runs }) => [...runs.keys()])).size };
+    const presence = this.presence(principal);
+    if (presence.readers === undefined) return presence;
+    return { ...presence, running: new Set(this.#runs(principal).flatMap((runs) => [...runs.keys()])).size };
+  }
+
+  #runs(principal: string): ReadonlyMap<number, number>[] {
+    const readers = [...(this.#find(principal)?.readers.values() ?? []), ...this.holds.working(principal)];
+    return readers.map(({ runs }) => runs);
   }
 
   /** For how many milliseconds a reader has worked on the post, or that it gave it back; undefined if none has said so. */
   runOf(principal: string, seq: number): number | 'returned' | undefined {
-    const agent = this.#find(principal);
-    const since = [...(agent?.readers.values() ?? [])].flatMap(({ runs }) => runs.get(seq) ?? []);
+    const since = this.#runs(principal).flatMap((runs) => runs.get(seq) ?? []);
     if (since.length > 0) return Math.round(this.#now() - Math.min(...since));
-    return agent?.returned.has(seq) ? 'returned' : undefined;
+    return this.#agents.get(principal)?.returned.has(seq) ? 'returned' : undefined;
   }
 
   /** What the reader that works on the post has noted last. */
@@ -154,6 +180,12 @@ export class ReaderReports {
       return ms === undefined ? [] : { agent, ms };
     });
     return workers.sort((a, b) => b.ms - a.ms).slice(0, STALLED_MAX);
+  }
+
+  /** The agents that have a listener: how many, and the first of them. */
+  listenerList(): { agents: ListeningAgent[]; count: number } {
+    const agents = this.listeners.all();
+    return { agents: agents.slice(0, STALLED_MAX), count: agents.length };
   }
 
   /** Drops the reports that have expired. */

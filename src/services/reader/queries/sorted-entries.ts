@@ -1,9 +1,12 @@
 /** Reads a member's entries: a page that says which posts are addressed to the member, and later those that were chosen. */
 import { isAddressed } from '../../../domain/client/addressed.ts';
+import { hopsOf } from '../../../domain/client/reply.ts';
 import type { Member } from '../../../domain/names.ts';
 import { type Entry, isMention } from '../../../domain/wire/entry.ts';
 import { type Message, readJson } from '../../../domain/wire/message.ts';
 import type { HeldEntry } from '../../ports.ts';
+import { printOf } from '../../post-print.ts';
+import { shortId } from '../../short-id.ts';
 import { answered } from '../../silence.ts';
 import { withPosts } from '../hand-off/bodies.ts';
 import { fitting, type ListingPorts } from './listed-posts.ts';
@@ -16,6 +19,11 @@ export interface SortedEntry {
   readonly entry: Entry;
   readonly bytes: number;
   readonly isAddressed: boolean;
+  readonly hops: number;
+  /** The `printOf` an addressed post; empty for any other. */
+  readonly print: string;
+  /** The `shortId` of the id that the post replies to. */
+  readonly replyTo: string | undefined;
 }
 
 /** The page covers everything up to the sequence `upTo` of INBOX. Foreign messages are left out. */
@@ -29,7 +37,9 @@ export async function readSorted(
     const message = readJson(post) as Message | undefined;
     if (entry === undefined || message?.from === undefined) return [];
     const isMeant = isMention(entry) || isAddressed(message, of.member.actor);
-    return { seq, storedAt, entry, bytes: post.length, isAddressed: isMeant };
+    const [hops, print] = [hopsOf(message), isMeant ? printOf(message) : ''];
+    const replyTo = message.replyTo && shortId(message.replyTo);
+    return { seq, storedAt, entry, bytes: post.length, isAddressed: isMeant, hops, print, replyTo };
   });
   const upTo = whole.entries.at(-1)?.seq ?? of.after;
   return { entries, upTo, more: page.more || whole.entries.length < page.entries.length };

@@ -1,0 +1,191 @@
+/** Runs the machine `listener` for one agent. `cotal listen` prints its notices, and `cotal session` passes them on. */
+import { randomUUID } from 'node:crypto';
+import { createActor, toPromise } from 'xstate';
+import { type Agent, Plane3Error } from '../client/client.ts';
+import { isRefusal } from '../client/daemon.ts';
+import { isDaemonAway } from '../client/patience.ts';
+import { type ErrorCode, messageOf } from '../domain/errors/catalogue.ts';
+import { type Notice, noticeOf } from '../domain/listen/notice.ts';
+import { Schedule, type ScheduleSetting } from '../domain/listen/schedule.ts';
+import { LISTEN_MS, type WakingList, type WakingPost } from '../domain/wire/sessions.ts';
+import {
+  type ConnectFact,
+  type ListFact,
+  listenerMachine,
+  type Trouble,
+  type WaitFact,
+} from '../machines/listen/listener.machine.ts';
+import { type Connection, connect, type WithAgent } from '../mcp/connection.ts';
+import { ask } from '../services/bind-effects.ts';
+
+export type { Notice };
+
+export interface ListenerSetting extends ScheduleSetting {
+  /** It is called anew after each outage. For an agent that is connected already, give `(work) => work(agent)`. */
+  readonly withAgent: WithAgent;
+  /** The listener waits for it. If it throws, the listener ends with that error. */
+  onNotice(notice: Notice): unknown;
+  /** Gets a line for people when the listener is ready, waits for the mesh, or has reached its limit. */
+  remark(line: string): void;
+  /** The errors of `withAgent` which mean that the mesh is not up yet. */
+  readonly passing?: readonly ErrorCode[];
+}
+
+export class Listener {
+  readonly #setting: ListenerSetting;
+  readonly #id = randomUUID();
+  readonly #schedule: Schedule;
+  readonly #announced = new WeakMap<Notice, readonly WakingPost[]>();
+  #connection: Connection | undefined;
+  #digest = '';
+  /** Whether a daemon has ever answered. */
+  #hasListened = false;
+  #lastRemark = '';
+  #failure: unknown;
+
+  constructor(setting: ListenerSetting) {
+    this.#setting = setting;
+    this.#schedule = new Schedule(setting);
+  }
+
+  /**
+   * Listens until the signal aborts.
+   * @throws Plane3Error `listen.old-daemon`, `mesh.open`, and what `withAgent` throws at the start, unless that is `passing`.
+   */
+  async run(stopped: AbortSignal): Promise<void> {
+    const machine = listenerMachine.provide({
+      actors: {
+        connect: ask((_, signal) => this.#orTrouble(this.#connect(signal), signal)),
+        listPosts: ask((_, signal) => this.#orTrouble(this.#listPosts(signal), signal)),
+        awaitChange: ask((_, signal) => this.#orTrouble(this.#awaitChange(), signal)),
+        announce: ask(() => this.#announce().catch((error: unknown) => this.#fail(error))),
+        leave: ask(async () => {
+          await this.#connection?.agent.askDaemon('listen', { listener: this.#id });
+          return { type: 'listener.left' };
+        }),
+      },
+    });
+    const actor = createActor(machine).start();
+    const stop = (): void => actor.send({ type: 'stop.requested' });
+    const ended = toPromise(actor);
+    if (stopped.aborted) stop();
+    else stopped.addEventListener('abort', stop);
+    await ended.finally(() => stopped.removeEventListener('abort', stop));
+    await this.#disconnect();
+    if (actor.getSnapshot().matches('Failed')) throw this.#failure;
+  }
+
+  /**
+   * What is left of a notice that the caller has not passed on yet: undefined if its posts have been confirmed, or fetched by
+   * the session. While the mesh is away, the notice stands.
+   */
+  async stillDue(notice: Notice): Promise<Notice | undefined> {
+    const list = await this.#list().catch(() => undefined);
+    if (list === undefined) return notice;
+    const before = new Map(this.#announced.get(notice)?.map(({ name, state }) => [name, state]));
+    const left = list.posts.filter(({ name, state }) => before.has(name) && ['free', before.get(name)].includes(state));
+    return left.length === 0 ? undefined : this.#noticeOf(left);
+  }
+
+  async #connect(signal: AbortSignal): Promise<ConnectFact> {
+    await this.#disconnect();
+    const connection = await connect(this.#setting.withAgent);
+    this.#connection = connection;
+    if (signal.aborted) await this.#disconnect();
+    if (connection.agent.open) throw new Plane3Error('mesh.open', { space: connection.agent.space });
+    return { type: 'mesh.reached' };
+  }
+
+  async #disconnect(): Promise<void> {
+    const connection = this.#connection;
+    this.#connection = undefined;
+    await connection?.close();
+  }
+
+  get #agent(): Agent {
+    if (this.#connection === undefined) throw new Error('the listener is not connected');
+    return this.#connection.agent;
+  }
+
+  /** Each request makes the daemon search a further page of the backlog. */
+  async #list(signal?: AbortSignal): Promise<WakingList> {
+    for (;;) {
+      const { list } = await this.#agent.askDaemon('listWaking', {});
+      signal?.throwIfAborted();
+      if (list !== undefined) return list;
+    }
+  }
+
+  async #listPosts(signal: AbortSignal): Promise<ListFact> {
+    const { posts, digest } = await this.#list(signal);
+    this.#digest = digest;
+    this.#hasListened = true;
+    this.#schedule.update(posts, performance.now());
+    return { type: this.#noticeInMs() === 0 ? 'notice.due' : 'notice.none' };
+  }
+
+  #noticeInMs(): number {
+    const now = performance.now();
+    return Math.max(this.#schedule.dueInMs(now), this.#schedule.limitedMs(now));
+  }
+
+  async #awaitChange(): Promise<WaitFact> {
+    const agent = this.#agent;
+    const limitedMs = Math.ceil(this.#schedule.limitedMs(performance.now()));
+    // The answer has to come within the connection's timeout.
+    const waitMs = Math.ceil(Math.min(this.#noticeInMs(), agent.timeoutMs / 2, LISTEN_MS));
+    const answer = agent.askDaemon('listen', { listener: this.#id, known: this.#digest, waitMs, limitedMs });
+    this.#remark(
+      limitedMs > 0
+        ? '! the limit of notices in an hour is reached; further posts stay pending, and are announced later'
+        : `✓ listening for posts to ${agent.principal}`,
+    );
+    const { changed } = await answer;
+    return { type: changed || this.#noticeInMs() === 0 ? 'list.stale' : 'list.current' };
+  }
+
+  async #announce(): Promise<{ type: 'notice.given' }> {
+    await this.#setting.onNotice(this.#noticeOf(this.#schedule.announce(performance.now())));
+    return { type: 'notice.given' };
+  }
+
+  #noticeOf(posts: readonly WakingPost[]): Notice {
+    const notice = noticeOf(posts);
+    this.#announced.set(notice, posts);
+    return notice;
+  }
+
+  async #orTrouble<Fact>(work: Promise<Fact>, signal: AbortSignal): Promise<Fact | Trouble> {
+    try {
+      return await work;
+    } catch (cause) {
+      signal.throwIfAborted();
+      const error = isRefusal(cause, 'rail.unknown-op') ? new Plane3Error('listen.old-daemon', {}) : cause;
+      if (this.#mayPass(error)) {
+        this.#remark(`• waiting for the mesh: ${messageOf(error)}`);
+        return { type: 'mesh.away' };
+      }
+      this.#failure = error;
+      return { type: 'listener.refused' };
+    }
+  }
+
+  /**
+   * An application does not start its listener again. So once it has listened, it outlasts every refusal: during a restore,
+   * even its workspace and its credential may be missing.
+   */
+  #mayPass(error: unknown): boolean {
+    if (!(error instanceof Plane3Error)) return false;
+    return this.#hasListened || isDaemonAway(error) || this.#setting.passing?.includes(error.code) === true;
+  }
+
+  #fail(error: unknown): never {
+    this.#failure = error;
+    throw error;
+  }
+
+  #remark(line: string): void {
+    if (line !== this.#lastRemark) this.#setting.remark(line);
+    this.#lastRemark = line;
+  }
+}

@@ -1,0 +1,87 @@
+/** Answers the listener and the MCP server of an interactive session. No answer has anything that a sender has chosen. */
+import { type Member, memberKey, principalOf } from '../../../domain/names.ts';
+import { type ArgsOf, type DataOf, HISTORY_MAX } from '../../../domain/wire/rail.ts';
+import { WAKING_HOPS, type WakingPost } from '../../../domain/wire/sessions.ts';
+import type { Pause } from '../../ports.ts';
+import { Access } from '../../reader/access/access.ts';
+import type { AddressedLists } from '../../reader/queries/addressed-lists.ts';
+import type { OwedPorts } from '../../reader/queries/owed-answers.ts';
+import { firstThatFit } from '../../reader/queries/page-filler.ts';
+import { stillPending } from '../../reader/queries/peek.ts';
+import { isGivenBack } from '../../reader/queries/peek-addressed.ts';
+import type { SortedEntry } from '../../reader/queries/sorted-entries.ts';
+import { shortId } from '../../short-id.ts';
+import { answered } from '../../silence.ts';
+import type { Aside } from './read-turns.ts';
+import { briefly } from './short-waits.ts';
+
+type Ports = OwedPorts & { readonly addressed: AddressedLists; readonly pause: Pause; maxPayload(): number };
+
+/** Lists the newest posts, so that no number of older ones that stay unconfirmed can hide a new one. */
+export async function listWaking(ports: Ports, member: Member): Promise<DataOf<'listWaking'>> {
+  const { entries, more } = await ports.addressed.matching(member, ({ hops }) => hops < WAKING_HOPS);
+  if (more) return {};
+  const newest = entries.slice(-HISTORY_MAX).reverse();
+  const delivered = newest.length === 0 ? new Map<number, boolean>() : await stillPending(ports, member, newest);
+  const gone = newest.flatMap(({ seq }) => (delivered.has(seq) ? [] : seq));
+  ports.addressed.forget(memberKey(member), gone);
+  if (gone.length > 0 && newest.length < entries.length) return {};
+
+  const pending = await readable(
+    ports,
+    member,
+    newest.filter(({ seq }) => delivered.has(seq)),
+  );
+  const all = pending.map((held) => ({
+    // A restore gives the sequence to another entry, but that is stored at another time.
+    name: `${held.seq}@${held.storedAt}`,
+    state: stateOf(ports, member, held, delivered.get(held.seq) === true),
+  }));
+  const posts = firstThatFit(all, ports.maxPayload(), []);
+  return { list: { posts, digest: shortId(JSON.stringify(posts)) } };
+}
+
+async function readable({ rows }: Ports, member: Member, entries: SortedEntry[]): Promise<SortedEntry[]> {
+  if (entries.length === 0) return [];
+  const posts = entries.map(({ entry }) => entry);
+  const access = answered(await Access.read(rows, member, posts));
+  return entries.filter((held) => access.release(held) !== undefined);
+}
+
+function stateOf(ports: Ports, member: Member, held: SortedEntry, isDelivered: boolean): WakingPost['state'] {
+  const [{ holds }, principal] = [ports.reports, principalOf(member)];
+  const isTaken = holds.isAwaited(principal, held) || (isDelivered && !isGivenBack(ports, member, held.entry.seq));
+  return holds.stateOf(principal, held) ?? (isTaken ? 'taken' : 'free');
+}
+
+/** Only new posts and changed holds end the wait. Any other change is found at the start of the next request. */
+export async function listen(
+  ports: Ports,
+  member: Member,
+  request: ArgsOf<'listen'>,
+  aside: Aside,
+): Promise<DataOf<'listen'>> {
+  const [{ listeners }, principal] = [ports.reports, principalOf(member)];
+  if (request.known === undefined) {
+    listeners.ended(principal, request.listener);
+    return { changed: false };
+  }
+  const woken = listeners.waits(principal, request).then(() => true);
+  const { list } = await listWaking(ports, member);
+  if (list?.digest !== request.known) return { changed: true };
+  const waiting = briefly(ports, woken, request.waitMs ?? 0);
+  await aside(waiting);
+  return { changed: (await waiting) === true };
+}
+
+export async function reportHolds(
+  { addressed, reports }: Ports,
+  member: Member,
+  report: ArgsOf<'reportHolds'>,
+): Promise<DataOf<'reportHolds'>> {
+  const prints = new Set(report.posts.map(({ print }) => print));
+  const found = prints.size === 0 ? undefined : await addressed.matching(member, ({ print }) => prints.has(print));
+  reports.holds.report(principalOf(member), report, found?.entries ?? []);
+  reports.listeners.wake(principalOf(member));
+  return { noted: true };
+}

@@ -1,0 +1,103 @@
+/** Which agents have a listener, and the requests in which those wait for a post. A listener is no reader. */
+import { isAddressed } from '../../../domain/client/addressed.ts';
+import { memberOf, principalOf } from '../../../domain/names.ts';
+import { isMention } from '../../../domain/wire/entry.ts';
+import { type Message, readJson } from '../../../domain/wire/message.ts';
+import { type ListeningAgent, REPORT_MS } from '../../../domain/wire/reports.ts';
+import type { ListenRequest } from '../../../domain/wire/sessions.ts';
+import type { Clock, HeldEntry } from '../../ports.ts';
+import type { Stored } from '../members/members.ts';
+
+/** How many listeners of one agent are tracked. A further one learns of a post only when its request has timed out. */
+const LISTENERS_MAX = 256;
+
+/** All times are monotonic. */
+interface Listener {
+  readonly until: number;
+  readonly limitedUntil: number;
+  /** Ends the wait of its latest request. */
+  wake(): void;
+}
+
+export class Listeners {
+  readonly #clock: Clock;
+  readonly #agents = new Map<string, Map<string, Listener>>();
+  /** The writer gives all members of a post the same bytes, so those are parsed once. */
+  readonly #parsed = new WeakMap<Uint8Array, Message>();
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  /** Notes a listener's request. The promise resolves when the agent's addressed posts may have changed. */
+  waits(principal: string, { listener, waitMs = 0, limitedMs = 0 }: ListenRequest): Promise<void> {
+    this.ended(principal, listener);
+    const [listeners, now] = [this.#agents.get(principal) ?? new Map<string, Listener>(), this.#now()];
+    this.#agents.set(principal, listeners);
+    return new Promise((wake) => {
+      const until = now + waitMs + REPORT_MS.busy.lasts;
+      if (listeners.size < LISTENERS_MAX) listeners.set(listener, { until, limitedUntil: now + limitedMs, wake });
+    });
+  }
+
+  ended(principal: string, listener: string): void {
+    const listeners = this.#find(principal);
+    listeners?.get(listener)?.wake();
+    listeners?.delete(listener);
+  }
+
+  retired(principal: string): void {
+    this.wake(principal);
+    this.#agents.delete(principal);
+  }
+
+  wake(principal: string): void {
+    for (const { wake } of this.#agents.get(principal)?.values() ?? []) wake();
+  }
+
+  /** Wakes the listeners of the members for which a new entry may be addressed. */
+  stored({ entries = [], unlisted = [] }: Stored): void {
+    if (this.#agents.size === 0) return;
+    for (const { key, held } of entries) {
+      const member = memberOf(key);
+      const principal = principalOf(member);
+      if (this.#agents.has(principal) && this.#mayBeAddressed(held, member.actor)) this.wake(principal);
+    }
+    for (const key of unlisted) this.wake(principalOf(memberOf(key)));
+  }
+
+  has(principal: string): boolean {
+    return this.#find(principal) !== undefined;
+  }
+
+  /** The agents that have a listener. Those whose listener is at its limit come first. */
+  all(): ListeningAgent[] {
+    const agents = [...this.#agents.keys()].sort().flatMap((agent) => {
+      const ends = [...(this.#find(agent)?.values() ?? [])].map(({ limitedUntil }) => limitedUntil);
+      if (ends.length === 0) return [];
+      const limitedMs = Math.ceil(Math.max(...ends) - this.#now());
+      return { agent, ...(limitedMs > 0 && { limitedMs }) };
+    });
+    return agents.sort((a, b) => (b.limitedMs ?? 0) - (a.limitedMs ?? 0));
+  }
+
+  /** A large post is stored apart from its entry, so only a read can tell whom it is for. */
+  #mayBeAddressed({ entry, post }: HeldEntry, name: string): boolean {
+    const message = this.#parsed.get(post) ?? (readJson(post) as Message | undefined);
+    if (entry === undefined || message?.from === undefined) return true;
+    this.#parsed.set(post, message);
+    return isMention(entry) || isAddressed(message, name);
+  }
+
+  /** Drops the listeners that have not asked again in time. Undefined if none is left. */
+  #find(principal: string): Map<string, Listener> | undefined {
+    const [listeners, now] = [this.#agents.get(principal), this.#now()];
+    for (const [id, { until }] of listeners ?? []) if (until <= now) listeners?.delete(id);
+    if (listeners?.size === 0) this.#agents.delete(principal);
+    return this.#agents.get(principal);
+  }
+
+  #now(): number {
+    return this.#clock.now().monotonicMs;
+  }
+}
