@@ -118,7 +118,7 @@ export const groups: readonly Group[] = [
       'cli/story',
       'integration/{daemon/embedded,manager/example,inspector/inspector}',
       // A team that talks in channels.
-      'cli/talk',
+      'cli/{talk,whom}',
       // The README's examples.
       'cli/readme',
       // What the last release stored.

@@ -6,7 +6,8 @@ import type { Journal } from '../services/ports.ts';
 
 /** How many distinct warnings are remembered, so that they are not logged twice. */
 const REMEMBERED = 1_000;
-const NAMES_SHOWN = 8;
+/** How many names a warning lists. */
+export const NAMES_SHOWN = 8;
 const NAME_CHARS = 40;
 
 const ofJournals = new WeakMap<object, Ignored>();

@@ -1,5 +1,6 @@
 /** Lists the fields and options that each call of the client uses, and warns if a program passes any others. */
 import { isDeepStrictEqual } from 'node:util';
+import { addresseesOf, EVERYBODY } from '../domain/client/addressed.ts';
 import { idText } from '../domain/terminal-text.ts';
 import type { Message } from '../domain/wire/message.ts';
 import type { AskOptions } from './asking/call.ts';
@@ -13,7 +14,7 @@ import { PassingOn } from './tracing/tracing.ts';
 /** Lists the keys of `T`. The compiler requires all of them, so a new option cannot be forgotten and then reported as ignored. */
 const namesOf = <T>(names: Record<keyof T, true>): string[] => Object.keys(names);
 
-const REPLY_FIELDS = POST_FIELDS.filter((name) => !['channel', 'to', 'replyTo'].includes(name));
+const REPLY_FIELDS = POST_FIELDS.filter((name) => !['channel', 'to', 'replyTo', 'replyAuthor'].includes(name));
 
 export const ASK_OPTIONS = namesOf<AskOptions>({
   waitMs: true,
@@ -63,6 +64,13 @@ export function warnOfPost(ignored: Ignored, request: PostRequest | DirectReques
   const { to }: Partial<DirectRequest> = request;
   ignored.fields('post()', request, to === undefined ? POST_FIELDS : [...POST_FIELDS, 'onlyFailures']);
   ignored.options('post()', options, ['signal']);
+}
+
+/** A program that names an agent only in the text of a post may expect that agent's worker to run it. */
+export function warnOfNames(ignored: Ignored, message: Message): void {
+  if (addresseesOf(message).names.every((name) => name === EVERYBODY)) return;
+  const advice = 'pass mentions to start their workers, or mentions: [] if the post is not for them';
+  ignored.tell('post()', `the @names in its text as far as workers with addressed or onlyMine go; ${advice}`);
 }
 
 export function warnOfReply(ignored: Ignored, request: ReplyRequest, options: unknown): void {

@@ -114,9 +114,9 @@ export class McpAsk {
         memory.input = { ...input, text: stored };
         if (posted.duplicate) unsent = unsentNote(text, stored);
         else
-          warned = postWarnings(agent, 'channel' in where ? where.channel : '', posted, {
-            asked: { from, request: found },
-          }).then((all) => warnings.push(...all));
+          warned = postWarnings(agent, 'channel' in where ? where.channel : '', posted).then((all) =>
+            warnings.push(...all),
+          );
       };
       const onQuestion = (question: Message): void => {
         if (memory.shown.has(question.id)) return;

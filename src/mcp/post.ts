@@ -1,14 +1,14 @@
 /** The tool `post`. A reply goes to its asker as a worker's does, and confirms the post that it answers. */
 import { z } from 'zod';
-import { type Agent, Plane3Error } from '../client/client.ts';
-import { directChannel, isReply } from '../domain/client/direct.ts';
+import { type Agent, type Message, Plane3Error } from '../client/client.ts';
+import { directChannel, isReply, markOf, recipientOf } from '../domain/client/direct.ts';
 import { mentionsIn } from '../domain/client/mentions.ts';
-import { hopsInRun, idInRun, isIdOfRun } from '../domain/client/reply.ts';
+import { hopsInRun, hopsOf, idInRun } from '../domain/client/reply.ts';
 import { isNamed, nameOf } from '../domain/client/thread.ts';
 import { messageOf } from '../domain/errors/catalogue.ts';
 import { typedChannel } from '../domain/names.ts';
 import { postWarnings } from '../notices/post-warnings.ts';
-import { replyTarget } from '../notices/reply-target.ts';
+import { type ReplyTarget, replyTarget } from '../notices/reply-target.ts';
 import type { McpInbox } from './inbox.ts';
 import type { Item } from './keeper.ts';
 import { asPostName, parameters, WRITES } from './parameters.ts';
@@ -73,11 +73,12 @@ export async function post(
   );
   const where = destinationOf(input);
   const channel = 'to' in where ? directChannel(agent.principal) : where.channel;
-  const isKnown = !named || isIdOfRun(process.env, named) || inbox.shownAs(channel, named).length > 0;
-  const target = isKnown ? undefined : await replyTarget(agent, channel, named);
+  const isShown = !named || inbox.shownAs(channel, named).length === 1;
+  const target = isShown ? undefined : await replyTarget(agent, channel, named);
   const replyTo = target?.replyTo ?? named;
-  const question = replyTo ? questionOf(inbox, channel, replyTo, input.to) : undefined;
-  const asker = question && nameOf(question.page.from);
+  const question = replyTo ? questionOf(inbox, channel, replyTo, { to: input.to, author: target?.author }) : undefined;
+  const answered = question?.head ?? (target && foundQuestion(agent, target, input.to));
+  const asker = answered && nameOf(answered.from.id);
   const request = {
     text,
     mentions: mention,
@@ -85,11 +86,15 @@ export async function post(
     ...(id && { id }),
     ...(contextId && { contextId }),
   };
-  const posted = await (question
-    ? agent.reply(question.head, request, { waitMs: 0 })
-    : agent.post({ ...where, ...request, ...(replyTo && { replyTo, ...hopsInRun(process.env) }) }));
-  const warnings = [...(await postWarnings(agent, channel, posted, { asker })), ...((await target?.warnings) ?? [])];
-  if (posted.direct && replyTo && (await isFollowUp(agent, replyTo, question))) {
+  const inRun = replyTo && question === undefined ? hopsInRun(process.env) : {};
+  const posted = await (answered
+    ? agent.reply(answered, { ...request, hops: Math.max(hopsOf(answered) + 1, inRun.hops ?? 0) }, { waitMs: 0 })
+    : agent.post({ ...where, ...request, ...(replyTo && { replyTo, replyAuthor: target?.author, ...inRun }) }));
+  const warnings = [
+    ...(await postWarnings(agent, channel, posted, { asker })),
+    ...(answered ? [] : (target?.warnings ?? [])),
+  ];
+  if (posted.direct && replyTo && (await isFollowUp(agent, replyTo, answered))) {
     warnings.push('a worker confirms a reply without a run; for a follow-up, give context_id in place of reply_to');
   }
   const mayConfirm = inbox.explicit !== undefined && Boolean(replyTo);
@@ -101,7 +106,7 @@ export async function post(
       warnings.unshift(`the reply is stored, but ${messageOf(error)}`);
     });
   }
-  const { direct: _, ...stored } = posted;
+  const { direct: _, omittedNames: _omitted, ...stored } = posted;
   return {
     ...stored,
     ...(mayConfirm && { confirmed }),
@@ -110,17 +115,32 @@ export async function post(
 }
 
 /** Whether a direct post with this `reply_to` answers no question. False while that is unknown. */
-async function isFollowUp(agent: Agent, replyTo: string, shown: Item | undefined): Promise<boolean> {
-  if (shown !== undefined) return isReply(shown.head);
+async function isFollowUp(agent: Agent, replyTo: string, answered: Message | undefined): Promise<boolean> {
+  if (answered !== undefined) return isReply(answered);
   const thread = await agent.wholeThread(directChannel(agent.principal), replyTo, 0).catch(() => undefined);
   return thread?.items.every(({ msg }) => msg.id !== replyTo || isReply(msg)) === true;
 }
 
+/** The one post of the history that a reply can mean. On a direct channel, that is another agent's post to this one. */
+function foundQuestion({ principal }: Agent, { posts }: ReplyTarget, to: string | undefined): Message | undefined {
+  const isReceived = (post: Message): boolean =>
+    post.channel === directChannel(principal) && markOf(post) !== undefined && post.from.id !== principal;
+  const meant = posts.filter(
+    (post) => recipientOf(post.channel) === undefined || (isReceived(post) && (!to || isNamed(post.from.id, to))),
+  );
+  return meant.length === 1 ? meant[0] : undefined;
+}
+
 /** Undefined if this server has not shown it. */
-function questionOf(inbox: McpInbox, channel: string, name: string, from?: string): Item | undefined {
+function questionOf(
+  inbox: McpInbox,
+  channel: string,
+  name: string,
+  { to, author }: { to: string | undefined; author: string | undefined },
+): Item | undefined {
   const [only, ...others] = inbox
     .shownAs(channel, name)
-    .filter(({ page }) => !from || (page.direct && isNamed(page.from, from)));
+    .filter(({ page }) => (!to || (page.direct && isNamed(page.from, to))) && (!author || page.from === author));
   if (others.length === 0) return only;
   if (inbox.explicit === undefined) return undefined;
   throw new Plane3Error('mcp.which-post', { count: others.length + 1, id: JSON.stringify(name) });

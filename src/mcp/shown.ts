@@ -1,9 +1,9 @@
 /** Posts as a model sees them, in answers of a size that applications do not cut. */
 import { z } from 'zod';
 import type { Agent, Message, Part } from '../client/client.ts';
+import { namesFor } from '../domain/client/addressed.ts';
 import { directChannel, markOf } from '../domain/client/direct.ts';
 import { mentionName } from '../domain/names.ts';
-import { mentionsOf } from '../domain/wire/message.ts';
 
 /** Bytes of JSON for the items of an answer. With what surrounds them, it stays within 8,000. */
 const ROOM = 7_500;
@@ -37,7 +37,7 @@ export const shownTo = ({ member }: Agent, message: Message, seq: number | null)
   from: message.from.id,
   at: new Date(message.ts).toJSON(),
   text: message.parts.map(partText).join('\n'),
-  mentions_you: mentionsOf(message).includes(mentionName(member.actor)),
+  mentions_you: namesFor(message).includes(mentionName(member.actor)),
   ...(message.replyTo && { reply_to: message.replyTo.slice(0, LONGEST_ID) }),
   ...(message.contextId && { context_id: message.contextId.slice(0, LONGEST_ID) }),
   ...(message.channel === directChannel(member.actor) && markOf(message) && { direct: true }),

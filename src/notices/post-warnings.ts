@@ -1,35 +1,34 @@
 /** Tells whoever typed a post that it was not stored, or misses somebody, which is mostly a misspelled name. */
 import { setTimeout as pause } from 'node:timers/promises';
-import type { Agent, Posted, PostRequest } from '../client/client.ts';
-import { mentioned } from '../domain/client/mentions.ts';
-import { agentNamed, nameOf } from '../domain/client/thread.ts';
+import type { Agent, Posted } from '../client/client.ts';
+import { NAMES_SHOWN } from '../client/ignored.ts';
+import { omittedNamesText } from '../client/posting/found-names.ts';
+import { EVERYBODY } from '../domain/client/addressed.ts';
 
-/** The post is stored already, so a daemon that hangs must not hold up the answer for long. */
-const TIMEOUT_MS = 4_000;
+/** How long a typed post waits for what the daemon knows about it. A daemon that hangs must not hold it up for long. */
+export const DAEMON_WAIT_MS = 4_000;
 
 interface Context {
   /** The name of the agent that a reply is for, which needs no copy to get it. */
   readonly asker?: string | undefined;
-  /** Of a question: the agent whose reply counts, and the request. */
-  readonly asked?: {
-    readonly from: string | undefined;
-    readonly request: Pick<PostRequest, 'mentions' | 'foundMentions'>;
-  };
 }
 
-/** The name of the agent whose reply counts, unless the question mentions it. */
-function unmentioned({ from, request }: NonNullable<Context['asked']>): string | undefined {
-  const name = from && nameOf(agentNamed(from));
-  const mentions = [...(request.mentions ?? []), ...(request.foundMentions ?? [])].map(mentioned);
-  return name && !mentions.includes(name) ? name : undefined;
-}
-
-/** Only a running daemon knows the recipients. Without its answer nobody is known to be missed. */
 export async function postWarnings(
   agent: Agent,
   channel: string,
+  posted: Posted,
+  context: Context = {},
+): Promise<string[]> {
+  const omitted = posted.omittedNames && !posted.duplicate ? [omittedNamesText(posted.omittedNames)] : [];
+  return [...omitted, ...(await deliveryWarnings(agent, channel, posted, context))];
+}
+
+/** Only a running daemon knows the recipients. Without its answer nobody is known to be missed. */
+async function deliveryWarnings(
+  agent: Agent,
+  channel: string,
   { seq, delivery, duplicate, direct }: Posted,
-  { asker, asked: question }: Context = {},
+  { asker }: Context,
 ): Promise<string[]> {
   if (duplicate)
     return [
@@ -39,22 +38,25 @@ export async function postWarnings(
     return [`no delivery daemon answers, so it is unknown whether an agent has ${direct.channel}`];
   if (seq === null || delivery === 'queued') return [];
   const asked = agent.recipients(direct?.channel ?? channel, seq).catch(() => undefined);
-  const recipients = await Promise.race([asked, pause(TIMEOUT_MS, undefined, { ref: false })]);
+  const recipients = await Promise.race([asked, pause(DAEMON_WAIT_MS, undefined, { ref: false })]);
   if (recipients === undefined) return [];
   const isDurable = recipients.class === 'durable';
   const needs = isDurable ? 'is a member of' : 'may read';
   const { overQuota = 0 } = recipients;
   const who =
     overQuota === 1 ? '1 member gets no copy: it is at its' : `${overQuota} members get no copy: they are at their`;
-  const missed = question && !isDurable && !direct ? unmentioned(question) : undefined;
+  const whyMissed = (name: string): string =>
+    name === EVERYBODY && !isDurable
+      ? `${channel} is live, so only the agents that are connected get it`
+      : `no agent of this name ${needs} ${channel}`;
+  const missed = (direct ? [] : recipients.unreached).filter((name) => name !== asker);
+  const unnamed = missed.length - NAMES_SHOWN;
   return [
-    ...(missed ? [`${channel} is live, so a worker of ${missed} gets only a question that mentions @${missed}`] : []),
     ...(overQuota > 0 ? [`${who} quota of pending posts`] : []),
     ...(isDurable && recipients.count + overQuota === 0 && asker === undefined
       ? [`${channel} has no other member, so nobody gets a copy`]
       : []),
-    ...(direct ? [] : recipients.unreached)
-      .filter((name) => name !== asker)
-      .map((name) => `@${name} gets no copy: no agent of this name ${needs} ${channel}`),
+    ...missed.slice(0, NAMES_SHOWN).map((name) => `@${name} gets no copy: ${whyMissed(name)}`),
+    ...(unnamed > 0 ? [`${unnamed} more names get no copy`] : []),
   ];
 }

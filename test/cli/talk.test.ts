@@ -108,13 +108,20 @@ it('a word that names no member leaves a post to workers with --only-mine, and s
 
   const diff = '+@dataclass\n+class Order:';
   expect((await cotal('ask', channel, diff, '--as', 'author', '--wait', '1m')).stdout).toBe('erin did it\n');
-  expect((await cotal('post', channel, '@all stop merging', '--as', 'author')).stderr).toContain('@all gets no copy');
+  expect((await cotal('post', channel, '@team stop merging', '--as', 'author')).stderr).toContain('@team gets no copy');
+  expect((await cotal('post', channel, '@all stop merging', '--as', 'author')).stderr).toBe('');
   await cotal('post', channel, '@fred, see @dataclass', '--as', 'author');
   await cotal('post', channel, 'for @later', '--mention', 'later', '--as', 'author');
   await call('post', { channel, text: '@fred alone' });
   await call('post', { channel, text: '@here the build is red' });
   expect(await call('ask', { channel, text: 'is @property fine?' })).toMatchObject({ outcome: 'answered' });
-  expect(runs).toEqual([diff, '@all stop merging', '@here the build is red', 'is @property fine?']);
+  expect(runs).toEqual([
+    diff,
+    '@team stop merging',
+    '@all stop merging',
+    '@here the build is red',
+    'is @property fine?',
+  ]);
 });
 
 it('a reply names its post by id or number, and its sender is warned if there is no such post', async () => {
@@ -151,8 +158,9 @@ it('whoever asks for the reply of one agent is told if the question does not rea
     (await call('ask', { channel, text, from, wait_seconds: 0 })).warnings ?? [];
   expect(await warnings('team.asks', 'ok?', 'lee')).toEqual([]);
   expect(await warnings('team.asks', 'ok?', 'mo')).toEqual([expect.stringContaining('@mo gets no copy')]);
-  expect(await warnings('team.quick', 'ok?', 'lee')).toEqual([expect.stringContaining('mentions @lee')]);
-  expect(await warnings('team.quick', 'ok, @lee?', 'lee')).toEqual([]);
+  expect(await warnings('team.quick', 'ok?', 'lee')).toEqual([]);
+  expect(await warnings('team.quick', 'ok?', 'mo')).toEqual([expect.stringContaining('@mo gets no copy')]);
+  expect(await warnings('team.quick', '@all ok?', 'lee')).toEqual([expect.stringContaining('team.quick is live')]);
 });
 
 it('cotal job does not call a channel’s post purged or never sent', async () => {

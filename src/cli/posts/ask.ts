@@ -83,7 +83,7 @@ export const define: Define = (command, frame) => {
         const noteFailure = noteAsk(process.env);
         const ask = async (agent: Agent) => {
           const [linked, ofTarget] = await withReplyTarget(agent, request);
-          void ofTarget.then((warnings) => warnings.map((warning) => out.remark(`! ${warning}`)));
+          for (const warning of ofTarget) out.remark(`! ${warning}`);
           let asked: Asked | undefined;
           let isListening = false;
           const how: ChildOptions = {
@@ -95,7 +95,7 @@ export const define: Define = (command, frame) => {
                 beforeInterrupt(async () => printWaysOn(call, job, await lookBriefly(agent, job)));
               }
               if (isOnlyWaiting) out.remark(`• waiting for a reply to ${terminalText(posted.id)}`);
-              else void printQuestionId(out, agent, { from, request }, posted);
+              else void printQuestionId(out, agent, request, posted);
             },
             onListening: () => {
               isListening = true;
@@ -148,7 +148,7 @@ export const define: Define = (command, frame) => {
 async function printQuestionId(
   out: Output,
   agent: Agent,
-  asked: { from: string | undefined; request: PostRequest | DirectRequest },
+  request: PostRequest | DirectRequest,
   posted: Posted,
 ): Promise<void> {
   const id = terminalText(posted.id);
@@ -156,6 +156,6 @@ async function printQuestionId(
   out.remark(`• asked as ${id}; waiting for a reply`);
   // The wait finds out whether there is such an agent.
   if (posted.direct?.to === null) return;
-  const channel = 'to' in asked.request ? '' : asked.request.channel;
-  for (const warning of await postWarnings(agent, channel, posted, { asked })) out.remark(`! ${warning}`);
+  const channel = 'to' in request ? '' : request.channel;
+  for (const warning of await postWarnings(agent, channel, posted)) out.remark(`! ${warning}`);
 }

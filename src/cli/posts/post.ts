@@ -4,12 +4,12 @@ import type { Command } from 'commander';
 import type { Agent, DeliveryTier, DirectRequest, PostRequest } from '../../client/client.ts';
 import { directChannel } from '../../domain/client/direct.ts';
 import { mentionsIn } from '../../domain/client/mentions.ts';
-import { hopsInRun, idInRun, isIdOfRun } from '../../domain/client/reply.ts';
+import { hopsInRun, idInRun } from '../../domain/client/reply.ts';
 import { agentNamed } from '../../domain/client/thread.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { typedChannel } from '../../domain/names.ts';
 import { postWarnings } from '../../notices/post-warnings.ts';
-import { replyTarget } from '../../notices/reply-target.ts';
+import { replyAuthor } from '../../notices/reply-target.ts';
 import { asAgent, inheritedTrace } from '../shared/as-agent.ts';
 import { names, nonEmpty } from '../shared/flags.ts';
 import { type Call, type Define, examples } from '../shared/frame.ts';
@@ -78,16 +78,15 @@ export async function requestOf(
   };
 }
 
-/** The request with the id of the post that `--reply-to` means, and the warnings about that. */
+/** The request with the id and the author of the post that `--reply-to` means, and the warnings about that. */
 export async function withReplyTarget(
   agent: Agent,
   request: PostRequest | DirectRequest,
-): Promise<[request: PostRequest | DirectRequest, warnings: Promise<readonly string[]>]> {
-  // The post of a run is known to exist, whatever its id looks like.
-  if (request.replyTo === undefined || isIdOfRun(process.env, request.replyTo)) return [request, Promise.resolve([])];
+): Promise<[request: PostRequest | DirectRequest, warnings: readonly string[]]> {
+  if (request.replyTo === undefined) return [request, []];
   const channel = 'to' in request ? directChannel(agent.principal) : request.channel;
-  const { replyTo, warnings } = await replyTarget(agent, channel, request.replyTo);
-  return [{ ...request, replyTo }, warnings];
+  const { replyTo, author, warnings } = await replyAuthor(agent, channel, request.replyTo);
+  return [{ ...request, replyTo, replyAuthor: author }, warnings];
 }
 
 export const define: Define = (command, frame) => {
@@ -102,8 +101,7 @@ export const define: Define = (command, frame) => {
         const post = async (agent: Agent) => {
           const [linked, ofTarget] = await withReplyTarget(agent, request);
           const posted = await agent.post(linked);
-          const warnings = await Promise.all([postWarnings(agent, asked, posted), ofTarget]);
-          return { ...posted, warnings: warnings.flat() };
+          return { ...posted, warnings: [...(await postWarnings(agent, asked, posted)), ...ofTarget] };
         };
         const { warnings, ...posted } = await asAgent(call, options.as, post, inheritedTrace());
         const isDoubtful = warnings.length > 0;

@@ -1,9 +1,10 @@
 /** The memberships of one agent: one actor for each channel, and the state of each. */
 import { type ActorRefFrom, waitFor } from 'xstate';
+import { namesFor } from '../../domain/client/addressed.ts';
 import { openGeneration } from '../../domain/client/backstop.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { mentionName, principalOf } from '../../domain/names.ts';
-import { type Message, mentionsOf } from '../../domain/wire/message.ts';
+import type { Message } from '../../domain/wire/message.ts';
 import type { Shortfall } from '../../domain/wire/rows.ts';
 import { type clientMachine, type MembershipRequest, membershipId } from '../../machines/client/client.machine.ts';
 import type { durableMembershipMachine } from '../../machines/client/durable-membership.machine.ts';
@@ -185,7 +186,7 @@ export class Memberships {
       receiver.offerUncopied({ message, seq: null, copy: 'expected' }, preferDurableMs);
       return;
     }
-    const isMentioned = message.id !== '' && mentionsOf(message).includes(mentionName(member.actor));
+    const isMentioned = message.id !== '' && namesFor(message).includes(mentionName(member.actor));
     const isLiveOnly = open || (snapshot?.context.backstop.reason === LIVE_CHANNEL && !isMentioned);
     receiver.offerUncopied({ message, seq: null, copy: isLiveOnly ? 'none' : 'possible' });
   }

@@ -1,12 +1,14 @@
 /** Validates a request to post, and builds the message from it. */
 import { randomUUID } from 'node:crypto';
 import { z } from 'zod';
+import type { Addressees } from '../../domain/client/addressed.ts';
 import { isHostedDirect } from '../../domain/client/direct.ts';
-import { mentioned } from '../../domain/client/mentions.ts';
+import { mentioned, mentionsIn } from '../../domain/client/mentions.ts';
 import { plainJson } from '../../domain/client/plain-json.ts';
+import { nameOf } from '../../domain/client/thread.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { parseChannel } from '../../domain/names.ts';
-import { errorOfPart, firstIssue, type Message, messageSchema, type Part } from '../../domain/wire/message.ts';
+import { errorOfPart, firstIssue, type Message, messageSchema, type Part, textOf } from '../../domain/wire/message.ts';
 
 export interface PostRequest {
   /** The full name of a channel, without wildcards. */
@@ -15,7 +17,10 @@ export interface PostRequest {
   readonly text?: string;
   /** The parts of the post. They are sent as JSON, so a Date becomes ISO text, and a value such as a Map or NaN is refused. */
   readonly parts?: readonly (Part | { kind: string; [field: string]: unknown })[];
-  /** Names of agents; case and a leading @ are ignored. */
+  /**
+   * Names of agents; case and a leading @ are ignored. Without this field, the post is for the agents that its text names as
+   * `@name`, but only those in a question start a worker with `addressed`. With it, even if it is empty, the text names nobody.
+   */
   readonly mentions?: readonly string[];
   /**
    * More mentions, which were found by scanning the text for `@`. Some, such as `@dataclass`, may not be names of agents. So a
@@ -27,7 +32,10 @@ export interface PostRequest {
    * the detection of duplicates.
    */
   readonly id?: string;
+  /** The id of the post that this one answers. That alone does not make it a post for that author, as `reply()` does. */
   readonly replyTo?: string;
+  /** @internal The principal of the author of that post, which a command has looked up. */
+  readonly replyAuthor?: string | undefined;
   readonly contextId?: string;
   /** The length of the chain of worker replies that ends with this post, counting the post itself. */
   readonly hops?: number;
@@ -45,6 +53,7 @@ export const POST_FIELDS: readonly string[] = Object.keys({
   channel: true,
   to: true,
   replyTo: true,
+  replyAuthor: true,
 } satisfies Record<keyof PostRequest | 'to', true>);
 
 export interface Sender {
@@ -62,6 +71,7 @@ const requestSchema = z.object({
   parts: z.array(z.unknown()).nullish(),
   mentions: z.array(z.string()).nullish(),
   foundMentions: z.array(z.string()).nullish(),
+  replyAuthor: z.string().optional(),
   hops: z.int().min(0).optional(),
 });
 
@@ -101,5 +111,17 @@ export function compose({ space, principal, name }: Sender, request: PostRequest
     ...(contextId === undefined ? {} : { contextId }),
     ...(hops === undefined ? {} : { hops }),
   });
-  return parsed.success ? parsed.data : refuse(firstIssue(parsed.error));
+  return parsed.success ? withAddressees(parsed.data, request) : refuse(firstIssue(parsed.error));
+}
+
+/** Adds whom the post is for, unless it mentions them. A request that has `mentions` has said whom its text means. */
+function withAddressees(message: Message, { mentions, replyAuthor }: PostRequest): Message {
+  const known = new Set(message.mentions);
+  const names = mentions ? [] : [...namesIn(mentionsIn(textOf(message)))].filter((name) => !known.has(name));
+  const author = replyAuthor && nameOf(replyAuthor);
+  const addressees: Addressees = {
+    ...(names.length > 0 && { names }),
+    ...(author && !known.has(author) && { author }),
+  };
+  return Object.keys(addressees).length === 0 ? message : { ...message, addressees };
 }

@@ -11,6 +11,7 @@ import type { Abortable } from '../abort.ts';
 import type { Lookups } from '../lookups.ts';
 import { isDaemonAway, type Patience } from '../patience.ts';
 import type { Tracing } from '../tracing/tracing.ts';
+import { warnOfNames } from '../unused.ts';
 import type { Address, Addresses, FindAsker } from './addresses.ts';
 import { compose, POST_FIELDS } from './compose.ts';
 import type { Entrance } from './entrance.ts';
@@ -33,7 +34,7 @@ export interface DirectRequest extends Omit<PostRequest, 'channel'> {
    */
   readonly onlyFailures?: boolean;
 }
-export type ReplyRequest = Omit<PostRequest, 'channel' | 'replyTo'>;
+export type ReplyRequest = Omit<PostRequest, 'channel' | 'replyTo' | 'replyAuthor'>;
 
 interface SendOptions extends PostOptions {
   /** Fields for the post's `direct` field, which marks it as a direct post. The sender's uid is added when it is sent. */
@@ -125,6 +126,7 @@ export class Direct {
   /** Implements `agent.post()`. */
   async post(request: PostRequest | DirectRequest, options: Abortable): Promise<Posted> {
     const message = this.compose(request);
+    if (recipientOf(message.channel) === undefined) warnOfNames(this.#setting.ignored, message);
     return this.#setting.tracing.sending({ operation: 'send', post: message, signal: options?.signal }, (trace) =>
       this.#post(request, withTrace(message, trace), options),
     );
@@ -223,7 +225,9 @@ export class Direct {
     const { member } = this.#setting;
     const { channel, name, principal = null } = address;
     const direct = { uid: member.uid, ...options.mark };
-    const posted = await post(this.#setting, { ...withMention(message, name), direct }, options);
+    // The names in the text of a direct post are for nobody else.
+    const { addressees: _, ...content } = withMention(message, name);
+    const posted = await post(this.#setting, { ...content, direct }, options);
     return { ...posted, direct: { channel, to: principal } };
   }
 
@@ -266,7 +270,10 @@ export class Direct {
   }
 }
 
-/** Adds the recipient to the mentions, because on a live channel only the mentioned agents get a durable copy. */
-function withMention(message: Message, recipient: string): Message {
-  return { ...message, mentions: [...new Set(message.mentions).add(nameOf(recipient))] };
+/** Mentions the recipient explicitly, because on a live channel only the agents that a post is for get a durable copy. */
+function withMention({ foundMentions, ...message }: Message, recipient: string): Message {
+  const name = nameOf(recipient);
+  const found = Array.isArray(foundMentions) ? foundMentions.filter((each) => each !== name) : [];
+  const mentions = [...new Set(message.mentions).add(name)];
+  return { ...message, mentions, ...(found.length > 0 && { foundMentions: found }) };
 }

@@ -36,6 +36,9 @@ const CAUSES: Record<Awaited, string> = {
 
 type Writer = NonNullable<DataOf<'roomFor'>['writer']>;
 
+/** Whether the broker has refused a post because of its size, as it does when the store is nearly full. */
+export const isTooLarge = (outcome: EachOutcome): boolean => outcome.kind === 'refused' && outcome.code === TOO_LARGE;
+
 /** If the broker refused a post because of a storage limit, returns the name of that limit. Otherwise returns undefined. */
 export function limitReached(outcome: EachOutcome, channel: string): string | undefined {
   if (outcome.kind !== 'refused' || !outcome.message.includes('maximum')) return undefined;

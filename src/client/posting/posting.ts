@@ -3,6 +3,7 @@
  * duplicate. A post waits for its turn in the outbox, and its timeout starts only when it is sent.
  */
 import { createHmac } from 'node:crypto';
+import { namesFor } from '../../domain/client/addressed.ts';
 import { markOf } from '../../domain/client/direct.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { carriedSize } from '../../domain/wire/entry.ts';
@@ -15,8 +16,11 @@ import { trafficOf } from '../../services/nats/connection/traffic.ts';
 import { type EachOutcome, type NotStored, type Outgoing, publishOne } from '../../services/nats/streams/batch.ts';
 import { type Abortable, orAborted } from '../abort.ts';
 import type { AgentConnection } from '../agent-connection.ts';
+import type { Ignored } from '../ignored.ts';
 import type { PostRequest, Sender } from './compose.ts';
 import type { Ticket } from './entrance.ts';
+import { type Fitted, withNamesThatFit } from './found-names.ts';
+import { isTooLarge } from './limit.ts';
 import type { Outbox } from './outbox.ts';
 import { NOT_SENT, type Turn } from './post-queue.ts';
 import { postRequest } from './post-request.ts';
@@ -48,6 +52,8 @@ export interface Posted {
   readonly delivery: DeliveryTier;
   /** Set for a direct post. `to` is the recipient's principal, or null if no daemon confirmed that the recipient exists. */
   readonly direct?: { readonly channel: string; readonly to: string | null };
+  /** Set if the post had no room for all the names in its text: how many were left out. It is not for those agents. */
+  readonly omittedNames?: number;
 }
 
 export interface PostingSetting extends Sender {
@@ -61,6 +67,7 @@ export interface PostingSetting extends Sender {
   readonly patienceMs: number;
   readonly tiers: Tiers;
   readonly outbox: Outbox;
+  readonly ignored: Ignored;
   /** Open mode: the broker stores nothing and does not acknowledge posts. */
   readonly open: boolean;
 }
@@ -80,6 +87,26 @@ export function post(setting: PostingSetting, message: Message, options: PostOpt
   return setting.open ? broadcast(setting, message, options) : store(setting, message, options);
 }
 
+interface Encoded extends Fitted {
+  readonly outgoing: Outgoing;
+}
+
+/** Encodes the post, without those of its found names that would take it beyond `maxBytes`. */
+function encodeWithin(setting: PostingSetting, message: Message, maxBytes: number): Encoded {
+  const outgoing = encode(setting, message);
+  if (outgoing.data.length <= maxBytes) return { message, outgoing, omitted: 0 };
+  const fitted = withNamesThatFit(message, maxBytes);
+  return fitted.omitted === 0
+    ? { message, outgoing, omitted: 0 }
+    : { ...fitted, outgoing: encode(setting, fitted.message) };
+}
+
+function warnOfOmitted({ ignored }: PostingSetting, { omitted }: Fitted): Pick<Posted, 'omittedNames'> {
+  if (omitted === 0) return {};
+  ignored.tell('a post', 'those of the @names in its text for which it has no room');
+  return { omittedNames: omitted };
+}
+
 function encode({ space, principal, secret }: PostingSetting, message: Message): Outgoing {
   const subject = chatSubject(space, principal, message.channel);
   const data = new TextEncoder().encode(JSON.stringify(message));
@@ -95,7 +122,8 @@ function encode({ space, principal, secret }: PostingSetting, message: Message):
 async function broadcast(setting: PostingSetting, message: Message, { ticket, signal }: PostOptions): Promise<Posted> {
   const { broker } = setting;
   const { id, channel } = message;
-  const { subject, data } = encode(setting, message);
+  const encoded = encodeWithin(setting, message, broker.maxPayload);
+  const { subject, data } = encoded.outgoing;
   await new Promise<void>((pass) => ticket.usePlace(channel).leave(pass));
   signal?.throwIfAborted();
   const shut = broker.shut();
@@ -113,7 +141,7 @@ async function broadcast(setting: PostingSetting, message: Message, { ticket, si
   } finally {
     traffic?.ended(upload, { isLate: false });
   }
-  return { id, seq: null, duplicate: false, delivery: 'live' };
+  return { id, seq: null, duplicate: false, delivery: 'live', ...warnOfOmitted(setting, encoded) };
 }
 
 async function store(setting: PostingSetting, message: Message, options: PostOptions): Promise<Posted> {
@@ -121,21 +149,27 @@ async function store(setting: PostingSetting, message: Message, options: PostOpt
   const { link, broker, tiers, outbox, patienceMs } = setting;
   const { deadline } = ticket;
   const { id, channel } = message;
-  const outgoing = encode(setting, message);
-  const { subject, data } = outgoing;
+  const encoded = encodeWithin(setting, message, broker.maxPayload - carriedSize(new Uint8Array(), channel));
+  const { subject, data } = encoded.outgoing;
   const renewing = link.renewFor('pub', subject);
   if (renewing !== undefined) await orAborted(renewing, signal);
-  if (carriedSize(data, channel) > broker.maxPayload) await mustNeedNoCopy(setting, message, data);
+  if (carriedSize(data, channel) > broker.maxPayload) await mustNeedNoCopy(setting, encoded.message, data);
   mustNotBeOffline(setting, message, ticket);
 
   const calledAt = performance.now();
   const mayRepeat = id !== '';
   let reading: Reading | undefined;
+  let sent = encoded;
   const attempt = async (turn: Turn): Promise<EachOutcome> => {
     // Check before every attempt, since an abort or a lost connection can happen in the pause between two attempts.
     if (signal?.aborted || turn.isCutOff() || broker.shut() !== undefined) return NOT_SENT;
     if (!skipsTier) reading = tiers.of(channel, calledAt);
-    return sendOnce(setting, outgoing);
+    sent = encoded;
+    const outcome = await sendOnce(setting, sent.outgoing);
+    if (!isTooLarge(outcome) || !mayRepeat || turn.isCutOff()) return outcome;
+    // A store that is nearly full may still take the post without its found names.
+    sent = encodeWithin(setting, message, 0);
+    return sent.omitted > encoded.omitted ? sendOnce(setting, sent.outgoing) : outcome;
   };
   const mayTryAgain = (turn: Turn, { kind }: EachOutcome): boolean => {
     if (kind !== 'unanswered' || !turn.isPatient() || turn.isCutOff() || signal?.aborted) return false;
@@ -157,7 +191,7 @@ async function store(setting: PostingSetting, message: Message, options: PostOpt
   const outcome = await outbox.send({ channel, bytes, mayRepeat, deadline, isUrgent, send }, { place, signal });
   if (outcome.kind !== 'stored' && outcome.kind !== 'duplicate') throw errorOf(setting, message, outcome);
 
-  const stored = { id, seq: outcome.seq, duplicate: outcome.kind === 'duplicate' };
+  const stored = { id, seq: outcome.seq, duplicate: outcome.kind === 'duplicate', ...warnOfOmitted(setting, sent) };
   if (skipsTier) return { ...stored, delivery: 'unknown' };
   reading ??= tiers.of(channel);
   const delivery = await reading.tier;
@@ -176,13 +210,13 @@ export function mustNotBeOffline(setting: PostingSetting, message: Message, { wa
 
 /**
  * Called for a post that is too large to be copied to members. Throws unless the post needs no such copy, which is the case if
- * its channel is live and it mentions nobody.
+ * its channel is live and it is for nobody.
  */
 async function mustNeedNoCopy({ broker, tiers }: PostingSetting, message: Message, data: Uint8Array): Promise<void> {
-  const { id, channel, mentions } = message;
+  const { id, channel } = message;
   const shut = broker.shut();
   if (shut !== undefined) throw new Plane3Error('post.unanswered', { id, channel, reason: shut.why });
-  if (mentions === undefined && (await tiers.of(channel).tier) === 'live') return;
+  if (namesFor(message).length === 0 && (await tiers.of(channel).tier) === 'live') return;
   const envelope = carriedSize(data, channel) - data.length;
   const reason = `it has ${data.length} bytes, and max_payload leaves ${broker.maxPayload - envelope} for a durable post`;
   throw new Plane3Error('post.refused', { channel, reason });

@@ -20,6 +20,7 @@ import { isRefusal } from '../daemon.ts';
 import type { Epoch } from '../epochs.ts';
 import { isDaemonAway, type WaitOptions } from '../patience.ts';
 import type { FindAsker } from '../posting/addresses.ts';
+import { omittedNamesText } from '../posting/found-names.ts';
 import type { PostRequest } from '../posting/posting.ts';
 import type { Surfaced } from '../reading/receiver.ts';
 import type { Chain } from './chains.ts';
@@ -279,8 +280,9 @@ export class Job {
     const { client } = this.#setting;
     const { trace } = this.#attempt.run;
     try {
-      const { seq } = await client.replies.reply(this.#post.message, reply, this.#oneTry, { trace, findAsker });
-      this.#details = { replySeq: seq };
+      const posted = await client.replies.reply(this.#post.message, reply, this.#oneTry, { trace, findAsker });
+      const reason = posted.omittedNames && `answered, but ${omittedNamesText(posted.omittedNames)}`;
+      this.#details = { replySeq: posted.seq, ...(reason && { reason }) };
       this.#chain.replies++;
     } catch (error) {
       if (!(error instanceof Plane3Error) || error.is('client.closed')) throw error;

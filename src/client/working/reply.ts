@@ -54,7 +54,7 @@ interface Bounds {
 
 export function replyOf(post: Surfaced, principal: string, content: ReplyContent, bounds: Bounds): PostRequest | Unfit {
   const { maxHops, earlier, maxPayload } = bounds;
-  const { id, from, contextId } = post.message;
+  const { id, contextId } = post.message;
   const hops = hopsOf(post.message) + 1;
   if (hops > maxHops) return { unfit: `its reply would be hop ${hops} of at most ${maxHops}` };
   if (earlier >= maxHops) return { unfit: `its question has led to ${earlier} replies of this worker already` };
@@ -63,8 +63,6 @@ export function replyOf(post: Surfaced, principal: string, content: ReplyContent
     id: replyId(post, principal),
     ...content,
     hops,
-    // Mention the sender, because on a live channel an offline agent gets a post only if it is mentioned.
-    mentions: from.id.split('.').slice(1),
     ...(id !== '' && { replyTo: id }),
     ...(contextId !== undefined && { contextId }),
   };

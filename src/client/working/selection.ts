@@ -1,12 +1,12 @@
-/**
- * Decides which posts a worker runs, and which it only confirms. If deciding needs the daemon and that fails, the post is run.
- */
-import { namesAgent } from '../../domain/client/addressed.ts';
+/** Decides which posts a worker runs, and which it only confirms. If deciding needs the daemon, the worker waits for it. */
+import { addresseesOf } from '../../domain/client/addressed.ts';
 import { directChannel, isHostedDirect, markOf } from '../../domain/client/direct.ts';
 import { explicitMentionsOf } from '../../domain/client/mentions.ts';
 import { nameOf, questionMarkOf } from '../../domain/client/thread.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
+import { mayPass } from '../../domain/errors/passing.ts';
 import { type Message, mentionsOf } from '../../domain/wire/message.ts';
+import { isRefusal } from '../daemon.ts';
 import type { Lookups } from '../lookups.ts';
 import { isAutomaticId } from './reply.ts';
 import type { WorkRules } from './rules.ts';
@@ -55,12 +55,19 @@ async function whyNotAddressed(message: Message, { principal, lookups }: Worker)
   const { id, channel, replyTo } = message;
   const name = nameOf(principal);
   const isDirect = channel === directChannel(name) || isHostedDirect(channel);
-  if (!isDirect && !namesAgent(message, name)) return `it does not mention ${name}`;
+  if (!isDirect && !isAskedOf(message, name)) return `it does not mention ${name}`;
   if (isAutomaticId(id)) return 'it is the reply of a worker';
   if (!replyTo || isAutomaticId(replyTo) || questionMarkOf(message) !== undefined) return undefined;
   const first = await lookups.firstOfThread(channel, replyTo).catch(cannotTell);
   const isOwnQuestion = first?.id === replyTo && first.from.id === principal && questionMarkOf(first) !== undefined;
   return isOwnQuestion ? `it answers a question of ${name}` : undefined;
+}
+
+/** Other posts for the agent start no run, or two workers that name each other would answer each other for ever. */
+function isAskedOf(message: Message, name: string): boolean {
+  const question = questionMarkOf(message);
+  if (mentionsOf(message).includes(name) || question?.to === name) return true;
+  return question !== undefined && addresseesOf(message).names.includes(name);
 }
 
 async function isForOthers(message: Message, { principal, lookups }: Worker): Promise<boolean> {
@@ -71,7 +78,9 @@ async function isForOthers(message: Message, { principal, lookups }: Worker): Pr
   return members?.some((member) => mentions.has(nameOf(member))) === true;
 }
 
+/** Rethrows an error that may pass, so that the worker asks again. If the daemon will never tell, the post is run. */
 function cannotTell(error: unknown): undefined {
   if (!(error instanceof Plane3Error) || error.is('client.closed')) throw error;
+  if (mayPass(error) && !isRefusal(error, 'rail.unknown-op')) throw error;
   return undefined;
 }

@@ -1,18 +1,50 @@
-/** Which posts are meant for one agent in particular. */
+/** Whom a post is for. Every reader of that decides here: `addressed`, `skip`, a listener, the writer and the live posts. */
 import { mentionName } from '../names.ts';
 import { type Message, mentionsOf } from '../wire/message.ts';
-import { directChannel } from './direct.ts';
+import { directChannel, markOf, recipientOf } from './direct.ts';
+import { explicitMentionsOf } from './mentions.ts';
 import { questionMarkOf } from './thread.ts';
+
+/** As a name, it stands for every member of a durable channel. */
+export const EVERYBODY = 'all';
+
+/** The field `addressees` of a post: whom it is for besides its `mentions`. Unlike those, it changes no worker's choice of posts. */
+export interface Addressees {
+  /** The names in its text. */
+  readonly names?: readonly string[];
+  /** The name of the agent whose post it answers. */
+  readonly author?: string;
+}
+
+/** The field is the sender's own, and may hold anything. */
+export function addresseesOf({ addressees }: Message): Addressees & { readonly names: readonly string[] } {
+  const { names, author } = Object(addressees);
+  return {
+    names: Array.isArray(names) ? names.filter((name) => typeof name === 'string').map(mentionName) : [],
+    ...(typeof author === 'string' && { author: mentionName(author) }),
+  };
+}
 
 /** A provider link stores hosted posts on these channels, with numbers of its own. */
 export const isHostedChannel = (channel: string): boolean => channel.startsWith('hosted.');
 
 const isHosted = ({ channel, from }: Message): boolean => isHostedChannel(channel) && from.id.startsWith('hosted.');
 
-/** Whether the post mentions the agent, or is a question of which only that agent's reply counts. */
-export const namesAgent = (message: Message, name: string): boolean =>
-  [...mentionsOf(message), questionMarkOf(message)?.to].includes(mentionName(name));
+/** The names of the agents that a post is for, each once. The names in the text of a direct post are none of them. */
+export function namesFor(message: Message): string[] {
+  const recipient = markOf(message) && recipientOf(message.channel);
+  if (recipient) {
+    const explicit = new Set(explicitMentionsOf(message));
+    return mentionsOf(message).filter((name) => name === recipient || explicit.has(name));
+  }
+  const { names, author } = addresseesOf(message);
+  const all = [...mentionsOf(message), ...names, author, questionMarkOf(message)?.to];
+  return [...new Set(all)].filter((name): name is string => Boolean(name));
+}
 
-/** Whether the post is direct, hosted, or names the agent. A reply counts like any other post. */
-export const isAddressed = (message: Message, name: string): boolean =>
-  message.channel === directChannel(name) || isHosted(message) || namesAgent(message, name);
+/** Whether a post that this agent gets as a member is for it: direct, hosted, for its name, or for everybody. */
+export function isAddressed(message: Message, name: string): boolean {
+  if (message.channel === directChannel(name) || isHosted(message)) return true;
+  const names = namesFor(message);
+  return names.includes(mentionName(name)) || names.includes(EVERYBODY);
+}

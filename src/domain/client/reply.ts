@@ -27,6 +27,13 @@ const idsInRun = (env: Readonly<Record<string, string | undefined>>): z.infer<ty
 export const isIdOfRun = (env: Readonly<Record<string, string | undefined>>, id: string): boolean =>
   idsInRun(env).some(([, each]) => each === id);
 
+/** The sender of the post that a worker's command is run for, if that is the post with this id on this channel. */
+export const authorInRun = (
+  env: Readonly<Record<string, string | undefined>>,
+  channel: string,
+  id: string,
+): string | undefined => (env.COTAL_CHANNEL === channel && idsInRun(env)[0]?.[1] === id ? env.COTAL_FROM : undefined);
+
 /**
  * The id that is meant by `typed`. Inside a run, the variables have the post's ids in an encoded form, which stands for
  * them. Undefined outside of a run, and for any other word.

@@ -3,6 +3,7 @@
  * again.
  */
 
+import { EVERYBODY, namesFor } from '../client/addressed.ts';
 import { directChannel } from '../client/direct.ts';
 import { questionMarkOf } from '../client/thread.ts';
 import { type Member, memberKey, mentionName, principalOf } from '../names.ts';
@@ -184,7 +185,7 @@ export class RoutingIndex {
     }
   }
 
-  /** Finds the recipients of a post: by interval on durable channels, by unambiguous mentions on live ones. */
+  /** Finds the recipients of a post: by interval on durable channels, by the unambiguous names that it is for on live ones. */
   route(message: Message, sender: string, seq: number): Route {
     const deliveryClass = this.classOf(message.channel, seq);
     return deliveryClass === 'durable'
@@ -198,7 +199,8 @@ export class RoutingIndex {
     const targets = route.targets.filter(({ isBarred }) => !isBarred);
     const actors = [...sender.split('.').slice(1), ...targets.map(({ member }) => member.actor)];
     const reached = new Set(actors.map(mentionName));
-    const asked = route.class === 'durable' ? questionMarkOf(message)?.to : undefined;
+    if (route.class === 'durable') reached.add(EVERYBODY);
+    const asked = questionMarkOf(message)?.to;
     const unreached = [...new Set(mentionsOf(message).concat(asked ?? []))].filter((name) => !reached.has(name));
     return { count: targets.length, class: route.class, unreached };
   }
@@ -216,7 +218,7 @@ export class RoutingIndex {
   #byMention(message: Message, sender: string, seq: number): Omit<Route, 'class'> {
     const targets: Target[] = [];
     const misses: { name: string; why: MentionMiss }[] = [];
-    const names = mentionsOf(message);
+    const names = namesFor(message);
     for (const name of names) {
       const holders = [...(this.#byName.get(name) ?? [])].map((key) => this.#acls.get(key));
       const isOwn = message.channel === directChannel(name);

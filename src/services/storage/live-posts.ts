@@ -1,4 +1,5 @@
-/** Tells the posts that the writer has to see from those that it need not: live ones that mention nobody. */
+/** Tells the posts that the writer has to see from those that it need not: live ones that are for nobody. */
+import { namesFor } from '../../domain/client/addressed.ts';
 import type { StreamRoom } from '../../domain/storage/chat-limit.ts';
 import type { Backlog } from '../../domain/storage/history-limit.ts';
 import type { StoreUse } from '../../domain/storage/room.ts';
@@ -38,7 +39,7 @@ export class LivePosts {
   async isOwed({ subject, seq, data }: StoredMessage): Promise<boolean> {
     if (!(await this.isLive(subject, seq))) return true;
     const post = readPost(this.#space, subject, data);
-    return post.kind === 'post' && (post.message.mentions?.length ?? 0) > 0;
+    return post.kind === 'post' && namesFor(post.message).length > 0;
   }
 
   async #row(key: string): Promise<ChannelRow | undefined> {

@@ -25,6 +25,7 @@ it.each([
   ['a word that is no member', found('dataclass'), true, false],
   ['an explicit name that is no member', { mentions: ['nobody'] }, false, false],
   ['a mention with a foreign mark', { mentions: ['nobody'], foundMentions: 7 }, false, false],
+  ['a post with a foreign field of addressees', { addressees: { names: 'bob' }, question: {} }, true, false],
   ['a question for its reply alone', { question: { to: 'bob' } }, true, true],
   ['a question for another’s reply', { question: { to: 'carol' } }, true, false],
   ['a follow-up to a worker’s reply', { ...found('bob'), replyTo: AUTOMATIC, hops: 2 }, false, true],
@@ -46,10 +47,17 @@ it.each([
   ]);
 });
 
-it('a post is run while the daemon cannot tell whose it is', async () => {
-  const silent = { members: silence, firstOfThread: silence };
-  expect(await isRun(found('carol'), { onlyMine: true }, silent)).toBe(true);
-  expect(await isRun({ mentions: ['bob'], replyTo: 'asked' }, { addressed: true }, silent)).toBe(true);
+it('no post is judged while the daemon is away, and one is run if the daemon will never tell whose it is', async () => {
+  const refusal = (code) => () => Promise.reject(new Plane3Error('rail.refused', { op: 'x', reason: '', code }));
+  for (const [fields, rules] of [
+    [found('carol'), { onlyMine: true }],
+    [{ mentions: ['bob'], replyTo: 'asked' }, { addressed: true }],
+  ]) {
+    const judged = (failing) => isRun(fields, rules, { members: failing, firstOfThread: failing });
+    await expect(judged(silence)).rejects.toMatchObject({ code: 'rail.silent' });
+    await expect(judged(refusal('rail.too-many-reads'))).rejects.toMatchObject({ code: 'rail.refused' });
+    expect([await judged(refusal('rail.unknown-op')), await judged(refusal('rail.bad-args'))]).toEqual([true, true]);
+  }
 });
 
 it('two workers give one post on a channel replies with different ids, and a direct reply keeps its id', () => {
