@@ -15,12 +15,18 @@ import { ELECTIONS_MS } from '../../../src/services/nats/connection/elections.ts
 const MAX_PAYLOAD = 1024 * 1024;
 const NEVER = Number.POSITIVE_INFINITY;
 const ACK = Buffer.from(JSON.stringify({ stream: streams('main').chat, seq: 7 }));
+const TOO_LARGE = Buffer.from(
+  JSON.stringify({
+    stream: streams('main').chat,
+    error: { code: 400, err_code: 10054, description: 'message size exceeds maximum allowed' },
+  }),
+);
 
 beforeEach(() => void vi.useFakeTimers({ toFake: ['performance'] }));
 afterEach(() => void vi.useRealTimers());
 
 /** The first attempts time out after these times, and the next one is stored. */
-function connectionWith(silencesMs: number[]) {
+function connectionWith(silencesMs: number[], maxMsgSize: number) {
   let answer: (error: Error | null, message?: object) => void;
   return {
     info: { max_payload: MAX_PAYLOAD },
@@ -31,7 +37,8 @@ function connectionWith(silencesMs: number[]) {
       answer = callback;
       return { unsubscribe: () => {} };
     },
-    publish: () => {
+    publish: (_subject, data) => {
+      if (data.length > maxMsgSize) return answer(null, { data: TOO_LARGE });
       const silenceMs = silencesMs.shift();
       if (silenceMs === undefined) return answer(null, { data: ACK });
       if (silenceMs === NEVER) return;
@@ -42,8 +49,8 @@ function connectionWith(silencesMs: number[]) {
 }
 
 /** A sender whose connection is lost and comes back on demand. */
-function senderAfter(silencesMs: number[], patienceMs: number) {
-  const connection = connectionWith(silencesMs);
+function senderAfter(silencesMs: number[], patienceMs: number, maxMsgSize = MAX_PAYLOAD) {
+  const connection = connectionWith(silencesMs, maxMsgSize);
   let shut: object | undefined;
   const sender = { space: 'main', principal: 'local.alice', name: 'alice', secret: 'secret', open: false };
   const broker = { connection, timeoutMs: 5_000, maxPayload: MAX_PAYLOAD, shut: () => shut };
@@ -55,7 +62,15 @@ function senderAfter(silencesMs: number[], patienceMs: number) {
     isPatient: () => true,
     timeoutMs: 5_000,
   });
-  const setting = { ...sender, broker, tiers, outbox, patienceMs, link: { renewFor: () => {} } };
+  const setting = {
+    ...sender,
+    broker,
+    tiers,
+    outbox,
+    patienceMs,
+    link: { renewFor: () => {} },
+    ignored: { tell: () => {} },
+  };
   const actor = createActor(bindReconnectWait(outbox, tiers)).start();
   onTestFinished(() => void actor.stop());
   return {
@@ -206,4 +221,10 @@ it('a call that has ended takes no place that would block its line', async () =>
   const ended = await entrance.enter({ channel: undefined }, async (ticket) => ticket);
   ended.lineUp('team.plan');
   expect(await outcomeOf(post())).toBe(7);
+});
+
+it('a post that a nearly full store takes only without its found names is stored without them', async () => {
+  const text = Array.from({ length: 100 }, (_, n) => `@name${n}`).join(' ');
+  const { post } = senderAfter([], 0, text.length + 300);
+  expect(await post({ text })).toMatchObject({ seq: 7, omittedNames: 100 });
 });
