@@ -38,7 +38,7 @@ import type { WaitOptions } from './patience.ts';
 import { type DirectRequest, mustBeAddressed, type ReplyRequest } from './posting/direct.ts';
 import type { Posted, PostRequest } from './posting/posting.ts';
 import type { NoReplyOptions } from './posting/replies.ts';
-import { addressedPage, confirmAddressed, countAddressed, isOrphan } from './reading/addressed.ts';
+import { type AddressedQuery, addressedPage, confirmAddressed, countAddressed, isOrphan } from './reading/addressed.ts';
 import type { Batch, OpenRead, ReadOptions, TakeOptions } from './reading/inbox.ts';
 import type { Surfaced } from './reading/receiver.ts';
 import { type Skipped, skipPages } from './reading/skip.ts';
@@ -454,8 +454,14 @@ export class Agent implements AsyncDisposable {
    */
   async addressed(options: PageOptions = {}): Promise<AddressedPage> {
     this.#warnOfOptions('addressed', options, 'after', 'limit');
-    await abortably(options.signal, () => this.#parts.taken.confirm());
-    return addressedPage(this.#parts, options);
+    const { after, limit, signal } = options;
+    return this.findAddressed({ after, limit, signal });
+  }
+
+  /** @internal As `addressed`, with all arguments of the daemon's `peekAddressed`. */
+  async findAddressed(query: AddressedQuery): Promise<AddressedPage> {
+    await abortably(query.signal, () => this.#parts.taken.confirm());
+    return addressedPage(this.#parts, query);
   }
 
   /** Confirms posts that `addressed` has returned. Confirming a post twice is safe. @throws as `peek`. */

@@ -11,7 +11,8 @@ import type { ChildQuestions } from './child-questions.ts';
 import type { WithAgent } from './connection.ts';
 import { parameters, WRITES, within } from './parameters.ts';
 import { destination, destinationOf } from './post.ts';
-import { fitting, LONGEST_ID, pageOf, shownSchema, shownTo } from './shown.ts';
+import { fitting, LONGEST_ID, pageOf, type Shown, shownSchema, shownTo } from './shown.ts';
+import type { ShownReplies } from './shown-replies.ts';
 
 export const askTool = {
   description:
@@ -58,16 +59,22 @@ const CALL_MS = 50_000;
 const REMEMBERED = 100;
 const QUOTED_CHARS = 300;
 
+interface AskSetting {
+  readonly callMs?: number;
+  readonly children?: ChildQuestions | undefined;
+  /** Only with `--confirm explicit`. */
+  readonly replies?: ShownReplies | undefined;
+}
+
 export class McpAsk {
   readonly #withAgent: WithAgent;
   readonly #callMs: number;
   readonly #asked = new Map<string, Memory>();
   readonly #children: ChildQuestions | undefined;
+  readonly #replies: ShownReplies | undefined;
 
-  constructor(
-    withAgent: WithAgent,
-    { callMs = CALL_MS, children }: { callMs?: number; children?: ChildQuestions | undefined } = {},
-  ) {
+  constructor(withAgent: WithAgent, { callMs = CALL_MS, children, replies }: AskSetting = {}) {
+    this.#replies = replies;
     this.#children = children;
     this.#withAgent = withAgent;
     this.#callMs = callMs;
@@ -118,10 +125,14 @@ export class McpAsk {
             warnings.push(...all),
           );
       };
-      const onQuestion = (question: Message): void => {
+      // The reply of a child does not stay pending.
+      const replies = children ? undefined : this.#replies;
+      const show = async (post: Message, share: number, isHeard: boolean): Promise<Shown> =>
+        pageOf({ ...shownTo(agent, post, null), ...(await replies?.receiptOf(agent, post, isHeard)) }, 0, share);
+      const onQuestion = async (question: Message): Promise<void> => {
         if (memory.shown.has(question.id)) return;
         memory.shown.add(question.id);
-        endEarly({ outcome: 'waiting', question: pageOf(shownTo(agent, question, null), 0, 1 / 2) });
+        endEarly({ outcome: 'waiting', question: await show(question, 1 / 2, false) });
       };
       // The application may miss this result, and a long reply is cut, so it stays pending.
       const options = { keepPending: true, isNewId: !given.id, ...(from && { from }) };
@@ -137,12 +148,13 @@ export class McpAsk {
           : agent.ask({ ...request, ...found }, { ...options, ...wait }));
         // The kept reply of a child comes without a question.
         if (children && !isAsked && !keepChildId(reply.replyTo ?? id)) unsent = unsentNote(text, before?.text);
-        return { outcome: 'answered', reply: pageOf(shownTo(agent, reply, null), 0, 2 / 3) };
+        return { outcome: 'answered', reply: await show(reply, 2 / 3, true) };
       } catch (error) {
         if (!(error instanceof Plane3Error && (error.is('ask.timeout') || error.is('ask.unanswered')))) throw error;
         await warned;
         if (error.is('ask.unanswered')) {
           const { outcome } = error.facts;
+          await replies?.keepNotices(agent, id);
           return { outcome, state: outcome === 'no-reply' ? 'done' : outcome, note: error.message };
         }
         const job = 'to' in where ? await agent.job({ to: where.to, id }).catch(() => undefined) : undefined;
@@ -150,12 +162,14 @@ export class McpAsk {
         return { outcome: 'waiting', ...(job && shownJob(job)), note: `${state}${error.message}` };
       }
     };
+    const unannounced = (agent: Agent): Promise<Omit<Answer, 'id'>> =>
+      this.#replies?.whileAsking(agent, id, () => asking(agent)) ?? asking(agent);
     const late = setTimeout(() => {
       const what = isAsked ? 'no reply has come yet' : 'the question may not have been sent yet';
       endEarly({ outcome: 'waiting', note: `The mesh is slow to answer, and ${what}. Call ask again with this id.` });
     }, this.#callMs);
     try {
-      const { note = '', ...answer } = await Promise.race([this.#withAgent(asking), early]);
+      const { note = '', ...answer } = await Promise.race([this.#withAgent(unannounced), early]);
       const [said, told] = [`${unsent} ${note}`.trim().slice(0, 1_000), answer.reply ? [] : fitting(warnings, 1 / 4)];
       return { ...(said && { note: said }), id, ...answer, ...(told.length > 0 && { warnings: told }) };
     } finally {

@@ -1,10 +1,12 @@
 /**
  * `--confirm explicit`: a post stays pending until the model confirms it. While there are such posts, one read on a
  * connection of its own holds them, so they come to no other reader, and go back when it ends. A post that was shown
- * ahead of its copy is held only once that copy has come; until then the daemon confirms it.
+ * ahead of its copy is held in that way only once the copy has come. Until then the daemon keeps it from other reads of the
+ * addressed posts (`hold-reports.ts`), and confirms it.
  */
 import { setTimeout as pause } from 'node:timers/promises';
 import {
+  type AddressedPage,
   type AddressedPost,
   type Agent,
   type Confirmed,
@@ -13,10 +15,12 @@ import {
   type Surfaced,
   type TakeOptions,
 } from '../client/client.ts';
+import type { AddressedQuery } from '../client/reading/addressed.ts';
 import { standingOf } from '../client/reading/orphans.ts';
 import { isSameMember } from '../domain/names.ts';
 import type { Outcome } from '../machines/mcp/inbox-call.machine.ts';
 import { type Connection, connect, type WithAgent } from './connection.ts';
+import { HoldReports } from './hold-reports.ts';
 import { type Item, type ItemOf, type Keeper, Recent, receiptOf, repeatOf, takeWanted } from './keeper.ts';
 
 /** How much longer than its wait a take may last. After that, its connection is not coming back. */
@@ -29,12 +33,16 @@ interface Held {
   /** It has one of the two. */
   post?: Surfaced;
   ahead?: AddressedPost | undefined;
+  /** By `performance.now()`. */
+  readonly since: number;
+  isHeard?: boolean;
   isShown: boolean;
   isDue: boolean;
 }
 
 export class ConfirmExplicit implements Keeper {
   readonly isExplicit = true;
+  readonly reports: HoldReports;
   readonly #withAgent: WithAgent;
   readonly #itemOf: ItemOf;
   readonly #held = new Map<string, Held>();
@@ -48,10 +56,22 @@ export class ConfirmExplicit implements Keeper {
   constructor(withAgent: WithAgent, itemOf: ItemOf) {
     this.#withAgent = withAgent;
     this.#itemOf = itemOf;
+    this.reports = new HoldReports(withAgent, () => ({
+      holds: [...this.#held.values()].map(({ item, since, isHeard = false }) => ({
+        print: item.print,
+        since,
+        isHeard,
+      })),
+      reads: this.#holder !== undefined,
+    }));
   }
 
   get held(): string[] {
     return [...this.#held.keys()];
+  }
+
+  get aheadCount(): number {
+    return [...this.#held.values()].filter(({ ahead }) => ahead !== undefined).length;
   }
 
   get due(): Item[] {
@@ -92,12 +112,41 @@ export class ConfirmExplicit implements Keeper {
     }
   }
 
+  addressed(agent: Agent, query: AddressedQuery): Promise<AddressedPage> {
+    return this.reports.take(agent, query);
+  }
+
+  /** Whether it holds the post with this print, or has held it. */
+  knows(print: string): boolean {
+    return this.#itemWith(print) !== undefined;
+  }
+
+  /**
+   * Holds a post that another tool shows, and returns its receipt. The next call of `inbox` shows it once more, because the
+   * application may miss that tool's result.
+   * @param ahead Needed unless it `knows` the post.
+   */
+  keepShown(
+    agent: Agent,
+    print: string,
+    { ahead, isHeard }: { ahead: AddressedPost | undefined; isHeard: boolean },
+  ): string | undefined {
+    const [item] = this.knows(print) ? [this.#itemWith(print)] : this.keepAhead(agent, ahead ? [ahead] : []);
+    Object.assign(this.#held.get(item?.receipt ?? '') ?? {}, { isShown: true, isHeard });
+    return item?.receipt;
+  }
+
+  #itemWith(print: string): Item | undefined {
+    const held = [...this.#held.values()].map(({ item }) => item);
+    return [...held, ...this.#done.values()].find((item) => item.print === print);
+  }
+
   keepAhead(agent: Agent, posts: readonly AddressedPost[]): Item[] {
     return posts.map((ahead) => this.#hold(this.#itemOf(agent, { message: ahead.msg, seq: ahead.seq }), { ahead }));
   }
 
   #hold(item: Item, by: Pick<Held, 'post' | 'ahead'>): Item {
-    this.#held.set(item.receipt, { item, ...by, isShown: false, isDue: true });
+    this.#held.set(item.receipt, { item, ...by, since: performance.now(), isShown: false, isDue: true });
     return item;
   }
 
@@ -116,6 +165,7 @@ export class ConfirmExplicit implements Keeper {
     for (const { receipt } of outcome === 'seen' ? items : []) {
       Object.assign(this.#held.get(receipt) ?? {}, { isShown: true, isDue: false });
     }
+    void this.reports.keepOnlyHeld();
     await this.#closeIfIdle();
   }
 
@@ -158,6 +208,7 @@ export class ConfirmExplicit implements Keeper {
         return outcome;
       }),
     );
+    void this.reports.report();
     await this.#closeIfIdle();
     const failed = outcomes.find((outcome) => outcome?.kind === 'unanswered');
     if (failed !== undefined) throw new Plane3Error('mcp.unconfirmed', { reason: failed.why });

@@ -2,13 +2,15 @@
  * `--confirm shown`: a post is confirmed once an answer has shown it. Some applications cancel every call after its
  * answer, so a cancellation brings a post back only once from the broker, and once from memory.
  */
-import type { AddressedPost, Agent, Batch, TakeOptions } from '../client/client.ts';
+import type { AddressedPage, AddressedPost, Agent, Batch, TakeOptions } from '../client/client.ts';
+import type { AddressedQuery } from '../client/reading/addressed.ts';
 import type { Outcome } from '../machines/mcp/inbox-call.machine.ts';
 import { type Item, type ItemOf, type Keeper, Recent, receiptOf, repeatOf, takeWanted } from './keeper.ts';
 
 export class ConfirmShown implements Keeper {
   readonly isExplicit = false;
   readonly held = [];
+  readonly aheadCount = 0;
   readonly shown = [];
   due: readonly Item[] = [];
   readonly #itemOf: ItemOf;
@@ -28,6 +30,10 @@ export class ConfirmShown implements Keeper {
       return this.#batch.posts;
     });
     return posts.map((post) => this.#itemOf(agent, post));
+  }
+
+  addressed(agent: Agent, query: AddressedQuery): Promise<AddressedPage> {
+    return agent.addressed(query);
   }
 
   keepAhead(agent: Agent, posts: readonly AddressedPost[]): Item[] {

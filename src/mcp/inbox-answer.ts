@@ -62,7 +62,8 @@ export async function takeAnswer(
   // Without a look it takes all: posts that went back keep their order only if the next call takes them all.
   const wanted =
     due.length >= limit || share <= 0 ? 0 : fits === undefined ? MAX_POSTS : Math.min(fits, limit - due.length);
-  const isComing = known !== null && known > 0 && !isAllHeld({ pending: known, held: delivered });
+  const awaited = (known ?? 0) - keeper.aheadCount;
+  const isComing = awaited > 0 && !isAllHeld({ pending: awaited, held: delivered });
   const waitMs = Math.max(isComing ? HAND_OFF_MS : 0, due.length > 0 ? 0 : until - performance.now());
   const taken = wanted === 0 ? [] : await keeper.take(agent, { limit: wanted, waitMs, signal });
   const all = [...due, ...taken];
@@ -74,11 +75,21 @@ export async function takeAnswer(
   const rest: Pick<Answer, 'more' | 'note'> =
     left.length > 0
       ? { more: true }
-      : await restOf(agent, { pending, own, isFull: taken.length === wanted, isEmpty: posts.length === 0 });
+      : await restOf(agent, keeper, { pending, own, isFull: taken.length === wanted, isEmpty: posts.length === 0 });
   const unconfirmed = keeper.isExplicit && { unconfirmed: own - left.filter(({ page }) => !page.repeated).length };
   const items = all.slice(0, posts.length);
   const further = pending !== null && (rest.more || rest.note) && (await furtherAddressed(agent, keeper, items));
   return { items, answer: { you: agent.principal, posts, ...rest, ...further, ...unconfirmed } };
+}
+
+/**
+ * A server outlives its application's conversation, so the model may never have seen the posts that the server has shown.
+ * @param hidden How many of those are unconfirmed, and come only with `again`.
+ */
+export function namingAgain(answer: Answer, hidden: number): Answer {
+  if (hidden === 0) return answer;
+  const again = `Unconfirmed posts that were shown before: ${hidden}. If you have not seen them, call inbox with again.`;
+  return { ...answer, note: answer.note === undefined ? again : `${answer.note} ${again}` };
 }
 
 /** Counts the addressed posts besides those that the model has seen, or sees now. Nothing if the daemon does not say. */
@@ -125,13 +136,14 @@ export async function authorizeDue(agent: Agent, keeper: Keeper): Promise<void> 
 /** What is pending besides the posts that this server has. Unless the take was full, no returned post was waiting. */
 async function restOf(
   agent: Agent,
+  { aheadCount }: Keeper,
   { pending, own, isFull, isEmpty }: { pending: number | null; own: number; isFull: boolean; isEmpty: boolean },
 ): Promise<Pick<Answer, 'more' | 'note'>> {
   if (pending === null) return { more: null };
   const delivered = (await agent.deliveredCount()) ?? own;
   // The daemon may have withdrawn some of them.
-  const kept = Math.min(own, delivered);
-  if (pending <= kept) return { more: false };
+  const kept = Math.min(own - aheadCount, delivered);
+  if (pending <= kept + aheadCount) return { more: false };
   if (kept >= WINDOW) return { more: false, note: BLOCKED };
   if (isFull) return { more: true };
   const counts = { pending: pending - kept, held: delivered - kept };

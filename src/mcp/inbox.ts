@@ -8,11 +8,12 @@ import { markOf } from '../domain/client/direct.ts';
 import { hopsOf } from '../domain/client/reply.ts';
 import { inboxCallMachine } from '../machines/mcp/inbox-call.machine.ts';
 import { ask } from '../services/bind-effects.ts';
+import { printOf } from '../services/post-print.ts';
 import { takeAddressed } from './addressed-answer.ts';
 import { ConfirmExplicit } from './confirm-explicit.ts';
 import { ConfirmShown } from './confirm-shown.ts';
 import { type Connection, connect, type WithAgent } from './connection.ts';
-import { type Answer, answerSchema, MAX_POSTS, takeAnswer } from './inbox-answer.ts';
+import { type Answer, answerSchema, MAX_POSTS, namingAgain, takeAnswer } from './inbox-answer.ts';
 import { type Item, type ItemOf, type Keeper, Recent, receiptOf } from './keeper.ts';
 import type { LongPosts } from './long-posts.ts';
 import { integer, parameters, WRITES, within } from './parameters.ts';
@@ -91,11 +92,15 @@ export class McpInbox {
       const take = async (): Promise<readonly Item[]> => {
         connection = await connect(this.#setting.withAgent);
         const { agent } = connection;
-        if (input.again === true) keeper.repeat(keeper.shown.filter((item) => item.isAddressed || !input.addressed));
+        const unconfirmed = (): Item[] => keeper.shown.filter((item) => item.isAddressed || !input.addressed);
+        if (input.again === true) keeper.repeat(unconfirmed());
         const pageOf = (message: Message, seq: number): Shown => this.#pageOf(agent, message, seq);
         const answerOf = input.addressed === true ? takeAddressed : takeAnswer;
-        taken = await answerOf(agent, keeper, { limit: input.limit, until, signal, pageOf });
-        return taken.items;
+        const { items, answer } = await answerOf(agent, keeper, { limit: input.limit, until, signal, pageOf });
+        const coming = new Set([...items, ...keeper.due].map(({ receipt }) => receipt));
+        const hidden = unconfirmed().filter(({ receipt }) => !coming.has(receipt));
+        taken = { items, answer: namingAgain(answer, hidden.length) };
+        return items;
       };
       const machine = inboxCallMachine.provide({
         actors: {
@@ -147,6 +152,7 @@ export class McpInbox {
   async close(): Promise<void> {
     await this.#lastCall;
     await this.#keeper.close();
+    await this.explicit?.reports.report();
   }
 
   /** It leaves room for the mark of a repeat. */
@@ -162,7 +168,8 @@ export class McpInbox {
     const { id, ts, space, from, channel, contextId } = message;
     const head = { id, ts, space, from, channel, contextId, parts: [], hops: hopsOf(message), direct: markOf(message) };
     const { member } = agent;
-    return { receipt: receiptOf(message, seq), member, isAddressed: isAddressed(message, member.actor), page, head };
+    const names = { receipt: receiptOf(message, seq), print: printOf(message) };
+    return { ...names, member, isAddressed: isAddressed(message, member.actor), page, head };
   }
 }
 

@@ -1,6 +1,7 @@
 /** What keeps the posts that `inbox` takes. There is one for each rule of confirmation. */
 import { createHash } from 'node:crypto';
-import type { AddressedPost, Agent, Message, Surfaced, TakeOptions } from '../client/client.ts';
+import type { AddressedPage, AddressedPost, Agent, Message, Surfaced, TakeOptions } from '../client/client.ts';
+import type { AddressedQuery } from '../client/reading/addressed.ts';
 import { OrphanFilter } from '../client/reading/orphans.ts';
 import type { Member } from '../domain/names.ts';
 import type { Outcome } from '../machines/mcp/inbox-call.machine.ts';
@@ -9,6 +10,8 @@ import type { Shown } from './shown.ts';
 /** A post that was taken. */
 export interface Item {
   readonly receipt: string;
+  /** The post's `printOf`. */
+  readonly print: string;
   readonly member: Member;
   readonly isAddressed: boolean;
   /** The first part of it, which fits into an answer. */
@@ -23,11 +26,15 @@ export interface Keeper {
   readonly isExplicit: boolean;
   /** The receipts of the posts that it keeps pending between calls. */
   readonly held: readonly string[];
+  /** How many of them it keeps ahead of their copies. */
+  readonly aheadCount: number;
   /** Those of them that the model has seen. */
   readonly shown: readonly Item[];
   /** Posts that the next answer shows before any new one. */
   readonly due: readonly Item[];
   take(agent: Agent, options: TakeOptions & { waitMs: number; signal: AbortSignal }): Promise<Item[]>;
+  /** A page of the addressed posts. Those that `keepAhead` does not get are free for other readers after the call. */
+  addressed(agent: Agent, query: AddressedQuery): Promise<AddressedPage>;
   /** As `take`, for posts that are shown ahead of their copies. */
   keepAhead(agent: Agent, posts: readonly AddressedPost[]): Item[];
   /** Ends a call. `items`: those of its answer. */

@@ -7,6 +7,7 @@ import { hopsInRun, hopsOf, idInRun } from '../domain/client/reply.ts';
 import { isNamed, nameOf } from '../domain/client/thread.ts';
 import { messageOf } from '../domain/errors/catalogue.ts';
 import { typedChannel } from '../domain/names.ts';
+import { WAKING_HOPS } from '../domain/wire/sessions.ts';
 import { postWarnings } from '../notices/post-warnings.ts';
 import { type ReplyTarget, replyTarget } from '../notices/reply-target.ts';
 import type { McpInbox } from './inbox.ts';
@@ -87,10 +88,12 @@ export async function post(
     ...(contextId && { contextId }),
   };
   const inRun = replyTo && question === undefined ? hopsInRun(process.env) : {};
+  const hops = Math.max(answered ? hopsOf(answered) + 1 : 0, inRun.hops ?? 0);
   const posted = await (answered
-    ? agent.reply(answered, { ...request, hops: Math.max(hopsOf(answered) + 1, inRun.hops ?? 0) }, { waitMs: 0 })
+    ? agent.reply(answered, { ...request, hops }, { waitMs: 0 })
     : agent.post({ ...where, ...request, ...(replyTo && { replyTo, replyAuthor: target?.author, ...inRun }) }));
   const warnings = [
+    ...(hops >= WAKING_HOPS ? [loopWarning(hops)] : []),
     ...(await postWarnings(agent, channel, posted, { asker })),
     ...(answered ? [] : (target?.warnings ?? [])),
   ];
@@ -113,6 +116,9 @@ export async function post(
     ...(warnings.length > 0 && { warnings: fitting(warnings, 3 / 4) }),
   };
 }
+
+const loopWarning = (hops: number): string =>
+  `this is reply ${hops} in a row, so agents may be answering each other in a loop: it is stored, but wakes no session. Do not reply to a post that needs no answer`;
 
 /** Whether a direct post with this `reply_to` answers no question. False while that is unknown. */
 async function isFollowUp(agent: Agent, replyTo: string, answered: Message | undefined): Promise<boolean> {

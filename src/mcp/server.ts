@@ -14,6 +14,7 @@ import { history, historyTool } from './history-tool.ts';
 import { confirmTool, explicitInboxTool, inboxTool, McpInbox } from './inbox.ts';
 import { LongPosts } from './long-posts.ts';
 import { post, postTool } from './post.ts';
+import { ShownReplies } from './shown-replies.ts';
 import { ShownTimes } from './shown-times.ts';
 import { skip, skipTool } from './skip.ts';
 import { channels, channelsTool } from './tools.ts';
@@ -45,7 +46,10 @@ export async function serveMcp(
   const [transport, longPosts] = [new WatchedStdio(warn), new LongPosts(warn)];
   const inbox = new McpInbox({ withAgent, transport, longPosts, isExplicit });
   const { explicit } = inbox;
-  const questions = new McpAsk(withAgent, { children: parent && new ChildQuestions(parent) });
+  const questions = new McpAsk(withAgent, {
+    children: parent && new ChildQuestions(parent),
+    replies: explicit && new ShownReplies(explicit),
+  });
   const times = new ShownTimes();
   const create = (): McpServer => {
     const instructions = isExplicit ? INSTRUCTIONS + CONFIRMING : INSTRUCTIONS;

@@ -4,9 +4,9 @@ import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { connectAgent } from '../../src/client/client.ts';
 import { deliveryOps } from '../../src/domain/wire/rail.ts';
-import { Listener, type Notice } from '../../src/listen/listener.ts';
 import { joinDurably } from '../support/agents.ts';
 import { startInProcess } from '../support/delivery/daemon.ts';
+import { listenAs } from '../support/listener.ts';
 import { offices } from '../support/office.ts';
 import { reuseProcess } from '../support/reused-process.ts';
 import { until } from '../support/until.ts';
@@ -17,30 +17,6 @@ const { office, cotal } = offices();
 
 const ONE = 'plane3: 1 post is for you. Call the tool inbox with addressed.';
 const linesOf = (text: string) => text.split('\n').filter(Boolean);
-
-/** A listener in this process. Without `pausesMs` it repeats nothing, so each notice is for a new post. */
-function listenAs(agent, setting = {}) {
-  const [notices, stop] = [[] as Notice[], new AbortController()];
-  const listener = new Listener({
-    withAgent: (work) => work(agent),
-    onNotice: (notice) => notices.push(notice),
-    remark: () => {},
-    pausesMs: [],
-    ...setting,
-  });
-  const running = listener.run(stop.signal);
-  const end = () => {
-    stop.abort();
-    return running;
-  };
-  onTestFinished(end);
-  const notice = (at: number) =>
-    until(
-      () => notices[at],
-      () => notices,
-    );
-  return { listener, notices, notice, end };
-}
 
 const confirmAll = async (agent) => agent.confirmAddressed((await agent.addressed()).items);
 

@@ -32,7 +32,13 @@ it('cotal mcp --confirm explicit leaves a shown post pending until the model con
     more = answer.more === true;
   }
   expect(texts({ posts: shown })).toEqual(posted);
-  expect(await call('inbox')).toEqual({ you: reader.principal, posts: [], more: false, unconfirmed: 12 });
+  expect(await call('inbox')).toEqual({
+    you: reader.principal,
+    posts: [],
+    more: false,
+    unconfirmed: 12,
+    note: expect.stringContaining('again'),
+  });
   expect((await reader.take()).posts).toEqual([]);
 
   const receipts = shown.slice(0, 10).map(({ receipt }) => receipt);

@@ -1,17 +1,21 @@
 /**
- * Reads the pending posts that are addressed to the agent, ahead of its other posts. They are fetched from the daemon without
- * being reserved, and nothing is pulled from the broker.
+ * Reads the pending posts that are addressed to the agent, ahead of its other posts. They are fetched from the daemon, and
+ * nothing is pulled from the broker. Only a `holder` reserves them.
  */
 import { isHostedChannel } from '../../domain/client/addressed.ts';
 import { linkOf } from '../../domain/client/child.ts';
 import { directChannel } from '../../domain/client/direct.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
-import { HISTORY_MAX } from '../../domain/wire/rail.ts';
+import { type ArgsOf, HISTORY_MAX } from '../../domain/wire/rail.ts';
 import { shortId } from '../../services/short-id.ts';
 import type { Abortable } from '../abort.ts';
 import type { Assembly } from '../assembly.ts';
 import { fittingCount } from '../batches.ts';
+import { isRefusal } from '../daemon.ts';
 import type { AddressedPage, AddressedPost } from '../results.ts';
+
+/** With a daemon before 0.11.0, `holder` and `replyTo` have no effect. */
+export type AddressedQuery = Abortable & ArgsOf<'peekAddressed'>;
 
 type Parts = Pick<Assembly, 'daemon' | 'lookups' | 'principal'>;
 
@@ -29,10 +33,14 @@ const COUNT_REQUESTS = 4;
  */
 export async function addressedPage(
   parts: Parts,
-  { after, limit, signal }: Abortable & { after?: number | undefined; limit?: number | undefined },
+  { after, limit, holder, replyTo, signal }: AddressedQuery,
 ): Promise<AddressedPage> {
+  const peek = (args: ArgsOf<'peekAddressed'>) => parts.daemon.ask('peekAddressed', args, { signal });
   for (let from = after; ; ) {
-    const page = await parts.daemon.ask('peekAddressed', { after: from, limit }, { signal });
+    const page = await peek({ after: from, limit, holder, replyTo }).catch((error: unknown) => {
+      if (!(holder || replyTo) || !isRefusal(error, 'rail.bad-args')) throw error;
+      return peek({ after: from, limit });
+    });
     const orphans = await Promise.all(page.items.map((item) => isOrphan(parts, item, signal)));
     const items = page.items.filter((_, at) => !orphans[at]);
     if (items.length > 0 || page.omitted || !page.more || limit === 0) {

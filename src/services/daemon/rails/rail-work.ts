@@ -52,7 +52,7 @@ import { directAddress } from './direct.ts';
 import { InOrder } from './in-order.ts';
 import { pendingFor } from './pending-for.ts';
 import type { Aside } from './read-turns.ts';
-import { listen, listWaking, reportHolds } from './sessions.ts';
+import { awaitHolds, listen, listWaking, reportHolds } from './sessions.ts';
 import { onceRouted } from './short-waits.ts';
 import { skipPosts } from './skip-posts.ts';
 
@@ -291,14 +291,11 @@ export function deliveryHandlers(ports: RailPorts): Handlers {
         ? moving(asked.principal, () => forMember(confirmUnread)(asked))
         : forMember(confirmPosts)(asked),
     skipPosts: whileCopying(forMember(skipPosts)),
-    peekAddressed: forMember((_, member, args, aside) =>
-      onceRouted(
-        ports,
-        aside,
-        whileCopying(() => peekAddressed(ports, member, args)),
-        isEmptyEnd,
-      ),
-    ),
+    peekAddressed: forMember(async (_, member, args: ArgsOf<'peekAddressed'>, aside) => {
+      if (args.holder !== undefined) await awaitHolds(ports, member, aside);
+      const read = whileCopying(() => peekAddressed(ports, member, args));
+      return onceRouted(ports, aside, read, isEmptyEnd);
+    }),
     listWaking: forMember(listWaking),
     listen: forMember(listen),
     reportHolds: forMember(reportHolds),

@@ -1,6 +1,8 @@
 /** Answers the listener and the MCP server of an interactive session. No answer has anything that a sender has chosen. */
 import { type Member, memberKey, principalOf } from '../../../domain/names.ts';
+import { keyIn } from '../../../domain/wire/epoch.ts';
 import { type ArgsOf, type DataOf, HISTORY_MAX } from '../../../domain/wire/rail.ts';
+import { REPORT_MS } from '../../../domain/wire/reports.ts';
 import { WAKING_HOPS, type WakingPost } from '../../../domain/wire/sessions.ts';
 import type { Pause } from '../../ports.ts';
 import { Access } from '../../reader/access/access.ts';
@@ -15,7 +17,12 @@ import { answered } from '../../silence.ts';
 import type { Aside } from './read-turns.ts';
 import { briefly } from './short-waits.ts';
 
-type Ports = OwedPorts & { readonly addressed: AddressedLists; readonly pause: Pause; maxPayload(): number };
+type Ports = OwedPorts & {
+  readonly addressed: AddressedLists;
+  readonly pause: Pause;
+  maxPayload(): number;
+  epoch?(): number;
+};
 
 /** Lists the newest posts, so that no number of older ones that stay unconfirmed can hide a new one. */
 export async function listWaking(ports: Ports, member: Member): Promise<DataOf<'listWaking'>> {
@@ -33,8 +40,8 @@ export async function listWaking(ports: Ports, member: Member): Promise<DataOf<'
     newest.filter(({ seq }) => delivered.has(seq)),
   );
   const all = pending.map((held) => ({
-    // A restore gives the sequence to another entry, but that is stored at another time.
-    name: `${held.seq}@${held.storedAt}`,
+    // A broker that loses its newest entries gives their sequences out again within one epoch.
+    name: `${keyIn(ports.epoch?.() ?? 0, held.seq)}@${held.storedAt}`,
     state: stateOf(ports, member, held, delivered.get(held.seq) === true),
   }));
   const posts = firstThatFit(all, ports.maxPayload(), []);
@@ -72,6 +79,18 @@ export async function listen(
   const waiting = briefly(ports, woken, request.waitMs ?? 0);
   await aside(waiting);
   return { changed: (await waiting) === true };
+}
+
+/** Every server repeats its holds within this time. */
+const FIRST_HOLDS_MS = 1.25 * REPORT_MS.busy.every;
+
+/** A serving period begins without holds. So no server gets a post from before the period until the others have reported. */
+export async function awaitHolds(ports: Ports, member: Member, aside: Aside): Promise<void> {
+  const { listenedMs } = ports.reports;
+  if (listenedMs >= FIRST_HOLDS_MS) return;
+  const began = ports.clock.now().wallMs - listenedMs;
+  const { entries, more } = await ports.addressed.matching(member, ({ storedAt }) => storedAt < began);
+  if (more || entries.length > 0) await aside(ports.pause(FIRST_HOLDS_MS - listenedMs));
 }
 
 export async function reportHolds(

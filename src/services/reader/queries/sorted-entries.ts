@@ -3,7 +3,7 @@ import { isAddressed } from '../../../domain/client/addressed.ts';
 import { hopsOf } from '../../../domain/client/reply.ts';
 import type { Member } from '../../../domain/names.ts';
 import { type Entry, isMention } from '../../../domain/wire/entry.ts';
-import { type Message, readJson } from '../../../domain/wire/message.ts';
+import { type Message, messageSchema, readJson, shaped } from '../../../domain/wire/message.ts';
 import type { HeldEntry } from '../../ports.ts';
 import { printOf } from '../../post-print.ts';
 import { shortId } from '../../short-id.ts';
@@ -37,7 +37,8 @@ export async function readSorted(
     const message = readJson(post) as Message | undefined;
     if (entry === undefined || message?.from === undefined) return [];
     const isMeant = isMention(entry) || isAddressed(message, of.member.actor);
-    const [hops, print] = [hopsOf(message), isMeant ? printOf(message) : ''];
+    // A client gets the post as the schema has shaped it.
+    const [hops, print] = [hopsOf(message), isMeant ? printOf(shaped(messageSchema, message) ?? message) : ''];
     const replyTo = message.replyTo && shortId(message.replyTo);
     return { seq, storedAt, entry, bytes: post.length, isAddressed: isMeant, hops, print, replyTo };
   });

@@ -1,0 +1,27 @@
+import { onTestFinished } from 'vitest';
+import { Listener, type Notice } from '../../src/listen/listener.ts';
+import { until } from './until.ts';
+
+/** A listener in this process. Without `pausesMs` it repeats nothing, so each notice is for a new post. */
+export function listenAs(agent, setting = {}) {
+  const [notices, stop] = [[] as Notice[], new AbortController()];
+  const listener = new Listener({
+    withAgent: (work) => work(agent),
+    onNotice: (notice) => notices.push(notice),
+    remark: () => {},
+    pausesMs: [],
+    ...setting,
+  });
+  const running = listener.run(stop.signal);
+  const end = () => {
+    stop.abort();
+    return running;
+  };
+  onTestFinished(end);
+  const notice = (at: number) =>
+    until(
+      () => notices[at],
+      () => notices,
+    );
+  return { listener, notices, notice, end };
+}
