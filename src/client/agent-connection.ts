@@ -6,18 +6,18 @@ import type { NatsConnection } from '@nats-io/nats-core';
 import { type ActorRefFrom, waitFor } from 'xstate';
 import { allows, inboxPrefix } from '../domain/auth/permissions.ts';
 import { isCluster } from '../domain/servers.ts';
-import { connectionMachine } from '../machines/client/connection.machine.ts';
+import { connectionMachine, type SocketFact } from '../machines/client/connection.machine.ts';
 import { ask, listen } from '../services/bind-effects.ts';
 import type { Credential } from '../services/credential.ts';
 import { authenticatorOf, connectLasting, REFUSALS } from '../services/nats/connection/connect.ts';
 import { watchOf } from '../services/nats/connection/connection-watch.ts';
 import { dialError } from '../services/nats/connection/dial-error.ts';
+import { isRefusedCredential } from '../services/nats/connection/driver-errors.ts';
 import { ELECTIONS_MS } from '../services/nats/connection/elections.ts';
 import { GatedBroker } from '../services/nats/connection/gated-broker.ts';
 import { NO_DRIVER_PINGS, type Traffic, watchTraffic } from '../services/nats/connection/traffic.ts';
 import type { Silent } from '../services/ports.ts';
 import { type CredentialSource, Credentials } from './credentials.ts';
-import { RenewalWait } from './renewal-wait.ts';
 
 export interface AgentConnectionOptions extends CredentialSource {
   readonly url: string;
@@ -44,17 +44,17 @@ export class AgentConnection {
   /** Undefined in open mode. */
   readonly credentials: Credentials | undefined;
   readonly #traffic: Traffic;
-  /** Waits for a new credential while the broker refuses the current one. Undefined if the credential cannot change. */
-  readonly #renewalWait: RenewalWait | undefined;
+  /** The broker's last refusal, and the credential that it has refused. */
+  #refusal: { readonly error: Error; readonly jwt: string } | undefined;
+  /** The refusal because of which this client has closed the connection. */
+  #closedBy: Error | undefined;
   #actor!: Connection;
 
   private constructor(
     connection: NatsConnection,
     { url, credential, timeoutMs }: AgentConnectionOptions,
     credentials?: Credentials,
-    renewalWait?: RenewalWait,
   ) {
-    this.#renewalWait = renewalWait;
     this.credentials = credentials;
     this.connection = connection;
     this.patienceMs = isCluster(url) ? ELECTIONS_MS : 0;
@@ -69,7 +69,6 @@ export class AgentConnection {
     // The first call of `watchOf` starts to track the connection's status. It is made here so that `isUp` misses no change.
     watchOf(connection);
     this.#traffic = watchTraffic(connection);
-    renewalWait?.follow(connection);
   }
 
   /** @throws Plane3Error `broker.unreachable`, `broker.full`, `credential.refused` or `tls.untrusted`, with the URL and the reason. */
@@ -77,11 +76,12 @@ export class AgentConnection {
     const { credential } = options;
     const credentials = credential && new Credentials(credential, options);
     const authenticator = credentials && authenticatorOf(() => credentials.show());
-    const renewalWait = credentials?.mayChange ? new RenewalWait(credentials) : undefined;
+    let link: AgentConnection | undefined;
+    const awaitsRenewal = (): boolean => credentials?.mayChange === true && (link === undefined || !link.#isOverdue);
     try {
       const more = { ...NO_DRIVER_PINGS, ...(authenticator && { authenticator }) };
-      const connection = await connectLasting(options, more, REFUSALS, () => renewalWait?.isPatient === true);
-      return new AgentConnection(connection, options, credentials, renewalWait);
+      link = new AgentConnection(await connectLasting(options, more, REFUSALS, awaitsRenewal), options, credentials);
+      return link;
     } catch (error) {
       throw dialError(options.url, error);
     }
@@ -101,6 +101,7 @@ export class AgentConnection {
             lost: () => tell({ type: 'socket.lost' }),
             reconnected: () => tell({ type: 'socket.reconnected' }),
             closed: (reason) => tell({ type: 'socket.closed', reason: this.causeOf(reason) }),
+            error: (error) => void this.#hearError(error, tell),
           });
           return {
             stop: async () => {
@@ -119,9 +120,35 @@ export class AgentConnection {
           await connection.reconnect();
           return { type: 'socket.dropped' };
         }),
+        rereadCredential: ask(async () => {
+          const newest = await this.credentials?.newest('refusal');
+          return { type: newest?.jwt === this.#refusal?.jwt ? 'credential.unchanged' : 'credential.renewed' };
+        }),
       },
+      actions: { giveUp: () => this.#giveUp(this.#refusal?.error) },
       delays: { timeout: this.broker.timeoutMs },
     });
+  }
+
+  /** Reads the credential again after each error. If it is refused and no new one will ever be issued, the connection is closed. */
+  async #hearError(error: Error, tell: (fact: SocketFact) => void): Promise<void> {
+    const { credentials, connection } = this;
+    if (!credentials?.mayChange) return;
+    if (isRefusedCredential(error)) {
+      this.#refusal = { error, jwt: credentials.shown.jwt };
+      tell({ type: 'credential.refused' });
+    }
+    await credentials.read();
+    if (credentials.isLast && watchOf(connection).isRefused()) this.#giveUp(error);
+  }
+
+  get #isOverdue(): boolean {
+    return this.#actor?.getSnapshot().hasTag('overdue') === true;
+  }
+
+  #giveUp(refusal: Error | undefined): void {
+    this.#closedBy ??= refusal;
+    void this.connection.close();
   }
 
   /** @param actor The running actor of the state machine from `machine()`. */
@@ -178,7 +205,7 @@ export class AgentConnection {
     const watch = watchOf(this.connection);
     if (watch.isRefused()) return REFUSED;
     if (watch.isFull()) return `${reason}: this space is at its limit of connections`;
-    return this.#renewalWait?.refusal?.message ?? reason;
+    return this.#closedBy?.message ?? reason;
   }
 
   isUp(): boolean {

@@ -1,6 +1,7 @@
 import type { AnyStateMachine } from 'xstate';
 import { clientMachine } from './client/client.machine.ts';
 import { connectionMachine } from './client/connection.machine.ts';
+import { demandMachine } from './client/demand.machine.ts';
 import { durableMembershipMachine } from './client/durable-membership.machine.ts';
 import { postingMachine } from './client/posting.machine.ts';
 import { questionMachine } from './client/question.machine.ts';
@@ -53,6 +54,7 @@ import { scanMachine } from './reader/scan.machine.ts';
 import { membershipMachine } from './registry/membership.machine.ts';
 import { registryMachine } from './registry/registry.machine.ts';
 import { timerWriterMachine } from './timers/timer-writer.machine.ts';
+import { intakeMachine } from './work/intake.machine.ts';
 import { workPoolMachine } from './work/work-pool.machine.ts';
 import { workerMachine } from './work/worker.machine.ts';
 import { fanoutMachine } from './writer/fanout.machine.ts';
@@ -82,6 +84,7 @@ const parts: Readonly<Record<string, readonly AnyStateMachine[]>> = {
     roomWaitMachine,
     reconnectWaitMachine,
     readingMachine,
+    demandMachine,
     durableMembershipMachine,
     questionMachine,
   ],
@@ -121,7 +124,7 @@ const parts: Readonly<Record<string, readonly AnyStateMachine[]>> = {
   mcp: [inboxCallMachine],
   listen: [listenerMachine],
   inspector: [doorMachine],
-  work: [workPoolMachine, workerMachine],
+  work: [workPoolMachine, intakeMachine, workerMachine],
 };
 
 /**

@@ -207,7 +207,12 @@ export const supervision: readonly Program[] = [
             children: [each('room-wait', 'limit', 'holds posts back until they fit')],
           },
           { name: 'reconnect-wait', restart: 'never', about: 'holds posts back while the connection is lost' },
-          { name: 'reading', restart: 'never', about: 'pulls a client’s copies, and returns unread ones' },
+          {
+            name: 'reading',
+            restart: 'never',
+            about: 'pulls a client’s copies, and returns unread ones',
+            children: [each('demand', 'read', 'asks the daemon whether more copies are coming')],
+          },
           {
             name: 'durable-membership',
             restart: 'per-item',
@@ -219,6 +224,7 @@ export const supervision: readonly Program[] = [
             'work-pool',
             'work',
             'starts, drains and stops a worker’s slots',
+            { name: 'intake', restart: 'never', about: 'confirms a worker’s unwanted posts by the page' },
             each('worker', 'slot', 'runs a handler or command for each post'),
           ),
         ],

@@ -4,7 +4,9 @@
  */
 import { waitFor } from 'xstate';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
+import type { Announcement } from '../../domain/wire/reports.ts';
 import type { ClientContext } from '../../machines/client/client.machine.ts';
+import { demandMachine } from '../../machines/client/demand.machine.ts';
 import { readingMachine } from '../../machines/client/reading.machine.ts';
 import { ask, listen } from '../../services/bind-effects.ts';
 import type { AgentConnection } from '../agent-connection.ts';
@@ -12,7 +14,7 @@ import { aSignal, aWait, aWholeNumber, checkOptions, orDigits } from '../check-o
 import type { Daemon } from '../daemon.ts';
 import type { Ignored } from '../ignored.ts';
 import type { Confirmed, OwnCopies } from './copies.ts';
-import { type Beat, Demand } from './demand.ts';
+import { Demand, type DemandActor } from './demand.ts';
 import { LiveQueue } from './live-queue.ts';
 import { Puller, type PullTrouble } from './puller.ts';
 import { type Reading, ReadLoop } from './read-loop.ts';
@@ -66,8 +68,6 @@ export interface OpenRead {
  * yields only durable copies, because a live post would be lost if its run failed.
  */
 export interface SlotRead {
-  /** Aborted by `stopPulling`. */
-  readonly stopped: AbortSignal;
   /** Whether the broker is known to have more posts, while the client has no pull in flight and no prefetched post. */
   isBehind(): boolean;
   /** Waits for the next post, and reserves it for the caller. Undefined after `stopPulling`, and once the client closes. */
@@ -113,18 +113,21 @@ const TAKE_OPTIONS = { limit: aLimit, waitMs: aWait, signal: aSignal };
 export class Inbox {
   readonly #setting: InboxSetting;
   readonly #puller: Puller | undefined;
+  readonly #demand: Demand | undefined;
   readonly #turn: { liveSince: number | undefined } = { liveSince: undefined };
   #reading!: Reading;
   #loop: ReadLoop | undefined;
 
   constructor(setting: InboxSetting) {
-    const { link, copies, receiver } = setting;
+    const { link, daemon, copies, receiver, reporter } = setting;
     this.#setting = setting;
     const changed = (trouble?: PullTrouble): void => {
       if (trouble !== undefined && setting.closed() === null) this.#reading.send({ type: trouble });
       this.wake();
     };
     this.#puller = copies && new Puller({ link, copies, receiver, changed });
+    const beat = async (read: Announcement): Promise<boolean> => reporter?.beat(read) ?? false;
+    this.#demand = copies && new Demand({ link, daemon, member: copies.member, changed, beat });
   }
 
   machine(): typeof readingMachine {
@@ -134,6 +137,7 @@ export class Inbox {
     const endRead = (): Promise<void> => giveBack('all').finally(() => reporter?.end());
     return readingMachine.provide({
       actors: {
+        demand: this.#demand?.machine() ?? demandMachine,
         extendCopies: listen(() => {
           const timer = copies && setInterval(() => receiver.extend(), copies.extendEveryMs).unref();
           return { stop: async () => clearInterval(timer) };
@@ -287,7 +291,7 @@ export class Inbox {
     const pullEarly = (slots: number): void => {
       if (!pulling.signal.aborted) loop.pullEarly(slots);
     };
-    return { stopped: pulling.signal, isBehind: () => loop.isBehind, next, pullEarly, stopPulling, end };
+    return { isBehind: () => loop.isBehind, next, pullEarly, stopPulling, end };
   }
 
   /** Begins a read. The returned `end` resolves once the unconfirmed copies are back at the broker. It is safe to call it twice. */
@@ -295,20 +299,19 @@ export class Inbox {
     { follow = false, liveOnly = false, hasSlots = false, signal }: ReadOptions & { hasSlots?: boolean },
     isAborted = () => signal?.aborted === true,
   ): { loop: ReadLoop; end(): Promise<void> } {
-    const { link, daemon, copies, receiver, live, space, member, closed } = this.#setting;
+    const { link, copies, receiver, live, space, member, closed } = this.#setting;
     const reading = this.#reading;
     const reason = closed()?.reason;
     if (reason !== undefined) throw new Plane3Error('client.closed', { member, reason });
     if (this.#loop !== undefined) throw new Plane3Error('client.reading', { member });
     const puller = liveOnly ? undefined : this.#puller;
-    const beat: Beat = async (read) => this.#setting.reporter?.beat(read) ?? false;
     const loop: ReadLoop = new ReadLoop({
       reading,
       receiver,
       live: hasSlots ? NO_LIVE_POSTS : live,
       hasSlots,
       puller,
-      demand: puller && copies && new Demand({ link, daemon, member: copies.member, changed: () => loop.wake(), beat }),
+      demand: puller && this.#demand,
       turn: this.#turn,
       consumer: copies && { durable: copies.durable, space },
       timeoutMs: link.broker.timeoutMs,
@@ -331,6 +334,7 @@ export class Inbox {
     signal?.addEventListener('abort', wake);
     if (puller !== undefined) this.#setting.reporter?.begin();
     reading.send({ type: 'read.requested', follow });
+    this.#demand?.attach(reading.getSnapshot().children.demand as DemandActor);
     let ending: Promise<void> | undefined;
     return { loop, end: () => (ending ??= end()) };
   }

@@ -9,19 +9,12 @@ import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import type { readingMachine } from '../../machines/client/reading.machine.ts';
 import type { Demand } from './demand.ts';
 import type { LiveQueue } from './live-queue.ts';
+import { nextPull, nextStep, type PullStep, type Step } from './next-step.ts';
 import { AHEAD_MS, type Puller } from './puller.ts';
 import type { Receiver, Surfaced } from './receiver.ts';
 
 /** Live posts and copies take turns at this interval, so that neither starves the other. */
 const TURN_MS = 250;
-/**
- * `LOOK_MS` is the interval at which a reader checks whether a queued live post has become deliverable. A read that is about to
- * end waits for such a post, but no longer than the request timeout plus `UNDECIDED_MS`.
- */
-const LOOK_MS = 50;
-const UNDECIDED_MS = 2_000;
-/** The longest time that a pull waits at the broker. */
-const LONGEST_WAIT_MS = 30_000;
 
 export type Reading = ActorRefFrom<typeof readingMachine>;
 
@@ -91,25 +84,33 @@ export class ReadLoop {
   }
 
   async #next(wanted: number, idleMs: number): Promise<Surfaced | undefined> {
-    const { reading, puller, demand, consumer, isOver } = this.#setting;
+    const { demand, isOver } = this.#setting;
     // Let timers and I/O run between live posts, even if the caller itself never yields to the event loop.
     if (this.#current?.durable === false) await nextTurn();
     this.#handled();
     const since = performance.now();
-    while (!isOver()) {
-      if (puller?.isStale === true) this.#send('copies.stale');
-      const state = reading.getSnapshot();
-      if (consumer !== undefined && state.hasTag('failed')) throw failureOf(consumer, state.context.why);
-      const mayTake = consumer === undefined || state.hasTag('surfacing');
-      const post = mayTake ? this.#take(since) : undefined;
+    let last: Step['kind'] | undefined;
+    while (last !== undefined || !isOver()) {
+      const step = this.#nextStep(last, since + idleMs - performance.now());
+      if (step.kind === 'end') break;
+      if (step.kind === 'ask') demand?.send('pull.empty');
+      if (step.kind === 'pull') this.#pull(wanted, step);
+      if (step.kind === 'sleep') await this.#sleep(step.ms);
+      const post = step.kind === 'take' ? this.#take(since) : undefined;
       if (post !== undefined) return post;
-      const leftMs = since + idleMs - performance.now();
-      if (mayTake && leftMs <= 0 && this.#isDrained(-leftMs)) break;
-      if (leftMs <= 0 && puller?.isEmpty === true) demand?.ask();
-      if (state.hasTag('pulling')) this.#pull(wanted, leftMs);
-      await this.#changed(leftMs);
+      last = step.kind === 'sleep' ? undefined : step.kind;
     }
     return undefined;
+  }
+
+  /** @throws Plane3Error if the machine `reading` says that the read has failed. */
+  #nextStep(last: Step['kind'] | undefined, leftMs: number): Step {
+    const { reading, puller, consumer } = this.#setting;
+    if (last === undefined && puller?.isStale === true) this.#send('copies.stale');
+    const state = reading.getSnapshot();
+    if (consumer !== undefined && state.hasTag('failed')) throw failureOf(consumer, state.context.why);
+    const mayTake = consumer === undefined || state.hasTag('surfacing');
+    return nextStep(this.#setting, { last, mayTake, mayPull: state.hasTag('pulling'), leftMs });
   }
 
   /**
@@ -123,7 +124,8 @@ export class ReadLoop {
     // Stop timing the worker's previous post now. Otherwise, if that post took long, the next call of `next` would treat the
     // copies that are pulled here as stale.
     if (hasSlots) this.#handled();
-    this.#pull(wanted, Number.POSITIVE_INFINITY);
+    const step = nextPull(this.#setting, Number.POSITIVE_INFINITY);
+    if (step !== undefined) this.#pull(wanted, step);
   }
 
   /** Gives the prefetched copies back to the broker, because the caller will not ask for more for a while. */
@@ -135,7 +137,7 @@ export class ReadLoop {
 
   /** Called when the caller asks for another batch, so that the daemon is asked again whether copies are coming. */
   resume(): void {
-    this.#setting.demand?.renew();
+    this.#setting.demand?.send('read.resumed');
   }
 
   /** Tells the daemon again how many posts the waiting caller wants. */
@@ -152,7 +154,6 @@ export class ReadLoop {
   end(): void {
     this.#hasEnded = true;
     clearTimeout(this.#slow);
-    this.#setting.demand?.end();
     this.#send('read.ended');
   }
 
@@ -188,47 +189,18 @@ export class ReadLoop {
     if (ms > AHEAD_MS) puller?.expire();
   }
 
-  /**
-   * Whether the read has nothing more to deliver: the broker has no copy, the daemon has none left to release, and no queued
-   * live post is about to become deliverable.
-   */
-  #isDrained(overdueMs: number): boolean {
-    const { puller, demand, live, timeoutMs } = this.#setting;
-    const isEmpty = puller?.isEmptySince(demand?.noneSince ?? Number.POSITIVE_INFINITY) ?? true;
-    return isEmpty && (!live.isUndecided || overdueMs > timeoutMs + UNDECIDED_MS);
-  }
-
-  /**
-   * Starts a pull, unless one is in flight. The pull waits at the broker only if the broker is known to be empty. Otherwise it
-   * returns at once, so that the loop learns whether there is a copy.
-   */
-  #pull(wanted: number, leftMs: number): void {
-    const { puller, demand, live, turn } = this.#setting;
-    if (puller === undefined || puller.isPulling) return;
-    // Before a read ends, it waits for the daemon to say that no copy is coming, and then checks with one last pull.
-    const isEnding = leftMs <= 0 && puller.isEmpty;
-    if (isEnding && demand?.isAsking === true && !demand.isComing) return;
-    const isLast = isEnding && !puller.isEmptySince(demand?.noneSince ?? 0);
-    const mayWait =
-      (puller.isEmpty && !isLast) || (leftMs === Number.POSITIVE_INFINITY && live.isEmpty && puller.pace.isCaughtUp);
-    const waitMs = leftMs > 0 ? Math.ceil(Math.min(leftMs, LONGEST_WAIT_MS)) : LOOK_MS;
-    const batch = this.#setting.hasSlots ? puller.pace.available : puller.pace.batch;
-    puller.pull(Math.min(wanted, batch), mayWait ? waitMs : 0, () => {
+  #pull(wanted: number, { waitMs }: PullStep): void {
+    const { puller, turn, hasSlots } = this.#setting;
+    puller?.pull(Math.min(wanted, hasSlots ? puller.pace.available : puller.pace.batch), waitMs, () => {
       turn.liveSince = undefined;
       if (!this.#isAsked) this.#limitAhead();
     });
   }
 
-  /**
-   * Waits until `wake` is called, or until it is time to check the live posts again. No timer is needed to wait for a pull,
-   * because `wake` is called when the pull ends.
-   */
-  #changed(leftMs: number): Promise<void> {
-    const { puller, live } = this.#setting;
-    const isLooking = leftMs === Number.POSITIVE_INFINITY ? live.isTimed : !live.isEmpty;
-    const restMs = isLooking ? LOOK_MS : puller === undefined ? Math.min(leftMs, LONGEST_WAIT_MS) : undefined;
+  /** Waits until `wake` is called, or for at most `ms`. */
+  #sleep(ms: number | undefined): Promise<void> {
     return new Promise((resolve) => {
-      const timer = restMs === undefined ? undefined : setTimeout(resolve, restMs > 0 ? restMs : LOOK_MS);
+      const timer = ms === undefined ? undefined : setTimeout(resolve, ms);
       this.#wake = () => {
         clearTimeout(timer);
         resolve();

@@ -2,10 +2,15 @@
  * Fetches posts for a worker, which has one slot for each post that it may run at a time. All slots share one read. Each pull
  * asks the broker for one post for every slot that is free, or that only waits for its last post to be confirmed. It never asks
  * for more, so the remaining posts keep their order and stay available to other workers. A post is handed only to a free slot.
+ * The machine `intake` says when a page of posts is confirmed instead, and how many posts are left to take.
  */
+import { type ActorRefFrom, type SnapshotFrom, waitFor } from 'xstate';
+import type { IntakeEvent, intakeMachine } from '../../machines/work/intake.machine.ts';
 import type { SlotRead } from '../reading/inbox.ts';
 import type { Surfaced } from '../reading/receiver.ts';
-import type { Dismissal } from './dismissal.ts';
+
+export type IntakeActor = ActorRefFrom<typeof intakeMachine>;
+type State = SnapshotFrom<typeof intakeMachine>;
 
 interface FreeSlot {
   fill(post: Surfaced | undefined): void;
@@ -14,21 +19,16 @@ interface FreeSlot {
 
 export class Intake {
   readonly #read: SlotRead;
-  readonly #dismissal: Dismissal;
+  readonly #actor: IntakeActor;
   /** The worker's slots (each runs one post at a time) that are waiting for a post, in the order in which they became free. */
   readonly #freeSlots = new Set<FreeSlot>();
   /** The confirmations of finished posts that the broker has yet to answer. After each, the worker can take another post. */
   readonly #confirmations = new Set<Promise<unknown>>();
-  #remaining: number;
   #isFilling = false;
-  /** Set while a batch of posts that the worker skips is being confirmed. */
-  #dismissing: Promise<number> | undefined;
 
-  /** @param limit How many posts to take in all. */
-  constructor(read: SlotRead, dismissal: Dismissal, limit: number) {
+  constructor(read: SlotRead, actor: IntakeActor) {
     this.#read = read;
-    this.#dismissal = dismissal;
-    this.#remaining = limit;
+    this.#actor = actor;
   }
 
   /**
@@ -60,45 +60,61 @@ export class Intake {
     if (this.#confirmations.size === 1) setImmediate(() => this.#pullEarly());
   }
 
-  /**
-   * Stops reading posts. If a batch of skipped posts is being confirmed, it waits for that, so that their outcomes are reported.
-   */
+  /** Notes whether the worker will run a post that it has pulled. */
+  judged(getsRun: boolean): void {
+    if (!getsRun) this.#send('post.unwanted');
+    else if (this.#state.context.streak > 0) this.#send('post.due');
+  }
+
+  /** Takes no more posts. Those that the slots hold stay reserved. */
+  stop(): void {
+    this.#read.stopPulling();
+    this.#send('stop.requested');
+  }
+
+  /** Ends the read, once the posts of a page that is being confirmed have their outcomes. */
   async end(): Promise<void> {
-    await Promise.allSettled([this.#dismissing]);
+    this.#send('stop.requested');
+    await this.#pageEnded();
     await this.#read.end();
   }
 
-  /**
-   * Prefetches posts, unless skipped posts are being confirmed in bulk or are about to be. A prefetched post counts as delivered,
-   * and bulk confirmation has to stop at such a post.
-   */
-  #pullEarly(): void {
-    if (!this.#dismissal.isDue && this.#dismissing === undefined) this.#read.pullEarly(this.#wanted());
+  get #state(): State {
+    return this.#actor.getSnapshot();
   }
 
-  async #dismissPage(): Promise<void> {
-    this.#dismissing = this.#dismissal.dismissPage(this.#remaining, this.#read.stopped);
-    this.#remaining -= await this.#dismissing;
-    this.#dismissing = undefined;
+  #send(type: Extract<IntakeEvent['type'], `post.${string}` | 'backlog.found' | 'stop.requested'>): void {
+    if (this.#state.status === 'active') this.#actor.send({ type });
+  }
+
+  async #pageEnded(): Promise<void> {
+    // The wait rejects if the actor is stopped or fails, and then the page has ended too.
+    await waitFor(this.#actor, (state) => !state.hasTag('paging')).catch(() => {});
+  }
+
+  #pullEarly(): void {
+    if (this.#state.hasTag('prefetching')) this.#read.pullEarly(this.#wanted());
   }
 
   #wanted(): number {
-    return Math.min(this.#freeSlots.size + this.#confirmations.size, this.#remaining);
+    const slots = this.#freeSlots.size + this.#confirmations.size;
+    return Math.min(slots, this.#state.context.remaining ?? slots);
   }
 
   #giveUp(slot: FreeSlot): void {
     this.#freeSlots.delete(slot);
     slot.fill(undefined);
     // A caller of `take` gives up only when the worker drains or has taken its last post, so no more posts will be needed.
-    this.#read.stopPulling();
+    this.stop();
   }
 
   async #fillSlots(): Promise<void> {
     this.#isFilling = true;
     try {
-      while (this.#freeSlots.size > 0 && this.#remaining > 0) {
-        if (this.#dismissal.isDue && this.#read.isBehind()) {
-          await this.#dismissPage();
+      while (this.#freeSlots.size > 0 && this.#state.status === 'active') {
+        if (this.#state.hasTag('pageDue') && this.#read.isBehind()) {
+          this.#send('backlog.found');
+          await this.#pageEnded();
           continue;
         }
         const post = await this.#read.next(() => this.#wanted());
@@ -120,7 +136,7 @@ export class Intake {
       return;
     }
     this.#freeSlots.delete(slot);
-    this.#remaining--;
+    if (this.#state.context.remaining !== null) this.#send('post.taken');
     slot.fill(post);
   }
 }

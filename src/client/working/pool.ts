@@ -6,15 +6,15 @@ import { type Actor, type AnyActorRef, createActor, type EventObject, fromPromis
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { WORK_POOL } from '../../machines/client/client.machine.ts';
 import { invokerOf, type Traced } from '../../machines/effects.ts';
+import { intakeMachine } from '../../machines/work/intake.machine.ts';
 import { type WorkPoolEvent, workPoolMachine } from '../../machines/work/work-pool.machine.ts';
 import { type SettleFact, type TakeFact, workerMachine } from '../../machines/work/worker.machine.ts';
 import { ask } from '../../services/bind-effects.ts';
 import { onAbort } from '../abort.ts';
 import type { Assembly } from '../assembly.ts';
-import type { SlotRead } from '../reading/inbox.ts';
 import { Chains } from './chains.ts';
 import { Dismissal } from './dismissal.ts';
-import { Intake } from './intake.ts';
+import { Intake, type IntakeActor } from './intake.ts';
 import { Job, type JobSetting } from './job.ts';
 import { Outages } from './outages.ts';
 import type { WorkOutcome } from './outcome.ts';
@@ -40,7 +40,7 @@ export async function runPool(client: Assembly, setting: PoolSetting): Promise<v
 class Pool {
   readonly #client: Assembly;
   readonly #setting: PoolSetting;
-  readonly #read: SlotRead;
+  readonly #dismissal: Dismissal;
   readonly #intake: Intake;
   readonly #jobSetting: JobSetting;
   readonly #actor: Actor<typeof workPoolMachine>;
@@ -50,7 +50,6 @@ class Pool {
   readonly #deadline = new AbortController();
   /** The current job of each `worker` actor. Posts are kept here and not in the machines, to hide them from XState inspectors. */
   readonly #jobs = new Map<AnyActorRef, Job>();
-  #takenCount = 0;
   #fault: { readonly error: unknown } | undefined;
 
   constructor(client: Assembly, setting: PoolSetting) {
@@ -58,23 +57,25 @@ class Pool {
     this.#client = client;
     this.#setting = setting;
     this.#outages = new Outages(client.daemon.ask);
-    this.#read = client.inbox.openForSlots();
+    const read = client.inbox.openForSlots();
     const listener = { ...setting.listener, outcome: (outcome: WorkOutcome) => void this.#tellOutcome(outcome) };
     const shared = { client, runner, rules, deadline: this.#deadline.signal };
-    const dismissal = new Dismissal({
+    this.#dismissal = new Dismissal({
       ...shared,
       held: () => [...this.#jobs.values()].map(({ message }) => message),
-      dismissed: (outcome) => {
-        listener.outcome(outcome);
-        this.#countTaken();
-      },
+      dismissed: listener.outcome,
     });
-    this.#intake = new Intake(this.#read, dismissal, rules.limit);
-    this.#jobSetting = { ...shared, listener, outages: this.#outages, judged: dismissal.note.bind(dismissal) };
+    const judged = (getsRun: boolean, seq: number): void => {
+      this.#dismissal.pulledSeq = seq;
+      this.#intake.judged(getsRun);
+    };
+    this.#jobSetting = { ...shared, listener, outages: this.#outages, judged };
 
     const { concurrency, drainMs, attempts, graceMs, backoffMs, pauseMs } = rules;
-    const input = { concurrency, drainMs, attempts, graceMs, backOffMs: backoffMs, pauseMs };
+    const limit = Number.isFinite(rules.limit) ? rules.limit : null;
+    const input = { concurrency, drainMs, limit, attempts, graceMs, backOffMs: backoffMs, pauseMs };
     this.#actor = createActor(this.#poolMachine(), { input, parent: client.actor, id: WORK_POOL, systemId: WORK_POOL });
+    this.#intake = new Intake(read, this.#actor.getSnapshot().children.intake as IntakeActor);
   }
 
   async run(): Promise<void> {
@@ -97,6 +98,7 @@ class Pool {
   #poolMachine(): typeof workPoolMachine {
     return workPoolMachine.provide({
       actors: {
+        intake: this.#intakeMachine(),
         worker: this.#workerMachine(),
         endRead: ask(async () => {
           await this.#intake.end();
@@ -107,7 +109,7 @@ class Pool {
         reportCrash: (_, { effect, message }) => {
           this.#fault ??= { error: new Error(`${effect} failed: ${message}`) };
         },
-        stopPulling: () => this.#read.stopPulling(),
+        stopPulling: () => this.#intake.stop(),
         abandonRuns: () => {
           for (const job of this.#jobs.values()) job.abandon();
         },
@@ -117,6 +119,17 @@ class Pool {
         },
         abortRequests: () => this.#deadline.abort(),
       },
+    });
+  }
+
+  #intakeMachine(): typeof intakeMachine {
+    return intakeMachine.provide({
+      actors: {
+        peekPage: ask(({ size }, signal) => this.#keepingFault(signal, () => this.#dismissal.peek(size, signal))),
+        confirmPage: ask((_, signal) => this.#keepingFault(signal, () => this.#dismissal.confirm())),
+      },
+      // The slots first have to hear of the posts that were just handed to them, or they would stop without those.
+      actions: { reportLimit: () => void setImmediate(() => this.#send({ type: 'limit.reached' })) },
     });
   }
 
@@ -136,7 +149,6 @@ class Pool {
         releasePost: this.#onJob((job) => job.release()),
       },
       actions: {
-        reportTaken: () => this.#countTaken(),
         reportFailedPost: ({ self }) => this.#streaks.add(self.id, this.#jobOf(self).message),
         reportConfirmed: ({ self }) => this.#streaks.end(self.id),
         tellRest: ({ self }, { waitMs, isPause }) => {
@@ -151,22 +163,24 @@ class Pool {
     });
   }
 
-  /**
-   * Wraps an effect of a `worker` actor. If the effect throws, the actor keeps only the error's message, so the error itself is
-   * saved here for `run` to rethrow.
-   */
+  /** Runs an effect. If it throws, its actor keeps only the error's message, so the error itself is saved for `run` to rethrow. */
+  async #keepingFault<Fact>(signal: AbortSignal, work: () => Promise<Fact>): Promise<Fact> {
+    try {
+      return await work();
+    } catch (error) {
+      const isAskedFor = error === this.#setting.stop?.reason;
+      if (!signal.aborted && !isAskedFor) this.#fail(error);
+      throw error;
+    }
+  }
+
+  /** Makes an effect of a `worker` actor. */
   #effect<Fact extends EventObject, Input extends Traced>(
     work: (worker: AnyActorRef, input: NoInfer<Input>, signal: AbortSignal) => Promise<NoInfer<Fact>>,
   ) {
-    return fromPromise<Fact, Input>(async ({ input, signal }) => {
-      try {
-        return await work(invokerOf(input), input, signal);
-      } catch (error) {
-        const isAskedFor = error === this.#setting.stop?.reason;
-        if (!signal.aborted && !isAskedFor) this.#fail(error);
-        throw error;
-      }
-    });
+    return fromPromise<Fact, Input>(({ input, signal }) =>
+      this.#keepingFault(signal, () => work(invokerOf(input), input, signal)),
+    );
   }
 
   #onJob<Fact extends EventObject, Input extends Traced>(
@@ -205,13 +219,6 @@ class Pool {
       );
     }
     return confirmation;
-  }
-
-  #countTaken(): void {
-    this.#takenCount++;
-    if (this.#takenCount < this.#setting.rules.limit) return;
-    // Send the event later: this code runs inside a worker's action, and XState warns if the pool's actions run inside that.
-    queueMicrotask(() => this.#send({ type: 'limit.reached' }));
   }
 
   /** Reports an outcome to the listener. The listener may be a user's function; if it throws or rejects, the worker fails. */

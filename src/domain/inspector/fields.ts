@@ -58,6 +58,9 @@ export const shownFields: Readonly<Record<string, Shown>> = {
   isOverdue: 'name',
   isPatient: 'name',
   hasReading: 'name',
+  isRefusedAgain: 'name',
+  promisedAt: 'name',
+  patienceMs: 'name',
   stillMs: 'name',
 
   // Broker and lease.
@@ -167,6 +170,10 @@ export const shownFields: Readonly<Record<string, Shown>> = {
   pauseMs: 'name',
   delayMs: 'name',
   streak: 'name',
+  gap: 'name',
+  untilPage: 'name',
+  size: 'name',
+  isWhole: 'name',
   isSibling: 'name',
   isClosing: 'name',
   isDraining: 'name',

@@ -112,11 +112,12 @@ export const contextReviews: Readonly<Record<string, ContextReview>> = {
 
   // Client and provider plane.
   client: { shown: ['channels', 'closed', 'isPatient', 'hasReading'] },
-  connection: { shown: [] },
+  connection: { shown: ['isRefusedAgain'] },
   posting: { shown: [] },
   'room-wait': { shown: ['limit', 'awaited', 'isOverdue'] },
   'reconnect-wait': { shown: [] },
-  'work-pool': { shown: ['concurrency', 'drainMs', 'attempts', 'graceMs', 'backOffMs', 'pauseMs', 'workers'] },
+  'work-pool': { shown: ['concurrency', 'drainMs', 'limit', 'attempts', 'graceMs', 'backOffMs', 'pauseMs', 'workers'] },
+  intake: { shown: ['remaining', 'streak', 'gap', 'untilPage', 'isOverdue', 'isStopping'] },
   worker: {
     shown: [
       ...['attempts', 'graceMs', 'backOffMs', 'pauseMs'],
@@ -124,6 +125,7 @@ export const contextReviews: Readonly<Record<string, ContextReview>> = {
     ],
   },
   reading: { shown: ['connected', 'follow', 'failures', 'why'] },
+  demand: { shown: ['promisedAt'] },
   'durable-membership': { shown: ['channel', 'backstop', 'asked', 'failures', 'why', 'dropped'] },
   'inbox-call': { shown: ['explicit'] },
   listener: { shown: [] },

@@ -7,8 +7,10 @@
  *   N3  a connection that is closed for good is reported once, with the reason
  *   N4  a line that is quiet or leaves a request unanswered is pinged, and its socket is dropped if it stands still
  *   N5  calls wait for a renewal while it has the tag `renewing`, and each of its steps has the timeout of a request
+ *   N6  a refused credential is read again until a new one comes, as after a narrowed grant, but only for a limited time. That
+ *       is a time and no number of attempts, because the pace of reconnects depends on TLS, the servers and the network
  */
-import { raise, sendParent, setup } from 'xstate';
+import { assign, raise, sendParent, setup } from 'xstate';
 import {
   callbackEffect,
   type EffectFailed,
@@ -25,12 +27,16 @@ export type SocketFact =
   | { type: 'socket.closed'; reason: string }
   /** No byte has come for a while, or a request has stalled. */
   | { type: 'line.doubted' }
+  /** The broker has refused a credential that may be replaced. */
+  | { type: 'credential.refused' }
   /** Only a newer credential allows what the agent wants to do. */
   | { type: 'renewal.requested' };
 export type PingFact = { type: 'ping.answered' } | { type: 'ping.stalled' } | { type: 'ping.disconnected' };
 export type SettleFact = { type: 'line.settled' };
 export type DropFact = { type: 'socket.dropped' };
-export type ConnectionEvent = SocketFact | PingFact | SettleFact | DropFact | EffectFailed;
+/** Whether there is a newer credential than the one that was refused last. */
+export type RereadFact = { type: 'credential.renewed' } | { type: 'credential.unchanged' };
+export type ConnectionEvent = SocketFact | RereadFact | PingFact | SettleFact | DropFact | EffectFailed;
 
 export type ConnectionReport =
   | { type: 'connection.lost' }
@@ -38,22 +44,33 @@ export type ConnectionReport =
   | { type: 'connection.restored' }
   | { type: 'connection.closed'; reason: string };
 
+export interface ConnectionContext {
+  /** The broker has refused more than once since the connection was lost. The first refusal may be of an outdated credential. */
+  readonly isRefusedAgain: boolean;
+}
+
 /** A line is dead if it stands still for this long during a ping. It is no delay, because bytes that move put it off. */
 const DEAD_MS = 10_000;
 
 const connection = setup({
-  types: { context: {} as Record<string, never>, events: {} as ConnectionEvent },
+  types: { context: {} as ConnectionContext, events: {} as ConnectionEvent },
   actors: {
     watchSocket: callbackEffect<SocketFact, undefined>('watchSocket'),
     ping: promiseEffect<PingFact, { stillMs: number }>('ping'),
     settleLine: promiseEffect<SettleFact, undefined>('settleLine'),
     dropSocket: promiseEffect<DropFact, undefined>('dropSocket'),
+    rereadCredential: promiseEffect<RereadFact, undefined>('rereadCredential'),
   },
   actions: {
     broken: raise(({ event }): ConnectionEvent => ({ type: 'socket.closed', reason: reasonOf({ event }) })),
     report: sendParent((_, report: ConnectionReport) => report),
+    keepRefusedAgain: assign({ isRefusedAgain: true }),
+    forgetRefusals: assign({ isRefusedAgain: false }),
+    /** Bound by the client: it closes the connection, with the last refusal as the reason. */
+    giveUp: (_) => {},
   },
-  delays: { pingAgain: 1_000, timeout: providedDelay },
+  guards: { isRefusedAgain: ({ context }) => context.isRefusedAgain },
+  delays: { pingAgain: 1_000, newCredential: 15_000, timeout: providedDelay },
 });
 
 const reportLost = { type: 'report', params: { type: 'connection.lost' } } as const;
@@ -75,7 +92,7 @@ const proof = {
 
 export const connectionMachine = connection.createMachine({
   id: 'connection',
-  context: {},
+  context: { isRefusedAgain: false },
   initial: 'Open',
   on: { ...ignoreLateErrors },
   states: {
@@ -109,7 +126,32 @@ export const connectionMachine = connection.createMachine({
         },
         Down: {
           description: 'The driver dials again, with the newest credential.',
-          on: { 'socket.reconnected': 'Proving', 'renewal.requested': 'Renewing.Dialing' },
+          exit: 'forgetRefusals',
+          initial: 'Dialing',
+          states: {
+            Dialing: { on: { 'credential.refused': 'Refused' } },
+            Refused: { after: { newCredential: 'Rereading' } },
+            Rereading: {
+              invoke: effect('rereadCredential'),
+              on: {
+                'credential.unchanged': [
+                  { guard: 'isRefusedAgain', target: 'Overdue', actions: 'giveUp' },
+                  { target: 'Overdue' },
+                ],
+                'credential.renewed': 'Overdue',
+                'effect.failed': 'Overdue',
+              },
+            },
+            Overdue: {
+              description: 'Further refusals close the connection, as they do if the credential cannot change.',
+              tags: 'overdue',
+            },
+          },
+          on: {
+            'credential.refused': { actions: 'keepRefusedAgain' },
+            'socket.reconnected': 'Proving',
+            'renewal.requested': 'Renewing.Dialing',
+          },
         },
         Proving: {
           description: 'The broker refuses a subscription before it answers a later ping.',

@@ -20,6 +20,7 @@ import {
   promiseEffect,
   reasonOf,
 } from '../effects.ts';
+import { demandMachine } from './demand.machine.ts';
 
 /** The copies are where they belong: at the broker, or in order in the client. */
 export type CopiesFact = { type: 'copies.settled' };
@@ -59,6 +60,7 @@ const reading = setup({
     tags: {} as 'serving' | 'surfacing' | 'pulling' | 'failed',
   },
   actors: {
+    demand: demandMachine,
     extendCopies: callbackEffect<EventObject, undefined>('extendCopies'),
     returnAhead: promiseEffect<CopiesFact, undefined>('returnAhead'),
     returnAll: promiseEffect<CopiesFact, undefined>('returnAll'),
@@ -83,6 +85,10 @@ const reading = setup({
   delays: { pullAgain: 250, reconnectWait: 9_000 },
 });
 
+const failed = {
+  target: '.Failed',
+  actions: { type: 'keepWhy', params: (failure: { event: EventObject }) => ({ reason: reasonOf(failure) }) },
+} as const;
 const lostPull = { target: 'Checking', actions: 'countFailure' } as const;
 const checked = [{ guard: 'mayPullAgain', target: 'Pausing' }, { target: '#reading.Reading.Failed' }] as const;
 
@@ -108,14 +114,10 @@ export const readingMachine = reading.createMachine({
     },
 
     Reading: {
-      invoke: {
-        id: 'extendCopies',
-        src: 'extendCopies',
-        onError: {
-          target: '.Failed',
-          actions: { type: 'keepWhy', params: ({ event }) => ({ reason: reasonOf({ event }) }) },
-        },
-      },
+      invoke: [
+        { id: 'demand', src: 'demand', onError: failed },
+        { id: 'extendCopies', src: 'extendCopies', onError: failed },
+      ],
       initial: 'Online',
       states: {
         Online: {

@@ -1,5 +1,6 @@
 /**
- * work-pool: `agent.work()` or `cotal work`, below its client. It has one `worker` for each post that may run at a time.
+ * work-pool: `agent.work()` or `cotal work`, below its client. It has one `worker` for each post that may run at a time,
+ * and one `intake` for them all.
  *
  *   J10  every worker hears of the limit, of a drain and of a stop. After a drain or a stop nothing is pulled
  *   J11  a drain becomes a stop after `drainMs`, and a stop waits only so long for the mesh
@@ -7,7 +8,8 @@
  *   J13  the read stays open until the last worker has ended, so no other reader gets a post that is still running
  */
 import { type EventObject, enqueueActions, raise, setup } from 'xstate';
-import { type EffectFailed, effect, fact, failuresOf, ignoreLateErrors, promiseEffect } from '../effects.ts';
+import { type EffectFailed, effect, fact, failuresOf, ignoreLateErrors, promiseEffect, reasonOf } from '../effects.ts';
+import { type IntakeInput, intakeMachine } from './intake.machine.ts';
 import { type WorkerInput, workerMachine } from './worker.machine.ts';
 
 /** What the pool passes on to its workers. */
@@ -21,7 +23,7 @@ export type WorkPoolEvent =
   | { type: 'read.ended' }
   | EffectFailed;
 
-export interface WorkPoolInput extends WorkerInput {
+export interface WorkPoolInput extends WorkerInput, IntakeInput {
   readonly concurrency: number;
   /** How long runs may go on after a drain has begun. */
   readonly drainMs: number;
@@ -43,6 +45,7 @@ const pool = setup({
     tags: {} as 'serving',
   },
   actors: {
+    intake: intakeMachine,
     worker: workerMachine,
     endRead: promiseEffect<{ type: 'read.ended' }, undefined>('endRead'),
   },
@@ -60,7 +63,7 @@ const pool = setup({
       enqueue.assign({ workers: context.workers.filter((other) => other !== id) });
     }),
     raiseFault: raise({ type: 'fault.found' }),
-    reportCrash: (_, _failure: EffectFailed) => {},
+    reportCrash: (_, _failure: Pick<EffectFailed, 'effect' | 'message'>) => {},
     stopPulling: (_) => {},
     /** Ends the wait for handlers that ignore their signal. */
     abandonRuns: (_) => {},
@@ -101,6 +104,17 @@ export const workPoolMachine = pool.createMachine({
     ...input,
     workers: Array.from({ length: input.concurrency }, (_, index) => `worker.${index + 1}`),
   }),
+  invoke: {
+    id: 'intake',
+    src: 'intake',
+    input: ({ context }) => ({ limit: context.limit }),
+    onError: {
+      actions: [
+        { type: 'reportCrash', params: ({ event }) => ({ effect: 'intake', message: reasonOf({ event }) }) },
+        'raiseFault',
+      ],
+    },
+  },
   initial: 'Reading',
   on: { ...ignoreLateErrors },
   states: {

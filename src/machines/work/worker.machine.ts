@@ -147,7 +147,6 @@ const worker = setup({
     countFailedPost: assign(({ context }) => ({ streak: context.streak + (context.isSibling ? 0 : 1) })),
     forgetStreak: assign({ streak: 0 }),
     forgetRuns: assign({ failures: 0, retries: 0, cause: null, delayMs: null, isSibling: false }),
-    reportTaken: () => {},
     reportFailedPost: () => {},
     reportConfirmed: () => {},
     tellRest: (_, _rest: { waitMs: number; isPause: boolean }) => {},
@@ -216,7 +215,7 @@ export const workerMachine = worker.createMachine({
       tags: 'serving',
       invoke: effect('takePost', traced()),
       on: {
-        'post.taken': { target: 'Checking', actions: [{ type: 'keepSibling', params: fact }, 'reportTaken'] },
+        'post.taken': { target: 'Checking', actions: { type: 'keepSibling', params: fact } },
         'limit.reached': 'Stopped',
         'drain.requested': 'Stopped',
         'stop.requested': 'Stopped',

@@ -11,14 +11,16 @@ export const samples = samplesOf(connectionMachine, {
     { type: 'socket.closed', reason: 'authorization violation' },
     { type: 'line.doubted' },
     { type: 'renewal.requested' },
+    { type: 'credential.refused' },
   ],
   answers: {
     ping: [{ type: 'ping.answered' }, { type: 'ping.stalled' }, { type: 'ping.disconnected' }],
     settleLine: [{ type: 'line.settled' }],
     dropSocket: [{ type: 'socket.dropped' }],
+    rereadCredential: [{ type: 'credential.renewed' }, { type: 'credential.unchanged' }],
   },
-  clamp: () => ({}),
-  happy: ['Open.Up.Trusted', 'socket.lost → Open.Down', 'Open.Proving', 'Open.Up.Trusted'],
+  clamp: ({ isRefusedAgain }) => ({ isRefusedAgain }),
+  happy: ['Open.Up.Trusted', 'socket.lost → Open.Down.Dialing', 'Open.Proving', 'Open.Up.Trusted'],
   promises: [
     {
       clause: 'N1',
@@ -113,6 +115,44 @@ export const samples = samplesOf(connectionMachine, {
       says: 'calls no longer wait when the dial or the proof of a renewal has timed out',
       when: (step) => step.elapsed === 'timeout' && !step.before.running('settleLine'),
       holds: ({ before, after }) => after.is(isDialing(before) ? 'Open.Down' : 'Open.Proving') || 'they wait for ever',
+    },
+    {
+      clause: 'N6',
+      says: 'the wait for a new credential begins with the first refusal after the connection was lost, and later ones do not prolong it',
+      when: ({ before }) => before.begun,
+      holds: (step) =>
+        step.armed('newCredential') === (step.before.is('Open.Down.Dialing') && step.heard('credential.refused')) ||
+        'it waits for ever, or not at all',
+    },
+    {
+      clause: 'N6',
+      says: 'a refusal counts as repeated from the second one on, until the connection is back',
+      when: ({ after }) => after.status === 'active',
+      holds: ({ before, after, heard }) => {
+        const isAgain =
+          before.begun &&
+          (before.context.isRefusedAgain || (heard('credential.refused') && !before.is('Open.Down.Dialing')));
+        return (
+          after.context.isRefusedAgain === (isAgain && before.is('Open.Down') && after.is('Open.Down')) ||
+          'it is miscounted'
+        );
+      },
+    },
+    {
+      clause: 'N6',
+      says: 'after the wait the credential is read once more, and the connection is closed if that one was refused repeatedly',
+      when: ({ before }) => before.begun,
+      holds: (step) => {
+        const isHopeless = step.heard('credential.unchanged') && step.before.context.isRefusedAgain;
+        const isOverdue =
+          step.from === 'rereadCredential' || (step.before.tagged('overdue') && step.after.is('Open.Down'));
+        return (
+          ((step.started('rereadCredential') !== undefined) === (step.elapsed === 'newCredential') &&
+            step.effects.some(({ action }) => action === 'giveUp') === isHopeless &&
+            step.after.tagged('overdue') === isOverdue) ||
+          'it gives up too early, or never'
+        );
+      },
     },
     {
       clause: 'N3',

@@ -175,9 +175,16 @@ export const samples = samplesOf(readingMachine, {
     },
     {
       clause: 'I6',
-      says: 'if a read cannot extend the reservation of its unconfirmed posts, it fails with the reason',
-      when: (step) => step.from === 'extendCopies',
+      says: 'if a read cannot extend the reservation of its unconfirmed posts, or its demand crashes, it fails with the reason',
+      when: (step) => step.from === 'extendCopies' || step.from === 'demand',
       holds: ({ after, fact }) => (after.is('Reading.Failed') && after.context.why === fact.message) || 'nobody learns',
+    },
+    {
+      clause: 'I6',
+      says: 'each read has a demand of its own, which ends with it',
+      when: ({ after }) => !after.tagged('failed'),
+      holds: ({ after }) =>
+        after.running('demand') === after.is('Reading') || 'the daemon has a wrong idea of the read',
     },
     {
       clause: 'I7',

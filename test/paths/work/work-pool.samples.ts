@@ -18,12 +18,12 @@ function allHear({ effects, after }: PoolStep, type: string): boolean {
 }
 const isFirstDrain = (step: PoolStep): boolean =>
   step.heard('drain.requested') && ['Reading.Working', 'Reading.Failing'].some(step.before.is);
-const isCrash = (step: PoolStep): boolean => step.heard('effect.failed') && WORKERS.includes(step.from);
+const isCrash = (step: PoolStep): boolean => step.heard('effect.failed') && [...WORKERS, 'intake'].includes(step.from);
 
 export const samples = samplesOf(workPoolMachine, {
   inputs: {
-    'with a drain': { ...rules, concurrency: 2, drainMs: 60_000 },
-    'without a drain': { ...rules, concurrency: 2, drainMs: 0 },
+    'with a drain': { ...rules, concurrency: 2, limit: 5, drainMs: 60_000 },
+    'without a drain': { ...rules, concurrency: 2, limit: null, drainMs: 0 },
   },
   events: ['limit.reached', 'drain.requested', 'stop.requested', 'fault.found', 'connection.restored'].map((type) => ({
     type,
@@ -40,6 +40,12 @@ export const samples = samplesOf(workPoolMachine, {
       holds: (step) =>
         (step.after.tagged('serving') && WORKERS.every((id) => isDeepStrictEqual(step.started(id), rules))) ||
         'a worker is missing',
+    },
+    {
+      clause: 'J10',
+      says: 'the pool starts one intake, with its limit',
+      when: ({ before }) => !before.begun,
+      holds: (step) => step.started('intake')?.limit === step.after.context.limit || 'nobody counts the posts',
     },
     {
       clause: 'J10',
@@ -98,7 +104,7 @@ export const samples = samplesOf(workPoolMachine, {
     },
     {
       clause: 'J12',
-      says: 'the crash of a worker is reported to the caller',
+      says: 'the crash of a worker or of the intake is reported to the caller',
       when: isCrash,
       holds: (step) => acted(step, 'reportCrash') || 'it looks like a clean end',
     },

@@ -148,11 +148,9 @@ export const samples = samplesOf(workerMachine, {
     },
     {
       clause: 'J2',
-      says: 'each post that the worker takes counts toward its --limit, and begins with no failed attempts',
+      says: 'each post that the worker takes begins with no failed attempts',
       when: (step) => step.heard('post.taken'),
-      holds: ({ effects, after }) =>
-        (effects.some(({ action }) => action === 'reportTaken') && after.context.failures === 0) ||
-        'it is counted wrongly',
+      holds: ({ after }) => after.context.failures === 0 || 'it is counted wrongly',
     },
     {
       clause: 'J3',

@@ -1,8 +1,10 @@
 /** What a worker makes of the daemon's answers when it confirms posts without a run by the page. */
 import { expect, it, vi } from 'vitest';
-import { Patience } from '../../../src/client/patience.ts';
+import { createActor, waitFor } from 'xstate';
 import { Dismissal } from '../../../src/client/working/dismissal.ts';
 import { Plane3Error } from '../../../src/domain/errors/catalogue.ts';
+import { intakeMachine } from '../../../src/machines/work/intake.machine.ts';
+import { ask as effect } from '../../../src/services/bind-effects.ts';
 import { post } from '../../support/receiver.ts';
 
 const silence = () => new Plane3Error('rail.silent', { op: 'any', rail: 'ctl.delivery', reason: 'no daemon' });
@@ -20,16 +22,38 @@ function worker(answers, { taken = [], isLeaving = false, lookups = {}, pulled =
     principal: 'local.bob',
     lookups,
     daemon: { ask, askWhileClosing: ask },
-    patience: new Patience(vi.fn(), () => false),
     receiver: { isTaken: ({ id }) => taken.includes(id) },
     memberships: { isLeaving: () => isLeaving },
   };
   const told = [];
   const dismissed = ({ id }) => told.push(id);
-  const dismissal = new Dismissal({ client, runner: {}, rules: { addressed: true }, held: () => [], dismissed });
-  for (const seq of pulled) dismissal.note(false, seq);
-  const stop = new AbortController();
-  return { dismissal, ask, told, stop, page: () => dismissal.dismissPage(100, stop.signal) };
+  const { signal: deadline } = new AbortController();
+  const dismissal = new Dismissal({
+    client,
+    runner: {},
+    rules: { addressed: true },
+    held: () => [],
+    dismissed,
+    deadline,
+  });
+  const actors = {
+    peekPage: effect(({ size }, signal) => dismissal.peek(size, signal)),
+    confirmPage: effect(() => dismissal.confirm()),
+  };
+  const intake = createActor(intakeMachine.provide({ actors }), { input: { limit: 100 } }).start();
+  const pull = (seq) => {
+    dismissal.pulledSeq = seq;
+    intake.send({ type: 'post.unwanted' });
+  };
+  pulled.forEach(pull);
+  /** Resolves with the number of posts that count towards the limit. */
+  const page = async () => {
+    const { remaining } = intake.getSnapshot().context;
+    intake.send({ type: 'backlog.found' });
+    return remaining - (await waitFor(intake, (state) => !state.hasTag('paging'))).context.remaining;
+  };
+  const isDue = () => intake.getSnapshot().hasTag('pageDue');
+  return { isDue, pull, ask, told, page, stop: () => intake.send({ type: 'stop.requested' }) };
 }
 
 it.each([
@@ -38,8 +62,8 @@ it.each([
   ['leaves a post out', [{ items, omitted: [{ seq: 10 }], more: true }], {}],
   ['shows a channel that is being left', [{ items, more: true }], { isLeaving: true }],
 ])('if the daemon %s, the posts are pulled', async (_, answers, setting) => {
-  const { dismissal, ask, told, page } = worker(answers, setting);
-  expect([dismissal.isDue, await page(), dismissal.isDue, told]).toEqual([true, 0, false, []]);
+  const { isDue, ask, told, page } = worker(answers, setting);
+  expect([isDue(), await page(), isDue(), told]).toEqual([true, 0, false, []]);
   expect(ask).toHaveBeenCalledOnce();
 });
 
@@ -70,21 +94,21 @@ it.each([
 it('a pull follows a page that has passed a delivered post, which may be due again', async () => {
   const delivered = { key: 100, seq: 7, msg: post('delivered'), delivered: true };
   const confirmed = { states: items.map(() => 'confirmed') };
-  const { dismissal, page } = worker([
+  const { isDue, page } = worker([
     { items, more: true },
     confirmed,
     { items: [delivered, ...items], more: true },
     confirmed,
   ]);
-  expect([await page(), dismissal.isDue, await page(), dismissal.isDue]).toEqual([3, true, 3, false]);
+  expect([await page(), isDue(), await page(), isDue()]).toEqual([3, true, 3, false]);
 });
 
 it('after each peek in vain, twice as many posts are pulled before the next', async () => {
-  const { dismissal, page } = worker([tooOld(), tooOld(), tooOld()]);
+  const { isDue, pull, page } = worker([tooOld(), tooOld(), tooOld()]);
   const pulls = [0, 0, 0];
   for (const turn of pulls.keys()) {
     await page();
-    while (!dismissal.isDue) dismissal.note(false, pulls[turn]++);
+    while (!isDue()) pull(pulls[turn]++);
   }
   expect(pulls).toEqual([4, 8, 16]);
 });
@@ -93,7 +117,7 @@ it('a stop during the peek confirms nothing', async () => {
   const { ask, stop, page } = worker([new Promise(() => {})]);
   const paging = page();
   await vi.waitUntil(() => ask.mock.calls.length === 1, { timeout: 60_000 });
-  stop.abort();
+  stop();
   expect(await paging).toBe(0);
 });
 
@@ -102,7 +126,7 @@ it('a stop during the confirmation still tells the outcomes', async () => {
   const { ask, told, stop, page } = worker([{ items }, answer.promise]);
   const paging = page();
   await vi.waitUntil(() => ask.mock.calls.length === 2, { timeout: 60_000 });
-  stop.abort();
+  stop();
   answer.resolve({ states: items.map(() => 'confirmed') });
   expect([await paging, told]).toEqual([3, ['a', 'b', 'c']]);
 });

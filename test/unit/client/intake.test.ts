@@ -1,12 +1,15 @@
 /** For how many slots a worker pulls at once. */
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect, it } from 'vitest';
+import { createActor } from 'xstate';
 import { Intake } from '../../../src/client/working/intake.ts';
+import { intakeMachine } from '../../../src/machines/work/intake.machine.ts';
 
-function worker({ limit = Number.POSITIVE_INFINITY, isDue = false } = {}) {
+function worker({ limit = null, isDue = false } = {}) {
   const [asked, early] = [[], []];
   const read = { next: async (wanted) => ({ seq: asked.push(wanted()) }), pullEarly: (slots) => early.push(slots) };
-  const intake = new Intake(read, { isDue }, limit);
+  const intake = new Intake(read, createActor(intakeMachine, { input: { limit } }).start());
+  for (const getsRun of [false, !isDue]) intake.judged(getsRun);
   const confirm = () => {
     const { promise, resolve } = Promise.withResolvers();
     intake.pullBeside(promise);
