@@ -175,8 +175,8 @@ export class Listener {
    * even its workspace and its credential may be missing.
    */
   #mayPass(error: unknown): boolean {
-    if (!(error instanceof Plane3Error)) return false;
-    return this.#hasListened || isDaemonAway(error) || this.#setting.passing?.includes(error.code) === true;
+    if (this.#hasListened || isDaemonAway(error)) return true;
+    return error instanceof Plane3Error && this.#setting.passing?.includes(error.code) === true;
   }
 
   #fail(error: unknown): never {

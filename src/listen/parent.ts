@@ -2,9 +2,21 @@
 
 const LOOK_MS = 500;
 
-/** Aborts when this process has got another parent. */
+/** Aborts when the parent has ended. `bin/cotal` names it in COTAL_PARENT, because it may end while Node.js is still starting. */
 export function parentEnded(): AbortSignal {
-  const [parent, ended] = [process.ppid, new AbortController()];
-  setInterval(() => process.ppid !== parent && ended.abort('parent'), LOOK_MS).unref();
+  const [parent, starter, ended] = [process.ppid, Number(process.env.COTAL_PARENT), new AbortController()];
+  const look = (): void => {
+    if (process.ppid !== parent || (starter > 0 && isGone(starter))) ended.abort('parent');
+  };
+  setInterval(look, LOOK_MS).unref();
   return ended.signal;
+}
+
+function isGone(pid: number): boolean {
+  try {
+    process.kill(pid, 0);
+    return false;
+  } catch (error) {
+    return (error as NodeJS.ErrnoException).code === 'ESRCH';
+  }
 }

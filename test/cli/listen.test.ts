@@ -1,6 +1,7 @@
 /** `cotal listen`: what makes a notice and what does not, who sees a listener, and what it outlasts. */
 import { readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
+import { setTimeout as pause } from 'node:timers/promises';
 import { expect, it, onTestFinished } from 'vitest';
 import { connectAgent } from '../../src/client/client.ts';
 import { deliveryOps } from '../../src/domain/wire/rail.ts';
@@ -46,7 +47,7 @@ it('chatter, a confirmed post and a post of hop 20 wake nobody, and a burst make
   expect(await notice(0)).toMatchObject({ posts: 3 });
   const { items } = await clerk.addressed();
   await clerk.confirmAddressed(items.filter(({ seq }) => seq !== looping.seq));
-  await boss.post({ channel, text: 'x'.repeat(300_000), mentions: [to] });
+  await boss.post({ channel, text: `@all ${'x'.repeat(300_000)}` });
   await notice(1);
   expect(notices.map(({ posts }) => posts)).toEqual([3, 1]);
   expect(await clerk.countAddressed()).toBe(2);
@@ -59,8 +60,7 @@ it('a new post is announced behind any number of posts that stay unconfirmed', a
   const { notice, notices } = listenAs(clerk);
   expect(await notice(0)).toMatchObject({ posts: 200 });
   // A post soon after a notice belongs to its burst.
-  const since = performance.now();
-  await until(() => performance.now() - since > 2_000, 'the end of the burst');
+  await pause(2_000);
   await boss.post({ to, text: 'new' });
   await notice(1);
   expect(notices.map(({ posts }) => posts)).toEqual([200, 1]);
@@ -194,6 +194,10 @@ it('it ends with a parent that was killed, and says what it needs of an older da
   const pid = Number((await ws.shell(script)).stdout);
   expect(pid).toBeGreaterThan(0);
   await until(() => !runs(pid), 'the end of the listener');
+
+  const isNode = 'until grep -q max-semi /proc/$!/cmdline; do sleep 0.01; done';
+  const early = await ws.shell(`cotal listen --as bob >early 2>&1 & echo $!; ${isNode}; kill -9 $$`);
+  await until(() => !runs(Number(early.stdout)), 'the end of a listener that was still starting');
 
   await ws.run(['down', 'delivery']);
   await ws.run(['doctor', '--fix']);
