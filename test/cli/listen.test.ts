@@ -195,7 +195,7 @@ it('it ends with a parent that was killed, and says what it needs of an older da
   expect(pid).toBeGreaterThan(0);
   await until(() => !runs(pid), 'the end of the listener');
 
-  const isNode = 'until grep -q max-semi /proc/$!/cmdline; do sleep 0.01; done';
+  const isNode = 'until grep -q "max-sem[i]" /proc/$!/cmdline; do sleep 0.01; done';
   const early = await ws.shell(`cotal listen --as bob >early 2>&1 & echo $!; ${isNode}; kill -9 $$`);
   await until(() => !runs(Number(early.stdout)), 'the end of a listener that was still starting');
 

@@ -35,7 +35,7 @@ export interface ReaderDemandPorts {
 }
 
 /** `key` is `owner.actor.uid`. */
-const principalIn = (key: string): string => key.slice(0, key.lastIndexOf('.'));
+export const principalIn = (key: string): string => key.slice(0, key.lastIndexOf('.'));
 
 export class ReaderDemand {
   readonly #ports: ReaderDemandPorts;

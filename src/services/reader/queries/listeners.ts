@@ -1,12 +1,13 @@
 /** Which agents have a listener, and the requests in which those wait for a post. A listener is no reader. */
 import { isAddressed } from '../../../domain/client/addressed.ts';
-import { memberOf, principalOf } from '../../../domain/names.ts';
+import { nameOf } from '../../../domain/client/thread.ts';
 import { isMention } from '../../../domain/wire/entry.ts';
 import { type Message, readJson } from '../../../domain/wire/message.ts';
 import { type ListeningAgent, REPORT_MS } from '../../../domain/wire/reports.ts';
 import type { ListenRequest } from '../../../domain/wire/sessions.ts';
 import type { Clock, HeldEntry } from '../../ports.ts';
 import type { Stored } from '../members/members.ts';
+import { principalIn } from '../members/reader-demand.ts';
 
 /** How many listeners of one agent are tracked. A further one learns of a post only when its request has timed out. */
 const LISTENERS_MAX = 256;
@@ -59,11 +60,10 @@ export class Listeners {
   stored({ entries = [], unlisted = [] }: Stored): void {
     if (this.#agents.size === 0) return;
     for (const { key, held } of entries) {
-      const member = memberOf(key);
-      const principal = principalOf(member);
-      if (this.#agents.has(principal) && this.#mayBeAddressed(held, member.actor)) this.wake(principal);
+      const principal = principalIn(key);
+      if (this.#agents.has(principal) && this.#mayBeAddressed(held, nameOf(principal))) this.wake(principal);
     }
-    for (const key of unlisted) this.wake(principalOf(memberOf(key)));
+    for (const key of unlisted) this.wake(principalIn(key));
   }
 
   has(principal: string): boolean {
