@@ -52,7 +52,7 @@ export function readTime(text: string): { at: number } | { why: string } {
   return Number.isNaN(at) || /:[6-9]\d/.test(text) ? { why: 'its time of day is not valid' } : { at };
 }
 
-const WITHOUT_ZONE = /^(\d{4}-\d\d-\d\d)(?:[T ]+(\d\d?)(:\d\d(?::\d\d(?:\.\d+)?)?))?$/i;
+const WITHOUT_ZONE = /^(\d{4})[-/.](\d\d?)[-/.](\d\d?)(?:[T ]+(\d\d?)(:\d\d(?::\d\d(?:\.\d+)?)?))?$/i;
 
 /** The date in this machine's zone, such as `2026-12-30`. */
 function localDate(now: number, daysAgo: number): string {
@@ -62,16 +62,20 @@ function localDate(now: number, daysAgo: number): string {
     .slice(0, 10);
 }
 
-/** As `readTime`, but it also takes how long ago it was, such as `12h`, and a day or time in this machine's zone. */
+/** As `readTime`, but it also takes `now`, how long ago it was, such as `12h`, and a day or time in this machine's zone. */
 export function readPastTime(typed: string, now: number): { at: number } | { why: string } {
   const text = typed.trim();
+  if (text.toLowerCase() === 'now') return { at: now };
+  if (/^[\d.]+ ?M(?![a-zA-Z])/.test(text)) return { why: 'M may mean minutes or months; write 1m or 30d' };
   const ago = readDuration(text.toLowerCase().replace(/ +ago$/, ''));
   if (!Number.isNaN(ago)) return { at: now - ago };
   if (/^[1-9]\d{0,7}$/.test(text)) return { why: 'it needs a unit, such as 12h, or the dashes of a date' };
-  const dated = text.replace(/^(today|yesterday)\b/i, (day) => localDate(now, day.toLowerCase() === 'today' ? 0 : 1));
-  const [, date, hour = '0', rest = ':00'] = WITHOUT_ZONE.exec(dated) ?? [];
-  if (date === undefined) return readTime(text);
-  const local = `${date}T${hour.padStart(2, '0')}${rest}`;
+  const dated = text
+    .replace(/^(?=\d\d?:)/, 'today ')
+    .replace(/^(today|yesterday)\b/i, (day) => localDate(now, day.toLowerCase() === 'today' ? 0 : 1));
+  const [, year, month = '', day = '', hour = '0', rest = ':00'] = WITHOUT_ZONE.exec(dated) ?? [];
+  if (year === undefined) return readTime(text);
+  const local = `${year}-${month.padStart(2, '0')}-${day.padStart(2, '0')}T${hour.padStart(2, '0')}${rest}`;
   const asUtc = readTime(`${local}Z`);
   return 'why' in asUtc ? asUtc : { at: Date.parse(local) };
 }

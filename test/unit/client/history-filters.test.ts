@@ -22,6 +22,12 @@ describe('a search', () => {
     ['한국', '한국'.normalize('NFD')],
     ['ﬁle', 'FILE'],
     ['𐐀', '𐐨'],
+    ["can't", 'can’t'],
+    ['"x" - y', '“x” – y'],
+    ['API', 'ａｐｉ'],
+    ['10 kg', '10\u00a0kg'],
+    ['build failed', 'build \x1b[1;31mfailed\x1b[0m'],
+    ['deploy', 'de\u00adploy\u200b'],
   ])('takes %s and %s for the same', (one, other) => {
     expect([inText(one, `a ${other}s`), inText(other, `a ${one} b`)]).toEqual([true, true]);
   });
@@ -29,6 +35,7 @@ describe('a search', () => {
   it.each([
     ['a.c', 'abc'],
     ['.*', 'anything'],
+    ['\u200b', 'anything'],
     ['cafe', 'cafe\u0301'],
     ['하', '한'.normalize('NFD')],
   ])('does not find %s in %s', (search, text) => {
@@ -43,8 +50,17 @@ describe('a search', () => {
     expect(found).toEqual([true, true, true, true, true, false, false]);
   });
 
+  it('finds what is printed across parts, and still finds an escape sequence itself', () => {
+    const parts = [
+      { kind: 'text', text: '\x1b[31msee' },
+      { kind: 'artifact', name: 'report.pdf' },
+    ];
+    expect(['see [report', '[31m'].map((text) => searchFor(text)(parts))).toEqual([true, true]);
+  });
+
   it('ends in a megabyte of combining marks, which take minutes to sort as one run', () => {
     expect(inText('é', `${'\u0301'.repeat(250_000)}${'\u0316'.repeat(250_000)} É`)).toBe(true);
+    expect(inText('é', `${'\u0301\uff9e'.repeat(200_000)} É`)).toBe(true);
   });
 });
 
@@ -60,6 +76,11 @@ describe('the filters of the history', () => {
     ['2026-12-30T14:00:01.5', new Date(2026, 11, 30, 14, 0, 1, 500).getTime()],
     ['2026-12-30T14:00:00+01:00', Date.UTC(2026, 11, 30, 13)],
     ['Yesterday', new Date(2026, 11, 31).getTime()],
+    ['Now', now],
+    ['9:30', new Date(2027, 0, 1, 9, 30).getTime()],
+    ['2026/12/30', new Date(2026, 11, 30).getTime()],
+    ['2026/1/5 18:00', new Date(2026, 0, 5, 18).getTime()],
+    ['1H30M', now - 5_400_000],
     ['5000w', 0],
     [new Date(now), now],
     [now, now],
@@ -69,6 +90,9 @@ describe('the filters of the history', () => {
 
   it.each([
     [{ since: 'soon' }, '--since cannot be "soon"'],
+    [{ since: '1M' }, '--since cannot be "1M": M may mean minutes or months'],
+    [{ until: '3 M ago' }, 'minutes or months'],
+    [{ since: '25:00' }, 'its time of day is not valid'],
     [{ since: '12' }, '--since cannot be "12": it needs a unit'],
     [{ since: '2026' }, '--since cannot be "2026": it needs a unit'],
     [{ since: '20261230' }, 'or the dashes of a date'],
