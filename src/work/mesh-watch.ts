@@ -1,4 +1,4 @@
-/** Tells the user of `cotal work` when the mesh goes away and when it is back. */
+/** Tells the user of `cotal work` or `cotal inbox --follow` when the mesh goes away and when it is back. */
 import { setTimeout as pause } from 'node:timers/promises';
 import { REFUSED } from '../client/agent-connection.ts';
 import { type Agent, Plane3Error } from '../client/client.ts';
@@ -7,6 +7,8 @@ import { troubleOf } from '../client/working/trouble.ts';
 const LOOK_MS = 2_000;
 
 type Sight = { readonly state: 'there' | 'away'; readonly line: string };
+
+const BACK: Sight = { state: 'there', line: '✓ the mesh is back' };
 
 /** Says each change once, until the signal aborts. */
 export async function watchMesh(agent: Agent, say: (line: string) => void, signal: AbortSignal): Promise<void> {
@@ -23,9 +25,10 @@ export async function watchMesh(agent: Agent, say: (line: string) => void, signa
 
 /** The lease of a killed daemon still looks ready, so the daemon itself is asked. Undefined if the answer shows nothing. */
 async function look(agent: Agent): Promise<Sight | undefined> {
+  if (agent.open) return agent.whyCutOff === undefined ? BACK : { state: 'away', line: '! the broker does not answer' };
   try {
     await agent.memberships();
-    return { state: 'there', line: '✓ the mesh is back' };
+    return BACK;
   } catch (error) {
     if (!(error instanceof Plane3Error && error.is('rail.silent'))) return undefined;
     const why = troubleOf(error);

@@ -9,6 +9,7 @@ import { OrphanFilter } from '../../client/reading/orphans.ts';
 import { messageOf, Plane3Error } from '../../domain/errors/catalogue.ts';
 import { heldNotice, isAllHeld, WINDOW } from '../../notices/held-notice.ts';
 import { JoinedChannels } from '../../services/local/joined-channels.ts';
+import { watchMesh } from '../../work/mesh-watch.ts';
 import { asAgent, warningsOf } from '../shared/as-agent.ts';
 import { duration, integerIn } from '../shared/flags.ts';
 import { type Call, type Define, examples } from '../shared/frame.ts';
@@ -73,7 +74,12 @@ export const define: Define = (command, frame) => {
             for (const refusal of refusals) tell(refusal);
             const reader = new Reader(call, agent, options, stop);
             const stopFollowing = isLive ? followJoined(agent, joined, recorded, tell) : undefined;
-            await reader.run().finally(stopFollowing);
+            const ended = new AbortController();
+            if (follow) void watchMesh(agent, (line) => call.out.remark(line), ended.signal);
+            await reader
+              .run()
+              .finally(() => ended.abort())
+              .finally(stopFollowing);
             return reader.end();
           },
           more,
