@@ -202,7 +202,7 @@ export class ServingPeriod {
       writerFloor: () => this.fanout.floor,
       isWriterBehind: (seq) => this.fanout.isBehind(seq),
       record: this.#record,
-      settle: (member, entries) => this.#review(memberKey(member), { kind: 'settle', entries }),
+      settle: (member, entries, front) => this.#review(memberKey(member), { kind: 'settle', entries, front }),
       moving: (agent, move) => moves.run(nameOf(agent), '', move),
     };
     this.#sweep = new ChildSweep({ ...shared, ...this.#jobPorts });

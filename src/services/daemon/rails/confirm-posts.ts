@@ -12,6 +12,7 @@ import type { OwedPorts } from '../../reader/queries/owed-answers.ts';
 import { stillPending } from '../../reader/queries/peek.ts';
 import type { Found, PostRecord } from '../../reader/queries/record.ts';
 import { entriesAt } from '../../reader/queries/sorted-entries.ts';
+import type { Front } from '../../reader/review/review-requests.ts';
 import { shortId } from '../../short-id.ts';
 import { answered } from '../../silence.ts';
 import type { Aside } from './read-turns.ts';
@@ -26,7 +27,7 @@ export interface ConfirmPorts extends WriterPorts {
    * Removes these entries of the member, and their copies. `entries` maps each entry's sequence in INBOX to its post's sequence
    * in CHAT.
    */
-  settle(member: Member, entries: ReadonlyMap<number, number>): Promise<unknown>;
+  settle(member: Member, entries: ReadonlyMap<number, number>, front?: Front): Promise<unknown>;
 }
 
 type Reply = { from: string; id: string; replyTo?: string | undefined };

@@ -39,6 +39,16 @@ export interface TurnPorts {
   readonly receivedBytes?: () => number;
 }
 
+export interface TurnOptions {
+  /**
+   * The read is one page of a series. The agent may ask for the next page as soon as it has this one, so the pause after a large
+   * read applies even if no other read of the agent is queued yet.
+   */
+  readonly isPage?: boolean;
+  /** It keeps the broker busy with writes, so it counts as large however little it has received. */
+  readonly writes?: boolean;
+}
+
 export class ReadTurns {
   readonly #clock: Clock;
   readonly #pause: Pause;
@@ -65,15 +75,11 @@ export class ReadTurns {
     this.#active = [{ principal, at: this.#clock.now().monotonicMs }, ...(other === undefined ? [] : [other])];
   }
 
-  /**
-   * Runs `read` in the principal's next turn.
-   * @param isPage True if the read is one page of a series. The agent may ask for the next page as soon as it has this one,
-   *   so the pause after a large read applies even if no other read of the agent is queued yet.
-   */
-  run(principal: string, read: (aside: Aside) => Promise<void>, { isPage = false } = {}): Promise<void> {
+  /** Runs `read` in the principal's next turn. */
+  run(principal: string, read: (aside: Aside) => Promise<void>, options: TurnOptions = {}): Promise<void> {
     let endTurn = (): void => {};
     const inNextTurn = (begin: () => void): void => {
-      void this.#queueUp(principal, isPage, () => {
+      void this.#queueUp(principal, options, () => {
         const ended = new Promise<void>((end) => {
           endTurn = end;
         });
@@ -89,8 +95,8 @@ export class ReadTurns {
     return new Promise<void>((done) => inNextTurn(() => done(read(aside)))).finally(() => endTurn());
   }
 
-  async #queueUp(principal: string, isPage: boolean, read: () => Promise<void>): Promise<void> {
-    const inTurn = (): Promise<number> => this.#inTurn(read);
+  async #queueUp(principal: string, { isPage, writes = false }: TurnOptions, read: () => Promise<void>): Promise<void> {
+    const inTurn = (): Promise<number> => this.#inTurn(read, writes);
     const earlier = this.#last.get(principal);
     const rest = (tookMs: number): Promise<void> => this.#rest(principal, tookMs);
     const ended = earlier?.then(rest).then(inTurn, inTurn) ?? inTurn();
@@ -109,7 +115,7 @@ export class ReadTurns {
     if (tookMs >= RESTS_AFTER_MS.least) await this.#pause(REST_FACTOR * Math.min(tookMs, RESTS_AFTER_MS.most));
   }
 
-  async #inTurn(read: () => Promise<void>): Promise<number> {
+  async #inTurn(read: () => Promise<void>, writes: boolean): Promise<number> {
     if (this.#free > 0) this.#free--;
     else await new Promise<void>((start) => this.#queue.push(start));
     try {
@@ -117,7 +123,7 @@ export class ReadTurns {
       const bytesBefore = this.#receivedBytes?.() ?? 0;
       await read();
       const isSmall = this.#receivedBytes !== undefined && this.#receivedBytes() - bytesBefore <= SMALL_BYTES;
-      return isSmall ? 0 : this.#clock.now().monotonicMs - began;
+      return isSmall && !writes ? 0 : this.#clock.now().monotonicMs - began;
     } finally {
       const next = this.#queue.shift();
       if (next === undefined) this.#free++;

@@ -26,11 +26,11 @@ export interface SortedEntry {
   readonly replyTo: string | undefined;
 }
 
-/** The page covers everything up to the sequence `upTo` of INBOX. Foreign messages are left out. */
+/** The page covers everything up to the sequence `upTo` of INBOX. Foreign messages are left out; `isWhole`: there was none. */
 export async function readSorted(
   ports: Omit<ListingPorts, 'parked'>,
   of: { member: Member; channel?: string; after: number; limit: number },
-): Promise<{ entries: SortedEntry[]; upTo: number; more: boolean }> {
+): Promise<{ entries: SortedEntry[]; upTo: number; more: boolean; isWhole: boolean }> {
   const page = answered(await ports.entries.page(of));
   const whole = answered(await withPosts(ports, fitting(page.entries)));
   const entries = whole.entries.flatMap(({ seq, storedAt, entry, post }) => {
@@ -43,7 +43,8 @@ export async function readSorted(
     return { seq, storedAt, entry, bytes: post.length, isAddressed: isMeant, hops, print, replyTo };
   });
   const upTo = whole.entries.at(-1)?.seq ?? of.after;
-  return { entries, upTo, more: page.more || whole.entries.length < page.entries.length };
+  const more = page.more || whole.entries.length < page.entries.length;
+  return { entries, upTo, more, isWhole: entries.length === whole.entries.length };
 }
 
 /** Those of these entries that INBOX still has, ascending. */

@@ -9,6 +9,12 @@ export interface ReviewAnswer {
   readonly removed: number;
 }
 
+/** All of a member's entries on `channel` up to the sequence `upTo` of INBOX are to be settled, so one purge can remove them. */
+export interface Front {
+  readonly channel: string;
+  readonly upTo: number;
+}
+
 export type ReviewRequest =
   /** The member's grant may have changed. */
   | { readonly kind: 'grant' }
@@ -17,7 +23,7 @@ export type ReviewRequest =
   /** The operator has purged entries. */
   | { readonly kind: 'purge'; readonly purged: PurgedEntries }
   /** Entries are to be settled, with or without a copy: INBOX sequence → sequence of the post. */
-  | { readonly kind: 'settle'; readonly entries: ReadonlyMap<number, number> }
+  | { readonly kind: 'settle'; readonly entries: ReadonlyMap<number, number>; readonly front?: Front | undefined }
   /** The member's consumer has passed over copies up to this sequence, which are to be handed off again. */
   | { readonly kind: 'repair'; readonly upTo: number };
 

@@ -152,6 +152,23 @@ async function purgeBarred(
   return true;
 }
 
+/** Returns the entries that are gone. If the broker refuses a purge, its entries are left to be removed like any others. */
+async function purgeFronts(ports: LanePorts, state: MemberState, requests: Requests): Promise<Set<number> | undefined> {
+  const gone = new Set<number>();
+  for (const { entries, front } of only('settle', requests)) {
+    if (front === undefined) continue;
+    const seqs = [...entries.keys()].filter((seq) => seq <= front.upTo);
+    const purged = await ports.entries.purge({ member: state.member, ...front, seqs });
+    ports.mayBeRemoved(state, seqs);
+    if (purged.kind === 'silent') return undefined;
+    if (purged.kind !== 'removed') continue;
+    ports.owed.add(state.key, -purged.count, seqs);
+    ports.tally.add('entries.settled', '', purged.count);
+    for (const seq of seqs) gone.add(seq);
+  }
+  return gone;
+}
+
 /** Removes the entries of withdrawn copies that no leave or purge has removed, and the entries to settle. */
 async function removeRemaining(
   ports: LanePorts,
@@ -162,8 +179,12 @@ async function removeRemaining(
   const [leaves, purges] = [only('leave', requests), only('purge', requests)];
   const isGone = (seq: number, channel: string): boolean =>
     leaves.some((leave) => leave.channel === channel) || purges.some(({ purged }) => purged.hasEntry(seq, channel));
-  const remaining = [...taken].filter(([seq, channel]) => !isGone(seq, channel)).map(([seq]) => seq);
-  const settles = [...toSettle(requests).keys()];
+  const fronts = await purgeFronts(ports, state, requests);
+  if (fronts === undefined) return false;
+  const remaining = [...taken]
+    .filter(([seq, channel]) => !isGone(seq, channel) && !fronts.has(seq))
+    .map(([seq]) => seq);
+  const settles = [...toSettle(requests).keys()].filter((seq) => !fronts.has(seq));
   const uncopied = settles.filter((seq) => seq > state.position.handledTo);
   state.entriesSettled([...new Set([...state.settled.seqs, ...remaining, ...uncopied])]);
   // Only its removal records that an entry is settled, if it was never handed off or its hand-off was never marked.
