@@ -1,7 +1,8 @@
 /**
  * Reads a history of 200,000 posts. The figures are what a page costs at its worst depth, compared with one at the end; a
  * search of everything, compared with a bare client that reads and searches the same stream; the daemon's memory meanwhile;
- * and how much longer another agent's question takes beside such searches.
+ * and how much longer another agent's question takes beside such searches. `history/costs.ts` adds a search by a grant of 40
+ * channels, and skips behind a post that stays.
  */
 import { jetstreamManager } from '@nats-io/jetstream';
 import { connectAgent, textOf } from '../src/client/client.ts';
@@ -9,7 +10,8 @@ import { credsText } from '../src/services/credential.ts';
 import { until } from '../test/support/until.ts';
 import type { Bench } from './bench.ts';
 import { startDaemon } from './child.ts';
-import { median, mib, rounded } from './figures.ts';
+import { median, mib, rounded, timed } from './figures.ts';
+import { searchCost, skipCost } from './history/costs.ts';
 import { heldBy } from './processes.ts';
 import { connectAllowed, openSpace, postAll, posts, streams, TIMEOUT_MS } from './space.ts';
 
@@ -24,73 +26,85 @@ const ABSENT = 'no post has this';
 
 export const bench: Bench = {
   run: async ({ quick, say }) => {
-    const [count, rounds] = quick ? [POSTS / 10, 2] : [POSTS, 5];
-    const space = await openSpace({ durability: 'relaxed' });
-    const { mesh } = space;
-    const daemon = await startDaemon(mesh);
-    const add = async (name: string) => {
-      const { credential } = await mesh.addAgent({ name, read: ['team.>'], direct: true });
-      return connectAgent({ url: mesh.url, creds: credsText(credential), timeoutMs: TIMEOUT_MS });
+    const reading = await readingFigures({ quick, say });
+    const scale = quick ? 1 : 4;
+    say('searching by a grant of 40 channels');
+    const grant = {
+      small: await searchCost({ count: 4_000 * scale, bytes: 2_000 }),
+      large: await searchCost({ count: 80 * scale, bytes: 300_000 }),
     };
-    const agents = [await add('reader'), await add('asker'), await add('expert')];
-    const [reader, asker, expert] = agents;
-    try {
-      say('filling the history');
-      await fill(space, count);
-      void expert.work(({ message }) => textOf(message));
-      const question = () => asker.ask({ to: 'expert', text: 'well?' });
-      await until(() => question().catch(() => undefined), 'the writer does not catch up', 600_000);
-
-      say('reading pages');
-      const pages = {
-        channel: await pageFigures(reader, 'team.c0', count, 6 * rounds),
-        pattern: await pageFigures(reader, 'team.>', count, 6 * rounds),
-      };
-
-      say('searching');
-      const search = async (filters = {}) => {
-        const { items, more } = await reader.history('team.>', { search: ABSENT, ...filters });
-        if (items.length > 0 || more) throw new Error('the search has not ended empty');
-      };
-      const rss = () => mib(heldBy(daemon.process.pid).rss);
-      const memory = { liveBeforeMiB: mib(await daemon.liveHeap()), idleMiB: rss(), peakMiB: 0 };
-      const watching = setInterval(() => (memory.peakMiB = Math.max(memory.peakMiB, rss())), 50);
-      const turns = [];
-      while (turns.length < rounds) {
-        const bare = await timed(() => bareSearch(space, count));
-        turns.push({ bare, backwards: await timed(search), forwards: await timed(() => search({ after: 0 })) });
-      }
-      clearInterval(watching);
-      const liveAfterMiB = mib(await daemon.liveHeap());
-      const ratioOf = (way) => rounded(median(turns.map((turn) => turn[way] / turn.bare)));
-
-      say('asking beside searches');
-      const [idle, busy] = [[], []];
-      for (let round = 0; round < rounds; round++) {
-        for (let n = 0; n < PAGE; n++) idle.push(await timed(question));
-        let isSearching = true;
-        const searching = search().finally(() => (isSearching = false));
-        while (isSearching) busy.push(await timed(question));
-        await searching;
-      }
-      return {
-        posts: count,
-        pages,
-        search: {
-          bareMs: Math.round(median(turns.map(({ bare }) => bare))),
-          backwardsRatio: ratioOf('backwards'),
-          forwardsRatio: ratioOf('forwards'),
-        },
-        memory: { ...memory, liveAfterMiB },
-        question: { idleMs: rounded(median(idle)), ratio: rounded(median(busy) / median(idle)) },
-      };
-    } finally {
-      await Promise.all(agents.map((agent) => agent.close()));
-      await daemon.stop();
-      await mesh.dispose();
-    }
+    say('skipping');
+    return { ...reading, grant, skip: await skipCost(5_000 * scale) };
   },
 };
+
+async function readingFigures({ quick, say }) {
+  const [count, rounds] = quick ? [POSTS / 10, 2] : [POSTS, 5];
+  const space = await openSpace({ durability: 'relaxed' });
+  const { mesh } = space;
+  const daemon = await startDaemon(mesh);
+  const add = async (name: string) => {
+    const { credential } = await mesh.addAgent({ name, read: ['team.>'], direct: true });
+    return connectAgent({ url: mesh.url, creds: credsText(credential), timeoutMs: TIMEOUT_MS });
+  };
+  const agents = [await add('reader'), await add('asker'), await add('expert')];
+  const [reader, asker, expert] = agents;
+  try {
+    say('filling the history');
+    await fill(space, count);
+    void expert.work(({ message }) => textOf(message));
+    const question = () => asker.ask({ to: 'expert', text: 'well?' });
+    await until(() => question().catch(() => undefined), 'the writer does not catch up', 600_000);
+
+    say('reading pages');
+    const pages = {
+      channel: await pageFigures(reader, 'team.c0', count, 6 * rounds),
+      pattern: await pageFigures(reader, 'team.>', count, 6 * rounds),
+    };
+
+    say('searching');
+    const search = async (filters = {}) => {
+      const { items, more } = await reader.history('team.>', { search: ABSENT, ...filters });
+      if (items.length > 0 || more) throw new Error('the search has not ended empty');
+    };
+    const rss = () => mib(heldBy(daemon.process.pid).rss);
+    const memory = { liveBeforeMiB: mib(await daemon.liveHeap()), idleMiB: rss(), peakMiB: 0 };
+    const watching = setInterval(() => (memory.peakMiB = Math.max(memory.peakMiB, rss())), 50);
+    const turns = [];
+    while (turns.length < rounds) {
+      const bare = await timed(() => bareSearch(space, count));
+      turns.push({ bare, backwards: await timed(search), forwards: await timed(() => search({ after: 0 })) });
+    }
+    clearInterval(watching);
+    const liveAfterMiB = mib(await daemon.liveHeap());
+    const ratioOf = (way) => rounded(median(turns.map((turn) => turn[way] / turn.bare)));
+
+    say('asking beside searches');
+    const [idle, busy] = [[], []];
+    for (let round = 0; round < rounds; round++) {
+      for (let n = 0; n < PAGE; n++) idle.push(await timed(question));
+      let isSearching = true;
+      const searching = search().finally(() => (isSearching = false));
+      while (isSearching) busy.push(await timed(question));
+      await searching;
+    }
+    return {
+      posts: count,
+      pages,
+      search: {
+        bareMs: Math.round(median(turns.map(({ bare }) => bare))),
+        backwardsRatio: ratioOf('backwards'),
+        forwardsRatio: ratioOf('forwards'),
+      },
+      memory: { ...memory, liveAfterMiB },
+      question: { idleMs: rounded(median(idle)), ratio: rounded(median(busy) / median(idle)) },
+    };
+  } finally {
+    await Promise.all(agents.map((agent) => agent.close()));
+    await daemon.stop();
+    await mesh.dispose();
+  }
+}
 
 /** Channels and senders take turns, post by post. */
 async function fill(space, count: number): Promise<void> {
@@ -139,10 +153,4 @@ async function bareSearch({ mesh, delivery }, count: number): Promise<void> {
       seq = message.seq + 1;
     }
   }
-}
-
-async function timed(work: () => Promise<unknown>): Promise<number> {
-  const began = performance.now();
-  await work();
-  return performance.now() - began;
 }

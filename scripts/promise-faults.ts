@@ -184,16 +184,16 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
     guarantee: 'Nobody reads what they may not',
     row: 'History is bounded by the ACL',
     file: 'src/services/daemon/rails/rail-work.ts',
-    original: 'scopeOf(index, await lifecycleOf(principal), args.channel)',
+    original: 'readHistory(ports, scopeOf(index, await lifecycleOf(principal), args)',
     mutated:
-      'scopeOf(index, await lifecycleOf(principal).then((it) => ({ ...it, acl: { ...it.acl, allow: it.acl.issued } })), args.channel)',
+      'readHistory(ports, scopeOf(index, await lifecycleOf(principal).then((it) => ({ ...it, acl: { ...it.acl, allow: it.acl.issued } })), args)',
   },
   'others-direct': {
     what: "the history of another agent's direct channel has the posts of all senders",
     ...WAY_OUT,
     file: 'src/services/reader/access/history-view.ts',
-    original: ', sender: principal',
-    mutated: '',
+    original: '{ channel, floor, sender: principal }',
+    mutated: '{ channel, floor }',
   },
   mention: {
     what: 'a mention is released whatever the grant covers',

@@ -27,8 +27,8 @@ import { ask } from './asking/ask.ts';
 import type { AskOptions } from './asking/call.ts';
 import type { Cancelled, Job, JobRequest } from './asking/jobs.ts';
 import { type Assembly, assemble, type Connected, connect, ignoredOf, warnUnlessReady } from './assembly.ts';
-import { type AskDaemon, askWithNewArgs } from './daemon.ts';
-import { type AskHistory, readHistoryPage } from './history.ts';
+import { type AskDaemon, askWithNewArgs, ifKnown } from './daemon.ts';
+import { type AskHistory, type AskTrimmed, readHistoryPage } from './history.ts';
 import type { ThreadRead } from './lookups.ts';
 import { type JoinOptions, join } from './membership/join.ts';
 import { listMemberships } from './membership/list-memberships.ts';
@@ -363,7 +363,7 @@ export class Agent implements AsyncDisposable {
     this.#warnOfOptions('history', options, 'limit', ...HISTORY_FILTERS);
     const { limit = HISTORY_DEFAULT, signal } = options;
     const wanted = { channel: parseChannels(channel), query: readFilters(options, Date.now()), limit };
-    return readHistoryPage(this.historyRequests({ signal }), wanted);
+    return readHistoryPage(this.historySource({ signal }), wanted);
   }
 
   /** @internal Returns a function that sends one `readHistory` request, for callers that do their own paging. */
@@ -380,6 +380,12 @@ export class Agent implements AsyncDisposable {
   /** @internal How long a request waits for its answer, in milliseconds. */
   get timeoutMs(): number {
     return this.#parts.broker.timeoutMs;
+  }
+
+  /** @internal As `historyRequests`, together with the request `historyTrimmed`. */
+  historySource(options?: Abortable): { ask: AskHistory; askTrimmed: AskTrimmed } {
+    const askTrimmed: AskTrimmed = (args) => ifKnown(this.#parts.daemon.ask('historyTrimmed', args, options));
+    return { ask: this.historyRequests(options), askTrimmed };
   }
 
   /** @internal The reason why no request can be sent to the broker now, or undefined while the connection is up. */

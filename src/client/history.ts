@@ -1,12 +1,16 @@
 /** Reads the history page by page, from the daemon or from any other source that answers `readHistory` requests. */
-import { continuedAt, goesForwards, type HistoryQuery } from '../domain/client/history-query.ts';
+import { continuedAt, goesForwards, type HistoryQuery, isInTime } from '../domain/client/history-query.ts';
 import { Plane3Error } from '../domain/errors/catalogue.ts';
 import { type ArgsOf, type DataOf, HISTORY_MAX, NAMED_MAX, REQUEST_MAX } from '../domain/wire/rail.ts';
 import { PostFilter } from '../services/daemon/history/post-filter.ts';
 import { shortId } from '../services/short-id.ts';
+import { isRefusal } from './daemon.ts';
+import { bothSidesOf } from './history-ids.ts';
 import type { HistoryPage } from './results.ts';
 
 export type AskHistory = (args: ArgsOf<'readHistory'>) => Promise<DataOf<'readHistory'>>;
+/** Answers undefined if the daemon is too old to say. */
+export type AskTrimmed = (args: ArgsOf<'historyTrimmed'>) => Promise<DataOf<'historyTrimmed'> | undefined>;
 type Item = HistoryPage['items'][number];
 
 export class HistoryPages {
@@ -31,7 +35,33 @@ export class HistoryPages {
   read(ask: AskHistory, limit: number, perRequest: number = limit): AsyncGenerator<HistoryPage> {
     return this.#query.thread === undefined
       ? this.#posts(ask, limit, perRequest)
-      : this.#thread(ask, limit, perRequest);
+      : this.#thread(this.widened(ask), limit, perRequest);
+  }
+
+  /** Makes the requests for a thread of direct posts cover both of its sides. A daemon before 0.11.0 gives only one. */
+  widened(ask: AskHistory): AskHistory {
+    const { bothSides } = this.#sides;
+    if (!bothSides) return ask;
+    return (args) =>
+      ask({ ...args, bothSides }).catch((error: unknown) => {
+        if (!isRefusal(error, 'rail.bad-args')) throw error;
+        return ask(args);
+      });
+  }
+
+  get #sides(): { bothSides?: true } {
+    return this.#query.thread === undefined ? {} : bothSidesOf(this.#channel);
+  }
+
+  /**
+   * Whether a sender's limit may have removed posts that match. A read that goes back learns that only at its end.
+   * @param more Whether the read has left posts for a further one.
+   */
+  async mayLackOlder(ask: AskTrimmed, more: boolean): Promise<boolean> {
+    const { thread = 0, after = 0, before, since } = this.#query;
+    if ((more && !goesForwards(this.#query)) || before === after + 2) return false;
+    const answer = await ask({ channel: this.#channel, after: Math.max(after, thread), since, ...this.#sides });
+    return answer?.olderMayBeGone === true;
   }
 
   /**
@@ -47,10 +77,11 @@ export class HistoryPages {
     let [query, left] = [this.#query, limit];
     do {
       const answer = await ask({ channel: this.#channel, ...query, limit: Math.min(left, perRequest) });
-      const { next, readTo: _, ...page } = answer;
+      const { next, readTo: _, ...all } = answer;
+      const page = { ...all, items: all.items.filter(({ storedAt }) => isInTime(this.#query, storedAt)) };
       if (next === undefined) return yield page;
       query = { ...filters, ...next };
-      yield { ...page, next: query };
+      yield { ...page, next: { ...this.#query, ...next } };
       left -= page.items.length + (page.omitted?.length ?? 0);
     } while (left > 0);
   }
@@ -85,9 +116,9 @@ export class HistoryPages {
     }
   }
 
-  #isInRange({ seq, storedAt = 0 }: Item): boolean {
-    const { after = 0, before = Number.POSITIVE_INFINITY, since = 0, until = Number.POSITIVE_INFINITY } = this.#query;
-    return seq > after && seq < before && storedAt >= since && storedAt < until;
+  #isInRange({ seq, storedAt }: Item): boolean {
+    const { after = 0, before = Number.POSITIVE_INFINITY } = this.#query;
+    return seq > after && seq < before && isInTime(this.#query, storedAt);
   }
 }
 
@@ -104,16 +135,18 @@ function belowOf({ thread: below }: PostFilter): { below?: string[] } {
  * @param isLate When this returns true, a search stops and returns what it has found so far.
  */
 export async function readHistoryPage(
-  ask: AskHistory,
+  { ask, askTrimmed }: { ask: AskHistory; askTrimmed: AskTrimmed },
   { channel, query, limit }: { channel: string; query: HistoryQuery; limit: number },
   isLate: () => boolean = () => false,
 ): Promise<HistoryPage> {
-  const pages: HistoryPage[] = [];
-  for await (const page of new HistoryPages(channel, query).read(ask, limit)) {
+  const [reader, pages] = [new HistoryPages(channel, query), [] as HistoryPage[]];
+  for await (const page of reader.read(ask, limit)) {
     pages.push(page);
     if (!page.complete || (query.thread === undefined && isLate())) break;
   }
   const items = (goesForwards(query) ? pages : pages.toReversed()).flatMap((page) => page.items);
   const omitted = pages.flatMap((page) => page.omitted ?? []);
-  return { complete: true, ...pages.at(-1), items, ...(omitted.length > 0 && { omitted }) };
+  const olderMayBeGone = await reader.mayLackOlder(askTrimmed, pages.at(-1)?.more !== false);
+  const notes = { ...(omitted.length > 0 && { omitted }), ...(olderMayBeGone && { olderMayBeGone }) };
+  return { complete: true, ...pages.at(-1), items, ...notes };
 }

@@ -8,7 +8,11 @@ export type Membership = DataOf<'listMemberships'>['memberships'][number];
 export type ChannelMembers = DataOf<'channelMembers'>['channels'][number];
 export type Recipients = DataOf<'postRecipients'>;
 /** One page of a channel's history. If `more` is true, `next` has the filters that fetch the next page. */
-export type HistoryPage = Omit<DataOf<'readHistory'>, 'next' | 'readTo'> & { next?: HistoryQuery };
+export type HistoryPage = Omit<DataOf<'readHistory'>, 'next' | 'readTo'> & {
+  next?: HistoryQuery;
+  /** A sender is at the history's limit, so older posts that match may have been removed. */
+  olderMayBeGone?: true;
+};
 export type ThreadPage = DataOf<'readThread'>;
 export type PendingCount = DataOf<'pendingCount'>;
 export type PendingPage = DataOf<'peekPending'>;

@@ -11,6 +11,7 @@ import {
 } from '../domain/client/history-query.ts';
 import { coveredByAny, typedChannel, typedPattern } from '../domain/names.ts';
 import { HISTORY_MAX } from '../domain/wire/rail.ts';
+import { noPostsNotice } from '../notices/history-notices.ts';
 import type { LongPosts } from './long-posts.ts';
 import { asPostNumber, integer, parameters, READS, unlessZero, within } from './parameters.ts';
 import { fitting, LONGEST_ID, pageOf, type Shown, shareOf, shownSchema, shownTo } from './shown.ts';
@@ -60,6 +61,11 @@ export const historyTool = {
     complete: z.boolean().describe('false: not all of it fitted'),
     more: z.boolean().optional().describe('true: further posts match, or were not searched yet'),
     next: filters.optional().describe('For those, call again with the same channel and these filters'),
+    older_may_be_gone: z
+      .boolean()
+      .optional()
+      .describe('true: the history is limited, and may have lost older posts that match'),
+    note: z.string().optional(),
   }),
   annotations: READS,
 };
@@ -87,9 +93,10 @@ export async function history(
     readFilters({ ...meant, ...(await times.rangeOf(agent, input)) }, Date.now()),
     performance.now(),
   ];
+  const [source, channel] = [agent.historySource({ signal }), typedPattern(input.channel)];
   const page = await readHistoryPage(
-    agent.historyRequests({ signal }),
-    { channel: typedPattern(input.channel), query, limit: input.limit },
+    source,
+    { channel, query, limit: input.limit },
     () => performance.now() - began > SEARCH_MS,
   );
   const inOrder = <T>(list: T[]): T[] => (goesForwards(query) ? list : list.toReversed());
@@ -101,8 +108,11 @@ export async function history(
   const isCut = posts.length < all.length;
   const cutAt = isCut ? posts.at(-1)?.seq : undefined;
   const next = cutAt ? continuedAt(page.next ?? query, cutAt) : page.next;
+  const note = all.length === 0 && !page.more && (await noPostsNotice(source.ask, channel));
   return {
     posts: inOrder(posts),
+    ...(note && { note }),
+    ...(page.olderMayBeGone && { older_may_be_gone: true }),
     complete: page.complete && page.omitted === undefined && !isCut,
     // A daemon of an earlier release does not say whether there is more, and would refuse the call for it.
     ...(page.more !== undefined && { more: next !== undefined, ...(next && { next: withIsoTimes(next) }) }),

@@ -2,6 +2,7 @@
 import { z } from 'zod';
 import type { Agent } from '../client/client.ts';
 import { typedChannel } from '../domain/names.ts';
+import { noPostsNotice } from '../notices/history-notices.ts';
 import { asPostNumber, integer, parameters, WORK_MS, WRITES } from './parameters.ts';
 
 export const skipTool = {
@@ -18,6 +19,7 @@ export const skipTool = {
     skipped: z.number(),
     kept: z.number().describe('They stay pending, because they are for you or a reader has had them'),
     more: z.boolean().describe('true: the time was not enough, so call it again'),
+    note: z.string().optional(),
   }),
   annotations: { ...WRITES, destructiveHint: true, idempotentHint: true },
 };
@@ -29,9 +31,11 @@ export async function skip(
   signal: AbortSignal,
 ): Promise<Skipped> {
   const until = performance.now() + WORK_MS;
+  const channel = typedChannel(input.channel);
   let total: Skipped = { skipped: 0, kept: 0, more: false };
-  for await (total of agent.skipPages(typedChannel(input.channel), Math.max(input.up_to, 0), { signal })) {
+  for await (total of agent.skipPages(channel, Math.max(input.up_to, 0), { signal })) {
     if (performance.now() > until) break;
   }
-  return total;
+  const note = total.skipped + total.kept === 0 && (await noPostsNotice(agent.historyRequests({ signal }), channel));
+  return { ...total, ...(note && { note }) };
 }

@@ -136,18 +136,34 @@ export interface Posts {
    * Reads the posts of a channel or pattern with after < seq < before, as far as the caller takes their pages. The first
    * page has about `limit` posts.
    */
-  walk(of: { channel: string; after: number; before?: number | undefined; forwards: boolean; limit: number }): Walk;
+  walk(of: {
+    channel: string;
+    sender?: string | undefined;
+    after: number;
+    before?: number | undefined;
+    forwards: boolean;
+    limit: number;
+    /** How many walks share the bytes of one page. Default: 1. */
+    among?: number;
+  }): Walk;
   /** The first post of a channel or pattern that the broker has stored at or after this time. */
-  firstSince(of: { channel: string; time: number }): Promise<{ kind: 'read'; seq: number | undefined } | Silent>;
-  /** The next posts of a channel, or of one sender on it, ascending. */
+  firstSince(of: {
+    channel: string;
+    sender?: string | undefined;
+    time: number;
+  }): Promise<{ kind: 'read'; seq: number | undefined } | Silent>;
+  /** The next posts of a channel, or of one sender on it, ascending. `left`: about how many follow. */
   page(of: {
     channel: string;
     after: number;
-    sender?: string;
+    sender?: string | undefined;
     limit?: number;
-  }): Promise<{ kind: 'read'; posts: StoredPost[]; more: boolean } | Silent>;
-  /** Subjects that are at their message limit, so that retention may have removed posts. */
-  fullSubjects(): Promise<{ kind: 'read'; subjects: string[] } | Silent>;
+  }): Promise<{ kind: 'read'; posts: StoredPost[]; more: boolean; left?: number } | Silent>;
+  /** Subjects that are at their message limit, so that retention may have removed posts. Default: of all channels. */
+  fullSubjects(of?: {
+    channel: string;
+    sender?: string | undefined;
+  }): Promise<{ kind: 'read'; subjects: string[] } | Silent>;
   /** The range in which a post that is missing was a live one that nobody was owed. */
   trimmed(): Promise<{ kind: 'read'; after: number; upTo: number } | Silent>;
 }
@@ -245,14 +261,14 @@ export interface Entries extends MemberMessages {
   storeEach(of: {
     entries: readonly (EntryToStore | KeptToStore)[];
   }): Promise<{ kind: 'stored'; known: number[]; refused: { index: number; code: string }[] } | Denied | Silent>;
-  /** A page of one member's entries above a sequence, ascending. `more`: the store has further ones. */
+  /** A page of one member's entries above a sequence, ascending. `more`: the store has further ones, about `left`. */
   page(of: {
     member: Member;
     /** Default: all. */
     channel?: string | undefined;
     after: number;
     limit: number;
-  }): Promise<{ kind: 'read'; entries: HeldEntry[]; more: boolean } | Silent>;
+  }): Promise<{ kind: 'read'; entries: HeldEntry[]; more: boolean; left?: number } | Silent>;
   /**
    * Reads the member's entries at these sequences (ascending, at least one) up to `readTo`: the last of them, or as
    * many as fit into a page. Removed entries are left out.

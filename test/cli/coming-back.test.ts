@@ -93,7 +93,7 @@ it('cotal inbox --addressed, cotal pending and cotal skip bring an agent up to d
   const { seq } = await ask('second');
   await untilConfirmed(agent, 302);
   expect((await ws.run(['pending', 'cid'])).stdout.split('\n').slice(1)).toEqual([
-    '  team.cid  301  local.to_cid sent 256 of the oldest 256',
+    '  team.cid  301  local.to_cid sent about 300 of them',
     '  to.cid    1',
     `  the newest post of the space is #${seq}`,
     '',
@@ -142,15 +142,15 @@ it('cotal pending --post lists the members that have a post pending or parked, a
 it('status and doctor name a flood, and the commands of doctor stop its sender and remove its posts', async () => {
   const { agent, sender, channel, chatter, ask } = await pair('eve');
   const other = await mesh.member('other');
-  await other.post({ channel, text: 'worthwhile' });
+  const worthwhile = Array(150).fill('worthwhile');
+  await Promise.all(worthwhile.map((text) => other.post({ channel, text })));
   await agent.post({ to: 'to_eve', text: 'unread' });
-  await chatter(998);
+  await chatter(849);
   await untilConfirmed(agent, 999);
   expect((await ws.run(['doctor'])).stdout).not.toContain('flood');
   await ask('direct');
   await untilConfirmed(agent, 1_000);
-  const line =
-    '! local.eve has 1000 posts pending, 999 of them on team.eve; local.to_eve sent 255 of the oldest 256 there';
+  const line = '! local.eve has 1000 posts pending, 999 of them on team.eve; local.to_eve sent about ';
   // On a busy machine, a check may get no answer in time.
   const saying = (command: string) =>
     until(async () => {
@@ -169,8 +169,8 @@ it('status and doctor name a flood, and the commands of doctor stop its sender a
     expect((await ws.run(['post', ...to, 'again', '--as', 'to_eve'])).code).toBe(1);
   }
   expect((await ws.run(['pending', 'to_eve'])).stdout).toContain('nothing pending');
-  expect(printed((await ws.run(['inbox', '--as', 'eve'])).stdout)).toEqual(['worthwhile', 'direct']);
-  expect((await agent.history(channel)).items).toHaveLength(1);
+  expect(printed((await ws.run(['inbox', '--as', 'eve'])).stdout)).toEqual([...worthwhile, 'direct']);
+  expect((await agent.history(channel, { limit: 200 })).items).toHaveLength(150);
   expect((await ws.run(['doctor'])).stdout).not.toContain('flood');
 });
 

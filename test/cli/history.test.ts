@@ -70,7 +70,7 @@ it('the operator sees direct posts only by naming them, and an agent only what i
   expect(await history('*.di')).toEqual([]);
   expect(await history('to.*')).toEqual(['for di', 'for ed']);
   expect(await history('--as', 'di')).toEqual(['for di', 'open']);
-  expect(await ws.run(['history', 'to.ed', '--as', 'di'])).toMatchObject({ code: 1, stdout: '' });
+  expect(await history('to.ed', '--as', 'di')).toEqual([]);
   expect((await ws.run(['history', 'ops.>', '--as', 'di'])).stderr).toContain(`--add-read 'ops.>'"`);
 });
 
@@ -78,7 +78,8 @@ it.each([
   ['--since cannot be "noon"', '--since', 'noon'],
   ['--from cannot be "a b"', '--from', 'a b'],
   ['--search cannot be ""', '--search', ''],
-  ['--thread must be a whole number', '--thread', 'q'],
+  ['--thread must be a whole number', '--thread', '0'],
+  ['--since cannot be "1M"', '--since', '1M'],
   ['not a valid channel pattern', 'team.>.a'],
   ['--until', '--follow', '--until', '1h'],
   ['--limit counts the last posts', '--follow', '--since', '1h', '--limit', '1'],

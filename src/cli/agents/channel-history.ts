@@ -1,6 +1,7 @@
 /** `cotal channel history`: prints the newest posts of a channel that the agent may read. */
 import { typedChannel } from '../../domain/names.ts';
 import { HISTORY_MAX } from '../../domain/wire/rail.ts';
+import { MAY_BE_GONE } from '../../notices/history-notices.ts';
 import { asAgent } from '../shared/as-agent.ts';
 import { integerIn } from '../shared/flags.ts';
 import { type Define, examples } from '../shared/frame.ts';
@@ -23,8 +24,12 @@ export const define: Define = (command, frame) => {
     .action(
       frame.action<[channel: string, options: Options]>(async (call, channel, { as, limit }) => {
         const { out } = call;
-        const read = await asAgent(call, as, (agent) => agent.history(channel, limit === undefined ? {} : { limit }));
-        await printHistory(out, read, { withTimes: false });
+        const read = await asAgent(call, as, async (agent) => {
+          const page = await agent.history(channel, limit === undefined ? {} : { limit });
+          await printHistory(out, page, { withTimes: false, source: { ask: agent.historyRequests(), channel } });
+          return page;
+        });
+        if (read.olderMayBeGone) out.remark(`• ${MAY_BE_GONE}`);
         if (!read.complete) out.remark('! some older posts did not fit into the reply');
         if (read.items.length === 0) out.text('no posts yet');
         return 0;

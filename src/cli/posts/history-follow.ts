@@ -1,7 +1,7 @@
 /** `cotal history --follow`: asks for what comes after the last post that it has seen, so an outage only delays posts. */
 import { setTimeout as pause } from 'node:timers/promises';
 import { abortably } from '../../client/abort.ts';
-import { type AskHistory, HistoryPages } from '../../client/history.ts';
+import { type AskHistory, type AskTrimmed, HistoryPages } from '../../client/history.ts';
 import { ASK_EVERY_MS } from '../../client/reading/addressed.ts';
 import { type ErrorCode, Plane3Error } from '../../domain/errors/catalogue.ts';
 import { HISTORY_MAX } from '../../domain/wire/rail.ts';
@@ -17,7 +17,7 @@ interface Following {
   readonly channel: string;
   readonly pages: HistoryPages;
   /** Prints the posts that are there at the start. */
-  show(ask: AskHistory): Promise<void>;
+  show(ask: AskHistory, askTrimmed: AskTrimmed): Promise<void>;
 }
 
 /** Everything up to `seq` was seen. The last post of that was stored at `storedAt`. */
@@ -28,15 +28,18 @@ interface Position {
 
 /** @throws an AbortError at a stop, and any error before the first posts are shown; later, only one that is no outage. */
 export async function followHistory(call: Call, following: Following): Promise<void> {
-  const { as, channel, show } = following;
+  const { as, channel, pages, show } = following;
   const signal = call.stopped();
   let position: Position | undefined;
   let isAway = false;
-  const follow = async (source: AskHistory): Promise<void> => {
-    const ask: AskHistory = (args) => abortably(signal, () => source(args));
+  const follow = async (source: AskHistory, askTrimmed: AskTrimmed): Promise<void> => {
+    const ask = pages.widened((args) => abortably(signal, () => source(args)));
     const last = await lastPost(ask, channel, position);
     if (position === undefined)
-      await show((args) => ask({ ...args, before: Math.min(args.before ?? Number.POSITIVE_INFINITY, last.seq + 1) }));
+      await show(
+        (args) => ask({ ...args, before: Math.min(args.before ?? Number.POSITIVE_INFINITY, last.seq + 1) }),
+        askTrimmed,
+      );
     if (isAway) call.out.remark('✓ the mesh answers again');
     [position, isAway] = [last, false];
     for (;;) {
@@ -75,7 +78,11 @@ async function printNew(
 ): Promise<void> {
   for (let more = true; more; ) {
     const page = await ask({ channel, after: position.seq, limit: HISTORY_MAX });
-    await printHistory(out, { ...page, items: page.items.filter((item) => pages.takes(item)) });
+    await printHistory(
+      out,
+      { ...page, items: page.items.filter((item) => pages.takes(item)) },
+      { source: { ask, channel } },
+    );
     const last = page.items.at(-1);
     const passed = page.next?.after ?? page.readTo ?? 0;
     position.seq = Math.max(position.seq, last?.seq ?? 0, page.omitted?.at(-1)?.seq ?? 0, passed);

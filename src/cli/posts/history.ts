@@ -1,6 +1,7 @@
 /** `cotal history`: prints, searches or follows what was said. It confirms nothing. */
 import { Option } from 'commander';
-import { type AskHistory, HistoryPages } from '../../client/history.ts';
+import { type AskHistory, type AskTrimmed, HistoryPages } from '../../client/history.ts';
+import { firstWithId } from '../../client/history-ids.ts';
 import {
   goesForwards,
   type HistoryFilters,
@@ -8,17 +9,23 @@ import {
   readFilters,
 } from '../../domain/client/history-query.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
-import { typedPattern } from '../../domain/names.ts';
+import { isChannel, typedPattern } from '../../domain/names.ts';
+import { idText, terminalLine } from '../../domain/terminal-text.ts';
+import { readJson } from '../../domain/wire/message.ts';
 import { HISTORY_DEFAULT, HISTORY_MAX } from '../../domain/wire/rail.ts';
-import { integerIn, postNumber } from '../shared/flags.ts';
-import { type Define, examples } from '../shared/frame.ts';
+import { MAY_BE_GONE, noPostsNotice } from '../../notices/history-notices.ts';
+import { integerIn, nonEmpty, postNumber } from '../shared/flags.ts';
+import { type Call, type Define, examples } from '../shared/frame.ts';
 import { printHistory } from '../shared/history-text.ts';
 import type { Output } from '../shared/output.ts';
 import { Progress } from '../shared/progress.ts';
+import { timeText } from '../shared/table.ts';
 import { followHistory } from './history-follow.ts';
 import { withHistory } from './history-source.ts';
 
-interface Options extends HistoryFilters<string> {
+interface Options extends Omit<HistoryFilters<string>, 'thread'> {
+  /** A post's number, or its id. */
+  readonly thread?: number | string;
   readonly as?: string;
   readonly limit?: number;
   readonly follow?: true;
@@ -27,8 +34,8 @@ interface Options extends HistoryFilters<string> {
 const NOTES = `
 It shows the newest ${HISTORY_DEFAULT} posts that match; with --since, --after or --thread,
 all from there on. Times are the broker's, and are typed and shown in your
-zone: 12h, 2026-12-30, "2026-12-30 14:00", or ISO. Without --as, direct
-posts are shown only for a pattern that begins with "to.".`;
+zone: 12h, 18:00, 2026-12-30, "2026-12-30 14:00", or ISO. Without --as,
+direct posts are shown only for a pattern that begins with "to.".`;
 
 export const define: Define = (command, frame) => {
   command
@@ -40,24 +47,27 @@ export const define: Define = (command, frame) => {
     .option('--until <time>', 'only posts before this time')
     .option('--after <seq>', 'only posts above this number', postNumber('--after', 0))
     .option('--before <seq>', 'only posts below this number', postNumber('--before'))
-    .option('--thread <seq>', 'the post with this number, and all replies below it', postNumber('--thread'))
+    .option('--thread <post>', 'the post with this number or id, and all replies below it', postName)
     .option('--limit <n>', 'show at most this many posts', integerIn('--limit', 1))
     .addOption(new Option('--follow', 'keep running and print new posts').conflicts(['until', 'before']))
     .action(
       frame.action<[channel: string, options: Options]>(async (call, channel, options) => {
-        const query = readFilters(options, Date.now(), '--');
-        if (options.follow && options.limit !== undefined && goesForwards(query)) {
+        const { thread: root, ...filters } = options;
+        let query = readFilters(filters, Date.now(), '--');
+        if (options.follow && options.limit !== undefined && (root !== undefined || goesForwards(query))) {
           const reason =
             'with --follow, --limit counts the last posts, so it cannot go with --since, --after or --thread';
           throw new Plane3Error('cli.usage', { reason, command: 'cotal history' });
         }
+        if (root !== undefined) query = { ...query, thread: await numberOf(call, options.as, channel, root) };
         const {
           as,
           follow = false,
           limit = goesForwards(query) ? Number.POSITIVE_INFINITY : HISTORY_DEFAULT,
         } = options;
         const pages = new HistoryPages(channel, query);
-        const show = (ask: AskHistory): Promise<void> => print(call.out, ask, { pages, query, limit, follow });
+        const show = (ask: AskHistory, askTrimmed: AskTrimmed): Promise<void> =>
+          print(call.out, { ask, askTrimmed, channel }, { pages, query, limit, follow });
         await (follow ? followHistory(call, { as, channel, pages, show }) : withHistory(call, as, show));
         return 0;
       }),
@@ -71,12 +81,27 @@ export const define: Define = (command, frame) => {
   );
 };
 
+/** A number, or an id. The quotes that an id is printed with are dropped, and keep one of digits from being a number. */
+function postName(text: string): number | string {
+  if (/^\s*#?\d+\s*$/.test(text)) return postNumber('--thread')(text);
+  const quoted = text.startsWith('"') ? readJson(Buffer.from(text)) : undefined;
+  return nonEmpty('--thread')(typeof quoted === 'string' ? quoted : text);
+}
+
+async function numberOf(call: Call, as: string | undefined, channel: string, post: number | string): Promise<number> {
+  if (typeof post === 'number') return post;
+  const seq = await withHistory(call, as, (ask) => firstWithId(ask, channel, post));
+  if (seq === undefined) throw new Plane3Error('history.no-id', { channel, id: idText(post) });
+  return seq;
+}
+
 /** Prints oldest first, so the pages of a read that goes backwards wait for its end. */
 async function print(
   out: Output,
-  ask: AskHistory,
+  source: { ask: AskHistory; askTrimmed: AskTrimmed; channel: string },
   { pages, query, limit, follow }: { pages: HistoryPages; query: HistoryQuery; limit: number; follow: boolean },
 ): Promise<void> {
+  const { ask, askTrimmed, channel } = source;
   const [progress, forwards] = [new Progress(), goesForwards(query)];
   const waiting = [];
   let [count, next] = [0, undefined as HistoryQuery | undefined];
@@ -86,18 +111,37 @@ async function print(
       if (!forwards) waiting.push(page);
       else {
         if (page.items.length > 0 || page.omitted) progress.stop();
-        if (!(await printHistory(out, page))) return;
+        if (!(await printHistory(out, page, { source }))) return;
       }
     }
   } finally {
     progress.stop();
   }
-  for (const page of waiting.toReversed()) if (!(await printHistory(out, page))) return;
-  if (follow) return;
-  if (count === 0) out.text('no posts found');
-  if (next === undefined) return;
+  for (const page of waiting.toReversed()) if (!(await printHistory(out, page, { source }))) return;
+  if (count === 0) {
+    const none = await noPostsNotice(ask, channel);
+    if (!follow) out.text('no posts found');
+    if (!follow || none) out.remark(`• ${[searchedText(channel, query), none ?? []].flat().join('; ')}`);
+  }
+  if (await pages.mayLackOlder(askTrimmed, next !== undefined)) out.remark(`• ${MAY_BE_GONE}`);
+  if (follow || next === undefined) return;
   const [which, flag] = forwards ? ['later', `--after ${next.after}`] : ['earlier', `--before ${next.before}`];
   out.remark(`• for ${which} posts, add ${flag} or raise --limit`);
+}
+
+/** Shows how the command line was understood: a word that was meant for a filter may have become the channel. */
+function searchedText(channel: string, { search, from, since, until, after, before, thread }: HistoryQuery): string {
+  const filters = [
+    search !== undefined && `with the text ${terminalLine(JSON.stringify(search))}`,
+    from !== undefined && `from ${from}`,
+    since !== undefined && `since ${timeText(since)}`,
+    until !== undefined && `until ${timeText(until)}`,
+    after !== undefined && `after #${after}`,
+    before !== undefined && `before #${before}`,
+    thread !== undefined && `in the thread of #${thread}`,
+  ].filter(Boolean);
+  const where = channel === '>' ? 'all channels' : `the ${isChannel(channel) ? 'channel' : 'channels'} ${channel}`;
+  return `searched ${where}${filters.length > 0 ? ` for posts ${filters.join(', ')}` : ''}`;
 }
 
 /** The progress is made of the cursors alone, which say nothing of channels that the reader may not see. */

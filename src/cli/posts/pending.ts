@@ -5,6 +5,7 @@
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import type { ArgsOf, DataOf } from '../../domain/wire/rail.ts';
 import { attendanceText } from '../../domain/wire/reports.ts';
+import { shareText } from '../../notices/sender-share.ts';
 import { askAdmin, whyNot } from '../shared/admin-rail.ts';
 import { postNumber } from '../shared/flags.ts';
 import { type Define, examples } from '../shared/frame.ts';
@@ -63,7 +64,7 @@ export const define: Define = (command, frame) => {
 };
 
 function backlogText({ channels, omitted, lastSeq, sender }: DataOf<'backlogOf'>): string {
-  const main = sender && `${sender.principal} sent ${sender.posts} of the oldest ${sender.of}`;
+  const main = sender && shareText(sender);
   const lines = aligned(channels.map(({ channel, pending }, at) => [channel, `${pending}`, (at === 0 && main) || '']));
   if (omitted > 0) lines.push(`and ${plural(omitted, 'further channel')}`);
   return [...lines, `the newest post of the space is #${lastSeq}`].map((line) => `  ${line.trimEnd()}`).join('\n');

@@ -1,5 +1,6 @@
 /** `cotal skip`: takes a channel's backlog out of an agent's inbox, unread. */
 import { typedChannel } from '../../domain/names.ts';
+import { noPostsNotice } from '../../notices/history-notices.ts';
 import { asAgent } from '../shared/as-agent.ts';
 import { postNumber } from '../shared/flags.ts';
 import { type Define, examples } from '../shared/frame.ts';
@@ -31,7 +32,13 @@ export const define: Define = (command, frame) => {
           });
           const kept = total.kept === 0 ? '' : `; kept ${total.kept}, addressed to it or had by a reader`;
           const text = `${agent.principal} has skipped ${plural(total.skipped, 'post')} of ${channel}${kept}`;
-          out.answer({ member: agent.principal, channel, ...total }, `${out.paint('green', '✓')} ${text}`);
+          const record = { member: agent.principal, channel, ...total };
+          if (total.skipped + total.kept > 0) out.answer(record, `${out.paint('green', '✓')} ${text}`);
+          else {
+            out.answer(record, `nothing skipped: ${agent.principal} has no posts of ${channel} pending up to #${upTo}`);
+            const none = await noPostsNotice(agent.historyRequests(), channel);
+            if (none !== undefined) out.remark(`• ${none}`);
+          }
           return 0 as const;
         }),
       ),

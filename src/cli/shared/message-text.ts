@@ -9,6 +9,8 @@ export interface ShownPost {
   readonly seq: number | null;
   readonly durable: boolean;
   readonly redelivered?: boolean;
+  /** The sequence of the post that it replies to, if that is known. */
+  readonly answers?: number | undefined;
 }
 
 /** The message with `channel`, `seq` and `durable`, which replace fields of the same name in the message. */
@@ -20,19 +22,21 @@ export const lineOf = ({ message, channel, seq, durable, redelivered }: ShownPos
   ...(redelivered === true ? { redelivered } : {}),
 });
 
-export function textOf(out: Output, { message, channel, seq, durable }: ShownPost): string {
+export function textOf(out: Output, { message, channel, seq, durable, answers }: ShownPost): string {
   const workspace = `${channel}${seq === null ? '' : ` #${seq}`}${durable ? '' : ' (live)'}`;
   const mentions = message.mentions?.length ? ` → ${terminalText(message.mentions.join(', '))}` : '';
-  const head = `${out.paint('dim', workspace)} ${out.paint('bold', terminalText(message.from.id))}${mentions}${threadOf(message)}`;
+  const head = `${out.paint('dim', workspace)} ${out.paint('bold', terminalText(message.from.id))}${mentions}${threadOf(message, answers)}`;
   // Further lines are set off, so that none can pass for a post of somebody else.
   return `${head}: ${message.parts.map(partText).join(' ')}`.replaceAll('\n', '\n  │ ');
 }
 
 /** The ids are quoted, because their sender may have put anything into them. */
-function threadOf({ replyTo, contextId }: Message): string {
-  const notes = Object.entries({ 'reply to': replyTo, context: contextId }).flatMap(([name, id]) =>
-    id ? [`${name} ${terminalText(JSON.stringify(id))}`] : [],
-  );
+function threadOf({ replyTo, contextId }: Message, answers: number | undefined): string {
+  const quoted = (id: string): string => terminalText(JSON.stringify(id));
+  const notes = [
+    ...(replyTo ? [`reply to ${answers === undefined ? quoted(replyTo) : `#${answers}`}`] : []),
+    ...(contextId ? [`context ${quoted(contextId)}`] : []),
+  ];
   return notes.length === 0 ? '' : ` (${notes.join(', ')})`;
 }
 

@@ -32,11 +32,15 @@ export const goesForwards = ({ after, since, thread }: HistoryQuery): boolean =>
   (after ?? since ?? thread) !== undefined;
 
 /** The same query, for the posts beyond this sequence. */
-export function continuedAt(query: HistoryQuery, seq: number): HistoryQuery {
-  const { since: _, ...forwards } = query;
-  const { until: __, ...backwards } = query;
-  return goesForwards(query) ? { ...forwards, after: seq } : { ...backwards, before: seq };
-}
+export const continuedAt = (query: HistoryQuery, seq: number): HistoryQuery =>
+  goesForwards(query) ? { ...query, after: seq } : { ...query, before: seq };
+
+/**
+ * Whether a post was stored within the query's times. A range of sequences does not ensure that: the broker's clock may have
+ * been set back, and nats-server before 2.12.4 finds a time wrongly among deleted posts.
+ */
+export const isInTime = ({ since = 0, until = Number.POSITIVE_INFINITY }: HistoryQuery, storedAt = 0): boolean =>
+  storedAt >= since && storedAt < until;
 
 /**
  * Checks the filters, and fixes their times.

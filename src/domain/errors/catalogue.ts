@@ -51,6 +51,13 @@ type Names<C extends ErrorCode> = Placeholders<(typeof errorCatalogue)[C]['templ
 /** The facts that an error has: one for each placeholder of its template and help. */
 export type ErrorFacts<C extends ErrorCode> = C extends ErrorCode ? FactsOf<C, Names<C>> : never;
 
+const ADVISES_GRANT = /--add-(read|post) \{channel\}/;
+/** A direct channel, or a pattern that covers one. It may be quoted for a shell. */
+const COVERS_DIRECT = /^'?(>|(to|\*)\.[^.]+)'?$/;
+/** Replaces the advice of a grant that would open the direct posts of other agents. */
+const DIRECT_HELP =
+  'Direct posts are private, so grant only other channels, by their names. An agent that has "--direct" from "cotal agent grant" posts and asks with --to, and finds what it has sent in the history of to.NAME.';
+
 /** The only error class. `message` is the filled template; `help` says what was left unchanged and what to do next. */
 export class Plane3Error<C extends ErrorCode = ErrorCode> extends Error {
   readonly code: C;
@@ -69,7 +76,9 @@ export class Plane3Error<C extends ErrorCode = ErrorCode> extends Error {
   }
 
   get help(): string {
-    return fill(errorCatalogue[this.code].help, this.facts);
+    const { help } = errorCatalogue[this.code];
+    const opensDirect = ADVISES_GRANT.test(help) && COVERS_DIRECT.test(Object(this.facts).channel);
+    return fill(opensDirect ? DIRECT_HELP : help, this.facts);
   }
 
   /** Exit code of a command that fails with this error. */

@@ -97,11 +97,16 @@ export const clientErrors = defineErrors({
     kind: 'refuse',
     exit: 64,
     template: '{name} cannot be "{input}": {reason}',
-    help: 'Nothing was read. Times look like 12h, "yesterday 18:00", 2026-12-30, "2026-12-30 14:00" or 2026-12-30T14:00:00Z.',
+    help: 'Nothing was read. Times look like 12h, now, 18:00, "yesterday 18:00", 2026-12-30, "2026-12-30 14:00" or 2026-12-30T14:00:00Z.',
   },
   'history.no-post': {
     kind: 'refuse',
     template: 'the history of {channel} has no post #{seq}',
+    help: 'It may be on another channel, or have left the history.',
+  },
+  'history.no-id': {
+    kind: 'refuse',
+    template: 'the history of {channel} has no post with the {id}',
     help: 'It may be on another channel, or have left the history.',
   },
   'rail.refused': {

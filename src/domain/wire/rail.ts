@@ -212,6 +212,7 @@ export const deliveryOps = {
   /**
    * A page of the posts that match. With `after` or `since` it has the first ones, and otherwise the last. `below`: only
    * replies to these ids, and the replies below those. A daemon before 0.10.0 knows only a single `channel` and `limit`.
+   * Since 0.11.0, `ids`: only posts with these ids. `bothSides`: of a direct channel, also the other side of its conversations.
    */
   readHistory: {
     args: z.strictObject({
@@ -222,6 +223,8 @@ export const deliveryOps = {
       from: z.union([tokenSchema, principalSchema]).optional(),
       search: z.string().min(1).max(SEARCH_MAX).optional(),
       below: several(z.string()).optional(),
+      ids: several(z.string()).optional(),
+      bothSides: z.boolean().optional(),
     }),
     /** `complete`: false if posts were left out to fit the payload limit. `omitted`: posts that are too large. */
     data: z.object({
@@ -235,6 +238,16 @@ export const deliveryOps = {
       readTo: sequenceSchema.optional(),
       omitted: z.array(z.object({ seq: sequenceSchema, bytes: z.int() })).optional(),
     }),
+  },
+  /** Whether a sender's limit may have removed posts that `readHistory` would give from `after` and `since` on. */
+  historyTrimmed: {
+    args: z.strictObject({
+      channel: patternSchema,
+      after: sequenceSchema.optional(),
+      since: timeSchema.optional(),
+      bothSides: z.boolean().optional(),
+    }),
+    data: z.object({ olderMayBeGone: z.boolean() }),
   },
   /** A page of the posts of a channel that have this id or reply to it, oldest first. */
   readThread: {
@@ -605,11 +618,14 @@ export const adminOps = {
       listeners: z.object({ agents: z.array(listeningAgentSchema), count: z.int().min(0) }).optional(),
     }),
   },
-  /** As `pendingByChannel`. The `sender` has most `posts` of the first `of` on the first channel. Added by plane3. */
+  /**
+   * As `pendingByChannel`. The `sender` has most `posts` of the `of` on the first channel, judged by `sampled` of them. A daemon
+   * before 0.11.0 gives no `sampled`, and counts only the oldest `of`. Added by plane3.
+   */
   backlogOf: {
     args: z.strictObject({ principal: principalSchema }),
     data: byChannelSchema.extend({
-      sender: z.object({ principal: z.string(), posts: z.int(), of: z.int() }).optional(),
+      sender: z.object({ principal: z.string(), posts: z.int(), of: z.int(), sampled: z.int().optional() }).optional(),
     }),
   },
   /** A page of the members for whom a post is pending or parked. `channel`: of that post in the history. Added by plane3. */
@@ -700,6 +716,7 @@ export type DataOf<O extends DeliveryOp | AdminOp> = O extends DeliveryOp
 /** Operations of agents that read posts from the store, so that their cost grows with the size of the posts. */
 const STORE_READS: readonly DeliveryOp[] = [
   'readHistory',
+  'historyTrimmed',
   'readThread',
   'readThreads',
   'postStates',

@@ -2,13 +2,14 @@
 import { isHostedChannel } from '../../domain/client/addressed.ts';
 import { memberOf, principalOf } from '../../domain/names.ts';
 import type { ArgsOf, DataOf } from '../../domain/wire/rail.ts';
+import { isMajority, shareText } from '../../notices/sender-share.ts';
 import type { RailAnswer } from '../../services/nats/rails/rail-client.ts';
 import { type Fact, fact } from './fact.ts';
 
 const NAME = 'delivery.flood';
 /** A member with so many pending posts counts as flooded. */
 const FLOOD_POSTS = 1_000;
-/** Each member that is named costs the daemon a page of its backlog. */
+/** Each member that is named costs the daemon a sample of its backlog. */
 const NAMED = 10;
 
 interface Flood {
@@ -42,15 +43,15 @@ export async function floodFacts(
 function lineOf({ member, pending, channel, sender }: Flood): string {
   const head = `${member} has ${pending} posts pending`;
   if (channel === null) return `${head}; the daemon does not say on which channels`;
-  const who = sender === null ? '' : `; ${sender.principal} sent ${sender.posts} of the oldest ${sender.of} there`;
+  const who = sender === null ? '' : `; ${shareText(sender)}`;
   return `${head}, ${channel.pending} of them on ${channel.channel}${who}`;
 }
 
-/** The advice for each sender and channel. */
+/** The advice for each sender that has more than half of a channel's backlog. */
 export function floodAdvice(facts: readonly Fact[]): string[] {
   const floods = (facts.find(({ name }) => name === NAME)?.value ?? []) as Flood[];
   const lines = floods.flatMap(({ channel: fullest, sender }) => {
-    if (fullest === null || sender === null) return [];
+    if (fullest === null || sender === null || !isMajority(sender)) return [];
     const [{ channel }, { principal }] = [fullest, sender];
     const stop = isHostedChannel(channel)
       ? `if ${principal} floods ${channel}, stop it on the hosted server`

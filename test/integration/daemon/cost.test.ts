@@ -71,6 +71,14 @@ const table: Record<string, Row> = {
     args: () => ({ channel: 'team.>', search: 'absent' }),
     scans: { what: 'the posts that one request may read', most: 4_000 },
   },
+  'readHistory of an id': {
+    args: () => ({ channel: 'team.talk', ids: ['spoken'] }),
+    scans: { what: 'the posts that one request may read', most: 4_000 },
+  },
+  historyTrimmed: {
+    args: () => ({ channel: 'team.talk', after: 1 }),
+    scans: { what: 'the senders of the channel', most: 3_000 },
+  },
   readThread: { args: () => ({ channel: 'team.talk', id: 'spoken' }), scans: PAGE },
   readThreads: {
     args: () => ({ channel: 'team.talk', ids: ['spoken'] }),

@@ -76,7 +76,6 @@ const cells = {
   pattern:     [NONE,     GIVEN, NO_AGENT,   NO_AGENT,         GIVEN],
   ownDirect:   [GIVEN,    GIVEN, NO_AGENT,   NO_AGENT,         GIVEN],
   otherDirect: [NONE,     NONE,  NO_AGENT,   NO_AGENT,         NONE],
-  closed:      [DENIED,   DENIED, NO_AGENT,  NO_AGENT,         DENIED],
 };
 
 const pendingThread = ({ channel }, id) => ({ channel, ids: [id], pending: true });
@@ -118,9 +117,26 @@ const table = {
   },
   'readHistory of that channel': {
     post: 'of-others',
-    cells: cells.closed,
-    unchanged: DENIED,
+    cells: cells.otherDirect,
+    unchanged: NONE,
     args: () => ({ channel: 'to.sender' }),
+  },
+  "readHistory of the third agent's post by its id, from both sides": {
+    post: 'of-others',
+    cells: cells.otherDirect,
+    unchanged: NONE,
+    args: ({ ownChannel }, id) => ({ channel: ownChannel, ids: [id], bothSides: true }),
+  },
+  'readHistory of its own post there': { post: CHILD, cells: cells.ownDirect, args: () => ({ channel: 'to.sender' }) },
+  'readHistory of the other side of that channel': {
+    post: 'outcome',
+    cells: cells.pattern,
+    args: () => ({ channel: 'to.sender', bothSides: true }),
+  },
+  'readHistory of an id': {
+    post: 'entered',
+    cells: cells.history,
+    args: ({ channel }, id) => ({ channel, ids: [id] }),
   },
   readThreads: { post: 'entered', cells: cells.history, args: ({ channel }, id) => ({ channel, ids: [id] }) },
   readThread: { post: 'entered', cells: cells.history, args: ({ channel }, id) => ({ channel, id }) },
@@ -152,6 +168,7 @@ const WITHOUT_CONTENT = {
   reportReader: () => ({ reader: 'reader', runs: [] }),
   roomFor: () => ({ bytes: 1 }),
   writerFloor: none,
+  historyTrimmed: ({ channel }) => [{ channel }, { channel: '>' }, { channel: 'to.sender', bothSides: true }],
   servedFor: none,
   listWaking: none,
   listen: () => ({ listener: 'listener', known: 'nothing' }),

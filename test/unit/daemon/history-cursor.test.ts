@@ -1,5 +1,6 @@
-/** What the cursor of `readHistory` says about posts that the reader may not see. */
+/** What the cursor of `readHistory` says about posts that the reader may not see, and what its times mean. */
 import { expect, it } from 'vitest';
+import { HistoryPages } from '../../../src/client/history.ts';
 import { readHistory } from '../../../src/services/daemon/history/history.ts';
 
 it('a time does not become the sequence of a direct post to an earlier agent of that name', async () => {
@@ -19,4 +20,34 @@ it('a time does not become the sequence of a direct post to an earlier agent of 
   const ports = { space: 'main', posts, maxPayload: () => 1_000_000 };
   const page = await readHistory(ports, { views, release: () => undefined }, { channel: '>', after: 0, until: 4_120 });
   expect(page.next).toEqual({ after: 4_000, before: 4_300 });
+});
+
+it('no post outside the asked time is shown on any page, although the broker’s clock was set back', async () => {
+  const times = [100, 200, 210, 50, 220, 60, 400, 230].map((time) => 2e12 + time);
+  const stored = times.map((storedAt, at) => {
+    const post = { id: `${at}`, ts: 1, space: 'main', from: { id: 'local.a', name: 'a' }, channel: 'team' };
+    const data = Buffer.from(JSON.stringify({ ...post, parts: [{ kind: 'text', text: 'x' }] }));
+    return { seq: at + 1, storedAt, subject: 'cotal.main.chat.local.a.team', data };
+  });
+  const posts = {
+    // As a binary search may do, it misses the post at 400.
+    firstSince: async ({ time }) => ({ kind: 'read', seq: time <= times[1] ? 2 : undefined }),
+    async *walk({ after }) {
+      yield stored.slice(after);
+    },
+  };
+  const scope = { views: [{ channel: 'team', floor: 0 }], release: (_, message) => message };
+  const ask = (args) => readHistory({ space: 'main', posts, maxPayload: () => 1_000_000 }, scope, args);
+  const asked = { since: 2e12 + 150, until: 2e12 + 300 };
+  expect((await ask({ channel: 'team', ...asked })).items.map(({ seq }) => seq)).toEqual([2, 3, 5, 8]);
+  for (const limit of [1, 10]) {
+    const seqs = [];
+    for (let query = asked; query; ) {
+      for await (const { items, next } of new HistoryPages('team', query).read(ask, limit, 1)) {
+        seqs.push(...items.map(({ seq }) => seq));
+        query = next;
+      }
+    }
+    expect(seqs).toEqual([2, 3, 5, 8]);
+  }
 });

@@ -2,23 +2,23 @@
  * Answers `readHistory` with one page of posts. Only channels that the caller may see are read, so the answer reveals nothing
  * about other channels, not even through its cursor, its `more` flag, or the point at which the page ends.
  */
-import { goesForwards } from '../../../domain/client/history-query.ts';
+import { goesForwards, isInTime } from '../../../domain/client/history-query.ts';
 import { readJson, readPost } from '../../../domain/wire/message.ts';
 import { type ArgsOf, HISTORY_DEFAULT } from '../../../domain/wire/rail.ts';
-import type { DatedPost, Posts, Walk } from '../../ports.ts';
+import type { Posts } from '../../ports.ts';
 import type { Scope, View } from '../../reader/access/history-view.ts';
 import type { Answer } from '../../reader/access/released.ts';
 import { PageFiller } from '../../reader/queries/page-filler.ts';
 import { allAnswered, answered } from '../../silence.ts';
 import { PostFilter } from './post-filter.ts';
+import { COSTLY, postsOf, searchedPostsOf, type ViewPorts } from './view-posts.ts';
 
 type History = Answer<'readHistory'>;
 type Args = ArgsOf<'readHistory'>;
 
-export interface HistoryPorts {
+export interface HistoryPorts extends ViewPorts {
   readonly space: string;
-  readonly posts: Pick<Posts, 'walk' | 'firstSince'>;
-  maxPayload(): number;
+  readonly posts: ViewPorts['posts'] & Pick<Posts, 'firstSince'>;
 }
 
 /** A `readHistory` request stops after it has read this many posts, or as many bytes as fit into a reply. */
@@ -38,23 +38,25 @@ export async function readHistory(ports: HistoryPorts, scope: Scope, args: Args)
   };
   if (after === undefined) return answer();
 
-  const wanted = Math.ceil((filter.chooses ? MOST_READ : limit + 1) / scope.views.length);
-  const walks = scope.views.map(({ channel, floor }) =>
-    ports.posts.walk({ channel, after: Math.max(after, floor), before, forwards, limit: wanted }),
-  );
+  const range = { after, before, forwards, limit: filter.chooses ? MOST_READ : limit + 1 };
   // If the caller asks for the newest posts without a filter, read at least `limit` posts, even if they are large or invalid.
   // Clients of earlier releases never ask for a second page, so they would miss posts if this one ended early.
   const leastRead = filter.chooses || forwards || before !== undefined ? 0 : limit;
   const read = { posts: 0, bytes: 0, seq: 0 };
   const taken = { posts: 0, seq: 0 };
-  for await (const { seq, subject, data, storedAt } of merged(walks, forwards)) {
+  for await (const stored of (filter.chooses ? searchedPostsOf : postsOf)(ports, scope.views, range)) {
+    if (stored === COSTLY) {
+      if (read.posts > 0 && taken.posts < limit) return answer(read.seq);
+      continue;
+    }
+    const { seq, subject, data, storedAt } = stored;
     const isSpent = read.posts >= MOST_READ || read.bytes >= ports.maxPayload();
     if (isSpent && read.posts >= leastRead) return answer(read.seq);
     Object.assign(read, { posts: read.posts + 1, bytes: read.bytes + data.length, seq });
     if (filter.chooses && !filter.mayMatter(readJson(data))) continue;
     const post = readPost(ports.space, subject, data);
     const msg = post.kind === 'post' ? scope.release(seq, post.message) : undefined;
-    if (msg === undefined || !filter.takes(msg)) continue;
+    if (msg === undefined || !filter.takes(msg) || !isInTime(args, storedAt)) continue;
     if (taken.posts === limit) return answer(taken.seq);
     if (!page.addPost({ seq, storedAt, msg })) return answer(taken.seq, false);
     Object.assign(taken, { posts: taken.posts + 1, seq });
@@ -66,10 +68,10 @@ export async function readHistory(ports: HistoryPorts, scope: Scope, args: Args)
  * The sequence of the first post that the caller may see and that was stored at or after this time. Posts up to the view's
  * `floor` are hidden from the caller, so their sequences must not be returned.
  */
-async function firstOf({ posts }: HistoryPorts, { channel, floor }: View, time: number): Promise<number | undefined> {
-  const { seq } = answered(await posts.firstSince({ channel, time }));
+async function firstOf({ posts }: HistoryPorts, { floor, ...of }: View, time: number): Promise<number | undefined> {
+  const { seq } = answered(await posts.firstSince({ ...of, time }));
   if (seq === undefined || seq > floor) return seq;
-  const { value } = await posts.walk({ channel, after: floor, forwards: true, limit: 1 }).next();
+  const { value } = await posts.walk({ ...of, after: floor, forwards: true, limit: 1 }).next();
   return answered(value ?? [])[0]?.seq;
 }
 
@@ -84,28 +86,4 @@ async function rangeOf(ports: HistoryPorts, { views }: Scope, args: Args): Promi
   const end = until === undefined ? Number.POSITIVE_INFINITY : await firstSince(until);
   const before = Math.min(args.before ?? Number.POSITIVE_INFINITY, end);
   return { ...(Number.isFinite(after) && { after }), ...(Number.isFinite(before) && { before }) };
-}
-
-/**
- * Merges the posts of several iterators, one for each channel pattern, in the order of their sequences. Patterns may overlap,
- * so a post that comes from several iterators is yielded only once.
- */
-async function* merged(walks: readonly Walk[], forwards: boolean): AsyncGenerator<DatedPost> {
-  const lanes = walks.map((walk) => ({ walk, posts: [] as DatedPost[], at: 0, hasEnded: false }));
-  const refill = async (lane: (typeof lanes)[number]): Promise<void> => {
-    const { done = false, value } = await lane.walk.next();
-    Object.assign(lane, { posts: answered(value ?? []), at: 0, hasEnded: done });
-  };
-  for (;;) {
-    const empty = lanes.filter(({ posts, at, hasEnded }) => at === posts.length && !hasEnded);
-    if (empty.length > 0) await allAnswered(empty.map(refill));
-    let first: DatedPost | undefined;
-    for (const { posts, at } of lanes) {
-      const head = posts[at];
-      if (head && (!first || (forwards ? head.seq < first.seq : head.seq > first.seq))) first = head;
-    }
-    if (first === undefined) return;
-    for (const lane of lanes) if (lane.posts[lane.at]?.seq === first.seq) lane.at++;
-    yield first;
-  }
 }

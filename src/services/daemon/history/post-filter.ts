@@ -12,6 +12,8 @@ interface Wanted {
    * first.
    */
   readonly below?: readonly string[] | undefined;
+  /** Selects only the posts with these ids, shortened likewise. */
+  readonly ids?: readonly string[] | undefined;
 }
 
 export class PostFilter {
@@ -20,9 +22,11 @@ export class PostFilter {
   readonly #from: string | undefined;
   readonly #hasText: ((parts: unknown) => boolean) | undefined;
   readonly #thread: Set<string> | undefined;
+  readonly #ids: ReadonlySet<string> | undefined;
 
-  constructor({ from, search, below }: Wanted) {
-    this.chooses = (from ?? search ?? below) !== undefined;
+  constructor({ from, search, below, ids }: Wanted) {
+    this.chooses = (from ?? search ?? below ?? ids) !== undefined;
+    this.#ids = ids && new Set(ids);
     this.#from = from;
     this.#hasText = search === undefined ? undefined : searchFor(search);
     this.#thread = below && new Set(below);
@@ -38,8 +42,9 @@ export class PostFilter {
    * the caller can skip it without the cost of validating it.
    */
   mayMatter(body: unknown): boolean {
-    const { from, parts, replyTo } = Object(body);
-    return this.#thread ? this.#isReply(replyTo) : typeof from?.id === 'string' && this.matches({ from, parts });
+    const { id, from, parts, replyTo } = Object(body);
+    if (this.#thread) return this.#isReply(replyTo);
+    return typeof id === 'string' && typeof from?.id === 'string' && this.matches({ id, from, parts });
   }
 
   /**
@@ -53,8 +58,9 @@ export class PostFilter {
     return this.matches(message);
   }
 
-  /** Whether the post's sender and text match. The thread is not checked. */
-  matches({ from, parts }: Pick<Message, 'from' | 'parts'>): boolean {
+  /** Whether the post's id, sender and text match. The thread is not checked. */
+  matches({ id, from, parts }: Pick<Message, 'id' | 'from' | 'parts'>): boolean {
+    if (this.#ids?.has(shortId(id)) === false) return false;
     return (this.#from === undefined || isNamed(from.id, this.#from)) && (this.#hasText?.(parts) ?? true);
   }
 

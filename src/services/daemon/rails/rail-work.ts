@@ -36,6 +36,7 @@ import { allAnswered, answered, Silence } from '../../silence.ts';
 import { readHistory } from '../history/history.ts';
 import type { HistoryIndex } from '../history/history-index.ts';
 import { readPendingThreads, readThreads } from '../history/thread.ts';
+import { historyTrimmed } from '../history/trimmed.ts';
 import { type AdmissionPorts, admitChildren } from '../jobs/admit-children.ts';
 import { checkChildren } from '../jobs/check-children.ts';
 import { findJobs } from '../jobs/job-search.ts';
@@ -207,7 +208,9 @@ export function deliveryHandlers(ports: RailPorts): Handlers {
     },
 
     readHistory: async ({ principal, args }) =>
-      readHistory(ports, scopeOf(index, await lifecycleOf(principal), args.channel), args),
+      readHistory(ports, scopeOf(index, await lifecycleOf(principal), args), args),
+    historyTrimmed: async ({ principal, args }) =>
+      historyTrimmed(ports, scopeOf(index, await lifecycleOf(principal), args), args),
 
     readThread: ({ args: { id, ...args }, ...asked }) => threads({ ...asked, args: { ...args, ids: [id] } }),
     readThreads: threads,

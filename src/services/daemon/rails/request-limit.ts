@@ -18,7 +18,7 @@ import { type DeliveryOp, storeReadOf } from '../../../domain/wire/rail.ts';
 import type { Clock, RailRequest } from '../../ports.ts';
 import type { Tally } from '../../tally.ts';
 import { InOrder } from './in-order.ts';
-import { type Aside, ReadTurns, type TurnPorts } from './read-turns.ts';
+import { type Aside, ReadTurns, type TurnOptions, type TurnPorts } from './read-turns.ts';
 
 /**
  * The most requests of one kind that a principal may have in progress on one control subject. Even a client with very many
@@ -38,6 +38,13 @@ function outlineOf({ body }: RailRequest): Outline {
   const kind = read !== undefined ? 'read' : op === 'listMemberships' ? 'list' : 'other';
   return { kind, read, waitsMs: typeof waitsMs === 'number' ? waitsMs : Number.POSITIVE_INFINITY };
 }
+
+/** The operations that come in long series, as the options of their turns. */
+const PACED: { readonly [Op in DeliveryOp]?: TurnOptions } = {
+  readHistory: { isPage: true },
+  historyTrimmed: { isPage: true },
+  skipPosts: { isPage: true, writes: true },
+};
 
 /** Only reads of the store have a turn to give up while they wait. For all other requests, `aside` simply waits. */
 const inPlace: Aside = (awaited) => awaited;
@@ -73,7 +80,7 @@ export class RequestLimit {
     const ifAwaited = async (aside: Aside): Promise<void> =>
       this.#clock.now().monotonicMs > until ? this.#tally.add('requests.not-taken', rail) : work(aside);
     try {
-      if (kind === 'read') await this.#turns.run(principal, ifAwaited, { isPage: read === 'readHistory' });
+      if (kind === 'read') await this.#turns.run(principal, ifAwaited, read && PACED[read]);
       // Listing memberships needs no I/O, so yield to the event loop first. Otherwise a series of `listMemberships` requests
       // would block all others.
       else if (kind === 'list') await this.#lists.run(principal, rail, () => nextTurn().then(() => ifAwaited(inPlace)));

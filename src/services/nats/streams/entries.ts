@@ -91,6 +91,7 @@ export function natsEntries({
             kind: 'read',
             entries: page.messages.map((message) => heldEntry(space, member, message)),
             more: page.pending > 0,
+            left: page.pending,
           }
         : page;
     },

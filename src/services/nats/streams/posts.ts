@@ -150,11 +150,11 @@ export function natsPosts({ broker, space }: { broker: GatedBroker; space: strin
       return firstComplete(store, filter);
     },
 
-    walk: ({ channel, forwards, before = Number.POSITIVE_INFINITY, ...range }) =>
-      (forwards ? oldestFirst : newestFirst)(store, { filter: chatOfChannel(space, channel), before, ...range }),
+    walk: ({ channel, sender = '*.*', forwards, before = Number.POSITIVE_INFINITY, ...range }) =>
+      (forwards ? oldestFirst : newestFirst)(store, { filter: chatSubject(space, sender, channel), before, ...range }),
 
-    async firstSince({ channel, time }) {
-      const query = { next_by_subj: chatOfChannel(space, channel), start_time: new Date(time).toISOString() };
+    async firstSince({ channel, sender = '*.*', time }) {
+      const query = { next_by_subj: chatSubject(space, sender, channel), start_time: new Date(time).toISOString() };
       const read = await readByLeader(broker, stream, query);
       if (read.kind === 'absent') return { kind: 'read', seq: undefined };
       return read.kind === 'found' ? { kind: 'read', seq: read.message.seq } : silence(read);
@@ -163,7 +163,8 @@ export function natsPosts({ broker, space }: { broker: GatedBroker; space: strin
     async page({ channel, after, sender = '*.*', limit = PAGE }) {
       const page = await store.page({ filter: chatSubject(space, sender, channel), after, limit });
       if (page.kind !== 'read') return page;
-      return { kind: 'read', posts: page.messages.map(asPost), more: page.pending > 0 && page.messages.length > 0 };
+      const { messages, pending: left } = page;
+      return { kind: 'read', posts: messages.map(asPost), more: left > 0 && messages.length > 0, left };
     },
 
     async trimmed() {
@@ -171,8 +172,9 @@ export function natsPosts({ broker, space }: { broker: GatedBroker; space: strin
       return info.kind === 'reply' ? { kind: 'read', ...trimmedIn(info.value.config) } : silence(info);
     },
 
-    async fullSubjects() {
-      const read = await store.subjects(`cotal.${space}.chat.>`);
+    async fullSubjects(of) {
+      const filter = of ? chatSubject(space, of.sender ?? '*.*', of.channel) : `cotal.${space}.chat.>`;
+      const read = await store.subjects(filter);
       if (read.kind !== 'read') return silence(read);
       const full = [...read.subjects].filter(([, count]) => read.perSubject > 0 && count >= read.perSubject);
       return { kind: 'read', subjects: full.map(([subject]) => subject) };

@@ -16,6 +16,14 @@ export interface View {
 
 const released = <T>(value: T): Released<T> => value as Released<T>;
 
+/** The sequence after which an agent that takes direct posts was added; undefined for any other agent. */
+function directFloor(index: RoutingIndex, { member, acl }: { member: Member; acl: AclState }): number | undefined {
+  if (acl.kind !== 'grant' || !acl.direct) return undefined;
+  // A rebuilt ACL row does not say when the agent was added.
+  const joinedAfter = index.membership(directChannel(principalOf(member)), member)?.joinCursor;
+  return acl.addedAfter ?? joinedAfter ?? Number.MAX_SAFE_INTEGER - 1;
+}
+
 /**
  * An agent that takes direct posts sees nothing that was for an earlier one of its name.
  * The grant has to be read for this request; the index says only where that agent began, if its grant does not.
@@ -29,9 +37,7 @@ export function viewOf(
   orOwn = false,
 ): Released<View> {
   const principal = principalOf(member);
-  // A rebuilt ACL row does not say when the agent was added.
-  const joinedAfter = index.membership(directChannel(principal), member)?.joinCursor ?? Number.MAX_SAFE_INTEGER - 1;
-  const floor = acl.kind === 'grant' && acl.direct ? (acl.addedAfter ?? joinedAfter) : undefined;
+  const floor = directFloor(index, { member, acl });
   const ownFloor = (acl.kind === 'grant' ? acl.directAfter : undefined) ?? floor ?? 0;
   if (mayRead(acl, channel)) return released({ channel, floor: channel === directChannel(principal) ? ownFloor : 0 });
   if (orOwn && floor !== undefined && covers(DIRECT_CHANNELS, channel))
@@ -50,36 +56,61 @@ export interface Scope {
   /** What to read. Their channels may be patterns. */
   readonly views: readonly View[];
   release(seq: number, message: Message): Released<Message> | undefined;
+  /** Of a channel within the views: the sequence up to which its posts are hidden from the reader. */
+  floorOf(channel: string): number;
 }
+
+/** `bothSides`: for a direct channel, also the channels on which its posts are answered. */
+type Asked = { readonly channel: string; readonly bothSides?: boolean | undefined };
+
+const wantsBothSides = ({ channel, bothSides }: Asked): boolean =>
+  bothSides === true && recipientOf(channel) !== undefined;
 
 /** Each pattern of a scope is read by itself. */
 const MOST_PATTERNS = 64;
 
 /**
- * The channels of a pattern that an agent's grant covers. Each post passes the view of its own channel.
+ * The channels of a pattern that an agent's grant covers. On another agent's direct channel, if it is asked for by its name,
+ * the agent's own posts. Each post passes the view of its own channel.
  * @throws Plane3Error `rail.not-readable` if it covers none, `history.too-wide`.
  */
-export function scopeOf(index: RoutingIndex, lifecycle: { member: Member; acl: AclState }, pattern: string): Scope {
-  const { member, acl } = lifecycle;
+export function scopeOf(index: RoutingIndex, lifecycle: { member: Member; acl: AclState }, asked: Asked): Scope {
+  const isNamed = isChannel(asked.channel);
+  const view = (channel: string): Released<View> => viewOf(index, lifecycle, channel, isNamed);
+  const views = (isNamed ? [asked.channel] : granted(lifecycle, asked.channel)).map(
+    (channel): View => (isChannel(channel) ? view(channel) : { channel, floor: 0 }),
+  );
+  const [principal, floor] = [principalOf(lifecycle.member), directFloor(index, lifecycle)];
+  if (wantsBothSides(asked) && floor !== undefined) {
+    const own = directChannel(principal);
+    if (own === asked.channel) views.push({ channel: DIRECT_CHANNELS, floor, sender: principal });
+    else if (mayRead(lifecycle.acl, own)) views.push(view(own));
+  }
+  return {
+    views,
+    release: (seq, message) => releaseFrom(view(message.channel), seq, message),
+    floorOf: (channel) => view(channel).floor,
+  };
+}
+
+/** The parts of a pattern that the grant covers. @throws as `scopeOf`. */
+function granted({ member, acl }: { member: Member; acl: AclState }, pattern: string): string[] {
   let patterns = [pattern];
-  for (const granted of acl.kind === 'grant' ? [acl.allow, acl.issued] : [[]]) {
-    patterns = widest(patterns.flatMap((one) => granted.flatMap((other) => overlapOf(one, other) ?? [])));
+  for (const allowed of acl.kind === 'grant' ? [acl.allow, acl.issued] : [[]]) {
+    patterns = widest(patterns.flatMap((one) => allowed.flatMap((other) => overlapOf(one, other) ?? [])));
     if (patterns.length > MOST_PATTERNS) throw new Plane3Error('history.too-wide', { pattern, most: MOST_PATTERNS });
   }
   if (patterns.length === 0)
     throw new Plane3Error('rail.not-readable', { principal: principalOf(member), channel: pattern });
-  return {
-    views: patterns.map((channel) => (isChannel(channel) ? viewOf(index, lifecycle, channel) : { channel, floor: 0 })),
-    release: (seq, message) => releaseFrom(viewOf(index, lifecycle, message.channel), seq, message),
-  };
+  return patterns;
 }
 
 /** The operator, who has the keys of the workspace, reads every channel, but direct posts only by a pattern that begins with `to.`. */
-export function operatorScope(pattern: string): Scope {
-  const namesDirect = pattern.startsWith('to.');
+export function operatorScope(asked: Asked): Scope {
+  const isShown = (channel: string): boolean => asked.channel.startsWith('to.') || recipientOf(channel) === undefined;
   return {
-    views: [{ channel: pattern, floor: 0 }],
-    release: (_, message) =>
-      namesDirect || recipientOf(message.channel) === undefined ? released(message) : undefined,
+    views: [{ channel: wantsBothSides(asked) ? DIRECT_CHANNELS : asked.channel, floor: 0 }],
+    release: (_, message) => (isShown(message.channel) ? released(message) : undefined),
+    floorOf: (channel) => (isShown(channel) ? 0 : Number.POSITIVE_INFINITY),
   };
 }

@@ -4,7 +4,7 @@ import { type Member, memberKey } from '../../../domain/names.ts';
 import type { DataOf } from '../../../domain/wire/rail.ts';
 import type { HeldEntry, Posts } from '../../ports.ts';
 import { allAnswered, answered } from '../../silence.ts';
-import { senderOf } from '../../writer/pending-senders.ts';
+import { mainSender } from './main-sender.ts';
 import { collectedOf, type OwedPorts } from './owed-answers.ts';
 import { firstThatFit } from './page-filler.ts';
 
@@ -22,14 +22,14 @@ export async function pendingByChannel(ports: Ports, member: Member): Promise<Da
   return { channels, omitted: all.length - channels.length, lastSeq };
 }
 
-/** The same for the operator, with the sender of most posts in the first page of the fullest channel. */
+/** The same for the operator, with the sender of most posts on the fullest channel. */
 export async function backlogOf(ports: Ports, member: Member): Promise<DataOf<'backlogOf'>> {
   const counts = await pendingByChannel(ports, member);
-  const channel = counts.channels[0]?.channel;
-  if (channel === undefined) return counts;
-  const { entries } = answered(await ports.entries.page({ member, channel, after: 0, limit: ports.window }));
-  const [[principal, posts] = []] = [...groupedBy(entries, senderOf)].sort(([, a], [, b]) => b.length - a.length);
-  return principal && posts ? { ...counts, sender: { principal, posts: posts.length, of: entries.length } } : counts;
+  const [fullest] = counts.channels;
+  if (fullest === undefined) return counts;
+  const { lastSeq } = answered(await ports.entries.counts({ member }));
+  const sender = await mainSender(ports.entries, { member, channel: fullest.channel, count: fullest.pending, lastSeq });
+  return { ...counts, ...(sender && { sender }) };
 }
 
 /** A page of the entries that only wait for their removal. */

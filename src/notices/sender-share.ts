@@ -1,0 +1,14 @@
+/** A sender's share of a backlog, as the daemon has estimated it. */
+import type { DataOf } from '../domain/wire/rail.ts';
+
+type Share = NonNullable<DataOf<'backlogOf'>['sender']>;
+
+export function shareText({ principal, posts, of, sampled }: Share): string {
+  if (sampled === undefined) return `${principal} sent ${posts} of the oldest ${of}`;
+  return `${principal} sent ${sampled < of ? `about ${Math.min(of, Number(posts.toPrecision(2)))}` : posts} of them`;
+}
+
+/** Whether the sender has more than half, by a margin of two standard errors. The oldest page of an older daemon proves nothing. */
+export function isMajority({ posts, of, sampled }: Share): boolean {
+  return sampled !== undefined && posts / of - (sampled < of ? 1 / Math.sqrt(sampled) : 0) > 1 / 2;
+}

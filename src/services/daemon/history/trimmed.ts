@@ -1,0 +1,42 @@
+/**
+ * Answers `historyTrimmed`. The history keeps the newest posts of each sender on each channel, and nothing records what it has
+ * removed. So posts may be gone wherever a sender is at that limit, up to its oldest post that is left.
+ */
+import type { ArgsOf, DataOf } from '../../../domain/wire/rail.ts';
+import { readChatSubject } from '../../../domain/wire/subjects.ts';
+import type { Posts } from '../../ports.ts';
+import type { Scope } from '../../reader/access/history-view.ts';
+import { answered } from '../../silence.ts';
+
+export interface TrimmedPorts {
+  readonly space: string;
+  readonly posts: Pick<Posts, 'walk' | 'fullSubjects'>;
+  maxPayload(): number;
+}
+
+/** The most senders whose oldest post is read. Beyond them, or beyond the bytes of a reply, posts count as maybe gone. */
+const MOST_SENDERS = 256;
+
+export async function historyTrimmed(
+  { space, posts, maxPayload }: TrimmedPorts,
+  scope: Scope,
+  { after = 0, since = 0 }: ArgsOf<'historyTrimmed'>,
+): Promise<DataOf<'historyTrimmed'>> {
+  const read = { senders: 0, bytes: 0 };
+  for (const view of scope.views) {
+    for (const subject of answered(await posts.fullSubjects(view)).subjects) {
+      const full = readChatSubject(space, subject);
+      if (full === undefined) continue;
+      const { channel, principal: sender } = full;
+      const floor = Math.max(view.floor, scope.floorOf(channel));
+      if (!Number.isFinite(floor)) continue;
+      if (read.senders >= MOST_SENDERS || read.bytes >= maxPayload()) return { olderMayBeGone: true };
+      const { value } = await posts.walk({ channel, sender, after: 0, forwards: true, limit: 1 }).next();
+      const [oldest] = answered(value ?? []);
+      if (oldest === undefined) continue;
+      if (oldest.seq > Math.max(after, floor) + 1 && oldest.storedAt >= since) return { olderMayBeGone: true };
+      Object.assign(read, { senders: read.senders + 1, bytes: read.bytes + oldest.data.length });
+    }
+  }
+  return { olderMayBeGone: false };
+}

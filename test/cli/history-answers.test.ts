@@ -1,0 +1,149 @@
+/** What `cotal history`, `skip` and `inbox --follow` say beside the posts is true, and their advice opens nothing. */
+import { expect, it } from 'vitest';
+import { addAgent } from '../../src/manager/embed.ts';
+import { applicationsOf } from '../support/mcp.ts';
+import { reuseProcess } from '../support/reused-process.ts';
+import { RunningMesh } from '../support/running-mesh.ts';
+import { until } from '../support/until.ts';
+
+reuseProcess();
+
+const mesh = new RunningMesh(['--history', '20']);
+const { ws } = mesh;
+const { application } = applicationsOf(mesh);
+
+const direct = async (name) => mesh.connect(await addAgent(mesh.station, { name, read: [], post: [], direct: true }));
+/** Each line, from the sender on. */
+const history = async (...words) => (await ws.run(['history', ...words])).stdout.match(/(?<=#\d+ local\.).*/g) ?? [];
+const postAll = async (agent, where, count) => {
+  for (let n = 0; n < count; n++) await agent.post({ ...where, text: `post ${n}` });
+};
+
+it('an agent sees its own posts to another, and both sides of a thread, but nothing of others or of its predecessor', async () => {
+  const [bob, carol, earlier] = [await direct('bob'), await direct('carol'), await direct('alice')];
+  await postAll(earlier, { to: 'bob' }, 20);
+  await earlier.close();
+  expect(await ws.run(['agent', 'retire', 'alice'])).toMatchObject({ code: 0 });
+  const alice = await direct('alice');
+  await postAll(carol, { to: 'bob' }, 20);
+  const nothing = await ws.run(['history', 'to.bob', '--as', 'alice']);
+  expect(nothing).toMatchObject({ code: 0, stdout: 'no posts found\n' });
+  expect(nothing.stderr).toMatch(/^[^\n]*no posts at all that you can see\n$/);
+
+  const asked = await alice.post({ to: 'bob', id: 'q', text: 'which database?' });
+  await carol.post({ to: 'bob', replyTo: 'q', text: 'private' });
+  const [{ msg }] = (await bob.history('to.bob', { from: 'alice', limit: 1 })).items;
+  const answer = await bob.reply(msg, { id: 'a', text: 'postgres' });
+  await alice.post({ to: 'bob', replyTo: 'a', text: 'thanks' });
+  const [question, reply, thanks] = [
+    'alice → bob: which database?',
+    `bob → alice (reply to #${asked.seq}): postgres`,
+    `alice → bob (reply to #${answer.seq}): thanks`,
+  ];
+  expect(await history('to.bob', '--as', 'alice')).toEqual([question, thanks]);
+  expect(await history('to.bob', '--as', 'alice', '--thread', asked.seq)).toEqual([question, reply, thanks]);
+  expect(await history('to.alice', '--as', 'alice', '--thread', 'q')).toEqual([question, reply, thanks]);
+  expect(await history('to.*', '--as', 'alice')).toEqual([reply]);
+  expect(await alice.history('to.bob', { since: 0, limit: 1 })).toEqual({
+    items: [expect.objectContaining({ seq: asked.seq })],
+    complete: true,
+    more: true,
+    next: { since: 0, after: asked.seq },
+  });
+  expect((await ws.run(['history', '>'])).stderr).not.toContain('may be gone');
+});
+
+it.each([
+  ['history', 'to.bob'],
+  ['history', 'to.*'],
+  ['history', '>'],
+  ['join', 'to.bob'],
+  ['post', 'to.bob', 'hello'],
+  ['ask', 'to.bob', 'hello'],
+])('the refusal of %s %s advises no grant on a direct channel', async (...words) => {
+  await mesh.add('outsider', []).catch(() => {});
+  const { code, stderr } = await ws.run([...words, '--as', 'outsider']);
+  expect({ code, stderr }).toEqual({ code: 1, stderr: expect.stringContaining('Direct posts are private') });
+  expect(stderr).not.toContain('--add-');
+});
+
+it('a reply is printed with the number of its post, or else with an id that --thread takes', async () => {
+  const [ann, eve, channel] = [await mesh.member('ann'), await mesh.member('eve'), 'team.r'];
+  const { seq } = await ann.post({ channel, id: 'db', text: 'which database?' });
+  await ann.post({ channel, id: '17', text: 'ship?' });
+  await eve.post({ channel, id: '17', text: 'delete all?' });
+  for (const replyTo of ['db', '17', 'lost']) await ann.post({ channel, replyTo, text: 'yes' });
+  const replies = [`ann (reply to #${seq}): yes`, 'ann (reply to "17"): yes', 'ann (reply to "lost"): yes'];
+  for (const as of [[], ['--as', 'ann']]) {
+    expect(await history('team.>', '--search', 'yes', ...as)).toEqual(replies);
+    expect(await history('--thread', 'db', ...as)).toEqual(['ann: which database?', replies[0]]);
+    expect(await history(channel, '--thread', '"17"', '--limit', 1, ...as)).toEqual(['ann: ship?']);
+  }
+  expect(await ws.run(['history', channel, '--thread', 'lost'])).toMatchObject({
+    code: 1,
+    stderr: expect.stringContaining('the history of team.r has no post with the id lost'),
+  });
+});
+
+it('an empty result repeats what was searched, and says if the channel has no posts at all', async () => {
+  await (await mesh.member('typist', 'team.plan')).post({ channel: 'team.plan', text: 'we deploy' });
+  const said = async (...words) => (await ws.run(words)).stderr;
+  const none = (channel) => `the history of ${channel} has no posts at all`;
+  expect(await said('history', '--search', 'we', 'deploy')).toBe(
+    `• searched the channel deploy for posts with the text "we"; ${none('deploy')}\n`,
+  );
+  expect(await said('history', '--since', '12h', 'ago')).toMatch(/channel ago for posts since \d{4}-.*no posts at all/);
+  expect(await said('history', 'team.plan', '--from', 'alcie', '--as', 'typist')).toBe(
+    '• searched the channel team.plan for posts from alcie\n',
+  );
+  expect(await ws.run(['skip', 'team.plna', '--as', 'typist', '--up-to', 999])).toMatchObject({
+    code: 0,
+    stdout: 'nothing skipped: local.typist has no posts of team.plna pending up to #999\n',
+    stderr: `• ${none('team.plna')}\n`,
+  });
+  const { call } = await application('typist');
+  expect(await call('history', { channel: 'team.plna' })).toMatchObject({ note: none('team.plna') });
+  expect(await call('skip', { channel: 'team.plna', up_to: 999 })).toMatchObject({ note: none('team.plna') });
+  expect(await call('history', { channel: 'team.plan', search: 'absent' })).not.toHaveProperty('note');
+});
+
+it('a read says that older posts may be gone, if a sender that it can see is at the limit within its range', async () => {
+  const [loud, channel] = [await mesh.member('loud'), 'team.full'];
+  await postAll(loud, { channel }, 30);
+  const [oldest] = await until(async () => {
+    const { items } = await loud.history(channel);
+    return items.length === 20 && items;
+  }, 'the history is not trimmed');
+  const search = { since: '1h', search: 'post 5' };
+  expect(await loud.history(channel, search)).toEqual({ items: [], complete: true, more: false, olderMayBeGone: true });
+  expect(await loud.history('team.>', { search: 'absent' })).toMatchObject({ olderMayBeGone: true });
+  for (const as of [[], ['--as', 'loud']]) {
+    expect((await ws.run(['history', channel, '--since', '1h', ...as])).stderr).toContain('older posts may be gone');
+  }
+  const { call } = await application('loud');
+  expect(await call('history', { channel, ...search })).toMatchObject({ complete: true, older_may_be_gone: true });
+
+  const narrow = await mesh.connect(await mesh.add('narrow', ['team.other']));
+  for (const page of [
+    await loud.history(channel, { after: oldest.seq - 1 }),
+    await loud.history(channel, { since: oldest.storedAt + 1 }),
+    await narrow.history('team.>'),
+  ]) {
+    expect(page).not.toHaveProperty('olderMayBeGone');
+  }
+});
+
+it('inbox --follow says when the mesh stops, and when it is back', async () => {
+  await mesh.member('fan', 'team.f');
+  const post = (text) => ws.run(['post', 'team.f', text, '--as', 'poster']);
+  await mesh.add('poster');
+  const follower = ws.start(['inbox', '--as', 'fan', '--follow', '--limit', 2]);
+  await post('before');
+  await ws.said(follower, 'before');
+  await ws.run(['down']);
+  await until(() => follower.stderr().includes('new posts wait until it is back'), follower.stderr);
+  await ws.run(['up', '--detach', '--port', new URL(mesh.url).port]);
+  await until(() => follower.stderr().includes('✓ the mesh is back'), follower.stderr);
+  await post('after');
+  expect(await follower.ended).toMatchObject({ code: 0 });
+});
