@@ -42,7 +42,7 @@ import { Start, type StartRequest } from './services/daemon/start.ts';
 import { stopSignals } from './services/daemon/stop-signals.ts';
 import { systemServices } from './services/daemon/system-services.ts';
 import { Fence } from './services/fence.ts';
-import { StallRecorder } from './services/local/clock.ts';
+import { StallRecorder, systemPause } from './services/local/clock.ts';
 import { Sweeper } from './services/nats/system/sweep.ts';
 import type { Clock, Journal, SecretStore } from './services/ports.ts';
 import type { Tally } from './services/tally.ts';
@@ -120,7 +120,7 @@ export function createDaemon(options: DaemonOptions): DeliveryDaemon {
   const sweeper = () => new Sweeper({ source: start.sweepSource, tally, gate: periods.gate, servers });
   const handlers = {
     ...adminHandlers({ proof, sweeper, store: () => start.store, own: () => start.keeper.current.claims.name }),
-    ...roomHandlers(() => periods.broker(), space),
+    ...roomHandlers(() => periods.broker(), space, { clock, pause: systemPause }),
     ...renewal.handlers(() => childOf(actor, 'credential')),
   };
   // The process's health checks and signal handlers.

@@ -3,6 +3,7 @@ import { entriesContract } from './entries.contract.ts';
 import type { Fixture } from './fixture.ts';
 import { leaseRowsContract } from './lease-rows.contract.ts';
 import { outcomesContract } from './outcomes.contract.ts';
+import { ownCopiesContract } from './own-copies.contract.ts';
 import { postsContract } from './posts.contract.ts';
 import { railsContract } from './rails.contract.ts';
 import { restartContract } from './restart.contract.ts';
@@ -15,6 +16,7 @@ export function keepsEveryContract(on: () => Fixture): void {
     postsContract,
     entriesContract,
     copiesContract,
+    ownCopiesContract,
     rowsContract,
     rowWatchContract,
     leaseRowsContract,

@@ -3,6 +3,7 @@
  * every fixture there is: memory (`memory.test.ts`) and a real nats-server (`test/integration/nats/contract.test.ts`).
  */
 
+import type { OwnCopies } from '../../src/client/reading/copies.ts';
 import { type Member, memberKey } from '../../src/domain/names.ts';
 import { encodeEntry } from '../../src/domain/wire/entry.ts';
 import type { RailName } from '../../src/domain/wire/subjects.ts';
@@ -57,6 +58,8 @@ export interface Fixture {
     row: unknown;
   }): Promise<number>;
   take(member: Member, limit: number): Promise<Taken[]>;
+  /** The member's consumer as its client uses it. */
+  ownCopies(member: Member): Pick<OwnCopies, 'pull' | 'unconfirmed'>;
   confirm(member: Member, seq: number): Promise<void>;
   terminate(member: Member, seq: number): Promise<void>;
   /** What was taken stays in the store, and its durable never delivers it again. */

@@ -8,6 +8,8 @@ import { memoryDeliveryPorts } from '../support/memory/delivery-ports.ts';
 import { Faults } from '../support/memory/faults.ts';
 import { MemoryJournal } from '../support/memory/journal.ts';
 import { memoryLeaseRows } from '../support/memory/lease-rows.ts';
+import { Line } from '../support/memory/line.ts';
+import { memoryOwnCopies } from '../support/memory/own-copies.ts';
 import { encodeRow } from '../support/memory/rows.ts';
 import { Wire } from '../support/memory/wire.ts';
 import type { Fixture, Ports, Trouble } from './fixture.ts';
@@ -88,6 +90,7 @@ export function memoryFixture(): Fixture {
       return seqOf(bucketOf[bucket].publish({ subject: keySubject(name[bucket], key), data, headers }));
     },
     take: async (member, limit) => broker.deliveries.take(member, limit),
+    ownCopies: (member) => memoryOwnCopies(new Line({ broker, pause: (ms) => clock.sleep(ms) }), member),
     confirm: async (member, seq) => broker.deliveries.confirm(member, seq),
     terminate: async (member, seq) => broker.deliveries.terminate(member, seq),
     passOver: async (member, seqs) => {

@@ -307,11 +307,12 @@ export class ServingPeriod {
     const keyed = withEpochKeys(all, epoch);
     this.reports.listening();
     const requestLimit = new RequestLimit({ ...this.#setting, receivedBytes: this.ports.receivedBytes });
+    const clientPorts = { demand: this.demand, requestHandOff: this.requestHandOff, pause };
     return this.ports.rails.serve({
       ...listener,
       request: (request) => {
         const answered = requestLimit.take(request, (aside) =>
-          trackClient(this, request, (each) => answerRequest(keyed, each, aside, epoch)),
+          trackClient(clientPorts, request, (each) => answerRequest(keyed, each, aside, epoch)),
         );
         answered.catch((error: unknown) => {
           const message = messageOf(error);

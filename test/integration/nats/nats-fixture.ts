@@ -1,6 +1,8 @@
 /** A real nats-server as a fixture of the contracts. */
 import { jetstream, jetstreamManager } from '@nats-io/jetstream';
 import { createInbox, headers, type NatsConnection } from '@nats-io/nats-core';
+import { Epochs } from '../../../src/client/epochs.ts';
+import { OwnCopies } from '../../../src/client/reading/copies.ts';
 import { inboxPrefix } from '../../../src/domain/auth/permissions.ts';
 import { type Member, memberKey } from '../../../src/domain/names.ts';
 import { LEASE_WRITE_KEY } from '../../../src/domain/wire/format.ts';
@@ -49,6 +51,7 @@ export async function natsFixture(): Promise<NatsFixture> {
   const tally = new Tally();
   const residents: DaemonConnection[] = [];
   const agents = new Map<string, NatsConnection>();
+  const prefixes = new Map<string, string>();
   const ackOf = new Map<string, string>();
   let count = 0;
 
@@ -136,6 +139,7 @@ export async function natsFixture(): Promise<NatsFixture> {
     member: async ({ allow = ['>'] } = {}) => {
       const { member, credential } = await mesh.addAgent({ name: `agent${++count}`, read: allow, post: [] });
       agents.set(memberKey(member), await mesh.connect(credential));
+      prefixes.set(memberKey(member), inboxPrefix(credential.publicKey));
       return member;
     },
     post: async ({ from, channel, data }) => publish(await posterOf(from), chatSubject(space, from, channel), data),
@@ -159,6 +163,13 @@ export async function natsFixture(): Promise<NatsFixture> {
         taken.push({ seq: copy.seq, data: copy.data });
       }
       return taken;
+    },
+    ownCopies: (member) => {
+      const connection = agents.get(memberKey(member));
+      const prefix = prefixes.get(memberKey(member));
+      const broker = new GatedBroker({ connection, gate: () => undefined, timeoutMs: TIMEOUT_MS, inboxPrefix: prefix });
+      const daemon = { epochs: new Epochs(() => connection) };
+      return new OwnCopies({ broker, daemon, space, member, journal, tally });
     },
     confirm: (member, seq) => settle(member, seq, '+ACK'),
     terminate: (member, seq) => settle(member, seq, '+TERM'),

@@ -85,9 +85,10 @@ export class MemoryBroker {
     this.fanout = undefined;
   }
 
-  /** Expires old messages. Called after the clock was advanced. */
+  /** Expires old messages and deliveries. Called after the clock was advanced. */
   tick(): void {
     this.lease.age();
+    this.deliveries.tick();
   }
 
   #tell(): void {

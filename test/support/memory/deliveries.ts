@@ -1,8 +1,9 @@
 /** The members' side of DLV: their durable consumers, and the events that a copy was confirmed or terminated. */
-import { type Member, memberKey, readMember } from '../../../src/domain/names.ts';
+import { type Member, memberKey } from '../../../src/domain/names.ts';
 import { copiesOf } from '../../../src/domain/wire/subjects.ts';
 import type { Clock, MemberConsumerInfo } from '../../../src/services/ports.ts';
-import type { Kept, MemoryStream } from './stream.ts';
+import { type Delivered, MemoryConsumer } from './consumer.ts';
+import type { MemoryStream } from './stream.ts';
 
 export interface Settlement {
   readonly member: Member;
@@ -10,63 +11,52 @@ export interface Settlement {
   readonly how: 'confirmed' | 'terminated';
 }
 
-const ACK_WAIT_MS = 60_000;
-const MAX_ACK_PENDING = 1_000;
-
 export class MemoryDeliveries {
   readonly #clock: Clock;
   readonly #stream: MemoryStream;
   readonly #space: string;
-  /** For each member's consumer: the copies that were delivered but not acknowledged, and when they were delivered. */
-  readonly #durables = new Map<string, Map<number, number>>();
-  /** The highest sequence that each consumer has delivered. */
-  readonly #delivered = new Map<string, number>();
-  /** Copies that still exist although their consumer considers them settled. */
-  readonly #passedOver = new Set<number>();
+  readonly #durables = new Map<string, { member: Member; consumer: MemoryConsumer }>();
   readonly #listeners = new Set<(news: Settlement) => void>();
 
   constructor({ clock, stream, space }: { clock: Clock; stream: MemoryStream; space: string }) {
     this.#clock = clock;
     this.#stream = stream;
     this.#space = space;
+    stream.listen(() => this.tick());
   }
 
   add(member: Member): void {
-    if (!this.#durables.has(memberKey(member))) this.#durables.set(memberKey(member), new Map());
+    if (this.of(member) !== undefined) return;
+    const filter = copiesOf(this.#space, member);
+    const consumer = new MemoryConsumer({ clock: this.#clock, stream: this.#stream, filter });
+    this.#durables.set(memberKey(member), { member, consumer });
   }
   remove(member: Member): void {
     this.#durables.delete(memberKey(member));
   }
+  of(member: Member): MemoryConsumer | undefined {
+    return this.#durables.get(memberKey(member))?.consumer;
+  }
 
-  /** Delivers at most `limit` copies, oldest first. Copies that await an acknowledgement are left out. */
-  take(member: Member, limit: number): Kept[] {
-    const taken = this.#durables.get(memberKey(member));
-    if (taken === undefined) throw new Error(`${memberKey(member)} has no durable`);
-    const now = this.#clock.now().wallMs;
-    const all = this.#stream.page({ filter: copiesOf(this.#space, member), after: 0, limit: MAX_ACK_PENDING }).kept;
-    const free = all.filter(
-      ({ seq }) => !this.#passedOver.has(seq) && now - (taken.get(seq) ?? Number.NEGATIVE_INFINITY) >= ACK_WAIT_MS,
-    );
-    const next = free.slice(0, limit);
-    for (const { seq } of next) taken.set(seq, now);
-    const last = next.at(-1)?.seq ?? 0;
-    this.#delivered.set(memberKey(member), Math.max(last, this.#delivered.get(memberKey(member)) ?? 0));
-    return next;
+  /** Called when a copy was stored, or time has gone by. */
+  tick(): void {
+    for (const { consumer } of this.#durables.values()) consumer.tick();
+  }
+
+  take(member: Member, limit: number): Delivered[] {
+    const consumer = this.of(member);
+    if (consumer === undefined) throw new Error(`${memberKey(member)} has no durable`);
+    return consumer.take(limit);
   }
 
   info(member: Member): { kind: 'absent' } | ({ kind: 'read' } & MemberConsumerInfo) {
-    const taken = this.#durables.get(memberKey(member));
-    if (taken === undefined) return { kind: 'absent' };
-    const delivered = this.#delivered.get(memberKey(member)) ?? 0;
-    const all = this.#stream.page({ filter: copiesOf(this.#space, member), after: delivered, limit: MAX_ACK_PENDING });
-    const floor = taken.size === 0 ? delivered : Math.min(...taken.keys()) - 1;
-    return { kind: 'read', floor, deliveredTo: delivered, pending: all.kept.length, unconfirmed: taken.size };
+    const info = this.of(member)?.info();
+    return info === undefined ? { kind: 'absent' } : { kind: 'read', ...info };
   }
 
-  /** Simulates a broker that keeps a copy but has forgotten that it must deliver it. */
+  /** Simulates a broker that keeps a delivered copy but has forgotten that it must deliver it again. */
   passOver(member: Member, seq: number): void {
-    this.#durables.get(memberKey(member))?.delete(seq);
-    this.#passedOver.add(seq);
+    this.of(member)?.forget(seq);
   }
 
   /** The member confirms a copy that it surfaced. There is no event if the copy was purged. */
@@ -76,28 +66,26 @@ export class MemoryDeliveries {
   terminate(member: Member, seq: number): void {
     this.#settle({ member, seq, how: 'terminated' });
   }
-  /** The member gives a copy back. It is delivered again at the next request. */
   release(member: Member, seq: number): void {
-    this.#durables.get(memberKey(member))?.delete(seq);
+    this.of(member)?.giveBack(seq, 0);
   }
 
   /**
    * Called after a purge. The broker terminates purged copies that were in flight. A copy deleted by its sequence stays
-   * in flight for its consumer.
+   * in flight for its consumer, until it is due again.
    */
   purged(): void {
-    for (const [key, taken] of this.#durables) {
-      const member = readMember(key);
-      for (const seq of [...taken.keys()]) {
+    for (const { member, consumer } of this.#durables.values()) {
+      for (const seq of consumer.unconfirmed) {
         if (this.#stream.get(seq) !== undefined) continue;
-        taken.delete(seq);
-        if (member !== undefined) this.#tell({ member, seq, how: 'terminated' });
+        consumer.forget(seq);
+        this.#tell({ member, seq, how: 'terminated' });
       }
     }
   }
 
   #settle(news: Settlement): void {
-    const wasTaken = this.#durables.get(memberKey(news.member))?.delete(news.seq) ?? false;
+    const wasTaken = this.of(news.member)?.forget(news.seq) ?? false;
     const wasThere = this.#stream.remove(news.seq);
     if (!wasTaken && !wasThere) return;
     this.#tell(news);

@@ -2,12 +2,11 @@
  * Handles the requests in which a client announces that it is about to read posts, or reports what its readers are doing. Also
  * works out, from an agent's requests on `ctl.delivery`, whether its client is one that announces its reads.
  */
-import { setTimeout as pause } from 'node:timers/promises';
 import { memberKey } from '../../../domain/names.ts';
 import { clientOf } from '../../../domain/wire/rail.ts';
 import type { Announcement } from '../../../domain/wire/reports.ts';
 import type { RoutingIndex } from '../../../domain/writer/routing.ts';
-import type { RailRequest } from '../../ports.ts';
+import type { Pause, RailRequest } from '../../ports.ts';
 import type { ReaderDemand } from '../../reader/members/reader-demand.ts';
 import type { ReaderReports } from '../../reader/queries/reader-reports.ts';
 import type { Handlers } from './rail-work.ts';
@@ -58,7 +57,7 @@ export const readerHandlers = (ports: ReaderPorts): Handlers => ({
  * switches to a client that does not announce, the reply is delayed until the held-back copies are stored.
  */
 export async function trackClient(
-  { demand, requestHandOff }: ReaderPorts,
+  { demand, requestHandOff, pause }: Pick<ReaderPorts, 'demand' | 'requestHandOff'> & { readonly pause: Pause },
   request: RailRequest,
   answer: (request: RailRequest) => Promise<void>,
 ): Promise<void> {

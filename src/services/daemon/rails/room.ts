@@ -2,12 +2,12 @@
  * Answers `roomFor`: whether CHAT has space for an agent's post. Agents may not read the stream info of CHAT themselves,
  * because it lists all channels and senders.
  */
-import { setTimeout as pause } from 'node:timers/promises';
 import { leftIn } from '../../../domain/storage/chat-limit.ts';
 import { historyIn } from '../../../domain/storage/history-limit.ts';
 import { roomFor } from '../../../domain/storage/room-words.ts';
 import { chatSubject, streams } from '../../../domain/wire/subjects.ts';
 import type { GatedBroker } from '../../nats/connection/gated-broker.ts';
+import type { Clock, Pause } from '../../ports.ts';
 import { readStreamRoom, sendersAbove, writerBacklog } from '../../storage/store-size.ts';
 import type { Handlers } from './rail-work.ts';
 
@@ -16,6 +16,11 @@ import type { Handlers } from './rail-work.ts';
  * the first one took, but at most `mostMs`.
  */
 const REST = { factor: 3, mostMs: 300 };
+
+interface Time {
+  readonly clock: Clock;
+  readonly pause: Pause;
+}
 
 /**
  * Lets concurrent `roomFor` requests of one agent share a single read from the broker, because a client sends one request for
@@ -29,6 +34,11 @@ class SharedReads<T> {
    */
   readonly #next = new Map<string, Promise<T>>();
   readonly #rested = new Map<string, Promise<unknown>>();
+  readonly #time: Time;
+
+  constructor(time: Time) {
+    this.#time = time;
+  }
 
   join(principal: string, read: () => Promise<T>): Promise<T> {
     const next = this.#next.get(principal) ?? this.#readAfterRest(principal, read);
@@ -39,9 +49,10 @@ class SharedReads<T> {
   async #readAfterRest(principal: string, read: () => Promise<T>): Promise<T> {
     await this.#rested.get(principal);
     this.#next.delete(principal);
-    const began = performance.now();
+    const { clock, pause } = this.#time;
+    const began = clock.now().monotonicMs;
     const rest = async (): Promise<void> => {
-      await pause(Math.min(REST.factor * (performance.now() - began), REST.mostMs), undefined, { ref: false });
+      await pause(Math.min(REST.factor * (clock.now().monotonicMs - began), REST.mostMs));
       this.#rested.delete(principal);
     };
     const reading = read();
@@ -50,10 +61,10 @@ class SharedReads<T> {
   }
 }
 
-export function roomHandlers(broker: () => GatedBroker, space: string): Handlers {
+export function roomHandlers(broker: () => GatedBroker, space: string, time: Time): Handlers {
   const readRoom = () => Promise.all([readStreamRoom(broker(), streams(space).chat), writerBacklog(broker(), space)]);
-  const rooms = new SharedReads<Awaited<ReturnType<typeof readRoom>>>();
-  const histories = new SharedReads<Awaited<ReturnType<typeof sendersAbove>>>();
+  const rooms = new SharedReads<Awaited<ReturnType<typeof readRoom>>>(time);
+  const histories = new SharedReads<Awaited<ReturnType<typeof sendersAbove>>>(time);
   return {
     roomFor: async ({ principal, args }) => {
       const [chat, { floor, posts }] = await rooms.join(principal, readRoom);
