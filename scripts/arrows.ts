@@ -104,6 +104,7 @@ export const RULES: readonly Rule[] = [
   },
   { from: 'src/notices/', to: ['src/client/', 'src/domain/'], packages: 'any' },
   { from: 'src/work/', to: ['src/domain/', 'src/machines/', 'src/client/', 'src/services/'], packages: 'any' },
+  { from: 'src/session/', to: ['src/domain/', 'src/listen/', 'src/machines/', 'src/services/'], packages: 'any' },
   { from: 'src/manager/', to: ['src/domain/', 'src/machines/', 'src/services/'], packages: 'any' },
   {
     from: 'src/provider/',

@@ -11,7 +11,13 @@ const remove = (folder) => rmSync(folder, { recursive: true, force: true });
 remove('dist');
 // Each further checker would infer the types of the same machines again.
 execFileSync('tsc', ['-p', 'tsconfig.build.json', '--checkers', '1'], { stdio: 'inherit' });
-for (const path of ['provider/migrations', 'inspector/page', 'services/log/load-pino.cjs']) {
+for (const path of [
+  'provider/migrations',
+  'inspector/page',
+  'services/log/load-pino.cjs',
+  'session/plugin',
+  'session/hook.cjs',
+]) {
   cpSync(`src/${path}`, `dist/${path}`, { recursive: true });
 }
 // Those that scripts call in loops. A bundle has half a megabyte.

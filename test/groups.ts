@@ -87,7 +87,7 @@ export const groups: readonly Group[] = [
     needs: [programs('git'), registry, chromium],
     files: ['cli/package', 'scripts/prepare'],
   },
-  { name: 'applications', long: true, needs: [registry, namespaces], files: ['applications/**/*'] },
+  { name: 'applications', long: true, needs: [registry, namespaces, programs('tmux')], files: ['applications/**/*'] },
   { name: 'charts', long: true, pure: true, files: ['paths/live-and-drawn'] },
   { name: 'generated', long: true, pure: true, files: ['scripts/{diagrams,libraries}'] },
   { name: 'mutants', long: true, commands: [script('member-mutants.ts')] },
@@ -119,6 +119,8 @@ export const groups: readonly Group[] = [
       'integration/{daemon/embedded,manager/example,inspector/inspector}',
       // A team that talks in channels.
       'cli/{talk,whom}',
+      // Open sessions that ask each other.
+      'cli/session-story',
       // The README's examples.
       'cli/readme',
       // What the last release stored.

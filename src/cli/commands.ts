@@ -13,6 +13,11 @@ const daily: readonly CommandEntry[] = [
     load: () => import('./mesh/status.ts'),
   },
   { name: 'doctor', summary: 'find problems, and say how to solve them', load: () => import('./mesh/doctor.ts') },
+  {
+    name: 'session',
+    summary: 'start Claude Code, Codex or Gemini CLI as an agent that its posts reach',
+    load: () => import('./posts/session.ts'),
+  },
   { name: 'post', summary: 'post to a channel', load: () => import('./posts/post.ts') },
   {
     name: 'inbox',

@@ -53,6 +53,7 @@ import { readerMachine } from './reader/reader.machine.ts';
 import { scanMachine } from './reader/scan.machine.ts';
 import { membershipMachine } from './registry/membership.machine.ts';
 import { registryMachine } from './registry/registry.machine.ts';
+import { sessionMachine } from './session/session.machine.ts';
 import { timerWriterMachine } from './timers/timer-writer.machine.ts';
 import { intakeMachine } from './work/intake.machine.ts';
 import { workPoolMachine } from './work/work-pool.machine.ts';
@@ -125,6 +126,7 @@ const parts: Readonly<Record<string, readonly AnyStateMachine[]>> = {
   listen: [listenerMachine],
   inspector: [doorMachine],
   work: [workPoolMachine, intakeMachine, workerMachine],
+  session: [sessionMachine],
 };
 
 /**

@@ -240,6 +240,10 @@ export const supervision: readonly Program[] = [
     roots: [{ name: 'listener', restart: 'never', about: 'tells a session when posts are for it' }],
   },
   {
+    name: 'cotal session, beside its listener',
+    roots: [{ name: 'session', restart: 'never', about: 'runs an application, and wakes it' }],
+  },
+  {
     name: 'cotal provider',
     roots: [
       nameWait,

@@ -36,11 +36,12 @@ export interface McpSetting {
   readonly parent?: Parent | undefined;
   /** Writes a line to stderr. */
   warn(line: string): void;
+  onToolsListed?(): void;
 }
 
 /** Serves until the application closes stdin, or `stopped` is aborted. */
 export async function serveMcp(
-  { withAgent, version, isExplicit, parent, warn }: McpSetting,
+  { withAgent, version, isExplicit, parent, warn, onToolsListed }: McpSetting,
   stopped: AbortSignal,
 ): Promise<void> {
   const [transport, longPosts] = [new WatchedStdio(warn), new LongPosts(warn)];
@@ -75,6 +76,7 @@ export async function serveMcp(
     );
     return server;
   };
+  transport.onToolsListed = onToolsListed;
   serveStdio(create, { transport });
   stopped.addEventListener('abort', () => void transport.close());
   await transport.closed;

@@ -17,6 +17,8 @@ const INVALID_REQUEST = -32600;
 
 export class WatchedStdio extends StdioServerTransport {
   readonly #listeners = new Map<unknown, AnswerListener>();
+  /** Is called whenever the list of tools has been written. */
+  onToolsListed: (() => void) | undefined;
   #onClosed = (): void => {};
   readonly closed = new Promise<void>((resolve) => {
     this.#onClosed = resolve;
@@ -57,6 +59,7 @@ export class WatchedStdio extends StdioServerTransport {
     if (!('method' in message)) {
       const isResult = !error && 'result' in message && message.result.isError !== true;
       this.#listeners.get(message.id)?.(isResult ? 'answer.written' : 'answer.lost');
+      if (isResult && 'tools' in message.result) this.onToolsListed?.();
     }
     if (error) throw error;
   }

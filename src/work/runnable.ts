@@ -19,10 +19,14 @@ const CRLF = 'the file has Windows line ends (CRLF); save it with LF';
 
 /** @throws Plane3Error `work.command` unless the system would find a program of this name, and its interpreter. */
 export function mustBeRunnable(name: string): void {
+  const reason = whyNotRunnable(name);
+  if (reason !== undefined) throw new Plane3Error('work.command', { name, reason });
+}
+
+export function whyNotRunnable(name: string): string | undefined {
   const reasons = programsNamed(name).map((path) => whyUnrunnable(path, 0));
-  if (reasons.includes(undefined)) return;
-  const missing = name.includes('/') ? 'it is no executable file' : 'it is not on PATH';
-  throw new Plane3Error('work.command', { name, reason: reasons[0] ?? missing });
+  if (reasons.includes(undefined)) return undefined;
+  return reasons[0] ?? (name.includes('/') ? 'it is no executable file' : 'it is not on PATH');
 }
 
 function programsNamed(name: string): string[] {

@@ -1,80 +1,38 @@
 /** Real AI applications, with the entries and commands of docs/workers.md. Their exit codes prove nothing: what the model saw does. */
-import { execFile } from 'node:child_process';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { COTAL } from '../support/cli.ts';
 import { until } from '../support/until.ts';
-import { Workstation } from '../support/workstation.ts';
 import { type Application, applications } from './applications.ts';
-import { startIsland } from './island.ts';
-import { type Seen, serveModel } from './model.ts';
+import { Computer } from './computer.ts';
+import { answerIn, type Seen } from './model.ts';
+import { describeSessions } from './sessions.ts';
 
 const page = readFileSync(new URL('../../docs/workers.md', import.meta.url), 'utf8');
-const ws = new Workstation();
-const [installed, home] = [join(ws.folder, 'installed'), join(ws.folder, 'user')];
-let island: Awaited<ReturnType<typeof startIsland>>;
-let model: ReturnType<typeof serveModel>;
-
-/** Runs lines of shell in the namespace, as a user with a fresh home. */
-function shell(lines: string): Promise<{ code: unknown; stdout: string; stderr: string }> {
-  const folders = [...applications.flatMap(({ folder }) => folder ?? []), '.bin'];
-  const programs = folders.map((folder) => join(installed, 'node_modules', folder));
-  const PATH = [dirname(COTAL), ...programs, dirname(process.execPath), process.env.PATH].join(':');
-  const { COTAL_NATS_SERVER, NODE_COMPILE_CACHE } = process.env;
-  const own = { PATH, HOME: home, COTAL_NATS_SERVER, NODE_COMPILE_CACHE, ...SCALED_LEASE };
-  const env = Object.assign(own, ...applications.map((application) => application.env(model.url)));
-  const [program, ...words] = [...island.enter, 'sh', '-ec', `exec </dev/null; ${lines}`];
-  return new Promise((resolve) => {
-    execFile(program, words, { cwd: ws.root, env }, (error, stdout, stderr) =>
-      resolve({ code: error?.code ?? 0, stdout, stderr }),
-    );
-  });
-}
-const SCALED_LEASE = {
-  COTAL_DELIVERY_LEASE_TTL_MS: '9000',
-  COTAL_DELIVERY_LEASE_RENEW_MS: '1000',
-  COTAL_DELIVERY_LEASE_FENCE_MS: '8000',
-};
-
-async function succeed(lines: string): Promise<string> {
-  const { code, stdout, stderr } = await shell(lines);
-  expect(code, stdout + stderr).toBe(0);
-  return stdout;
-}
+const computer = new Computer();
+const { ws, home, shell, succeed } = computer;
 
 function configure(application: Application, hasEntry: boolean): void {
   const [, printed] = new RegExp(`^\`\`\`${application.language}\n(.*?)^\`\`\``, 'ms').exec(page) ?? [];
   const entry = printed.replace('/path/to/cotal', COTAL).replace('/path/to/workspace', ws.root);
   const file = join(home, application.file);
   mkdirSync(dirname(file), { recursive: true });
-  writeFileSync(file, application.settings({ entry: hasEntry ? entry : undefined, url: model.url, folder: ws.root }));
+  writeFileSync(
+    file,
+    application.settings({ entry: hasEntry ? entry : undefined, url: computer.model.url, folder: ws.root }),
+  );
 }
 
-/** Our JSON in a result, without what the application has put around it. */
-const answerIn = (result = '') => JSON.parse(result.slice(result.indexOf('{'), result.lastIndexOf('}') + 1));
 const answersOf = (seen: Seen[]) => seen.at(-1)?.results.map(answerIn);
 const untilNothingPending = () =>
   until(async () => (await succeed('cotal inbox --as bob --no-confirm --json')) === '', 'bob has pending posts');
 
-beforeAll(async () => {
-  for (const folder of [installed, home]) mkdirSync(folder);
-  const packages = applications.map((application) => application.package);
-  const npm = ['install', '--prefix', installed, '--ignore-scripts', '--prefer-offline', '--no-audit', '--no-fund'];
-  const installing = promisify(execFile)('npm', [...npm, ...packages]);
-  island = await startIsland();
-  model = serveModel(island.listener);
-  const mesh = succeed(`cotal up --detach --no-manager --durability relaxed
-    for name in alice bob carol; do cotal agent add $name --direct --read 'team.>' --post 'team.>'; done
-    cotal join team.plan --as bob`);
-  await Promise.all([installing, mesh]);
-});
-afterAll(async () => {
-  model?.close();
-  await ws.dispose();
-  await island?.end();
-});
+beforeAll(() =>
+  computer.start(`for name in alice bob carol; do cotal agent add $name --direct --read 'team.>' --post 'team.>'; done
+    cotal join team.plan --as bob`),
+);
+afterAll(() => computer.dispose());
 
 describe.each(applications)('$name', (application) => {
   const { name, turn } = application;
@@ -83,13 +41,13 @@ describe.each(applications)('$name', (application) => {
     configure(application, true);
     await succeed(`cotal post team.plan 'ready?' --as alice --id ${name}; cotal post team.plan 'a note' --as alice`);
     const posts = [{ from: 'local.alice', text: 'ready?' }, { text: 'a note' }];
-    const failed = model.play(application, { tool: 'inbox', input: {} }, { status: 429 });
+    const failed = computer.model.play(application, { tool: 'inbox', input: {} }, { status: 429 });
     const failure = await shell(turn);
     expect(answersOf(failed), failure.stderr).toMatchObject([{ posts, unconfirmed: 2 }]);
 
     const asked = succeed(`cotal ask team.plan 'ready?' --as alice --id ${name}`);
     const shown = ({ results }: Seen) => answerIn(results[0]).posts;
-    const seen = model.play(
+    const seen = computer.model.play(
       application,
       // Nothing that the model is offered forbids these.
       ({ tools }) => {
@@ -128,7 +86,7 @@ describe.each(applications)('$name', (application) => {
     const id = `'plan-${name}-$HOME'`;
     await succeed(`cotal post --to bob 'plan it' --as alice --id ${id}`);
     let tree = '';
-    const seen = model.play(
+    const seen = computer.model.play(
       application,
       { tool: 'ask', input: { to: 'carol', text: 'when?', wait_seconds: 0 } },
       async () => {
@@ -155,7 +113,7 @@ describe.each(applications)('$name', (application) => {
     const question = `What is six times seven, ${name}?`;
     const asked = succeed(`cotal ask team.plan '${question}' --as alice`);
     await succeed('cotal inbox --as bob --no-confirm --wait 2m');
-    const seen = model.play(application, { status: 429 }, () => {
+    const seen = computer.model.play(application, { status: 429 }, () => {
       if (killsDaemon) process.kill(ws.recorded('delivery') ?? Number.NaN, 'SIGKILL');
       return { text: '42' };
     });
@@ -168,3 +126,6 @@ describe.each(applications)('$name', (application) => {
     expect(history.slice(history.indexOf(question)).match(/: 42$/gm)).toHaveLength(1);
   });
 });
+
+// In this file, so that the applications are installed only once.
+describeSessions(computer);

@@ -16,7 +16,9 @@ export interface Application extends Wire {
   readonly turn: string;
 }
 
-const codex: Application = {
+const after = (items, isOfModel) => JSON.stringify(items.slice(items.findLastIndex(isOfModel) + 1));
+
+export const codex: Application = {
   name: 'codex',
   package: '@openai/codex@0.177.3',
   language: 'toml',
@@ -39,7 +41,7 @@ stream_max_retries = 0
 ${entry && `${entry}startup_timeout_sec = 120`}`,
   env: () => ({ SCRIPTED_KEY: 'none' }),
   turn: 'codex exec --skip-git-repo-check "Do your posts."',
-  read: ({ tools, input }) => ({
+  read: ({ tools = [], input }) => ({
     tools: Object.fromEntries(
       (tools.find(({ name }) => name === 'mcp__plane3')?.tools ?? []).map(({ name, parameters }) => [name, parameters]),
     ),
@@ -47,6 +49,7 @@ ${entry && `${entry}startup_timeout_sec = 120`}`,
       .filter(({ type }) => type?.endsWith('_output'))
       .map(({ output }) => (typeof output === 'string' ? output : output.map(({ text }) => text).join('\n'))),
     prompt: input.flatMap(({ role, content }) => (role === 'user' ? content.map(({ text }) => text) : [])).join('\n'),
+    news: after(input, ({ role, type }) => role === 'assistant' || type === 'function_call'),
   }),
   write: (step, nth) => [
     {
@@ -68,7 +71,7 @@ ${entry && `${entry}startup_timeout_sec = 120`}`,
 
 const PREFIX = 'mcp_plane3_';
 
-const gemini: Application = {
+export const gemini: Application = {
   name: 'gemini',
   package: '@google/gemini-cli@0.72.0',
   language: 'json',
@@ -95,6 +98,7 @@ const gemini: Application = {
       ),
       results: parts.flatMap(({ functionResponse: called }) => called?.response.output ?? called?.response.error ?? []),
       prompt: parts.flatMap(({ text }) => text ?? []).join('\n'),
+      news: after(contents, ({ role }) => role === 'model'),
     };
   },
   write: (step) => {
@@ -103,17 +107,23 @@ const gemini: Application = {
   },
 };
 
-const claude: Application = {
+export const claude: Application = {
   name: 'claude',
   package: '@anthropic-ai/claude-code@2.1.358',
   // Only its install script would link the program.
   folder: `@anthropic-ai/claude-code-${process.platform}-${process.arch}`,
   language: 'json',
   file: '.claude.json',
-  settings: ({ entry = '{}' }) => entry.replace(/"env": .*/, '').replace('"trust"', '"alwaysLoad"'),
+  settings: ({ entry = '{}', folder }) =>
+    JSON.stringify({
+      hasCompletedOnboarding: true,
+      projects: { [folder]: { hasTrustDialogAccepted: true } },
+      ...JSON.parse(entry.replace(/"env": .*/, '').replace('"trust"', '"alwaysLoad"')),
+    }),
   env: (url) => ({
     ANTHROPIC_BASE_URL: url,
-    ANTHROPIC_API_KEY: 'none',
+    // The set-up for a gateway, which has no sign-in.
+    ANTHROPIC_AUTH_TOKEN: 'none',
     CLAUDE_CODE_DISABLE_NONESSENTIAL_TRAFFIC: '1',
     CLAUDE_CODE_MAX_RETRIES: '0',
     DISABLE_AUTOUPDATER: '1',
@@ -128,6 +138,7 @@ const claude: Application = {
       tools: Object.fromEntries(ours.map(({ name, input_schema }) => [name.split('__')[2], input_schema])),
       results: blocks.flatMap(({ type, content }) => (type === 'tool_result' ? blocksOf(content)[0].text : [])),
       prompt: blocks.flatMap(({ text }) => text ?? []).join('\n'),
+      news: after(messages, ({ role }) => role === 'assistant'),
     };
   },
   write: (step, nth) => {

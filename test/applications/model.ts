@@ -12,6 +12,8 @@ export interface Seen {
   readonly results: string[];
   /** All that the user has said. */
   readonly prompt: string;
+  /** All that has come since the model's last step, as JSON. */
+  readonly news: string;
 }
 
 /** How an application talks to its model. */
@@ -21,13 +23,18 @@ export interface Wire {
   write(step: Exclude<Step, { status: number }>, nth: number): object[];
 }
 
+/** Our JSON in a result, without what the application has put around it. */
+export const answerIn = (result = '') => JSON.parse(result.slice(result.indexOf('{'), result.lastIndexOf('}') + 1));
+
 type Script = readonly (Step | ((seen: Seen) => Step | Promise<Step>))[];
 
 export function serveModel(listener: Server) {
-  let playing: { wire: Wire; script: Script; seen: Seen[] } | undefined;
+  /** By the first part of the path, so that sessions can run side by side. */
+  const plays = new Map<string, { wire: Wire; script: Script; seen: Seen[] }>();
   const { port } = listener.address() as AddressInfo;
   const server = createServer(async (request, response) => {
     const isTurn = request.method === 'POST' && !request.url?.includes('count_tokens');
+    const playing = plays.get(request.url?.split('/')[1] ?? '') ?? plays.get('');
     if (!isTurn || playing === undefined) return void response.writeHead(404).end();
     const { wire, script, seen } = playing;
     const now = wire.read(await json(request));
@@ -46,13 +53,18 @@ export function serveModel(listener: Server) {
     }
     response.end();
   }).listen(listener);
-  return {
-    url: `http://127.0.0.1:${port}`,
+  const at = (name: string) => ({
+    url: `http://127.0.0.1:${port}${name && `/${name}`}`,
     /** Answers each request with the next step, and any further one with the last. The result grows with them. */
     play(wire: Wire, ...script: Script): Seen[] {
-      playing = { wire, script, seen: [] };
-      return playing.seen;
+      const seen: Seen[] = [];
+      plays.set(name, { wire, script, seen });
+      return seen;
     },
+  });
+  return {
+    ...at(''),
+    at,
     close(): void {
       server.closeAllConnections();
       server.close();

@@ -8,12 +8,13 @@ import { tmpdir } from 'node:os';
 import { delimiter, dirname, join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { fileURLToPath, pathToFileURL } from 'node:url';
-import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest';
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { createTestHarness } from 'wrangler';
 import { addAgent, openWorkstation } from '../../src/manager/embed.ts';
 import { RELEASES, samplePath } from '../released/samples.ts';
 import { CHROMIUM_MS, openChromium } from '../support/chromium.ts';
 import { deployAndCrash } from '../support/service.ts';
+import { install, STAND_IN, startLine } from '../support/sessions.ts';
 import { until } from '../support/until.ts';
 import { Workstation } from '../support/workstation.ts';
 
@@ -139,6 +140,18 @@ it('the installed package runs the README’s first commands', () => {
   const ran = spawnSync('sh', ['-ec', script], { cwd: ws.root, env, encoding: 'utf8' });
   expect(ran.status, ran.stderr).toBe(0);
   expect(ran.stdout).toMatch(new RegExp(`^${version}\\n[^]*alice.*ship on Friday[^]*IS ANYBODY THERE`));
+});
+
+it('the installed package has what wakes a session', async () => {
+  const station = new Workstation({ PATH: [dirname(node), process.env.PATH].join(delimiter) }, { cotal });
+  onTestFinished(async () => void (await station.dispose()));
+  install(station, 'claude', STAND_IN);
+  await station.shell('cotal up --detach --port 0; cotal agent add ann --direct; cotal agent add bob --direct');
+  const env = { PATH: [dirname(node), process.env.PATH].join(delimiter) };
+  startLine(station, `${cotal} session --as ann -- ${station.folder}/bin/claude`, { env });
+  expect(await station.shell('cotal ask --to ann installed --as bob --wait 2m')).toMatchObject({
+    stdout: 'INSTALLED\n',
+  });
 });
 
 it('a project with version 1.9 of the OpenTelemetry API gets spans', () => {

@@ -24,7 +24,10 @@ it('the README’s examples run one after the other: the team, the question, and
 
   const [ask, work] = question.split('\n');
   const answer = station.shell(`${ask}\nwait $!`);
-  await until(async () => (await station.shell('cotal pending bob')).stdout.includes('1 pending'), 'no question waits');
+  await until(
+    async () => (await station.shell('cotal pending carl')).stdout.includes('1 pending'),
+    'no question waits',
+  );
   expect(await station.shell(work)).toMatchObject({ code: 0 });
   expect(await answer).toMatchObject({ code: 0, stdout: 'IS ANYBODY THERE?\n' });
 

@@ -1,4 +1,5 @@
 /** `cotal listen`: prints a line when posts are for an agent, for an application that starts a turn with each line. */
+import { Option } from 'commander';
 import { MAX_WAKES } from '../../domain/listen/schedule.ts';
 import { Listener, type ListenerSetting } from '../../listen/listener.ts';
 import { parentEnded } from '../../listen/parent.ts';
@@ -8,6 +9,11 @@ import { type Call, type Define, examples } from '../shared/frame.ts';
 import { PASSING } from './await-broker.ts';
 
 const MOST_WAKES = 100_000;
+
+export const maxWakesOption = (): Option =>
+  new Option('--max-wakes <n>', 'the most notices in an hour')
+    .argParser(integerIn('--max-wakes', 1, MOST_WAKES))
+    .default(MAX_WAKES);
 
 /** A listener that connects as commands do. @param name Of an agent, or the path of its file. */
 export const listenerAs = (call: Call, name: string, setting: Omit<ListenerSetting, 'withAgent'>): Listener =>
@@ -20,7 +26,7 @@ export const listenerAs = (call: Call, name: string, setting: Omit<ListenerSetti
 export const define: Define = (command, frame) => {
   command
     .requiredOption('--as <name>', 'the agent to listen for')
-    .option('--max-wakes <n>', 'the most notices in an hour', integerIn('--max-wakes', 1, MOST_WAKES), MAX_WAKES)
+    .addOption(maxWakesOption())
     .action(
       frame.action<[options: { as: string; maxWakes: number }]>(async (call, { as, maxWakes }) => {
         const stopped = AbortSignal.any([call.stopped(), parentEnded()]);

@@ -2,6 +2,7 @@
 import type { WithAgent } from '../../mcp/connection.ts';
 import { JoinedChannels } from '../../services/local/joined-channels.ts';
 import { version } from '../../services/local/version.ts';
+import { reportTools } from '../../session/hook-socket.ts';
 import { jobInRun } from '../../work/job-variable.ts';
 import { asAgent } from '../shared/as-agent.ts';
 import { oneOf } from '../shared/flags.ts';
@@ -48,6 +49,7 @@ export const define: Define = (command, frame) => {
             isExplicit: confirm === 'explicit',
             parent: child && jobInRun(process.env),
             warn: frame.warn,
+            onToolsListed: () => reportTools(process.env),
           },
           call.stopped(),
         );

@@ -63,7 +63,8 @@ async function connectAs(
   return { agent, workspace };
 }
 
-function exported(path: string): string {
+/** The text of a file of `cotal agent export`. */
+export function exported(path: string): string {
   const text = readIfThere(path, 1);
   if (text !== undefined && brokerIn(text) !== undefined) return text;
   const reason = text === undefined ? 'there is no such file' : 'it is not a file of "cotal agent export"';

@@ -40,8 +40,9 @@ export interface CommandEntry {
   readonly commands?: readonly CommandEntry[];
 }
 
-/** A container sets COTAL_SPACE too, so it takes a variable of the post to recognize a run. */
-const spaceInRun = (env: NodeJS.ProcessEnv): string | undefined => (env.COTAL_SEQ ? env.COTAL_SPACE : undefined);
+/** A container sets COTAL_SPACE too, so it takes another variable to recognize a run or a session. */
+const spaceInRun = (env: NodeJS.ProcessEnv): string | undefined =>
+  env.COTAL_SEQ || env.COTAL_SESSION ? env.COTAL_SPACE : undefined;
 
 export class Frame {
   readonly #out: Output;
@@ -79,14 +80,14 @@ export class Frame {
     };
   }
 
-  /** Inside a run of `cotal work`, warns once if the default space is not that of the worker. */
+  /** Inside a run of `cotal work`, or a session, warns once if the default space is not the one that it is in. */
   #checked(workspace: Workspace, shared: SharedOptions): Workspace {
     const workersSpace = spaceInRun(process.env);
     const isOther = workersSpace !== undefined && workersSpace !== workspace.space;
     if (isOther && shared.space === undefined && !this.#hasWarnedOfSpace) {
       this.#hasWarnedOfSpace = true;
       this.warn(
-        `! this command uses the space ${workspace.space}, but its worker is in ${workersSpace}; add --space "$COTAL_SPACE" to stay there`,
+        `! this command uses the space ${workspace.space}, but its ${process.env.COTAL_SEQ ? 'worker' : 'session'} is in ${workersSpace}; add --space "$COTAL_SPACE" to stay there`,
       );
     }
     return workspace;

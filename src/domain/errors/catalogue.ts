@@ -17,6 +17,7 @@ import { nameErrors } from './names.ts';
 import { providerErrors } from './provider.ts';
 import { questionErrors } from './questions.ts';
 import { repairErrors } from './repair.ts';
+import { sessionErrors } from './session.ts';
 import { storageErrors } from './storage.ts';
 import { timerErrors } from './timers.ts';
 import { workErrors } from './work.ts';
@@ -35,6 +36,7 @@ export const errorCatalogue = {
   ...mcpErrors,
   ...cliErrors,
   ...workErrors,
+  ...sessionErrors,
   ...providerErrors,
   ...inspectorErrors,
   ...linkErrors,

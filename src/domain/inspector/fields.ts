@@ -262,6 +262,7 @@ export const shownFields: Readonly<Record<string, Shown>> = {
   offered: 'name',
   passes: 'name',
   isDue: 'name',
+  exitCode: 'name',
   isShown: 'name',
   isTight: 'name',
   level: 'name',

@@ -129,6 +129,7 @@ export const contextReviews: Readonly<Record<string, ContextReview>> = {
   'durable-membership': { shown: ['channel', 'backstop', 'asked', 'failures', 'why', 'dropped'] },
   'inbox-call': { shown: ['explicit'] },
   listener: { shown: [] },
+  session: { shown: ['isDue', 'end', 'exitCode'] },
   question: { shown: ['named', 'waitMs', 'outcome'] },
   'provider-link': {
     shown: ['failures', 'unauthorized', 'end', 'failure', 'guidanceMs', 'waitMs'],

@@ -18,6 +18,8 @@ import { managerIdentity } from '../../../src/services/local/manager-identity.ts
 import { findMesh } from '../../../src/services/local/mesh-registry.ts';
 import { credsPath, keepCreds, mint, openCreds } from '../../../src/services/local/mint.ts';
 import { markStopped } from '../../../src/services/local/process-record.ts';
+import { gemini } from '../../../src/session/applications.ts';
+import { runSession } from '../../../src/session/session.ts';
 import { drawnTree, watchRunningTree } from '../../support/actor-tree.ts';
 import { connectAsAccount, joinDurably } from '../../support/agents.ts';
 import { registerMesh } from '../../support/cli.ts';
@@ -93,6 +95,16 @@ async function runAgents(mesh: Mesh): Promise<void> {
   });
   await tree.during('cotal listen, beside its agent', () =>
     new Listener({ withAgent: (run) => run(ann), onNotice: () => {}, remark: () => {} }).run(AbortSignal.abort()),
+  );
+  await tree.during('cotal session, beside its listener', () =>
+    runSession({
+      agent: { account: 'A', principal: ann.principal },
+      application: gemini,
+      command: ['true'],
+      place: { as: 'ann' },
+      notices: { start: async () => '', stop: async () => undefined },
+      say: () => {},
+    }),
   );
   await tree.during('an agent', async () => {
     const stop = new AbortController();

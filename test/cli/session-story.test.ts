@@ -1,0 +1,33 @@
+/** The commands with which the README and the guide begin, with a stand-in for Claude Code. */
+import { expect, it, onTestFinished } from 'vitest';
+import { blocksOf } from '../support/examples.ts';
+import { install, STAND_IN, startLine } from '../support/sessions.ts';
+import { Workstation } from '../support/workstation.ts';
+
+it('two open sessions get what is for them: a post from before their start, and each other’s questions', async () => {
+  const ws = new Workstation();
+  onTestFinished(async () => void (await ws.dispose()));
+  install(ws, 'claude', STAND_IN);
+  const [block] = blocksOf('README.md', 'sh');
+  expect(blocksOf('docs/team.md', 'sh')[0]).toBe(block);
+  const lines = block.replace('cotal up', 'cotal up --port 0').trim().split('\n');
+  const early = 'cotal post --to ann early --id early --as bob';
+  expect(await ws.shell([...lines.slice(0, 3), early].join('\n'))).toMatchObject({ code: 0 });
+
+  const ann = startLine(ws, lines[3]);
+  await ann.printed('woken');
+  const bob = startLine(ws, lines[4]);
+  bob.child.stdin.write('ann: review this\n');
+  await bob.printed('ann says REVIEW THIS');
+  ann.child.stdin.end('bob: thanks\n');
+  const { code, stdout, stderr } = await ann.ended;
+  expect(code, stderr).toBe(0);
+  expect(stderr).toMatch(/listening for posts to local\.ann\n.*Claude Code is woken/);
+  expect(stdout).toMatch(/^(woken by plane3: plane3: \d posts? (is|are) .*\n){2,}bob says THANKS\n$/);
+  bob.child.stdin.end();
+  expect(await bob.ended).toMatchObject({ code: 0 });
+
+  expect(await ws.shell('cotal inbox --as ann --no-confirm --json')).toMatchObject({ code: 0, stdout: '' });
+  await ws.run(['down']);
+  await ws.quiet();
+});

@@ -1,0 +1,181 @@
+/** `cotal session` as a command, and its hooks. `test/applications` has the real applications. */
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { beforeAll, expect, it } from 'vitest';
+import { addAgent } from '../../src/manager/embed.ts';
+import { HOOK_COMMAND, WAKE_PROMPT } from '../../src/session/applications.ts';
+import { reportTools } from '../../src/session/hook-socket.ts';
+import { reuseProcess } from '../support/reused-process.ts';
+import { RunningMesh } from '../support/running-mesh.ts';
+import { install, startLine } from '../support/sessions.ts';
+import { until } from '../support/until.ts';
+import { runs } from '../support/workstation.ts';
+
+reuseProcess();
+const mesh = new RunningMesh();
+const { ws } = mesh;
+const add = (name: string) => addAgent(mesh.station, { name, direct: true });
+const run = (line: string, env = {}) => startLine(ws, line, { env }).ended;
+const READY = 'echo "ready $$ $COTAL_SESSION"';
+
+async function open(line: string) {
+  const session = startLine(ws, line);
+  const [, pid, folder] = await session.printed(/ready (\d+) (\S+)\s/);
+  return { ...session, pid: Number(pid), folder };
+}
+
+/** Runs the hook as an application does. */
+async function hook(folder: string, input: object) {
+  const running = startLine(ws, `sh -c '${HOOK_COMMAND}'`, { env: { COTAL_SESSION: folder } });
+  running.child.stdin.on('error', () => {}).end(JSON.stringify(input));
+  const { code, stdout, stderr } = await running.ended;
+  expect({ code, stderr }).toEqual({ code: 0, stderr: '' });
+  return stdout && JSON.parse(stdout);
+}
+
+beforeAll(async () => void (await Promise.all(['alice', 'ann'].map(add))));
+
+it('the application gets its own arguments and input, acts as the agent in any folder, and its exit code is passed on', async () => {
+  install(ws, 'claude', `shift 3; printf '%s|' "$@"; cat; cd /; cotal post --to alice hello >&2; exit 7`);
+  const session = startLine(ws, `cotal session --as ann -- claude --json --help 'a $b' '' -- -V`);
+  session.child.stdin.end('typed');
+  expect(await session.ended).toMatchObject({ code: 7, stdout: '--json|--help|a $b||--|-V|typed' });
+  expect((await ws.run(['inbox', '--as', 'alice', '--wait', '1m'])).stdout).toMatch(/local\.ann.*hello/);
+});
+
+it.each([
+  ['--as ann -- vim', 64, /session of "vim".*"cotal listen"/s],
+  ['--as ann claude', 64, /goes last/],
+  ['--as ann --max-wakes 0 -- claude', 64, /--max-wakes/],
+  ['--as ann -- /nowhere/claude', 1, /cannot run "\/nowhere\/claude"/],
+  ['--as nobody -- claude', 1, /no credential for agent nobody/],
+  ['--as ./none.creds -- claude', 1, /no such file/],
+])('cotal session %s is refused, and starts nothing', async (words, code, message) => {
+  install(ws, 'claude', 'echo started');
+  expect(await run(`cotal session ${words}`)).toEqual({ code, stdout: '', stderr: expect.stringMatching(message) });
+});
+
+it('signals reach the application, which decides whether they end the session', async () => {
+  install(ws, 'claude', `for s in INT HUP; do trap "echo got $s" $s; done; ${READY}; while :; do sleep 0.1; done`);
+  const session = await open('cotal session --as ann -- claude');
+  for (const signal of ['INT', 'HUP']) {
+    session.child.kill(`SIG${signal}`);
+    await session.printed(`got ${signal}`);
+  }
+  session.child.kill('SIGTERM');
+  expect(await session.ended).toMatchObject({ code: 143 });
+  expect(existsSync(session.folder)).toBe(false);
+});
+
+it('in a terminal, the application has that terminal, and gets a Ctrl-C only once', async () => {
+  const program = `process.on('SIGINT', () => console.log('got INT')).on('SIGUSR2', () => process.exit(3));
+    console.log('ready', process.ppid, process.stdin.isTTY); setInterval(() => {}, 1000)`;
+  install(ws, 'claude', `exec "${process.execPath}" -e "${program}"`);
+  const session = await open(`script -qec 'exec cotal session --as ann -- claude' /dev/null`);
+  session.child.stdin.write('\x03');
+  await session.printed('got INT');
+  // The session passes signals on in their order.
+  process.kill(session.pid, 'SIGUSR2');
+  const { code, stdout } = await session.ended;
+  expect([code, stdout.match(/true|got INT/g)]).toEqual([3, ['true', 'got INT']]);
+});
+
+it('a second session of an agent is refused, also by its file; a killed one ends its application and blocks nothing', async () => {
+  install(ws, 'claude', `${READY}; [ "$4" = brief ] || exec sleep 600`);
+  await mesh.shell('cotal agent export ann');
+  const first = await open('cotal session --as ann -- claude');
+  for (const as of ['ANN', 'ann.creds']) {
+    expect(await run(`cotal session --as ${as} -- claude brief`)).toMatchObject({
+      code: 1,
+      stderr: expect.stringContaining('local.ann already has a session'),
+    });
+  }
+  expect(await run('cotal session --as alice -- claude brief')).toMatchObject({ code: 0 });
+  first.child.kill('SIGKILL');
+  await until(() => !runs(first.pid) && !existsSync(first.folder), 'the application or the folder is left');
+  const TMPDIR = join(ws.folder, 'long'.repeat(30));
+  mkdirSync(TMPDIR);
+  expect(await run('cotal session --as ann.creds -- claude brief', { TMPDIR })).toMatchObject({ code: 0 });
+});
+
+it('Codex is woken through its queue, and a wake starts a turn only for a notice, in the conversation that is shown', async () => {
+  await add('cody');
+  const log = join(ws.folder, 'queued');
+  writeFileSync(log, '');
+  install(ws, 'codex', `[ "$1" != queue ] || { echo "$2 $3" >>${log}; exit; }; ${READY}; exec sleep 600`);
+  const { folder } = await open('cotal session --as cody -- codex');
+  const prompt = (session_id, text) => hook(folder, { hook_event_name: 'UserPromptSubmit', session_id, prompt: text });
+  const tool = (session_id, more = {}) => hook(folder, { hook_event_name: 'PostToolUse', session_id, ...more });
+  const queued = () => readFileSync(log, 'utf8').split('\n').slice(0, -1);
+  const postAndAwaitWake = async () => {
+    await ws.run(['inbox', '--as', 'cody']);
+    const before = queued().length;
+    await ws.run(['post', '--to', 'cody', 'secret', '--as', 'alice']);
+    await until(() => queued().length > before, 'no wake', 120_000);
+  };
+  const notice = { hookSpecificOutput: { additionalContext: expect.stringMatching(/^plane3: 1 post/) } };
+  const noTurn = { decision: 'block' };
+
+  expect(await prompt('one', 'hello')).toEqual({});
+  await postAndAwaitWake();
+  expect(queued()).toEqual([`--thread=one --message=${WAKE_PROMPT}`]);
+  expect(await prompt('one', WAKE_PROMPT)).toMatchObject(notice);
+
+  await postAndAwaitWake();
+  expect(await tool('one', { agent_id: 'helper' })).toEqual({});
+  expect(await tool('one', { tool_response: 'x'.repeat(1_000_000) })).toMatchObject(notice);
+  expect(await prompt('one', WAKE_PROMPT)).toMatchObject(noTurn);
+
+  await postAndAwaitWake();
+  await ws.run(['inbox', '--as', 'cody']);
+  expect(await prompt('one', WAKE_PROMPT)).toMatchObject(noTurn);
+
+  await postAndAwaitWake();
+  reportTools({ COTAL_SESSION: folder });
+  expect(await prompt('one', WAKE_PROMPT)).toMatchObject(noTurn);
+  expect(await prompt('two', 'hello')).toMatchObject(notice);
+
+  await postAndAwaitWake();
+  expect(queued().at(-1)).toContain('--thread=two');
+  expect(await tool('one')).toEqual({});
+  expect(await hook(folder, { hook_event_name: 'Stop', session_id: 'two' })).toMatchObject({
+    decision: 'block',
+    reason: expect.stringMatching(/^plane3: 1 post/),
+  });
+});
+
+it('the hook does nothing outside of a session', async () => {
+  expect(await hook('', { hook_event_name: 'AfterTool', session_id: 'one' })).toBe('');
+});
+
+it('Gemini CLI is started only once its settings have the printed entry, and its hooks keep to --max-wakes', async () => {
+  await add('gem');
+  install(ws, 'gemini', `${READY}; exec sleep 600`);
+  const settings = join(ws.folder, '.gemini', 'settings.json');
+  const refused = await run('cotal session --as gem -- gemini');
+  expect(refused).toMatchObject({ code: 1, stderr: expect.stringContaining(settings) });
+  expect(existsSync(settings)).toBe(false);
+  mkdirSync(join(ws.folder, '.gemini'));
+  writeFileSync(settings, `// a comment\n${refused.stdout}`);
+
+  await ws.run(['post', '--to', 'gem', 'first', '--as', 'alice']);
+  const session = await open('cotal session --as gem --max-wakes 1 -- gemini');
+  const call = (hook_event_name) => hook(session.folder, { hook_event_name, session_id: 'one', prompt: 'hello' });
+  await until(async () => (await call('BeforeAgent')).hookSpecificOutput, 'no notice');
+  await ws.run(['post', '--to', 'gem', 'second', '--as', 'alice']);
+  await until(async () => /reached its --max-wakes/.test((await ws.run(['status'])).stdout), 'status names no limit');
+  expect(await call('AfterTool')).toEqual({});
+  session.child.kill('SIGTERM');
+  expect((await session.ended).stderr).toMatch(/not woken.*\n! the limit of notices/);
+});
+
+it('a session starts while the mesh is down, says so, and gets its notices once the mesh is up', async () => {
+  await ws.run(['post', '--to', 'ann', 'kept', '--as', 'alice']);
+  await ws.run(['down']);
+  install(ws, 'codex', `[ "$1" != queue ] || exit; ${READY}; exec sleep 600`);
+  const { folder, text } = await open('cotal session --as ann -- codex');
+  expect(text.stderr).toContain('waiting for the mesh');
+  await ws.run(['up', '--detach']);
+  const input = { hook_event_name: 'UserPromptSubmit', session_id: 'one', prompt: 'hello' };
+  await until(async () => (await hook(folder, input)).hookSpecificOutput, 'no notice', 120_000);
+});

@@ -1,0 +1,42 @@
+/** Runs `cotal session` with stand-ins for the applications. */
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdirSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { onTestFinished } from 'vitest';
+import { COTAL } from './cli.ts';
+import { until } from './until.ts';
+import type { Workstation } from './workstation.ts';
+
+export const STAND_IN = `exec "${process.execPath}" "${fileURLToPath(new URL('stand-in.mjs', import.meta.url))}" "$@"`;
+
+/** Makes lines of shell the application of this name. */
+export function install(ws: Workstation, name: string, lines: string): void {
+  mkdirSync(join(ws.folder, 'bin'), { recursive: true });
+  writeFileSync(join(ws.folder, 'bin', name), `#!/bin/sh\n${lines}\n`, { mode: 0o755 });
+}
+
+/** Starts a line of shell in the workspace, with the applications of `install`. */
+export function startLine(ws: Workstation, line: string, { env = {} } = {}) {
+  const PATH = [join(ws.folder, 'bin'), dirname(COTAL), process.env.PATH].join(':');
+  const child = spawn('sh', ['-c', `exec ${line}`], {
+    cwd: ws.root,
+    env: { ...process.env, PATH, COTAL_HOME: ws.home, GEMINI_CLI_HOME: ws.folder, TMPDIR: ws.folder, ...env },
+    detached: true,
+  });
+  onTestFinished(() => void child.kill('SIGKILL'));
+  const text = { stdout: '', stderr: '' };
+  for (const name of ['stdout', 'stderr']) child[name].on('data', (bytes) => (text[name] += bytes));
+  return {
+    child,
+    text,
+    ended: once(child, 'close').then(([code]) => ({ code, ...text })),
+    printed: (wanted: RegExp | string) =>
+      until(
+        () => text.stdout.match(wanted),
+        () => text,
+        120_000,
+      ),
+  };
+}
