@@ -101,3 +101,10 @@ describe('the hosted server on Node.js', () => {
     await serves();
   });
 });
+
+it('the hosted server keeps an idle connection for longer than proxies and pools do', async ({ onTestFinished }) => {
+  const stage = await openInProcess();
+  onTestFinished(() => stage.close());
+  const { headers } = await fetch(`${stage.url}/health`);
+  expect(Number(/timeout=(\d+)/.exec(headers.get('keep-alive'))[1])).toBeGreaterThan(90);
+});

@@ -26,6 +26,12 @@ export interface Listening {
   cut(): Promise<void>;
 }
 
+/**
+ * A request fails if it is sent on an idle connection just as the server closes that. So the client has to close first, which
+ * nginx does after at most 75 s, and the pools of Go and reqwest after 90 s.
+ */
+const KEEP_ALIVE_MS = 100_000;
+
 export async function listen(
   engine: Engine,
   registries: Registries,
@@ -38,7 +44,7 @@ export async function listen(
     // Above our own limit, so that the registry itself detects a frame that is too big and closes with code 1009.
     maxPayload: engine.limits.frameBytes * 4,
   });
-  const server = createServer((incoming, outgoing) => {
+  const server = createServer({ keepAliveTimeout: KEEP_ALIVE_MS }, (incoming, outgoing) => {
     void serve(api, incoming, outgoing);
   });
   // Node's HTTP server no longer tracks a connection once it asks for an upgrade, so we do.

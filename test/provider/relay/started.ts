@@ -1,4 +1,3 @@
-import { subscribe } from 'node:diagnostics_channel';
 import type { TestContext } from 'vitest';
 import { TcpProxy } from '../../../src/torture/proxy.ts';
 import { openInProcess } from '../support/in-process-stage.ts';
@@ -13,11 +12,6 @@ export const bounds = {
   HOSTED_RETRY_MS: '2000',
   HOSTED_STUCK_MS: '8000',
 };
-
-// A broker does not repeat a request that it has sent on an idle connection just as the Node.js server closes that.
-subscribe('http.server.request.start', ({ server }) => {
-  server.keepAliveTimeout = 0;
-});
 
 export const posts = (...texts: string[]): string[] => texts.map((text) => `workspace in #general: ${text}`);
 
