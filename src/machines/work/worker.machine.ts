@@ -174,17 +174,19 @@ const worker = setup({
 
 const giveUp = { target: '#worker.Releasing', actions: 'keepStopping' } as const;
 const stalled = [{ guard: 'isStopping', target: '#worker.Releasing' }, { target: 'Stalled' }] as const;
+/** The mesh may be back since the last attempt. */
+const lastTry = { target: 'Asking', actions: 'keepStopping' } as const;
 const drain = { target: '#worker.Releasing', actions: 'keepDraining' } as const;
 const endRun = (cause: EndCause) => ({ target: 'Ending', actions: { type: 'keepCause', params: { cause } } }) as const;
 const stopRun = { target: 'Ending', actions: ['keepStopping', endRun('stop').actions] } as const;
 
 /** The state in which an effect is asked of the mesh until it answers. */
-const asking = <Invoke>(invoke: Invoke) =>
+const asking = <Invoke, OnStop>(invoke: Invoke, onStop: OnStop) =>
   ({
     initial: 'Asking',
     states: {
       Asking: { invoke, on: { 'mesh.stalled': stalled } },
-      Stalled: { after: { askAgain: 'Asking' }, on: { 'stop.requested': giveUp } },
+      Stalled: { after: { askAgain: 'Asking' }, on: { 'stop.requested': onStop } },
     },
   }) as const;
 
@@ -230,6 +232,7 @@ export const workerMachine = worker.createMachine({
           'checkPost',
           traced(({ context }: { context: WorkerContext }) => ({ retries: context.retries })),
         ),
+        giveUp,
       ),
       on: {
         'post.due': [{ guard: not('isDraining'), target: 'Running' }, { target: 'Releasing' }],
@@ -322,17 +325,17 @@ export const workerMachine = worker.createMachine({
     },
 
     Replying: {
-      ...asking(effect('postReply', traced())),
+      ...asking(effect('postReply', traced()), lastTry),
       on: { 'reply.settled': 'Confirming', 'reply.unfit': 'Parking', 'post.withdrawn': 'Releasing' },
     },
 
     Confirming: {
-      ...asking(effect('confirmPost', traced())),
+      ...asking(effect('confirmPost', traced()), lastTry),
       on: { 'post.settled': { target: 'Releasing', actions: ['forgetStreak', 'reportConfirmed'] } },
     },
 
     Parking: {
-      ...asking(effect('parkPost', traced())),
+      ...asking(effect('parkPost', traced()), lastTry),
       on: { 'post.settled': 'Releasing' },
     },
 

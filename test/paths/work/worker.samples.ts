@@ -36,7 +36,9 @@ const isSpent = (step: WorkerStep): boolean =>
 const earnsPause = ({ before: { context } }: WorkerStep): boolean =>
   context.streak >= 3 && !context.isSibling && context.cause !== null;
 const acts = ({ effects }: WorkerStep, name: string): boolean => effects.some(({ action }) => action === name);
-const isFirstAsk = (step: WorkerStep): boolean => step.before.begun && step.elapsed !== 'askAgain';
+const isLastTry = (step: WorkerStep): boolean =>
+  isStop(step) && ['Replying', 'Confirming', 'Parking'].some((state) => step.before.is(`${state}.Stalled`));
+const isFirstAsk = (step: WorkerStep): boolean => step.before.begun && step.elapsed !== 'askAgain' && !isLastTry(step);
 const told = ({ effects }: WorkerStep, name: string) =>
   effects.find((effect) => effect.kind === 'act' && effect.action === name)?.params;
 const restOf = ({ effects }: WorkerStep) =>
@@ -119,9 +121,7 @@ export const samples = samplesOf(workerMachine, {
       when: ({ before }) => before.begun && before.status === 'active' && !before.is('Releasing'),
       holds: (step) => {
         const { before } = step;
-        const isIdle = ['Resting', 'Yielding', ...Object.keys(ASKED).map((state) => `${state}.Stalled`)].some(
-          before.is,
-        );
+        const isIdle = ['Resting', 'Yielding', 'Checking.Stalled'].some(before.is);
         const isDue =
           (!['Waiting', 'Running'].some(before.is) &&
             (step.heard('post.settled', 'post.withdrawn') || isFault(step))) ||
@@ -260,6 +260,15 @@ export const samples = samplesOf(workerMachine, {
           (['Waiting', 'Paused'].some(step.before.is) &&
             (step.heard('limit.reached', 'drain.requested', 'stop.requested') || isFault(step)));
         return (step.after.status === 'done') === isDue || 'it is too early, or never';
+      },
+    },
+    {
+      clause: 'J6',
+      says: 'a stop between two attempts to reply, confirm or park makes one more',
+      when: isLastTry,
+      holds: (step) => {
+        const [, effect] = Object.entries(ASKED).find(([name]) => step.before.is(name));
+        return starts(step, effect) || 'the job runs again';
       },
     },
     {
