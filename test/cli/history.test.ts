@@ -112,34 +112,53 @@ it('the MCP tool leads through all posts with “next”, also where its answer 
   expect(texts(await call('history', { channel: 'team.m.a', seq }))).toEqual([all[0]]);
 });
 
+it('--follow shows no post twice when its grant is narrowed and widened again', async () => {
+  const author = await mesh.member('author');
+  await mesh.add('watcher', ['team.g.>']);
+  const grant = (read) => ws.run(['agent', 'grant', 'watcher', '--read', read]);
+  await author.post({ channel: 'team.g.kept', text: 'one' });
+  await author.post({ channel: 'team.g.other', text: 'two' });
+  const follower = ws.start(['history', 'team.g.>', '--follow', '--json', '--as', 'watcher']);
+  const shown = (text) => until(() => textsOf(follower.stdout()).includes(text), follower.stderr);
+  await shown('two');
+  await ws.run(['down', 'delivery']);
+  await ws.said(follower, 'waiting for the mesh');
+  await grant('team.g.kept');
+  await ws.run(['up', '--detach']);
+  await ws.said(follower, 'the mesh answers again');
+  await grant('team.g.>');
+  await author.post({ channel: 'team.g.other', text: 'three' });
+  await shown('three');
+  follower.kill('SIGINT');
+  expect(textsOf(follower.stdout())).toEqual(['one', 'two', 'three']);
+});
+
 it('--follow misses and repeats nothing across a restart, nor when a restored store uses its numbers again', async () => {
   await mesh.add('fan');
   const post = (text) => ws.run(['post', 'team.f', text, '--as', 'fan']);
-  const [backup, up] = [join(ws.folder, 'backup'), ['up', '--detach', '--port', 0]];
+  const [backup, up] = [join(ws.folder, 'backup'), ['up', '--detach', '--port', new URL(mesh.url).port]];
   for (const text of ['hit older', 'hit last', 'miss']) await post(text);
   const words = ['history', 'team.f', '--follow', '--search', 'hit', '--limit', 1, '--json'];
-  const followers = [ws.start(words), ws.start([...words, '--as', 'fan'])];
+  const file = join(ws.folder, 'fan.agent');
+  await ws.run(['agent', 'export', 'fan', '--out', file]);
+  const followers = [[], ['--as', 'fan'], ['--as', file]].map((as) => ws.start([...words, ...as]));
   const seen = (...all) =>
     until(
       () => followers.every(({ stdout }) => stdout().split('\n').length > all.length),
       () => followers.map(({ stdout, stderr }) => stdout() + stderr()),
-    ).then(() => expect(followers.map(({ stdout }) => textsOf(stdout()))).toEqual([all, all]));
+    ).then(() => expect(followers.map(({ stdout }) => textsOf(stdout()))).toEqual([all, all, all]));
   await seen('hit last');
   await ws.run(['backup', backup]);
   for (const text of ['miss', 'hit lost']) await post(text);
   await seen('hit last', 'hit lost');
 
   await ws.run(['down']);
-  for (const follower of followers) {
-    await until(() => follower.stderr().includes('waiting for the mesh'), follower.stderr);
-    follower.kill('SIGSTOP');
-  }
+  for (const { stderr } of followers) await until(() => stderr().includes('waiting for the mesh'), stderr);
   renameSync(join(ws.root, '.cotal'), join(ws.folder, 'lost'));
   await ws.run(['restore', backup, '--root', ws.root]);
   await ws.run(up);
   await post('hit meanwhile');
-  for (const follower of followers) follower.kill('SIGCONT');
   await seen('hit last', 'hit lost', 'hit meanwhile');
   for (const follower of followers) follower.kill('SIGINT');
-  expect(await Promise.all(followers.map(({ ended }) => ended))).toMatchObject([{ code: 0 }, { code: 0 }]);
+  expect(await Promise.all(followers.map(({ ended }) => ended))).toMatchObject([{ code: 0 }, { code: 0 }, { code: 0 }]);
 });

@@ -19,16 +19,19 @@ reuseProcess();
 
 const closing = [];
 const mesh = new RunningMesh();
-afterAll(() => Promise.all(closing.map((each) => each.close())));
+afterAll(async () => {
+  for (const each of closing.toReversed()) await each.close();
+});
 const { ws } = mesh;
 const creds = {};
 /** The clients from before the restore, and those from after it. */
 const [old, now] = [{}, {}];
 const kept = {};
+const CHATTER = Array.from({ length: 8 }, (_, n) => String(n));
 const textsOf = ({ items }) => items.map(({ msg }) => textOf(msg));
 
-async function connect(name, url) {
-  const agent = await connectAgent({ url, creds: creds[name], timeoutMs: 30_000, journal: { tell: () => {} } });
+async function connect(name, url, timeoutMs = 30_000) {
+  const agent = await connectAgent({ url, creds: creds[name], timeoutMs, journal: { tell: () => {} } });
   closing.push(agent);
   return agent;
 }
@@ -40,8 +43,27 @@ const asked = (agent, request) =>
       .catch((error) => error);
   });
 
+async function lineThatDiesAt(op) {
+  const { promise: died, resolve } = Promise.withResolvers();
+  let hasDied = false;
+  const watch = (client) =>
+    client.on('data', (bytes) => {
+      if (hasDied || !bytes.includes(op)) return;
+      hasDied = true;
+      proxy.refuse(true);
+      proxy.cut();
+      resolve();
+    });
+  const proxy = await TcpProxy.to(() => mesh.url, watch);
+  closing.push(proxy);
+  return { proxy, died };
+}
+
 /** The same steps before and after the restore give other posts the same numbers. */
-async function story({ ann, peeker, parker, holder }, age) {
+async function story({ ann, peeker, parker, holder, skipper }, age) {
+  const mentions = age === 'new' ? ['skipper'] : [];
+  for (const text of CHATTER) await ann.post({ channel: 'team.b', text, mentions });
+  await hasPending(skipper, CHATTER.length);
   for (const text of [`${age} 1`, `${age} 2`]) await ann.post({ channel: 'team.a', text, mentions: ['peeker'] });
   await hasPending(peeker, 2);
   const page = await peeker.addressed();
@@ -56,11 +78,12 @@ async function story({ ann, peeker, parker, holder }, age) {
 beforeAll(async () => {
   const proxy = await TcpProxy.to(() => mesh.url);
   closing.push(proxy);
-  for (const name of ['ann', 'peeker', 'parker', 'holder', 'idle', 'replier', 'slow']) {
+  for (const name of ['ann', 'peeker', 'parker', 'holder', 'idle', 'replier', 'slow', 'skipper']) {
     creds[name] = (await addAgent(mesh.station, { name, direct: true, read: ['team.>'], post: ['team.>'] })).creds;
     old[name] = await connect(name, proxy.url);
   }
   await joinDurably(old.peeker, 'team.a');
+  await joinDurably(old.skipper, 'team.b');
   kept.saved = await asked(old.ann, { to: 'slow', text: 'saved' });
   await old.ann.post({ to: 'replier', text: 'answered' });
   const job = await takeOne(old.replier);
@@ -73,6 +96,12 @@ beforeAll(async () => {
   kept.history = old.ann.historyRequests();
   await kept.history({ channel: 'team.a' });
 
+  const line = await lineThatDiesAt('confirmPosts');
+  kept.runs = [];
+  const worker = await connect('skipper', line.proxy.url, 10_000);
+  void worker.work(({ message }) => void kept.runs.push(textOf(message)), { addressed: true });
+  await line.died;
+
   proxy.refuse(true);
   proxy.cut();
   await ws.run(['down']);
@@ -82,10 +111,15 @@ beforeAll(async () => {
   for (const name of Object.keys(old)) now[name] = await connect(name, mesh.url);
   kept.after = await story(now, 'new');
   expect(kept.after.held.seq).toBe(kept.before.held.seq);
-  proxy.refuse(false);
+  for (const each of [proxy, line.proxy]) each.refuse(false);
   for (const name of ['ann', 'peeker', 'parker', 'holder'])
     await until(() => old[name].pendingCount(), `${name} is away`);
 }, 300_000);
+
+it('a worker that repeats its confirmation of a page of chatter removes no post that mentions it', async () => {
+  await until(async () => (await now.skipper.pendingCount()).pending === 0, 'the worker does not go on', 120_000);
+  expect(kept.runs.toSorted()).toEqual(CHATTER);
+}, 150_000);
 
 it('a page from a position before the restore begins with the first post', async () => {
   const { after } = kept.before.page;

@@ -5,10 +5,12 @@ import { asAgent } from '../shared/as-agent.ts';
 import type { Call } from '../shared/frame.ts';
 
 const RETRY_MS = 1_000;
-/** What ends when the mesh is up. Until then, the mesh registry may have this space only in another workspace. */
+/** What ends when the mesh is up. Until then, the mesh registry may have this space only in another workspace,
+ * and a broker that loads a backup has no consumers. */
 export const PASSING: readonly ErrorCode[] = [
   'broker.unreachable',
   'broker.full',
+  'client.no-durable',
   'place.no-broker',
   'place.other-root',
 ];

@@ -1,6 +1,7 @@
 /** `cotal history --follow`: asks for what comes after the last post that it has seen, so an outage only delays posts. */
 import { setTimeout as pause } from 'node:timers/promises';
 import { abortably } from '../../client/abort.ts';
+import { isRefusal } from '../../client/daemon.ts';
 import { type AskHistory, type AskTrimmed, HistoryPages } from '../../client/history.ts';
 import { ASK_EVERY_MS } from '../../client/reading/addressed.ts';
 import { type ErrorCode, Plane3Error } from '../../domain/errors/catalogue.ts';
@@ -10,7 +11,12 @@ import { printHistory } from '../shared/history-text.ts';
 import { PASSING } from './await-broker.ts';
 import { withHistory } from './history-source.ts';
 
-const OUTAGES: readonly ErrorCode[] = [...PASSING, 'rail.silent', 'store.unanswered', 'client.closed'];
+/** A workspace lacks its keys while it is being replaced by a backup. */
+const NO_KEYS: readonly ErrorCode[] = ['auth.missing', 'agent.no-credential'];
+const OUTAGES: readonly ErrorCode[] = [...PASSING, ...NO_KEYS, 'rail.silent', 'store.unanswered', 'client.closed'];
+
+const isOutage = (error: unknown): error is Plane3Error =>
+  error instanceof Plane3Error && (OUTAGES.includes(error.code) || isRefusal(error, 'rail.other-epoch'));
 
 interface Following {
   readonly as: string | undefined;
@@ -20,10 +26,18 @@ interface Following {
   show(ask: AskHistory, askTrimmed: AskTrimmed): Promise<void>;
 }
 
-/** Everything up to `seq` was seen. The last post of that was stored at `storedAt`. */
-interface Position {
+interface Place {
   seq: number;
   storedAt: number;
+}
+
+/**
+ * Everything up to `seq` was seen. After an outage it goes back to the last post that the store has and the grant covers, and
+ * the posts up to `newest` may then be read again.
+ */
+interface Position {
+  seq: number;
+  newest: Place;
 }
 
 /** @throws an AbortError at a stop, and any error before the first posts are shown; later, only one that is no outage. */
@@ -41,7 +55,7 @@ export async function followHistory(call: Call, following: Following): Promise<v
         askTrimmed,
       );
     if (isAway) call.out.remark('✓ the mesh answers again');
-    [position, isAway] = [last, false];
+    [position, isAway] = [{ seq: last.seq, newest: position?.newest ?? last }, false];
     for (;;) {
       await printNew(call, ask, following, position);
       await pause(ASK_EVERY_MS, undefined, { signal });
@@ -51,7 +65,7 @@ export async function followHistory(call: Call, following: Following): Promise<v
     try {
       return await withHistory(call, as, follow);
     } catch (error) {
-      if (position === undefined || !(error instanceof Plane3Error && OUTAGES.includes(error.code))) throw error;
+      if (position === undefined || !isOutage(error)) throw error;
       if (!isAway) call.out.remark(`• waiting for the mesh: ${error.message}`);
       isAway = true;
     }
@@ -60,8 +74,8 @@ export async function followHistory(call: Call, following: Following): Promise<v
 }
 
 /** The last post, or the last that was seen. A restored store gives its sequences to other posts, which only their times tell. */
-async function lastPost(ask: AskHistory, channel: string, seen: Position | undefined): Promise<Position> {
-  const query = seen === undefined ? {} : { before: seen.seq + 1, until: seen.storedAt + 1 };
+async function lastPost(ask: AskHistory, channel: string, seen: Position | undefined): Promise<Place> {
+  const query = seen === undefined ? {} : { before: seen.seq + 1, until: seen.newest.storedAt + 1 };
   for await (const { items } of new HistoryPages(channel, query).read(ask, Number.POSITIVE_INFINITY, 1)) {
     const [last] = items;
     if (last !== undefined) return { seq: last.seq, storedAt: last.storedAt ?? 0 };
@@ -78,15 +92,18 @@ async function printNew(
 ): Promise<void> {
   for (let more = true; more; ) {
     const page = await ask({ channel, after: position.seq, limit: HISTORY_MAX });
+    const { newest } = position;
+    const items = page.items.filter(({ seq, storedAt = 0 }) => seq > newest.seq || storedAt > newest.storedAt);
     await printHistory(
       out,
-      { ...page, items: page.items.filter((item) => pages.takes(item)) },
+      { ...page, items: items.filter((item) => pages.takes(item)) },
       { source: { ask, channel } },
     );
+    for (const { seq, storedAt = 0 } of items)
+      position.newest = { seq, storedAt: Math.max(storedAt, position.newest.storedAt) };
     const last = page.items.at(-1);
     const passed = page.next?.after ?? page.readTo ?? 0;
     position.seq = Math.max(position.seq, last?.seq ?? 0, page.omitted?.at(-1)?.seq ?? 0, passed);
-    position.storedAt = last?.storedAt ?? position.storedAt;
     more = page.more === true;
   }
 }
