@@ -1,5 +1,6 @@
 /** One life with every bound as it is by default: a lease of 30 s, a window of 15 s, a restart that waits for the row. */
 import { afterEach, beforeEach, expect, it } from 'vitest';
+import { unreadPosts } from '../../src/cli/agents/taken-back.ts';
 import { numbers } from '../../src/domain/daemon/numbers.ts';
 import { spaceKeys } from '../../src/services/local/auth-store.ts';
 import { portsOf } from '../../src/services/local/broker.ts';
@@ -48,4 +49,19 @@ it('with default timeouts a killed daemon is replaced once its lease expires, an
   up.kill('SIGINT');
   expect((await up.ended).code).toBe(0);
   expect(ws.processes()).toEqual([]);
+});
+
+it('a frozen daemon does not delay a narrower grant by the timeout of a request', async () => {
+  await ran('up', '--detach', '--port', '0');
+  await ran('agent', 'add', 'bob', '--read', 'team');
+  const timeOfCount = async () => {
+    const began = performance.now();
+    return { counts: await unreadPosts({ root: ws.root, space: 'main' }, 'local.bob'), ms: performance.now() - began };
+  };
+  const usual = await timeOfCount();
+  process.kill(ws.recorded('delivery'), 'SIGSTOP');
+  const frozen = await timeOfCount();
+  process.kill(ws.recorded('delivery'), 'SIGCONT');
+  expect([usual.counts, frozen.counts]).toEqual([[], undefined]);
+  expect(frozen.ms).toBeLessThan(9_000);
 });

@@ -14,6 +14,9 @@ import { type Opened, withConnection } from '../shared/open-mesh.ts';
 import { plural } from '../shared/table.ts';
 import type { Workspace } from '../shared/workspace.ts';
 
+/** The change waits for the count, so a daemon that takes longer to answer from its memory is not asked for one. */
+const AWAKE_MS = 2_000;
+
 /** Numbers of posts on channels. */
 type Counts = readonly { readonly channel: string; readonly count: number }[];
 
@@ -31,6 +34,8 @@ async function count(opened: Opened, space: string, principal: string): Promise<
   const agent = await readAgent({ connection: opened.connection, space }, principal);
   const member = readMember(`${principal}.${agent?.lifecycleUid}`);
   if (member === undefined || !agent?.read) return undefined;
+  const awake = await askAdmin({ ...opened, space, timeoutMs: AWAKE_MS }, 'readersOf', { principals: [] });
+  if (awake.kind === 'silent') return undefined;
   // The entries of confirmed posts stay for a while. A review removes them.
   const reviewed = await askAdmin({ ...opened, space }, 'reauthorize', { principal, lifecycleUid: member.uid });
   if (reviewed.kind !== 'answered') return undefined;

@@ -12,19 +12,21 @@ const TIMEOUT_MS = 10_000;
 export const gatedBroker = ({
   connection,
   credential,
+  timeoutMs = TIMEOUT_MS,
 }: {
   connection: NatsConnection;
   credential: Credential;
+  timeoutMs?: number;
 }): GatedBroker =>
   new GatedBroker({
     connection,
     inboxPrefix: inboxPrefix(credential.publicKey),
-    timeoutMs: TIMEOUT_MS,
+    timeoutMs,
     gate: () => (connection.isClosed() ? 'the connection is closed' : undefined),
   });
 
 export function askAdmin<O extends AdminOp>(
-  of: { connection: NatsConnection; credential: Credential; space: string },
+  of: { connection: NatsConnection; credential: Credential; space: string; timeoutMs?: number },
   op: O,
   args: ArgsOf<O>,
 ): Promise<RailAnswer<O>> {
