@@ -15,6 +15,7 @@ import {
   withNewKey,
   withSpace,
 } from '../services/local/auth-store.ts';
+import { maxConnectionsOf } from '../services/local/broker-config.ts';
 import { readIfThere } from '../services/local/files.ts';
 import { credsPath } from '../services/local/mint.ts';
 import { descriptorLimitOf } from '../services/local/processes.ts';
@@ -57,7 +58,7 @@ const storedJwt = (root: string, account: string): string | undefined =>
   readIfThere(join(brokerFolder(root), 'accounts', `${account}.jwt`));
 
 const limitOfSpace = (root: string, pid: number | 'self'): number =>
-  limitFor(descriptorLimitOf(pid), spacesOf(root).length);
+  limitFor(descriptorLimitOf(pid), spacesOf(root).length, pid === 'self' ? undefined : maxConnectionsOf(root));
 
 /** For the workspace's own broker, before it starts with the limits of this process. */
 export async function keysForBroker({ root, journal }: Omit<Workspace, 'space'>, keys: SpaceKeys): Promise<SpaceKeys> {

@@ -4,7 +4,8 @@ import { BROKER_CONNECTIONS } from '../../domain/launcher/connection-limit.ts';
 import { addressText, type HostPort } from '../../domain/servers.ts';
 import { NO_SIZE } from '../../domain/storage/node-room.ts';
 import { type OperatorKeys, planeOf, type SpaceKeys } from './auth-store.ts';
-import { brokerFolder } from './workspace.ts';
+import { readIfThere } from './files.ts';
+import { brokerFolder, configPath } from './workspace.ts';
 
 /** `strict`: whatever is acknowledged is on disk. `relaxed`: the server syncs to disk every two minutes. */
 export type Durability = 'strict' | 'relaxed';
@@ -51,6 +52,8 @@ export interface BrokerSettings {
 }
 
 const LOOPBACK = '127.0.0.1';
+/** Of nats-server. */
+const DEFAULT_CONNECTIONS = 65_536;
 /** Longest protocol line in bytes: a subject with a channel name of 4096 characters, or a CONNECT with its JWT. */
 const MAX_CONTROL_LINE = 16 * 1024;
 
@@ -77,6 +80,12 @@ export function renderConfig(settings: BrokerSettings, folder: string = brokerFo
     undefined,
     2,
   )}\n`;
+}
+
+/** The `max_connections` with which the workspace's broker was started, perhaps by an earlier release. */
+export function maxConnectionsOf(root: string): number {
+  const [, written] = /"max_connections": (\d+)/.exec(readIfThere(configPath(root)) ?? '') ?? [];
+  return written === undefined ? DEFAULT_CONNECTIONS : Number(written);
 }
 
 const tlsOf = (tls: BrokerTls) => ({

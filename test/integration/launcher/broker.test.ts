@@ -156,13 +156,16 @@ describe('the config of a broker', () => {
     expect(rendered({ host: '0.0.0.0' }).host).toBe('0.0.0.0');
   });
 
-  it.each([1, 3])('with the descriptors of systemd, the agents of %i spaces leave the broker connections', (spaces) => {
-    // 65,536 is the default of nats-server.
-    const { max_connections = 65_536 } = rendered();
-    const agents = spaces * connectionLimit(524_288, spaces);
-    expect(agents).toBeGreaterThan(65_000);
-    expect(max_connections - agents).toBeGreaterThan(1_000);
-  });
+  it.each([1, 30])(
+    'the agents of %i spaces get three quarters of systemd’s descriptors, and leave the broker connections',
+    (spaces) => {
+      // 65,536 is the default of nats-server.
+      const { max_connections = 65_536 } = rendered();
+      const agents = spaces * connectionLimit(524_288, spaces);
+      expect(agents).toBeGreaterThan(393_000);
+      expect(max_connections - agents).toBeGreaterThan(1_000);
+    },
+  );
 
   it('the broker config has no accounts in open mode, and no TLS unless asked', () => {
     expect(Object.keys(rendered())).not.toContain('operator');
