@@ -96,6 +96,7 @@ export function postsContract(on: () => Fixture): void {
       const held = await posts.between({ after: owed - 1, upTo: next });
       expect(held.kind === 'read' && held.posts.map(({ seq }) => seq)).toEqual([owed, next]);
       expect(await posts.between({ after: next, upTo: next })).toEqual({ kind: 'read', posts: [] });
+      expect(await posts.between({ after: owed - 1, upTo: next, bytes: 0 })).toEqual({ kind: 'read', posts: [] });
       // Settled without the delivery, and by the one that came.
       posts.settle({ posts: [...(held.kind === 'read' ? held.posts.slice(0, 1) : []), ...again.got] });
       await until(

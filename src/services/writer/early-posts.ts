@@ -6,12 +6,14 @@
  * They are also acknowledged here. Otherwise a later daemon could not tell them from posts that were delivered to this
  * one. If the broker's own delivery still arrives, the post is not copied again.
  */
+import { BATCH_BYTES } from '../../domain/wire/batches.ts';
 import type { ConsumerInfo, DeliveredPost, Posts, Silent } from '../ports.ts';
 
 /** Posts that one `findMissing` reads at most. */
 const AUDIT_LIMIT = 1_000;
 
 const seqsOf = (posts: readonly DeliveredPost[]): Set<number> => new Set(posts.map(({ seq }) => seq));
+const bytesOf = (posts: readonly DeliveredPost[]): number => posts.reduce((sum, { data }) => sum + data.length, 0);
 
 export class EarlyPosts {
   /** Read early and not stored yet; with the broker's delivery, if it has arrived in the meantime. */
@@ -22,6 +24,8 @@ export class EarlyPosts {
   readonly #acknowledged = new Set<number>();
   /** Above this sequence only this daemon acknowledges posts, so it knows exactly which ones are missing. */
   #ownAbove = 0;
+  /** Where `findMissing` has stopped for lack of room. Later posts have to wait, or they could overtake one that is missing. */
+  checkedTo = Number.POSITIVE_INFINITY;
 
   /** Called when the writer opens. Returns the posts that were delivered but not acknowledged, if identifiable. */
   async open(
@@ -41,19 +45,29 @@ export class EarlyPosts {
     return asked.kind === 'silent' ? asked : { kind: 'read', posts: [] };
   }
 
-  /** Called regularly. Returns posts that may have been lost on the way since. `buffer`: the posts that did arrive. */
+  /**
+   * Called regularly. Returns posts that may have been lost on the way since, until about a batch of bytes waits before
+   * `checkedTo`. `buffer`: the posts that did arrive.
+   */
   async findMissing(posts: Posts, consumer: ConsumerInfo, buffer: readonly DeliveredPost[]): Promise<DeliveredPost[]> {
     for (const settled of [this.#acknowledged, this.#stored]) {
       for (const seq of settled) if (seq <= consumer.floor) settled.delete(seq);
     }
     const arrived = seqsOf(buffer);
-    let after = Math.max(consumer.floor, this.#ownAbove);
+    let after = Math.max(consumer.floor, this.#ownAbove, Number.isFinite(this.checkedTo) ? this.checkedTo : 0);
     while (this.#knows(after + 1, arrived)) after++;
     // Behind the last post that is waiting here, the next ones are still on their way.
     const isAtEnd = arrived.has(after) && buffer.every(({ seq }) => seq <= after);
-    if (consumer.unsettled === 0 || consumer.position <= after || isAtEnd) return [];
-    const read = await posts.between({ after, upTo: Math.min(consumer.position, after + AUDIT_LIMIT) });
-    return read.kind === 'silent' ? [] : read.posts;
+    if (consumer.unsettled === 0 || consumer.position <= after || isAtEnd) {
+      this.checkedTo = Number.POSITIVE_INFINITY;
+      return [];
+    }
+    const bytes = BATCH_BYTES - bytesOf(buffer.filter(({ seq }) => seq <= after));
+    const upTo = Math.min(consumer.position, after + AUDIT_LIMIT);
+    const read = await posts.between({ after, upTo, bytes });
+    if (read.kind === 'silent') return [];
+    this.checkedTo = bytesOf(read.posts) < bytes ? Number.POSITIVE_INFINITY : (read.posts.at(-1)?.seq ?? after);
+    return read.posts;
   }
 
   /** Adds the posts that are not known here to the buffer, and returns it in ascending order. */

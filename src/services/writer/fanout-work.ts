@@ -128,7 +128,7 @@ export class FanoutWork {
 
   /** The sequence up to which the writer has fanned out and acknowledged every post. */
   get floor(): number {
-    return this.#buffer.reduce((floor, { seq }) => Math.min(floor, seq - 1), this.#position);
+    return this.#buffer.reduce((floor, { seq }) => Math.min(floor, seq - 1), this.#wholeTo);
   }
 
   /**
@@ -227,6 +227,11 @@ export class FanoutWork {
     return Math.ceil((BUFFER_BYTES - bytes) / this.#ports.maxPayload());
   }
 
+  /** The position, unless earlier posts are still to be read. */
+  get #wholeTo(): number {
+    return Math.min(this.#position, this.#early.checkedTo);
+  }
+
   #advanceTo(seq: number): void {
     if (seq > this.#position + 1) this.#losses.gaps.add({ from: this.#position + 1, to: seq - 1 });
     this.#position = Math.max(this.#position, seq);
@@ -260,7 +265,8 @@ export class FanoutWork {
   async route(): Promise<{ posts: number; entries: number } | undefined | Silent> {
     const call = ++this.#routeCalls;
     const sinceAudit = this.#ports.clock.now().monotonicMs - this.#auditedAt;
-    if (this.#losses.gaps.size > 0 || this.#ports.invalid.isUnsaved || sinceAudit >= AUDIT_EVERY_MS) await this.audit();
+    const mayLackPosts = this.#losses.gaps.size > 0 || Number.isFinite(this.#early.checkedTo);
+    if (mayLackPosts || this.#ports.invalid.isUnsaved || sinceAudit >= AUDIT_EVERY_MS) await this.audit();
     else await this.#ports.shortfalls.flush();
     // Reads the quota: how many pending posts a member may have. Without an answer, the value that was read last
     // applies.
@@ -272,6 +278,8 @@ export class FanoutWork {
     let ready = this.#next?.posts[0] === this.#buffer[0] ? this.#next : undefined;
     this.#next = undefined;
     while (ready === undefined && this.#buffer.length > 0) {
+      if ((this.#buffer[0]?.seq ?? 0) > this.#early.checkedTo)
+        return { kind: 'silent', why: 'earlier posts are unread' };
       const admission = this.#admission(this.#storedBefore);
       ready = this.#buildRound(0, admission);
       if (ready !== undefined) break;
@@ -308,6 +316,7 @@ export class FanoutWork {
     const kept: ToKeep[] = [];
     let bytes = 0;
     for (const post of this.#buffer.slice(from, from + this.#ports.batchSize)) {
+      if (post.seq > this.#early.checkedTo) break;
       const copies = this.#routePost(post, (entry) => admission.check(entry));
       if (copies === undefined) break;
       const count = entries.length + copies.entries.length;
@@ -465,7 +474,7 @@ export class FanoutWork {
   }
 
   isSettled(seq: number): boolean {
-    return this.#position >= seq && this.#buffer.every((post) => post.seq > seq);
+    return this.#wholeTo >= seq && this.#buffer.every((post) => post.seq > seq);
   }
 
   /**
@@ -474,8 +483,8 @@ export class FanoutWork {
    */
   async isBehind(seq: number): Promise<boolean> {
     const includesPost = (posts: readonly StoredPost[]): boolean => posts.some((post) => post.seq <= seq);
-    if (this.#position < seq && !includesPost(this.#buffer)) {
-      const next = await this.#ports.posts.page({ channel: '>', after: this.#position, limit: 1 });
+    if (this.#wholeTo < seq && !includesPost(this.#buffer)) {
+      const next = await this.#ports.posts.page({ channel: '>', after: this.#wholeTo, limit: 1 });
       if (next.kind === 'silent' || includesPost(next.posts)) return !this.isSettled(seq);
     }
     return includesPost(this.#buffer);

@@ -84,10 +84,15 @@ export function memoryPosts(wire: Wire): Posts {
         return { kind: 'asked' };
       }),
 
-    between: ({ after, upTo }) =>
+    between: ({ after, upTo, bytes = Number.POSITIVE_INFINITY }) =>
       wire.look('posts.between', () => {
         const { kept } = chat.page({ filter: '>', after, limit: Number.POSITIVE_INFINITY });
-        return { kind: 'read', posts: kept.filter(({ seq }) => seq <= upTo).map(asPost) };
+        let left = bytes;
+        const fitting = kept.filter(({ seq, data }) => {
+          left -= data.length;
+          return seq <= upTo && left + data.length > 0;
+        });
+        return { kind: 'read', posts: fitting.map(asPost) };
       }),
 
     async range({ channel, after, upTo }, take) {

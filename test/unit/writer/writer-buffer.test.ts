@@ -299,3 +299,24 @@ it.each([
   await fanout.storeRound();
   expect(tally.get('copies.stored')).toBe(stored);
 });
+
+it('the writer reads large posts that were lost on their way a batch at a time, and lets none be overtaken', async () => {
+  const { fanout, broker, post, hear, received } = await writing();
+  const count = 30;
+  for (let n = 1; n <= count; n++) {
+    post(String(n).padEnd(BATCH_BYTES / 40, '.'));
+    broker.fanout.next();
+  }
+  hear();
+  post('arrived');
+  await received(count + 1);
+  await fanout.audit();
+  await fanout.audit();
+  expect(fanout.unsettled().posts.length).toBeLessThan(count);
+  for (let done = 0; done <= count; ) {
+    done += (await fanout.route()).posts;
+    await fanout.storeRound();
+    await fanout.settle();
+    expect([fanout.isSettled(done), fanout.isSettled(done + 1)]).toEqual([true, false]);
+  }
+});

@@ -121,14 +121,15 @@ export function natsPosts({ broker, space }: { broker: GatedBroker; space: strin
       return denied === undefined ? { kind: 'asked' } : silence(denied);
     },
 
-    async between({ after, upTo }) {
+    async between({ after, upTo, bytes = Number.POSITIVE_INFINITY }) {
       const posts: DeliveredPost[] = [];
-      for (let at = after; at < upTo; ) {
+      for (let [at, left] = [after, bytes]; at < upTo && left > 0; ) {
         const limit = Math.min(PAGE, upTo - at);
         const page = await store.page({ filter: '>', after: at, limit });
         if (page.kind !== 'read') return page;
         const read = page.messages.map((message) => ({ ...asPost(message), receipt: receiptFor(stream, message.seq) }));
         posts.push(...read.filter((post) => post.seq <= upTo));
+        for (const { data } of read) left -= data.length;
         const last = page.messages.at(-1)?.seq;
         if (last === undefined || page.pending === 0) break;
         at = last;
