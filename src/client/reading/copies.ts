@@ -8,6 +8,7 @@ import { messageOf, Plane3Error } from '../../domain/errors/catalogue.ts';
 import { isSameMember, type Member } from '../../domain/names.ts';
 import { COPY_EARLIER_HEADER, COPY_RESTORE_HEADER, readCopy } from '../../domain/wire/copy.ts';
 import type { HeaderLookup } from '../../domain/wire/entry.ts';
+import { keyIn } from '../../domain/wire/epoch.ts';
 import type { Message } from '../../domain/wire/message.ts';
 import { deliveryConsumer, streams } from '../../domain/wire/subjects.ts';
 import { electionsOn, repeated } from '../../services/nats/connection/elections.ts';
@@ -72,7 +73,9 @@ const infoSchema = z.looseObject({
 const MILLISECOND = 1_000_000;
 
 /** A delivered copy, with the subject on which it is acknowledged. */
-interface Delivered extends Pick<PulledCopy, 'copySeq' | 'seq' | 'epoch'> {
+interface Delivered extends Pick<PulledCopy, 'channel' | 'copySeq' | 'seq' | 'epoch'> {
+  /** Sequence of its entry in the stream INBOX. */
+  readonly entrySeq: number;
   readonly reply: string;
   readonly delivery: Delivery;
   /** The id of the NATS server that delivered the copy. A server gets a new id each time it starts. */
@@ -217,7 +220,8 @@ export class OwnCopies {
     if (msg.space !== space) return this.#foreign('foreign-space', reply);
     const { broker, daemon } = this.#setting;
     const epoch = daemon.epochs.now;
-    const delivered: Delivered = { copySeq, seq, epoch, reply, delivery, server: broker.connection.info?.server_id };
+    const server = broker.connection.info?.server_id;
+    const delivered: Delivered = { channel, entrySeq: read.entrySeq, copySeq, seq, epoch, reply, delivery, server };
     return {
       message: msg,
       copy: {
@@ -272,7 +276,7 @@ export class OwnCopies {
       if (failure.kind === 'denied') {
         tally.add('client.denied-acks');
         if (tally.get('client.denied-acks') === 1) journal.tell('client.ack-denied', { subject: reply });
-      } else void this.#checkPosition(copy);
+      } else void this.#checkPosition(copy, how === '+ACK');
       return { kind: 'unanswered', why: silence(failure).why };
     }
   }
@@ -297,14 +301,23 @@ export class OwnCopies {
 
   /**
    * Checks whether a confirmation went unanswered because the broker has forgotten the delivery, as it can after a
-   * crash or a restore. The broker ignores the confirmation of a copy that it does not remember delivering, so such a
-   * copy has to be pulled again first.
+   * crash or a restore. The broker ignores the confirmation of a copy that it does not remember delivering, so the
+   * daemon is asked to confirm it. Only without a daemon is the copy pulled again, because that may pull other copies too, and
+   * counts as a delivery of each.
    */
-  async #checkPosition({ copySeq }: Delivered): Promise<void> {
+  async #checkPosition(copy: Delivered, isConfirmed: boolean): Promise<void> {
+    const { copySeq } = copy;
     const found = await this.#info();
     if (found.kind !== 'reply' || found.value.delivered.stream_seq >= copySeq) return;
     this.#deliveries.rolledBack();
-    this.onForgotten(copySeq);
+    if (isConfirmed && !(await this.#confirmByDaemon(copy))) this.onForgotten(copySeq);
+  }
+
+  /** @returns Whether a daemon has answered. */
+  async #confirmByDaemon({ channel, entrySeq, seq, epoch }: Delivered): Promise<boolean> {
+    if (epoch.value === undefined) return false;
+    const posts = [{ key: keyIn(epoch.value, entrySeq), channel, seq }];
+    return (await this.#setting.daemon.request('confirmPosts', { posts })).kind === 'answered';
   }
 
   #foreign(why: string, reply?: string): undefined {

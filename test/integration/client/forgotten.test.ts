@@ -55,7 +55,7 @@ async function stage() {
       () => outcomes,
     );
   const copiesLeft = async () => (await until(() => bob.pendingCount(), 'no daemon answers')).handedOff;
-  return { bob, post, checkpoint, work, running, finish: gate.resolve, ended, runs, outcomes, copiesLeft };
+  return { bob, added, post, checkpoint, work, running, finish: gate.resolve, ended, runs, outcomes, copiesLeft };
 }
 
 it.each([
@@ -91,6 +91,20 @@ it('a job that the broker remembers is really confirmed, although a later one wa
   finish();
   await working;
   expect([runs, await copiesLeft()]).toEqual([['remembered', 'forgotten', 'new'], 0]);
+});
+
+it('the confirmation of a forgotten job counts no delivery of another job', async () => {
+  const { bob, added, post, checkpoint, copiesLeft } = await stage();
+  const crash = await checkpoint();
+  await post('good');
+  await post('done');
+  await until(async () => (await copiesLeft()) === 2, 'no copies');
+  const [good, done] = await bob.openRead().take({ limit: 2, waitMs: 60_000 });
+  await crash();
+  await copiesLeft();
+  await until(async () => (await done.confirm()).kind !== 'unanswered', 'it is not confirmed');
+  const [next] = (await (await fixture.connect(added)).take({ waitMs: 60_000 })).posts;
+  expect([next.seq, next.attempt, await copiesLeft()]).toEqual([good.seq, 1, 1]);
 });
 
 it('a reader that only repeats its confirmation gets an answer, also without a daemon', async () => {
