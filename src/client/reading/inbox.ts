@@ -240,7 +240,7 @@ export class Inbox {
     checkOptions(options, TAKE_OPTIONS);
     const { limit = 20, waitMs = 0, signal } = options;
     const { loop, end } = this.#begin(signal === undefined ? {} : { signal });
-    const posts = await gather(loop, limit, waitMs).catch(async (error: unknown) => {
+    const posts = await this.#gather(loop, limit, waitMs).catch(async (error: unknown) => {
       await end();
       throw error;
     });
@@ -263,7 +263,7 @@ export class Inbox {
       current = signal;
       loop.resume();
       signal?.addEventListener('abort', wake);
-      return gather(loop, limit, waitMs).finally(() => {
+      return this.#gather(loop, limit, waitMs).finally(() => {
         signal?.removeEventListener('abort', wake);
         loop.pause();
       });
@@ -338,18 +338,32 @@ export class Inbox {
     let ending: Promise<void> | undefined;
     return { loop, end: () => (ending ??= end()) };
   }
-}
 
-/** Collects and reserves up to `limit` posts: those that are available now, or else the first that arrive within `waitMs`. */
-async function gather(loop: ReadLoop, limit: number, waitMs: number): Promise<Surfaced[]> {
-  const posts: Surfaced[] = [];
-  while (posts.length < limit) {
-    const post = await loop.next(limit - posts.length, posts.length === 0 ? waitMs : 0);
-    if (post === undefined) break;
-    post.hold();
-    posts.push(post);
-    // Cancel the waiting pull. If the first post arrived live, that pull would delay the batch for the rest of `waitMs`.
-    if (posts.length === 1) loop.endWait();
+  /**
+   * Collects and reserves up to `limit` posts: those that are available now, or else the first that arrive within `waitMs`. If
+   * the connection is lost, it begins again, because the broker may have cut it for a narrowed grant.
+   */
+  async #gather(loop: ReadLoop, limit: number, waitMs: number): Promise<Surfaced[]> {
+    const { copies, receiver } = this.#setting;
+    const posts: Surfaced[] = [];
+    const watching = this.#reading.subscribe({
+      next: ({ context }) => {
+        if (!context.connected && copies !== undefined) receiver.putBack(posts.splice(0));
+      },
+      error: () => {},
+    });
+    try {
+      while (posts.length < limit) {
+        const post = await loop.next(limit - posts.length, posts.length === 0 ? waitMs : 0);
+        if (post === undefined) break;
+        post.hold();
+        posts.push(post);
+        // Cancel the waiting pull. If the first post arrived live, that pull would delay the batch for the rest of `waitMs`.
+        if (posts.length === 1) loop.endWait();
+      }
+      return posts;
+    } finally {
+      watching.unsubscribe();
+    }
   }
-  return posts;
 }

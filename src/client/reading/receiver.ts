@@ -133,6 +133,8 @@ export class Receiver {
   /** The post that was last delivered to the caller. */
   #current: Receipt | undefined;
   #anonymousCount = 0;
+  /** For each post that has surfaced, what makes it wait again. */
+  readonly #undos = new WeakMap<Surfaced, () => void>();
   /** The confirmations, returns and parks that are in progress. */
   readonly #requests = new Set<Promise<unknown>>();
 
@@ -305,7 +307,7 @@ export class Receiver {
     this.#open.add(receipt);
     receipt.surfacedAt = performance.now();
     this.#setting.runsChanged?.();
-    return {
+    const surfaced: Surfaced = {
       ...post,
       durable: uncopied === undefined,
       attempt,
@@ -335,6 +337,20 @@ export class Receiver {
         if (this.#open.has(receipt)) receipt.state = 'held';
       },
     };
+    this.#undos.set(surfaced, () => {
+      const copy = [...receipt.copies.values()].at(-1);
+      receipt.attempt--;
+      this.#close(receipt, 'new');
+      if (copy !== undefined) this.#ahead.set(receipt, { message: post.message, copy });
+      else if (uncopied !== undefined) this.#queue(key, uncopied, 0);
+    });
+    return surfaced;
+  }
+
+  /** Takes back posts that have not reached the caller after all. Their copies count as prefetched again. */
+  putBack(posts: readonly Surfaced[]): void {
+    for (const post of posts) this.#undos.get(post)?.();
+    this.sortAhead();
   }
 
   /** Runs the steps of parking: notifying the sender, and then parking. Neither a close nor the end of the read interrupts them. */

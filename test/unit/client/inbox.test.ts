@@ -54,7 +54,7 @@ function reader() {
     await vi.waitUntil(() => waits > 0, { timeout: 60_000 });
     now.mockReturnValue(1 + ms);
   };
-  return { inbox, receiver, stored, batches, hasWaited };
+  return { inbox, reading, receiver, stored, batches, hasWaited };
 }
 
 it('the client’s inbox returns a live post at once, while its request for copies still waits at the broker', async () => {
@@ -72,6 +72,20 @@ it('the client’s inbox sends the broker a new pull request when an expected co
   stored.push([post('a'), copyOf(1)]);
   inbox.overdue();
   expect((await next).value).toMatchObject({ message: { id: 'a' }, durable: true });
+});
+
+it('a take that loses its connection gives back what it has gathered, since the grant may have been narrowed', async () => {
+  const { inbox, reading, stored, batches } = reader();
+  const gathered = [copyOf(1), copyOf(2)];
+  stored.push([post('a'), gathered[0]], [post('b'), gathered[1]]);
+  const taking = inbox.take({ limit: 3 });
+  while (batches.length < 3) await new Promise(setImmediate);
+  reading.send({ type: 'connection.lost' });
+  reading.send({ type: 'connection.restored' });
+  await new Promise(setImmediate);
+  stored.push([post('b'), copyOf(2, { redelivered: true })]);
+  expect((await taking).posts.map(({ message, attempt }) => [message.id, attempt])).toEqual([['b', 1]]);
+  expect(gathered.map(({ givenBack }) => givenBack)).toEqual([1, 1]);
 });
 
 /** A reader that has confirmed enough posts of a backlog to count as fast, and now has one more. */
