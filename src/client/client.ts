@@ -580,11 +580,12 @@ export class Agent implements AsyncDisposable {
    * @internal Counts the child jobs of a parked post that ended without output, grouped by the agent that they were sent to. If
    * that agent is listed in `anew`, those child jobs are run again when the parked post is retried.
    */
-  async silentChildren(key: number, anew: readonly string[] = []): Promise<{ to: string; count: number }[]> {
-    for (;;) {
-      const { agents } = await this.#parts.daemon.ask('silentChildren', { key, ...(anew[0] && { anew: [...anew] }) });
-      if (agents !== undefined) return agents;
-    }
+  silentChildren(
+    key: number,
+    anew: readonly string[] = [],
+    options: Abortable = {},
+  ): Promise<{ to: string; count: number }[]> {
+    return this.#parts.jobs.silentChildren({ key, ...(anew[0] && { anew: [...anew] }) }, options);
   }
 
   /**

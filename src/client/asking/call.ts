@@ -5,6 +5,7 @@ import type { AgentConnection } from '../agent-connection.ts';
 import type { Daemon } from '../daemon.ts';
 import type { Ignored } from '../ignored.ts';
 import type { Lookups } from '../lookups.ts';
+import type { Patience } from '../patience.ts';
 import type { Address, Addresses } from '../posting/addresses.ts';
 import type { Direct } from '../posting/direct.ts';
 import type { Entrance, Ticket } from '../posting/entrance.ts';
@@ -55,6 +56,7 @@ export interface Asker {
   readonly direct: Direct;
   readonly jobs: Jobs;
   readonly lookups: Lookups;
+  readonly patience: Patience;
   readonly listeners: ReplyListeners;
   readonly taken: TakenReplies;
   readonly ignored: Ignored;

@@ -5,7 +5,7 @@ import { isAnswer, type JobEvidence, type JobState, judgeJob } from '../../domai
 import { agentNamed, isNamed, nameOf } from '../../domain/client/thread.ts';
 import { messageOf, Plane3Error } from '../../domain/errors/catalogue.ts';
 import type { Message } from '../../domain/wire/message.ts';
-import type { PostState } from '../../domain/wire/rail.ts';
+import type { ArgsOf, PostState } from '../../domain/wire/rail.ts';
 import type { Abortable } from '../abort.ts';
 import { batched } from '../batches.ts';
 import { type AskDaemon, ifKnown, isRefusal, isSilence } from '../daemon.ts';
@@ -138,6 +138,15 @@ export class Jobs {
       const found = await this.#findSent(nameOf(to), id, signal);
       if (found !== 'again') return typeof found === 'number' ? found : undefined;
     }
+  }
+
+  /** @throws Plane3Error `rail.silent` if the daemon keeps answering that it does not know yet. */
+  async silentChildren(args: ArgsOf<'silentChildren'>, options: Abortable): Promise<{ to: string; count: number }[]> {
+    const ask = () => this.#setting.ask('silentChildren', args, options);
+    const { agents } = await untilKnown(ask, (answer) => answer.agents !== undefined);
+    if (agents !== undefined) return agents;
+    const reason = 'it has not read the outcomes of the children yet';
+    throw new Plane3Error('rail.silent', { op: 'silentChildren', rail: 'ctl.delivery', reason });
   }
 
   /**

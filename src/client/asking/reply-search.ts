@@ -7,6 +7,7 @@ import type { PostState } from '../../domain/wire/rail.ts';
 import { isSilence } from '../daemon.ts';
 import type { Epoch } from '../epochs.ts';
 import type { ThreadRead } from '../lookups.ts';
+import { isDaemonAway } from '../patience.ts';
 import type { Asker, Call } from './call.ts';
 import type { Progress } from './progress.ts';
 
@@ -57,8 +58,10 @@ export class ReplySearch {
   async recall(signal: AbortSignal): Promise<void> {
     const { asker, call, findings } = this.#setting;
     const { id, channel, address, message } = call;
+    let whyUnknown: unknown;
     await this.#tryToRead(signal, async () => {
       const finding = this.#findOpen(signal);
+      finding.catch(() => {});
       const history = await asker.lookups.history(address?.channel ?? channel, { id, after: 0 }, signal);
       this.#keep(history);
       const isFound = findings.thread.seq !== undefined;
@@ -66,7 +69,12 @@ export class ReplySearch {
       if (isFound && address === undefined) this.#readUpTo = history.after;
       if (isFound || address === undefined) return;
 
-      findings.thread.seq = await finding;
+      // A daemon has just answered, so only its word can show that the question was not asked before.
+      const findAgain = () => asker.patience.repeat(() => this.#findOpen(signal), { waitMs: call.waitMs, signal });
+      findings.thread.seq = await finding.catch(findAgain).catch((error: unknown) => {
+        whyUnknown = error;
+        throw error;
+      });
       if (findings.thread.seq !== undefined) return;
 
       // The question is not in the history, and is neither pending nor parked. It may have been answered and then trimmed. A
@@ -78,17 +86,22 @@ export class ReplySearch {
       const job = await asker.jobs.look({ to: address.name, id }, { signal });
       findings.thread.seq = job.seq ?? undefined;
     });
+    if (whyUnknown !== undefined) throw whyUnknown;
   }
 
   /**
-   * Returns the sequence of an earlier direct question with this id, if it is pending or parked and a daemon answers. Returns
-   * undefined for a child job without asking, because `ChildSearch` has already looked it up.
+   * Returns the sequence of an earlier direct question with this id, if it is pending or parked. Returns undefined for a
+   * child job without asking, because `ChildSearch` has already looked it up.
+   * @throws Plane3Error if the daemon is away or too busy.
    */
   async #findOpen(signal: AbortSignal): Promise<number | undefined> {
     const { asker, call } = this.#setting;
     const { id, address, message } = call;
     if (address === undefined || message?.parent !== undefined) return undefined;
-    return asker.jobs.openSeq({ to: address.name, id }, { signal }).catch(() => undefined);
+    return asker.jobs.openSeq({ to: address.name, id }, { signal }).catch((error: unknown) => {
+      if (isDaemonAway(error)) throw error;
+      return undefined;
+    });
   }
 
   /** Polls once for replies. Returns undefined if it stopped early because the answer was found, or if a read failed. */
