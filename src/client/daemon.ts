@@ -98,7 +98,7 @@ function dataOf<O extends DeliveryOp>(op: O, answer: RailAnswer<O>): DataOf<O> {
       return answer.data;
     case 'refused': {
       const reason = answer.code === 'rail.unknown-op' ? `${answer.message}; ${TOO_OLD}` : answer.message;
-      throw new Plane3Error('rail.refused', { op, reason, code: answer.code });
+      throw new Plane3Error('rail.refused', { op, reason, code: answer.code }, { cause: answer });
     }
     case 'denied':
       throw new Plane3Error('rail.refused', { op, reason: `the broker denied ${answer.subject}`, code: 'denied' });

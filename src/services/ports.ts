@@ -40,7 +40,7 @@ export type Denied = { kind: 'denied'; subject: string; operation: string };
 /** A compare-and-set found another revision, or a create found an existing row. */
 export type Conflict = { kind: 'conflict' };
 export type Stored = { kind: 'stored'; revision: number };
-export type Refused = { kind: 'refused'; code: string; message: string };
+export type Refused = { kind: 'refused'; code: string; message: string; facts?: unknown };
 
 /** The lease row of the space. */
 export interface LeaseRows {
@@ -113,8 +113,13 @@ export interface Posts {
   open(from: { floor: number }): Promise<OpenedPosts | Silent>;
   /**
    * Reads every post with after < seq ≤ upTo, ascending. The receipts are valid whoever the posts were delivered to.
+   * With `bytes`, it ends at the page that reaches so many.
    */
-  between(of: { after: number; upTo: number }): Promise<{ kind: 'read'; posts: DeliveredPost[] } | Silent>;
+  between(of: {
+    after: number;
+    upTo: number;
+    bytes?: number;
+  }): Promise<{ kind: 'read'; posts: DeliveredPost[] } | Silent>;
   /** Those of these posts that were delivered and not acknowledged come again, in this order and before any new one. */
   redeliver(of: { seqs: readonly number[] }): Promise<{ kind: 'asked' } | Silent>;
   /**

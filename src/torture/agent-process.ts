@@ -32,6 +32,9 @@ function refused(op: string, channel: string, since: number, error: unknown): vo
   file.write({ kind: 'refused', ...me(), op, channel, code, reason, since });
 }
 
+/** A timer can fire a millisecond early by the wall clock. */
+const waited = (since: number) => ({ since, timedOut: Date.now() - since >= setting.timeoutMs - 1 });
+
 function standing({ channel, state, generation = 0, joinCursor = 0, reason = '' }: Standing): void {
   file.write({ kind: 'standing', ...me(), channel, state, generation, joinCursor, reason });
   if (state === 'left' && reason === '') file.write({ kind: 'left', ...me(), channel, dropped: 0 });
@@ -80,7 +83,7 @@ async function join(agent: Agent, channel: string): Promise<void> {
     standing(outcome);
     if (outcome.state !== 'durable') {
       const reason = outcome.reason ?? outcome.state;
-      file.write({ kind: 'refused', ...me(), op: 'join', channel, code: 'not-durable', reason, since });
+      file.write({ kind: 'refused', ...me(), op: 'join', channel, code: 'not-durable', reason, ...waited(since) });
     }
   } catch (error) {
     refused('join', channel, since, error);
@@ -93,7 +96,7 @@ async function leave(agent: Agent, channel: string): Promise<void> {
   try {
     const { left, dropped, reason = '' } = await agent.leave(channel);
     if (left) file.write({ kind: 'left', ...me(), channel, dropped });
-    else file.write({ kind: 'refused', ...me(), op: 'leave', channel, code: 'not-left', reason, since });
+    else file.write({ kind: 'refused', ...me(), op: 'leave', channel, code: 'not-left', reason, ...waited(since) });
   } catch (error) {
     refused('leave', channel, since, error);
   }

@@ -156,6 +156,8 @@ const agents = [
     code: z.string(),
     reason: z.string(),
     since: z.number(),
+    /** Of a join or leave: it took as long as the agent's timeout. Histories before 0.11.0 do not say. */
+    timedOut: z.boolean().optional(),
   }),
 ] as const;
 

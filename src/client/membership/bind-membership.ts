@@ -8,7 +8,6 @@ import { carriedSize } from '../../domain/wire/entry.ts';
 import { type Message, readLivePost } from '../../domain/wire/message.ts';
 import { chatOfChannel } from '../../domain/wire/subjects.ts';
 import {
-  type AskFact,
   type CloseFact,
   durableMembershipMachine,
   type Known,
@@ -21,7 +20,7 @@ import type { Journal, Stoppable } from '../../services/ports.ts';
 import type { Tally } from '../../services/tally.ts';
 import type { AgentConnection } from '../agent-connection.ts';
 import type { Daemon, RailAnswer } from '../daemon.ts';
-import { JoinWindow, UNREADABLE_ROW } from './join-window.ts';
+import { type JoinResult, JoinWindow } from './join-window.ts';
 import { membershipLookup } from './list-memberships.ts';
 import { LIVE_CHANNEL, type PlaneWatch } from './plane-watch.ts';
 
@@ -52,11 +51,11 @@ export function bindMembership(services: MembershipServices) {
   /** Asks the daemon for this agent's membership of a channel. `row` is undefined only if it is certain that there is none. */
   const rowOf = async (
     channel: string,
-  ): Promise<{ kind: 'row'; row: Row | undefined } | { kind: 'no'; why: string }> => {
+  ): Promise<{ kind: 'row'; row: Row | undefined } | { kind: 'no'; why: string; isOwnFault?: true }> => {
     const listed = await listMembership(channel);
     if (listed.kind !== 'answered') return { kind: 'no', why: whyNot(listed) };
     if (listed.data.unreadable?.includes(channel) === true) {
-      return { kind: 'no', why: UNREADABLE_ROW };
+      return { kind: 'no', why: 'the row of this membership cannot be read', isOwnFault: true };
     }
     return { kind: 'row', row: listed.data.memberships.find((row) => row.channel === channel) };
   };
@@ -66,13 +65,16 @@ export function bindMembership(services: MembershipServices) {
    * current. The daemon answers only after it has carried out every join that was sent earlier, even one that the client has
    * stopped waiting for.
    */
-  const leave = async ({ channel, generation }: Known, signal: AbortSignal): Promise<CloseFact> => {
+  const leave = async (
+    { channel, generation }: Known,
+    signal: AbortSignal,
+  ): Promise<CloseFact & { isOwnFault?: true | undefined }> => {
     if (services.open) return { type: 'leave.absent' };
     let closing = generation;
     let isOpen = true;
     if (closing === 0) {
       const known = await rowOf(channel);
-      if (known.kind === 'no') return { type: 'leave.unanswered', reason: known.why };
+      if (known.kind === 'no') return { type: 'leave.unanswered', reason: known.why, isOwnFault: known.isOwnFault };
       if (known.row === undefined) return { type: 'leave.absent' };
       closing = known.row.generation;
       isOpen = known.row.state !== 'left';
@@ -90,19 +92,19 @@ export function bindMembership(services: MembershipServices) {
     return isOpen || dropped > 0 ? { type: 'leave.closed', generation: closing, dropped } : { type: 'leave.absent' };
   };
 
-  const join = async ({ channel, generation, owedLeave }: Open, signal: AbortSignal): Promise<AskFact> => {
-    const no = (type: 'durable.withheld' | 'durable.unanswered', reason: string): AskFact => {
-      return { type, reason, at: performance.now() };
+  const join = async ({ channel, generation, owedLeave }: Open, signal: AbortSignal): Promise<JoinResult> => {
+    const no = (type: 'durable.withheld' | 'durable.unanswered', reason: string, isOwnFault?: true): JoinResult => {
+      return { type, reason, at: performance.now(), isOwnFault };
     };
     if (services.open) return no('durable.withheld', OPEN_MODE);
     if (owedLeave !== null) {
       const left = await leave({ channel, generation: owedLeave }, signal);
-      if (left.type === 'leave.unanswered') return no('durable.unanswered', left.reason);
+      if (left.type === 'leave.unanswered') return no('durable.unanswered', left.reason, left.isOwnFault);
     }
     if ((await rows.classOf(channel)) === 'live') return no('durable.withheld', LIVE_CHANNEL);
     if (generation > 0) {
       const known = await rowOf(channel);
-      if (known.kind === 'no') return no('durable.unanswered', known.why);
+      if (known.kind === 'no') return no('durable.unanswered', known.why, known.isOwnFault);
       const { row } = known;
       if (row?.state === 'left' && row.generation >= generation) {
         return { type: 'membership.closed', generation: row.generation };

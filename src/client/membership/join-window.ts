@@ -8,8 +8,8 @@ import type { AskFact } from '../../machines/client/durable-membership.machine.t
 /** The most joins in flight. It is well below the daemon's limit of 1,024 requests, which all processes of an agent share. */
 export const JOINS_AT_ONCE = 128;
 
-/** A join that fails with this reason has a problem with its own channel only, so the other waiting joins still go ahead. */
-export const UNREADABLE_ROW = 'the row of this membership cannot be read';
+/** `isOwnFault`: the join has a problem with its own channel only, so the other waiting joins still go ahead. */
+export type JoinResult = AskFact & { readonly isOwnFault?: boolean | undefined };
 
 export class JoinWindow {
   readonly #turns = new Turns(JOINS_AT_ONCE);
@@ -19,12 +19,12 @@ export class JoinWindow {
    * Runs a join as soon as fewer than `JOINS_AT_ONCE` are in flight. If the daemon does not answer one join, all joins that are
    * still waiting fail with the same result, instead of timing out one after another.
    */
-  run(join: () => Promise<AskFact>, signal: AbortSignal): Promise<AskFact> {
+  run(join: () => Promise<JoinResult>, signal: AbortSignal): Promise<AskFact> {
     const before = this.#lastUnanswered;
     return this.#turns.run(async () => {
       if (this.#lastUnanswered !== undefined && this.#lastUnanswered !== before) return this.#lastUnanswered;
-      const fact = await join();
-      if (fact.type === 'durable.unanswered' && fact.reason !== UNREADABLE_ROW) this.#lastUnanswered = fact;
+      const { isOwnFault, ...fact } = await join();
+      if (fact.type === 'durable.unanswered' && !isOwnFault) this.#lastUnanswered = fact;
       return fact;
     }, signal);
   }

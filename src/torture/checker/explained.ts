@@ -75,8 +75,9 @@ function isExplained(refused: Refused, { troubles, acls, added, retiring }: Fact
  * A join or leave takes about ten round trips, which on a busy machine can outlast the agent's short timeout. It was only slow
  * if the daemon stored the membership's row while the agent waited, and the agent soon had the outcome or stopped asking.
  */
-function wasOnlySlow({ op, uid, channel, reason, since, at }: Refused, history: readonly HistoryRecord[]): boolean {
-  if (!(op === 'join' || op === 'leave') || !reason.includes('timeout')) return false;
+function wasOnlySlow(refused: Refused, history: readonly HistoryRecord[]): boolean {
+  const { op, uid, channel, reason, since, at, timedOut = reason.includes('timeout') } = refused;
+  if (!(op === 'join' || op === 'leave') || !timedOut) return false;
   const wasTakenUp = recordsOf(history, 'membership')
     .filter((row) => row.member.endsWith(uid) && row.channel === channel && row.at >= since && row.at <= at)
     .some(({ state }) => (state === 'left') === (op === 'leave'));

@@ -56,7 +56,10 @@ describe('read authorization', () => {
     await changeAcl(suite.mesh, bob.member, (row) => ({ ...row, allowSubscribe: ['team.>', 'secret'], revision: 2 }));
     expect(await bob.join('secret')).toMatchObject({ durable: false });
     const refused = await bob.ask('readHistory', { channel: 'secret' });
-    expect(refused).toMatchObject({ ok: false, error: { code: 'rail.not-readable' } });
+    expect(refused).toMatchObject({
+      ok: false,
+      error: { code: 'rail.not-readable', facts: { channel: expect.any(String) } },
+    });
     await bob.join(CHANNEL);
     await alice.post(CHANNEL, { text: 'allowed' });
     expect(texts(await bob.read(1))).toEqual(['allowed']);

@@ -1,6 +1,7 @@
 import { execSync } from 'node:child_process';
 import { expect, it } from 'vitest';
 import { printFailure } from '../../../src/cli/shared/failure.ts';
+import { Daemon } from '../../../src/client/daemon.ts';
 import { Plane3Error } from '../../../src/domain/errors/catalogue.ts';
 
 it('a command’s error shows a user’s text without its escape sequences, and unchanged in JSON', () => {
@@ -27,4 +28,13 @@ it.each(['ops.>', '*'])('a shell reads the pattern that a refused read advises a
   printFailure(new Plane3Error('rail.refused', { op: 'readHistory', reason, code }), out, 'cotal history');
   const [, advised] = /--add-read ([^"]+)"/.exec(remarks[1]);
   expect(execSync(`printf '[%s]' ${advised}`, { encoding: 'utf8' })).toBe(`[${pattern}]`);
+});
+
+it('the advice for a refused read comes from the facts of the refusal, whatever its words', async () => {
+  const remarks = [];
+  const facts = { principal: 'local.bob', channel: 'ops' };
+  const refusal = async () => ({ kind: 'refused', code: 'rail.not-readable', message: 'no', facts });
+  const error = await new Daemon({ mustBeOpen: () => {} }).dataFrom('readHistory', refusal).catch((thrown) => thrown);
+  printFailure(error, { remark: (line) => remarks.push(line) }, 'cotal history');
+  expect(remarks[1]).toContain('cotal agent grant local.bob --add-read ops');
 });

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { JOINS_AT_ONCE, JoinWindow, UNREADABLE_ROW } from '../../../src/client/membership/join-window.ts';
+import { JOINS_AT_ONCE, JoinWindow } from '../../../src/client/membership/join-window.ts';
 import { membershipLookup } from '../../../src/client/membership/list-memberships.ts';
 
 const { signal } = new AbortController();
@@ -24,7 +24,7 @@ it('a client sends a window of joins at a time, and those that wait share the si
 
 it('a membership whose row cannot be read does not fail the joins that wait', async () => {
   const window = new JoinWindow();
-  const unreadable = window.run(async () => ({ type: 'durable.unanswered', reason: UNREADABLE_ROW }), signal);
+  const unreadable = window.run(async () => ({ type: 'durable.unanswered', reason: 'any', isOwnFault: true }), signal);
   const join = () => window.run(async () => ({ type: 'durable.granted' }), signal);
   const joins = await Promise.all(Array.from({ length: 2 * JOINS_AT_ONCE }, join));
   expect(joins.filter(({ type }) => type !== 'durable.granted')).toEqual([]);

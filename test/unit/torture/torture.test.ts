@@ -191,6 +191,9 @@ describe('the checker of a fault-injection run', () => {
     });
     const told = (at) => ({ ...story.find(({ kind }) => kind === 'standing'), at, state: 'left' });
     expect(charged([...timedOut, stored(6_000), told(11_000)])).toEqual([]);
+    const worded = (more) => timedOut.map((record) => (record.kind === 'refused' ? { ...record, ...more } : record));
+    expect(charged([...worded({ reason: 'too late', timedOut: true }), stored(6_000), told(11_000)])).toEqual([]);
+    expect(charged([...worded({ timedOut: false }), stored(6_000), told(11_000)])).toEqual(['unexplained']);
     expect(charged([...timedOut, stored(10_000), told(11_000)])).toEqual(['unexplained']);
     expect(charged([...timedOut, stored(6_000), told(40_000)])).toEqual(['unexplained']);
     expect(charged([...timedOut, stored(6_000)])).toEqual(['unexplained']);

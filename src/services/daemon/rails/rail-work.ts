@@ -118,7 +118,8 @@ export async function answerRequest(
   } catch (error) {
     if (error instanceof Silence) return;
     if (!(error instanceof Plane3Error)) throw error;
-    request.reply(op, { ok: false, error: describeError(error) });
+    const refusal = { ...describeError(error), facts: error.facts };
+    request.reply(op, { ok: false, error: refusal });
   }
 }
 

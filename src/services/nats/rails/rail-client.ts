@@ -88,7 +88,7 @@ function readAnswer<O extends DeliveryOp | AdminOp>({ op, heard }: RailQuestion<
   if (!reply.ok) {
     return reply.error === undefined
       ? { kind: 'unreadable' }
-      : { kind: 'refused', code: reply.error.code, message: reply.error.message };
+      : { kind: 'refused', code: reply.error.code, message: reply.error.message, facts: reply.error.facts };
   }
   const { data: schema } = ALL_OPS[op];
   const data = shaped<unknown>(schema, reply.data);
