@@ -99,7 +99,10 @@ it('the confirmation of a forgotten job counts no delivery of another job', asyn
   await post('good');
   await post('done');
   await until(async () => (await copiesLeft()) === 2, 'no copies');
-  const [good, done] = await bob.openRead().take({ limit: 2, waitMs: 60_000 });
+  const other = await fixture.connect(added);
+  const [good] = await other.openRead().take({ limit: 1, waitMs: 60_000 });
+  const [done] = await bob.openRead().take({ limit: 1, waitMs: 60_000 });
+  await other.close();
   await crash();
   await copiesLeft();
   await until(async () => (await done.confirm()).kind !== 'unanswered', 'it is not confirmed');

@@ -301,7 +301,7 @@ it.each([
 });
 
 it('the writer reads large posts that were lost on their way a batch at a time, and lets none be overtaken', async () => {
-  const { fanout, broker, post, hear, received } = await writing();
+  const { fanout, broker, tally, post, hear, received } = await writing();
   const count = 30;
   for (let n = 1; n <= count; n++) {
     post(String(n).padEnd(BATCH_BYTES / 40, '.'));
@@ -312,7 +312,7 @@ it('the writer reads large posts that were lost on their way a batch at a time, 
   await received(count + 1);
   await fanout.audit();
   await fanout.audit();
-  expect(fanout.unsettled().posts.length).toBeLessThan(count);
+  expect(tally.get('posts.strayed')).toBeLessThan(count);
   for (let done = 0; done <= count; ) {
     done += (await fanout.route()).posts;
     await fanout.storeRound();
