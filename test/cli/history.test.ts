@@ -146,7 +146,10 @@ it('--follow misses and repeats nothing across a restart, nor when a restored st
     until(
       () => followers.every(({ stdout }) => stdout().split('\n').length > all.length),
       () => followers.map(({ stdout, stderr }) => stdout() + stderr()),
-    ).then(() => expect(followers.map(({ stdout }) => textsOf(stdout()))).toEqual([all, all, all]));
+    ).then(() => {
+      for (const { stdout } of followers) expect(stdout()).not.toContain('"error"');
+      expect(followers.map(({ stdout }) => textsOf(stdout()))).toEqual([all, all, all]);
+    });
   await seen('hit last');
   await ws.run(['backup', backup]);
   for (const text of ['miss', 'hit lost']) await post(text);
