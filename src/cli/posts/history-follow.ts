@@ -12,11 +12,16 @@ import { PASSING } from './await-broker.ts';
 import { withHistory } from './history-source.ts';
 
 /** A workspace lacks its keys while it is being replaced by a backup. */
-const NO_KEYS: readonly ErrorCode[] = ['auth.missing', 'agent.no-credential'];
+const NO_KEYS: readonly ErrorCode[] = ['place.root', 'auth.missing', 'agent.no-credential'];
 const OUTAGES: readonly ErrorCode[] = [...PASSING, ...NO_KEYS, 'rail.silent', 'store.unanswered', 'client.closed'];
 
-const isOutage = (error: unknown): error is Plane3Error =>
-  error instanceof Plane3Error && (OUTAGES.includes(error.code) || isRefusal(error, 'rail.other-epoch'));
+/**
+ * Any other error during an outage has to last this long. A grant revokes the old credential before it writes the new one, and
+ * a restore writes the workspace file by file.
+ */
+const SETTLING_MS = 15_000;
+
+const isOutage = (error: Plane3Error): boolean => OUTAGES.includes(error.code) || isRefusal(error, 'rail.other-epoch');
 
 interface Following {
   readonly as: string | undefined;
@@ -46,6 +51,7 @@ export async function followHistory(call: Call, following: Following): Promise<v
   const signal = call.stopped();
   let position: Position | undefined;
   let isAway = false;
+  let outageAt = 0;
   const follow = async (source: AskHistory, askTrimmed: AskTrimmed): Promise<void> => {
     const ask = pages.widened((args) => abortably(signal, () => source(args)));
     const last = await lastPost(ask, channel, position);
@@ -65,7 +71,9 @@ export async function followHistory(call: Call, following: Following): Promise<v
     try {
       return await withHistory(call, as, follow);
     } catch (error) {
-      if (position === undefined || !isOutage(error)) throw error;
+      if (position === undefined || !(error instanceof Plane3Error)) throw error;
+      if (isOutage(error)) outageAt = performance.now();
+      else if (!isAway || performance.now() - outageAt > SETTLING_MS) throw error;
       if (!isAway) call.out.remark(`• waiting for the mesh: ${error.message}`);
       isAway = true;
     }
