@@ -2,6 +2,51 @@
 import { expect, it } from 'vitest';
 import { HistoryPages } from '../../../src/client/history.ts';
 import { readHistory } from '../../../src/services/daemon/history/history.ts';
+import { scopeOf } from '../../../src/services/reader/access/history-view.ts';
+
+it('an agent that reads a pattern learns no sequence of a direct post to an earlier agent of its name', async () => {
+  const channels = new Map([
+    ...[3, 4, 700, 1_500, 1_501].map((seq) => [seq, 'to.bob']),
+    ...[2, 5, 900].map((seq) => [seq, 'team']),
+  ]);
+  const stored = [...channels]
+    .sort(([a], [b]) => a - b)
+    .map(([seq, channel]) => {
+      const parts = [{ kind: 'text', text: 'x'.repeat(channel === 'team' ? 900 : 3_000) }];
+      const post = { id: `${seq}`, ts: 1, space: 'main', from: { id: 'local.a', name: 'a' }, channel, parts };
+      return {
+        seq,
+        storedAt: seq,
+        subject: `cotal.main.chat.local.a.${channel}`,
+        data: Buffer.from(JSON.stringify(post)),
+      };
+    });
+  const posts = {
+    firstSince: async ({ time }) => ({ kind: 'read', seq: stored.find(({ seq }) => seq >= time)?.seq }),
+    async *walk({ after, before = Number.POSITIVE_INFINITY, forwards }) {
+      const found = stored.filter(({ seq }) => seq > after && seq < before);
+      if (found.length > 0) yield forwards ? found : found.toReversed();
+    },
+  };
+  const acl = { kind: 'grant', allow: ['>'], issued: ['>'], direct: true, addedAfter: 2_000 };
+  const scope = scopeOf(
+    { membership: () => undefined },
+    { member: { owner: 'local', actor: 'bob' }, acl },
+    { channel: '>' },
+  );
+  const ports = { space: 'main', posts, maxPayload: () => 2_500 };
+  for (const first of [{ after: 0 }, { before: 3_000 }, { after: 0, until: 1_000 }]) {
+    const [shown, told] = [[], []];
+    for (let next = first; next !== undefined; ) {
+      const page = await readHistory(ports, scope, { channel: '>', ...next });
+      shown.push(...page.items.map(({ seq }) => seq));
+      told.push(page.readTo, page.next?.after, page.next?.before);
+      next = page.next;
+    }
+    expect(shown.toSorted()).toEqual([2, 5, 900]);
+    expect(told.filter((seq) => channels.get(seq) === 'to.bob')).toEqual([]);
+  }
+});
 
 it('a time does not become the sequence of a direct post to an earlier agent of that name', async () => {
   // Each post is stored at the time that is its sequence. The agent was added after post 4200.

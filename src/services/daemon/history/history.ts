@@ -5,6 +5,7 @@
 import { goesForwards, isInTime } from '../../../domain/client/history-query.ts';
 import { readJson, readPost } from '../../../domain/wire/message.ts';
 import { type ArgsOf, HISTORY_DEFAULT } from '../../../domain/wire/rail.ts';
+import { readChatSubject } from '../../../domain/wire/subjects.ts';
 import type { Posts } from '../../ports.ts';
 import type { Scope, View } from '../../reader/access/history-view.ts';
 import type { Answer } from '../../reader/access/released.ts';
@@ -23,6 +24,8 @@ export interface HistoryPorts extends ViewPorts {
 
 /** A `readHistory` request stops after it has read this many posts, or as many bytes as fit into a reply. */
 const MOST_READ = 4_000;
+/** Among hidden posts, a page ends only at a multiple of this, so that its cursor names none of them. */
+const STRIDE = 256;
 
 /** Returns one page of posts, oldest first. If a post is too large for any reply, the page gives only its size. */
 export async function readHistory(ports: HistoryPorts, scope: Scope, args: Args): Promise<History> {
@@ -30,8 +33,10 @@ export async function readHistory(ports: HistoryPorts, scope: Scope, args: Args)
   const [forwards, filter] = [goesForwards(args), new PostFilter(args)];
   const page = new PageFiller<History['items'][number]>(ports.maxPayload());
   const { after, before } = await rangeOf(ports, scope, args);
+  const { channel: hiddenChannel, floor: hiddenTo = -1 } = scope.hidden ?? {};
   const answer = (cursor?: number, complete = true): History => {
-    const end = before === undefined ? { until } : { before };
+    const end =
+      before !== undefined && before > hiddenTo ? { before } : { ...(args.before && { before: args.before }), until };
     const next = cursor !== undefined && { next: forwards ? { after: cursor, ...end } : { before: cursor } };
     const items = forwards ? page.items : page.items.toReversed();
     return { ...page.content, items, complete, more: next !== false, ...next };
@@ -44,15 +49,24 @@ export async function readHistory(ports: HistoryPorts, scope: Scope, args: Args)
   const leastRead = filter.chooses || forwards || before !== undefined ? 0 : limit;
   const read = { posts: 0, bytes: 0, seq: 0 };
   const taken = { posts: 0, seq: 0 };
+  /** The hidden posts so far, and the sequence of the last post of any kind. */
+  const passed = { posts: 0, bytes: 0, seq: 0 };
+  const isSpent = ({ posts, bytes }: typeof read): boolean => posts >= MOST_READ || bytes >= ports.maxPayload();
   for await (const stored of (filter.chooses ? searchedPostsOf : postsOf)(ports, scope.views, range)) {
     if (stored === COSTLY) {
       if (read.posts > 0 && taken.posts < limit) return answer(read.seq);
       continue;
     }
     const { seq, subject, data, storedAt } = stored;
-    const isSpent = read.posts >= MOST_READ || read.bytes >= ports.maxPayload();
-    if (isSpent && read.posts >= leastRead) return answer(read.seq);
+    if (seq <= hiddenTo && readChatSubject(ports.space, subject)?.channel === hiddenChannel) {
+      const edge = Math.ceil(Math.min(passed.seq, seq) / STRIDE) * STRIDE;
+      if (isSpent(passed) && edge < Math.max(passed.seq, seq)) return answer(forwards ? edge : edge + 1);
+      Object.assign(passed, { posts: passed.posts + 1, bytes: passed.bytes + data.length, seq });
+      continue;
+    }
+    if (isSpent(read) && read.posts >= leastRead) return answer(read.seq);
     Object.assign(read, { posts: read.posts + 1, bytes: read.bytes + data.length, seq });
+    passed.seq = seq;
     if (filter.chooses && !filter.mayMatter(readJson(data))) continue;
     const post = readPost(ports.space, subject, data);
     const msg = post.kind === 'post' ? scope.release(seq, post.message) : undefined;

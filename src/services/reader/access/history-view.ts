@@ -58,6 +58,8 @@ export interface Scope {
   release(seq: number, message: Message): Released<Message> | undefined;
   /** Of a channel within the views: the sequence up to which its posts are hidden from the reader. */
   floorOf(channel: string): number;
+  /** The direct posts to an earlier agent of the reader's name, if the view of a pattern reads them. */
+  readonly hidden?: View | undefined;
 }
 
 /** `bothSides`: for a direct channel, also the channels on which its posts are answered. */
@@ -81,13 +83,15 @@ export function scopeOf(index: RoutingIndex, lifecycle: { member: Member; acl: A
     (channel): View => (isChannel(channel) ? view(channel) : { channel, floor: 0 }),
   );
   const [principal, floor] = [principalOf(lifecycle.member), directFloor(index, lifecycle)];
+  const own = directChannel(principal);
+  const hidden = !isNamed && views.some(({ channel }) => covers(channel, own)) ? view(own) : undefined;
   if (wantsBothSides(asked) && floor !== undefined) {
-    const own = directChannel(principal);
     if (own === asked.channel) views.push({ channel: DIRECT_CHANNELS, floor, sender: principal });
     else if (mayRead(lifecycle.acl, own)) views.push(view(own));
   }
   return {
     views,
+    hidden,
     release: (seq, message) => releaseFrom(view(message.channel), seq, message),
     floorOf: (channel) => view(channel).floor,
   };
