@@ -110,7 +110,7 @@ const table: Record<string, Row> = {
   peekPending: { args: () => ({ limit: 10 }), sized: [HISTORY_MAX, (_, limit) => ({ limit })] },
   pendingByChannel: { args: () => ({}) },
   peekAddressed: {
-    before: ({ client }) => client.addressed({ after: Number.MAX_SAFE_INTEGER }),
+    before: ({ client }) => client.addressed({ after: 2 ** 32 }),
     args: () => ({ limit: 10 }),
     sized: [HISTORY_MAX, (_, limit) => ({ limit })],
   },
