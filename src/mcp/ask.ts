@@ -33,6 +33,7 @@ export const askTool = {
       .describe('waiting: a reply may still come. After parked, no-reply or gone, none will'),
     state: jobFields.state.optional().describe('With to, unless it is answered: what has become of the question'),
     since: jobFields.since,
+    listening: jobFields.listening,
     reply: shownSchema.optional(),
     question: shownSchema
       .optional()

@@ -8,10 +8,16 @@ import { LONGEST_ID } from './shown.ts';
 export const jobFields = {
   state: z.enum(JOB_STATES),
   since: z.string().optional().describe('Since when it is running'),
+  listening: z.boolean().optional().describe('The recipient has an open session, which is told of it'),
 };
 
-export const shownJob = ({ state, since }: Job): { state: Job['state']; since?: string } => ({
+export const shownJob = ({
   state,
+  since,
+  listening,
+}: Job): { state: Job['state']; since?: string; listening?: true } => ({
+  state,
+  ...(listening && { listening }),
   ...(since !== undefined && { since: new Date(since).toISOString() }),
 });
 

@@ -108,7 +108,10 @@ it('the reply that ask shows has a receipt and makes no notice, but a later repl
   await untilConfirmed(agent, 1);
   expect(await call('inbox')).toMatchObject({ posts: [{ id: second.id, receipt: second.receipt }], more: false });
 
-  expect(await call('ask', { to: 'asker_peer', text: 'three', wait_seconds: 0 })).toMatchObject({ outcome: 'waiting' });
+  const { remarks } = listenAs(peer);
+  await until(() => remarks[0], 'the peer listens');
+  const waiting = await call('ask', { to: 'asker_peer', text: 'three', wait_seconds: 0 });
+  expect(waiting).toMatchObject({ outcome: 'waiting', state: 'queued', listening: true });
   await peer.reply((await received()).msg, { text: 'late' });
   await notice(0);
   expect(notices).toMatchObject([{ posts: 1, unconfirmed: 0 }]);

@@ -4,11 +4,11 @@ import { until } from './until.ts';
 
 /** A listener in this process. Without `pausesMs` it repeats nothing, so each notice is for a new post. */
 export function listenAs(agent, setting = {}) {
-  const [notices, stop] = [[] as Notice[], new AbortController()];
+  const [notices, remarks, stop] = [[] as Notice[], [] as string[], new AbortController()];
   const listener = new Listener({
     withAgent: (work) => work(agent),
     onNotice: (notice) => notices.push(notice),
-    remark: () => {},
+    remark: (line) => remarks.push(line),
     pausesMs: [],
     ...setting,
   });
@@ -23,5 +23,5 @@ export function listenAs(agent, setting = {}) {
       () => notices[at],
       () => notices,
     );
-  return { listener, notices, notice, end };
+  return { listener, notices, remarks, notice, end };
 }
