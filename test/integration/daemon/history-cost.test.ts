@@ -18,38 +18,43 @@ afterAll(() => stage.dispose());
 const CHANNELS = 40;
 
 it.each([
-  ['2 KB', 2_000, 1_200, (wildcard) => 2 * wildcard],
-  ['100 KB', 100_000, 120, (wildcard) => wildcard + CHANNELS * 101_000],
-])('with posts of %s, the channels of a grant share the bytes of a search', async (_, size, count, mostFor) => {
-  const top = `s${size}`;
-  const seqs = [];
-  for (let done = 0; done < count; done += CHANNELS) {
-    const text = `${done % 80 === 0 ? 'needle' : ''} ${'x'.repeat(size)}`;
-    seqs.push(
-      ...(await all(CHANNELS, (n) =>
-        stage.post('local.ann', `${top}.c${n}`, { text: n === 7 ? text : text.slice(-size) }),
-      )),
-    );
-  }
-  await stage.fannedOut();
-  const reader = async (name, read) => stage.client(await Agent.add(stage.mesh, name + top, { read, post: [] }));
-  const [wide, listed] = [
-    await reader('wide', [`${top}.>`]),
-    await reader(
-      'listed',
-      times(CHANNELS, (n) => `${top}.c${n}`),
-    ),
-  ];
-  for (const place of [{}, { before: seqs.at(-CHANNELS / 2) }, { after: 0 }]) {
-    const bytesOf = async (agent) => {
-      const search = () => agent.historyRequests()({ channel: `${top}.>`, search: 'absent', ...place });
-      return least([await costOf(search), await costOf(search)]).bytes;
-    };
-    expect(await bytesOf(listed), JSON.stringify(place)).toBeLessThanOrEqual(mostFor(await bytesOf(wide)));
-  }
-  const { items } = await listed.history(`${top}.>`, { search: 'needle' });
-  expect(items.map(({ seq }) => seq)).toEqual(seqs.filter((_, at) => at % 80 === 7));
-});
+  ['2 KB', 2_000, 1_200, (n) => (n * n) % 101, (wildcard) => 2 * wildcard],
+  ['100 KB', 100_000, 120, (n) => n, (wildcard) => wildcard + CHANNELS * 101_000],
+])(
+  'with posts of %s, the channels of a grant share the bytes of a search',
+  async (_, size, count, channelOf, mostFor) => {
+    const [top, text] = [`s${size}`, 'x'.repeat(size)];
+    const seqs = [];
+    for (let done = 0; done < count; done += CHANNELS) {
+      seqs.push(
+        ...(await all(CHANNELS, (n) => stage.post('local.ann', `${top}.c${channelOf(done + n) % CHANNELS}`, { text }))),
+      );
+    }
+    await stage.fannedOut();
+    const reader = async (name, read) => stage.client(await Agent.add(stage.mesh, name + top, { read, post: [] }));
+    const [wide, listed] = [
+      await reader('wide', [`${top}.>`]),
+      await reader(
+        'listed',
+        times(CHANNELS, (n) => `${top}.c${n}`),
+      ),
+    ];
+    for (const place of [{}, { before: seqs.at(-CHANNELS / 2) }, { after: 0 }]) {
+      const bytesOf = async (agent) => {
+        const search = () => agent.historyRequests()({ channel: `${top}.>`, search: 'absent', ...place });
+        return least([await costOf(search), await costOf(search)]).bytes;
+      };
+      expect(await bytesOf(listed), JSON.stringify(place)).toBeLessThanOrEqual(mostFor(await bytesOf(wide)));
+    }
+    const found = [];
+    for (let filters = { search: 'x' }; filters; ) {
+      const { items, next } = await listed.history(`${top}.>`, { ...filters, limit: 200 });
+      found.unshift(...items.map(({ seq }) => seq));
+      filters = next;
+    }
+    expect(found).toEqual(seqs);
+  },
+);
 
 async function member(name: string, ...channels: string[]) {
   const agent = await stage.agent(name);

@@ -5,6 +5,7 @@
 import type { DatedPost, Posts, Walk } from '../../ports.ts';
 import type { View } from '../../reader/access/history-view.ts';
 import { allAnswered, answered } from '../../silence.ts';
+import { chooseStretch } from './stretch.ts';
 
 export interface ViewPorts {
   readonly posts: Pick<Posts, 'walk' | 'page' | 'frontier'>;
@@ -35,7 +36,7 @@ function walksOf(posts: ViewPorts['posts'], views: readonly View[], range: Range
 
 /**
  * As `postsOf`, for a search, which reads until the request's bytes are spent. A walk that goes back reads several posts only to
- * find its place. With large posts, all views therefore first read one common stretch forwards, which costs one further post each.
+ * find its place. Where that matters, all views first read one common stretch forwards, which costs one further post each.
  */
 export async function* searchedPostsOf(
   ports: ViewPorts,
@@ -50,42 +51,26 @@ export async function* searchedPostsOf(
   yield* postsOf(ports, views, { ...range, before: stretch.after + 1 });
 }
 
-/** About the posts that a walk reads to find its place going back, with its first page. */
-const PLACING_POSTS = 4;
-
 /**
- * The posts at the end of the range that fill about one request, oldest first, and the sequence that they follow. Its length is
- * guessed from the first post of one view. Undefined if that post is small, or if the stretch turns out to hold far more.
+ * The posts at the end of the range that fill about one request, oldest first, and the sequence that they follow. Undefined if
+ * there is no such stretch, or if it turns out to hold far more.
  */
 async function lastStretch(
-  { posts, maxPayload }: ViewPorts,
+  ports: ViewPorts,
   views: readonly View[],
   range: Range,
 ): Promise<{ after: number; posts: DatedPost[] } | undefined> {
-  const sample = await firstPostOf(posts, views, range.after);
-  if (sample === undefined || PLACING_POSTS * views.length * sample.bytes < maxPayload()) return undefined;
-  const { seq: last } = answered(await posts.frontier());
-  const density = Math.min(1, (views.length * sample.count) / (last - sample.seq + 1));
-  const end = Math.min(last + 1, range.before ?? Number.POSITIVE_INFINITY);
-  const after = Math.max(range.after, end - 1 - Math.ceil(Math.ceil(maxPayload() / sample.bytes) / density));
+  const stretch = await chooseStretch(ports, views, range);
+  if (stretch === undefined) return undefined;
+  const { after, before } = stretch;
   const found: DatedPost[] = [];
-  let room = 2 * maxPayload() + views.length * sample.bytes;
-  for await (const post of merged(walksOf(posts, views, { after, before: end, forwards: true, limit: 1 }), true)) {
+  let room = stretch.mostBytes;
+  for await (const post of postsOf(ports, views, { after, before, forwards: true, limit: stretch.limit })) {
     room -= post.data.length;
     if (room < 0) return undefined;
     found.push(post);
   }
   return { after, posts: found };
-}
-
-/** The first post of the first view that has one, and how many posts that view has. */
-async function firstPostOf(posts: ViewPorts['posts'], views: readonly View[], after: number) {
-  for (const { floor, ...of } of views) {
-    const page = answered(await posts.page({ ...of, after: Math.max(after, floor), limit: 1 }));
-    const [first] = page.posts;
-    if (first !== undefined) return { seq: first.seq, bytes: first.data.length, count: 1 + (page.left ?? 0) };
-  }
-  return undefined;
 }
 
 /**
@@ -96,11 +81,13 @@ async function* merged(walks: readonly Walk[], forwards: boolean): AsyncGenerato
   const lanes = walks.map((walk) => ({ walk, posts: [] as DatedPost[], at: 0, hasEnded: false }));
   const refill = async (lane: (typeof lanes)[number]): Promise<void> => {
     const { done = false, value } = await lane.walk.next();
-    Object.assign(lane, { posts: answered(value ?? []), at: 0, hasEnded: done });
+    Object.assign(lane, { posts: [...lane.posts.slice(lane.at), ...answered(value ?? [])], at: 0, hasEnded: done });
   };
   for (;;) {
-    const empty = lanes.filter(({ posts, at, hasEnded }) => at === posts.length && !hasEnded);
-    if (empty.length > 0) await allAnswered(empty.map(refill));
+    if (lanes.some(({ posts, at, hasEnded }) => at === posts.length && !hasEnded)) {
+      // Walks that have used most of their page read on in the same round trip.
+      await allAnswered(lanes.filter(({ posts, at, hasEnded }) => 4 * at >= 3 * posts.length && !hasEnded).map(refill));
+    }
     let first: DatedPost | undefined;
     for (const { posts, at } of lanes) {
       const head = posts[at];
