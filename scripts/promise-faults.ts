@@ -1,4 +1,4 @@
-/** Plausible faults for `promises.ts`: at least one for each bold guarantee, one at each way out of the daemon, and several in jobs. */
+/** Plausible faults for `promises.ts`: at least one for each bold guarantee, one at each way out of the daemon, and several in jobs and reading. */
 import type { Edit } from './plant.ts';
 
 export interface Fault extends Edit {
@@ -13,6 +13,7 @@ const TAKEN_BACK = { guarantee: 'Nobody reads what they may not', row: 'takes ba
 const WAY_OUT = { guarantee: 'Nobody reads what they may not', row: 'No copy and no answer has a post' };
 const PARKING = { guarantee: 'Every member gets every post', row: 'A job stays pending or parked' };
 const CHILDREN = { guarantee: 'Every member gets every post', row: 'A wanted child and its outcome stay' };
+const READING = { guarantee: 'Every member gets every post', row: 'A read ends only when nothing is pending' };
 
 export const FAULTS: Readonly<Record<string, Fault>> = {
   loss: {
@@ -268,5 +269,71 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
     file: 'src/services/children/child-index.ts',
     original: 'child.parent.isInherited = true',
     mutated: 'child.parent.isInherited = false',
+  },
+  'second-park': {
+    what: "a park has the post's sequence as its id, so a post that is parked twice is lost",
+    ...PARKING,
+    file: 'src/services/reader/parking/parking.ts',
+    original: "idOf('park', copySeq, copy.storedAt) })",
+    mutated: "idOf('park', seq) })",
+  },
+  predecessor: {
+    what: "the history of a pattern does not check each post, so a new agent reads its predecessor's direct posts",
+    ...WAY_OUT,
+    file: 'src/services/reader/access/history-view.ts',
+    original: 'releaseFrom(view(message.channel), seq, message)',
+    mutated: 'released(message)',
+  },
+  'skipped-question': {
+    what: 'a question is not for the agent that it asks, so a skip discards it',
+    guarantee: 'Every member gets every post',
+    row: 'A skip keeps',
+    file: 'src/domain/client/addressed.ts',
+    original: ', questionMarkOf(message)?.to]',
+    mutated: ']',
+  },
+  'held-page': {
+    what: 'a page also removes the posts that another reader holds',
+    guarantee: 'Every member gets every post',
+    row: 'A worker confirms by the page',
+    file: 'src/services/daemon/rails/confirm-posts.ts',
+    original: 'settleNamed(ports, member, unread)',
+    mutated: 'settleNamed(ports, member, named)',
+  },
+  'still-ready': {
+    what: 'after hibernation, an agent that the inventory left out is ready again',
+    guarantee: 'Nobody reads what they may not',
+    row: 'Delivery readiness is persisted',
+    file: 'src/provider/registry/ready-set.ts',
+    original: 'this.#records.forgetReady(this.#connection, agent)',
+    mutated: 'undefined',
+  },
+  'slow-job': {
+    what: 'a worker gives its prefetched post back after a job of over half a second',
+    ...READING,
+    file: 'src/client/reading/read-loop.ts',
+    original: 'if (hasSlots) this.#handled();',
+    mutated: '',
+  },
+  'lapsed-hold': {
+    what: 'the ack wait of a held post is not extended',
+    ...READING,
+    file: 'src/client/reading/receiver.ts',
+    original: "if (state !== 'passed') for",
+    mutated: "if (state === 'current') for",
+  },
+  'unseen-attempt': {
+    what: 'a copy that went back unseen counts as an attempt',
+    ...READING,
+    file: 'src/client/reading/receiver.ts',
+    original: 'for (const receipt of this.#ahead.keys()) receipt.unseen++;',
+    mutated: '',
+  },
+  'kept-read': {
+    what: 'the end of a read gives back only what the caller has not seen',
+    ...READING,
+    file: 'src/client/reading/inbox.ts',
+    original: "giveBack('all').finally",
+    mutated: "giveBack('ahead').finally",
   },
 };

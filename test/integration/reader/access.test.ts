@@ -251,6 +251,26 @@ it('without a change, every way gives its post, unless that is for other agents'
   expect(copiesAmong(await scene.readCopies())).toEqual(columnOf(copies, () => GIVEN));
 });
 
+it('no way gives an agent a direct post for an earlier agent of its name, however wide its grant is', async () => {
+  const agent = await scenes.successor();
+  const channel = `to.${agent.name}`;
+  const ways = (id: string) => [
+    ['peekPending', {}],
+    ['peekAddressed', {}],
+    ['readThread', { channel, id }],
+    ...[false, true].map((pending) => ['readThreads', { channel, ids: [id], pending }]),
+    ...[channel, `*.${agent.name}`, 'to.>', '>'].flatMap((pattern) =>
+      [{}, { ids: [id] }, { search: id }].map((filter) => ['readHistory', { channel: pattern, ...filter }]),
+    ),
+    ['readHistory', { channel: 'to.sender', bothSides: true }],
+  ];
+  for (const [id, cell] of Object.entries({ 'for-successor': GIVEN, 'for-predecessor': NONE })) {
+    for (const [op, args] of ways(id)) {
+      expect(outcome(await agent.asked(op, args), id), `${op} ${JSON.stringify(args)}`).toBe(cell);
+    }
+  }
+});
+
 it('no other answer has the content of a post', async () => {
   const scene = await scenes.next();
   await scene.placePosts();

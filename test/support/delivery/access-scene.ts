@@ -9,7 +9,7 @@ import { startMesh } from '../mesh.ts';
 import { until } from '../until.ts';
 import { Agent, texts } from './agent.ts';
 import { startInProcess } from './daemon.ts';
-import { owedTo, passOver } from './store.ts';
+import { freeName, owedTo, passOver, retire } from './store.ts';
 
 /** The ids of a scene's posts. `entered`: it has an entry, but no copy yet. */
 export const POSTS = ['parked', 'retried', 'passed-over', 'copied', 'entered'];
@@ -39,6 +39,21 @@ export async function startScenes() {
   let count = 0;
   return {
     next: () => startScene({ mesh, running, period, sender, third, manager, delivery }, `member${++count}`),
+    /** An agent that may read every channel, and has the name of a retired one. Each has got one direct post. */
+    async successor() {
+      const name = `member${++count}`;
+      const add = async (id: string) => {
+        const agent = await Agent.add(mesh, name, { direct: true });
+        const fields = { direct: { uid: sender.member.uid } };
+        const seq = await sender.post(`to.${name}`, { id, text: contentOf(id), fields });
+        await until(() => period.fanout.isSettled(seq), running.state);
+        return agent;
+      };
+      const { member } = await add('for-predecessor');
+      await retire(mesh, member);
+      await freeName(mesh, member);
+      return add('for-successor');
+    },
     dispose: () => running.stop().then(() => mesh.dispose()),
   };
 }

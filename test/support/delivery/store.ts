@@ -1,10 +1,11 @@
 /** What lies in the store, and rows put there by hand. */
 import { jetstreamManager } from '@nats-io/jetstream';
 import type { NatsConnection } from '@nats-io/nats-core';
-import { type Member, memberKey } from '../../../src/domain/names.ts';
+import { headKey } from '../../../src/domain/manager/auth-rows.ts';
+import { type Member, memberKey, principalOf } from '../../../src/domain/names.ts';
 import { buckets, deliveryConsumer, memberRowKey, streams } from '../../../src/domain/wire/subjects.ts';
 import { newUid } from '../../../src/manager/lifecycle.ts';
-import { deleteRow, readRow, writeRow } from '../../../src/services/nats/rows/rows.ts';
+import { deleteRow, readGuardedRow, readRow, writeRow } from '../../../src/services/nats/rows/rows.ts';
 import type { Mesh } from '../mesh.ts';
 import { until } from '../until.ts';
 
@@ -49,6 +50,15 @@ export async function changeAcl(
 
 export const retire = (mesh: Mesh, member: Member): Promise<void> =>
   changeAcl(mesh, member, (row) => ({ retired: true, retiredAt: Date.now(), revision: Number(row.revision ?? 0) + 1 }));
+
+/** The last step of a retirement, after which a new agent may have the name. */
+export async function freeName(mesh: Mesh, member: Member): Promise<void> {
+  const connection = await mesh.connect('manager');
+  const address = { connection, bucket: buckets(mesh.space).auth, key: headKey(principalOf(member)) };
+  const head = JSON.parse(Buffer.from((await readGuardedRow(address)).data).toString());
+  const written = await writeRow({ ...address, value: { ...head, state: 'retired' } });
+  if (written.kind !== 'stored') throw new Error(JSON.stringify(written));
+}
 
 /** The ACL row is deleted: what an operator's slip looks like, and not a retirement. */
 export async function loseAcl(mesh: Mesh, member: Member): Promise<void> {

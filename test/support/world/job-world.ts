@@ -58,12 +58,13 @@ export class JobWorld extends World {
     return this.posts.at(-1);
   }
 
-  postOnChannel(from: Person, channel: string, mentions: string[]): void {
-    const post = this.#publish(from, channel, { mentions });
+  postOnChannel(from: Person, channel: string, mentions: string[], fields = {}): number {
+    const post = this.#publish(from, channel, { mentions, ...fields });
     for (const to of this.people) {
       const isPromised = () => !to.retired && this.isPromised(to, post);
       this.ledger.add(new Job({ ...post, from, to, isPromised }));
     }
+    return post.seq;
   }
 
   postDirect(

@@ -3,12 +3,14 @@ import type { Surfaced } from '../../../src/client/reading/receiver.ts';
 import { runPool } from '../../../src/client/working/pool.ts';
 import { withDefaults } from '../../../src/client/working/rules.ts';
 import type { Runner } from '../../../src/client/working/runner.ts';
+import { ACK_WAIT_MS } from '../memory/consumer.ts';
 import type { WorldClient } from './client.ts';
 import type { ReadingWorld } from './reading-world.ts';
 
 export type Program = (world: ReadingWorld, client: WorldClient) => Promise<void>;
 
 const NO_LIMIT = Number.POSITIVE_INFINITY;
+const LONG_MS = ACK_WAIT_MS + 10_000;
 
 /** Returns what a handler waits for: mostly one time, and now and then longer than a prefetch keeps, or than the ack wait. */
 function handlingOf({ random, time }: ReadingWorld): () => Promise<void> {
@@ -18,7 +20,7 @@ function handlingOf({ random, time }: ReadingWorld): () => Promise<void> {
       random.weighted([
         [60, usualMs],
         [2, 700],
-        [0.3, 70_000],
+        [0.3, LONG_MS],
       ]),
     );
 }
@@ -78,7 +80,7 @@ async function taken(world: ReadingWorld, client: WorldClient, take) {
   for (const post of posts) world.surfaced(client, post);
   world.must(posts.length <= options.limit, `a batch has ${posts.length} posts`);
   if (posts.length < options.limit) world.drained(client, askedAt);
-  await handlingOf(world)();
+  await world.time.pause(world.random.pick([0, 2, 2, 40, 700, LONG_MS]));
   return batch;
 }
 

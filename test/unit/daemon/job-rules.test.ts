@@ -108,6 +108,40 @@ it('replies and single posts are confirmed behind a full window, and nothing els
   expect((await readAll(dan)).map(String)).toEqual([...unread, b].map(String));
 });
 
+it('a skip removes chatter and the posts for others, and keeps each kind of post that is for the agent', async () => {
+  const { world, people, rest, ask, readAll } = await start({ windowSize: 256 });
+  const [ann, ben, cat] = people;
+  const kindsFor = ({ name }) =>
+    [
+      world.postOnChannel(ann, 'ops', [name]),
+      world.postOnChannel(ann, 'ops', [], { question: { to: name } }),
+      world.postOnChannel(ann, 'ops', [], { addressees: { names: [name] } }),
+      world.postOnChannel(ann, 'ops', [], { addressees: { author: name } }),
+    ].map((seq) => world.ledger.of(ben, seq));
+  const kept = kindsFor(ben);
+  const skipped = [...kindsFor(cat), world.ledger.of(ben, world.postOnChannel(ann, 'ops', [], { question: {} }))];
+  kept.push(world.ledger.of(ben, world.postOnChannel(ann, 'ops', ['all'])));
+  for (const job of skipped) job.cause = 'skipped';
+  await rest();
+  const answer = await ask(ben, 'skipPosts', { channel: 'ops', upTo: world.broker.chat.lastSeq });
+  expect(answer).toMatchObject({ skipped: skipped.length, kept: kept.length, more: false });
+  expect((await readAll(ben)).map(String)).toEqual(kept.map(String));
+});
+
+it('a page of unread posts is confirmed without the one that another reader has taken since the peek', async () => {
+  const { world, people, rest, ask, states } = await start();
+  const [ann, ben] = people;
+  const jobs = times(3, () => world.postDirect(ann, ben));
+  await rest();
+  const { items } = await ask(ben, 'peekPending', { keys: true });
+  world.take(ben, 1);
+  for (const job of jobs.slice(1)) job.cause = 'confirmed';
+  const posts = items.map(({ key, seq, msg }) => ({ key, seq, channel: msg.channel }));
+  const answer = await ask(ben, 'confirmPosts', { posts, unread: true });
+  expect(answer.states).toEqual(['delivered', 'confirmed', 'confirmed']);
+  expect(await states(ann, jobs)).toEqual(['pending', 'absent', 'absent']);
+});
+
 it("jobs that wait for the writer are pending, and nothing waits for the writer in the asker's turn", async () => {
   const { world, people, states, holdWriter } = await start();
   const [ann, ben] = people;
