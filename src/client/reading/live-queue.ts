@@ -7,6 +7,7 @@
  *   Q3  A post that may get a copy waits until it is clear that it gets none: a later post's copy has come, or no copy
  *       has come for a second.
  *   Q4  The queue is bounded. The oldest posts are dropped, because live delivery is at-most-once.
+ *   Q5  A post from before a reconnect waits until the daemon was asked about its channel: the grant may have been narrowed.
  */
 import type { Message } from '../../domain/wire/message.ts';
 
@@ -46,6 +47,7 @@ interface Queued extends Uncopied {
    * Undefined until the daemon has been asked about this post.
    */
   route?: { readonly is: Route; readonly since: number };
+  isDoubted?: boolean;
 }
 
 interface Channel {
@@ -137,11 +139,17 @@ export class LiveQueue {
   routed(channel: string, route: Route, before: number): void {
     for (const post of this.#channels.get(channel)?.posts.values() ?? []) {
       if (post.queuedAt > before) return;
+      post.isDoubted = false;
       if (post.route?.is !== route) post.route = { is: route, since: performance.now() };
       if (post.copy !== 'expected') continue;
       if (route === 'copies') this.#remove(post);
       if (route === 'live') post.copy = 'none';
     }
+  }
+
+  /** Holds the queued posts back until `routed` is called for them. */
+  doubt(): void {
+    for (const post of this.#all) post.isDoubted = true;
   }
 
   drop(channel: string): void {
@@ -155,7 +163,8 @@ export class LiveQueue {
    */
   take(copies: 'next' | 'unknown' | 'none'): (Uncopied & { readonly key: string }) | undefined {
     const now = performance.now();
-    const isDue = ({ copy, route }: Queued, { lastCopyAt }: Channel): boolean => {
+    const isDue = ({ copy, route, isDoubted }: Queued, { lastCopyAt }: Channel): boolean => {
+      if (isDoubted) return false;
       if (copy === 'precedes') return true;
       if (copy === 'none') return copies !== 'next';
       if (copies !== 'none' || route === undefined) return false;

@@ -44,6 +44,7 @@ export class RouteWatch {
    * pulls that were waiting during that update.
    */
   #isPullInDoubt = false;
+  #reconnects = 0;
   /** The timer for asking the daemon about the queued live posts again; undefined while the queue is empty. */
   #nextRound: NodeJS.Timeout | undefined;
 
@@ -63,6 +64,8 @@ export class RouteWatch {
 
   reconnected(): void {
     this.#isPullInDoubt = true;
+    this.#reconnects++;
+    if (this.#isStarted) this.#setting.queue.doubt();
   }
 
   /** Called when a post was added to the live queue. Schedules a request that asks the daemon whether the post will get a copy. */
@@ -99,8 +102,9 @@ export class RouteWatch {
 
   async #ask(channel: string, before: number): Promise<void> {
     const { link, daemon, member, queue, closed, overdue } = this.#setting;
+    const reconnects = this.#reconnects;
     const answer = await daemon.request('channelRoute', { channel, lifecycleUid: member.uid });
-    if (!link.isUp()) return;
+    if (!link.isUp() || reconnects !== this.#reconnects) return;
     // If the daemon refuses because it is busy, it still makes copies, so the posts keep waiting. If it is too old to know
     // `channelRoute`, the next line treats it as if no daemon were running.
     if (answer.kind === 'refused' && answer.code !== 'rail.unknown-op') return;

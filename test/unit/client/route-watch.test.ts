@@ -3,7 +3,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { LiveQueue } from '../../../src/client/reading/live-queue.ts';
 import { RouteWatch } from '../../../src/client/reading/route-watch.ts';
-import { post } from '../../support/receiver.ts';
+import { post, receiverOf, uncopied } from '../../support/receiver.ts';
 import { until } from '../../support/until.ts';
 
 it('while the daemon is delivering, only the first late copy after a reconnect is overdue', async () => {
@@ -55,4 +55,28 @@ it('a post that waits behind the copy of another post is asked about as soon as 
   otherCopy.resolve();
   await nextTurn();
   expect(queue.take('none')).toMatchObject({ key: 'a' });
+});
+
+it('a live post from before a reconnect surfaces only if the agent may still read its channel', async () => {
+  const { receiver, live, takeAll } = receiverOf();
+  const asked = [];
+  const request = async (_, { channel }) => ({
+    kind: 'answered',
+    data: { route: channel === 'kept' ? 'live' : 'denied' },
+  });
+  const watch = new RouteWatch({
+    link: { isUp: () => true },
+    daemon: { request },
+    member: { uid: 'u' },
+    queue: live,
+    routed: () => asked.push(true),
+    comingCopy: () => undefined,
+  });
+  onTestFinished(watch.start().stop);
+  for (const channel of ['narrowed', 'kept']) receiver.offerUncopied(uncopied(post(channel, { channel })));
+  watch.queued();
+  watch.reconnected();
+  expect(takeAll()).toEqual([]);
+  await vi.waitUntil(() => asked.length >= 2, { timeout: 60_000 });
+  expect(takeAll().map(({ channel }) => channel)).toEqual(['kept']);
 });
