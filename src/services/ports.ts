@@ -428,6 +428,17 @@ export interface Rows {
   writeFloor(put: FloorRow): Promise<{ kind: 'stored' } | Refused | Denied | Silent>;
 }
 
+/** How far the writer has got in CHAT. A post is settled once its entries are stored. */
+export interface WriterPosition {
+  /** The sequence up to which all posts are settled. */
+  readonly floor: number;
+  isSettled(seq: number): boolean;
+  /** Resolves once the posts up to this sequence are settled, or as soon as the writer fails to fan posts out. */
+  settledTo(seq: number): Promise<void>;
+  /** Whether a post up to this sequence is not settled yet. Deleted posts do not count. */
+  isBehind(seq: number): Promise<boolean>;
+}
+
 /** Changes of the rows that posts are routed by. Each bucket counts its own revisions. */
 export interface RowNews {
   channel(key: string, row: ChannelRow | undefined, revision: number): void;

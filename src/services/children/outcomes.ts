@@ -6,7 +6,7 @@ import { isAnswer } from '../../domain/client/job.ts';
 import type { Member } from '../../domain/names.ts';
 import type { KeptOutcome } from '../../domain/wire/kept.ts';
 import { type Message, readJson } from '../../domain/wire/message.ts';
-import type { Kept } from '../ports.ts';
+import type { Kept, WriterPosition } from '../ports.ts';
 import { type Hint, type Indexed, PostList } from '../reader/queries/post-list.ts';
 import { readAt } from '../reader/queries/read-at.ts';
 import { answered } from '../silence.ts';
@@ -66,21 +66,20 @@ export class KeptOutcomes {
   /**
    * Indexes the stored outcomes of these parent jobs, as `list` does. It suits any number of jobs, because it skips those that
    * have had no new child or outcome since it last indexed them.
-   * @param isRouted Whether the writer has stored everything for the post with this sequence.
    */
-  measure(parents: readonly ParentJob[], isRouted: (seq: number) => boolean): Promise<'listed' | 'unknown'> {
-    return this.list(this.#unmeasured(parents, isRouted));
+  measure(parents: readonly ParentJob[], writer: WriterPosition): Promise<'listed' | 'unknown'> {
+    return this.list(this.#unmeasured(parents, writer));
   }
 
   /**
    * Yields the parent jobs whose outcomes `measure` still has to index. A job is marked as done only when the loop over this
    * generator moves on to the next, so a job at which the loop stops early is yielded again next time.
    */
-  *#unmeasured(parents: readonly ParentJob[], isRouted: (seq: number) => boolean): Generator<ParentJob> {
+  *#unmeasured(parents: readonly ParentJob[], writer: WriterPosition): Generator<ParentJob> {
     for (const parent of parents) {
       const { lastPost } = parent;
       if (this.#measuredAt.get(parent) === lastPost) continue;
-      const isStored = isRouted(lastPost);
+      const isStored = writer.isSettled(lastPost);
       yield parent;
       if (isStored) this.#measuredAt.set(parent, lastPost);
     }

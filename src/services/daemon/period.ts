@@ -197,10 +197,7 @@ export class ServingPeriod {
     const moves = new InOrder();
     this.#jobPorts = {
       ...shared,
-      isRouted: (seq) => this.fanout.isSettled(seq),
-      routed: (seq) => this.fanout.settledTo(seq),
-      writerFloor: () => this.fanout.floor,
-      isWriterBehind: (seq) => this.fanout.isBehind(seq),
+      writer: this.fanout,
       record: this.#record,
       settle: (member, entries, front) => this.#review(memberKey(member), { kind: 'settle', entries, front }),
       moving: (agent, move) => moves.run(nameOf(agent), '', move),

@@ -19,7 +19,7 @@ it('a reply that comes while its rows are swept is not kept, since no later daem
   };
   await new ChildSweep({
     children,
-    isRouted: () => true,
+    writer: { isSettled: () => true },
     moving: (_, work) => work(),
     members: { known: () => undefined },
     record: { find: async () => [] },

@@ -8,7 +8,7 @@ it('a parent that is removed during the check does not count as a copy whose ent
   const child = { channel: 'to.below', seq: 2, id: 'child' };
   let copies = [{ channel: 'to.top', post: 1, entrySeq: 1 }];
   const ports = {
-    isRouted: () => true,
+    writer: { isSettled: () => true },
     moving: (_, work) => work(),
     members: { known: () => undefined },
     posts: { frontier: async () => ({ kind: 'frontier', seq: 2 }) },

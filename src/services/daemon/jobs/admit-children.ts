@@ -46,7 +46,7 @@ export async function admitChildren(
   return { admissions };
 }
 
-function admit({ children, sweep, isRouted }: AdmissionPorts, member: Member, wanted: Wanted): Admission {
+function admit({ children, sweep, writer }: AdmissionPorts, member: Member, wanted: Wanted): Admission {
   const { parent, id, onlyKnown } = wanted;
   const known = children.latest(member, id);
   const job = children.parent(member, parent);
@@ -63,5 +63,5 @@ function admit({ children, sweep, isRouted }: AdmissionPorts, member: Member, wa
   sweep.noteAdmitted();
   // If CHAT was lost and created anew, its sequences started again. A parent whose sequence the writer has not reached is then
   // from the old CHAT, and may have children that are missing from the index.
-  return children.isComplete(member, parent) && isRouted(parent.seq) ? { state: 'new' } : MAY_BE_ASKED;
+  return children.isComplete(member, parent) && writer.isSettled(parent.seq) ? { state: 'new' } : MAY_BE_ASKED;
 }

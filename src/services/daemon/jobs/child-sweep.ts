@@ -83,7 +83,7 @@ export class ChildSweep {
    * broker has not answered, or a removal has failed.
    */
   async #removeEnded(member: Member, parents: readonly ParentJob[], stamp: string | undefined): Promise<boolean> {
-    const { entries, kept, children, isRouted } = this.#ports;
+    const { entries, kept, children, writer } = this.#ports;
     const jobs = parents.map(({ key }) => ({ ...key, member }));
     const standings = await orSilent(ownStandings(this.#ports, jobs));
     if (standings === 'silent') return false;
@@ -94,7 +94,7 @@ export class ChildSweep {
       parent.hasEnded = standings[position] === 'unwanted';
       if (standings[position] === 'wanted') this.#openAt.set(parent, stamp);
       if (!parent.hasEnded) this.#seenOpen.set(parent, this.#sweeps);
-      else if (isRouted(parent.lastPost)) ended.set(parent, parent.lastPost);
+      else if (writer.isSettled(parent.lastPost)) ended.set(parent, parent.lastPost);
     }
     if (ended.size === 0) return true;
     const counts = await entries.counts({ member });

@@ -85,7 +85,7 @@ function stateInHistory(ports: Ports, stored: StoredPost, message: Message): Pos
   const { targets } = ports.index.route(message, message.from.id, stored.seq);
   const recipient = targets.find(({ member }) => directChannel(member.actor) === message.channel)?.member;
   if (recipient === undefined) return { state: 'gone', why: 'recipient' };
-  return ports.isRouted(stored.seq) ? withoutEntry(ports, recipient, stored.seq) : { state: 'pending' };
+  return ports.writer.isSettled(stored.seq) ? withoutEntry(ports, recipient, stored.seq) : { state: 'pending' };
 }
 
 /** The members and channels whose pending or parked posts may refer to one of the ids, and so have to be searched. */

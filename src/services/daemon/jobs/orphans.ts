@@ -106,7 +106,7 @@ async function search(ports: OrphanPorts, group: Group): Promise<Place[]> {
 async function searchAnywhere(ports: OrphanPorts, { member, channel, jobs }: Group): Promise<Place[]> {
   const seqs = jobs.map(({ seq }) => seq);
   // If INBOX was lost and is being rebuilt from the history, the writer may not have stored a job's entry again yet.
-  const unrouted = new Set(seqs.filter((seq) => !ports.isRouted(seq)));
+  const unrouted = new Set(seqs.filter((seq) => !ports.writer.isSettled(seq)));
   const found = await ports.record.find({ member, channel, seqs }, () => true);
   if (found === 'unknown') return jobs.map(() => 'unknown');
   // The member's copies are read after its entries. Otherwise a job that is confirmed between the two reads would seem to have

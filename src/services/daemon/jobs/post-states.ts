@@ -93,7 +93,7 @@ async function lookAtSent(
     return 'read';
   };
 
-  const routed = new Set(seqs.filter((seq) => seq > joinCursor && ports.isRouted(seq)));
+  const routed = new Set(seqs.filter((seq) => seq > joinCursor && ports.writer.isSettled(seq)));
   const recorded = await lookInRecord([...routed]);
   const rest = new Set(seqs.filter((seq) => !states.has(seq) && !(routed.has(seq) && recorded === 'unknown')));
   const history = await inHistory(ports, sender, recipient, rest);
@@ -198,8 +198,8 @@ export async function takeBack(ports: StatePorts, sender: Sender, sent: Sent): P
  * only if CHAT was lost and created anew, so that its sequences started again. A new post will get the same sequence, and must
  * not count as cancelled.
  */
-export function noteCancelled(ports: Pick<StatePorts, 'cancelled' | 'isRouted'>, removed: readonly Found[]): void {
-  ports.cancelled.noteFinal(removed.filter(({ seq }) => ports.isRouted(seq)).map(({ seq }) => [seq]));
+export function noteCancelled(ports: Pick<StatePorts, 'cancelled' | 'writer'>, removed: readonly Found[]): void {
+  ports.cancelled.noteFinal(removed.filter(({ seq }) => ports.writer.isSettled(seq)).map(({ seq }) => [seq]));
 }
 
 /**
@@ -220,7 +220,7 @@ export async function askTwice(
   // Never wait for a sequence beyond the end of CHAT. The writer may never reach it, and would keep the wait in memory
   // indefinitely.
   const last = Math.min(Math.max(...unknown), frontier.seq);
-  await aside(briefly(ports, Promise.all([ports.routed(last), ports.record.listed()])));
+  await aside(briefly(ports, Promise.all([ports.writer.settledTo(last), ports.record.listed()])));
   const second = await orSilent(ask(unknown));
   if (second === 'silent') return first;
   return { states: first.states.map((each) => (each.state === 'unknown' ? (second.states.shift() ?? each) : each)) };

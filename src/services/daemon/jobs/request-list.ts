@@ -8,6 +8,7 @@ import { memberKey, memberOf, principalOf } from '../../../domain/names.ts';
 import type { ArgsOf, DataOf, PostState } from '../../../domain/wire/rail.ts';
 import type { ChildIndex, ParentJob } from '../../children/child-index.ts';
 import type { KeptOutcomes } from '../../children/outcomes.ts';
+import type { WriterPosition } from '../../ports.ts';
 import { collectedOf, type OwedPorts } from '../../reader/queries/owed-answers.ts';
 import { firstThatFit } from '../../reader/queries/page-filler.ts';
 import { stillPending } from '../../reader/queries/peek.ts';
@@ -20,7 +21,7 @@ type Ports = OwedPorts & {
   readonly openPosts: OpenPosts;
   readonly children: ChildIndex;
   readonly outcomes: KeptOutcomes;
-  isRouted(seq: number): boolean;
+  readonly writer: WriterPosition;
   maxPayload(): number;
 };
 type List = DataOf<'listRequests'>;
@@ -37,7 +38,7 @@ const parentNameOf = ({ post: { from, parent } }: OpenJob): string | undefined =
 export async function listRequests(ports: Ports, { limit, kept }: ArgsOf<'listRequests'>): Promise<List> {
   const holders = kept && ports.children.parents.flat().filter(({ unkept }) => kept === 'all' || unkept);
   if (holders?.length === 0) return { list: { requests: [], omitted: 0, others: 0 } };
-  if (holders && (await ports.outcomes.measure(holders, ports.isRouted)) === 'unknown') return {};
+  if (holders && (await ports.outcomes.measure(holders, ports.writer)) === 'unknown') return {};
   const inventory = await ports.openPosts.inventory('dropped');
   if (inventory === 'unknown') return {};
   if (inventory.kind === 'too-many') throw new Plane3Error('job.too-many', {});

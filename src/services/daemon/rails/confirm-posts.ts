@@ -21,8 +21,6 @@ import { awaitWriter, onceListed, type WriterPorts } from './short-waits.ts';
 export interface ConfirmPorts extends WriterPorts {
   readonly space: string;
   readonly record: PostRecord;
-  /** Whether the writer has stored the entries of this post. */
-  isRouted(seq: number): boolean;
   /**
    * Removes these entries of the member, and their copies. `entries` maps each entry's sequence in INBOX to its post's sequence
    * in CHAT.
@@ -66,7 +64,7 @@ export async function confirmPost(
   { seq }: ArgsOf<'confirmPost'>,
   aside: Aside,
 ): Promise<DataOf<'confirmPost'>> {
-  if (!ports.isRouted(seq)) return { again: true };
+  if (!ports.writer.isSettled(seq)) return { again: true };
   const history = answered(await ports.posts.between({ after: Math.max(0, seq - 1), upTo: seq }));
   const channel = readChatSubject(ports.space, history.posts[0]?.subject ?? '')?.channel;
   const query = { member, channel, seqs: [seq], isForRemoval: true };

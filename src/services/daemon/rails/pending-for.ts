@@ -22,8 +22,8 @@ export async function pendingFor(
   const [post] = answered(await ports.posts.between({ after: seq - 1, upTo: seq })).posts;
   const channel = readChatSubject(ports.space, post?.subject ?? '')?.channel;
   const page: DataOf<'pendingFor'> = { members: [], channel, after, more: true };
-  if (post !== undefined && !ports.isRouted(seq)) {
-    await aside(briefly(ports, ports.routed(seq)));
+  if (post !== undefined && !ports.writer.isSettled(seq)) {
+    await aside(briefly(ports, ports.writer.settledTo(seq)));
     return page;
   }
   const { counts, parked } = answered(await ports.entries.counts({}));

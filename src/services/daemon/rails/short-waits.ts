@@ -2,19 +2,14 @@
  * If a request needs the writer to catch up or a backlog to be loaded, it waits briefly before it answers `unknown`. The
  * agent's other reads go ahead meanwhile.
  */
-import type { Pause, Posts } from '../../ports.ts';
+import type { Pause, Posts, WriterPosition } from '../../ports.ts';
 import type { PostRecord } from '../../reader/queries/record.ts';
 import type { Aside } from './read-turns.ts';
 
 export interface WriterPorts {
   readonly posts: Posts;
   readonly pause: Pause;
-  /** The sequence up to which the writer has stored the entries of all posts. */
-  writerFloor(): number;
-  /** Whether the writer has yet to store the entries of a post up to this sequence. Deleted posts do not count. */
-  isWriterBehind(seq: number): Promise<boolean>;
-  /** Resolves once the writer has stored the entries of this post, or as soon as the writer fails to fan posts out. */
-  routed(seq: number): Promise<void>;
+  readonly writer: WriterPosition;
 }
 
 const WAIT_MS = 1_000;
@@ -43,10 +38,10 @@ export async function onceListed<T>(
 
 /** Waits briefly for the writer to fan out all posts up to `seq`. Returns whether it is known to have done so. */
 export async function awaitWriter(ports: WriterPorts, aside: Aside, seq: number): Promise<boolean> {
-  const isBehind = await briefly(ports, ports.isWriterBehind(seq));
+  const isBehind = await briefly(ports, ports.writer.isBehind(seq));
   if (isBehind !== true) return isBehind === false;
-  await aside(briefly(ports, ports.routed(seq)));
-  return (await briefly(ports, ports.isWriterBehind(seq))) === false;
+  await aside(briefly(ports, ports.writer.settledTo(seq)));
+  return (await briefly(ports, ports.writer.isBehind(seq))) === false;
 }
 
 /**
@@ -59,7 +54,7 @@ export async function onceRouted<T>(
   read: () => Promise<T>,
   isEmpty: (answer: T) => boolean,
 ): Promise<T> {
-  const floor = ports.writerFloor();
+  const floor = ports.writer.floor;
   const first = await read();
   if (!isEmpty(first)) return first;
   // Pending posts can be read without CHAT, so the answer stands if that stream is silent.
