@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { commitNow, machine, record } from '../bench/record.ts';
-import { failovers } from '../src/torture/failover.ts';
+import { failovers } from '../test/support/failovers.ts';
 
 const { values } = parseArgs({
   options: {

@@ -1,4 +1,4 @@
-import type { Program, Restart, Supervised } from '../../src/machines/supervision.ts';
+import type { Program, Restart, Supervised } from './supervision.ts';
 
 /** Draws the tree of actors from left to right: a cluster for each program, and in it a box for each kind of actor. */
 

@@ -2,8 +2,8 @@
 
 import { vi } from 'vitest';
 import { Actor, type AnyActorRef } from 'xstate';
+import { type Supervised, supervision } from '../../scripts/diagrams/supervision.ts';
 import { catalogue } from '../../src/machines/catalogue.ts';
-import { type Supervised, supervision } from '../../src/machines/supervision.ts';
 
 const isMachine = (name: string): boolean => catalogue.some((entry) => entry.name === name);
 

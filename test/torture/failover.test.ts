@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { failovers } from '../../src/torture/failover.ts';
+import { failovers } from '../support/failovers.ts';
 
 it('a standby takes over after the serving daemon was killed with SIGKILL, and no post is lost', async () => {
   const folder = mkdtempSync(join(tmpdir(), 'plane3-failover-'));

@@ -1,7 +1,7 @@
 /**
  * Which fields of a machine's context, events, facts and inputs may be shown by the inspector, the recordings and the
- * debug log. A field that is not listed is never shown. The decisions for each machine's context are in machines.ts; a
- * test fails if a new field has none.
+ * debug log. A field that is not listed is never shown. A test fails if a field of a machine's context
+ * has no decision in `test/unit/inspector/context-reviews.ts`.
  *
  *   - `name`: an identifier, a number, a flag, or an object of listed fields
  *   - `fields`: only an object of listed fields, for example the input or the answer of an effect

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { afterAll, describe, expect, it } from 'vitest';
+import { type Supervised, supervision } from '../../../scripts/diagrams/supervision.ts';
 import { catalogue, pathOf } from '../../../src/machines/catalogue.ts';
-import { type Supervised, supervision } from '../../../src/machines/supervision.ts';
 import {
   broken,
   deadEnds,

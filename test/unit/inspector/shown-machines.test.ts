@@ -2,9 +2,9 @@
 import { describe, expect, it } from 'vitest';
 import { initialTransition } from 'xstate';
 import { shownFields } from '../../../src/domain/inspector/fields.ts';
-import { contextReviews } from '../../../src/domain/inspector/machines.ts';
 import { catalogue } from '../../../src/machines/catalogue.ts';
 import { samplesFor } from '../../support/paths/proved.ts';
+import { contextReviews } from './context-reviews.ts';
 
 const isHidden = (field: string): boolean => (shownFields[field] ?? 'hidden') === 'hidden';
 
@@ -13,7 +13,7 @@ describe('the inspector', () => {
     'every context field of the "$name" state machine is listed as either shown or hidden',
     async (entry) => {
       const review = contextReviews[entry.name];
-      expect(review, `src/domain/inspector/machines.ts says nothing of "${entry.name}"`).toBeDefined();
+      expect(review, `context-reviews.ts says nothing of "${entry.name}"`).toBeDefined();
       if (review === undefined) return;
       const samples = await samplesFor(entry);
       const contexts = Object.values(samples?.inputs ?? {}).map(

@@ -1,5 +1,5 @@
 /**
- * Decisions about the context of each machine: `shown` fields are listed in fields.ts, the others stay hidden for the
+ * Decisions about the context of each machine: `shown` fields are listed in `src/domain/inspector/fields.ts`, the others stay hidden for the
  * given reason. A test fails if a machine or a field has no decision, or if a decision is about a field that no longer
  * exists. So every new machine is reviewed before anybody can look into it.
  */

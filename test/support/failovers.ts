@@ -4,12 +4,12 @@
  */
 import { mkdirSync } from 'node:fs';
 import { setTimeout as pause } from 'node:timers/promises';
-import { type Agent, connectAgent } from '../client/client.ts';
-import { credsText } from '../services/credential.ts';
-import { Daemon } from './daemons.ts';
-import { HistoryFile } from './history-file.ts';
-import { SPACE, TortureMesh } from './mesh.ts';
-import { Recorder } from './recorder.ts';
+import { type Agent, connectAgent } from '../../src/client/client.ts';
+import { credsText } from '../../src/services/credential.ts';
+import { Daemon } from '../../src/torture/daemons.ts';
+import { HistoryFile } from '../../src/torture/history-file.ts';
+import { SPACE, TortureMesh } from '../../src/torture/mesh.ts';
+import { Recorder } from '../../src/torture/recorder.ts';
 
 const CHANNEL = 'ops';
 const EVERY_MS = 50;
