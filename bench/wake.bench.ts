@@ -18,6 +18,7 @@ const TARGETS = { noticeMs: 500, messagesPerMinute: 20, questionRatio: 1.2 };
 const LISTENERS = 100;
 /** That of the command, by which a listener times its requests. */
 const TIMEOUT_MS = 10_000;
+const RENEWAL_MS = 4_000;
 
 export const bench: Bench = {
   run: async ({ quick, say }) => {
@@ -35,7 +36,7 @@ export const bench: Bench = {
       say('counting the messages of an idle listener');
       const idle = await idleFigures(add, mesh.url, quick ? 12_000 : 60_000);
       say('asking beside listeners');
-      const question = await questionFigures(add, quick ? { rounds: 1, ms: 1_000 } : { rounds: 8, ms: TIMEOUT_MS / 2 });
+      const question = await questionFigures(add, quick ? { rounds: 1, ms: 1_000 } : { rounds: 8, ms: RENEWAL_MS });
       const met = {
         noticeMs: notice.medianMs <= TARGETS.noticeMs,
         messagesPerMinute: idle.messagesPerMinute <= TARGETS.messagesPerMinute,

@@ -7,7 +7,8 @@ import { isDaemonAway } from '../client/patience.ts';
 import { type ErrorCode, messageOf } from '../domain/errors/catalogue.ts';
 import { type Notice, noticeOf } from '../domain/listen/notice.ts';
 import { Schedule, type ScheduleSetting } from '../domain/listen/schedule.ts';
-import { LISTEN_MS, type WakingList, type WakingPost } from '../domain/wire/sessions.ts';
+import { REPORT_MS } from '../domain/wire/reports.ts';
+import type { WakingList, WakingPost } from '../domain/wire/sessions.ts';
 import {
   type ConnectFact,
   type ListFact,
@@ -132,8 +133,8 @@ export class Listener {
   async #awaitChange(): Promise<WaitFact> {
     const agent = this.#agent;
     const limitedMs = Math.ceil(this.#schedule.limitedMs(performance.now()));
-    // The answer has to come within the connection's timeout.
-    const waitMs = Math.ceil(Math.min(this.#noticeInMs(), agent.timeoutMs / 2, LISTEN_MS));
+    // The answer has to come before the connection doubts the line, or each wait would also cost pings.
+    const waitMs = Math.ceil(Math.min(this.#noticeInMs(), 0.4 * agent.timeoutMs, REPORT_MS.busy.every));
     const answer = agent.askDaemon('listen', { listener: this.#id, known: this.#digest, waitMs, limitedMs });
     this.#remark(
       limitedMs > 0

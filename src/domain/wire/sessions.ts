@@ -6,7 +6,7 @@ import { REPORT_MS, REPORTED_MAX } from './reports.ts';
 export const WAKING_HOPS = 20;
 
 /** The longest time for which the daemon keeps a listener's request open, in milliseconds. */
-export const LISTEN_MS: number = REPORT_MS.idle.every;
+const LISTEN_MS: number = REPORT_MS.idle.every;
 
 /** An id or a digest. */
 export const wordSchema = z.string().min(1).max(64);
