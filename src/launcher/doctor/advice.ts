@@ -173,7 +173,7 @@ const adviceAt = ({ root, space }: FactOptions, facts: readonly Fact[]): readonl
     },
     {
       about: /^delivery\.shortfall$/,
-      say: 'these members have too many pending posts: stop the sender that filled their quota, let them read their inbox ("cotal inbox"), or raise the quota ("cotal up --detach --quota N"); "cotal channel history" shows what they missed; this is reported until they have caught up',
+      say: 'these members have too many pending posts: stop the sender that filled their quota, let them read their inbox ("cotal inbox"), or raise the quota ("cotal up --detach --quota N"); "cotal history" shows what they missed; this is reported until they have caught up',
     },
     {
       about: /^delivery\.blocked$/,
