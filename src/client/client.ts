@@ -451,7 +451,7 @@ export class Agent implements AsyncDisposable {
   /**
    * Returns a page of the pending posts that are addressed to this agent, oldest first, however many other posts are ahead of
    * them. These are direct posts, messages that a provider link has brought in on the channels `hosted.…`, and posts that
-   * mention this agent. Posts that a reader holds are left out, and so are orphans (child jobs whose parent has ended).
+   * name this agent or `@all`, or reply to it. Posts that a reader holds are left out, and so are orphans (child jobs whose parent has ended).
    *
    * The call reserves nothing: until `confirmAddressed`, each post stays pending in its place, and any reader may get it. The
    * result's `count` includes posts that a reader holds and posts on later pages. It is exact if `counted` is true, and

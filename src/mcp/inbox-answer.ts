@@ -20,7 +20,7 @@ export const answerSchema = z.object({
   you: z.string(),
   posts: z.array(shownSchema),
   more: z.boolean().nullable().describe('null: unknown'),
-  addressed: z.number().optional().describe('At least so many further posts are direct or mention you'),
+  addressed: z.number().optional().describe('At least so many further posts are for you'),
   unconfirmed: z.number().optional().describe('Posts that you were shown and have to confirm, including these'),
   note: z.string().optional(),
 });

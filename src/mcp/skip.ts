@@ -7,7 +7,7 @@ import { asPostNumber, integer, parameters, WORK_MS, WRITES } from './parameters
 
 export const skipTool = {
   description:
-    'Skip your pending posts of one channel without reading them; history may still have them. Direct posts and those that mention you stay.',
+    'Skip your pending posts of one channel without reading them; history may still have them. Posts that are for you stay.',
   inputSchema: parameters(
     {
       channel: z.string().describe('The full name, such as team.plan'),

@@ -20,7 +20,7 @@ interface Options {
 }
 
 export const LIVE_MEANS =
-  'a post reaches only the agents that are subscribed at that moment, and those that it mentions';
+  'a post reaches only the agents that are subscribed at that moment, and those that it is for';
 /** A join of a live channel leaves no row. */
 const DURABLE_MEANS =
   'a post reaches every member; an agent that joined while it was live becomes one when it next reads or joins';

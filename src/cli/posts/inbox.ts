@@ -47,7 +47,7 @@ its reader may use. To take only some posts, use --limit instead of "| head".`;
 export const define: Define = (command, frame) => {
   command
     .requiredOption('--as <name>', 'the agent that reads')
-    .option('--addressed', 'only direct and hosted posts, and those that mention it; the others stay pending')
+    .option('--addressed', 'only what is for it: direct posts, @name, @all and replies; the others stay pending')
     .option('--follow', 'keep running and print posts as they arrive, including live ones')
     .option('--limit <n>', 'stop after this many posts', integerIn('--limit', 1))
     .option('--no-confirm', 'only look, also at posts that are held or put off; they stay pending')

@@ -7,7 +7,7 @@ import { type Define, examples } from '../shared/frame.ts';
 import { plural } from '../shared/table.ts';
 
 const STAYS = `
-Direct and hosted posts stay pending, and so do those that mention the agent or
+Posts that are for the agent (see "inbox --addressed") stay pending, and so do those
 that a reader has had. The history keeps the skipped posts for as long as any others.`;
 
 export const define: Define = (command, frame) => {
