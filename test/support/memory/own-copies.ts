@@ -20,6 +20,12 @@ export function memoryOwnCopies(line: Line, member: Member, delivered = (_copy: 
     return outcome.kind === 'silent' ? { kind: 'unanswered', why: outcome.why } : outcome;
   };
 
+  const giveBack = (copySeq: number, delayMs: number) => {
+    consumer.giveBack(copySeq, delayMs);
+    // A world's clock jumps from timer to timer, so the end of the delay needs one.
+    if (delayMs > 0) void line.pause(delayMs).then(() => consumer.tick());
+  };
+
   const read = ({ seq: copySeq, deliveries: count, behind, subject, header, data }: Delivered) => {
     const { channel, seq, generation, msg } = readCopy(space, subject, header, data).copy;
     const copy: PulledCopy = {
@@ -31,7 +37,7 @@ export function memoryOwnCopies(line: Line, member: Member, delivered = (_copy: 
       behind,
       epoch: {},
       confirm: () => acknowledge(() => deliveries.confirm(member, copySeq)),
-      giveBack: (delayMs) => acknowledge(() => consumer.giveBack(copySeq, delayMs)),
+      giveBack: (delayMs) => acknowledge(() => giveBack(copySeq, delayMs)),
       extend: () => line.send(() => consumer.extend(copySeq)),
     };
     return { msg, copy };
