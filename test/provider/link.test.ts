@@ -1,4 +1,4 @@
-/** The provider link against the server on Node.js. `backlog` and `recovery` also link it to the one on workerd. */
+/** The provider link against both servers. */
 import { afterEach, describe, expect, it } from 'vitest';
 import { TcpProxy } from '../../src/torture/proxy.ts';
 import { until } from '../support/until.ts';
@@ -8,16 +8,19 @@ import { Linked, type LinkedOptions } from './support/linked.ts';
 import type { Site } from './support/site.ts';
 import { siteEach } from './support/site-each.ts';
 import type { Stage } from './support/stage.ts';
+import { openWorkerd } from './support/workerd-stage.ts';
 
 /** Nothing is reaped on a busy machine; a silent incumbent can be challenged soon. */
 const bounds = { ...roomy, HOSTED_ATTACH_MS: '4000' };
 
-describe('the WebSocket client of cotal provider, against the hosted server', () => {
+const servers = Object.entries({ 'Node.js': openInProcess, workerd: openWorkerd });
+
+describe.each(servers)('the WebSocket client of cotal provider, against the hosted server on %s', (_, open) => {
   let stage: Stage;
   let site: Site;
   let links: Linked[] = [];
   siteEach(
-    () => openInProcess({ bounds }),
+    () => open({ bounds }),
     (made) => {
       site = made;
       stage = made.stage;

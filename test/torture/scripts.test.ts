@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { run } from '../../src/torture/run.ts';
-import { scriptSchema } from '../../src/torture/schedule.ts';
+import { isFault, scriptSchema } from '../../src/torture/schedule.ts';
 
 const scripts = readdirSync(new URL('scripts/', import.meta.url)).map((file) => {
   const text = readFileSync(new URL(`scripts/${file}`, import.meta.url), 'utf8');
@@ -19,13 +19,14 @@ it('the folder of saved torture scripts, which these tests replay, contains the 
 
 it.each(scripts)(
   'no post is lost or shown to an unauthorized agent under the faults of the saved torture script $name',
+  { timeout: 600_000 },
   async ({ script }) => {
     const folder = mkdtempSync(join(tmpdir(), 'plane3-torture-'));
     const { verdict } = await run({ script, folder, planted: [], drainMs: 120_000 });
     expect(verdict.findings).toEqual([]);
     expect(verdict.surfaced).toBeGreaterThan(0);
     expect(verdict.answers > 0).toBe(script.crew === true);
-    expect(verdict.faults).toBeGreaterThan(0);
+    expect(verdict.faults).toBeGreaterThanOrEqual(script.crew ? script.steps.filter(isFault).length : 1);
     expect(verdict.charges).toMatchObject({ lost: 0, unauthorized: 0 });
     rmSync(folder, { recursive: true, force: true });
   },
