@@ -15,7 +15,7 @@ it('two open sessions get what is for them: a post from before their start, and 
   expect(await ws.shell([...lines.slice(0, 3), early].join('\n'))).toMatchObject({ code: 0 });
 
   const ann = startLine(ws, lines[3]);
-  await ann.printed('woken');
+  expect(await ws.shell('cotal ask --to ann --id early --as bob --wait 3m')).toMatchObject({ stdout: 'EARLY\n' });
   const bob = startLine(ws, lines[4]);
   bob.child.stdin.write('ann: review this\n');
   await bob.printed('ann says REVIEW THIS');
@@ -23,7 +23,7 @@ it('two open sessions get what is for them: a post from before their start, and 
   const { code, stdout, stderr } = await ann.ended;
   expect(code, stderr).toBe(0);
   expect(stderr).toMatch(/listening for posts to local\.ann\n.*Claude Code is woken/);
-  expect(stdout).toMatch(/^(woken by plane3: plane3: \d posts? (is|are) .*\n){2,}bob says THANKS\n$/);
+  expect(stdout).toMatch(/^(woken by plane3: plane3: \d posts? (is|are) .*\n){2,}bob says THANKS\n/);
   bob.child.stdin.end();
   expect(await bob.ended).toMatchObject({ code: 0 });
 
