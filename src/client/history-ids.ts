@@ -1,9 +1,9 @@
 /** Finds the sequences of posts that are known only by their ids. */
-import { directChannel, recipientOf } from '../domain/client/direct.ts';
+import { directChannel } from '../domain/client/direct.ts';
 import type { Message } from '../domain/wire/message.ts';
 import { HISTORY_MAX } from '../domain/wire/rail.ts';
 import { shortId } from '../services/short-id.ts';
-import type { AskHistory } from './history.ts';
+import { type AskHistory, bothSidesOf } from './history.ts';
 
 type Item = { readonly seq: number; readonly msg: Message };
 
@@ -17,9 +17,6 @@ export async function firstWithId(ask: AskHistory, channel: string, id: string):
   }
   return undefined;
 }
-
-export const bothSidesOf = (channel: string): { bothSides?: true } =>
-  recipientOf(channel) === undefined ? {} : { bothSides: true };
 
 /** A direct post is answered on the channel of its sender. */
 const mayAnswer = (reply: Item, { seq, msg }: Item): boolean =>

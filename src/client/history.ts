@@ -1,12 +1,16 @@
 /** Reads the history page by page, from the daemon or from any other source that answers `readHistory` requests. */
+
+import { recipientOf } from '../domain/client/direct.ts';
 import { continuedAt, goesForwards, type HistoryQuery, isInTime } from '../domain/client/history-query.ts';
 import { Plane3Error } from '../domain/errors/catalogue.ts';
 import { type ArgsOf, type DataOf, HISTORY_MAX, NAMED_MAX, REQUEST_MAX } from '../domain/wire/rail.ts';
 import { PostFilter } from '../services/daemon/history/post-filter.ts';
 import { shortId } from '../services/short-id.ts';
 import { isRefusal } from './daemon.ts';
-import { bothSidesOf } from './history-ids.ts';
 import type { HistoryPage } from './results.ts';
+
+export const bothSidesOf = (channel: string): { bothSides?: true } =>
+  recipientOf(channel) === undefined ? {} : { bothSides: true };
 
 export type AskHistory = (args: ArgsOf<'readHistory'>) => Promise<DataOf<'readHistory'>>;
 /** Answers undefined if the daemon is too old to say. */

@@ -1,6 +1,5 @@
 /** Lists the fields and options that each call of the client uses, and warns if a program passes any others. */
 import { isDeepStrictEqual } from 'node:util';
-import { addresseesOf, EVERYBODY } from '../domain/client/addressed.ts';
 import { idText } from '../domain/terminal-text.ts';
 import type { Message } from '../domain/wire/message.ts';
 import type { AskOptions } from './asking/call.ts';
@@ -64,13 +63,6 @@ export function warnOfPost(ignored: Ignored, request: PostRequest | DirectReques
   const { to }: Partial<DirectRequest> = request;
   ignored.fields('post()', request, to === undefined ? POST_FIELDS : [...POST_FIELDS, 'onlyFailures']);
   ignored.options('post()', options, ['signal']);
-}
-
-/** A program that names an agent only in the text of a post may expect that agent's worker to run it. */
-export function warnOfNames(ignored: Ignored, message: Message): void {
-  if (addresseesOf(message).names.every((name) => name === EVERYBODY)) return;
-  const advice = 'pass mentions to start their workers, or mentions: [] if the post is not for them';
-  ignored.tell('post()', `the @names in its text as far as workers with addressed or onlyMine go; ${advice}`);
 }
 
 export function warnOfReply(ignored: Ignored, request: ReplyRequest, options: unknown): void {

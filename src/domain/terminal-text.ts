@@ -5,7 +5,7 @@
  * the time stays linear; Node's `stripVTControlCharacters` takes quadratic time for commands that never end.
  */
 // biome-ignore lint/suspicious/noControlCharactersInRegex: it matches terminal sequences
-const SEQUENCES = /(?:\x1b\[|\x9b)[0-?]*[ -/]*[@-~]|\x1b\][^\x07\x1b\x9c]*(?:\x07|\x1b\\|\x9c)/g;
+export const SEQUENCES = /(?:\x1b\[|\x9b)[0-?]*[ -/]*[@-~]|\x1b\][^\x07\x1b\x9c]*(?:\x07|\x1b\\|\x9c)/g;
 /** Other control characters, and the embeddings, overrides and isolates that reorder the text after them. */
 const CONTROLS = /(?![\t\n])[\p{Cc}\u202a-\u202e\u2066-\u2069]/gu;
 

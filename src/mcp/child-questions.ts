@@ -29,7 +29,6 @@ export class ChildQuestions {
   }
 
   ask(agent: Agent, request: ChildRequest, options: ChildOptions): Promise<Message> {
-    const mentions = childMentionsIn(request.text ?? '');
-    return agent.childrenOf(this.#parent).ask({ ...request, mentions }, options);
+    return agent.childrenOf(this.#parent).ask(request, options, childMentionsIn(request.text ?? ''));
   }
 }

@@ -37,7 +37,8 @@ export async function replyTarget(agent: Agent, channel: string, typed: string):
   if (Number.isNaN(seq)) return byId(agent, channel, typed, signal);
   try {
     const [thread, page] = await Promise.all([
-      postsWithId(agent, channel, typed, signal),
+      // A long history can outlast this search, which must not hide the post with that number.
+      postsWithId(agent, channel, typed, signal).catch(() => ({ posts: [] })),
       agent.history(channel, { after: seq - 1, before: seq + 1, limit: 1, signal }),
     ]);
     if (thread.posts.length > 0) return targetOf(channel, typed, thread.posts);
@@ -83,7 +84,10 @@ function targetOf(channel: string, replyTo: string, posts: readonly Message[]): 
   return { replyTo, posts, warnings: recipientOf(channel) === undefined ? [warning] : [] };
 }
 
-/** If the signal ends a search that has found a post, the rest of its thread is not read. */
+/**
+ * The daemon searches from the oldest post on, and most replies answer a recent one. So if it needs several pages, the newest
+ * posts are read too. If the signal ends a search that has found a post, the rest is not read.
+ */
 async function postsWithId(
   agent: Agent,
   channel: string,
@@ -92,11 +96,15 @@ async function postsWithId(
 ): Promise<{ posts: Message[]; doubt?: string | undefined }> {
   const byAuthor = new Map<string, Message>();
   let doubt: string | undefined;
+  const keep = ({ items }: { items: readonly { msg: Message }[] }): void => {
+    for (const { msg } of items) if (msg.id === id) byAuthor.set(msg.from.id, msg);
+  };
   try {
     for (let after = 0, more = true; more; ) {
       const page = await agent.thread(channel, id, { after, signal });
-      for (const { msg } of page.items) if (msg.id === id) byAuthor.set(msg.from.id, msg);
+      keep(page);
       if (page.omitted?.length) doubt = 'a post is too large to be read';
+      if (after === 0 && page.more && byAuthor.size === 0) keep(await agent.history(channel, { signal }));
       ({ after, more } = page);
     }
   } catch (error) {

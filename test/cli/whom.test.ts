@@ -239,13 +239,21 @@ it('the names in the text of a direct post, or of its reply, give nobody else a 
   await left.ask({ to: 'right', text: 'what of @spy?' });
   await left.post({ channel: 'to.right', text: 'and @spy?' });
   await cotal('post', '--to', 'right', '@right, what of @spy and @all?', '--as', 'left');
+  await left.post({ to: 'right', text: 'and you?', id: 'by-id' });
+  await cotal('post', 'to.right', 'not for @spy', '--reply-to', 'by-id', '--as', 'right');
+  await add('middle');
+  await left.post({ to: 'middle', text: 'ask right' });
+  const child = await mesh.shell(
+    `cotal work --as middle --limit 1 -- cotal ask --child --to right 'of @spy' --as middle`,
+  );
+  expect(child).toMatchObject({ code: 0, output: expect.stringContaining('ask @spy') });
   await left.post({ to: 'right', text: 'explicit', mentions: ['spy'] });
   await until(
     async () => (await spy.peek()).items.some(({ msg }) => textOf(msg) === 'explicit'),
     () => spy.peek(),
   );
   expect((await spy.peek()).items).toHaveLength(1);
-  await untilConfirmed(left, 3);
+  await untilConfirmed(left, 6);
 });
 
 it('a program is warned once that the names in the text of its post start no worker', async () => {

@@ -74,7 +74,7 @@ export function mayBeChildOf({ link }: Parent, id: string): boolean {
 export async function askChild(
   agent: Agent,
   parent: Parent,
-  { id = '', mentions = [], foundMentions: _, ...request }: DirectRequest,
+  { id = '', foundMentions: _, ...request }: DirectRequest,
   options: ChildOptions,
 ): Promise<Message> {
   if (parent.member !== memberKey(agent.member)) {
@@ -82,8 +82,7 @@ export async function askChild(
     throw new Plane3Error('child.no-run', { reason });
   }
   try {
-    const named = [...mentions, ...childMentionsIn(request.text ?? '')];
-    return await agent.childrenOf(parent).ask({ ...request, id, mentions: named }, options);
+    return await agent.childrenOf(parent).ask({ ...request, id }, options, childMentionsIn(request.text ?? ''));
   } catch (error) {
     const isParked = error instanceof Plane3Error && error.is('ask.unanswered') && error.facts.outcome === 'parked';
     throw isParked ? new Plane3Error('child.parked', { reason: error.message }) : error;

@@ -3,9 +3,9 @@
  * or while it cannot fan out posts, the number is unknown, which is not the same as zero.
  */
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
+import { shareText } from '../../domain/storage/sender-share.ts';
 import type { ArgsOf, DataOf } from '../../domain/wire/rail.ts';
 import { attendanceText } from '../../domain/wire/reports.ts';
-import { shareText } from '../../notices/sender-share.ts';
 import { askAdmin, whyNot } from '../shared/admin-rail.ts';
 import { postNumber } from '../shared/flags.ts';
 import { type Define, examples } from '../shared/frame.ts';

@@ -1,5 +1,6 @@
 /** Routes posts to channels and agents. A message is built at the call, and published once its recipient has been looked up. */
 import { type DirectMark, directChannel, markOf, recipientOf } from '../../domain/client/direct.ts';
+import { explicitMentionsOf } from '../../domain/client/mentions.ts';
 import { hopsOf } from '../../domain/client/reply.ts';
 import { agentNamed, isNamed, nameOf } from '../../domain/client/thread.ts';
 import { traceOf, withTrace } from '../../domain/client/trace.ts';
@@ -11,10 +12,10 @@ import type { Abortable } from '../abort.ts';
 import type { Lookups } from '../lookups.ts';
 import { isDaemonAway, type Patience } from '../patience.ts';
 import type { Tracing } from '../tracing/tracing.ts';
-import { warnOfNames } from '../unused.ts';
 import type { Address, Addresses, FindAsker } from './addresses.ts';
 import { compose, POST_FIELDS } from './compose.ts';
 import type { Entrance } from './entrance.ts';
+import { warnOfNames } from './found-names.ts';
 import {
   mustNotBeOffline,
   type Posted,
@@ -263,7 +264,7 @@ export class Direct {
       const reason = `${questions.length} agents have sent it a direct post with the id ${JSON.stringify(id)}`;
       throw new Plane3Error('direct.whom', { channel, reason });
     }
-    const reply = this.composeReply(question, message as ReplyRequest);
+    const reply = this.composeReply(question, { ...(message as ReplyRequest), mentions: explicitMentionsOf(message) });
     options.ticket.lineUp(reply.message.channel);
     const asMade = withTrace({ ...reply.message, ts: message.ts }, traceOf(message));
     return this.sendReply({ ...reply, message: asMade }, options);

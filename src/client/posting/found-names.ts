@@ -1,12 +1,20 @@
-/** Leaves out the names that were found for a post, as far as it has no room for them. Explicit mentions always stay. */
-import { addresseesOf } from '../../domain/client/addressed.ts';
+/** The names that were only found in a post's text: the warnings about them, and which of them fit. Explicit mentions always stay. */
+import { addresseesOf, EVERYBODY } from '../../domain/client/addressed.ts';
 import { explicitMentionsOf } from '../../domain/client/mentions.ts';
 import { type Message, mentionsOf } from '../../domain/wire/message.ts';
+import type { Ignored } from '../ignored.ts';
 
 export interface Fitted {
   readonly message: Message;
   /** How many names were left out. */
   readonly omitted: number;
+}
+
+/** A program that names an agent only in the text of a post may expect that agent's worker to run it. */
+export function warnOfNames(ignored: Ignored, message: Message): void {
+  if (addresseesOf(message).names.every((name) => name === EVERYBODY)) return;
+  const advice = 'pass mentions to start their workers, or mentions: [] if the post is not for them';
+  ignored.tell('post()', `the @names in its text as far as workers with addressed or onlyMine go; ${advice}`);
 }
 
 export const omittedNamesText = (count: number): string =>

@@ -5,6 +5,7 @@
 
 import { mustBeBelow } from '../../domain/client/child.ts';
 import { directChannel } from '../../domain/client/direct.ts';
+import { explicitMentionsOf } from '../../domain/client/mentions.ts';
 import { agentNamed, nameOf } from '../../domain/client/thread.ts';
 import { messageOf, Plane3Error } from '../../domain/errors/catalogue.ts';
 import { plainCopy } from '../../domain/plain-copy.ts';
@@ -115,10 +116,15 @@ export class Children {
     this.#run = run;
   }
 
-  async ask(request: ChildRequest, options: ChildOptions = {}): Promise<Message> {
+  /** @param foundMentions The names in the text, for a command or a model. They count for the child's id, as its mentions do. */
+  async ask(
+    request: ChildRequest,
+    options: ChildOptions = {},
+    foundMentions: readonly string[] = [],
+  ): Promise<Message> {
     checkOptions(options, CHILD_OPTIONS);
     refuseUnknown(options, CHILD_OPTIONS);
-    const meanings = this.#meaningsOf(request);
+    const meanings = this.#meaningsOf(request, foundMentions);
     const call = new AbortController();
     const listeners = [this.#run, options.signal].map((each) => onAbort(each, () => call.abort(each?.reason)));
     const { signal } = call;
@@ -150,7 +156,7 @@ export class Children {
   }
 
   /** Checks and copies the request, and derives its id. */
-  #meaningsOf(request: ChildRequest): Meanings {
+  #meaningsOf(request: ChildRequest, foundMentions: readonly string[]): Meanings {
     checkArgument('the request', request, anObject);
     checkArgument('to', request.to, aString);
     const fields = plainCopy(request, Object.keys(REQUEST_FIELDS));
@@ -167,7 +173,8 @@ export class Children {
       return { child: { ...unsent, ...child }, step: unsent };
     }
 
-    const { parts, mentions = [], contextId = this.#parent.contextId } = this.#client.direct.compose(rest);
+    const message = this.#client.direct.compose({ ...rest, foundMentions });
+    const { parts, mentions = [], contextId = this.#parent.contextId } = message;
     const content = digestOf(nameOf(to), parts, mentions, contextId);
     const idOf = (name: string | number): string => `child-${digestOf(member, seed, content, name)}`;
     // If the caller passes back a child's id that this run derived, use it as it is, and not as the name of a new
@@ -176,7 +183,8 @@ export class Children {
     const isOwn = label !== undefined && (this.#recipients.get(label) === nameOf(to) || label === idOf(''));
     const id = isOwn ? label : idOf(label ?? this.#count(content));
     this.#recipients.set(id, nameOf(to));
-    const step = { to, id, parts, mentions, ...(contextId !== undefined && { contextId }) };
+    const names = { mentions: explicitMentionsOf(message), foundMentions };
+    const step = { to, id, parts, ...names, ...(contextId !== undefined && { contextId }) };
     return { child: child && { ...step, ...child }, step, label };
   }
 

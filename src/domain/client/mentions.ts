@@ -1,6 +1,6 @@
 /** Mentions as people write them. */
 import { mentionName } from '../names.ts';
-import { terminalText } from '../terminal-text.ts';
+import { SEQUENCES } from '../terminal-text.ts';
 import { type Message, mentionsOf } from '../wire/message.ts';
 
 /** `bob`, `@Bob` and `local.bob` all mention bob. */
@@ -16,14 +16,15 @@ const STRESSED = /(?<!\w)(_{1,3})(@[\w.-]+?)(?:\1)?(?![\w-])/g;
 const STRESSED_WORDS = /(?<!\w)(_{1,3})([^\s_][^\n_]*?@[\w.-]+?)\1(?![\w-])/g;
 /** A line end or tab that a shell has left as two signs. */
 const ESCAPE = /\\[nt]/g;
-/** A colour code that a shell has left as signs, and the choice of a character set with which `tput sgr0` begins. */
-// biome-ignore lint/suspicious/noControlCharactersInRegex: it matches terminal sequences
-const COLOUR = /\\(?:e|033|x1b|u001b)\[[\d;]*m|\x1b\(B/gi;
+/** A colour code that a shell has left as signs. */
+const COLOUR = /\\(?:e|033|x1b|u001b)\[[\d;]*m/gi;
 
-/** The `@names` in a text as a terminal shows it. Mail addresses, URLs and packages such as `@types/node` are none. */
+/** The `@names` in a text. A colour code parts two words. Mail addresses, URLs and packages such as `@types/node` are none. */
 export function mentionsIn(text: string): string[] {
   if (!/[@＠]/.test(text)) return [];
-  const prose = terminalText(text.replace(COLOUR, ''))
+  const prose = text
+    .replace(SEQUENCES, ' ')
+    .replace(COLOUR, ' ')
     .replaceAll('＠', '@')
     .replace(ESCAPE, ' ')
     .replace(ADDRESS, (address) => address.replaceAll('/@', '/'))

@@ -1,8 +1,8 @@
 /** Names the channel and the sender behind each long backlog. A member may just be away, so that is a warning and no failure. */
 import { isHostedChannel } from '../../domain/client/addressed.ts';
 import { memberOf, principalOf } from '../../domain/names.ts';
+import { isMajority, shareText } from '../../domain/storage/sender-share.ts';
 import type { ArgsOf, DataOf } from '../../domain/wire/rail.ts';
-import { isMajority, shareText } from '../../notices/sender-share.ts';
 import type { RailAnswer } from '../../services/nats/rails/rail-client.ts';
 import { type Fact, fact } from './fact.ts';
 

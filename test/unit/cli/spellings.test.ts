@@ -68,7 +68,7 @@ it.each([
   ['thanks @ann.Please look', 'ann'],
   ['＠ann さん', 'ann'],
   ['done\\n@ann look', 'ann'],
-  ['\x1b[1;31m@ann\x1b[0m and \x1b(B\x1b[m@bob, but not me\x1b[0m@host', 'ann bob'],
+  ['\x1b[1;31m@ann\x1b[0m and \x1b(B\x1b[m@bob, FAIL\x1b[1m@cy\x1b[0mplease', 'ann bob cy'],
   ['\\033[31m@ann \\e[0m@bob \\u001b[1m@cy', 'ann bob cy'],
   ['@Local.ann', 'ann'],
   ['https://x.org/1,@ann https://x.org/2请@bob看', 'ann bob'],

@@ -1,5 +1,5 @@
 /** A sender's share of a backlog, as the daemon has estimated it. */
-import type { DataOf } from '../domain/wire/rail.ts';
+import type { DataOf } from '../wire/rail.ts';
 
 type Share = NonNullable<DataOf<'backlogOf'>['sender']>;
 
