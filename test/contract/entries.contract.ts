@@ -122,7 +122,7 @@ export function entriesContract(on: () => Fixture): void {
       const last = await store(...all);
       const first = last - 6;
       const page = await entries.page({ member: ann, after: first, limit: 3 });
-      expect(page).toMatchObject({ kind: 'read', more: true });
+      expect(page).toMatchObject({ kind: 'read', more: true, left: 3 });
       if (page.kind !== 'read') return;
       expect(page.entries.map(({ seq }) => seq)).toEqual([first + 1, first + 2, first + 3]);
       expect(page.entries[0]?.entry).toEqual({ channel: 'ops', seq: 2, reason: 'durable-channel', generation: 1 });
@@ -133,6 +133,7 @@ export function entriesContract(on: () => Fixture): void {
         kind: 'read',
         entries: [],
         more: false,
+        left: 0,
       });
     });
 

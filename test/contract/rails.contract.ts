@@ -40,6 +40,7 @@ export function railsContract(on: () => Fixture): void {
         expect(await fixture.request({ rail, principal: 'local.ann', body: json({ op: 'echo' }) })).toEqual({
           ok: true,
           data: { rail, principal: 'local.ann', body: { op: 'echo' } },
+          epoch: 0,
         });
       },
     );
@@ -76,7 +77,7 @@ export function railsContract(on: () => Fixture): void {
     it('a rail replaces a reply that is too large by a refusal that gives its size', async () => {
       const limit = (await fixture.ports()).maxPayload();
       await serve((request) => request.reply('echo', { ok: true, data: 'x'.repeat(limit) }));
-      expect(await ask()).toMatchObject({ ok: false, error: { code: 'rail.too-large', bytes: limit + 21, limit } });
+      expect(await ask()).toMatchObject({ ok: false, error: { code: 'rail.too-large', bytes: limit + 31, limit } });
     });
 
     it('a stopped rail answers no request', async () => {

@@ -62,7 +62,8 @@ export function memoryEntries({ wire, incarnation }: { wire: Wire; incarnation: 
       wire.look('entries.page', () => {
         const filter = channel === undefined ? entriesOf(space, member) : entrySubject(space, member, channel);
         const { kept, pending } = inbox.page({ filter, after, limit });
-        return { kind: 'read', entries: kept.map((each) => heldEntry(space, member, each)), more: pending > 0 };
+        const entries = kept.map((each) => heldEntry(space, member, each));
+        return { kind: 'read', entries, more: pending > 0, left: pending };
       }),
     at: ({ member, seqs }) =>
       wire.look('entries.at', () => {

@@ -31,7 +31,7 @@ export function memoryRails({ wire, journal, tally }: { wire: Wire; journal: Jou
             if (answered) throw new Error('a request is answered once');
             answered = true;
             if (stopped || wire.shut() !== undefined) return;
-            const bytes = encodeReply(op, content, broker.maxPayload);
+            const bytes = encodeReply(op, { ...content, epoch: 0 }, broker.maxPayload);
             arrives(() => answer(bytes));
           },
         });
