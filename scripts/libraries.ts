@@ -43,7 +43,7 @@ function section(title: string, entries: readonly Named[], library: string): str
     const page = described.get(declaration) ?? library;
     described.set(declaration, page);
     return page === library
-      ? `\`\`\`ts\n${declaration.text}\`\`\``
+      ? `\`\`\`ts\n${declaration.text.replace(/^( {4})+/gm, (indent) => indent.slice(indent.length / 2))}\`\`\``
       : `See [${page}](${fileOf(page)}#${name.toLowerCase()}).`;
   };
   return [`## ${title}`, ...sorted.map(([name, declaration]) => `### ${name}\n\n${textOf(name, declaration)}`)];

@@ -30,5 +30,5 @@ it.each([
   const section = pageOf('plane3/client')
     .split('### ')
     .find((each) => each.startsWith(`${name}\n`));
-  expect(section.match(/(?<=^ {4})\w+/gm).sort()).toEqual(Object.keys(fields).sort());
+  expect(section.match(/(?<=^ {2})\w+/gm).sort()).toEqual(Object.keys(fields).sort());
 });
