@@ -9,17 +9,17 @@ export interface Fault extends Edit {
   readonly row: string;
 }
 
-const TAKEN_BACK = { guarantee: 'Nobody reads what they may not', row: 'takes back what is unread' };
-const WAY_OUT = { guarantee: 'Nobody reads what they may not', row: 'No copy and no answer has a post' };
+const TAKEN_BACK = { guarantee: 'Nobody reads what they may not', row: 'removes the affected pending and parked' };
+const WAY_OUT = { guarantee: 'Nobody reads what they may not', row: 'The daemon never gives an agent a post' };
 const PARKING = { guarantee: 'Every member gets every post', row: 'A job stays pending or parked' };
-const CHILDREN = { guarantee: 'Every member gets every post', row: 'A wanted child and its outcome stay' };
+const CHILDREN = { guarantee: 'Every member gets every post', row: 'kept while all its ancestor jobs' };
 const READING = { guarantee: 'Every member gets every post', row: 'A read ends only when nothing is pending' };
 
 export const FAULTS: Readonly<Record<string, Fault>> = {
   loss: {
     what: 'a new daemon leaves out the posts that were not yet handed off',
     guarantee: 'Every member gets every post',
-    row: 'The durable backstop is at-least-once',
+    row: 'each member gets each post at least once',
     file: 'src/services/reader/recovery/lane-work.ts',
     original: 'backlog.more || plan.waiting.length > 0',
     mutated: 'plan.waiting.length > 0',
@@ -35,7 +35,7 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
   'late-class': {
     what: 'the class at the time of the fan-out decides',
     guarantee: 'Who gets a post is decided when it is made',
-    row: 'The class that a channel has at the time of a post',
+    row: 'whether the channel was durable or live',
     file: 'src/domain/writer/routing.ts',
     original: 'this.classOf(message.channel, seq)',
     mutated: 'this.classOf(message.channel)',
@@ -43,7 +43,7 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
   'late-member': {
     what: 'the members at the time of the fan-out get the post',
     guarantee: 'Who gets a post is decided when it is made',
-    row: 'The fan-out writer copies each post',
+    row: 'stores an entry for each member',
     file: 'src/domain/writer/routing.ts',
     original: '!inInterval(row, seq)',
     mutated: "row.state === 'left'",
@@ -59,7 +59,7 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
   order: {
     what: 'a step stores the newest copy first',
     guarantee: 'The posts of a durable channel come in order',
-    row: 'A durable channel comes in order',
+    row: 'The posts of a durable channel come in order',
     file: 'src/services/reader/hand-off/hand-off.ts',
     original: 'release.push(released)',
     mutated: 'release.unshift(released)',
@@ -119,7 +119,7 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
   'hand-off': {
     what: 'a step also releases refused entries',
     guarantee: 'Nobody reads what they may not',
-    row: 'The trusted reader re-authorizes every entry',
+    row: 'Before making a copy, the daemon checks',
     file: 'src/services/reader/hand-off/hand-off.ts',
     original: 'access.release(held)',
     mutated: 'held.entry && access.mustTakeBack(held.entry) ? held : access.release(held)',
@@ -183,7 +183,7 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
   history: {
     what: 'the history goes by the credential, and ignores a narrower grant',
     guarantee: 'Nobody reads what they may not',
-    row: 'History is bounded by the ACL',
+    row: 'The grant alone decides which history',
     file: 'src/services/daemon/rails/rail-work.ts',
     original: 'readHistory(ports, scopeOf(index, await lifecycleOf(principal), args)',
     mutated:
@@ -214,7 +214,7 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
   'old-rows': {
     what: 'cached rows are kept under a new version of their bucket',
     guarantee: 'Nobody reads what they may not',
-    row: 'A cached row is used only',
+    row: 'uses a cached row only',
     file: 'src/services/nats/streams/kept-lasts.ts',
     original: '{ version, found: new Map() }',
     mutated: '{ version, found: kept.found }',
@@ -287,7 +287,7 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
   'skipped-question': {
     what: 'a question is not for the agent that it asks, so a skip discards it',
     guarantee: 'Every member gets every post',
-    row: 'A skip keeps',
+    row: 'discards pending posts, except',
     file: 'src/domain/client/addressed.ts',
     original: ', questionMarkOf(message)?.to]',
     mutated: ']',
@@ -295,7 +295,7 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
   'held-page': {
     what: 'a page also removes the posts that another reader holds',
     guarantee: 'Every member gets every post',
-    row: 'A worker confirms by the page',
+    row: 'A worker confirms posts in bulk',
     file: 'src/services/daemon/rails/confirm-posts.ts',
     original: 'settleNamed(ports, member, unread)',
     mutated: 'settleNamed(ports, member, named)',
@@ -303,7 +303,7 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
   'still-ready': {
     what: 'after hibernation, an agent that the inventory left out is ready again',
     guarantee: 'Nobody reads what they may not',
-    row: 'Delivery readiness is persisted',
+    row: 'The server stores for which agents',
     file: 'src/provider/registry/ready-set.ts',
     original: 'this.#records.forgetReady(this.#connection, agent)',
     mutated: 'undefined',
