@@ -32,12 +32,11 @@ Each event with its level, its line in the log if it has one, and its meaning. A
 a warning, \`•\` for a note and \`✓\` for good news. One that comes more than five times a minute is counted, and written with
 \`(N times)\` within ten seconds.
 
-The logs are \`.cotal/delivery.<key>.log\` and \`.cotal/manager.<key>.log\`. There, but not on a terminal or pipe, each line has the
-time in UTC and a space in front. These logs and the broker's move to \`NAME.1\` at 8 MiB, which replaces the older one; that
-is checked every ten seconds.
+The logs are \`.cotal/delivery.<key>.log\` and \`.cotal/manager.<key>.log\`. In these files each line begins with the time in UTC.
+When one of them or the broker's log reaches 8 MiB, it is renamed to \`NAME.1\`, which replaces the older file of that name.
 
 With \`COTAL_LOG_LEVEL\` set to a level, events from that level on also go to stderr as JSON records (formatted on a terminal),
-with \`event\`, \`level\`, \`time\`, \`process\`, \`pid\` and the event's facts. An event about another process has that one's \`process\` or \`pid\`.
+with \`event\`, \`level\`, \`time\`, \`process\`, \`pid\` and the event's facts. If an event is about another process, \`process\` or \`pid\` names that process.
 
 With \`COTAL_LOG_FORMAT=json\`, each line of \`up\`, \`deliver\`, \`manager\`, \`work\`, \`provider\` and \`hosted serve\` is one such record, on stdout,
 on stderr and in the two logs. The text of the line is its \`msg\`, and \`COTAL_LOG_LEVEL\` adds the events that have no line. The levels are 20

@@ -23,7 +23,10 @@ import type { WatchedStdio } from './transport.ts';
 const reading = {
   limit: within(integer, 1, MAX_POSTS, MAX_POSTS, 'How many posts at most'),
   wait_seconds: within(z.number(), 0, 50, 0, 'If there is no post, wait this long for one'),
-  addressed: z.boolean().optional().describe('Only what is for you: direct posts, @you, @all and replies; the others stay pending'),
+  addressed: z
+    .boolean()
+    .optional()
+    .describe('Only what is for you: direct posts, @you, @all and replies; the others stay pending'),
 };
 
 export const inboxTool = {

@@ -19,8 +19,7 @@ interface Options {
   readonly description?: string;
 }
 
-export const LIVE_MEANS =
-  'a post reaches only the agents that are subscribed at that moment, and those that it is for';
+export const LIVE_MEANS = 'a post reaches only the agents that are subscribed at that moment, and those that it is for';
 /** A join of a live channel leaves no row. */
 const DURABLE_MEANS =
   'a post reaches every member; an agent that joined while it was live becomes one when it next reads or joins';

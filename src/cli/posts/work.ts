@@ -59,7 +59,7 @@ export const define: Define = (command, frame) => {
     .addOption(
       new Option('--addressed', 'run only direct questions and posts that mention the agent').conflicts('onlyMine'),
     )
-    .option('--only-mine', 'confirm without a run replies, and posts that mention only others')
+    .option('--only-mine', 'run all posts except replies and those that mention only others')
     .option('--input <form>', 'text, or json for the whole post (default: text)', oneOf('--input', INPUTS))
     .option('--attempts <n>', 'park a post after this many failed runs (default: 3)', integerIn('--attempts', 1))
     .option('--timeout <duration>', 'end a run after this time: 90s, 5m, or seconds (default: 30m)', time('--timeout'))
