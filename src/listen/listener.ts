@@ -8,7 +8,7 @@ import { type ErrorCode, messageOf } from '../domain/errors/catalogue.ts';
 import { type Notice, noticeOf } from '../domain/listen/notice.ts';
 import { Schedule, type ScheduleSetting } from '../domain/listen/schedule.ts';
 import { REPORT_MS } from '../domain/wire/reports.ts';
-import type { WakingList, WakingPost } from '../domain/wire/sessions.ts';
+import type { WakingPost } from '../domain/wire/sessions.ts';
 import {
   type ConnectFact,
   type ListFact,
@@ -25,7 +25,11 @@ export interface ListenerSetting extends ScheduleSetting {
   /** It is called anew after each outage. For an agent that is connected already, give `(work) => work(agent)`. */
   readonly withAgent: WithAgent;
   /** The listener waits for it. If it throws, the listener ends with that error. */
-  onNotice(notice: Notice): unknown;
+  onNotice?(notice: Notice): unknown;
+  /** In place of `onNotice`: a notice is due. Nothing is counted, and no further one is due, until the caller calls `take`. */
+  onDue?(): void;
+  /** Whether this MCP server is the session's. A post that another holds is not announced. Default: any may be. */
+  isOwnServer?(holder: string): boolean;
   /** Gets a line for people when the listener is ready, waits for the mesh, or has reached its limit. */
   remark(line: string): void;
   /** The errors of `withAgent` which mean that the mesh is not up yet. */
@@ -36,7 +40,8 @@ export class Listener {
   readonly #setting: ListenerSetting;
   readonly #id = randomUUID();
   readonly #schedule: Schedule;
-  readonly #announced = new WeakMap<Notice, readonly WakingPost[]>();
+  /** Whether `onDue` has not been followed by `take` yet. */
+  #isOffered = false;
   #connection: Connection | undefined;
   #digest = '';
   /** Whether a daemon has ever answered. */
@@ -77,15 +82,14 @@ export class Listener {
   }
 
   /**
-   * What is left of a notice that the caller has not passed on yet: undefined if its posts have been confirmed, or fetched by
-   * the session. While the mesh is away, the notice stands.
+   * The notice of `onDue` as it stands now: undefined if its posts have been confirmed, or fetched by the session.
+   * @param late Ends the wait for the daemon. Then, and while the mesh is away, the last list counts.
    */
-  async stillDue(notice: Notice): Promise<Notice | undefined> {
-    const list = await this.#list().catch(() => undefined);
-    if (list === undefined) return notice;
-    const before = new Map(this.#announced.get(notice)?.map(({ name, state }) => [name, state]));
-    const left = list.posts.filter(({ name, state }) => before.has(name) && ['free', before.get(name)].includes(state));
-    return left.length === 0 ? undefined : this.#noticeOf(left);
+  async take(late: Promise<unknown>): Promise<Notice | undefined> {
+    if (!this.#isOffered) return undefined;
+    await Promise.race([this.#update().catch(() => {}), late]);
+    this.#isOffered = false;
+    return this.#noticeInMs() === 0 ? this.#nextNotice() : undefined;
   }
 
   async #connect(signal: AbortSignal): Promise<ConnectFact> {
@@ -108,24 +112,30 @@ export class Listener {
     return this.#connection.agent;
   }
 
-  /** Each request makes the daemon search a further page of the backlog. */
-  async #list(signal?: AbortSignal): Promise<WakingList> {
+  /** Gives the schedule the daemon's list. Each request makes the daemon search a further page of the backlog. */
+  async #update(signal?: AbortSignal): Promise<void> {
     for (;;) {
       const { list } = await this.#agent.askDaemon('listWaking', {});
       signal?.throwIfAborted();
-      if (list !== undefined) return list;
+      if (list === undefined) continue;
+      this.#digest = list.digest;
+      return this.#schedule.update(list.posts.map(this.#seenBySession), performance.now());
     }
   }
 
+  readonly #seenBySession = ({ name, state, holder }: WakingPost): WakingPost => {
+    const isElsewhere = holder !== undefined && this.#setting.isOwnServer?.(holder) === false;
+    return { name, state: isElsewhere ? 'taken' : state };
+  };
+
   async #listPosts(signal: AbortSignal): Promise<ListFact> {
-    const { posts, digest } = await this.#list(signal);
-    this.#digest = digest;
+    await this.#update(signal);
     this.#hasListened = true;
-    this.#schedule.update(posts, performance.now());
     return { type: this.#noticeInMs() === 0 ? 'notice.due' : 'notice.none' };
   }
 
   #noticeInMs(): number {
+    if (this.#isOffered) return Number.POSITIVE_INFINITY;
     const now = performance.now();
     return Math.max(this.#schedule.dueInMs(now), this.#schedule.limitedMs(now));
   }
@@ -146,14 +156,14 @@ export class Listener {
   }
 
   async #announce(): Promise<{ type: 'notice.given' }> {
-    await this.#setting.onNotice(this.#noticeOf(this.#schedule.announce(performance.now())));
+    this.#isOffered = this.#setting.onDue !== undefined;
+    this.#setting.onDue?.();
+    await this.#setting.onNotice?.(this.#nextNotice());
     return { type: 'notice.given' };
   }
 
-  #noticeOf(posts: readonly WakingPost[]): Notice {
-    const notice = noticeOf(posts);
-    this.#announced.set(notice, posts);
-    return notice;
+  #nextNotice(): Notice {
+    return noticeOf(this.#schedule.announce(performance.now()));
   }
 
   async #orTrouble<Fact>(work: Promise<Fact>, signal: AbortSignal): Promise<Fact | Trouble> {

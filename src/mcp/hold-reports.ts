@@ -21,7 +21,7 @@ export interface Hold {
 }
 
 export class HoldReports {
-  readonly #holder = randomUUID();
+  readonly holder: string = randomUUID();
   readonly #withAgent: WithAgent;
   readonly #held: () => { holds: readonly Hold[]; reads: boolean };
   /** What the daemon has given to the call of `inbox` that is under way. */
@@ -43,7 +43,7 @@ export class HoldReports {
   /** A page of the addressed posts, which are held until `keepOnlyHeld`. */
   take(agent: Agent, query: AddressedQuery): Promise<AddressedPage> {
     return this.#inOrder(async () => {
-      const page = await agent.findAddressed({ ...query, holder: this.#holder });
+      const page = await agent.findAddressed({ ...query, holder: this.holder });
       this.#found.push(...page.items.map(({ msg }) => ({ print: printOf(msg), since: performance.now() })));
       if (page.items.length > 0) this.#isKnown = true;
       return page;
@@ -89,7 +89,7 @@ export class HoldReports {
           ms: Math.round(performance.now() - since),
           ...(isHeard && { heard: true as const }),
         }));
-      const report = { holder: this.#holder, posts, asking, ...(reads && { reads: true as const }) };
+      const report = { holder: this.holder, posts, asking, ...(reads && { reads: true as const }) };
       await this.#send(report, agent).catch(() => {});
       if (isEmpty) await this.#disconnect();
     });

@@ -36,7 +36,8 @@ export interface McpSetting {
   readonly parent?: Parent | undefined;
   /** Writes a line to stderr. */
   warn(line: string): void;
-  onToolsListed?(): void;
+  /** @param holder The id under which this server holds posts, if it does. */
+  onToolsListed?(holder: string | undefined): void;
 }
 
 /** Serves until the application closes stdin, or `stopped` is aborted. */
@@ -76,7 +77,7 @@ export async function serveMcp(
     );
     return server;
   };
-  transport.onToolsListed = onToolsListed;
+  transport.onToolsListed = () => onToolsListed?.(inbox.explicit?.reports.holder);
   serveStdio(create, { transport });
   stopped.addEventListener('abort', () => void transport.close());
   await transport.closed;

@@ -17,6 +17,8 @@ export const WAKE_PROMPT = 'plane3: posts are waiting for you.';
 export interface Application {
   /** When it gets a post, and when not. */
   readonly limits: string;
+  /** The events at which it runs our hook. */
+  readonly events: readonly string[];
   /**
    * The arguments that go before the user's.
    * @param mcp The arguments of `cotal` for our tools.
@@ -28,6 +30,7 @@ export interface Application {
 
 const claude: Application = {
   limits: 'Claude Code is woken when it is idle; in a turn, it is told after the running tool',
+  events: [],
   // Without "=", a flag would take the user's prompt too. Without `alwaysLoad`, a woken turn may lack the tools.
   words: (mcp) => [
     `--plugin-dir=${PLUGIN}`,
@@ -41,6 +44,7 @@ const QUEUE_TIMEOUT_MS = 60_000;
 const codex: Application = {
   limits: `Codex asks once to trust our hooks, and gets no notice without them. In a turn, it is told after the running tool.
   It is woken once you have sent a prompt in the conversation; after Esc, only when you type`,
+  events: ['UserPromptSubmit', 'PostToolUse', 'Stop'],
   words: (mcp) => {
     const server = {
       command: COTAL,
@@ -53,7 +57,7 @@ const codex: Application = {
     // These values are TOML as well as JSON.
     return [
       ...Object.entries(server).map(([key, value]) => `mcp_servers.plane3.${key}=${JSON.stringify(value)}`),
-      ...['UserPromptSubmit', 'PostToolUse', 'Stop'].map(
+      ...codex.events.map(
         (event) => `hooks.${event}=[{hooks=[{type="command",command=${JSON.stringify(HOOK_COMMAND)}}]}]`,
       ),
     ].flatMap((setting) => ['-c', setting]);
@@ -69,6 +73,7 @@ const codex: Application = {
 export const gemini: Application = {
   limits:
     'Gemini CLI is not woken when it is idle: it is told at your next prompt, and in a turn after the running tool',
+  events: ['BeforeAgent', 'AfterTool', 'AfterAgent'],
   words: () => [],
 };
 

@@ -12,6 +12,10 @@ const ENDS: readonly string[] = ['Stop', 'AfterAgent'];
 const NO_TURN = { decision: 'block', reason: 'plane3: no post waits for this conversation any more' };
 
 export interface ConversationSetting {
+  /** The events of the session's application. Any other comes from an application that was started in its shell. */
+  readonly events: readonly string[];
+  /** Gets the id under which an MCP server of the application holds posts. */
+  addServer(holder: string): void;
   /** The notice that is due, if any. Each is given out once. */
   takeNotice(): Promise<string | undefined>;
   /** Undefined if the application has no queue of prompts. */
@@ -37,6 +41,7 @@ export class Conversation {
     } else if (call.kind === 'monitor') {
       this.#keepMonitor(caller);
     } else {
+      if (call.holder !== undefined) this.#setting.addServer(call.holder);
       this.#noteTools();
       caller.end();
     }
@@ -75,8 +80,8 @@ export class Conversation {
   }
 
   async #answerHook({ event, conversation, isSubagent, prompt }: HookCall): Promise<object> {
-    const { queue, takeNotice, isDoubted, tell } = this.#setting;
-    if (isSubagent) return {};
+    const { events, queue, takeNotice, isDoubted, tell } = this.#setting;
+    if (isSubagent || !events.includes(event)) return {};
     const isStart = STARTS.includes(event);
     const isWake = isStart && prompt === WAKE_PROMPT;
     if (isStart && !isWake) this.#id = conversation;

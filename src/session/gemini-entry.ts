@@ -2,7 +2,7 @@
 import { homedir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { readIfThere } from '../services/local/files.ts';
-import { COTAL, HOOK_COMMAND } from './applications.ts';
+import { COTAL, gemini, HOOK_COMMAND } from './applications.ts';
 
 const SETTINGS = join('.gemini', 'settings.json');
 
@@ -24,6 +24,6 @@ export function geminiEntry(usual: { as: string; root: string; space: string }):
   const hooks = [{ hooks: [{ type: 'command', command: HOOK_COMMAND }] }];
   return {
     mcpServers: { plane3: { command: COTAL, args, env: { COTAL_JOB: '$COTAL_JOB' }, trust: true } },
-    hooks: { BeforeAgent: hooks, AfterTool: hooks, AfterAgent: hooks },
+    hooks: Object.fromEntries(gemini.events.map((event) => [event, hooks])),
   };
 }

@@ -26,7 +26,10 @@ const hookSchema = z.object({
 export type HookCall = z.infer<typeof hookSchema>;
 
 /** `monitor`: Claude Code's, which stays connected. `tools`: our MCP server has given the application its tools. */
-const callSchema = z.union([hookSchema, z.object({ kind: z.enum(['monitor', 'tools']) })]);
+const callSchema = z.union([
+  hookSchema,
+  z.object({ kind: z.enum(['monitor', 'tools']), holder: z.string().optional() }),
+]);
 export type Call = z.infer<typeof callSchema>;
 
 export interface HookSocket {
@@ -69,9 +72,9 @@ export async function openHookSocket(answer: (call: Call, caller: Socket) => voi
 }
 
 /** For `cotal mcp`: tells its session, if it has one, that the application has asked for the tools and got them. */
-export function reportTools({ COTAL_SESSION: folder }: NodeJS.ProcessEnv): void {
+export function reportTools({ COTAL_SESSION: folder }: NodeJS.ProcessEnv, holder?: string): void {
   if (!folder) return;
-  const call: Call = { kind: 'tools' };
+  const call: Call = { kind: 'tools', holder };
   connect(join(folder, 'socket'))
     .on('error', () => {})
     .end(`${JSON.stringify(call)}\n`);

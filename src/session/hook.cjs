@@ -16,7 +16,8 @@ function hookCall() {
     kind: 'hook',
     event: hook_event_name,
     conversation: session_id,
-    isSubagent: Boolean(agent_id),
+    // Gemini CLI sets this variable for the commands of its shell, and not for its own hooks.
+    isSubagent: Boolean(agent_id || process.env.GEMINI_CLI),
     prompt: prompt?.slice(0, PROMPT_CHARS),
   };
 }

@@ -1,22 +1,22 @@
-/** The listener of a session. It keeps the latest notice, which stands for all posts, until the application fetches it. */
+/** The listener of a session. A notice is made, and counted, only when the application fetches it. */
 import { setTimeout as pause } from 'node:timers/promises';
 import { messageOf } from '../domain/errors/catalogue.ts';
-import type { Listener, ListenerSetting, Notice } from '../listen/listener.ts';
+import type { Listener, ListenerSetting } from '../listen/listener.ts';
 
 /** The application waits for us after a tool call, and at its end. A daemon that answers later is not waited for. */
 const PATIENCE_MS = 1_000;
 
-const orAfterPatience = <T>(work: Promise<T>, late: T): Promise<T> =>
-  Promise.race([work, pause(PATIENCE_MS, late, { ref: false })]);
+const patience = (): Promise<void> => pause(PATIENCE_MS, undefined, { ref: false });
 
-type CreateListener = (setting: Pick<ListenerSetting, 'onNotice' | 'remark'>) => Listener;
+type CreateListener = (setting: Pick<ListenerSetting, 'onDue' | 'isOwnServer' | 'remark'>) => Listener;
 
 export class SessionNotices {
   readonly #create: CreateListener;
   readonly #stop = new AbortController();
   #listener: Listener | undefined;
   #ended: Promise<void> = Promise.resolve();
-  #due: Notice | undefined;
+  /** The MCP servers that the application has started. Codex has one for each conversation. */
+  readonly #servers = new Set<string>();
   #lastRemark = '';
 
   constructor(create: CreateListener) {
@@ -27,10 +27,8 @@ export class SessionNotices {
   start(onDue: () => void): Promise<string> {
     return new Promise((resolve, reject) => {
       this.#listener = this.#create({
-        onNotice: (notice) => {
-          this.#due = notice;
-          onDue();
-        },
+        onDue,
+        isOwnServer: (holder) => this.#servers.size === 0 || this.#servers.has(holder),
         remark: (line) => {
           this.#lastRemark = line;
           resolve(line);
@@ -43,19 +41,20 @@ export class SessionNotices {
     });
   }
 
+  addServer(holder: string): void {
+    this.#servers.add(holder);
+  }
+
   /** The text of the notice, unless the session has dealt with its posts meanwhile. */
   async take(): Promise<string | undefined> {
-    const notice = this.#due;
-    this.#due = undefined;
-    if (notice === undefined || this.#listener === undefined) return undefined;
-    return (await orAfterPatience(this.#listener.stillDue(notice), notice))?.text;
+    return (await this.#listener?.take(patience()))?.text;
   }
 
   /** Resolves with what was wrong at the end, if anything: it could not be printed while the application ran. */
   async stop(): Promise<string | undefined> {
     const remark = this.#lastRemark;
     this.#stop.abort();
-    await orAfterPatience(this.#ended, undefined);
+    await Promise.race([this.#ended, patience()]);
     return remark.startsWith('✓') ? undefined : remark;
   }
 }

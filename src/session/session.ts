@@ -36,6 +36,8 @@ export async function runSession(setting: SessionSetting): Promise<number> {
   let failure: unknown;
 
   const conversation = new Conversation({
+    events: application.events,
+    addServer: (holder) => notices.addServer(holder),
     takeNotice: () => {
       actor.send({ type: 'notice.taken' });
       return notices.take();
@@ -65,7 +67,8 @@ export async function runSession(setting: SessionSetting): Promise<number> {
     say(`• ${application.limits}.`);
     return runApplication(
       [program, ...application.words(mcp), ...words],
-      { ...process.env, ...variables, COTAL_SESSION: folder },
+      // With GEMINI_CLI, our hook would take the application for a nested one.
+      { ...process.env, ...variables, COTAL_SESSION: folder, GEMINI_CLI: undefined },
       folder,
     );
   }

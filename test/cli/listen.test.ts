@@ -66,14 +66,27 @@ it('a new post is announced behind any number of posts that stay unconfirmed', a
   expect(notices.map(({ posts }) => posts)).toEqual([200, 1]);
 });
 
-it('an unconfirmed post is announced again, and a notice that was not passed on lapses with its post', async () => {
+it('an unconfirmed post is announced again', async () => {
   const { boss, clerk, to } = await office();
-  const { listener, notice } = listenAs(clerk, { pausesMs: [100, 200] });
+  const { notice } = listenAs(clerk, { pausesMs: [100, 200] });
   await boss.post({ to, text: 'well?' });
-  const last = await notice(2);
-  expect(await listener.stillDue(last)).toEqual({ posts: 1, unconfirmed: 0, text: ONE });
+  expect(await notice(2)).toEqual({ posts: 1, unconfirmed: 0, text: ONE });
+});
+
+it('a notice that was not passed on lapses with its post, and counts neither as a wake nor as a reminder', async () => {
+  const { boss, clerk, to } = await office();
+  let due = 0;
+  const { listener } = listenAs(clerk, { onNotice: undefined, onDue: () => due++, maxWakes: 1 });
+  const never = new Promise(() => {});
+  await boss.post({ to, text: 'lapses' });
+  await until(() => due === 1, 'the first is due');
   await confirmAll(clerk);
-  expect(await listener.stillDue(last)).toBeUndefined();
+  expect(await listener.take(never)).toBeUndefined();
+  await boss.post({ to, text: 'one' });
+  await until(() => due === 2, 'the second is due');
+  await boss.post({ to, text: 'two' });
+  await until(async () => (await clerk.countAddressed()) === 2, 'both are pending');
+  expect([(await listener.take(never))?.posts, await listener.take(never), due]).toEqual([2, undefined, 2]);
 });
 
 it('a post that a reader has is announced only once that has given it back', async () => {

@@ -1,7 +1,11 @@
 /** `cotal mcp --confirm explicit` as a woken model uses it: holds, `again`, the reply of `ask`, and loops. */
 import { expect, it, onTestFinished } from 'vitest';
 import { deliveryOps } from '../../src/domain/wire/rail.ts';
+import { Listener } from '../../src/listen/listener.ts';
 import { addAgent } from '../../src/manager/embed.ts';
+import { Conversation } from '../../src/session/conversation.ts';
+import { openHookSocket } from '../../src/session/hook-socket.ts';
+import { SessionNotices } from '../../src/session/notices.ts';
 import { startInProcess } from '../support/delivery/daemon.ts';
 import { listenAs } from '../support/listener.ts';
 import { applicationsOf, texts, untilConfirmed } from '../support/mcp.ts';
@@ -140,6 +144,40 @@ it('a question in return is confirmed by its answer, and neither it nor the end 
   await send('afterwards');
   await notice(0);
   expect(notices).toMatchObject([{ posts: 1, unconfirmed: 0 }]);
+});
+
+it('the post of a killed reader is announced and shown while the server holds another from a plain inbox', async () => {
+  const { agent, send, untilJob } = await pair('heir');
+  const [{ call }, killed] = [await application('heir', EXPLICIT), await rawApplication('heir', EXPLICIT)];
+  await send('kept');
+  expect(texts(await call('inbox', { wait_seconds: 50 }))).toEqual(['kept']);
+  await send('lost');
+  killed.send('tools/call', { name: 'inbox', arguments: { wait_seconds: 50 } }, 1);
+  await killed.next();
+  await untilJob('lost', 'running');
+  const { notice } = listenAs(agent, { isOwnServer: () => false });
+  killed.child.kill('SIGKILL');
+  expect(await notice(0)).toMatchObject({ posts: 1, unconfirmed: 0 });
+  expect(texts(await call('inbox', ADDRESSED))).toEqual(['lost']);
+});
+
+it('a session is reminded only of the posts that its own server holds', async () => {
+  const { agent, send } = await pair('own');
+  const notices = new SessionNotices(
+    (setting) => new Listener({ withAgent: (work) => work(agent), pausesMs: Array(100).fill(200), ...setting }),
+  );
+  const addServer = (holder: string) => notices.addServer(holder);
+  const socket = await openHookSocket(new Conversation({ addServer, tell: () => {} }).answer);
+  onTestFinished(socket.close);
+  const own = await application('own', { ...EXPLICIT, env: { COTAL_SESSION: socket.folder } });
+  await own.client.listTools();
+  for (const [text, { call }] of Object.entries({ theirs: await application('own', EXPLICIT), ours: own })) {
+    await send(text);
+    expect(texts(await call('inbox', { ...ADDRESSED, wait_seconds: 50 }))).toEqual([text]);
+  }
+  await notices.start(() => {});
+  onTestFinished(() => void notices.stop());
+  expect(await until(() => notices.take(), 'the reminder')).toMatch(/^plane3: 1 post is still unconfirmed/);
 });
 
 it('post warns of a loop from hop 20 on, and stores the reply', async () => {

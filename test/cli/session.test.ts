@@ -25,8 +25,8 @@ async function open(line: string) {
 }
 
 /** Runs the hook as an application does. */
-async function hook(folder: string, input: object) {
-  const running = startLine(ws, `sh -c '${HOOK_COMMAND}'`, { env: { COTAL_SESSION: folder } });
+async function hook(folder: string, input: object, env = {}) {
+  const running = startLine(ws, `sh -c '${HOOK_COMMAND}'`, { env: { COTAL_SESSION: folder, ...env } });
   running.child.stdin.on('error', () => {}).end(JSON.stringify(input));
   const { code, stdout, stderr } = await running.ended;
   expect({ code, stderr }).toEqual({ code: 0, stderr: '' });
@@ -117,6 +117,7 @@ it('Codex is woken through its queue, and a wake starts a turn only for a notice
   const noTurn = { decision: 'block' };
 
   expect(await prompt('one', 'hello')).toEqual({});
+  expect(await hook(folder, { hook_event_name: 'BeforeAgent', session_id: 'a nested Gemini CLI' })).toEqual({});
   await postAndAwaitWake();
   expect(queued()).toEqual([`--thread=one --message=${WAKE_PROMPT}`]);
   expect(await prompt('one', WAKE_PROMPT)).toMatchObject(notice);
@@ -158,10 +159,13 @@ it('Gemini CLI is started only once its settings have the printed entry, and its
   mkdirSync(join(ws.folder, '.gemini'));
   writeFileSync(settings, `// a comment\n${refused.stdout}`);
 
-  await ws.run(['post', '--to', 'gem', 'first', '--as', 'alice']);
   const session = await open('cotal session --as gem --max-wakes 1 -- gemini');
   const call = (hook_event_name) => hook(session.folder, { hook_event_name, session_id: 'one', prompt: 'hello' });
-  await until(async () => (await call('BeforeAgent')).hookSpecificOutput, 'no notice');
+  expect(await call('BeforeAgent')).toEqual({});
+  const nested = { hook_event_name: 'BeforeAgent', session_id: 'nested' };
+  expect(await hook(session.folder, nested, { GEMINI_CLI: '1' })).toEqual({});
+  await ws.run(['post', '--to', 'gem', 'first', '--as', 'alice']);
+  await until(async () => (await call('AfterTool')).hookSpecificOutput, 'no notice');
   await ws.run(['post', '--to', 'gem', 'second', '--as', 'alice']);
   await until(async () => /reached its --max-wakes/.test((await ws.run(['status'])).stdout), 'status names no limit');
   expect(await call('AfterTool')).toEqual({});

@@ -49,7 +49,7 @@ export const define: Define = (command, frame) => {
             isExplicit: confirm === 'explicit',
             parent: child && jobInRun(process.env),
             warn: frame.warn,
-            onToolsListed: () => reportTools(process.env),
+            onToolsListed: (holder) => reportTools(process.env, holder),
           },
           call.stopped(),
         );

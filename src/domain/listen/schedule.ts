@@ -3,7 +3,7 @@
  *
  *   N1  a new post is announced at once, unless it belongs to a burst whose notice has not been followed yet
  *   N2  a post that stays pending is announced again after each of the pauses, and then no more
- *   N3  a post that the session has already seen is announced only after a pause, and a reply that its `ask` has shown never
+ *   N3  a post that the session has already seen is announced only after a pause, and a reply that its `ask` has shown not while it is held
  *   N4  no hour has more than `maxWakes` notices; the posts beyond that are announced later
  */
 import type { WakingPost } from '../wire/sessions.ts';
@@ -53,8 +53,10 @@ export class Schedule {
   #updated({ name, state }: WakingPost, now: number): Known {
     const post = this.#posts.get(name) ?? { name, state, told: 0, dueAt: now, follows: this.#joinBurst(now) };
     const isShown = state === 'held' || state === 'heard';
-    // After a restart of the daemon, a heard reply seems free until its server has reported again.
+    // The pause of a heard reply begins when its hold ends.
     if ((isShown && post.told === 0) || post.state === 'heard') this.#tell(post, 1, now);
+    // The session has fetched the post before it got the notice that was due.
+    else if (isShown && post.state === 'free' && post.dueAt <= now) this.#tell(post, post.told, now);
     post.state = state;
     return post;
   }
@@ -77,7 +79,7 @@ export class Schedule {
     return Math.max(0, (this.#wakes.at(-this.#maxWakes) ?? Number.NEGATIVE_INFINITY) + HOUR_MS - now);
   }
 
-  /** Records a notice, and returns the posts that it stands for. */
+  /** Records a notice that the session gets, and returns the posts that it stands for. */
   announce(now: number): WakingPost[] {
     const posts = this.#announceable();
     const first = posts.find(({ told }) => told === 0);

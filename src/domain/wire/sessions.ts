@@ -29,9 +29,11 @@ const wakingPostSchema = z.object({
    * - `free`: a read of the addressed posts shows it.
    * - `held`: an MCP server has shown it to its model, which has not confirmed it.
    * - `heard`: the same, as the reply to that model's question.
-   * - `taken`: another reader has it, or it replies to a question for which an MCP server still waits.
+   * - `taken`: another reader has it or may have it, or it replies to a question for which an MCP server still waits.
    */
   state: z.enum(['free', 'held', 'heard', 'taken']),
+  /** The MCP server that holds it. */
+  holder: wordSchema.optional(),
 });
 export type WakingPost = z.infer<typeof wakingPostSchema>;
 

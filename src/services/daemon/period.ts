@@ -24,6 +24,7 @@ import { rankMembers } from '../reader/queries/owed-answers.ts';
 import { ReaderReports } from '../reader/queries/reader-reports.ts';
 import { PostRecord } from '../reader/queries/record.ts';
 import { type Waiting, WaitingPosts } from '../reader/queries/waiting-posts.ts';
+import { WakingLists } from '../reader/queries/waking-lists.ts';
 import type { LanePorts } from '../reader/recovery/lane-work.ts';
 import { Scan } from '../reader/recovery/scan.ts';
 import { Survey } from '../reader/recovery/survey.ts';
@@ -119,6 +120,7 @@ export class ServingPeriod {
   readonly #parkedCopies: ParkedCopies;
   readonly #record: PostRecord;
   readonly #addressed: AddressedLists;
+  readonly #waking: WakingLists;
   readonly #shortfalls: Shortfalls;
   readonly #waiting: WaitingPosts;
   #watch: FollowedRows | undefined;
@@ -165,6 +167,7 @@ export class ServingPeriod {
     };
     this.#record = new PostRecord(shared);
     this.#addressed = new AddressedLists(shared);
+    this.#waking = new WakingLists(shared);
     this.#shortfalls = shortfalls;
     this.handOff = new HandOff(shared);
     this.entryWriter = new EntryWriter({
@@ -276,6 +279,7 @@ export class ServingPeriod {
         history: new HistoryIndex({ ...this.ports, space }),
         openPosts: new OpenPosts({ ...this.ports, space, pause, index: this.index }),
         addressed: this.#addressed,
+        waking: this.#waking,
         cancelled: this.#cancelled,
         cancelUnrouted: (posts) => this.fanout.cancel(posts),
         shortfalls: this.#shortfalls,
@@ -356,10 +360,12 @@ export class ServingPeriod {
     const settled = request.kind === 'settle' ? [...request.entries.keys()] : undefined;
     // If this review of the member's copies fails, there is no telling which entries it has removed. So the member's whole
     // cached list is dropped, not just those entries.
-    answer.then(
-      () => this.#addressed.forget(member, settled),
-      () => this.#addressed.forget(member),
-    );
+    for (const lists of [this.#addressed, this.#waking]) {
+      answer.then(
+        () => lists.forget(member, settled),
+        () => lists.forget(member),
+      );
+    }
     return answer.finally(() => this.#record.forget(member, settled));
   }
 

@@ -114,7 +114,7 @@ const table: Record<string, Row> = {
     args: () => ({ limit: 10 }),
     sized: [HISTORY_MAX, (_, limit) => ({ limit })],
   },
-  listWaking: { args: () => ({}), scans: ADDRESSED },
+  listWaking: { before: (store) => ask(store, 'listWaking', {}), args: () => ({}), scans: ADDRESSED },
   listen: { args: () => ({ listener: 'one', known: 'nothing' }), scans: ADDRESSED },
   reportHolds: {
     args: () => holding(1),

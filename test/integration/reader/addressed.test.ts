@@ -1,10 +1,11 @@
 /** What an agent finds of the posts that are addressed to it, and what the operator is told of its backlog. */
 import { headers } from '@nats-io/nats-core';
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
 import { textOf } from '../../../src/client/client.ts';
 import { memberKey } from '../../../src/domain/names.ts';
 import { encodeEntry, MEMBER_HEADER, WRITER_HEADER } from '../../../src/domain/wire/entry.ts';
 import { entrySubject } from '../../../src/domain/wire/subjects.ts';
+import { ListCache } from '../../../src/services/reader/queries/list-cache.ts';
 import { readAll } from '../../support/agents.ts';
 import { costOf, least } from '../../support/cost/meter.ts';
 import { all, startStage, times } from '../../support/cost/stage.ts';
@@ -155,4 +156,29 @@ it('only posts that no reader has had are confirmed as unread, and only one call
   ]);
   expect(words(await agent.peek())).toEqual(['held', 'misnamed']);
   await batch.giveBack();
+});
+
+it('an idle listener has no backlog read again, even if the lists of addressed posts have no room for it', async () => {
+  const { wire, agent, ask, untilPending } = await member('gus');
+  await all(450, () => ask('x'.repeat(1_000)));
+  await untilPending(450);
+  const list = () => until(async () => (await wire.asked('listWaking', {})).list, 'the search goes on');
+  const noRoom = vi.spyOn(ListCache.prototype, 'get').mockReturnValue(undefined);
+  onTestFinished(() => noRoom.mockRestore());
+  expect((await list()).posts).toHaveLength(200);
+  const costs = [];
+  for (const _ of times(4, Number))
+    costs.push(await costOf(() => wire.asked('listen', { listener: 'one', known: 'x' })));
+  expect(least(costs).bytes).toBeLessThan(20_000);
+  noRoom.mockRestore();
+
+  const confirmNewest = async (count: number) => {
+    const items = [];
+    for (let page = { after: 0, more: true }; page.more; items.push(...page.items)) {
+      page = await agent.addressed({ after: page.after, limit: 200 });
+    }
+    await agent.confirmAddressed(items.slice(-count));
+    return (await list()).posts.length;
+  };
+  expect([await confirmNewest(1), await confirmNewest(199), await confirmNewest(249)]).toEqual([199, 200, 1]);
 });

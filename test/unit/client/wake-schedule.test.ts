@@ -29,6 +29,7 @@ it.each([
   ['so has a post that comes once the first was fetched', { 0: 'a', 1: 'a:held b', 10: '' }, [0, 1]],
   ['a post of a burst that the fetch has missed is announced then', { 0: 'a', 1: 'a b', 4: 'b', 10: '' }, [0, 4]],
   ['a post that the model has fetched by itself gets only repeats', { 0: 'a:held', 200: '' }, [30, 150]],
+  ['a post that is fetched as its repeat is due gets a new pause', { 0: 'a', 30: 'a:held', 100: '' }, [0, 60]],
   ['the reply that ask has shown is never announced', { 0: 'a:taken', 1: 'a:heard' }, []],
   ['nor is it while a new daemon has not heard of it', { 0: 'a:heard', 100: 'a', 104: 'a:heard' }, []],
   ['it is announced once its server has ended', { 0: 'a:heard', 100: 'a', 140: '' }, [130]],

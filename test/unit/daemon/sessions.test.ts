@@ -1,6 +1,8 @@
 /** What the daemon keeps in memory of listeners and holds. */
-import { expect, it } from 'vitest';
-import { awaitHolds } from '../../../src/services/daemon/rails/sessions.ts';
+import { expect, it, onTestFinished, vi } from 'vitest';
+import { awaitHolds, listWaking } from '../../../src/services/daemon/rails/sessions.ts';
+import { Access } from '../../../src/services/reader/access/access.ts';
+import { isGivenBack } from '../../../src/services/reader/queries/peek-addressed.ts';
 import { ReaderReports } from '../../../src/services/reader/queries/reader-reports.ts';
 
 const member = { owner: 'local', actor: 'bob', uid: 'u' };
@@ -40,4 +42,44 @@ it('a new daemon gives a server no earlier post until the other servers have had
   expect([await pausesFor(999_999), await pausesFor(1_000_001)]).toEqual([[4_000], []]);
   time.ms += 4_000;
   expect(await pausesFor(999_999)).toEqual([]);
+});
+
+it('the post of a killed reader is given back beside the read of an MCP server, but not beside one that may pull ahead', () => {
+  const { time, reports } = start();
+  const givenBack = () => [1, 2].filter((seq) => isGivenBack({ reports }, member, seq));
+  const server = () => {
+    reports.report('local.bob', { reader: 'server', runs: [[1, 0]] });
+    reports.holds.report(
+      'local.bob',
+      { holder: 'server', posts: [{ print: 'one', ms: 0 }], asking: [], reads: true },
+      [],
+    );
+  };
+  server();
+  expect(givenBack()).toEqual([]);
+  time.ms += 60_000;
+  reports.report('local.bob', { reader: 'killed', runs: [[2, 0]] });
+  server();
+  expect(givenBack()).toEqual([]);
+  time.ms += 10_000;
+  server();
+  expect(givenBack()).toEqual([2]);
+  reports.report('local.bob', { reader: 'loop', runs: [] });
+  expect(givenBack()).toEqual([]);
+});
+
+it('a new daemon tells a listener that an earlier post is taken, until the servers have had the time to report', async () => {
+  const { time, clock, reports } = start();
+  const entries = [999_999, 1_000_001].map((storedAt, seq) => ({ seq, storedAt, entry: { seq } }));
+  const waking = { newest: async () => ({ entries, delivered: new Map() }) };
+  const access = vi.spyOn(Access, 'read').mockResolvedValue({ kind: 'read', release: (held) => held });
+  onTestFinished(() => access.mockRestore());
+  const states = async () =>
+    (await listWaking({ clock, reports, waking, maxPayload: () => 100_000 }, member)).list.posts.map(
+      ({ state }) => state,
+    );
+  time.ms += 4_999;
+  expect(await states()).toEqual(['free', 'taken']);
+  time.ms += 1;
+  expect(await states()).toEqual(['free', 'free']);
 });

@@ -1,17 +1,17 @@
 /** Answers the listener and the MCP server of an interactive session. No answer has anything that a sender has chosen. */
-import { type Member, memberKey, principalOf } from '../../../domain/names.ts';
+import { type Member, principalOf } from '../../../domain/names.ts';
 import { keyIn } from '../../../domain/wire/epoch.ts';
-import { type ArgsOf, type DataOf, HISTORY_MAX } from '../../../domain/wire/rail.ts';
+import type { ArgsOf, DataOf } from '../../../domain/wire/rail.ts';
 import { REPORT_MS } from '../../../domain/wire/reports.ts';
-import { WAKING_HOPS, type WakingPost } from '../../../domain/wire/sessions.ts';
+import type { WakingPost } from '../../../domain/wire/sessions.ts';
 import type { Pause } from '../../ports.ts';
 import { Access } from '../../reader/access/access.ts';
 import type { AddressedLists } from '../../reader/queries/addressed-lists.ts';
 import type { OwedPorts } from '../../reader/queries/owed-answers.ts';
 import { firstThatFit } from '../../reader/queries/page-filler.ts';
-import { stillPending } from '../../reader/queries/peek.ts';
 import { isGivenBack } from '../../reader/queries/peek-addressed.ts';
 import type { SortedEntry } from '../../reader/queries/sorted-entries.ts';
+import type { WakingLists } from '../../reader/queries/waking-lists.ts';
 import { shortId } from '../../short-id.ts';
 import { answered } from '../../silence.ts';
 import type { Aside } from './read-turns.ts';
@@ -19,6 +19,7 @@ import { briefly } from './short-waits.ts';
 
 type Ports = OwedPorts & {
   readonly addressed: AddressedLists;
+  readonly waking: WakingLists;
   readonly pause: Pause;
   maxPayload(): number;
   epoch?(): number;
@@ -26,23 +27,13 @@ type Ports = OwedPorts & {
 
 /** Lists the newest posts, so that no number of older ones that stay unconfirmed can hide a new one. */
 export async function listWaking(ports: Ports, member: Member): Promise<DataOf<'listWaking'>> {
-  const { entries, more } = await ports.addressed.matching(member, ({ hops }) => hops < WAKING_HOPS);
-  if (more) return {};
-  const newest = entries.slice(-HISTORY_MAX).reverse();
-  const delivered = newest.length === 0 ? new Map<number, boolean>() : await stillPending(ports, member, newest);
-  const gone = newest.flatMap(({ seq }) => (delivered.has(seq) ? [] : seq));
-  ports.addressed.forget(memberKey(member), gone);
-  if (gone.length > 0 && newest.length < entries.length) return {};
-
-  const pending = await readable(
-    ports,
-    member,
-    newest.filter(({ seq }) => delivered.has(seq)),
-  );
+  const newest = await ports.waking.newest(member);
+  if (newest === undefined) return {};
+  const pending = await readable(ports, member, newest.entries.toReversed());
   const all = pending.map((held) => ({
     // A broker that loses its newest entries gives their sequences out again within one epoch.
     name: `${keyIn(ports.epoch?.() ?? 0, held.seq)}@${held.storedAt}`,
-    state: stateOf(ports, member, held, delivered.get(held.seq) === true),
+    ...stateOf(ports, member, held, newest.delivered.get(held.seq) === true),
   }));
   const posts = firstThatFit(all, ports.maxPayload(), []);
   return { list: { posts, digest: shortId(JSON.stringify(posts)) } };
@@ -55,10 +46,13 @@ async function readable({ rows }: Ports, member: Member, entries: SortedEntry[])
   return entries.filter((held) => access.release(held) !== undefined);
 }
 
-function stateOf(ports: Ports, member: Member, held: SortedEntry, isDelivered: boolean): WakingPost['state'] {
-  const [{ holds }, principal] = [ports.reports, principalOf(member)];
-  const isTaken = holds.isAwaited(principal, held) || (isDelivered && !isGivenBack(ports, member, held.entry.seq));
-  return holds.stateOf(principal, held) ?? (isTaken ? 'taken' : 'free');
+function stateOf(ports: Ports, member: Member, held: SortedEntry, isDelivered: boolean): Omit<WakingPost, 'name'> {
+  const [{ holds, listenedMs }, principal] = [ports.reports, principalOf(member)];
+  const isTaken =
+    holds.isAwaited(principal, held) ||
+    (isDelivered && !isGivenBack(ports, member, held.entry.seq)) ||
+    (listenedMs < FIRST_HOLDS_MS && held.storedAt < periodBegan(ports));
+  return holds.holdOf(principal, held) ?? { state: isTaken ? 'taken' : 'free' };
 }
 
 /** Only new posts and changed holds end the wait. Any other change is found at the start of the next request. */
@@ -84,11 +78,16 @@ export async function listen(
 /** Every server repeats its holds within this time. */
 const FIRST_HOLDS_MS = 1.25 * REPORT_MS.busy.every;
 
-/** A serving period begins without holds. So no server gets a post from before the period until the others have reported. */
+const periodBegan = ({ clock, reports }: Ports): number => clock.now().wallMs - reports.listenedMs;
+
+/**
+ * A serving period begins without holds. So until the servers have reported, none gets a post from before the period, and a
+ * listener is told that such a post is taken.
+ */
 export async function awaitHolds(ports: Ports, member: Member, aside: Aside): Promise<void> {
   const { listenedMs } = ports.reports;
   if (listenedMs >= FIRST_HOLDS_MS) return;
-  const began = ports.clock.now().wallMs - listenedMs;
+  const began = periodBegan(ports);
   const { entries, more } = await ports.addressed.matching(member, ({ storedAt }) => storedAt < began);
   if (more || entries.length > 0) await aside(ports.pause(FIRST_HOLDS_MS - listenedMs));
 }

@@ -62,9 +62,17 @@ export class Holds {
   }
 
   /** Undefined if no server holds the post. */
-  stateOf(principal: string, { print }: SortedEntry): 'held' | 'heard' | undefined {
-    const [hold] = [...this.#find(principal).values()].flatMap(({ holds }) => holds.get(print) ?? []);
-    return hold && (hold.isHeard ? 'heard' : 'held');
+  holdOf(principal: string, { print }: SortedEntry): { state: 'held' | 'heard'; holder: string } | undefined {
+    for (const [holder, { holds }] of this.#find(principal)) {
+      const hold = holds.get(print);
+      if (hold !== undefined) return { state: hold.isHeard ? 'heard' : 'held', holder };
+    }
+    return undefined;
+  }
+
+  /** How many of the servers have a read open. */
+  readCount(principal: string): number {
+    return [...this.#find(principal).values()].filter(({ reads }) => reads).length;
   }
 
   /** Whether the post replies to a question for which a server waits. */

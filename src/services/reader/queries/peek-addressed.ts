@@ -28,7 +28,7 @@ export async function peekAddressed(
   const pending = entries.filter(({ seq }) => delivered.has(seq));
   const free = pending
     .filter(({ seq, entry }) => !delivered.get(seq) || isGivenBack(ports, member, entry.seq))
-    .filter((held) => holds.stateOf(principal, held) === undefined);
+    .filter((held) => holds.holdOf(principal, held) === undefined);
   const chosen = firstOf(free, limit, ports.maxPayload());
   const read = await entriesAt(ports, member, chosen);
   const whole = answered(await withPosts(ports, read)).entries;
@@ -63,7 +63,8 @@ export async function peekAddressed(
 /** Whether the reports say that no reader holds this delivered post. While that is unknown, it counts as held. */
 export function isGivenBack({ reports }: OwedPorts, member: Member, seq: number): boolean {
   const principal = principalOf(member);
-  return reports.pullerCount(principal) === 0 || reports.runOf(principal, seq) === 'returned';
+  const run = reports.runOf(principal, seq);
+  return run === 'returned' || (run === undefined && reports.areAllCopiesReported(principal));
 }
 
 /** The first entries, up to the one that fills a page. */

@@ -115,11 +115,23 @@ export class ReaderReports {
 
   /** As `readerCount`, but only the readers that pull copies. */
   pullerCount(principal: string): number | undefined {
-    const agent = this.#find(principal);
-    const count = agent?.readers.size ?? 0;
+    const count = this.#find(principal)?.readers.size ?? 0;
+    return count === 0 && !this.#haveAllReported(principal) ? undefined : count;
+  }
+
+  /**
+   * Whether no reader can have a copy that it has not reported. Most readers may have pulled some ahead. The read of an MCP
+   * server pulls only what it shows, and stays open without pulling, so the broker does not deliver a lost copy again.
+   */
+  areAllCopiesReported(principal: string): boolean {
+    const count = this.#find(principal)?.readers.size ?? 0;
+    return count <= this.holds.readCount(principal) && this.#haveAllReported(principal);
+  }
+
+  #haveAllReported(principal: string): boolean {
+    const agent = this.#agents.get(principal);
     const completeAt = this.#listeningSince + FIRST_REPORTS_MS;
-    const knownFrom = Math.max(agent?.unknownUntil ?? NEVER, agent?.isNew ? NEVER : completeAt);
-    return count === 0 && this.#now() < knownFrom ? undefined : count;
+    return this.#now() >= Math.max(agent?.unknownUntil ?? NEVER, agent?.isNew ? NEVER : completeAt);
   }
 
   /** Who could take a pending post of the agent. */
