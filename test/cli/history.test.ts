@@ -133,6 +133,15 @@ it('--follow shows no post twice when its grant is narrowed and widened again', 
   expect(textsOf(follower.stdout())).toEqual(['one', 'two', 'three']);
 });
 
+it('--follow ends when its agent is retired', async () => {
+  await (await mesh.member('leaver')).post({ channel: 'team.l', text: 'bye' });
+  const follower = ws.start(['history', 'team.l', '--follow', '--as', 'leaver']);
+  await ws.said(follower, 'bye');
+  await ws.run(['agent', 'retire', 'leaver']);
+  expect(await follower.ended).toMatchObject({ code: 1 });
+  expect(follower.stderr()).toMatch(/✗ .*no credential/);
+}, 120_000);
+
 it('--follow misses and repeats nothing across a restart, nor when a restored store uses its numbers again', async () => {
   await mesh.add('fan');
   const post = (text) => ws.run(['post', 'team.f', text, '--as', 'fan']);

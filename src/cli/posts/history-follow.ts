@@ -6,13 +6,16 @@ import { type AskHistory, type AskTrimmed, HistoryPages } from '../../client/his
 import { ASK_EVERY_MS } from '../../client/reading/addressed.ts';
 import { type ErrorCode, Plane3Error } from '../../domain/errors/catalogue.ts';
 import { HISTORY_MAX } from '../../domain/wire/rail.ts';
+import { hasSpace } from '../../launcher/backup/workspace.ts';
+import { isAgentFile } from '../shared/as-agent.ts';
 import type { Call } from '../shared/frame.ts';
 import { printHistory } from '../shared/history-text.ts';
+import type { Workspace } from '../shared/workspace.ts';
 import { PASSING } from './await-broker.ts';
 import { withHistory } from './history-source.ts';
 
 /** A workspace lacks its keys while it is being replaced by a backup. */
-const NO_KEYS: readonly ErrorCode[] = ['place.root', 'auth.missing', 'agent.no-credential'];
+const NO_KEYS: readonly ErrorCode[] = ['place.root', 'start.root', 'auth.missing'];
 const OUTAGES: readonly ErrorCode[] = [...PASSING, ...NO_KEYS, 'rail.silent', 'store.unanswered', 'client.closed'];
 
 /**
@@ -21,7 +24,11 @@ const OUTAGES: readonly ErrorCode[] = [...PASSING, ...NO_KEYS, 'rail.silent', 's
  */
 const SETTLING_MS = 15_000;
 
-const isOutage = (error: Plane3Error): boolean => OUTAGES.includes(error.code) || isRefusal(error, 'rail.other-epoch');
+function isOutage(error: Plane3Error, workspace: Workspace | undefined): boolean {
+  // A restore writes the keys of the space last, so a credential that is missing beside them does not come back.
+  if (error.code === 'agent.no-credential') return workspace !== undefined && !hasSpace(workspace);
+  return OUTAGES.includes(error.code) || isRefusal(error, 'rail.other-epoch');
+}
 
 interface Following {
   readonly as: string | undefined;
@@ -49,6 +56,7 @@ interface Position {
 export async function followHistory(call: Call, following: Following): Promise<void> {
   const { as, channel, pages, show } = following;
   const signal = call.stopped();
+  const workspace = as !== undefined && isAgentFile(as) ? undefined : call.workspace();
   let position: Position | undefined;
   let isAway = false;
   let outageAt = 0;
@@ -72,7 +80,7 @@ export async function followHistory(call: Call, following: Following): Promise<v
       return await withHistory(call, as, follow);
     } catch (error) {
       if (position === undefined || !(error instanceof Plane3Error)) throw error;
-      if (isOutage(error)) outageAt = performance.now();
+      if (isOutage(error, workspace)) outageAt = performance.now();
       else if (!isAway || performance.now() - outageAt > SETTLING_MS) throw error;
       if (!isAway) call.out.remark(`• waiting for the mesh: ${error.message}`);
       isAway = true;
