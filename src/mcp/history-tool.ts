@@ -13,7 +13,7 @@ import { coveredByAny, typedChannel, typedPattern } from '../domain/names.ts';
 import { HISTORY_MAX } from '../domain/wire/rail.ts';
 import { noPostsNotice } from '../notices/history-notices.ts';
 import type { LongPosts } from './long-posts.ts';
-import { asPostNumber, integer, parameters, READS, unlessZero, within } from './parameters.ts';
+import { asPostNumber, integer, parameters, READS, unlessAnyZero, unlessZero, within } from './parameters.ts';
 import { fitting, LONGEST_ID, pageOf, type Shown, shareOf, shownSchema, shownTo } from './shown.ts';
 import type { ShownTimes } from './shown-times.ts';
 
@@ -46,9 +46,9 @@ export const historyTool = {
     },
     {
       search: unlessZero,
-      from: unlessZero,
-      since: unlessZero,
-      until: unlessZero,
+      from: unlessAnyZero,
+      since: unlessAnyZero,
+      until: unlessAnyZero,
       id: unlessZero,
       after: asPostNumber,
       before: asPostNumber,

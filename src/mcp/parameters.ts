@@ -56,6 +56,9 @@ export const asPostName: Conversion = (value) => {
 /** For a text in whose place models fill in 0 if they do not mean it. */
 export const unlessZero: Conversion = (value) => (value === 0 ? undefined : value);
 
+/** Likewise, where the text "0" has no meaning either. */
+export const unlessAnyZero: Conversion = (value) => (String(value).trim() === '0' ? undefined : value);
+
 /**
  * Other unknown parameters are refused by name, because they are mostly misspelled.
  * @param special Conversions that come before the one for the parameter's type.

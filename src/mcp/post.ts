@@ -39,7 +39,10 @@ export const postTool = {
     {
       ...destination,
       text: z.string().describe('Not empty'),
-      reply_to: z.string().optional().describe('The id of the post that you answer; give its channel too'),
+      reply_to: z
+        .string('expected the id of a post, or its number from 1 on; omit it if this is no reply')
+        .optional()
+        .describe('The id of the post that you answer; give its channel too'),
       context_id: z.string().optional().describe('Names a conversation. A reply keeps that of its post'),
       mention: z.array(z.string()).optional().describe('Names of further agents to mention'),
       id: z

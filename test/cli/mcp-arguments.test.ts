@@ -30,6 +30,7 @@ it('numbers, booleans and lists may come as text, a text as a number, and a post
     ]);
   }
   expect(await history({ search: '0', after: '0', thread: '0' })).toEqual(['error 404']);
+  expect(await history({ limit: 1, from: '0', since: '0', until: '0' })).toEqual(['@reader four']);
 
   expect(await call('skip', { channel, up_to: '0' })).toMatchObject({ skipped: 0 });
   expect(await call('skip', { channel, up_to: `#${seqs[0]}` })).toMatchObject({ skipped: 1 });
@@ -68,6 +69,7 @@ it('an argument that can have no effect is refused by name, and nothing is sent'
     ['skip', { channel, up_to: '' }, 'up_to'],
     ['skip', { channel, up_to: '0x10' }, 'up_to'],
     ['post', { channel, text: 'x', reply_to: 1.5 }, 'reply_to'],
+    ['post', { channel, text: 'x', reply_to: 0 }, 'omit it if this is no reply'],
     ['post', { channel, text: 'x', id: 2 ** 60 }, 'id'],
     ['history', { channel, id: 'q', search: 'other' }, 'search cannot go with id'],
     ['history', { channel, seq: 1, since: '1h' }, 'since cannot go with seq'],
