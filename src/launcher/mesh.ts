@@ -272,11 +272,16 @@ export class Mesh {
           journal,
           create: async () => this.#mustBeReady(await provision(layout)),
         };
+        // A backup is loaded with its own limits, which the options then change as those of any space.
+        const { history: _history, quota: _quota, ...asked } = settings.spaces[space] ?? {};
+        const restored = { ...readSettings(root)?.spaces[space], ...asked };
         await loadBackup({
           ...store,
+          create: async () =>
+            this.#mustBeReady(await provision({ connection, space, ...restored, leaseTtlMs: numbers.leaseTtlMs })),
           progress,
           replicas: layout.replicas ?? 1,
-          save: () => saveSettings(root, settings),
+          save: () => saveSettings(root, { ...settings, spaces: { ...settings.spaces, [space]: restored } }),
         });
         const seen = await compareStore(layout);
         if (seen.kind === 'failed' && settings.servers) throw unready(`${seen.what}: ${describeFailure(seen)}`);

@@ -1,14 +1,18 @@
 /** A restore gives sequences out again. The clients of one mesh are cut off, keep numbers, and come back after the restore. */
+import { execFileSync } from 'node:child_process';
 import { renameSync } from 'node:fs';
 import { join } from 'node:path';
 import { jetstreamManager } from '@nats-io/jetstream';
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, beforeAll, expect, it, vi } from 'vitest';
 import { connectAgent, textOf } from '../../src/client/client.ts';
+import { Daemon } from '../../src/client/daemon.ts';
 import { replyId } from '../../src/client/working/reply.ts';
+import { historyIn } from '../../src/domain/storage/history-limit.ts';
 import { addAgent } from '../../src/manager/embed.ts';
 import { spaceKeys } from '../../src/services/local/auth-store.ts';
 import { TcpProxy } from '../../src/torture/proxy.ts';
 import { joinDurably } from '../support/agents.ts';
+import { COTAL } from '../support/cli.ts';
 import { connectAsAnybody } from '../support/lease-history.ts';
 import { reuseProcess } from '../support/reused-process.ts';
 import { RunningMesh } from '../support/running-mesh.ts';
@@ -30,8 +34,8 @@ const kept = {};
 const CHATTER = Array.from({ length: 8 }, (_, n) => String(n));
 const textsOf = ({ items }) => items.map(({ msg }) => textOf(msg));
 
-async function connect(name, url, timeoutMs = 30_000) {
-  const agent = await connectAgent({ url, creds: creds[name], timeoutMs, journal: { tell: () => {} } });
+async function connect(name, url, timeoutMs = 30_000, tell = () => {}) {
+  const agent = await connectAgent({ url, creds: creds[name], timeoutMs, journal: { tell } });
   closing.push(agent);
   return agent;
 }
@@ -42,6 +46,13 @@ const asked = (agent, request) =>
       .ask(request, { waitMs: 100_000, onAsked: () => onAsked({ outcome }) })
       .catch((error) => error);
   });
+
+async function allStreams() {
+  const keys = await spaceKeys({ root: ws.root, space: 'main', create: false });
+  const connection = await connectAsAnybody({ url: mesh.url, keys });
+  closing.push(connection);
+  return (await jetstreamManager(connection, { timeout: 30_000 })).streams;
+}
 
 async function lineThatDiesAt(op) {
   const { promise: died, resolve } = Promise.withResolvers();
@@ -59,6 +70,25 @@ async function lineThatDiesAt(op) {
   return { proxy, died };
 }
 
+/** Stops a cancel after it has found its job's number, as if its process were suspended. Returns what lets it go on. */
+async function suspendedCancel(agent, job) {
+  const [reached, resumed] = [Promise.withResolvers(), Promise.withResolvers()];
+  const { request } = Daemon.prototype;
+  const spy = vi.spyOn(Daemon.prototype, 'request').mockImplementation(async function (op, ...rest) {
+    if (op === 'settlePosts') {
+      reached.resolve();
+      await resumed.promise;
+    }
+    return request.call(this, op, ...rest);
+  });
+  const cancel = agent.cancel(job);
+  await Promise.race([reached.promise, cancel]).finally(() => spy.mockRestore());
+  return () => {
+    resumed.resolve();
+    return cancel;
+  };
+}
+
 /** The same steps before and after the restore give other posts the same numbers. */
 async function story({ ann, peeker, parker, holder, skipper }, age) {
   const mentions = age === 'new' ? ['skipper'] : [];
@@ -70,7 +100,7 @@ async function story({ ann, peeker, parker, holder, skipper }, age) {
   await ann.post({ to: 'parker', text: age });
   await (await takeOne(parker)).park('no');
   const [parked] = (await parker.parked()).items;
-  await ann.post({ to: 'holder', text: age });
+  await ann.post({ to: 'holder', id: age, text: age });
   const held = await takeOne(holder);
   return { page, parked, held, question: await asked(ann, { to: 'idle', text: age }) };
 }
@@ -78,12 +108,17 @@ async function story({ ann, peeker, parker, holder, skipper }, age) {
 beforeAll(async () => {
   const proxy = await TcpProxy.to(() => mesh.url);
   closing.push(proxy);
-  for (const name of ['ann', 'peeker', 'parker', 'holder', 'idle', 'replier', 'slow', 'skipper']) {
+  for (const name of ['ann', 'peeker', 'parker', 'holder', 'idle', 'replier', 'slow', 'skipper', 'away']) {
     creds[name] = (await addAgent(mesh.station, { name, direct: true, read: ['team.>'], post: ['team.>'] })).creds;
     old[name] = await connect(name, proxy.url);
   }
   await joinDurably(old.peeker, 'team.a');
   await joinDurably(old.skipper, 'team.b');
+  await joinDurably(old.away, 'team.c');
+  // Behind a mention, a skip takes several requests.
+  await old.ann.post({ channel: 'team.c', text: 'stays', mentions: ['away'] });
+  await Promise.all(Array.from({ length: 70 }, () => old.ann.post({ channel: 'team.c', text: 'chatter' })));
+  await hasPending(old.away, 71);
   kept.saved = await asked(old.ann, { to: 'slow', text: 'saved' });
   await old.ann.post({ to: 'replier', text: 'answered' });
   const job = await takeOne(old.replier);
@@ -95,6 +130,9 @@ beforeAll(async () => {
   kept.before = await story(old, 'old');
   kept.history = old.ann.historyRequests();
   await kept.history({ channel: 'team.a' });
+  kept.skip = old.away.skipPages('team.c', 1_000);
+  expect((await kept.skip.next()).value.more).toBe(true);
+  kept.resumeCancel = await suspendedCancel(old.ann, { to: 'holder', id: 'old' });
 
   const line = await lineThatDiesAt('confirmPosts');
   kept.runs = [];
@@ -107,12 +145,12 @@ beforeAll(async () => {
   await ws.run(['down']);
   renameSync(join(ws.root, '.cotal'), join(ws.folder, 'lost'));
   await ws.run(['restore', backup, '--root', ws.root]);
-  mesh.url = (await ws.run(['up', '--detach', '--port', 0, '--json'])).json().broker.url;
+  mesh.url = (await ws.run(['up', '--detach', '--port', 0, '--json', '--history', 500])).json().broker.url;
   for (const name of Object.keys(old)) now[name] = await connect(name, mesh.url);
   kept.after = await story(now, 'new');
   expect(kept.after.held.seq).toBe(kept.before.held.seq);
   for (const each of [proxy, line.proxy]) each.refuse(false);
-  for (const name of ['ann', 'peeker', 'parker', 'holder'])
+  for (const name of ['ann', 'peeker', 'parker', 'holder', 'away'])
     await until(() => old[name].pendingCount(), `${name} is away`);
 }, 300_000);
 
@@ -154,6 +192,18 @@ it('a reading of the history does not go on from a sequence before the restore',
   await expect(kept.history({ channel: 'team.a', after: 1 })).rejects.toThrow('restored or rebuilt');
 });
 
+it('a skip and a cancel that were under way fail, and remove nothing', async () => {
+  const refusal = { facts: { code: 'rail.other-epoch' } };
+  await expect(kept.skip.next()).rejects.toMatchObject(refusal);
+  expect(await now.away.pendingCount()).toMatchObject({ pending: 71 });
+  await expect(kept.resumeCancel()).rejects.toMatchObject(refusal);
+  expect(await kept.after.held.isPending()).toBe(true);
+});
+
+it('the up that loads the backup also applies its --history', async () => {
+  expect(historyIn((await (await allStreams()).info('CHAT_main')).config)).toBe(500);
+});
+
 it('a question that the restore has undone ends as gone, and one that the backup has gets its answer', async () => {
   expect((await kept.before.question.outcome).facts).toMatchObject({ outcome: 'gone' });
   await now.slow.work(() => 'at last', { limit: 1 });
@@ -167,11 +217,26 @@ it('a worker finds the reply to a job whose confirmation the backup lacks', asyn
   expect(runs).toEqual(['new job']);
 });
 
+it('a worker that is stopped while its reply waits, just as the daemon is back, still stores the reply', async () => {
+  const stop = new AbortController();
+  const worker = await connect('replier', mesh.url, 30_000, (event) => {
+    if (event !== 'client.work-waits' || stop.signal.aborted) return;
+    // This blocks the worker, so that the stop comes before its next attempt.
+    const env = { ...process.env, COTAL_HOME: ws.home };
+    execFileSync(COTAL, ['up', '--detach', '--no-manager', '--root', ws.root], { env, stdio: 'ignore' });
+    setImmediate(() => stop.abort());
+  });
+  const job = { to: 'replier', id: 'paid' };
+  await now.parker.post({ ...job, text: 'once' });
+  const run = vi.fn(() => ws.run(['down', 'delivery']).then(() => 'done'));
+  await worker.work(run, { signal: stop.signal, drainMs: 0 });
+  expect(run).toHaveBeenCalledTimes(1);
+  expect(textsOf(await now.parker.history('to.parker', { from: 'replier' }))).toEqual(['done']);
+  await until(async () => (await now.replier.pendingCount()).pending === 0, 'the job is still pending');
+}, 120_000);
+
 it('a key from before a rebuild of CHAT and INBOX removes nothing', async () => {
-  const keys = await spaceKeys({ root: ws.root, space: 'main', create: false });
-  const connection = await connectAsAnybody({ url: mesh.url, keys });
-  closing.push(connection);
-  const { streams } = await jetstreamManager(connection, { timeout: 30_000 });
+  const streams = await allStreams();
   const pages = [];
   for (const text of ['first', 'second']) {
     for (const stream of ['CHAT', 'INBOX', 'DLV']) await streams.delete(`${stream}_main`);
