@@ -21,6 +21,8 @@ export class HistoryPages {
   readonly #channel: string;
   readonly #query: HistoryQuery;
   #filter: PostFilter;
+  /** Whether the read began at the end of the history: the daemon found no later post, not even one that does not match. */
+  #isAtEnd = false;
 
   /** @param channel The name of a channel, or a pattern with wildcards. */
   constructor(channel: string, query: HistoryQuery) {
@@ -59,13 +61,20 @@ export class HistoryPages {
 
   /**
    * Whether a sender's limit may have removed posts that match. A read that goes back learns that only at its end.
+   * A sender at the limit has newer posts than those it has lost, so a read that began at the end need not ask. True if the
+   * request fails.
    * @param more Whether the read has left posts for a further one.
    */
   async mayLackOlder(ask: AskTrimmed, more: boolean): Promise<boolean> {
-    const { thread = 0, after = 0, before, since } = this.#query;
-    if ((more && !goesForwards(this.#query)) || before === after + 2) return false;
-    const answer = await ask({ channel: this.#channel, after: Math.max(after, thread), since, ...this.#sides });
-    return answer?.olderMayBeGone === true;
+    const { thread = 0, after = 0, before, since, from } = this.#query;
+    if (this.#isAtEnd || (more && !goesForwards(this.#query)) || before === after + 2) return false;
+    try {
+      const answer = await ask({ channel: this.#channel, after: Math.max(after, thread), since, from, ...this.#sides });
+      return answer?.olderMayBeGone === true;
+    } catch (error) {
+      if (error instanceof Plane3Error) return true;
+      throw error;
+    }
   }
 
   /**
@@ -81,7 +90,9 @@ export class HistoryPages {
     let [query, left] = [this.#query, limit];
     do {
       const answer = await ask({ channel: this.#channel, ...query, limit: Math.min(left, perRequest) });
-      const { next, readTo: _, ...all } = answer;
+      const { next, readTo, ...all } = answer;
+      const isEmpty = all.items.length === 0 && (all.omitted ?? next ?? readTo) === undefined;
+      this.#isAtEnd = isEmpty && query === this.#query && goesForwards(query) && (before ?? until) === undefined;
       const page = { ...all, items: all.items.filter(({ storedAt }) => isInTime(this.#query, storedAt)) };
       if (next === undefined) return yield page;
       query = { ...filters, ...next };

@@ -10,7 +10,7 @@ export type Recipients = DataOf<'postRecipients'>;
 /** One page of a channel's history. If `more` is true, `next` has the filters that fetch the next page. */
 export type HistoryPage = Omit<DataOf<'readHistory'>, 'next' | 'readTo'> & {
   next?: HistoryQuery;
-  /** A sender is at the history's limit, so older posts that match may have been removed. */
+  /** Older posts that match may have been removed: a sender is at the history's limit, or that could not be checked. */
   olderMayBeGone?: true;
 };
 export type ThreadPage = DataOf<'readThread'>;

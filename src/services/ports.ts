@@ -164,11 +164,18 @@ export interface Posts {
     sender?: string | undefined;
     limit?: number;
   }): Promise<{ kind: 'read'; posts: StoredPost[]; more: boolean; left?: number } | Silent>;
-  /** Subjects that are at their message limit, so that retention may have removed posts. Default: of all channels. */
+  /**
+   * Subjects that are at their message limit, so that retention may have removed posts. Default: of all channels. `among`: how
+   * many subjects had to be looked at.
+   */
   fullSubjects(of?: {
     channel: string;
     sender?: string | undefined;
-  }): Promise<{ kind: 'read'; subjects: string[] } | Silent>;
+    /** Subjects that have a post up to this sequence may be left out. */
+    after: number;
+    /** If `among` is higher, none is listed. */
+    most: number;
+  }): Promise<{ kind: 'read'; subjects: string[]; among: number } | Silent>;
   /** The range in which a post that is missing was a live one that nobody was owed. */
   trimmed(): Promise<{ kind: 'read'; after: number; upTo: number } | Silent>;
 }

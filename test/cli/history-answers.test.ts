@@ -101,6 +101,12 @@ it('an empty result repeats what was searched, and says if the channel has no po
     stdout: 'nothing skipped: local.typist has no posts of team.plna pending up to #999\n',
     stderr: `• ${none('team.plna')}\n`,
   });
+  expect(await said('history', '--search', 'we', 'deploy', '--as', 'typist')).toContain(
+    '• tried to search the channel deploy for posts with the text "we"\n✗',
+  );
+  expect(await said('skip', 'taem.plan', '--as', 'typist', '--up-to', 999)).toBe(
+    '• the agent may not read taem.plan; check the name\n',
+  );
   const { call } = await application('typist');
   expect(await call('history', { channel: 'team.plna' })).toMatchObject({ note: none('team.plna') });
   expect(await call('skip', { channel: 'team.plna', up_to: 999 })).toMatchObject({ note: none('team.plna') });
@@ -123,10 +129,14 @@ it('a read says that older posts may be gone, if a sender that it can see is at 
   const { call } = await application('loud');
   expect(await call('history', { channel, ...search })).toMatchObject({ complete: true, older_may_be_gone: true });
 
+  expect(await loud.history(channel, { from: 'LOUD' })).toMatchObject({ olderMayBeGone: true });
+
+  await (await mesh.member('quiet')).post({ channel, text: 'once' });
   const narrow = await mesh.connect(await mesh.add('narrow', ['team.other']));
   for (const page of [
     await loud.history(channel, { after: oldest.seq - 1 }),
     await loud.history(channel, { since: oldest.storedAt + 1 }),
+    await loud.history(channel, { from: 'quiet' }),
     await narrow.history('team.>'),
   ]) {
     expect(page).not.toHaveProperty('olderMayBeGone');

@@ -1,5 +1,6 @@
 /** `cotal history`: prints, searches or follows what was said. It confirms nothing. */
 import { Option } from 'commander';
+import { isRefusal } from '../../client/daemon.ts';
 import { type AskHistory, type AskTrimmed, HistoryPages } from '../../client/history.ts';
 import { firstWithId } from '../../client/history-ids.ts';
 import {
@@ -68,7 +69,13 @@ export const define: Define = (command, frame) => {
         const pages = new HistoryPages(channel, query);
         const show = (ask: AskHistory, askTrimmed: AskTrimmed): Promise<void> =>
           print(call.out, { ask, askTrimmed, channel }, { pages, query, limit, follow });
-        await (follow ? followHistory(call, { as, channel, pages, show }) : withHistory(call, as, show));
+        try {
+          await (follow ? followHistory(call, { as, channel, pages, show }) : withHistory(call, as, show));
+        } catch (error) {
+          if (isRefusal(error, 'rail.not-readable') && Object.values(query).some((filter) => filter !== undefined))
+            call.out.remark(`• tried to search ${searchedText(channel, query)}`);
+          throw error;
+        }
         return 0;
       }),
     );
@@ -121,7 +128,7 @@ async function print(
   if (count === 0) {
     const none = await noPostsNotice(ask, channel);
     if (!follow) out.text('no posts found');
-    if (!follow || none) out.remark(`• ${[searchedText(channel, query), none ?? []].flat().join('; ')}`);
+    if (!follow || none) out.remark(`• searched ${[searchedText(channel, query), none ?? []].flat().join('; ')}`);
   }
   if (await pages.mayLackOlder(askTrimmed, next !== undefined)) out.remark(`• ${MAY_BE_GONE}`);
   if (follow || next === undefined) return;
@@ -141,7 +148,7 @@ function searchedText(channel: string, { search, from, since, until, after, befo
     thread !== undefined && `in the thread of #${thread}`,
   ].filter(Boolean);
   const where = channel === '>' ? 'all channels' : `the ${isChannel(channel) ? 'channel' : 'channels'} ${channel}`;
-  return `searched ${where}${filters.length > 0 ? ` for posts ${filters.join(', ')}` : ''}`;
+  return `${where}${filters.length > 0 ? ` for posts ${filters.join(', ')}` : ''}`;
 }
 
 /** The progress is made of the cursors alone, which say nothing of channels that the reader may not see. */

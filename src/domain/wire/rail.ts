@@ -245,6 +245,7 @@ export const deliveryOps = {
       channel: patternSchema,
       after: sequenceSchema.optional(),
       since: timeSchema.optional(),
+      from: z.union([tokenSchema, principalSchema]).optional(),
       bothSides: z.boolean().optional(),
     }),
     data: z.object({ olderMayBeGone: z.boolean() }),

@@ -4,6 +4,7 @@
  */
 import { beforeAll, expect, it } from 'vitest';
 import { deliveryOps, HISTORY_MAX, NAMED_MAX, storeReadOf } from '../../../src/domain/wire/rail.ts';
+import { MOST_SUBJECTS } from '../../../src/services/daemon/history/trimmed.ts';
 import { crowdedStore } from '../../support/cost/crowded-store.ts';
 import { type Cost, costOf, countSteps, least } from '../../support/cost/meter.ts';
 import { times } from '../../support/cost/stage.ts';
@@ -79,6 +80,11 @@ const table: Record<string, Row> = {
     args: () => ({ channel: 'team.talk', after: 1 }),
     scans: { what: 'the senders of the channel', most: 3_000 },
   },
+  'historyTrimmed of a pattern': {
+    args: () => ({ channel: 'team.>', after: 1 }),
+    scans: { what: 'the senders of each of its channels', most: MOST_SUBJECTS },
+  },
+  'historyTrimmed near the end': { args: () => ({ channel: 'team.>', after: 2 ** 32 }) },
   readThread: { args: () => ({ channel: 'team.talk', id: 'spoken' }), scans: PAGE },
   readThreads: {
     args: () => ({ channel: 'team.talk', ids: ['spoken'] }),

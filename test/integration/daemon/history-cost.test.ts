@@ -3,6 +3,7 @@ import { nuid } from '@nats-io/nats-core';
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
 import { railSubject, replyPrefix } from '../../../src/domain/wire/subjects.ts';
 import { floodAdvice, floodFacts } from '../../../src/launcher/doctor/flood-fact.ts';
+import { MOST_SUBJECTS } from '../../../src/services/daemon/history/trimmed.ts';
 import { GatedBroker } from '../../../src/services/nats/connection/gated-broker.ts';
 import { costOf, least } from '../../support/cost/meter.ts';
 import { all, startStage, times } from '../../support/cost/stage.ts';
@@ -137,3 +138,15 @@ it('the sender of a flood is judged by the whole backlog, however much other tra
   await post('local.third', 'team.flood', 800);
   expect(await judged()).toMatchObject({ of: 1_850, advice: [] });
 });
+
+it('a sender that posts on very many channels cannot make a read list them all', async () => {
+  const eve = await member('eve');
+  await stage.post('local.ann', 'team.few');
+  for (let done = 0; done <= MOST_SUBJECTS; done += 500)
+    await all(500, (n) => stage.post('local.loop', `team.many.c${done + n}`));
+  await stage.fannedOut();
+  const { askTrimmed } = eve.historySource();
+  const ask = async () => expect(await askTrimmed({ channel: 'team.>' })).toEqual({ olderMayBeGone: true });
+  expect(least([await costOf(ask), await costOf(ask)]).bytes).toBeLessThan(20_000);
+  expect(await askTrimmed({ channel: 'team.few' })).toEqual({ olderMayBeGone: false });
+}, 240_000);

@@ -135,7 +135,7 @@ export function memoryPosts(wire: Wire): Posts {
     fullSubjects: () =>
       wire.look('posts.fullSubjects', () => {
         const full = [...chat.subjects('>')].filter(([, count]) => chat.perSubject > 0 && count >= chat.perSubject);
-        return { kind: 'read', subjects: full.map(([subject]) => subject) };
+        return { kind: 'read', subjects: full.map(([subject]) => subject), among: chat.subjects('>').size };
       }),
   };
 }

@@ -2,6 +2,7 @@
  * Answers `historyTrimmed`. The history keeps the newest posts of each sender on each channel, and nothing records what it has
  * removed. So posts may be gone wherever a sender is at that limit, up to its oldest post that is left.
  */
+import { isNamed } from '../../../domain/client/thread.ts';
 import type { ArgsOf, DataOf } from '../../../domain/wire/rail.ts';
 import { readChatSubject } from '../../../domain/wire/subjects.ts';
 import type { Posts } from '../../ports.ts';
@@ -16,17 +17,24 @@ export interface TrimmedPorts {
 
 /** The most senders whose oldest post is read. Beyond them, or beyond the bytes of a reply, posts count as maybe gone. */
 const MOST_SENDERS = 256;
+/** The most pairs of a sender and a channel that are listed, in all views together. Beyond them, likewise. */
+export const MOST_SUBJECTS = 10_000;
 
 export async function historyTrimmed(
   { space, posts, maxPayload }: TrimmedPorts,
   scope: Scope,
-  { after = 0, since = 0 }: ArgsOf<'historyTrimmed'>,
+  { after = 0, since = 0, from }: ArgsOf<'historyTrimmed'>,
 ): Promise<DataOf<'historyTrimmed'>> {
-  const read = { senders: 0, bytes: 0 };
+  const read = { subjects: 0, senders: 0, bytes: 0 };
   for (const view of scope.views) {
-    for (const subject of answered(await posts.fullSubjects(view)).subjects) {
+    const { subjects, among } = answered(
+      await posts.fullSubjects({ ...view, after, most: MOST_SUBJECTS - read.subjects }),
+    );
+    read.subjects += among;
+    if (read.subjects > MOST_SUBJECTS) return { olderMayBeGone: true };
+    for (const subject of subjects) {
       const full = readChatSubject(space, subject);
-      if (full === undefined) continue;
+      if (full === undefined || (from !== undefined && !isNamed(full.principal, from))) continue;
       const { channel, principal: sender } = full;
       const floor = Math.max(view.floor, scope.floorOf(channel));
       if (!Number.isFinite(floor)) continue;

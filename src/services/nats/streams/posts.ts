@@ -2,7 +2,7 @@
 
 import type { Msg } from '@nats-io/nats-core';
 import { z } from 'zod';
-import { trimmedIn } from '../../../domain/storage/history-limit.ts';
+import { historyIn, trimmedIn } from '../../../domain/storage/history-limit.ts';
 import type { StoredMessage } from '../../../domain/wire/stored.ts';
 import { chatOfChannel, chatSubject, FANOUT_CONSUMER, streams } from '../../../domain/wire/subjects.ts';
 import type { ConsumerInfo, DeliveredPost, Posts, Silent, StoredPost } from '../../ports.ts';
@@ -175,10 +175,21 @@ export function natsPosts({ broker, space }: { broker: GatedBroker; space: strin
 
     async fullSubjects(of) {
       const filter = of ? chatSubject(space, of.sender ?? '*.*', of.channel) : `cotal.${space}.chat.>`;
+      if (of !== undefined) {
+        const info = await store.info();
+        if (info.kind !== 'reply') return silence(info);
+        const { state, config } = info.value;
+        if (state.last_seq - of.after < historyIn(config)) return { kind: 'read', subjects: [], among: 0 };
+        if ((state.num_subjects ?? 0) > of.most) {
+          const counted = await store.countSubjects(filter);
+          if (counted.kind !== 'reply') return silence(counted);
+          if (counted.value.total > of.most) return { kind: 'read', subjects: [], among: counted.value.total };
+        }
+      }
       const read = await store.subjects(filter);
       if (read.kind !== 'read') return silence(read);
       const full = [...read.subjects].filter(([, count]) => read.perSubject > 0 && count >= read.perSubject);
-      return { kind: 'read', subjects: full.map(([subject]) => subject) };
+      return { kind: 'read', subjects: full.map(([subject]) => subject), among: read.subjects.size };
     },
   };
 }

@@ -51,6 +51,7 @@ const infoSchema = z.object({
     last_seq: z.number(),
     last_ts: z.string().optional(),
     messages: z.number(),
+    num_subjects: z.number().optional(),
     subjects: z.record(z.string(), z.number()).optional(),
   }),
   config: z.looseObject({
@@ -106,6 +107,11 @@ export class StreamStore {
     const info = await this.#broker.api(`STREAM.INFO.${this.stream}`, {}, infoSchema);
     if (info.kind === 'reply') this.#isReplicated = info.value.config.num_replicas > 1;
     return info;
+  }
+
+  /** `total` is the number of subjects that match. The broker has no limit for its list, but lists none from beyond its end. */
+  countSubjects(filter: string) {
+    return this.#broker.api(`STREAM.INFO.${this.stream}`, { subjects_filter: filter, offset: 2 ** 31 - 1 }, infoSchema);
   }
 
   /**
