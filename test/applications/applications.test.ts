@@ -28,9 +28,14 @@ const answersOf = (seen: Seen[]) => seen.at(-1)?.results.map(answerIn);
 const untilNothingPending = () =>
   until(async () => (await succeed('cotal inbox --as bob --no-confirm --json')) === '', 'bob has pending posts');
 
-beforeAll(() =>
-  computer.start(`for name in alice bob carol; do cotal agent add $name --direct --read 'team.>' --post 'team.>'; done
+/** With an empty cache, the three applications are downloaded while the suite's heaviest files run. */
+const INSTALL_MS = 600_000;
+
+beforeAll(
+  () =>
+    computer.start(`for name in alice bob carol; do cotal agent add $name --direct --read 'team.>' --post 'team.>'; done
     cotal join team.plan --as bob`),
+  INSTALL_MS,
 );
 afterAll(() => computer.dispose());
 
