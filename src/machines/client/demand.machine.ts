@@ -80,7 +80,7 @@ export const demandMachine = demand.createMachine({
           exit: 'reportAnswer',
           initial: 'First',
           states: {
-            First: { tags: 'copyless', after: { firstAnswer: UNANSWERED }, on: copyTaken('Overtaken') },
+            First: { tags: 'copyless', after: { firstAnswer: UNANSWERED }, on: { 'copy.taken': 'Overtaken' } },
             Again: { tags: 'copyless', on: copyTaken('Overtaken') },
             Overtaken: { on: { 'copies.none': '#demand.Announced.Open' } },
           },

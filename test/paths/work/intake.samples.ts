@@ -27,6 +27,9 @@ export const samples = samplesOf(intakeMachine, {
     isStopping,
   }),
   bounded: { Pulling: 'the pool, which stops it' },
+  equivalent: {
+    'Pulling: begins in PageDue instead of Plain': 'each of the two goes to the other at once if that applies',
+  },
   happy: ['Pulling.Plain', 'Pulling.PageDue', 'Peeking', 'page.found → Confirming.Asking', 'Pulling.PageDue'],
   promises: [
     {
