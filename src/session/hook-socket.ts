@@ -10,6 +10,7 @@ import { join, resolve } from 'node:path';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { z } from 'zod';
+import { quoted } from '../domain/terminal-text.ts';
 import { readJson, shaped } from '../domain/wire/message.ts';
 
 const CLIENT = fileURLToPath(new URL('hook.cjs', import.meta.url));
@@ -36,8 +37,6 @@ export interface HookSocket {
   readonly folder: string;
   close(): void;
 }
-
-const quoted = (text: string): string => `'${text.replaceAll("'", `'\\''`)}'`;
 
 /** @param answer Has to end the caller's connection, or keep it. */
 export async function openHookSocket(answer: (call: Call, caller: Socket) => void): Promise<HookSocket> {
