@@ -32,14 +32,14 @@ Each event with its level, its line in the log if it has one, and its meaning. A
 a warning, \`•\` for a note and \`✓\` for good news. One that comes more than five times a minute is counted, and written with
 \`(N times)\` within ten seconds.
 
-The logs are \`.cotal/delivery.<key>.log\` and \`.cotal/manager.<key>.log\`. In these files each line begins with the time in UTC.
-When one of them or the broker's log reaches 8 MiB, it is renamed to \`NAME.1\`, which replaces the older file of that name.
+The logs are \`delivery.<key>.log\`, \`manager.<key>.log\` and \`broker.<key>.log\` in \`.cotal\`, where \`<key>\` is the space's name in hexadecimal. In the first two, each line begins with the time in UTC.
+When a log reaches 8 MiB, it is renamed to \`NAME.1\`, which replaces the older file of that name.
 
 With \`COTAL_LOG_LEVEL\` set to a level, events from that level on also go to stderr as JSON records (formatted on a terminal),
 with \`event\`, \`level\`, \`time\`, \`process\`, \`pid\` and the event's facts. If an event is about another process, \`process\` or \`pid\` names that process.
 
 With \`COTAL_LOG_FORMAT=json\`, each line of \`up\`, \`deliver\`, \`manager\`, \`work\`, \`provider\` and \`hosted serve\` is one such record, on stdout,
-on stderr and in the two logs. The text of the line is its \`msg\`, and \`COTAL_LOG_LEVEL\` adds the events that have no line. The levels are 20
+on stderr and in the logs of daemon and manager. The text of the line is its \`msg\`, and \`COTAL_LOG_LEVEL\` adds the events that have no line. The levels are 20
 (debug), 30 (info), 40 (warn) and 50 (error). The broker's own log stays text. What the commands print themselves has these events:
 
 | event | is |

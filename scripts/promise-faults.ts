@@ -13,7 +13,7 @@ const TAKEN_BACK = { guarantee: 'Nobody reads what they may not', row: 'removes 
 const WAY_OUT = { guarantee: 'Nobody reads what they may not', row: 'The daemon never gives an agent a post' };
 const PARKING = { guarantee: 'Every member gets every post', row: 'A job stays pending or parked' };
 const CHILDREN = { guarantee: 'Every member gets every post', row: 'kept while all its ancestor jobs' };
-const READING = { guarantee: 'Every member gets every post', row: 'A read ends only when nothing is pending' };
+const READING = { guarantee: 'Every member gets every post', row: 'ends only when no further post is waiting' };
 
 export const FAULTS: Readonly<Record<string, Fault>> = {
   loss: {

@@ -25,6 +25,13 @@ const keysOf = ({ shape }) =>
     .map((key) => (shape[key].safeParse(undefined).success ? `${key}?` : key))
     .join(', ');
 
+/** The rows of the table under each rail's heading, each after the name of its rail. */
+const operations = (cells: number) =>
+  page('reference/protocol.md')
+    .split(/^#+ /m)
+    .filter((section) => section.startsWith('ctl.'))
+    .flatMap((section) => rows(section, cells).map((row) => `${section.split('\n')[0]} ${row}`));
+
 describe('the reference pages', () => {
   it.each([
     ['COTAL_DELIVERY_', numbers],
@@ -61,7 +68,7 @@ describe('the reference pages', () => {
   });
 
   it('docs/reference/protocol.md lists each operation of the rails with its arguments', () => {
-    const listed = rows(page('reference/protocol.md'), 3).filter((row) => row.startsWith('ctl.'));
+    const listed = operations(2);
     const served = [
       ...Object.entries(deliveryOps).map(([op, { args }]) => ['ctl.delivery', op, args] as const),
       ...Object.entries(adminOps).map(([op, { args }]) => ['ctl.delivery-admin', op, args] as const),
@@ -71,7 +78,7 @@ describe('the reference pages', () => {
   });
 
   it('docs/reference/protocol.md lists the fields of each answer of the daemon', () => {
-    const listed = rows(page('reference/protocol.md'), 4).filter((row) => row.startsWith('ctl.delivery'));
+    const listed = operations(3).filter((row) => row.startsWith('ctl.delivery'));
     expect(listed.map((row) => row.replace(/^\S+ /, ''))).toEqual(
       Object.entries({ ...deliveryOps, ...adminOps }).map(
         ([op, { args, data }]) => `${op} ${keysOf(args)} ${keysOf(data)}`,
