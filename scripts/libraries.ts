@@ -56,7 +56,10 @@ function section(title: string, entries: readonly Named[], library: string): str
       ? `\`\`\`ts\n${asShown(declaration.text)}\`\`\``
       : `See [${page}](${fileOf(page)}#${name.toLowerCase()}).`;
   };
-  return [`## ${title}`, ...sorted.map(([name, declaration]) => `### ${name}\n\n${WRITTEN.get(name) ?? textOf(name, declaration)}`)];
+  return [
+    `## ${title}`,
+    ...sorted.map(([name, declaration]) => `### ${name}\n\n${WRITTEN.get(name) ?? textOf(name, declaration)}`),
+  ];
 }
 
 /** The types that these declarations name, directly or through others that no earlier page has, and that are not among them. */
