@@ -69,7 +69,7 @@ it('signals reach the application, which decides whether they end the session', 
 
 it('in a terminal, the application has that terminal, and gets a Ctrl-C only once', async () => {
   const program = `process.on('SIGINT', () => console.log('got INT')).on('SIGUSR2', () => process.exit(3));
-    console.log('ready', process.ppid, process.stdin.isTTY); setInterval(() => {}, 1000)`;
+    console.log(['ready', process.ppid, process.stdin.isTTY].join(' ')); setInterval(() => {}, 1000)`;
   install(ws, 'claude', `exec "${process.execPath}" -e "${program}"`);
   const session = await open(`script -qec 'exec cotal session --as ann -- claude' /dev/null`);
   session.child.stdin.write('\x03');
