@@ -12,6 +12,7 @@ export const RELEASES = [
   '6f1a35e',
   'edc5776',
   '0ad03b1',
+  '6d980b7',
 ] as const;
 
 export const samplePath = (name: string): string => join(import.meta.dirname, name);
