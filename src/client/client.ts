@@ -485,7 +485,7 @@ export class Agent implements AsyncDisposable {
   }
 
   /** @internal Whether a post that `addressed` returned is a child job whose parent job has ended in the meantime. */
-  isOrphan(post: AddressedPost): Promise<boolean> {
+  isOrphan(post: Pick<AddressedPost, 'msg' | 'seq'>): Promise<boolean> {
     return isOrphan(this.#parts, post);
   }
 

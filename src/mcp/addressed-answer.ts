@@ -1,8 +1,8 @@
 /** Makes the answer of `inbox` with `addressed`: posts that are due again, then new ones from anywhere in the backlog. */
 import { setTimeout as pause } from 'node:timers/promises';
-import { type AddressedPost, type Agent, Plane3Error } from '../client/client.ts';
+import type { AddressedPost, Agent } from '../client/client.ts';
 import { ASK_EVERY_MS } from '../client/reading/addressed.ts';
-import { type Answer, type Asked, authorizeDue, furtherAddressed } from './inbox-answer.ts';
+import { type Answer, type Asked, furtherAddressed } from './inbox-answer.ts';
 import { type Item, type Keeper, receiptOf } from './keeper.ts';
 import { WORK_MS } from './parameters.ts';
 import { fitting } from './shown.ts';
@@ -15,9 +15,7 @@ export async function takeAddressed(
   keeper: Keeper,
   asked: Asked,
 ): Promise<{ items: Item[]; answer: Answer }> {
-  if (agent.open) throw new Plane3Error('mesh.open', { space: agent.space });
   const { limit, until, signal, pageOf } = asked;
-  await Promise.all([authorizeDue(agent, keeper), keeper.withdrawOrphans?.(agent)]);
   const due = keeper.due.filter(({ isAddressed }) => isAddressed);
   const fittingCount = (found: readonly AddressedPost[]): number =>
     fitting([...due.map(({ page }) => page), ...found.map(({ msg, seq }) => pageOf(msg, seq))].slice(0, limit)).length;

@@ -3,6 +3,8 @@
  * connection of its own holds them, so they come to no other reader, and go back when it ends. A post that was shown
  * ahead of its copy is held in that way only once the copy has come. Until then the daemon keeps it from other reads of the
  * addressed posts (`hold-reports.ts`), and confirms it.
+ *
+ * The server's memory says only what the model has seen (`held-post.ts`). Whether a post is pending, the daemon says.
  */
 import { setTimeout as pause } from 'node:timers/promises';
 import {
@@ -16,40 +18,27 @@ import {
   type TakeOptions,
 } from '../client/client.ts';
 import type { AddressedQuery } from '../client/reading/addressed.ts';
-import { standingOf } from '../client/reading/orphans.ts';
 import { isSameMember } from '../domain/names.ts';
+import type { EntryName } from '../domain/wire/rail.ts';
 import type { Outcome } from '../machines/mcp/inbox-call.machine.ts';
 import { type Connection, connect, type WithAgent } from './connection.ts';
+import { endedAmong, statesOf } from './held-check.ts';
+import { type Change, type Claim, changed, entryOf, type HeldPost, isOpen, type OpenPost } from './held-post.ts';
 import { HoldReports } from './hold-reports.ts';
-import { type Item, type ItemOf, type Keeper, Recent, receiptOf, repeatOf, takeWanted } from './keeper.ts';
+import { type Item, type ItemOf, type Keeper, RECENT_MAX, receiptOf, repeatOf, takeWanted } from './keeper.ts';
 
 /** How much longer than its wait a take may last. After that, its connection is not coming back. */
 const OVERDUE_MS = 8_000;
 /** How long a confirmation waits for the connection, which a restart or a narrowed grant cuts. */
 const RECONNECT_MS = 5_000;
 
-interface Held {
-  readonly item: Item;
-  /** It has one of the two. */
-  post?: Surfaced;
-  ahead?: AddressedPost | undefined;
-  /** By `performance.now()`. */
-  readonly since: number;
-  isHeard?: boolean;
-  isShown: boolean;
-  isDue: boolean;
-}
-
 export class ConfirmExplicit implements Keeper {
   readonly isExplicit = true;
   readonly reports: HoldReports;
   readonly #withAgent: WithAgent;
   readonly #itemOf: ItemOf;
-  readonly #held = new Map<string, Held>();
-  /** Posts that were confirmed or withdrawn. */
-  readonly #done = new Recent<Item>();
-  /** Posts that the daemon has confirmed. A copy of one may have been on its way. */
-  readonly #confirmedAhead = new Recent<true>();
+  /** By receipt, in the order in which they were taken or have ended. */
+  readonly #posts = new Map<string, HeldPost>();
   #holder: (Connection & { readonly read: OpenRead }) | undefined;
   #isTaking = false;
 
@@ -57,32 +46,31 @@ export class ConfirmExplicit implements Keeper {
     this.#withAgent = withAgent;
     this.#itemOf = itemOf;
     this.reports = new HoldReports(withAgent, () => ({
-      holds: [...this.#held.values()].map(({ item, since, isHeard = false }) => ({
-        print: item.print,
-        since,
-        isHeard,
-      })),
+      holds: this.#open.map(({ item, since, isHeard }) => ({ print: item.print, since, isHeard })),
       reads: this.#holder !== undefined,
     }));
   }
 
+  get #open(): OpenPost[] {
+    return [...this.#posts.values()].filter(isOpen);
+  }
+
   get held(): string[] {
-    return [...this.#held.keys()];
+    return this.#open.map(({ item }) => item.receipt);
   }
 
   get aheadCount(): number {
-    return [...this.#held.values()].filter(({ ahead }) => ahead !== undefined).length;
+    return this.#open.filter(({ claim }) => claim.kind === 'ahead').length;
   }
 
   get due(): Item[] {
-    return [...this.#held.values()].flatMap(({ item, isDue, isShown }) =>
-      isDue ? [isShown ? repeatOf(item) : item] : [],
-    );
+    const due = this.#open.filter(({ state }) => state !== 'shown');
+    return due.map(({ state, item }) => (state === 'repeating' ? repeatOf(item) : item));
   }
 
   /** The posts that the model has seen and not confirmed. */
   get shown(): Item[] {
-    return [...this.#held.values()].flatMap(({ item, isShown }) => (isShown ? [item] : []));
+    return this.#open.filter(({ state }) => state !== 'unseen').map(({ item }) => item);
   }
 
   async take(agent: Agent, options: TakeOptions & { waitMs: number; signal: AbortSignal }): Promise<Item[]> {
@@ -97,13 +85,13 @@ export class ConfirmExplicit implements Keeper {
         async (waitMs) => {
           const taken = await this.#holder?.read.take({ ...options, waitMs, signal });
           if (taken === undefined || (taken.length === 0 && overdue.aborted)) {
-            throw new Plane3Error('mcp.holder-lost', { count: this.#held.size });
+            throw new Plane3Error('mcp.holder-lost', { count: this.held.length });
           }
           return taken;
         },
         (post) => this.#adopts(post),
       );
-      return posts.map((post) => this.#hold(this.#itemOf(agent, post), { post }));
+      return posts.map((post) => this.#hold(this.#itemOf(agent, post), { kind: 'copy', post }));
     } catch (error) {
       await this.close();
       throw error;
@@ -122,8 +110,7 @@ export class ConfirmExplicit implements Keeper {
   }
 
   /**
-   * Holds a post that another tool shows, and returns its receipt. The next call of `inbox` shows it once more, because the
-   * application may miss that tool's result.
+   * Holds a post that another tool shows, and returns its receipt.
    * @param ahead Needed unless it `knows` the post.
    */
   keepShown(
@@ -132,120 +119,160 @@ export class ConfirmExplicit implements Keeper {
     { ahead, isHeard }: { ahead: AddressedPost | undefined; isHeard: boolean },
   ): string | undefined {
     const [item] = this.knows(print) ? [this.#itemWith(print)] : this.keepAhead(agent, ahead ? [ahead] : []);
-    Object.assign(this.#held.get(item?.receipt ?? '') ?? {}, { isShown: true, isHeard });
+    if (item !== undefined) this.#change(item.receipt, { type: 'ask.answered', isHeard });
     return item?.receipt;
   }
 
   #itemWith(print: string): Item | undefined {
-    const held = [...this.#held.values()].map(({ item }) => item);
-    return [...held, ...this.#done.values()].find((item) => item.print === print);
+    return [...this.#open, ...this.#posts.values()].find(({ item }) => item.print === print)?.item;
   }
 
   keepAhead(agent: Agent, posts: readonly AddressedPost[]): Item[] {
-    return posts.map((ahead) => this.#hold(this.#itemOf(agent, { message: ahead.msg, seq: ahead.seq }), { ahead }));
+    return posts.map((post) =>
+      this.#hold(this.#itemOf(agent, { message: post.msg, seq: post.seq }), { kind: 'ahead', post }),
+    );
   }
 
-  #hold(item: Item, by: Pick<Held, 'post' | 'ahead'>): Item {
-    this.#held.set(item.receipt, { item, ...by, since: performance.now(), isShown: false, isDue: true });
+  #hold(item: Item, claim: Claim): Item {
+    this.#posts.delete(item.receipt);
+    this.#posts.set(item.receipt, { state: 'unseen', item, claim, since: performance.now(), isHeard: false });
     return item;
   }
 
-  /** Takes over the copy of a post that was shown ahead of it. @returns Whether it is such a copy. */
-  #adopts(post: Surfaced): boolean {
-    if (this.#confirmedAhead.size + this.#held.size === 0) return false;
-    const receipt = receiptOf(post.message, post.seq);
-    const held = this.#held.get(receipt);
-    if (this.#confirmedAhead.has(receipt)) void post.confirm();
-    else if (held?.ahead !== undefined) Object.assign(held, { post, ahead: undefined });
-    else return false;
-    return true;
+  #change(receipt: string, change: Change): void {
+    const post = this.#posts.get(receipt);
+    if (post !== undefined) this.#posts.set(receipt, changed(post, change));
+  }
+
+  /**
+   * Whether the copy is not to be shown: its post was shown ahead of it, or has ended while the copy was on its way. The copy of
+   * an ended post is shown unless the daemon says that it is not pending.
+   */
+  async #adopts(copy: Surfaced): Promise<boolean> {
+    const receipt = receiptOf(copy.message, copy.seq);
+    const post = this.#posts.get(receipt);
+    if (post === undefined) return false;
+    if (post.state === 'ended') {
+      const isPending = await copy.isPending().catch(() => true);
+      if (!isPending) void copy.confirm();
+      return !isPending;
+    }
+    if (post.claim.kind === 'ahead') this.#change(receipt, { type: 'copy.came', copy });
+    return post.claim.kind === 'ahead';
   }
 
   async settle(items: readonly Item[], outcome: Outcome): Promise<void> {
-    for (const { receipt } of outcome === 'seen' ? items : []) {
-      Object.assign(this.#held.get(receipt) ?? {}, { isShown: true, isDue: false });
-    }
+    if (outcome === 'seen') for (const { receipt } of items) this.#change(receipt, { type: 'inbox.answered' });
     void this.reports.keepOnlyHeld();
     await this.#closeIfIdle();
   }
 
   repeat(items: readonly Item[]): void {
     for (const { receipt, page } of items) {
-      const held = this.#held.get(receipt);
-      if (held !== undefined && page.repeated !== true) held.isDue = true;
+      if (page.repeated !== true) this.#change(receipt, { type: 'repeat.wanted' });
     }
   }
 
-  /** They go back, in case the daemon has not withdrawn them after all. */
   withdraw(receipts: readonly string[]): void {
-    for (const receipt of receipts) void this.#release(receipt)?.post?.retryLater({ delayMs: 0 });
+    for (const post of this.#open) if (receipts.includes(post.item.receipt)) this.#end(post);
   }
 
-  async withdrawOrphans(agent: Agent): Promise<void> {
-    const isOrphan = async ({ post, ahead }: Held): Promise<boolean> =>
-      ahead ? agent.isOrphan(ahead).catch(() => false) : post !== undefined && (await standingOf(post)) === 'unwanted';
-    const checks = [...this.#held].map(async ([receipt, held]) => ((await isOrphan(held)) ? [receipt] : []));
-    this.withdraw((await Promise.all(checks)).flat());
+  async withdrawEnded(agent: Agent): Promise<void> {
+    const ended = await endedAmong(agent, this.#open);
+    if (ended.length === 0) return;
+    for (const post of ended) this.#end(post);
+    // A restore makes a post pending again, and the daemon would hide it while this server reports a hold.
+    await this.reports.report(agent);
+    await this.#closeIfIdle();
   }
 
   /**
    * Confirming again is safe.
    * @param names Receipts, or ids that only one of the posts has.
-   * @throws Plane3Error `mcp.not-held` before anything is confirmed; `mcp.unconfirmed` if the broker does not answer.
+   * @throws Plane3Error `mcp.not-held` before anything is confirmed; `mcp.unconfirmed` if the broker does not answer;
+   *   `mcp.pending-again`.
    */
   async confirm(names: readonly string[]): Promise<void> {
-    const chosen = names.flatMap((name) => {
-      const isNamed = ({ receipt, page }: Item): boolean => receipt === name || page.id === name;
-      const found = this.shown.filter(isNamed);
-      if (found.length === 1 || (found.length === 0 && [...this.#done.values()].some(isNamed))) return found;
-      throw new Plane3Error('mcp.not-held', { count: found.length, name: JSON.stringify(name) });
+    const chosen = names.map((name) => this.#named(name));
+    const outcomes = await Promise.all(chosen.map((post) => this.#confirmCopy(post)));
+    const unacknowledged = chosen.filter((_, at) => outcomes[at] === undefined || outcomes[at].kind === 'noted');
+    const pendingAgain = await this.#confirmByDaemon(unacknowledged).finally(() => {
+      void this.reports.report();
+      return this.#closeIfIdle();
     });
-    await this.#confirmAhead(chosen);
-    const outcomes = await Promise.all(
-      chosen.map(async ({ receipt }) => {
-        const outcome = await confirmPatiently(this.#held.get(receipt)?.post);
-        if (outcome?.kind !== 'unanswered') this.#release(receipt);
-        return outcome;
-      }),
-    );
-    void this.reports.report();
-    await this.#closeIfIdle();
     const failed = outcomes.find((outcome) => outcome?.kind === 'unanswered');
     if (failed !== undefined) throw new Plane3Error('mcp.unconfirmed', { reason: failed.why });
+    if (pendingAgain > 0) throw new Plane3Error('mcp.pending-again', { count: pendingAgain });
   }
 
-  async #confirmAhead(items: readonly Item[]): Promise<void> {
-    const posts = items.flatMap(({ receipt }) => this.#held.get(receipt)?.ahead ?? []);
-    if (posts.length > 0) await this.#withAgent((agent) => agent.confirmAddressed(posts));
-    for (const { msg, seq } of posts) this.#confirmedAhead.set(receiptOf(msg, seq), true);
+  /** The one unconfirmed post with this receipt or id, or else the last such post that has ended. */
+  #named(name: string): HeldPost {
+    const named = [...this.#posts.values()].filter(({ item }) => item.receipt === name || item.page.id === name);
+    const shown = named.filter(({ state }) => state === 'shown' || state === 'repeating');
+    const post = shown[0] ?? named.findLast(({ state }) => state === 'ended');
+    if (post !== undefined && shown.length <= 1) return post;
+    throw new Plane3Error('mcp.not-held', { count: shown.length, name: JSON.stringify(name) });
   }
 
-  #release(receipt: string): Held | undefined {
-    const held = this.#held.get(receipt);
-    if (held !== undefined) this.#done.set(receipt, held.item);
-    this.#held.delete(receipt);
-    return held;
+  /** Undefined if the server has no copy of the post. */
+  async #confirmCopy(post: HeldPost): Promise<Confirmed | undefined> {
+    if (!isOpen(post) || post.claim.kind !== 'copy') return undefined;
+    // A confirmed copy no longer names its entry.
+    const entry = entryOf(post);
+    const outcome = await confirmPatiently(post.claim.post);
+    if (outcome.kind !== 'unanswered') this.#end(post, entry);
+    return outcome;
+  }
+
+  /**
+   * Confirms those of the posts that are ahead of their copies, which alone needs a daemon.
+   * @returns How many of all the posts may be pending nevertheless.
+   */
+  async #confirmByDaemon(posts: readonly HeldPost[]): Promise<number> {
+    if (posts.length === 0) return 0;
+    const open = posts.filter(isOpen);
+    const ahead = open.flatMap(({ claim }) => (claim.kind === 'ahead' ? claim.post : []));
+    const confirmed = this.#withAgent(async (agent) => {
+      await agent.confirmAddressed(ahead);
+      for (const post of open) this.#end(post);
+      const ended = posts.flatMap(({ item }) => this.#posts.get(item.receipt) ?? []);
+      return statesOf(agent, ended).catch(() => undefined);
+    });
+    const states = await (ahead.length > 0 ? confirmed : confirmed.catch(() => undefined));
+    return [...(states?.values() ?? [])].filter((state) => state !== 'absent').length;
+  }
+
+  /** A copy that is not confirmed goes back, in case its post is pending after all. */
+  #end(post: OpenPost, entry: EntryName | undefined = entryOf(post)): void {
+    const { receipt } = post.item;
+    const current = this.#posts.get(receipt);
+    if (!isOpen(current)) return;
+    this.#posts.delete(receipt);
+    this.#posts.set(receipt, changed(current, { type: 'post.ended', entry }));
+    const ended = [...this.#posts.values()].filter(({ state }) => state === 'ended');
+    for (const { item } of ended.slice(0, -RECENT_MAX)) this.#posts.delete(item.receipt);
+    if (current.claim.kind === 'copy') void current.claim.post.retryLater({ delayMs: 0 });
   }
 
   async #closeIfIdle(): Promise<void> {
-    if (this.#held.size === 0 && !this.#isTaking) await this.close();
+    if (this.#open.length === 0 && !this.#isTaking) await this.close();
   }
 
   async close(): Promise<void> {
     const holder = this.#holder;
     this.#holder = undefined;
-    this.#held.clear();
+    for (const receipt of this.held) this.#posts.delete(receipt);
     await holder?.close();
   }
 }
 
 /** The wait begins after the first attempt, whose timeout makes the client reclaim a copy that the broker has forgotten. */
-async function confirmPatiently(post: Surfaced | undefined): Promise<Confirmed | undefined> {
-  let outcome = await post?.confirm();
+async function confirmPatiently(post: Surfaced): Promise<Confirmed> {
+  let outcome = await post.confirm();
   const until = performance.now() + RECONNECT_MS;
-  while (outcome?.kind === 'unanswered' && performance.now() < until) {
+  while (outcome.kind === 'unanswered' && performance.now() < until) {
     await pause(250);
-    outcome = await post?.confirm();
+    outcome = await post.confirm();
   }
   return outcome;
 }

@@ -1,6 +1,6 @@
 /** Makes the answer of `inbox`: posts that are due again, then as many new ones as fit, and what else is pending. */
 import { z } from 'zod';
-import { type Agent, type Message, Plane3Error } from '../client/client.ts';
+import type { Agent, Message } from '../client/client.ts';
 import { coveredByAny, isSameMember } from '../domain/names.ts';
 import { heldNotice, isAllHeld, WINDOW } from '../notices/held-notice.ts';
 import { type Item, type Keeper, receiptOf } from './keeper.ts';
@@ -47,14 +47,11 @@ export async function takeAnswer(
   keeper: Keeper,
   asked: Asked,
 ): Promise<{ items: Item[]; answer: Answer }> {
-  if (agent.open) throw new Plane3Error('mesh.open', { space: agent.space });
   const { limit, until, signal } = asked;
   const [known, delivered = 0, next] = await Promise.all([
     pendingOf(agent),
     agent.deliveredCount(),
     lookAhead(agent, keeper, asked),
-    authorizeDue(agent, keeper),
-    keeper.withdrawOrphans?.(agent),
   ]);
   const due = keeper.due;
   const share = 1 - shareOf(due.map(({ page }) => page));
@@ -103,10 +100,7 @@ export async function furtherAddressed(
   return count === undefined ? {} : { addressed: Math.max(0, count - seen.length) };
 }
 
-/**
- * The posts that a pull would bring; undefined if the daemon does not show them. A held post that is no longer pending
- * is withdrawn.
- */
+/** The posts that a pull would bring; undefined if the daemon does not show them. */
 async function lookAhead(
   agent: Agent,
   keeper: Keeper,
@@ -115,15 +109,19 @@ async function lookAhead(
   const held = new Set(keeper.held);
   const page = await agent.peek({ limit: Math.min(PEEK_POSTS + held.size, MAX_PEEK) }).catch(() => undefined);
   if (page === undefined) return undefined;
-  const others = page.items.filter(({ msg, seq }) => !held.delete(receiptOf(msg, seq)));
-  if (!page.more) keeper.withdraw([...held]);
+  const others = page.items.filter(({ msg, seq }) => !held.has(receiptOf(msg, seq)));
   const posts = (delivered: boolean): Shown[] =>
     others.filter((item) => item.delivered === delivered).map(({ msg, seq }) => pageOf(msg, seq));
   return { someOf: posts(true), next: posts(false) };
 }
 
-/** These posts come from memory. The broker has just accepted the credential, so its grant is the current one. */
-export async function authorizeDue(agent: Agent, keeper: Keeper): Promise<void> {
+/** Checks the posts that an answer would take from the server's memory, before either way to read makes that answer. */
+export async function checkKept(agent: Agent, keeper: Keeper): Promise<void> {
+  await Promise.all([authorizeDue(agent, keeper), keeper.withdrawEnded?.(agent)]);
+}
+
+/** This needs no daemon: the broker has just accepted the credential, so its grant is the current one. */
+async function authorizeDue(agent: Agent, keeper: Keeper): Promise<void> {
   if (keeper.due.length === 0) return;
   const [{ read }, rows] = await Promise.all([agent.grant(), agent.memberships().catch(() => [])]);
   const isWithdrawn = ({ member, page: { channel, seq } }: Item): boolean =>

@@ -2,7 +2,7 @@
 import type { RequestId } from '@modelcontextprotocol/server';
 import { createActor, waitFor } from 'xstate';
 import { z } from 'zod';
-import type { Agent, Message, Surfaced } from '../client/client.ts';
+import { type Agent, type Message, Plane3Error, type Surfaced } from '../client/client.ts';
 import { isAddressed } from '../domain/client/addressed.ts';
 import { markOf } from '../domain/client/direct.ts';
 import { hopsOf } from '../domain/client/reply.ts';
@@ -13,7 +13,7 @@ import { takeAddressed } from './addressed-answer.ts';
 import { ConfirmExplicit } from './confirm-explicit.ts';
 import { ConfirmShown } from './confirm-shown.ts';
 import { type Connection, connect, type WithAgent } from './connection.ts';
-import { type Answer, answerSchema, MAX_POSTS, namingAgain, takeAnswer } from './inbox-answer.ts';
+import { type Answer, answerSchema, checkKept, MAX_POSTS, namingAgain, takeAnswer } from './inbox-answer.ts';
 import { type Item, type ItemOf, type Keeper, Recent, receiptOf } from './keeper.ts';
 import type { LongPosts } from './long-posts.ts';
 import { integer, parameters, WRITES, within } from './parameters.ts';
@@ -95,8 +95,10 @@ export class McpInbox {
       const take = async (): Promise<readonly Item[]> => {
         connection = await connect(this.#setting.withAgent);
         const { agent } = connection;
+        if (agent.open) throw new Plane3Error('mesh.open', { space: agent.space });
         const unconfirmed = (): Item[] => keeper.shown.filter((item) => item.isAddressed || !input.addressed);
         if (input.again === true) keeper.repeat(unconfirmed());
+        await checkKept(agent, keeper);
         const pageOf = (message: Message, seq: number): Shown => this.#pageOf(agent, message, seq);
         const answerOf = input.addressed === true ? takeAddressed : takeAnswer;
         const { items, answer } = await answerOf(agent, keeper, { limit: input.limit, until, signal, pageOf });

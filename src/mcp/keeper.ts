@@ -43,8 +43,8 @@ export interface Keeper {
   repeat(items: readonly Item[]): void;
   /** The agent may no longer read these. */
   withdraw(receipts: readonly string[]): void;
-  /** Withdraws the held posts that have become orphans. */
-  withdrawOrphans?(agent: Agent): Promise<void>;
+  /** Withdraws the held posts of which the daemon says that they are no longer pending. */
+  withdrawEnded?(agent: Agent): Promise<void>;
   close(): Promise<void>;
 }
 
@@ -55,13 +55,13 @@ const ORPHANS_MS = 5_000;
 export async function takeWanted(
   waitMs: number,
   take: (waitMs: number) => Promise<readonly Surfaced[]>,
-  adopts: (post: Surfaced) => boolean = () => false,
+  adopts: (post: Surfaced) => Promise<boolean> = async () => false,
 ): Promise<Surfaced[]> {
   const until = performance.now() + waitMs;
   const filter = new OrphanFilter();
   for (;;) {
     const posts = await take(Math.max(0, until - performance.now()));
-    const skipped = await Promise.all(posts.map((post) => adopts(post) || filter.skips(post)));
+    const skipped = await Promise.all(posts.map(async (post) => (await adopts(post)) || filter.skips(post)));
     const wanted = posts.filter((_, at) => !skipped[at]);
     if (wanted.length > 0 || posts.length === 0 || performance.now() > until + ORPHANS_MS) return wanted;
   }
@@ -76,11 +76,13 @@ export const receiptOf = ({ from, channel, id, ts }: Message, seq: number | null
 
 export const repeatOf = (item: Item): Item => ({ ...item, page: { ...item.page, repeated: true } });
 
+export const RECENT_MAX = 1_000;
+
 /** Remembers the newest of what it is given. */
 export class Recent<T> extends Map<string, T> {
   override set(key: string, value: T): this {
     this.delete(key);
-    if (this.size >= 1_000) this.delete(this.keys().next().value ?? '');
+    if (this.size >= RECENT_MAX) this.delete(this.keys().next().value ?? '');
     return super.set(key, value);
   }
 }

@@ -6,7 +6,7 @@ import { isHostedChannel } from '../../domain/client/addressed.ts';
 import { linkOf } from '../../domain/client/child.ts';
 import { directChannel } from '../../domain/client/direct.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
-import { type ArgsOf, HISTORY_MAX } from '../../domain/wire/rail.ts';
+import { type ArgsOf, type EntryName, HISTORY_MAX } from '../../domain/wire/rail.ts';
 import { shortId } from '../../services/short-id.ts';
 import type { Abortable } from '../abort.ts';
 import type { Assembly } from '../assembly.ts';
@@ -56,7 +56,7 @@ export async function addressedPage(
  */
 export async function isOrphan(
   { lookups }: Parts,
-  { msg, seq }: AddressedPost,
+  { msg, seq }: Pick<AddressedPost, 'msg' | 'seq'>,
   signal?: AbortSignal,
 ): Promise<boolean> {
   if (linkOf(msg) === undefined) return false;
@@ -86,8 +86,11 @@ export async function confirmAddressed(
   { signal }: Abortable,
 ): Promise<void> {
   const named = posts.map(({ key, seq, msg }) => ({ key, channel: msg.channel, seq }));
-  while (named.length > 0) {
-    const batch = named.splice(0, Math.min(HISTORY_MAX, fittingCount(named)));
-    await daemon.ask('confirmPosts', { posts: batch }, { signal });
-  }
+  for (const batch of batchesOf(named)) await daemon.ask('confirmPosts', { posts: batch }, { signal });
+}
+
+/** Splits the posts into parts that fit into one request each. */
+export function* batchesOf(posts: readonly EntryName[]): Generator<EntryName[]> {
+  const left = [...posts];
+  while (left.length > 0) yield left.splice(0, Math.min(HISTORY_MAX, fittingCount(left)));
 }

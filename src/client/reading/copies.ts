@@ -10,6 +10,7 @@ import { COPY_EARLIER_HEADER, COPY_RESTORE_HEADER, readCopy } from '../../domain
 import type { HeaderLookup } from '../../domain/wire/entry.ts';
 import { keyIn } from '../../domain/wire/epoch.ts';
 import type { Message } from '../../domain/wire/message.ts';
+import type { EntryName } from '../../domain/wire/rail.ts';
 import { deliveryConsumer, streams } from '../../domain/wire/subjects.ts';
 import { electionsOn, repeated } from '../../services/nats/connection/elections.ts';
 import { failureOf, type GatedBroker, silence } from '../../services/nats/connection/gated-broker.ts';
@@ -44,6 +45,8 @@ export interface PulledCopy {
    * messages, as in a crash or a restore, it may reuse the sequence for another copy.
    */
   readonly copySeq: number;
+  /** Sequence of its entry in the stream INBOX. */
+  readonly entrySeq: number;
   /** How many times the broker has delivered this copy, including this time. */
   readonly deliveries: number;
   /** How many more copies were waiting at the broker when it delivered this one. */
@@ -64,6 +67,12 @@ export interface PulledCopy {
   extend(): void;
 }
 
+/** Undefined while no daemon has named the epoch in which the copy was delivered. */
+export function entryNameOf(copy: Pick<PulledCopy, 'channel' | 'entrySeq' | 'seq' | 'epoch'>): EntryName | undefined {
+  const { channel, entrySeq, seq, epoch } = copy;
+  return epoch.value === undefined ? undefined : { key: keyIn(epoch.value, entrySeq), channel, seq };
+}
+
 const CONSUMER_NOT_FOUND = '10014';
 const infoSchema = z.looseObject({
   config: z.looseObject({ ack_wait: z.number().positive() }),
@@ -73,9 +82,7 @@ const infoSchema = z.looseObject({
 const MILLISECOND = 1_000_000;
 
 /** A delivered copy, with the subject on which it is acknowledged. */
-interface Delivered extends Pick<PulledCopy, 'channel' | 'copySeq' | 'seq' | 'epoch'> {
-  /** Sequence of its entry in the stream INBOX. */
-  readonly entrySeq: number;
+interface Delivered extends Pick<PulledCopy, 'channel' | 'copySeq' | 'entrySeq' | 'seq' | 'epoch'> {
   readonly reply: string;
   readonly delivery: Delivery;
   /** The id of the NATS server that delivered the copy. A server gets a new id each time it starts. */
@@ -229,6 +236,7 @@ export class OwnCopies {
         seq,
         generation,
         copySeq,
+        entrySeq: read.entrySeq,
         deliveries,
         behind,
         restore: header(COPY_RESTORE_HEADER) || undefined,
@@ -314,10 +322,10 @@ export class OwnCopies {
   }
 
   /** @returns Whether a daemon has answered. */
-  async #confirmByDaemon({ channel, entrySeq, seq, epoch }: Delivered): Promise<boolean> {
-    if (epoch.value === undefined) return false;
-    const posts = [{ key: keyIn(epoch.value, entrySeq), channel, seq }];
-    return (await this.#setting.daemon.request('confirmPosts', { posts })).kind === 'answered';
+  async #confirmByDaemon(copy: Delivered): Promise<boolean> {
+    const entry = entryNameOf(copy);
+    if (entry === undefined) return false;
+    return (await this.#setting.daemon.request('confirmPosts', { posts: [entry] })).kind === 'answered';
   }
 
   #foreign(why: string, reply?: string): undefined {

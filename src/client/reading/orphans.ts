@@ -14,7 +14,7 @@ const UNCHECKED_SHARE = 0.1;
  * Checks whether a post is still wanted. `unwanted` means that it is a child job which the daemon has removed, and `silent`
  * means that no daemon has answered.
  */
-export async function standingOf(post: Surfaced): Promise<JobStanding | 'silent'> {
+async function standingOf(post: Surfaced): Promise<JobStanding | 'silent'> {
   if (!post.durable || linkOf(post.message) === undefined) return 'wanted';
   try {
     return (await post.isPending()) ? 'wanted' : 'unwanted';

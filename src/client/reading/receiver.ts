@@ -12,10 +12,11 @@ import { linkOf } from '../../domain/client/child.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import type { Message } from '../../domain/wire/message.ts';
 import type { Note } from '../../domain/wire/parked.ts';
+import type { EntryName } from '../../domain/wire/rail.ts';
 import { type Abortable, mustNotBeAborted } from '../abort.ts';
 import type { Ignored } from '../ignored.ts';
 import type { Patience, WaitOptions } from '../patience.ts';
-import type { Confirmed, PulledCopy } from './copies.ts';
+import { type Confirmed, entryNameOf, type PulledCopy } from './copies.ts';
 import type { LiveQueue, Uncopied } from './live-queue.ts';
 import { noteOf, type ParkDetails } from './park-note.ts';
 import { type Receipt, Receipts } from './receipts.ts';
@@ -69,6 +70,8 @@ export interface Surfaced {
    * called or the loop ends. Without this, a post is reserved only until the loop asks for the next one.
    */
   hold(): void;
+  /** @internal How any client of the agent can name the post to the daemon, while it has an unconfirmed copy. */
+  entry?(): EntryName | undefined;
 }
 
 export interface ReceiverSetting {
@@ -335,6 +338,10 @@ export class Receiver {
       },
       hold: () => {
         if (this.#open.has(receipt)) receipt.state = 'held';
+      },
+      entry: () => {
+        const copy = [...receipt.copies.values()].at(-1);
+        return copy && entryNameOf(copy);
       },
     };
     this.#undos.set(surfaced, () => {

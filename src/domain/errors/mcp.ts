@@ -47,6 +47,11 @@ export const mcpErrors = defineErrors({
     template: 'the broker did not answer the confirmation ({reason})',
     help: 'Call confirm again. Until that succeeds, the post may come again.',
   },
+  'mcp.pending-again': {
+    kind: 'refuse',
+    template: '{count} of the posts may be pending again, as after a restore of the mesh, and are not confirmed',
+    help: 'Any others are confirmed. Call inbox, which shows what is pending.',
+  },
   'mcp.holder-lost': {
     kind: 'retry',
     template: 'the connection that held your {count} unconfirmed posts is lost',

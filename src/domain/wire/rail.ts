@@ -131,6 +131,14 @@ const postStateSchema = z.object({
 export type PostState = z.infer<typeof postStateSchema>;
 const statesSchema = z.object({ states: z.array(postStateSchema) });
 
+/** A pending post, with the `key` of its entry in INBOX. */
+const entryNameSchema = z.strictObject({ key: z.int().min(1), channel: channelSchema, seq: sequenceSchema });
+export type EntryName = z.infer<typeof entryNameSchema>;
+
+/** `other-epoch`: the store was restored or rebuilt since, so the post may be pending under another key. */
+const entryStateSchema = z.enum(['pending', 'absent', 'other-epoch']);
+export type EntryState = z.infer<typeof entryStateSchema>;
+
 /** `wanted`: the job and all jobs above it are pending or parked. `unknown`: ask again. */
 const standingSchema = z.enum(['wanted', 'unwanted', 'unknown']);
 export type JobStanding = z.infer<typeof standingSchema>;
@@ -425,6 +433,11 @@ export const deliveryOps = {
     args: z.strictObject({ copies: several(z.strictObject({ copySeq: z.int().min(1), seq: sequenceSchema })) }),
     data: z.object({ pending: z.array(z.boolean()) }),
   },
+  /** Whether these posts are still pending for the caller, with or without a copy, and it may still read them. */
+  checkPosts: {
+    args: z.strictObject({ posts: z.array(entryNameSchema).max(HISTORY_MAX) }),
+    data: z.object({ states: z.array(entryStateSchema) }),
+  },
   /** Whether the caller's jobs are still wanted. It removes the pending orphans among them, and above them. */
   checkJobs: {
     args: z.strictObject({ jobs: several(jobKeySchema.strict()) }),
@@ -455,9 +468,7 @@ export const deliveryOps = {
    */
   confirmPosts: {
     args: z.strictObject({
-      posts: z
-        .array(z.strictObject({ key: z.int().min(1), channel: channelSchema, seq: sequenceSchema }))
-        .max(HISTORY_MAX),
+      posts: z.array(entryNameSchema).max(HISTORY_MAX),
       unread: z.boolean().optional(),
     }),
     data: z.object({
@@ -733,6 +744,7 @@ const STORE_READS: readonly DeliveryOp[] = [
   'reportHolds',
   'checkCopy',
   'checkCopies',
+  'checkPosts',
   'checkJobs',
   'checkChildren',
   'admitChildren',

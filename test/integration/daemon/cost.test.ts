@@ -132,6 +132,10 @@ const table: Record<string, Row> = {
     args: ({ copies }) => ({ copies: copies.slice(20) }),
     sized: [NAMED_MAX, (_, count) => ({ copies: times(count, (n) => ({ copySeq: n + 1, seq: 1 })) })],
   },
+  checkPosts: {
+    args: () => ({ posts: [{ key: 1, channel: 'team.work', seq: 0 }] }),
+    sized: [HISTORY_MAX, (_, count) => ({ posts: times(count, (n) => ({ key: 3 * n + 1, channel: 'none', seq: 0 })) })],
+  },
   checkJobs: {
     args: ({ copies }) => ({ jobs: [{ channel: 'team.work', seq: copies[20].seq, id: 'other' }] }),
     sized: [NAMED_MAX, (_, count) => ({ jobs: times(count, (n) => ({ channel: 'to.ann', seq: n, id: `reply${n}` })) })],

@@ -177,6 +177,7 @@ const WITHOUT_CONTENT = {
   pendingByChannel: none,
   checkCopy: ({ copy }) => copy,
   checkCopies: ({ copy }) => ({ copies: [copy] }),
+  checkPosts: ({ channel, copy }) => ({ posts: [{ key: 1, channel, seq: copy.seq }] }),
   checkJobs: ({ job }) => ({ jobs: [job] }),
   checkChildren: ({ job, copy }) => ({ children: [{ ...job, ...copy }] }),
   admitChildren: ({ parent: { channel, seq, id } }) => ({ children: [{ parent: { channel, seq, id }, id: CHILD }] }),

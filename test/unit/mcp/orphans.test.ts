@@ -21,10 +21,10 @@ it('a model keeps the child that it works on until the daemon knows that it is a
   );
   await keeper.take(agent, { waitMs: 0, signal: new AbortController().signal });
   post.isPending.mockRejectedValue(new Plane3Error('child.unknown', {}));
-  await keeper.withdrawOrphans();
+  await keeper.withdrawEnded(agent);
   expect(keeper.held).toEqual(['r']);
   post.isPending.mockResolvedValue(false);
-  await keeper.withdrawOrphans();
+  await keeper.withdrawEnded(agent);
   expect(keeper.held).toEqual([]);
 });
 

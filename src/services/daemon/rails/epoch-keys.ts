@@ -4,6 +4,7 @@
  */
 import { Plane3Error } from '../../../domain/errors/catalogue.ts';
 import { entrySeqOf, keyIn } from '../../../domain/wire/epoch.ts';
+import type { EntryName } from '../../../domain/wire/rail.ts';
 import type { Handlers } from './rail-work.ts';
 
 type Asked<Args> = { args: Args };
@@ -28,8 +29,14 @@ export function withEpochKeys(handlers: Handlers, epoch: number): Handlers {
       return key ? work({ ...asked, args: { ...asked.args, key } }) : ifOld;
     };
 
-  const { peekPending, peekAddressed, listParked, findJobs, skipPosts, confirmPosts, unparkPost, silentChildren } =
-    handlers as Required<Handlers>;
+  const ofThisEpoch = (posts: readonly EntryName[]): EntryName[] =>
+    posts.flatMap((post) => {
+      const key = entrySeqOf(epoch, post.key);
+      return key ? [{ ...post, key }] : [];
+    });
+
+  const { peekPending, peekAddressed, listParked, findJobs, skipPosts } = handlers as Required<Handlers>;
+  const { checkPosts, confirmPosts, unparkPost, silentChildren } = handlers as Required<Handlers>;
   return {
     ...handlers,
     peekPending: paged(peekPending),
@@ -46,11 +53,14 @@ export function withEpochKeys(handlers: Handlers, epoch: number): Handlers {
       return paged(skipPosts)(asked);
     },
 
+    checkPosts: async (asked) => {
+      const { posts } = asked.args;
+      const { states } = await checkPosts({ ...asked, args: { posts: ofThisEpoch(posts) } });
+      return { states: posts.map(({ key }) => (entrySeqOf(epoch, key) && states.shift()) || 'other-epoch') };
+    },
+
     confirmPosts: async (asked) => {
-      const posts = asked.args.posts.flatMap((post) => {
-        const key = entrySeqOf(epoch, post.key);
-        return key ? [{ ...post, key }] : [];
-      });
+      const posts = ofThisEpoch(asked.args.posts);
       // A worker would take the state `absent` to mean that its first attempt has confirmed the post.
       if (asked.args.unread && posts.length < asked.args.posts.length) throw new Plane3Error('rail.other-epoch', {});
       return confirmPosts({ ...asked, args: { ...asked.args, posts } });

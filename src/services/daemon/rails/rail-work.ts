@@ -28,6 +28,7 @@ import { type ParkingPorts, parkPost, unparkPost } from '../../reader/parking/pa
 import type { AddressedLists } from '../../reader/queries/addressed-lists.ts';
 import { backlogOf, pendingByChannel } from '../../reader/queries/channel-backlogs.ts';
 import { checkCopies, checkCopy } from '../../reader/queries/check-copy.ts';
+import { checkPosts } from '../../reader/queries/check-posts.ts';
 import { attendanceOf, type OwedPorts, owedTo, owedToAll } from '../../reader/queries/owed-answers.ts';
 import { firstThatFit } from '../../reader/queries/page-filler.ts';
 import { peekPending } from '../../reader/queries/peek.ts';
@@ -288,6 +289,7 @@ export function deliveryHandlers(ports: RailPorts): Handlers {
 
     checkCopy: forMember(checkCopy),
     checkCopies: forMember(checkCopies),
+    checkPosts: forMember(checkPosts),
     checkJobs: forMember(checkJobs),
     checkChildren: forMember(checkChildren),
     admitChildren: forMember(admitChildren),
