@@ -193,6 +193,32 @@ it('two handlers that name each other stop after one reply each', async () => {
   expect((await asker.history(channel)).items).toHaveLength(3);
 });
 
+it('a worker runs no post that reached it on a live channel only by a name in its text, or as a reply from a shell', async () => {
+  const [live, durable] = ['team.quick', 'team.slow'];
+  await cotal('channel', 'set', live, '--class', 'live');
+  const sender = await mesh.member('caller');
+  const [lib, script] = [await mesh.member('lib', durable), await mesh.member('cmd', durable)];
+  for (const agent of [lib, script]) {
+    const { seq } = await agent.post({ channel: live, text: 'which?' });
+    await cotal('post', live, 'this', '--reply-to', `#${seq}`, '--as', 'caller');
+  }
+  await sender.post({ channel: live, text: '@lib @cmd done' });
+  await sender.post({ channel: live, text: 'mention', mentions: ['lib', 'cmd'] });
+  await sender.ask({ channel: live, text: '@lib @cmd question' }, { waitMs: 0 }).catch(unanswered);
+  await sender.post({ channel: durable, text: '@lib @cmd durable' });
+  await Promise.all([untilConfirmed(lib, 5), untilConfirmed(script, 5)]);
+  await cotal('channel', 'set', live, '--class', 'durable');
+  await cotal('channel', 'set', durable, '--class', 'live');
+
+  const [wanted, runs] = [['mention', '@lib @cmd question', '@lib @cmd durable'], []];
+  await lib.work(({ message }) => void runs.push(textOf(message)), { onlyMine: true, limit: 5 });
+  expect.soft(runs).toEqual(wanted);
+  const { stdout, stderr } = await ws.run(['work', '--as', 'cmd', '--limit', 5, '--', 'cat'], { cwd: ws.root });
+  expect(stdout.trim().split('\n')).toEqual(wanted);
+  expect(stderr.match(/not run: it came on a live channel, and does not mention cmd/g)).toHaveLength(2);
+  await Promise.all([untilConfirmed(lib), untilConfirmed(script)]);
+});
+
 it('MCP replies alike to a post from its inbox and to one from the history, on a channel and directly', async () => {
   const channel = 'team.found';
   const add = async (name) =>

@@ -10,6 +10,7 @@
  */
 import { linkOf } from '../../domain/client/child.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
+import { isMention } from '../../domain/wire/entry.ts';
 import type { Message } from '../../domain/wire/message.ts';
 import type { Note } from '../../domain/wire/parked.ts';
 import type { EntryName } from '../../domain/wire/rail.ts';
@@ -36,6 +37,8 @@ export interface Surfaced {
   readonly redelivered: boolean;
   /** @internal The post is older than a restore or a rebuild, which may have undone its confirmation and kept its reply. */
   readonly isEarlier?: true;
+  /** @internal The copy was made for the agent's name, not for a membership: the channel was live then, or the post is hosted. */
+  readonly isByName?: true;
   /** The number of this delivery, starting at 1. For a durable copy, deliveries to all processes of the agent are counted. */
   readonly attempt: number;
   /**
@@ -267,14 +270,15 @@ export class Receiver {
       const deliveries = copy.deliveries - receipt.unseen;
       receipt.attempt = Math.max(receipt.attempt + 1, deliveries);
       const before = { redelivered: deliveries > 1, ...(copy.isEarlier && { isEarlier: true as const }) };
-      return this.#surface(receipt, { message, channel, seq, source: 'durable', ...before });
+      const route = isMention(copy) && { isByName: true as const };
+      return this.#surface(receipt, { message, channel, seq, source: 'durable', ...before, ...route });
     }
     return undefined;
   }
 
   #surface(
     receipt: Receipt,
-    post: Pick<Surfaced, 'message' | 'channel' | 'seq' | 'source' | 'redelivered' | 'isEarlier'>,
+    post: Pick<Surfaced, 'message' | 'channel' | 'seq' | 'source' | 'redelivered' | 'isEarlier' | 'isByName'>,
     uncopied?: Uncopied,
   ): Surfaced {
     const { key, attempt } = receipt;

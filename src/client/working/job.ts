@@ -114,11 +114,11 @@ export class Job {
    */
   check(retries: number): Promise<CheckFact> {
     const { client, runner, rules } = this.#setting;
-    const { message, redelivered, isEarlier, attempt: deliveries } = this.#post;
+    const { message, redelivered, isEarlier, isByName, attempt: deliveries } = this.#post;
     const wasKept = retries > 0 || this.#stalledBy !== undefined || this.#hasYielded;
     const mayBeContested = redelivered && retries === 0 && !this.#hasYielded;
     return this.#unlessStalled(async () => {
-      const reason = this.#lastAttempt === undefined ? await whyNoRun(message, client, rules) : undefined;
+      const reason = this.#lastAttempt === undefined ? await whyNoRun(message, client, rules, isByName) : undefined;
       this.#setting.judged(reason === undefined, this.#post.seq ?? 0);
       if (reason !== undefined) {
         this.#details = { reason: notRun(reason) };

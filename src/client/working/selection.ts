@@ -1,5 +1,5 @@
 /** Decides which posts a worker runs, and which it only confirms. If deciding needs the daemon, the worker waits for it. */
-import { addresseesOf } from '../../domain/client/addressed.ts';
+import { addresseesOf, isOnlyAddressee } from '../../domain/client/addressed.ts';
 import { directChannel, isHostedDirect, markOf } from '../../domain/client/direct.ts';
 import { explicitMentionsOf } from '../../domain/client/mentions.ts';
 import { nameOf, questionMarkOf } from '../../domain/client/thread.ts';
@@ -37,15 +37,23 @@ function memoized<Args extends string[], T>(lookUp: (...args: Args) => Promise<T
   };
 }
 
-/** Returns why the post should not be run, or undefined if it should. A direct question is run even if it has `replyTo`. */
+/**
+ * Returns why the post should not be run, or undefined if it should. A direct question is run even if it has `replyTo`.
+ * @param isByName See `Surfaced`. A peek does not show it, so a post that needs no run for that reason alone is pulled.
+ */
 export async function whyNoRun(
   message: Message,
   worker: Worker,
   { onlyMine, addressed }: Pick<WorkRules, 'onlyMine' | 'addressed'>,
+  isByName = false,
 ): Promise<string | undefined> {
   const mark = message.channel === directChannel(worker.principal) ? markOf(message) : undefined;
   if (mark?.reply) return REPLY;
   if (addressed) return mark === undefined ? whyNotAddressed(message, worker) : undefined;
+  const name = nameOf(worker.principal);
+  // Two workers that name each other in their posts would otherwise run for ever.
+  if (isByName && questionMarkOf(message) === undefined && isOnlyAddressee(message, name))
+    return `it came on a live channel, and does not mention ${name}`;
   if (!onlyMine) return undefined;
   if (mark === undefined && message.replyTo) return REPLY;
   return (await isForOthers(message, worker)) ? 'it is for others' : undefined;

@@ -8,7 +8,7 @@ import { questionMarkOf } from './thread.ts';
 /** As a name, it stands for every member of a durable channel. */
 export const EVERYBODY = 'all';
 
-/** The field `addressees` of a post: whom it is for besides its `mentions`. Unlike those, it changes no worker's choice of posts. */
+/** The field `addressees` of a post: whom it is for besides its `mentions`. Unlike those, it starts no run of a worker, except in a question. */
 export interface Addressees {
   /** The names in its text. */
   readonly names?: readonly string[];
@@ -40,6 +40,13 @@ export function namesFor(message: Message): string[] {
   const { names, author } = addresseesOf(message);
   const all = [...mentionsOf(message), ...names, author, questionMarkOf(message)?.to];
   return [...new Set(all)].filter((name): name is string => Boolean(name));
+}
+
+/** Whether only its `addressees` make a post one for this agent. That is never so for a direct or a hosted post. */
+export function isOnlyAddressee(message: Message, name: string): boolean {
+  if (message.channel === directChannel(name) || isHosted(message) || mentionsOf(message).includes(name)) return false;
+  const { names, author } = addresseesOf(message);
+  return names.includes(name) || author === name;
 }
 
 /** Whether a post that this agent gets as a member is for it: direct, hosted, for its name, or for everybody. */
