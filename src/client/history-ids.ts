@@ -1,6 +1,9 @@
 /** Finds the sequences of posts that are known only by their ids. */
+
+import { addresseesOf } from '../domain/client/addressed.ts';
 import { directChannel } from '../domain/client/direct.ts';
-import type { Message } from '../domain/wire/message.ts';
+import { nameOf } from '../domain/client/thread.ts';
+import { type Message, mentionsOf } from '../domain/wire/message.ts';
 import { HISTORY_MAX } from '../domain/wire/rail.ts';
 import { shortId } from '../services/short-id.ts';
 import { type AskHistory, bothSidesOf } from './history.ts';
@@ -26,8 +29,19 @@ const mayAnswer = (reply: Item, { seq, msg }: Item): boolean =>
     (msg.channel === directChannel(reply.msg.from.id) && reply.msg.channel === directChannel(msg.from.id)));
 
 /**
+ * Whether a reply answers this post, which is the only one with its id among those that were read. Another agent's post with
+ * that id may be older, or gone from the history, so the names that the reply is for have to agree.
+ * @param isAllRead Whether the history has no further post with the id.
+ */
+function isSure({ msg: reply }: Item, { msg }: Item, isAllRead: boolean): boolean {
+  const { author } = addresseesOf(reply);
+  const names = author === undefined ? mentionsOf(reply) : [author];
+  return names.length === 0 ? isAllRead : names.includes(nameOf(msg.from.id)) && (isAllRead || names.length === 1);
+}
+
+/**
  * Maps the sequence of each reply in a page to that of the post which it answers, with at most one request. A reply is left out if
- * that request does not reach its post, or fails, or if several posts that were read have the id.
+ * its post was not read, or if it may answer another post with the same id.
  * @param pattern The channel or pattern that the page was read from.
  */
 export async function answeredPosts(
@@ -36,19 +50,18 @@ export async function answeredPosts(
   items: readonly Item[],
 ): Promise<Map<number, number>> {
   const replies = items.filter(({ msg }) => msg.replyTo);
-  const open = replies.filter((reply) => !items.some((item) => mayAnswer(reply, item)));
-  const read = new Map(items.map((item) => [item.seq, item]));
-  const last = open.at(-1);
-  if (last !== undefined) {
-    const channel = open.every(({ msg }) => msg.channel === last.msg.channel) ? last.msg.channel : pattern;
-    const ids = [...new Set(open.map(({ msg }) => shortId(msg.replyTo ?? '')))];
-    const asking = ask({ channel, ids, before: last.seq, limit: HISTORY_MAX, ...bothSidesOf(channel) });
-    for (const item of (await asking.catch(() => undefined))?.items ?? []) read.set(item.seq, item);
-  }
+  const last = replies.at(-1);
+  if (last === undefined) return new Map();
+  const channel = replies.every(({ msg }) => msg.channel === last.msg.channel) ? last.msg.channel : pattern;
+  const ids = [...new Set(replies.map(({ msg }) => shortId(msg.replyTo ?? '')))];
+  const asking = ask({ channel, ids, before: last.seq, limit: HISTORY_MAX, ...bothSidesOf(channel) });
+  const found = await asking.catch(() => undefined);
+  const isAllRead = found?.more === false && found.omitted === undefined;
+  const read = new Map([...items, ...(found?.items ?? [])].map((item) => [item.seq, item]));
   return new Map(
     replies.flatMap((reply) => {
       const [only, other] = [...read.values()].filter((item) => mayAnswer(reply, item));
-      return only === undefined || other !== undefined ? [] : [[reply.seq, only.seq]];
+      return only && !other && isSure(reply, only, isAllRead) ? [[reply.seq, only.seq]] : [];
     }),
   );
 }

@@ -1,0 +1,17 @@
+import { expect, it } from 'vitest';
+import { answeredPosts } from '../../../src/client/history-ids.ts';
+
+const item = (seq, name, fields) => ({ seq, msg: { channel: 'team.a', from: { id: `local.${name}` }, ...fields } });
+const post = item(7, 'eve', { id: 'job' });
+
+it.each([
+  ['nobody', {}, 7, undefined],
+  ['eve', { mentions: ['eve'] }, 7, 7],
+  ['eve as the author, and for carl', { addressees: { author: 'eve' }, mentions: ['carl'] }, 7, 7],
+  ['eve and ann', { mentions: ['ann', 'eve'] }, 7, undefined],
+  ['ann, whose post is gone', { mentions: ['ann'] }, undefined, undefined],
+])('a reply for %s gets the number of eve’s post only if no other can be meant', async (_, names, ifAllRead, ifNot) => {
+  const page = [post, item(8, 'bob', { id: 'r', replyTo: 'job', ...names })];
+  const numberIf = async (more) => (await answeredPosts(async () => ({ items: [post], more }), '>', page)).get(8);
+  expect([await numberIf(false), await numberIf(true)]).toEqual([ifAllRead, ifNot]);
+});
