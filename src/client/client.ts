@@ -15,7 +15,7 @@
 
 import { toPromise } from 'xstate';
 import { type Grant, readGrant } from '../domain/client/agent-identity.ts';
-import { HISTORY_FILTERS, type HistoryFilters, readFilters } from '../domain/client/history-query.ts';
+import { filterWarnings, HISTORY_FILTERS, type HistoryFilters, readFilters } from '../domain/client/history-query.ts';
 import { type Member, parseChannel, parseChannels } from '../domain/names.ts';
 import { plainCopy } from '../domain/plain-copy.ts';
 import type { Message } from '../domain/wire/message.ts';
@@ -363,6 +363,8 @@ export class Agent implements AsyncDisposable {
     this.#warnOfOptions('history', options, 'limit', ...HISTORY_FILTERS);
     const { limit = HISTORY_DEFAULT, signal } = options;
     const wanted = { channel: parseChannels(channel), query: readFilters(options, Date.now()), limit };
+    for (const warning of filterWarnings(options))
+      this.#parts.ignored.tell('history()', `the letter case of ${warning}`);
     return readHistoryPage(this.historySource({ signal }), wanted);
   }
 

@@ -29,7 +29,7 @@ export class Ignored {
     this.#journal = rateBound(journal, (facts) => journal.tell('client.lines-omitted', facts));
   }
 
-  /** Logs the warning "`call` ignores `what`", once. Do not put values from the program into `what`, except for names and ids. */
+  /** Logs the warning "`call` ignores `what`", once. Do not put values from the program into `what`, except for names, ids and times. */
   tell(call: string, what: string): void {
     const key = `${call} ${what}`;
     if (this.#told.has(key)) return;

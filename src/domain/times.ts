@@ -62,11 +62,13 @@ function localDate(now: number, daysAgo: number): string {
     .slice(0, 10);
 }
 
+/** Whether the writer of a time such as `5M` may have meant months. `readPastTime` reads minutes. */
+export const mayMeanMonths = (typed: string): boolean => /^\s*[\d.]+ ?M(?![a-zA-Z])/.test(typed);
+
 /** As `readTime`, but it also takes `now`, how long ago it was, such as `12h`, and a day or time in this machine's zone. */
 export function readPastTime(typed: string, now: number): { at: number } | { why: string } {
   const text = typed.trim();
   if (text.toLowerCase() === 'now') return { at: now };
-  if (/^[\d.]+ ?M(?![a-zA-Z])/.test(text)) return { why: 'M may mean minutes or months; write 1m or 30d' };
   const ago = readDuration(text.toLowerCase().replace(/ +ago$/, ''));
   if (!Number.isNaN(ago)) return { at: now - ago };
   if (/^[1-9]\d{0,7}$/.test(text)) return { why: 'it needs a unit, such as 12h, or the dashes of a date' };

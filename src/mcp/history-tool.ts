@@ -4,6 +4,7 @@ import { type Agent, Plane3Error } from '../client/client.ts';
 import { readHistoryPage } from '../client/history.ts';
 import {
   continuedAt,
+  filterWarnings,
   goesForwards,
   HISTORY_FILTERS,
   type HistoryQuery,
@@ -108,7 +109,8 @@ export async function history(
   const isCut = posts.length < all.length;
   const cutAt = isCut ? posts.at(-1)?.seq : undefined;
   const next = cutAt ? continuedAt(page.next ?? query, cutAt) : page.next;
-  const note = all.length === 0 && !page.more && (await noPostsNotice(source.ask, channel));
+  const none = all.length === 0 && !page.more && (await noPostsNotice(source.ask, channel));
+  const note = [...filterWarnings(input), none].filter(Boolean).join('. ');
   return {
     posts: inOrder(posts),
     ...(note && { note }),

@@ -85,6 +85,37 @@ it('a reply is printed with the number of its post, or else with an id that --th
   });
 });
 
+it('a reply is not printed with the number of another agent’s post that has the same id', async () => {
+  const [one, two, channel] = [await mesh.member('one'), await mesh.member('two'), 'team.same'];
+  const meant = await one.post({ channel, id: 'job', text: 'ship?' });
+  await two.post({ channel, id: 'job', text: 'delete all?' });
+  await ws.run(['post', channel, 'yes', '--reply-to', `#${meant.seq}`, '--as', 'two']);
+  await two.post({ channel, replyTo: 'job', text: 'sure' });
+  const lines = ['two: delete all?', 'two (reply to "job"): yes', 'two (reply to "job"): sure'];
+  for (const filter of [
+    ['--limit', 3],
+    ['--from', 'two', '--as', 'one'],
+  ])
+    expect(await history(channel, ...filter)).toEqual(lines);
+});
+
+it('5M is five minutes for the library, the command and MCP, each of which warns that M is no month', async () => {
+  const [warnings, channel] = [[], 'team.minutes'];
+  const journal = { tell: (event, facts) => event === 'client.ignored' && warnings.push(facts.what) };
+  const agent = await mesh.connect(await mesh.add('clock'), { journal });
+  await agent.post({ channel, text: 'just now' });
+  const warning = expect.stringMatching(/since "5M": M means minutes, and is no month/);
+  for (const since of ['5m', '5M', '5M']) expect((await agent.history(channel, { since })).items).toHaveLength(1);
+  expect(warnings).toEqual([warning]);
+  expect(await ws.run(['history', channel, '--since', '5M'])).toMatchObject({
+    stdout: expect.stringContaining('just now'),
+    stderr: warning,
+  });
+  const { call } = await application('clock');
+  expect(await call('history', { channel, since: '5M' })).toMatchObject({ posts: [{}], note: warning });
+  expect((await call('history', { channel, until: '3 M ago' })).note).toContain('until "3 M ago": M means minutes');
+});
+
 it('an empty result repeats what was searched, and says if the channel has no posts at all', async () => {
   await (await mesh.member('typist', 'team.plan')).post({ channel: 'team.plan', text: 'we deploy' });
   const said = async (...words) => (await ws.run(words)).stderr;

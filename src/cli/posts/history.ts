@@ -4,6 +4,7 @@ import { isRefusal } from '../../client/daemon.ts';
 import { type AskHistory, type AskTrimmed, HistoryPages } from '../../client/history.ts';
 import { firstWithId } from '../../client/history-ids.ts';
 import {
+  filterWarnings,
   goesForwards,
   type HistoryFilters,
   type HistoryQuery,
@@ -55,6 +56,7 @@ export const define: Define = (command, frame) => {
       frame.action<[channel: string, options: Options]>(async (call, channel, options) => {
         const { thread: root, ...filters } = options;
         let query = readFilters(filters, Date.now(), '--');
+        for (const warning of filterWarnings(filters)) call.out.remark(`! --${warning}`);
         if (options.follow && options.limit !== undefined && (root !== undefined || goesForwards(query))) {
           const reason =
             'with --follow, --limit counts the last posts, so it cannot go with --since, --after or --thread';

@@ -1,6 +1,6 @@
 /** What a read of the history asks for, and where its next page begins. */
 import { messageOf, Plane3Error } from '../errors/catalogue.ts';
-import { readPastTime } from '../times.ts';
+import { mayMeanMonths, readPastTime } from '../times.ts';
 import { LAST_TIME, SEARCH_MAX } from '../wire/rail.ts';
 import { agentNamed } from './thread.ts';
 
@@ -87,3 +87,10 @@ export function readFilters(filters: HistoryFilters, now: number, prefix = ''): 
   if (until <= since) refuse('until', `it has to be later than ${prefix}since; a date means the start of that day`);
   return query;
 }
+
+/** The warnings about filters that `readFilters` has accepted, each beginning with the filter's name. */
+export const filterWarnings = (filters: Pick<HistoryFilters, 'since' | 'until'>): string[] =>
+  (['since', 'until'] as const).flatMap((name) => {
+    const typed = String(filters[name]).trim().slice(0, SEARCH_MAX);
+    return mayMeanMonths(typed) ? `${name} "${typed}": M means minutes, and is no month; for a month, write 30d` : [];
+  });

@@ -80,6 +80,8 @@ describe('the filters of the history', () => {
     ['9:30', new Date(2027, 0, 1, 9, 30).getTime()],
     ['2026/12/30', new Date(2026, 11, 30).getTime()],
     ['2026/1/5 18:00', new Date(2026, 0, 5, 18).getTime()],
+    ['5M', now - 300_000],
+    ['3 M ago', now - 180_000],
     ['1H30M', now - 5_400_000],
     ['5000w', 0],
     [new Date(now), now],
@@ -90,8 +92,6 @@ describe('the filters of the history', () => {
 
   it.each([
     [{ since: 'soon' }, '--since cannot be "soon"'],
-    [{ since: '1M' }, '--since cannot be "1M": M may mean minutes or months'],
-    [{ until: '3 M ago' }, 'minutes or months'],
     [{ since: '25:00' }, 'its time of day is not valid'],
     [{ since: '12' }, '--since cannot be "12": it needs a unit'],
     [{ since: '2026' }, '--since cannot be "2026": it needs a unit'],
