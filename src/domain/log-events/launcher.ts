@@ -48,6 +48,11 @@ export const launcherEvents = defineEvents({
     line: '! up: {reason}; whether its content is complete is unknown',
     meaning: 'The mesh starts and serves what it can read. `cotal doctor` repeats the check.',
   },
+  'up.found': {
+    level: 'warn',
+    line: '! up: found the content of {parts} again; it needs no restore',
+    meaning: 'Only the broker’s description of each of these streams was damaged, and has been written again.',
+  },
   'up.lost': {
     level: 'warn',
     line: '! up: lost for good with {part}: {what}',

@@ -35,6 +35,19 @@ export async function emptiedStreams(store: Store, rows?: MemberRows): Promise<s
   return found.map((name) => `stream ${name}`);
 }
 
+/**
+ * Those of the parts that were just created and have their content all the same. The broker passes over a stream whose `meta.inf`
+ * is damaged, but a new stream of that name takes over its messages.
+ */
+export async function foundAgain(store: Store, created: readonly string[]): Promise<string[]> {
+  const found: string[] = [];
+  for (const part of created.filter((each) => each.startsWith('stream '))) {
+    if (await store.predatesCreation(part.slice('stream '.length))) found.push(part);
+  }
+  const emptied = found.length > 0 ? await emptiedStreams(store) : [];
+  return found.filter((part) => !emptied.includes(part));
+}
+
 /** What the caller has read already, and need not be read again. */
 export interface AlreadyRead {
   readonly rows?: MemberRows;

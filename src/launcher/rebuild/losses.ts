@@ -16,8 +16,10 @@ import { PRINCIPAL, type StoreAccess, withStore } from './store.ts';
 
 const lossesSchema = z.object({
   version: z.literal(1),
-  /** Written before a part is created again: from then on, the store does not show that it was lost. */
-  rebuilding: z.object({ parts: z.array(z.string()), at: z.number() }).optional(),
+  /** Written before a part is created again: from then on, the store does not show that it was lost. `found` had their content. */
+  rebuilding: z
+    .object({ parts: z.array(z.string()), at: z.number(), found: z.array(z.string()).optional() })
+    .optional(),
   /** What could not be rebuilt. */
   lost: z.array(z.object({ part: z.string(), what: z.string(), at: z.number() })),
 });

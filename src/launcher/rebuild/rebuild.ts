@@ -18,7 +18,7 @@ import {
   restoreGrants,
   restoreLifecycles,
 } from './agents.ts';
-import { emptiedStreams, lostConsumers } from './damage.ts';
+import { emptiedStreams, foundAgain, lostConsumers } from './damage.ts';
 import { keepLosses, readLosses } from './losses.ts';
 import { lowerCursors, resetMarks, restoreEntries, restoreMemberships, resumeWriter } from './pending.ts';
 import { PRINCIPAL, type Store, type StoreAccess, withStore } from './store.ts';
@@ -63,7 +63,10 @@ function rebuild(store: Store, options: RebuildOptions): Promise<void> {
   let parts: string[] = [];
   let at = 0;
   const isLost = (part: RefilledPart): boolean => parts.includes(named[part]);
+  let found: string[] = [];
+  const record = (): void => keepLosses(store, { version: 1, lost, rebuilding: { parts, at, found } });
   const lostForGood = (part: string, what: string): void => {
+    if (found.includes(part)) return;
     journal.tell('up.lost', { part, what });
     lost.push({ part, what, at: Date.now() });
   };
@@ -72,15 +75,25 @@ function rebuild(store: Store, options: RebuildOptions): Promise<void> {
     rebuildMachine.provide({
       actors: {
         survey: steps.ask(async () => {
-          parts = [...new Set([...(rebuilding?.parts ?? []), ...(await lostParts(store, options))])];
+          const lostNow = await lostParts(store, options);
+          parts = [...new Set([...(rebuilding?.parts ?? []), ...lostNow])];
+          found = rebuilding?.found?.filter((part) => !lostNow.includes(part)) ?? [];
           if (parts.length === 0) return { type: 'store.whole' };
           return { type: 'store.damaged', lost: (Object.keys(named) as RefilledPart[]).filter(isLost) };
         }),
-        create: steps.do(() => options.create()),
+        create: steps.do(async () => {
+          await options.create();
+          // What an earlier run has created may hold only the posts since then.
+          const created = parts.filter((part) => options.missing.includes(part) && !rebuilding?.parts.includes(part));
+          found.push(...(await foundAgain(store, created)));
+          if (found.length === 0) return;
+          record();
+          journal.tell('up.found', { parts: found.join(', ') });
+        }),
         confirmLoss: steps.do(() => options.confirm?.()),
         recordLoss: steps.do(() => {
           at = rebuilding?.at ?? Date.now();
-          keepLosses(store, { version: 1, lost, rebuilding: { parts, at } });
+          record();
           journal.tell('up.rebuilding', { parts: parts.join(', ') });
         }),
         stopWriters: steps.do(() => stopWriters(store, options)),
@@ -105,6 +118,7 @@ function rebuild(store: Store, options: RebuildOptions): Promise<void> {
         }),
         resumeWriter: steps.do(() => resumeWriter(store)),
         restoreMemberships: steps.do(async () => {
+          if (found.includes(named.members)) return;
           await restoreMemberships(store);
           lostForGood(
             named.members,
@@ -115,7 +129,7 @@ function rebuild(store: Store, options: RebuildOptions): Promise<void> {
         restoreEntries: steps.do(async () => {
           await restoreEntries(store);
           const { messages, last_seq } = await store.state(stream.chat);
-          if (isLost('chat') || messages < last_seq)
+          if ((isLost('chat') && !found.includes(named.chat)) || messages < last_seq)
             lostForGood(named.inbox, 'pending posts that were neither in DLV nor in the history of their channel');
         }),
         restoreConsumers: steps.do(async () =>

@@ -109,10 +109,23 @@ export class Store {
 
   /** A missing stream has the state of a new one. */
   async state(stream: string): Promise<{ messages: number; last_seq: number }> {
-    const isAuth = stream === bucketStream(buckets(this.space).auth);
-    const info = await new StreamStore(isAuth ? this.manager : this.daemon, stream).info();
+    const info = await this.#info(stream);
     if (info.kind === 'refused' && info.code === String(STREAM_NOT_FOUND)) return { messages: 0, last_seq: 0 };
     return must(info, 'reply').value.state;
+  }
+
+  /** Whether the stream has had messages before it was created. False if that cannot be read. */
+  async predatesCreation(stream: string): Promise<boolean> {
+    const info = await this.#info(stream);
+    if (info.kind !== 'reply') return false;
+    const { created = '', state } = info.value;
+    // Agents may post as soon as the stream exists, but nothing removes a message during a rebuild.
+    return state.messages === 0 ? state.last_seq > 0 : Date.parse(state.first_ts ?? '') < Date.parse(created);
+  }
+
+  #info(stream: string): ReturnType<StreamStore['info']> {
+    const isAuth = stream === bucketStream(buckets(this.space).auth);
+    return new StreamStore(isAuth ? this.manager : this.daemon, stream).info();
   }
 
   async *messages(stream: string, from = 0): AsyncGenerator<StoredMessage> {

@@ -49,6 +49,7 @@ const infoSchema = z.object({
   state: z.object({
     first_seq: z.number(),
     last_seq: z.number(),
+    first_ts: z.string().optional(),
     last_ts: z.string().optional(),
     messages: z.number(),
     num_subjects: z.number().optional(),
