@@ -1,7 +1,7 @@
 /** The lock of one run of `cotal up` on its workspace, and the wait for another container that has the workspace. */
 import type { LockFact } from '../machines/launcher/launcher.machine.ts';
 import { lockState } from '../services/local/kernel-lock.ts';
-import { storeLockPath, upLockPath } from '../services/local/mesh-locks.ts';
+import { markStart, storeLockPath, upLockPath } from '../services/local/mesh-locks.ts';
 import { reserve } from '../services/local/reservation.ts';
 import type { Journal, Stoppable } from '../services/ports.ts';
 import { meshElsewhere } from './broker-of-root.ts';
@@ -11,10 +11,13 @@ const POLL_MS = 250;
 
 export class RootLock {
   readonly #root: string;
+  readonly #space: string;
   #release: (() => void) | undefined;
+  #endStart: (() => void) | undefined;
 
-  constructor(root: string) {
+  constructor(root: string, space: string) {
     this.#root = root;
+    this.#space = space;
   }
 
   take(): LockFact {
@@ -26,6 +29,7 @@ export class RootLock {
       return host === undefined ? { type: 'lock.held', pid } : { type: 'lock.elsewhere', host };
     }
     this.#release = reservation.release;
+    this.#endStart = markStart({ root: this.#root, space: this.#space });
     // A detached `up` may have left a broker since the first check. From now on, nobody else starts one.
     const host = meshElsewhere(this.#root);
     if (host === undefined) return { type: 'lock.taken' };
@@ -33,7 +37,13 @@ export class RootLock {
     return { type: 'lock.elsewhere', host };
   }
 
+  /** An `up` in the foreground keeps the lock after its start. */
+  endStart(): void {
+    this.#endStart?.();
+  }
+
   release(): void {
+    this.endStart();
     this.#release?.();
     this.#release = undefined;
   }

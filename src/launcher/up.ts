@@ -98,7 +98,7 @@ export function createUp(options: UpOptions) {
   if (isOpen && asked.tls) throw new Plane3Error('up.open-tls', {});
   const mesh = new Mesh({ root, home: options.home, asked, numbers, journal, progress });
   const plane = planeProbe({ mesh, space, timeoutMs: numbers.effectTimeoutMs });
-  const lock = new RootLock(root);
+  const lock = new RootLock(root, space);
   let brokerPid = 0;
   const embedded = embeddedParts(root, space);
   const isWanted = (what: ChildName): boolean => options[what] !== false && embedded[what] === undefined;
@@ -107,6 +107,7 @@ export function createUp(options: UpOptions) {
     what === 'delivery' && options.standby === true && options.delivery !== false;
 
   const reportUp = (standing: Readonly<Partial<Record<ChildName, ChildStatus>>>): void => {
+    lock.endStart();
     const { mode, durability } = mesh.settings;
     if (mode === 'open') journal.tell('up.live-only');
     const { record, starting } = knownProcesses({ root, what: 'delivery', space });

@@ -155,10 +155,14 @@ async function loseRunning({ stream, consumer }: Part): Promise<void> {
   await connection.close();
 }
 
-/** Stops the mesh and removes folders of its streams. Returns their number. */
-async function loseFolders(pattern: string): Promise<number> {
+async function stopMesh(): Promise<void> {
   for (const what of ['delivery', 'manager', 'broker'] as const)
     await stopOf({ ...place, journal: new TestJournal() }, what);
+}
+
+/** Stops the mesh and removes folders of its streams. Returns their number. */
+async function loseFolders(pattern: string): Promise<number> {
+  await stopMesh();
   const folders = globSync(`*/streams/${pattern}`, { cwd: ws.file('broker/store/jetstream') });
   for (const folder of folders) rmSync(ws.file(`broker/store/jetstream/${folder}`), { recursive: true });
   return folders.length;
@@ -233,6 +237,39 @@ it.each([
   expect(await loseFolders(`{${names.join()}}/msgs`)).toBe(names.length);
   const [warning] = await up();
   for (const name of names) expect(warning).toContain(name);
+  await expectDelivery(pending);
+});
+
+it('cotal up calls nothing lost for good if streams have lost only their meta.inf, and their content is still there', async () => {
+  await ran(0, 'channel', 'set', 'team.live', '--class', 'live');
+  await ran(0, 'timer', 'arm', 'kept', '--endpoint', 'flow', '--instance', 'i', '--epoch', '1', '--in', '2d');
+  const pending = await backlog();
+  const history = () => as('bob', async (bob) => (await bob.history(CHANNEL)).items);
+  const before = await history();
+  await stopMesh();
+  const files = globSync(ws.file('broker/store/jetstream/*/streams/*/meta.inf'));
+  for (const file of files) writeFileSync(file, '');
+  const [warning, ...losses] = await up();
+  expect(warning).toContain('stream CHAT_main');
+  expect(losses).toEqual([]);
+  expect(await history()).toEqual(before);
+  await expectDelivery(pending, { mayRepeat: true });
+  await until(async () => (await failing()).length === 0, failing);
+});
+
+it('while cotal up starts and rebuilds, cotal doctor advises only to wait, and after a killed start to start again', async () => {
+  const advice = async () => (await ran(1, 'doctor')).stderr.match(/^→.*/gm);
+  const pending = await backlog();
+  await loseFolders('DLV_main');
+  const starting = ws.start(['up', '--no-manager']);
+  onTestFinished(() => starting.kill('SIGKILL'));
+  await until(() => starting.stderr().includes('rebuilding'), starting.stderr);
+  starting.kill('SIGSTOP');
+  expect(await advice()).toEqual([expect.stringContaining('the mesh is starting')]);
+  starting.kill('SIGKILL');
+  await starting.ended;
+  expect(await advice()).toContainEqual(expect.stringContaining('"cotal up"'));
+  await up();
   await expectDelivery(pending);
 });
 

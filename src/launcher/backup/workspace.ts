@@ -16,6 +16,7 @@ import {
   syncFolders,
   writeAtomic,
 } from '../../services/local/files.ts';
+import { markStart } from '../../services/local/mesh-locks.ts';
 import { readSettings, saveSettings } from '../../services/local/saved-settings.ts';
 import { RESIGNING } from '../../services/local/unfinished.ts';
 import { cotalFolder, hideFromGit } from '../../services/local/workspace.ts';
@@ -94,10 +95,15 @@ export async function unpack(root: string, path: string, manifest: Manifest): Pr
     const copy = restorePath(workspace, 'backup');
     makeFolder(dirname(copy), SECRET_FOLDER);
     hideFromGit(root);
-    copyFile(path, copy, SECRET_FILE);
-    syncFolders(copy, root);
-    keepRestoring(workspace, { version: 1, id: randomUUID(), loaded: [], startedAt: manifest.startedAt });
-    writeFiles(root, manifest, readSettings(root) ?? manifest.settings);
+    const end = markStart(workspace);
+    try {
+      copyFile(path, copy, SECRET_FILE);
+      syncFolders(copy, root);
+      keepRestoring(workspace, { version: 1, id: randomUUID(), loaded: [], startedAt: manifest.startedAt });
+      writeFiles(root, manifest, readSettings(root) ?? manifest.settings);
+    } finally {
+      end();
+    }
   } else if (begun?.startedAt !== manifest.startedAt) throw occupied(workspace, 'this space');
   if ((await spaceKeys({ ...workspace, create: false })).plane === undefined) await addPlaneAccount(workspace);
 }

@@ -1,12 +1,13 @@
 /** What to do about failed checks: one line for each, the first step first. */
 import { brokerLog } from '../../services/local/broker.ts';
-import { logPath } from '../../services/local/process-record.ts';
+import { isStopped, logPath } from '../../services/local/process-record.ts';
 import { isStandby } from '../../services/local/saved-settings.ts';
 import { forContainer, isContainerCommand } from '../container.ts';
 import { lossesPath } from '../rebuild/losses.ts';
 import { type Fact, type FactOptions, hostIn } from './fact.ts';
 import { floodAdvice } from './flood-fact.ts';
 import { roomAdvice } from './room-fact.ts';
+import { UNDER_WAY_FACT } from './under-way.ts';
 
 interface Advice {
   readonly about: RegExp;
@@ -36,6 +37,9 @@ const MORE_FILES = 'raise the hard limit of open files (ulimit -n, LimitNOFILE)'
 
 const CLOCK = 'set the clock that is wrong, and check again: the machines of a mesh may differ by five minutes';
 
+const WAIT =
+  'let it finish, and check again; that takes longer if it has to load a backup, rebuild a part of the store, or wait for a lease';
+
 const FOR_STANDBY: readonly Advice[] = [
   { about: /^certificate\.nodes$/, after: /^credential\./, say: RENEW_NODES },
   NODES,
@@ -46,8 +50,20 @@ const FOR_STANDBY: readonly Advice[] = [
   { about: /^delivery\.(process|lease)$/, say: 'unless it is running, start the daemon: "cotal deliver --standby"' },
 ];
 
+const upIn = (facts: readonly Fact[]): { pid: number } | undefined =>
+  facts.find(({ name }) => name === 'up.process')?.value as { pid: number } | undefined;
+
 const adviceAt = ({ root, space }: FactOptions, facts: readonly Fact[]): readonly Advice[] => {
   const log = (what: 'delivery' | 'manager') => logPath({ root, what, space });
+  /** A process needs no second start if it is starting, or if an `up` in the foreground is about to replace it. */
+  const unlessStarting = (what: 'delivery' | 'manager', say: string): string => {
+    const { record, starting = [] } = Object(facts.find(({ name }) => name === `${what}.process`)?.value);
+    if (starting.length > 0)
+      return `${what} is starting (pid ${starting.join(', ')}), and may have to wait for a lease: check again; if that lasts, the reason is in ${log(what)}`;
+    const up = upIn(facts);
+    if (up === undefined || record === undefined || isStopped({ root, what, space })) return say;
+    return `if the mesh in the foreground (pid ${up.pid}) ran ${what}, it starts it again once the old lease has expired: check again; otherwise ${say}`;
+  };
   const lacksFiles = facts.some(({ name, words }) => name === 'store.writes' && words.includes('too many open files'));
   return [
     { about: /^broker\.process$/, say: 'start the mesh with "cotal up"' },
@@ -154,7 +170,10 @@ const adviceAt = ({ root, space }: FactOptions, facts: readonly Fact[]): readonl
     {
       about: /^delivery\.process$/,
       after: /^broker\.process$/,
-      say: `start the delivery daemon with "cotal up" (after a crash, or while a standby serves: "cotal up --standby"); if it ended by itself, the reason is in ${log('delivery')}`,
+      say: unlessStarting(
+        'delivery',
+        `start the delivery daemon with "cotal up" (after a crash, or while a standby serves: "cotal up --standby"); if it ended by itself, the reason is in ${log('delivery')}`,
+      ),
     },
     {
       about: /^delivery\.(lease|responder|rail)$/,
@@ -164,7 +183,10 @@ const adviceAt = ({ root, space }: FactOptions, facts: readonly Fact[]): readonl
     {
       about: /^manager\.process$/,
       after: /^broker\.process$/,
-      say: `start the manager with "cotal up" (or do without one: "cotal up --no-manager"); if it ended by itself, the reason is in ${log('manager')}`,
+      say: unlessStarting(
+        'manager',
+        `start the manager with "cotal up" (or do without one: "cotal up --no-manager"); if it ended by itself, the reason is in ${log('manager')}`,
+      ),
     },
     {
       about: /^manager\.(lease|rail)$/,
@@ -220,6 +242,8 @@ export function adviceFor(facts: readonly Fact[], workspace: FactOptions): strin
   const isFalse = facts.some(({ ok }) => ok === false);
   const wrong = facts.filter(({ ok }) => (isFalse ? ok === false : ok === null));
   if (wrong.some(({ name }) => name === 'broker.clock')) return [CLOCK];
+  const underWay = facts.find(({ name }) => name === UNDER_WAY_FACT);
+  if (underWay && wrong.length > 0) return [`${underWay.words}: ${WAIT}`];
   if (facts.some(({ name, ok }) => name === 'cluster.disks' && ok === false)) return [NODES_OVER];
   const host = hostIn(facts);
   if (host !== undefined && wrong.some(({ name }) => name === 'broker.answers')) {
@@ -234,7 +258,7 @@ export function adviceFor(facts: readonly Fact[], workspace: FactOptions): strin
   const others = (isStandby(workspace.root) ? FOR_STANDBY : adviceAt(workspace, facts))
     .filter((each) => concerns(each.about) && !concerns(each.after) && (each !== NODES || first.length === 0))
     .map(({ say, ifUnknown = say }) => (isFalse ? say : ifUnknown));
-  const up = facts.find(({ name }) => name === 'up.process')?.value as { pid: number } | undefined;
+  const up = upIn(facts);
   const advice = [...new Set([...first, ...others, ...floodAdvice(facts)])];
   return up !== undefined && isContainerCommand(up.pid) ? advice.map(forContainer) : advice;
 }

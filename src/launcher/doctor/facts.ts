@@ -56,6 +56,7 @@ import { roomFacts } from './room-fact.ts';
 import { standbyFacts } from './standby-facts.ts';
 import { layoutFact, shortfallFacts, writesFact } from './store-facts.ts';
 import { timersFacts } from './timers-fact.ts';
+import { underWayFact } from './under-way.ts';
 
 const PRINCIPAL = 'local.doctor';
 const ASK_MS = 2_000;
@@ -63,6 +64,14 @@ const ASK_MS = 2_000;
 type Role = 'manager' | 'operator' | 'provisioner' | 'scheduler' | 'health';
 
 export async function factsOf(options: FactOptions): Promise<Fact[]> {
+  // A start may end or begin during the checks.
+  const before = underWayFact(options);
+  const facts = await checkAll(options);
+  const underWay = underWayFact(options) ?? before;
+  return underWay ? [underWay, ...facts] : facts;
+}
+
+async function checkAll(options: FactOptions): Promise<Fact[]> {
   const { root, space } = options;
   const settings = readSettings(root);
   if (settings && isStandby(root)) return standbyFacts(options, settings, (each) => owedFact(each, space));

@@ -1,17 +1,29 @@
 /**
- * The two locks of a workspace's mesh, and what they say about processes that this one cannot see.
+ * The locks of a workspace's mesh, and what they say about processes that this one cannot see.
  *
  *   .cotal/up.lock            a reservation: one `cotal up` at a time. Only its holder starts a broker.
+ *   .cotal/start.<key>.lock   a reservation that bars nobody: it shows that a start or a restore of the space is under way.
  *   .cotal/broker/store.lock  a kernel lock that the broker has inherited. The file is never removed or replaced.
  */
 import { join } from 'node:path';
+import { spaceKey } from '../../domain/names.ts';
 import { lockState } from './kernel-lock.ts';
 import { searchBrokers } from './process-search.ts';
-import { holderOf } from './reservation.ts';
+import { holderOf, reserve } from './reservation.ts';
 import { brokerFolder, cotalFolder } from './workspace.ts';
 
 export const upLockPath = (root: string): string => join(cotalFolder(root), 'up.lock');
 export const storeLockPath = (root: string): string => join(brokerFolder(root), 'store.lock');
+
+type Workspace = { readonly root: string; readonly space: string };
+export const startLockPath = ({ root, space }: Workspace): string =>
+  join(cotalFolder(root), `start.${spaceKey(space)}.lock`);
+
+/** Shows that a start or a restore is under way, until the result is called or this process ends. */
+export function markStart(workspace: Workspace): () => void {
+  const reservation = reserve(startLockPath(workspace));
+  return reservation.kind === 'taken' ? reservation.release : () => {};
+}
 
 /**
  * The host name of another container or machine in which the mesh runs, starts or stops; undefined if there is none.

@@ -20,6 +20,16 @@ it('cotal doctor advises only "cotal up" when a stopped broker or daemon makes s
   expect(advice(...DELIVERY)).toEqual([expect.stringContaining('start the delivery daemon with "cotal up"')]);
 });
 
+it.each(['delivery', 'manager'])('cotal doctor advises no second start of a %s process that is starting', (what) => {
+  const facts = [fact(`${what}.process`, false, { record: 'stale', starting: [71] }, '')];
+  expect(adviceFor(facts, place)).toEqual([expect.stringMatching(/is starting \(pid 71\).*check again/)]);
+  const crashed = [
+    fact('up.process', true, { pid: process.pid }, ''),
+    fact(`${what}.process`, false, { record: 'stale' }, ''),
+  ];
+  expect(adviceFor(crashed, place)).toEqual([expect.stringMatching(/^if the mesh in the foreground.*starts it again/)]);
+});
+
 it('cotal doctor points to the manager’s log, once, when several checks of the manager fail', () => {
   expect(advice('manager.lease', 'manager.rail')).toEqual([
     expect.stringContaining('/mesh/.cotal/manager.6d61696e.log'),

@@ -1,0 +1,16 @@
+/** A start or a restore that has not ended yet. Many checks fail meanwhile, and none of them is a fault. */
+import { existsSync } from 'node:fs';
+import { startLockPath } from '../../services/local/mesh-locks.ts';
+import { holderNow } from '../../services/local/reservation.ts';
+import { restorePath } from '../backup/workspace.ts';
+import { type Fact, type FactOptions, fact } from './fact.ts';
+
+export const UNDER_WAY_FACT = 'mesh.starting';
+
+/** Undefined if nothing is under way. */
+export function underWayFact(workspace: FactOptions): Fact | undefined {
+  const pid = holderNow(startLockPath(workspace));
+  if (pid === undefined) return undefined;
+  const work = existsSync(restorePath(workspace, 'backup')) ? 'a backup is being restored' : 'the mesh is starting';
+  return fact(UNDER_WAY_FACT, true, { pid }, `${work} (pid ${pid})`);
+}
