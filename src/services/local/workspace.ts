@@ -2,10 +2,11 @@
  * The folders of a workspace, and its root: the named folder, or the nearest one with a `.cotal`, from the current
  * directory upwards.
  */
-import { constants, readdirSync, statSync, writeFileSync } from 'node:fs';
+import { constants, existsSync, readdirSync, realpathSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { spaceKey } from '../../domain/names.ts';
+import { cotalHome } from './nats-binary.ts';
 import { mayUse } from './ownership.ts';
 import { openSync, withOpen } from './workspace-fs.ts';
 
@@ -30,14 +31,26 @@ export function hideFromGit(root: string): void {
   }
 }
 
-/** What belongs to the user is in a `.cotal`, too: that of the home directory, unless COTAL_HOME names another. */
-const OF_THE_USER = /^(bin|exported|meshes|hosted-tokens\.json)/;
+/** By these names, the user's folder is also recognized under another HOME, as after `sudo`. */
+const OF_THE_USER = /^(bin|exported|mcp|meshes|sessions|hosted-tokens\.json)/;
 
-/** Whether the folder has a `.cotal` with more in it than what belongs to the user. */
-function isRoot(folder: string): boolean {
+/** Keys, a broker's settings, or a standby's credential. A command that has found no mesh leaves none of these. */
+const isOfMesh = (folder: string, name: string): boolean =>
+  name === 'auth' || name === 'broker' || existsSync(join(folder, name, 'delivery.creds'));
+
+/** What belongs to the user is in a `.cotal`, too: that of the home directory, unless COTAL_HOME names another. */
+function isUsersFolder(folder: string): boolean {
+  const identityOf = (path: string): string => (existsSync(path) ? realpathSync(path) : path);
+  return [cotalHome(), cotalHome({})].map(identityOf).includes(identityOf(folder));
+}
+
+/** Whether the folder has a `.cotal`. The user's own counts only if it has a mesh, or is named and still unused. */
+function isRoot(root: string, { isNamed = false } = {}): boolean {
+  const folder = cotalFolder(root);
   try {
-    const names = readdirSync(cotalFolder(folder));
-    return names.length === 0 || names.some((name) => !OF_THE_USER.test(name));
+    const names = readdirSync(folder);
+    if (names.some((name) => isOfMesh(folder, name))) return true;
+    return !names.some((name) => OF_THE_USER.test(name)) && (isNamed || !isUsersFolder(folder));
   } catch (error) {
     return (error as NodeJS.ErrnoException).code === 'EACCES';
   }
@@ -59,7 +72,7 @@ export function nearestRoot(from: string): string | undefined {
 export function workspaceRoot(root: string | undefined): string {
   if (root !== undefined) {
     const directory = resolve(root);
-    if (!isRoot(directory)) throw new Plane3Error('place.root', { directory });
+    if (!isRoot(directory, { isNamed: true })) throw new Plane3Error('place.root', { directory });
     return directory;
   }
   const found = nearestRoot(process.cwd());

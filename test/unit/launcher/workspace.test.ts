@@ -23,6 +23,17 @@ it('the search for a workspace skips a .cotal folder in the home directory until
   expect(nearestRoot(project)).toBe(join(home, 'project'));
 });
 
+it.each([
+  [['sessions', 'mcp'], false],
+  [['sessions', '.gitignore', 'delivery.6d61696e.stopped', 'space.6d61696e', 'up.lock'], false],
+  [['sessions', 'auth'], true],
+  [['sessions', 'space.6d61696e/delivery.creds'], true],
+  [['.gitignore'], true],
+])('a .cotal with %j is a workspace: %s', (names, isWorkspace) => {
+  for (const name of names) mkdirSync(join(home, '.cotal', name), { recursive: true });
+  expect(nearestRoot(home) === home).toBe(isWorkspace);
+});
+
 it('a broker’s ports file is found in a directory whose name has glob characters', () => {
   const root = join(home, 'app [id] {a,b}');
   mkdirSync(brokerFolder(root), { recursive: true });
