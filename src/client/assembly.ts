@@ -20,6 +20,7 @@ import { Jobs } from './asking/jobs.ts';
 import { ReplyListeners } from './asking/reply-listeners.ts';
 import { TakenReplies } from './asking/taken-replies.ts';
 import { inThisContext } from './call-context.ts';
+import { withDamageNamed } from './creds-file.ts';
 import { Daemon } from './daemon.ts';
 import { type Ignored, ignoredFor } from './ignored.ts';
 import { Lookups } from './lookups.ts';
@@ -131,11 +132,12 @@ export interface Assembly extends Parts {
 /** @throws as `connectAgent`. */
 export async function connect(options: AgentOptions): Promise<Connected> {
   checkAgentOptions(options);
-  const { credential, identity, broker } = await abortably(options.signal, () => whoIs(options));
+  const { identity, file } = await abortably(options.signal, () => whoIs(options));
+  const { credential, broker } = file ?? {};
   const { url = broker?.url, timeoutMs = TIMEOUT_MS } = options;
   if (!url)
     throw new Plane3Error('client.credential', {
-      reason: 'it names no servers; give a url, or use "cotal agent export"',
+      reason: 'it names no servers; give a url, or use a file of "cotal agent export" that is not cut off or damaged',
     });
   const tls = options.tls?.caFile === undefined ? (broker?.tls ?? options.tls) : options.tls;
   const name = options.name ?? identity.member.actor;
@@ -145,7 +147,7 @@ export async function connect(options: AgentOptions): Promise<Connected> {
     name,
     timeoutMs,
     ...(credential === undefined ? {} : { credential }),
-    ...(typeof options.creds === 'function' && { reread: async () => (await whoIs(options)).credential }),
+    ...(typeof options.creds === 'function' && { reread: async () => (await whoIs(options)).file?.credential }),
     ...(tls === undefined ? {} : { tls }),
   });
   try {
@@ -154,7 +156,8 @@ export async function connect(options: AgentOptions): Promise<Connected> {
   } catch (error) {
     // A connection attempt cannot be cancelled, so a connection that opens after the abort is closed here.
     opening.then((link) => link.close()).catch(() => undefined);
-    throw error;
+    const used = { url: options.url === undefined, ca: options.tls?.caFile === undefined };
+    throw file === undefined ? error : withDamageNamed(error, file, used);
   }
 }
 

@@ -1,13 +1,13 @@
 /** The options of `connectAgent`, and how the agent's identity is derived from them. */
 
 import type { InspectionEvent, Observer } from 'xstate';
-import { type AgentBroker, brokerIn } from '../domain/client/agent-file.ts';
 import { type AgentIdentity, readIdentity } from '../domain/client/agent-identity.ts';
 import { Plane3Error } from '../domain/errors/catalogue.ts';
 import { parseSpace, parseToken } from '../domain/names.ts';
-import { type Credential, readCreds } from '../services/credential.ts';
+import { encodingOf } from '../services/local/bounded-reads.ts';
 import type { Journal } from '../services/ports.ts';
 import { aNumber, aWait, checkArgument, checkOptions, orDigits } from './check-options.ts';
+import { type CredsFile, readCredsFile } from './creds-file.ts';
 import type { Standing } from './membership/memberships.ts';
 import type { WatchIntervals } from './membership/plane-watch.ts';
 import type { Tracing } from './tracing/tracing.ts';
@@ -83,27 +83,23 @@ export function checkAgentOptions(options: AgentOptions): void {
 const OPEN_UID = 'open'.padEnd(26, '0');
 
 /** @throws Plane3Error `client.credential` or `credential.unreadable` if the text is not an agent's credential. */
-export async function whoIs({
-  creds,
-  open,
-}: AgentOptions): Promise<{ credential?: Credential; identity: AgentIdentity; broker?: AgentBroker | undefined }> {
+export async function whoIs({ creds, open }: AgentOptions): Promise<{ identity: AgentIdentity; file?: CredsFile }> {
   if (open !== undefined) {
     const member = { owner: 'local', actor: parseToken(open.name), uid: OPEN_UID };
     return { identity: { space: parseSpace(open.space), member } };
   }
-  const text = await credsText(creds);
-  const credential = readCreds(text, '(creds)');
-  const identity = readIdentity(credential.claims);
+  const file = readCredsFile(await credsText(creds));
+  const identity = readIdentity(file.credential.claims);
   if (identity === undefined) {
     throw new Plane3Error('client.credential', { reason: 'its rights name no durable of its own' });
   }
-  return { credential, identity, broker: brokerIn(text) };
+  return { identity, file };
 }
 
 async function credsText(creds: AgentOptions['creds']): Promise<string> {
   const given = typeof creds === 'function' ? await creds() : creds;
   if (typeof given === 'string') return given;
-  if (given instanceof Uint8Array) return new TextDecoder().decode(given);
+  if (given instanceof Uint8Array) return new TextDecoder(encodingOf(Buffer.from(given))).decode(given);
   const reason = given === undefined ? 'there is none' : 'creds must be text, a Buffer, or a function that returns one';
   throw new Plane3Error('client.credential', { reason });
 }

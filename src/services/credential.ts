@@ -97,9 +97,9 @@ export function signJwt(claims: object, signer: SigningPair): string {
   return `${text}.${signText(signer, text)}`;
 }
 
-/** True if `signature` (base64url) is this user key's valid signature of the text. Malformed input gives false. */
-export function isSignedBy(userKey: string, text: string, signature: string): boolean {
-  const raw = readPublicKey('user', userKey);
+/** True if `signature` (base64url) is this key's valid signature of the text. Malformed input gives false. */
+export function isSignedBy(publicKey: string, text: string, signature: string, kind: KeyKind = 'user'): boolean {
+  const raw = readPublicKey(kind, publicKey);
   const bytes = Buffer.from(signature, 'base64url');
   if (raw === undefined || bytes.length !== 64) return false;
   const key = createPublicKey({ key: Buffer.concat([SPKI, raw]), format: 'der', type: 'spki' });
@@ -115,10 +115,11 @@ export interface Credential {
   readonly pair: SigningPair;
 }
 
-const SECTION = /-----BEGIN ([A-Z ]+)-----\s*([A-Za-z0-9._-]+)\s*-+END \1-+/g;
+/** A value may be wrapped into several lines. */
+const SECTION = /-----BEGIN ([A-Z ]+)-----([\w.\s-]+?)-{3,}END \1-+/g;
 
 const sectionsOf = (text: string): Map<string | undefined, string> =>
-  new Map([...text.matchAll(SECTION)].map((match) => [match[1], match[2] ?? '']));
+  new Map([...text.matchAll(SECTION)].map((match) => [match[1], match[2]?.replace(/\s/g, '') ?? '']));
 
 /** The claims in the text of a creds file. Its key is not checked, which takes most of the time of `readCreds`. */
 export const claimsInCreds = (text: string): UserClaims | undefined =>

@@ -1,6 +1,6 @@
 /** `cotal agent export`: writes the one file that an agent needs on another machine. */
 import { resolve } from 'node:path';
-import { agentFileText, brokerIn } from '../../domain/client/agent-file.ts';
+import { agentFileText, brokerIn, unpasted } from '../../domain/client/agent-file.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { brokerFromOutside, certificateWarning, checkCredential } from '../../launcher/cluster/handout.ts';
 import { readIfThere, SECRET_FILE, SECRET_FOLDER, writeAtomic } from '../../services/local/files.ts';
@@ -26,7 +26,8 @@ export const define: Define = (command, frame) => {
         const creds = agentCreds(workspace, name, address);
         const file = resolve(flags.out ?? `${actorNamed(name)}.creds`);
         const before = readIfThere(file);
-        if (before && brokerIn(before) === undefined) throw new Plane3Error('cluster.occupied', { out: file });
+        if (before && brokerIn(unpasted(before)) === undefined)
+          throw new Plane3Error('cluster.occupied', { out: file });
         const unchecked = await checkCredential({ ...workspace, principal, creds, url: address.url });
         writeAtomic(file, agentFileText(creds, broker), SECRET_FILE, SECRET_FOLDER);
         if (unchecked !== undefined) call.out.remark(`! It is unknown whether the servers accept it: ${unchecked}`);

@@ -4,7 +4,6 @@ import { accountOf } from '../../domain/auth/claims.ts';
 import { readIdentity } from '../../domain/client/agent-identity.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { principalOf } from '../../domain/names.ts';
-import { readCreds } from '../../services/credential.ts';
 import { findMesh } from '../../services/local/mesh-registry.ts';
 import { agentCredsPath, openCreds } from '../../services/local/mint.ts';
 import { applicationOf, gemini } from '../../session/applications.ts';
@@ -71,7 +70,7 @@ function agentOf(
   const record = workspace && findMesh(workspace);
   if (record !== undefined && record.accountKey === undefined) throw new Plane3Error('mesh.open', record);
   const path = workspace ? agentCredsPath(workspace, principalNamed(as, workspace)) : resolve(as);
-  const claims = (workspace ? openCreds(path) : readCreds(exported(path), path))?.claims;
+  const claims = (workspace ? openCreds(path) : exported(path).credential)?.claims;
   const identity = claims && readIdentity(claims);
   if (!claims || !identity) throw new Plane3Error('agent.no-credential', { name: as, path });
   const { space, member } = identity;

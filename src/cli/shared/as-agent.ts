@@ -2,8 +2,8 @@
 
 import { existsSync } from 'node:fs';
 import { type Agent, type AgentOptions, connectAgent } from '../../client/client.ts';
+import { type CredsFile, damaged, readCredsFile } from '../../client/creds-file.ts';
 import { passingOn } from '../../client/tracing/tracing.ts';
-import { brokerIn } from '../../domain/client/agent-file.ts';
 import { traceInVariables } from '../../domain/client/trace.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { type LogName, logCatalogue, operatorLine } from '../../domain/log-events/catalogue.ts';
@@ -47,7 +47,10 @@ async function connectAs(
 ): Promise<{ agent: Agent; workspace: Workspace }> {
   const usual = { journal: warningsOf(call.out), timeoutMs: TIMEOUT_MS, tracing: passingOn(undefined), ...more };
   if (isAgentFile(name)) {
-    const agent = await connectAgent({ creds: () => exported(name), ...usual });
+    const agent = await connectAgent({ creds: () => exported(name).text, ...usual }).catch((error: unknown) => {
+      const isOfFile = error instanceof Plane3Error && error.is('credential.unreadable');
+      throw isOfFile ? new Plane3Error('credential.unreadable', { ...error.facts, path: name }) : error;
+    });
     return { agent, workspace: { root: exportedRoot(), space: agent.space } };
   }
   const workspace = call.workspace();
@@ -63,12 +66,13 @@ async function connectAs(
   return { agent, workspace };
 }
 
-/** The text of a file of `cotal agent export`. */
-export function exported(path: string): string {
+/** Reads a file of `cotal agent export`. */
+export function exported(path: string): CredsFile {
   const text = readIfThere(path, 1);
-  if (text !== undefined && brokerIn(text) !== undefined) return text;
-  const reason = text === undefined ? 'there is no such file' : 'it is not a file of "cotal agent export"';
-  throw new Plane3Error('credential.unreadable', { path, reason });
+  if (text === undefined) throw new Plane3Error('credential.unreadable', { path, reason: 'there is no such file' });
+  const file = readCredsFile(text, path);
+  if (file.broker === undefined) throw damaged(path, 'it lacks the line "Servers:" that "cotal agent export" writes');
+  return file;
 }
 
 /** Events that the command's own output already covers. */

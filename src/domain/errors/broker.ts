@@ -60,7 +60,7 @@ export const brokerErrors = defineErrors({
   'credential.unreadable': {
     kind: 'refuse',
     template: 'cannot read the credential {path}: {reason}',
-    help: 'Nothing was sent. Issue the credential again.',
+    help: 'Nothing was sent. If the file is a copy, copy it again, whole and as a file. Otherwise issue the credential again.',
   },
   'credential.too-large': {
     kind: 'refuse',
