@@ -402,6 +402,14 @@ it('the installed package loads every command on Node.js 20, and hosted serve sa
   expect(existsSync(db)).toBe(false);
 });
 
+it('on Node.js 18, the installed command names the version that it needs', async () => {
+  const env = { PATH: `${dirname(findNode('18.20'))}${delimiter}${process.env.PATH}` };
+  for (const command of ['up', 'status']) {
+    const { code, stderr } = await ws.run([command], { env });
+    expect([code, stderr]).toEqual([1, expect.stringMatching(`needs Node.js ${oldest} or later, but .* is v18`)]);
+  }
+});
+
 const postJson = async (url: string, key: string, body: object): Promise<number> =>
   (await fetch(url, { method: 'POST', headers: { authorization: `Bearer ${key}` }, body: JSON.stringify(body) }))
     .status;
