@@ -20,7 +20,14 @@ const commands = example.replace(/^bin\/| +#.*/gm, '').trim();
 const server = await findNatsServer({ progress: (line) => process.stderr.write(`• ${line}\n`) });
 const cwd = realpathSync(mkdtempSync(join(tmpdir(), 'plane3-terminal-')));
 const PATH = `${resolve('bin')}:${process.env.PATH}`;
-const env = { ...process.env, PATH, COTAL_HOME: join(cwd, 'home'), COTAL_NATS_SERVER: server.path, NO_COLOR: '1' };
+const env = {
+  ...process.env,
+  PATH,
+  COTAL_ROOT: '',
+  COTAL_HOME: join(cwd, 'home'),
+  COTAL_NATS_SERVER: server.path,
+  NO_COLOR: '1',
+};
 
 let screen = '';
 /** Resolves when the command has ended, or with `&` when it has first printed something. */

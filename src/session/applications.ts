@@ -8,8 +8,13 @@ import { Plane3Error } from '../domain/errors/catalogue.ts';
 export const COTAL = fileURLToPath(new URL('../../bin/cotal', import.meta.url));
 const PLUGIN = fileURLToPath(new URL('plugin', import.meta.url));
 
-/** Codex remembers its trust in a hook by the hook's text, and Gemini CLI has it in its settings: do not change it. */
-export const HOOK_COMMAND = 'test -z "$COTAL_SESSION" || exec /bin/sh "$COTAL_SESSION/hook"';
+/**
+ * Codex remembers its trust in a hook by the hook's text, and Gemini CLI has it in its settings: do not change it.
+ * It always exits with 0, because another code can block the prompt. Once a session's folder is gone, another user
+ * could make one of that name, hence `-O`. `cat` saves the application from writing to a closed pipe.
+ */
+export const HOOK_COMMAND =
+  'test -O "$COTAL_SESSION" && /bin/sh "$COTAL_SESSION/hook" 2>/dev/null || cat >/dev/null || true';
 
 /** The prompt that wakes Codex. The notice is added when the turn starts, which can be much later. */
 export const WAKE_PROMPT = 'plane3: posts are waiting for you.';

@@ -1,5 +1,5 @@
 /** Runs an application as a session of an agent: binds the effects of the machine `session`. */
-import { closeSync } from 'node:fs';
+import { closeSync, existsSync } from 'node:fs';
 import { createActor, toPromise } from 'xstate';
 import { Plane3Error } from '../domain/errors/catalogue.ts';
 import { sessionMachine } from '../machines/session/session.machine.ts';
@@ -18,6 +18,8 @@ export interface SessionSetting {
   readonly command: readonly string[];
   /** The options with which a command of `cotal` acts as the agent. */
   readonly place: { readonly as: string; readonly root?: string; readonly space?: string };
+  /** Further variables for the application. */
+  readonly variables: Readonly<Record<string, string>>;
   readonly notices: SessionNotices;
   /** Prints a line. It is not called while the application has the terminal. */
   say(line: string): void;
@@ -68,7 +70,7 @@ export async function runSession(setting: SessionSetting): Promise<number> {
     return runApplication(
       [program, ...application.words(mcp), ...words],
       // With GEMINI_CLI, our hook would take the application for a nested one.
-      { ...process.env, ...variables, COTAL_SESSION: folder, GEMINI_CLI: undefined },
+      { ...process.env, ...variables, ...setting.variables, COTAL_SESSION: folder, GEMINI_CLI: undefined },
       folder,
     );
   }
@@ -87,6 +89,7 @@ export async function runSession(setting: SessionSetting): Promise<number> {
       runApplication: ask(async () => ({ type: 'application.exited', exitCode: await run().catch(keepFailure) })),
       wake: ask((_input, signal) => conversation.wake(signal)),
       close: ask(async () => {
+        if (socket && !existsSync(socket.folder)) say(`! ${socket.folder} was removed, so no hook could give a notice`);
         socket?.close();
         if (descriptor !== undefined) closeSync(descriptor);
         const trouble = await notices.stop();

@@ -1,10 +1,11 @@
 /** `cotal session` as a command, and its hooks. `test/applications` has the real applications. */
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { beforeAll, expect, it } from 'vitest';
 import { addAgent } from '../../src/manager/embed.ts';
 import { HOOK_COMMAND, WAKE_PROMPT } from '../../src/session/applications.ts';
 import { reportTools } from '../../src/session/hook-socket.ts';
+import { COTAL } from '../support/cli.ts';
 import { reuseProcess } from '../support/reused-process.ts';
 import { RunningMesh } from '../support/running-mesh.ts';
 import { install, startLine } from '../support/sessions.ts';
@@ -145,8 +146,82 @@ it('Codex is woken through its queue, and a wake starts a turn only for a notice
   });
 });
 
-it('the hook does nothing outside of a session', async () => {
-  expect(await hook('', { hook_event_name: 'AfterTool', session_id: 'one' })).toBe('');
+it('the hook does nothing, and exits with 0, outside of a session and if its session is gone or broken', async () => {
+  const input = { hook_event_name: 'AfterTool', session_id: 'one' };
+  const folder = join(ws.folder, 'former');
+  for (const gone of ['', folder]) expect(await hook(gone, input)).toBe('');
+  mkdirSync(folder);
+  expect(await hook(folder, input)).toBe('');
+  for (const script of ['exec /removed/node', 'exec "cut', 'kill -KILL $$']) {
+    writeFileSync(join(folder, 'hook'), script);
+    expect(await hook(folder, input), script).toBe('');
+  }
+});
+
+it('a session whose folder was removed says so at its end', async () => {
+  install(ws, 'codex', 'rm -r "$COTAL_SESSION"');
+  expect(await run('cotal session --as ann -- codex')).toMatchObject({
+    code: 0,
+    stderr: expect.stringContaining('was removed, so no hook could give a notice'),
+  });
+});
+
+it('the Gemini entry of 0.11.0 starts a session whose hooks work, and the session prints the new entry', async () => {
+  const command = 'test -z "$COTAL_SESSION" || exec /bin/sh "$COTAL_SESSION/hook"';
+  const hooks = [{ hooks: [{ type: 'command', command }] }];
+  const place = [
+    '--root',
+    `\${COTAL_ROOT:-${ws.root}}`,
+    '--space',
+    `\${COTAL_SPACE:-main}`,
+    '--as',
+    `\${COTAL_AS:-ann}`,
+  ];
+  const args = ['mcp', '--child', '--confirm', 'explicit', ...place];
+  const mcpServers = { plane3: { command: COTAL, args, env: { COTAL_JOB: '$COTAL_JOB' }, trust: true } };
+  const old = { mcpServers, hooks: { BeforeAgent: hooks, AfterTool: hooks, AfterAgent: hooks } };
+  const env = { GEMINI_CLI_HOME: join(ws.folder, 'released') };
+  const settings = join(env.GEMINI_CLI_HOME, '.gemini', 'settings.json');
+  mkdirSync(dirname(settings), { recursive: true });
+  writeFileSync(settings, JSON.stringify(old, undefined, 2));
+  install(ws, 'gemini', `echo '{"hook_event_name":"AfterTool","session_id":"one"}' | sh -c '${command}'`);
+
+  const { code, stdout, stderr } = await run('cotal session --as ann -- gemini', env);
+  expect([code, JSON.parse(stdout), stderr]).toEqual([0, {}, expect.stringContaining(`${settings} are outdated`)]);
+  const [entry] = /^\{.*^\}/ms.exec(stderr);
+  expect(JSON.parse(entry)).toMatchObject({
+    mcpServers,
+    hooks: { AfterTool: [{ hooks: [{ command: HOOK_COMMAND }] }] },
+  });
+  writeFileSync(settings, entry);
+  expect((await run('cotal session --as ann -- gemini', env)).stderr).not.toContain('outdated');
+});
+
+it('in a session, an operator’s command that changes something is refused where it does not mean that mesh', async () => {
+  const [other, empty, began] = ['other', 'began-not', 'began'].map((name) => join(ws.folder, name));
+  for (const folder of [join(other, '.cotal'), empty, join(began, 'below')]) mkdirSync(folder, { recursive: true });
+  const [refused, passed] = [/"cotal session" has set COTAL_ROOT.*--root/s, /^0 /];
+  const describe = 'cotal channel set team.here --description here';
+  const cases = [
+    [other, 'cotal down', refused],
+    [other, 'cotal agent retire alice', refused],
+    [other, 'cotal doctor --fix', refused],
+    [other, 'cotal deliver', refused],
+    [empty, 'cotal up --detach', refused],
+    [other, 'cotal agent list', /^0 .*alice/s],
+    [other, 'cotal parked', passed],
+    [other, `${describe} --root "$COTAL_ROOT"`, passed],
+    [empty, `COTAL_ROOT=${other} cotal down`, /^0 .*was not running/s],
+    [ws.root, describe, passed],
+    [join(began, 'below'), describe, passed],
+  ];
+  const lines = cases.map(([folder, line]) => `said=$(cd ${folder} && ${line} 2>&1); printf '%s %s\\0' $? "$said"`);
+  install(ws, 'claude', lines.join('\n'));
+  const { stdout } = await run(`sh -c 'cd ${began} && exec cotal session --root ${ws.root} --as ann -- claude'`);
+  expect(stdout.split('\0').slice(0, -1)).toEqual(cases.map(([, , wanted]) => expect.stringMatching(wanted)));
+
+  install(ws, 'claude', `cd ${other} && ${describe}`);
+  expect(await run('cotal session --as ann -- claude', { COTAL_ROOT: ws.root })).toMatchObject({ code: 0 });
 });
 
 it('Gemini CLI is started only once its settings have the printed entry, and its hooks keep to --max-wakes', async () => {

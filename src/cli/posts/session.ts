@@ -7,7 +7,7 @@ import { principalOf } from '../../domain/names.ts';
 import { findMesh } from '../../services/local/mesh-registry.ts';
 import { agentCredsPath, openCreds } from '../../services/local/mint.ts';
 import { applicationOf, gemini } from '../../session/applications.ts';
-import { geminiEntry, geminiSettingsPath, hasGeminiEntry } from '../../session/gemini-entry.ts';
+import { geminiEntry, geminiSettingsPath, hasGeminiEntry, outdatedGeminiSettings } from '../../session/gemini-entry.ts';
 import { SessionNotices } from '../../session/notices.ts';
 import { runSession, type SessionSetting } from '../../session/session.ts';
 import { whyNotRunnable } from '../../work/runnable.ts';
@@ -15,6 +15,7 @@ import { exported, isAgentFile } from '../shared/as-agent.ts';
 import type { ExitCode } from '../shared/failure.ts';
 import { type Call, type Define, examples } from '../shared/frame.ts';
 import { principalNamed } from '../shared/open-mesh.ts';
+import { sessionRootVariables } from '../shared/session-root.ts';
 import { listenerAs, maxWakesOption } from './listen.ts';
 
 interface Options {
@@ -47,19 +48,29 @@ export const define: Define = (command, frame) => {
         const reason = whyNotRunnable(program);
         if (reason !== undefined) throw new Plane3Error('session.program', { program, reason });
         const { agent, place } = agentOf(call, as);
-        if (application === gemini && !hasGeminiEntry()) {
-          const entry = geminiEntry({ root: process.cwd(), space: agent.space, ...place });
-          call.out.answer({ entry }, JSON.stringify(entry, undefined, 2));
-          throw new Plane3Error('session.entry', { path: geminiSettingsPath(), principal: agent.principal });
-        }
+        if (application === gemini) checkGeminiEntry(call, { agent, place });
         const notices = new SessionNotices((own) => listenerAs(call, as, { maxWakes, ...own }));
         const say = (line: string): void => call.out.remark(line);
-        return (await runSession({ agent, application, command: words, place, notices, say })) as ExitCode;
+        const variables = sessionRootVariables(place.root);
+        return (await runSession({ agent, application, command: words, place, variables, notices, say })) as ExitCode;
       }),
     );
   command.addHelpText('after', ABOUT);
   examples(command, 'cotal session --as ann -- claude', 'cotal session --as bob -- codex resume --last');
 };
+
+/** Prints the entry if the settings have none, or an outdated one. @throws Plane3Error `session.entry` for none. */
+function checkGeminiEntry({ out }: Call, { agent, place }: ReturnType<typeof agentOf>): void {
+  const entry = geminiEntry({ root: process.cwd(), space: agent.space, ...place });
+  const text = JSON.stringify(entry, undefined, 2);
+  if (!hasGeminiEntry()) {
+    out.answer({ entry }, text);
+    throw new Plane3Error('session.entry', { path: geminiSettingsPath(), principal: agent.principal });
+  }
+  const path = outdatedGeminiSettings();
+  if (path === undefined) return;
+  out.remark(`${text}\n! our hooks in ${path} are outdated, and can block every prompt; replace them by those above`);
+}
 
 /** Reads the agent from its credential, so that a session can start while the mesh is down. */
 function agentOf(

@@ -6,6 +6,7 @@ import type { Command } from 'commander';
 import { STOP_SIGNALS } from '../../services/local/signals.ts';
 import type { ExitCode } from './failure.ts';
 import type { Output } from './output.ts';
+import { checkSessionRoot } from './session-root.ts';
 import { type SharedOptions, type Workspace, workspaceOf, workspaceToCreate } from './workspace.ts';
 
 export interface Call {
@@ -65,11 +66,16 @@ export class Frame {
   action<Given extends readonly unknown[]>(work: Work<Given>): (...given: unknown[]) => Promise<void> {
     return async (...given) => {
       const shared = this.#shared();
+      const find = (workspaceBy: (shared: SharedOptions) => Workspace) => (): Workspace => {
+        // Commander passes the command last.
+        checkSessionRoot(given.at(-1) as Command);
+        return this.#checked(workspaceBy(shared), shared);
+      };
       const call: Call = {
         out: this.#out,
         shared,
-        workspace: () => this.#checked(workspaceOf(shared), shared),
-        workspaceToCreate: () => this.#checked(workspaceToCreate(shared), shared),
+        workspace: find(workspaceOf),
+        workspaceToCreate: find(workspaceToCreate),
         stopped: () => this.#stopped(),
       };
       try {

@@ -18,6 +18,11 @@ export const sessionErrors = defineErrors({
     template: '{principal} already has a session on this machine',
     help: 'Nothing was started. Quit that session, or give this one an agent of its own with "cotal agent add".',
   },
+  'session.elsewhere': {
+    kind: 'refuse',
+    template: 'this command runs in {directory}, but "cotal session" has set COTAL_ROOT to {root}',
+    help: 'Nothing was changed. Say which workspace you mean: --root {directory} for the one here, or --root {root} for that of the session.',
+  },
   'session.entry': {
     kind: 'refuse',
     template: 'Gemini CLI needs the entry above in {path}',
