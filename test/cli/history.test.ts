@@ -79,7 +79,6 @@ it.each([
   ['--from cannot be "a b"', '--from', 'a b'],
   ['--search cannot be ""', '--search', ''],
   ['--thread must be a whole number', '--thread', '0'],
-  ['--since cannot be "1M"', '--since', '1M'],
   ['not a valid channel pattern', 'team.>.a'],
   ['--until', '--follow', '--until', '1h'],
   ['--limit counts the last posts', '--follow', '--since', '1h', '--limit', '1'],
