@@ -232,6 +232,14 @@ export const supervision: readonly Program[] = [
     ],
   },
   {
+    name: 'cotal work, beside its agent',
+    roots: [{ name: 'work-stop', restart: 'never', about: 'ends a worker’s runs at a signal' }],
+  },
+  {
+    name: 'cotal history --follow',
+    roots: [{ name: 'history-follow', restart: 'never', about: 'prints new posts, and outlasts outages' }],
+  },
+  {
     name: 'cotal mcp, beside its agent',
     roots: [each('inbox-call', 'call', 'answers an MCP inbox call, then confirms')],
   },

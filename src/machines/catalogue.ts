@@ -17,6 +17,7 @@ import { railsMachine } from './daemon/rails.machine.ts';
 import { systemMachine } from './daemon/system.machine.ts';
 import { hostMachine } from './embedding/host.machine.ts';
 import { partMachine } from './embedding/part.machine.ts';
+import { historyFollowMachine } from './history/history-follow.machine.ts';
 import { doorMachine } from './inspector/door.machine.ts';
 import { adoptionMachine } from './launcher/adoption.machine.ts';
 import { childMachine } from './launcher/child.machine.ts';
@@ -57,6 +58,7 @@ import { sessionMachine } from './session/session.machine.ts';
 import { timerWriterMachine } from './timers/timer-writer.machine.ts';
 import { intakeMachine } from './work/intake.machine.ts';
 import { workPoolMachine } from './work/work-pool.machine.ts';
+import { workStopMachine } from './work/work-stop.machine.ts';
 import { workerMachine } from './work/worker.machine.ts';
 import { fanoutMachine } from './writer/fanout.machine.ts';
 
@@ -125,7 +127,8 @@ const parts: Readonly<Record<string, readonly AnyStateMachine[]>> = {
   mcp: [inboxCallMachine],
   listen: [listenerMachine],
   inspector: [doorMachine],
-  work: [workPoolMachine, intakeMachine, workerMachine],
+  work: [workPoolMachine, intakeMachine, workerMachine, workStopMachine],
+  history: [historyFollowMachine],
   session: [sessionMachine],
 };
 

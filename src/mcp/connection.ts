@@ -1,5 +1,6 @@
-/** Connections as the server's agent. */
+/** Connections as a connector's agent. */
 import type { Agent } from '../client/client.ts';
+import { keepOpen } from '../services/keep-open.ts';
 
 /** Connects as the agent, runs `work`, and disconnects. */
 export type WithAgent = <T>(work: (agent: Agent) => Promise<T>) => Promise<T>;
@@ -10,17 +11,7 @@ export interface Connection {
 }
 
 /** A connection that lasts until it is closed. */
-export function connect(withAgent: WithAgent): Promise<Connection> {
-  return new Promise((resolve, reject) => {
-    const closed: Promise<void> = withAgent<void>(
-      (agent) =>
-        new Promise((release) => {
-          const close = (): Promise<void> => {
-            release();
-            return closed;
-          };
-          resolve({ agent, close });
-        }),
-    ).catch(reject);
-  });
+export async function connect(withAgent: WithAgent): Promise<Connection> {
+  const { value: agent, close } = await keepOpen<Agent>(withAgent);
+  return { agent, close };
 }

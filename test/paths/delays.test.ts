@@ -44,6 +44,7 @@ const bound = {
 
 /** These bind their machine in the middle of other work, or with a time that their caller chooses. */
 const unchecked = {
+  'cli/posts/history-follow.ts': 'history-follow',
   'client/agent-connection.ts': 'connection',
   'client/posting/bind-posting.ts': 'room-wait',
   'launcher/cluster/replace.ts': 'replacement',

@@ -26,7 +26,7 @@ export function withHistory<T>(
   return withConnection(workspace, 'storage', (opened) => run(asOperator(opened, workspace.space)), LIFE_S.storage);
 }
 
-type Source = { ask: AskHistory; askTrimmed: AskTrimmed };
+export type Source = { ask: AskHistory; askTrimmed: AskTrimmed };
 
 function asOperator(opened: Opened, space: string): Source {
   const broker = gatedBroker(opened);

@@ -3,6 +3,7 @@
 import { join } from 'node:path';
 import { jetstreamManager } from '@nats-io/jetstream';
 import { expect, it, onTestFinished, vi } from 'vitest';
+import { stopsOf } from '../../../src/cli/posts/work-stops.ts';
 import { connectAgent } from '../../../src/client/client.ts';
 import { endpointGateKey } from '../../../src/domain/manager/auth-rows.ts';
 import { streams } from '../../../src/domain/wire/subjects.ts';
@@ -92,6 +93,16 @@ async function runAgents(mesh: Mesh): Promise<void> {
     const inbox = new McpInbox({ withAgent: (run) => run(ann), transport, longPosts, isExplicit: false });
     await inbox.read({ limit: 1, wait_seconds: 0 }, { id: 1, signal: new AbortController().signal });
     await inbox.close();
+  });
+  await tree.during('cotal work, beside its agent', async () => {
+    stopsOf({ out: {}, stopped: () => new AbortController().signal }, undefined);
+  });
+  await tree.during('cotal history --follow', async () => {
+    const stop = new AbortController();
+    const ended = cotal(mesh.root, 'history team.plan --follow', stop.signal);
+    await seen('cotal history --follow: history-follow');
+    stop.abort();
+    await ended;
   });
   await tree.during('cotal listen, beside its agent', () =>
     new Listener({ withAgent: (run) => run(ann), onNotice: () => {}, remark: () => {} }).run(AbortSignal.abort()),

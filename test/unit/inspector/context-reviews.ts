@@ -128,6 +128,8 @@ export const contextReviews: Readonly<Record<string, ContextReview>> = {
   demand: { shown: ['promisedAt'] },
   'durable-membership': { shown: ['channel', 'backstop', 'asked', 'failures', 'why', 'dropped'] },
   'inbox-call': { shown: ['explicit'] },
+  'work-stop': { shown: ['drainMs'] },
+  'history-follow': { shown: [] },
   listener: { shown: [] },
   session: { shown: ['isDue', 'end', 'exitCode'] },
   question: { shown: ['named', 'waitMs', 'outcome'] },

@@ -1,0 +1,4 @@
+import { provesPaths } from '../../support/paths/prove.ts';
+import { samples } from './work-stop.samples.ts';
+
+provesPaths('work-stop', samples);
