@@ -8,6 +8,7 @@ export const plants = [
   'ignores-the-leave',
   'surfaces-live-first',
   'deaf-after-reconnect',
+  'purges-past-waiting',
 ] as const;
 export type Plant = (typeof plants)[number];
 

@@ -41,6 +41,8 @@ const NUMBERS = {
   laneRestMs: 1_000,
   windowSize: 8,
   batchSize: 40,
+  // Less than any purge's batch, so that every backlog counts as deep.
+  removalBatch: 3,
   backOffMs: 100,
   backOffLimitMs: 1_000,
   giveUpSpacingMs: 500,

@@ -50,6 +50,7 @@ export function bench(
     /** What the states of all members may hold. */
     most?: Partial<Usage>;
     maxPayload?: number;
+    isShortOfRoom?: () => boolean;
     pace?: Pace;
   } = {},
 ): Bench {
@@ -100,7 +101,7 @@ export function bench(
           format: () => of.format ?? FORMAT,
           scanFrom: of.scanFrom ?? 100,
           numbers: { ...numbers, ...of.numbers },
-          ...{ most: of.most },
+          ...{ most: of.most, isShortOfRoom: of.isShortOfRoom },
           clock,
           pause: systemPause,
           journal,

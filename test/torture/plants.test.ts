@@ -76,6 +76,11 @@ const scenes = {
     { at: 7_000, do: 'reopen', agent: 'agent1' },
   ],
   'deaf-after-reconnect': [{ at: 0, do: 'cut', target: 'worker.pair1' }],
+  'purges-past-waiting': [
+    // The member comes back to a backlog of several windows.
+    { at: 4_000, do: 'kill', target: 'agent1', forMs: 2_000 },
+    ...posts(4_500, 5_700, 20),
+  ],
 } satisfies Record<Plant, Step[]>;
 
 const verdictOn = (plant: Plant) => judgeSaved(plant, scenes[plant], plant);
@@ -87,6 +92,10 @@ describe('fault-injection runs', () => {
 
   it('the torture checker detects lost posts when the daemon treats handed-off copies as confirmed', async () => {
     expect((await play(scenes['acks-before-confirm'], 'acks-before-confirm')).verdict.charges.lost).toBeGreaterThan(0);
+  });
+
+  it('the torture checker detects lost posts when the purge of waiting entries goes past pending ones', async () => {
+    expect((await play(scenes['purges-past-waiting'], 'purges-past-waiting')).verdict.charges.lost).toBeGreaterThan(0);
   });
 
   it('the torture checker detects lost posts when the writer acknowledges them before they are stored', async () => {

@@ -49,9 +49,22 @@ export function isOnlyAddressee(message: Message, name: string): boolean {
   return names.includes(name) || author === name;
 }
 
-/** Whether a post that this agent gets as a member is for it: direct, hosted, for its name, or for everybody. */
-export function isAddressed(message: Message, name: string): boolean {
-  if (message.channel === directChannel(name) || isHosted(message)) return true;
-  const names = namesFor(message);
-  return names.includes(mentionName(name)) || names.includes(EVERYBODY);
+/** All that a post says about whom it is for. */
+export interface Audience {
+  readonly channel: string;
+  readonly isHosted: boolean;
+  readonly names: readonly string[];
 }
+
+export const audienceOf = (message: Message): Audience => ({
+  channel: message.channel,
+  isHosted: isHosted(message),
+  names: namesFor(message),
+});
+
+/** Whether a post that this agent gets as a member is for it: direct, hosted, for its name, or for everybody. */
+export function isInAudience({ channel, isHosted, names }: Audience, name: string): boolean {
+  return channel === directChannel(name) || isHosted || names.includes(mentionName(name)) || names.includes(EVERYBODY);
+}
+
+export const isAddressed = (message: Message, name: string): boolean => isInAudience(audienceOf(message), name);

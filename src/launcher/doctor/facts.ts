@@ -51,6 +51,7 @@ import { leaseFact } from './lease-fact.ts';
 import { linkFacts } from './link-fact.ts';
 import { OUTCOMES_FACT, outcomesFact, withHolders } from './outcomes-fact.ts';
 import { parkedFact } from './parked-fact.ts';
+import { pendingFact, withoutConfirmed } from './pending-fact.ts';
 import { recordFact } from './record-fact.ts';
 import { roomFacts } from './room-fact.ts';
 import { standbyFacts } from './standby-facts.ts';
@@ -314,11 +315,16 @@ async function planeFacts(options: FactOptions, { connection, publicKey = '' }: 
       op: 'readersOf',
       args: { principals: [] },
     }),
-    await owedFact(connection, space),
-    (await parkedFact(connection, space, ASK_MS)).fact,
-    ...(await shortfallFacts({ connection, publicKey, space, principal: PRINCIPAL, timeoutMs: ASK_MS })),
+    ...(await backlogFacts({ connection, publicKey, space })),
     await ofOutcomes,
   ];
+}
+
+async function backlogFacts(of: { connection: NatsConnection; publicKey: string; space: string }): Promise<Fact[]> {
+  const stored = await owedFact(of.connection, of.space);
+  const parked = await parkedFact(of.connection, of.space, ASK_MS);
+  const ofMembers = await shortfallFacts({ ...of, principal: PRINCIPAL, timeoutMs: ASK_MS });
+  return [withoutConfirmed(stored, ofMembers.find(({ members }) => members)?.members), parked.fact, ...ofMembers];
 }
 
 /** A running process is not enough: the manager may still be starting, have lost its lease, or not answer its rail. */
@@ -372,9 +378,7 @@ async function owedFact(connection: NatsConnection, space: string): Promise<Fact
     // The oldest message of the store may be a parked post, one that is kept for a child job, or a link's witness.
     const hasOthers = apart > 0 || info.hasWitnesses;
     const oldestAgeMs = messages === 0 || hasOthers ? null : Math.max(0, info.ts - Date.parse(info.first_ts));
-    const age = oldestAgeMs === null ? '' : `, the oldest for ${Math.round(oldestAgeMs / 1000)} s`;
-    const words = messages === 0 ? 'no posts are pending' : `${messages} pending${age}`;
-    return fact('delivery.owed', true, { entries: messages, oldestAgeMs }, words);
+    return pendingFact(messages, oldestAgeMs);
   } catch (error) {
     return fact('delivery.owed', null, null, `unknown: ${describeError(error).message}`);
   }

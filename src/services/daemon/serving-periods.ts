@@ -9,7 +9,7 @@ import { natsDeliveryPorts } from '../nats/delivery-ports.ts';
 import type { KnownFormat } from '../nats/rows/lease-rows.ts';
 import { RestoreMark } from '../nats/streams/restore-mark.ts';
 import type { Silent } from '../ports.ts';
-import { readerShare } from '../storage/reader-share.ts';
+import { isShortOfRoom, readerShare, recentSize } from '../storage/recent-size.ts';
 import { readStoreSize } from '../storage/store-size.ts';
 import type { Unsettled } from '../writer/fanout-work.ts';
 import { HOLDER } from './bind-daemon.ts';
@@ -72,6 +72,7 @@ export class ServingPeriods {
     const gate = new PeriodGate({ fence, isConnected: () => resident.isUp() });
     const timeoutMs = numbers.effectTimeoutMs;
     const storeSize = () => readStoreSize(this.broker(gate.why), space);
+    const lastSize = recentSize(storeSize, clock);
     const restore = new RestoreMark();
     const serving = new ServingPeriod({
       ports: natsDeliveryPorts({ resident, gate: gate.why, space, incarnation, restore, timeoutMs, journal, tally }),
@@ -79,7 +80,8 @@ export class ServingPeriods {
         space,
         writerIdentity: `${HOLDER}/${incarnation}`,
         window: numbers.windowSize,
-        readerBytes: readerShare(storeSize, clock),
+        readerBytes: () => readerShare(lastSize()),
+        isShortOfRoom: () => isShortOfRoom(lastSize()),
         storeSize,
         batchSize: numbers.batchSize,
         scanFrom: numbers.inventoryFrom,

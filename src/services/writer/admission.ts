@@ -19,7 +19,7 @@ export interface AdmissionPorts {
   readonly owed: OwedCounts;
   quotaAt(seq: number): number;
   /** The member's entries that only wait for their removal. */
-  settled(member: string): { readonly count: number; readonly seqs: readonly number[] } | undefined;
+  settled(member: string): { readonly count: number; readonly all: readonly number[] } | undefined;
   /** Whether the store has the entry already. */
   isStored(entry: EntryToStore): boolean;
 }
@@ -66,7 +66,7 @@ export class Admission {
 
   #countsOf(key: string): Map<string, number> | undefined {
     if (this.#counts.has(key)) return this.#counts.get(key);
-    const counts = this.#ports.owed.bySender(key, this.#ports.settled(key)?.seqs ?? []);
+    const counts = this.#ports.owed.bySender(key, this.#ports.settled(key)?.all ?? []);
     if (counts === undefined) return void this.uncounted.add(key);
     for (const sender of this.#admitted.get(key) ?? []) counts.set(sender, (counts.get(sender) ?? 0) + 1);
     this.#counts.set(key, counts);

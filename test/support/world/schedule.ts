@@ -102,7 +102,8 @@ const first: readonly (readonly [weight: number, deed: Action])[] = [
 ];
 
 /** What may happen, by name: a seed that is kept is lived through by what it was found with. */
-export const schedules = { first, all: [...first, [3, mentionAtOnce] as const, [2, dieOverJoin] as const] };
+const all = [...first, [3, mentionAtOnce] as const, [2, dieOverJoin] as const];
+export const schedules = { first, all, deep: [...all, [12, burst] as const, [25, readOn] as const] };
 
 /** Somebody joins or leaves while others post on that very channel. */
 async function race(world: World): Promise<void> {
@@ -151,6 +152,29 @@ async function mentionAtOnce(world: World): Promise<void> {
   world.post(from, LIVE, { id: `p${world.posts.length}`, mentions: [person.name] });
 }
 
+/** Somebody posts several windows of posts to a channel that everybody has asked to join. */
+async function burst(world: World): Promise<void> {
+  const [from, channel] = [anyone(world), channelOf(world)];
+  if (from.retired) return;
+  for (const person of world.people) if (!person.retired) world.join(person, channel);
+  await world.network.quiesce();
+  for (let posts = 8; posts > 0; posts--) world.post(from, channel, { id: `p${world.posts.length}` });
+}
+
+/** Somebody works through a backlog, while the daemon's requests are on their way. */
+async function readOn(world: World): Promise<void> {
+  const { random, network } = world;
+  const person = anyone(world);
+  for (let rounds = random.below(8); rounds > 0; rounds--) {
+    world.take(person, 1 + random.below(3));
+    world.confirm(person, 1 + random.below(3));
+    for (let legs = random.below(12); legs > 0; legs--) {
+      await network.step();
+      world.look();
+    }
+  }
+}
+
 function withLiving(world: World, action: (person: Person) => void): void {
   const person = anyone(world);
   if (!person.retired) action(person);
@@ -161,7 +185,8 @@ export async function live(
   seed: number,
   of: { steps?: number; schedule?: keyof typeof schedules } = {},
 ): Promise<World> {
-  const world = new World(seed);
+  // With fewer than any purge's batch, every backlog counts as deep.
+  const world = new World(seed, of.schedule === 'deep' ? { numbers: { removalBatch: 1 + (seed % 3) } } : {});
   const { random, network } = world;
   const steps = of.steps ?? 80 + random.below(100);
   const actions = schedules[of.schedule ?? 'all'];

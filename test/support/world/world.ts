@@ -165,8 +165,27 @@ export class World {
   }
   /** At no moment may two daemons act. */
   look(): void {
-    const acting = this.alive.filter(({ daemon }) => daemon.mayAct).map(({ number }) => number);
-    if (acting.length > 1) this.wrong.push(`daemons ${acting.join(' and ')} serve at the same time`);
+    const acting = this.alive.filter(({ daemon }) => daemon.mayAct);
+    if (acting.length > 1)
+      this.wrong.push(`daemons ${acting.map(({ number }) => number).join(' and ')} serve at the same time`);
+    for (const person of this.people) this.#checkWaiting(person, acting[0]?.daemon);
+  }
+
+  /** How often a look has found entries that wait for a purge. */
+  waitingSeen = 0;
+
+  /** The next daemon has to take each waiting entry for confirmed: it has no copy, and the stored mark covers it. */
+  #checkWaiting({ key, name }: Person, daemon: MemoryDaemon | undefined): void {
+    const waitingTo = daemon?.serving?.members.known(key)?.settled.waitingTo ?? 0;
+    if (waitingTo === 0) return;
+    this.waitingSeen++;
+    const row = this.broker.lanes.last(keySubject(buckets(SPACE).lanes, key));
+    const { handedTo = 0 } = Object(row && readJson(row.data));
+    if (waitingTo > handedTo) this.wrong.push(`entry ${waitingTo} of ${name} waits above the stored mark ${handedTo}`);
+    const copies = this.broker.dlv.all().filter((kept) => kept.subject.includes(key) && isCopy(kept));
+    const first = Math.min(...copies.map((kept) => Number(kept.header('Plane3-Entry'))));
+    if (first <= waitingTo && this.broker.inbox.get(first) !== undefined && this.forged === 0)
+      this.wrong.push(`entry ${waitingTo} of ${name} waits behind the pending entry ${first}`);
   }
 
   post(from: Person, channel: string, of: { id: string; mentions?: string[]; fields?: object }): void {

@@ -3,7 +3,8 @@
  * nothing surfaces outside of interval and ACL, and in the end everything is removed. A seed that fails is printed with its
  * story.
  */
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { SettledEntries } from '../../../src/services/reader/removal/settled-entries.ts';
 import { live } from '../../support/world/schedule.ts';
 import { faultsOf, seedsOf } from '../../support/world/seeds.ts';
 
@@ -32,5 +33,31 @@ describe('a simulated mesh', () => {
     timeout: 600_000,
   }, async () => {
     for (let seed = first; seed <= last; seed++) expect(faultsOf(seed, await live(seed))).toBe('');
+  });
+});
+
+describe('a simulated mesh in which every backlog counts as deep', () => {
+  const { first, last } = seedsOf(15);
+  it(`with each seed from ${first} to ${last}, confirmed entries wait, and no post is lost, leaked or left behind`, {
+    timeout: 600_000,
+  }, async () => {
+    let waitingSeen = 0;
+    for (let seed = first; seed <= last; seed++) {
+      const world = await live(seed, { schedule: 'deep' });
+      expect(faultsOf(seed, world)).toBe('');
+      waitingSeen += world.waitingSeen;
+    }
+    expect(waitingSeen).toBeGreaterThan(0);
+  });
+
+  it('a daemon that lets every settled entry wait is convicted', async () => {
+    const { defer } = SettledEntries.prototype;
+    const planted = vi.spyOn(SettledEntries.prototype, 'defer').mockImplementation(function (_upTo, mayWait) {
+      return defer.call(this, Number.POSITIVE_INFINITY, mayWait);
+    });
+    onTestFinished(() => planted.mockRestore());
+    let wrong = [];
+    for (let seed = 1; seed <= 30 && wrong.length === 0; seed++) ({ wrong } = await live(seed, { schedule: 'deep' }));
+    expect(wrong[0]).toMatch(/waits (above the stored mark|behind the pending entry)/);
   });
 });

@@ -138,7 +138,7 @@ async function play(of: Parameters<typeof startReader>[0] & { copyBytes: number 
   for (const member of withoutAcl) toggleAcl(member);
   // No survey helps: the members only confirm, and time passes.
   for (let quiet = 0; quiet < 3; quiet++) {
-    elapse(numbers.giveUpSpacingMs);
+    elapse(Math.max(numbers.giveUpSpacingMs, numbers.laneRestMs));
     for (const member of MEMBERS) confirm(member, 1_000);
     for (const hear of unheard.splice(0)) hear();
     await settle().then(settle);

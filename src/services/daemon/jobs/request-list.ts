@@ -62,7 +62,8 @@ export async function listRequests(ports: Ports, { limit, kept }: ArgsOf<'listRe
 
   const requests = firstThatFit(items, ports.maxPayload());
   const omitted = Math.max(0, all.length - limit) + items.length - requests.length;
-  return { list: { requests, omitted, others: inventory.others.posts } };
+  const confirmed = inventory.others.keys.reduce((sum, key) => sum + collectedOf(ports, key).size, 0);
+  return { list: { requests, omitted, others: Math.max(0, inventory.others.posts - confirmed) } };
 }
 
 function jobsOn(ports: Ports, { member, place, posts }: Shelf): OpenJob[] {

@@ -33,6 +33,7 @@ import { attendanceOf, type OwedPorts, owedTo, owedToAll } from '../../reader/qu
 import { firstThatFit } from '../../reader/queries/page-filler.ts';
 import { peekPending } from '../../reader/queries/peek.ts';
 import { peekAddressed } from '../../reader/queries/peek-addressed.ts';
+import type { PostOutlines } from '../../reader/queries/post-outlines.ts';
 import type { WakingLists } from '../../reader/queries/waking-lists.ts';
 import { allAnswered, answered, Silence } from '../../silence.ts';
 import { readHistory } from '../history/history.ts';
@@ -75,6 +76,7 @@ export interface RailPorts extends OwedPorts, ParkingPorts, StatePorts, Omit<Adm
   readonly openPosts: OpenPosts;
   readonly addressed: AddressedLists;
   readonly waking: WakingLists;
+  readonly outlines: PostOutlines;
   maxPayload(): number;
   /** How many posts the writer currently fails to fan out. Undefined if it cannot even read them from CHAT. */
   uncopied(): number | undefined;

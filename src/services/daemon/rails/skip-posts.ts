@@ -14,11 +14,13 @@ import type { ArgsOf, DataOf } from '../../../domain/wire/rail.ts';
 import { Access } from '../../reader/access/access.ts';
 import type { OwedPorts } from '../../reader/queries/owed-answers.ts';
 import { stillPending } from '../../reader/queries/peek.ts';
-import { readSorted, type SortedEntry } from '../../reader/queries/sorted-entries.ts';
+import { readSorted, type SortedEntry, type SortingPorts } from '../../reader/queries/sorted-entries.ts';
 import { answered } from '../../silence.ts';
 import type { ConfirmPorts } from './confirm-posts.ts';
 import type { Aside } from './read-turns.ts';
 import { awaitWriter } from './short-waits.ts';
+
+type SkipPorts = ConfirmPorts & OwedPorts & SortingPorts & { maxPayload(): number };
 
 /** The most posts of a request that are removed one by one. */
 const SINGLY = 32;
@@ -29,7 +31,7 @@ const SINGLY = 32;
 const WINDOWS = 16;
 
 export async function skipPosts(
-  ports: ConfirmPorts & OwedPorts & { maxPayload(): number },
+  ports: SkipPorts,
   member: Member,
   { channel, upTo: named, after = 0 }: ArgsOf<'skipPosts'>,
   aside: Aside,
@@ -64,7 +66,7 @@ export async function skipPosts(
  * `frontTo`: up to this sequence, the member has no other entry on the channel than those that were read.
  */
 async function readBacklog(
-  ports: ConfirmPorts & OwedPorts & { maxPayload(): number },
+  ports: SkipPorts,
   { upTo, ...of }: { member: Member; channel: string; after: number; upTo: number },
 ): Promise<{ entries: SortedEntry[]; upTo: number; more: boolean; frontTo: number }> {
   const [first] = of.after === 0 ? [] : answered(await ports.entries.page({ ...of, after: 0, limit: 1 })).entries;

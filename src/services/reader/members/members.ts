@@ -12,6 +12,7 @@ import type { HeldEntry, Stoppable } from '../../ports.ts';
 import { Newcomers } from '../recovery/newcomers.ts';
 import type { Scan } from '../recovery/scan.ts';
 import { Broadcast } from '../removal/broadcast.ts';
+import { DeepBacklog, type DeepBacklogPorts } from '../removal/deep-backlog.ts';
 import type { HowSettled } from './copy-window.ts';
 import { type MemberPorts, MemberState } from './member-state.ts';
 import type { ReaderDemand } from './reader-demand.ts';
@@ -39,7 +40,7 @@ export interface Stored {
   readonly gapBelow?: number | undefined;
 }
 
-export interface MembersPorts extends Omit<MemberPorts, 'changed' | 'broadcast'> {
+export interface MembersPorts extends Omit<MemberPorts, 'changed' | 'broadcast' | 'backlog'>, DeepBacklogPorts {
   readonly numbers: MemberPorts['numbers'] & Pick<Numbers, 'restingLimit'>;
   readonly demand: Pick<ReaderDemand, 'allows' | 'confirmed'>;
   readonly scan: Pick<Scan, 'noteSettled' | 'noteAssigned'>;
@@ -87,7 +88,8 @@ export class Members {
   readonly #ports: MembersPorts & MemberPorts;
   readonly #most: Usage;
   readonly #broadcast = new Broadcast();
-  readonly #states = new Map<string, Usage & { readonly state: MemberState }>();
+  readonly #backlog: DeepBacklog;
+  readonly #states = new Map<string, Usage & { readonly state: MemberState; readonly settled: number }>();
   readonly #usage: Usage = { copies: 0, entries: 0, bytes: 0 };
   /** The members that most recently became idle while the states held more copies than their limit. */
   readonly #surplus = new Set<string>();
@@ -98,7 +100,8 @@ export class Members {
       this.watch?.(state, before, cause);
       this.#changed(state, before);
     };
-    this.#ports = { ...ports, changed, broadcast: this.#broadcast };
+    this.#backlog = new DeepBacklog(ports);
+    this.#ports = { ...ports, changed, broadcast: this.#broadcast, backlog: this.#backlog };
     this.#most = { ...MEMORY_LIMITS, ...ports.most };
   }
 
@@ -119,7 +122,11 @@ export class Members {
   stored({ entries = [], unlisted = [], uncertain = [], gapBelow }: Stored): void {
     const [usage, most] = [this.#usage, this.#most];
     if (gapBelow !== undefined) {
-      for (const { state } of this.#states.values()) state.listInvalid();
+      for (const { state } of this.#states.values()) {
+        // A store that has lost its end has given the sequences of waiting entries to others.
+        if (state.settled.waitingTo >= gapBelow) state.doubt();
+        else state.listInvalid();
+      }
       this.#ports.scan.noteAssigned(gapBelow);
     }
     this.#broadcast.stored(new Set(entries.map(({ key }) => key)), this.#ports.clock.now().monotonicMs);
@@ -172,8 +179,9 @@ export class Members {
   }
 
   #changed(state: MemberState, before: MemberPhase): void {
-    const { phase, removal } = state;
+    const { phase } = state;
     this.#count(state, phase !== 'unknown');
+    const { removal } = state;
     if (phase !== before) {
       this.forStep.members.delete(state);
       const queue = phase === 'due' ? this.forStep : phase === 'queued' ? this.forLane : undefined;
@@ -206,10 +214,12 @@ export class Members {
   #count(state: MemberState, isKept: boolean): void {
     const { key, copies, upcoming } = state;
     const before = this.#states.get(key);
-    const now = { state, copies: Math.max(1, copies.size), entries: upcoming.size, bytes: upcoming.bytes };
+    const settled = state.settled.count;
+    const now = { state, settled, copies: Math.max(1, copies.size), entries: upcoming.size, bytes: upcoming.bytes };
     this.#usage.copies += (isKept ? now.copies : 0) - (before?.copies ?? 0);
     this.#usage.entries += (isKept ? now.entries : 0) - (before?.entries ?? 0);
     this.#usage.bytes += (isKept ? now.bytes : 0) - (before?.bytes ?? 0);
+    this.#backlog.addSettled((isKept ? settled : 0) - (before?.settled ?? 0));
     if (isKept) this.#states.set(key, now);
     else this.#states.delete(key);
   }

@@ -5,8 +5,7 @@
 import { type Member, memberKey } from '../../../domain/names.ts';
 import { NAMED_MAX } from '../../../domain/wire/rail.ts';
 import { ListCache } from './list-cache.ts';
-import type { ListingPorts } from './listed-posts.ts';
-import { readSorted, type SortedEntry } from './sorted-entries.ts';
+import { readSorted, type SortedEntry, type SortingPorts } from './sorted-entries.ts';
 
 /** One backlog at the default quota. */
 const MOST_LISTED = 100_000;
@@ -26,10 +25,10 @@ class AddressedList {
 }
 
 export class AddressedLists {
-  readonly #ports: ListingPorts;
+  readonly #ports: SortingPorts;
   readonly #lists = new ListCache<AddressedList>(MOST_LISTED);
 
-  constructor(ports: ListingPorts) {
+  constructor(ports: SortingPorts) {
     this.#ports = ports;
   }
 

@@ -4,17 +4,23 @@ import { type Member, memberKey } from '../../../domain/names.ts';
 import type { DataOf } from '../../../domain/wire/rail.ts';
 import type { HeldEntry, Posts } from '../../ports.ts';
 import { allAnswered, answered } from '../../silence.ts';
+import { countBehind } from './behind-waiting.ts';
 import { mainSender } from './main-sender.ts';
-import { collectedOf, type OwedPorts } from './owed-answers.ts';
+import { collectedOf, type OwedPorts, waitingToOf } from './owed-answers.ts';
 import { firstThatFit } from './page-filler.ts';
 
 type Ports = OwedPorts & { readonly posts: Posts; maxPayload(): number };
 
 export async function pendingByChannel(ports: Ports, member: Member): Promise<DataOf<'pendingByChannel'>> {
-  const [confirmed, counts] = await allAnswered([confirmedEntries(ports, member), ports.entries.counts({ member })]);
+  const after = waitingToOf(ports, member);
+  const [confirmed, { channels: stored = new Map<string, number>() }] = await allAnswered([
+    confirmedEntries(ports, member, after),
+    ports.entries.counts({ member }),
+  ]);
+  const counts = after === 0 ? stored : await countBehind(ports.entries, { member, channels: stored.keys(), after });
   const lastSeq = answered(await ports.posts.frontier()).seq;
   const stale = groupedBy(confirmed, ({ entry }) => entry?.channel);
-  const all = [...(counts.channels ?? [])]
+  const all = [...counts]
     .map(([channel, count]) => ({ channel, pending: count - (stale.get(channel)?.length ?? 0) }))
     .filter(({ pending }) => pending > 0)
     .sort((a, b) => b.pending - a.pending || a.channel.localeCompare(b.channel));
@@ -28,13 +34,14 @@ export async function backlogOf(ports: Ports, member: Member): Promise<DataOf<'b
   const [fullest] = counts.channels;
   if (fullest === undefined) return counts;
   const { lastSeq } = answered(await ports.entries.counts({ member }));
-  const sender = await mainSender(ports.entries, { member, channel: fullest.channel, count: fullest.pending, lastSeq });
+  const backlog = { member, channel: fullest.channel, count: fullest.pending };
+  const sender = await mainSender(ports.entries, { ...backlog, firstAfter: waitingToOf(ports, member), lastSeq });
   return { ...counts, ...(sender && { sender }) };
 }
 
-/** A page of the entries that only wait for their removal. */
-async function confirmedEntries(ports: Ports, member: Member): Promise<HeldEntry[]> {
-  const seqs = collectedOf(ports, memberKey(member));
+/** A page of the entries above the sequence `after` that only wait for their removal. */
+async function confirmedEntries(ports: Ports, member: Member, after: number): Promise<HeldEntry[]> {
+  const seqs = new Set([...collectedOf(ports, memberKey(member))].filter((seq) => seq > after));
   if (seqs.size === 0) return [];
   const read = answered(await ports.entries.at({ member, seqs: [...seqs].sort((a, b) => a - b) }));
   return read.kind === 'read' ? read.entries.filter(({ seq }) => seqs.has(seq)) : [];

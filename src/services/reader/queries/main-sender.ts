@@ -13,6 +13,15 @@ import { senderOf } from '../../writer/pending-senders.ts';
 const [RUNS, RUN, SAMPLE_BYTES] = [64, 4, 8 * 1024 * 1024];
 const AT_ONCE = 8;
 
+/** It has `count` entries, with sequences above `firstAfter` and up to `lastSeq`. */
+interface Backlog {
+  readonly member: Member;
+  readonly channel: string;
+  readonly count: number;
+  readonly firstAfter: number;
+  readonly lastSeq: number;
+}
+
 interface Run {
   readonly senders: readonly (string | undefined)[];
   readonly lastSeq: number;
@@ -24,7 +33,7 @@ interface Run {
 
 export async function mainSender(
   entries: Pick<Entries, 'page'>,
-  { member, channel, count, lastSeq }: { member: Member; channel: string; count: number; lastSeq: number },
+  { member, channel, count, firstAfter, lastSeq }: Backlog,
 ): Promise<DataOf<'backlogOf'>['sender']> {
   const runs: Run[] = [];
   const spent = { reads: 0, bytes: 0, largest: 0 };
@@ -42,7 +51,7 @@ export async function mainSender(
     runs.push({ senders: found.map(senderOf), lastSeq: last.seq, left: left + all.length - found.length, unreadTo });
     runs.sort((a, b) => a.lastSeq - b.lastSeq);
   };
-  await read(0, lastSeq, count <= RUNS * RUN ? count : 1);
+  await read(firstAfter, lastSeq, count <= RUNS * RUN ? count : 1);
   for (;;) {
     const gaps = gapsOf(runs).filter(({ run, unread }) => unread > 0 && run.lastSeq < run.unreadTo);
     const most = Math.max(0, ...gaps.map(({ unread }) => unread));

@@ -7,12 +7,13 @@ import { type Member, memberKey, principalOf, readMember } from '../../../domain
 import { isOpen } from '../../../domain/registry/interval.ts';
 import type { DataOf } from '../../../domain/wire/rail.ts';
 import type { Attendance } from '../../../domain/wire/reports.ts';
-import type { Shortfall } from '../../../domain/wire/rows.ts';
+import type { LaneMark, Shortfall } from '../../../domain/wire/rows.ts';
 import type { RoutingIndex } from '../../../domain/writer/routing.ts';
-import type { Clock, Copies, Counts, Entries, Rows } from '../../ports.ts';
+import type { Clock, Copies, Counts, Entries, HeldEntry, Rows } from '../../ports.ts';
 import { allAnswered, answered } from '../../silence.ts';
 import { mergeShortfalls } from '../../writer/shortfalls.ts';
 import type { Members } from '../members/members.ts';
+import { pendingBehindWaiting } from './behind-waiting.ts';
 import type { ReaderReports } from './reader-reports.ts';
 
 export interface OwedPorts {
@@ -32,6 +33,10 @@ type Owed = DataOf<'pendingCount'>;
 /** Entries that are no longer pending, but still in the store. */
 export const collectedOf = ({ members }: Pick<OwedPorts, 'members'>, key: string): ReadonlySet<number> =>
   new Set(members.known(key)?.collected);
+
+/** The member has no pending entry up to this sequence, and those that it has there wait for a purge. 0 if none waits. */
+export const waitingToOf = ({ members }: Pick<OwedPorts, 'members'>, member: Member): number =>
+  members.known(memberKey(member))?.settled.waitingTo ?? 0;
 
 /** A report may be older than the confirmation of its run. */
 export function attendanceOf({ reports }: OwedPorts, member: Member, { pending }: Owed): Attendance {
@@ -122,13 +127,16 @@ function shortfalls({ index }: OwedPorts, only?: string): Map<string, Shortfall>
   return all;
 }
 
-async function owedOf(
+/** How many posts are pending for a member that has so many entries, and the oldest of them. */
+async function pendingOf(
   ports: OwedPorts,
-  { member, owed, held, shortfall }: { member: Member; owed: Counts; held: Counts; shortfall: Shortfall | undefined },
-): Promise<Owed> {
+  member: Member,
+  stored: number,
+  givenUp: LaneMark['givenUp'],
+): Promise<{ count: number; oldest: HeldEntry | undefined }> {
   const key = memberKey(member);
-  const mark = answered(await ports.rows.mark({ member }));
-  const { givenUp } = mark.mark;
+  const state = givenUp === undefined ? ports.members.known(key) : undefined;
+  if (state?.isInDeepBacklog) return pendingBehindWaiting(ports.entries, state);
   const settled = collectedOf(ports, key);
   const first = answered(await ports.entries.page({ member, after: givenUp?.upTo ?? 0, limit: settled.size + 1 }));
   // A removal may have overtaken the counts, or be on its way.
@@ -136,13 +144,24 @@ async function owedOf(
   // Large entries may fill the page before it reaches a pending one.
   const lastIfCut = first.more ? first.entries.at(-1) : undefined;
   const oldest = known === 0 ? undefined : (first.entries.find(({ seq }) => !settled.has(seq)) ?? lastIfCut);
+  return { count: known ?? Math.max(0, stored - (givenUp?.count ?? 0) - settled.size), oldest };
+}
+
+async function owedOf(
+  ports: OwedPorts,
+  { member, owed, held, shortfall }: { member: Member; owed: Counts; held: Counts; shortfall: Shortfall | undefined },
+): Promise<Owed> {
+  const key = memberKey(member);
+  const mark = answered(await ports.rows.mark({ member }));
+  const { givenUp } = mark.mark;
+  const { count, oldest } = await pendingOf(ports, member, owed.counts.get(key) ?? 0, givenUp);
   const handedOff = held.counts.get(key) ?? 0;
   // A member that is away has a full window too, but has not read it.
   const consumer = handedOff >= ports.window ? answered(await ports.copies.consumerInfo({ member })) : undefined;
   const isBlocked = consumer?.kind === 'read' && consumer.unconfirmed >= ports.window;
   const isBehind = shortfall !== undefined && (oldest?.entry?.seq ?? shortfall.lastSeq) < shortfall.lastSeq;
   return {
-    pending: known ?? Math.max(0, (owed.counts.get(key) ?? 0) - (givenUp?.count ?? 0) - settled.size),
+    pending: count,
     handedOff,
     oldestAgeMs: oldest === undefined ? null : Math.max(0, ports.clock.now().wallMs - oldest.storedAt),
     givenUp: givenUp?.count ?? 0,

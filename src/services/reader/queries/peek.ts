@@ -10,7 +10,7 @@ import { Access } from '../access/access.ts';
 import { type Answer, toMessage } from '../access/released.ts';
 import { type BodyPorts, postBytes, withPosts } from '../hand-off/bodies.ts';
 import { heldCopies } from './known-copies.ts';
-import { collectedOf, type OwedPorts } from './owed-answers.ts';
+import { collectedOf, type OwedPorts, waitingToOf } from './owed-answers.ts';
 import { PageFiller } from './page-filler.ts';
 
 type Page = Answer<'peekPending'>;
@@ -21,8 +21,9 @@ export async function peekPending(
   member: Member,
   { after, limit, maxPayload, keys }: { after: number; limit: number; maxPayload: number; keys?: boolean },
 ): Promise<Page> {
-  const confirmed = [...collectedOf(ports, memberKey(member))].filter((seq) => seq > after).length;
-  const read = answered(await ports.entries.page({ member, after, limit: limit + confirmed }));
+  const from = Math.max(after, waitingToOf(ports, member));
+  const confirmed = [...collectedOf(ports, memberKey(member))].filter((seq) => seq > from).length;
+  const read = answered(await ports.entries.page({ member, after: from, limit: limit + confirmed }));
   const page: Page = { items: [], after, more: read.more };
   if (read.entries.length === 0) return page;
   const pending = await stillPending(ports, member, read.entries);

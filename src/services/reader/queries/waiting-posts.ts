@@ -7,7 +7,7 @@ import { directChannel, markOf } from '../../../domain/client/direct.ts';
 import { type Member, principalOf, readMember } from '../../../domain/names.ts';
 import { messageSchema, readJson, shaped } from '../../../domain/wire/message.ts';
 import { type BodyPorts, withPosts } from '../hand-off/bodies.ts';
-import { collectedOf, type OwedPorts } from './owed-answers.ts';
+import { collectedOf, type OwedPorts, waitingToOf } from './owed-answers.ts';
 
 type Ages = readonly { readonly agent: string; readonly ageMs: number }[];
 
@@ -97,6 +97,7 @@ async function findOldest(ports: Ports, place: Place, budget: Budget): Promise<'
   const { key, member, channel } = place;
   const [known, { wallMs, monotonicMs }] = [place.oldest?.seq, ports.clock.now()];
   Object.assign(place, { oldest: undefined, lookedAt: monotonicMs });
+  place.after = Math.max(place.after, waitingToOf(ports, member));
   for (let limit = 1, more = true; more && !isSpent(budget); limit = PAGE) {
     const page = await ports.entries.page({ member, channel, after: place.after, limit });
     if (page.kind === 'silent') return 'silent';

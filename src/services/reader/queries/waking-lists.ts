@@ -6,10 +6,9 @@ import { type Member, memberKey } from '../../../domain/names.ts';
 import { HISTORY_MAX, NAMED_MAX } from '../../../domain/wire/rail.ts';
 import { REPORT_MS } from '../../../domain/wire/reports.ts';
 import { WAKING_HOPS } from '../../../domain/wire/sessions.ts';
-import type { ListingPorts } from './listed-posts.ts';
 import type { OwedPorts } from './owed-answers.ts';
 import { stillPending } from './peek.ts';
-import { readSorted, type SortedEntry } from './sorted-entries.ts';
+import { readSorted, type SortedEntry, type SortingPorts } from './sorted-entries.ts';
 
 interface List {
   /** Ascending. */
@@ -22,11 +21,11 @@ interface List {
 }
 
 export class WakingLists {
-  readonly #ports: ListingPorts & OwedPorts;
+  readonly #ports: SortingPorts & OwedPorts;
   /** The list that was used last is at the end. */
   readonly #lists = new Map<string, List>();
 
-  constructor(ports: ListingPorts & OwedPorts) {
+  constructor(ports: SortingPorts & OwedPorts) {
     this.#ports = ports;
   }
 

@@ -4,12 +4,14 @@
  * - One by one. Each removal is a write for the broker, and with strict durability also a disk sync.
  * - With a purge, which removes all of a member's entries up to a sequence in one write. All of those entries must be
  *   settled. The broker also scans other members' entries in that range, so a purge is slower if the backlog is large.
+ *   Entries then wait until there are enough of them (`deep-backlog.ts`).
  * - With one purge for many members (`shared-removal.ts`).
  */
+import { isWorthPurge } from '../../../domain/reader/purge-cost.ts';
 import type { Journal } from '../../ports.ts';
-import type { MemberState } from '../members/member-state.ts';
+import type { MemberState, Removal } from '../members/member-state.ts';
 import { MANY_MEMBERS } from './broadcast.ts';
-import { isWorthPurge, type PurgePorts, removeShared } from './shared-removal.ts';
+import { type PurgePorts, removeShared } from './shared-removal.ts';
 
 /**
  * How many members have their entries removed concurrently. With more, a hand-off's requests would queue behind the
@@ -26,12 +28,13 @@ export interface RemovalPorts extends PurgePorts {
  */
 export async function removeDue(ports: RemovalPorts): Promise<{ type: 'entries.removed'; collecting: number }> {
   const collecting = ports.members.forRemoval.take();
+  for (const state of [...collecting]) state.deferRemoval();
   const due = [...collecting].filter(({ removal }) => removal === 'due');
   if (due.length >= MANY_MEMBERS) await removeShared(ports);
   const waiting = due.values();
   const removeInTurn = async (): Promise<void> => {
     for (const state of waiting) {
-      if (state.removal === 'due') await removeSettled(ports, state);
+      if (state.removal === 'due') await remove(ports, state, state.beginDueRemoval());
       if (state.isKnown && state.settled.isGivenUp) ports.journal.tell('lane.removal-given-up', { member: state.key });
     }
   };
@@ -40,18 +43,17 @@ export async function removeDue(ports: RemovalPorts): Promise<{ type: 'entries.r
 }
 
 /**
- * Removes one member's settled entries, and returns whether all are gone. Those that remain are removed again later.
+ * Removes all settled entries of one member, and returns whether all are gone. Those that remain are removed again later.
  * @param kept Entries that have no copy, but must stay in INBOX.
  */
-export async function removeSettled(
-  ports: RemovalPorts,
-  state: MemberState,
-  kept?: Iterable<number>,
-): Promise<boolean> {
+export function removeSettled(ports: RemovalPorts, state: MemberState, kept?: Iterable<number>): Promise<boolean> {
+  return remove(ports, state, state.beginRemoval(kept));
+}
+
+async function remove(ports: RemovalPorts, state: MemberState, { seqs: all, upTo }: Removal): Promise<boolean> {
   const { entries, owed, tally } = ports;
-  const { seqs: all, upTo } = state.beginRemoval(kept);
   const low = all.filter((seq) => seq <= upTo);
-  const purged = isWorthPurge(ports, low.length) ? low : [];
+  const purged = isWorthPurge(owed.total, low.length) ? low : [];
   const singly = purged.length > 0 ? all.filter((seq) => seq > upTo) : all;
   for (const seqs of [purged, singly].filter(({ length }) => length > 0)) {
     const outcome = await (seqs === purged

@@ -22,12 +22,18 @@ const BUSY_MS = 4 * PAUSE_MS;
 /** The longest that a removal is put off for *broadcasts*: posts to many members, whose delivery it would slow down. */
 const YIELD_MS = 10_000;
 
+const NO_REMOVAL = { seqs: [], slots: 0 };
+
 /** All times in this class are monotonic milliseconds. */
 export class SettledEntries {
   readonly #numbers: RemovalNumbers;
+  /** The entries that take up slots of the member's window. */
   #seqs: number[] = [];
-  /** How many entries the removal in flight has. */
-  #removing = 0;
+  /** The entries that wait outside of the window for a purge (`deep-backlog.ts`). They precede all others. */
+  #waiting: number[] = [];
+  #waitingTo = 0;
+  /** The entries of the removal in flight, and how many of them take up slots. */
+  #removing: { readonly seqs: readonly number[]; readonly slots: number } = NO_REMOVAL;
   #confirmedAt = Number.NEGATIVE_INFINITY;
   #removedAt = 0;
   #streak = 0;
@@ -45,13 +51,33 @@ export class SettledEntries {
 
   /** The sequences of the settled entries, except those of the removal in flight. */
   get seqs(): readonly number[] {
-    return this.#seqs;
+    return this.#waiting.length === 0 ? this.#seqs : this.#waiting.concat(this.#seqs);
+  }
+  /** The same with those of the removal in flight. */
+  get all(): readonly number[] {
+    return this.#removing.seqs.concat(this.seqs);
   }
   get count(): number {
-    return this.#seqs.length + this.#removing;
+    return this.#waiting.length + this.#seqs.length + this.#removing.seqs.length;
+  }
+  /** How many slots of the window the entries take up. */
+  get slots(): number {
+    return this.#seqs.length + this.#removing.slots;
+  }
+  /** How many entries wait for a purge that has not begun. */
+  get waiting(): number {
+    return this.#waiting.length;
+  }
+  /** The sequence of the last entry that waits for a purge, or 0. The member has no pending entry up to there. */
+  get waitingTo(): number {
+    return this.#waitingTo;
   }
   get isRemoving(): boolean {
-    return this.#removing > 0;
+    return this.#removing.seqs.length > 0;
+  }
+  /** Whether the last removal has left entries. */
+  get isRefused(): boolean {
+    return this.#refusals > 0;
   }
   /** Whether the broker has refused the removal too often. It is tried again after the member's next confirmation. */
   get isGivenUp(): boolean {
@@ -68,6 +94,11 @@ export class SettledEntries {
     return this.#confirmedAt;
   }
 
+  /** How many of the entries that take up slots have sequences up to this one. */
+  countUpTo(upTo: number): number {
+    return this.#seqs.filter((seq) => seq <= upTo).length;
+  }
+
   isBusy(now: number): boolean {
     return this.#streak >= BUSY_STREAK && now - this.#confirmedAt < BUSY_MS;
   }
@@ -80,6 +111,7 @@ export class SettledEntries {
   isDue(now: number, window: number, hasCopies: boolean, mayYield: boolean): boolean {
     const { removalBatch, removalDelayMs, giveUpSpacingMs } = this.#numbers;
     if (this.#refusals > 0) return now - this.#removedAt >= giveUpSpacingMs;
+    if (this.#seqs.length === 0) return false;
     if (this.#seqs.length >= Math.min(removalBatch, window)) return true;
     if (mayYield && now < (this.#yieldsUntil ?? now)) return false;
     const quietMs = now - this.#confirmedAt;
@@ -93,6 +125,24 @@ export class SettledEntries {
 
   replace(seqs: readonly number[]): void {
     this.#seqs = [...seqs];
+    this.#waiting = [];
+    this.#waitingTo = 0;
+  }
+
+  /**
+   * Lets the entries up to this sequence wait for a purge, and returns whether there were any.
+   * @param mayWait Whether so many may wait in all.
+   */
+  defer(upTo: number, mayWait: (count: number) => boolean): boolean {
+    const front = this.#seqs.filter((seq) => seq <= upTo);
+    if (front.length === 0 || !mayWait(this.#waiting.length + front.length)) return false;
+    this.#seqs = this.#seqs.filter((seq) => seq > upTo);
+    for (const seq of front) {
+      this.#waiting.push(seq);
+      this.#waitingTo = Math.max(this.#waitingTo, seq);
+    }
+    if (this.#seqs.length === 0) this.#yieldsUntil = undefined;
+    return true;
   }
 
   confirm(seq: number, now: number, isDuringBroadcast: boolean): void {
@@ -104,10 +154,11 @@ export class SettledEntries {
   }
 
   beginRemoval(now: number, isTaken: (seq: number) => boolean = () => true): number[] {
-    const taken = this.#seqs.filter(isTaken);
+    const taken = this.seqs.filter(isTaken);
+    this.#removing = { seqs: taken, slots: this.#seqs.filter(isTaken).length };
     this.#seqs = this.#seqs.filter((seq) => !isTaken(seq));
+    this.#waiting = this.#waiting.filter((seq) => !isTaken(seq));
     if (this.#seqs.length === 0) this.#yieldsUntil = undefined;
-    this.#removing = taken.length;
     this.#removedAt = now;
     this.#streak++;
     return taken;
@@ -119,7 +170,9 @@ export class SettledEntries {
    */
   endRemoval(left: readonly number[]): void {
     this.#refusals = left.length === 0 ? 0 : this.#refusals + 1;
-    this.#seqs = [...left, ...this.#seqs];
-    this.#removing = 0;
+    this.#seqs = [...left.filter((seq) => seq > this.#waitingTo), ...this.#seqs];
+    this.#waiting = [...left.filter((seq) => seq <= this.#waitingTo), ...this.#waiting];
+    if (this.#waiting.length === 0) this.#waitingTo = 0;
+    this.#removing = NO_REMOVAL;
   }
 }

@@ -3,6 +3,7 @@
  * the reader knows every sequence of a range as settled, and the store proves that the purge reaches nothing below it.
  */
 
+import { isWorthPurge } from '../../../domain/reader/purge-cost.ts';
 import type { Entries } from '../../ports.ts';
 import type { Tally } from '../../tally.ts';
 import type { OwedCounts } from '../../writer/owed.ts';
@@ -19,13 +20,6 @@ export interface PurgePorts {
   mayBeRemoved(state: MemberState, seqs: readonly number[]): void;
 }
 
-/** Messages that a purge scans in the time that a single removal takes. */
-const PURGE_SCAN_RATIO = 500;
-
-/** Whether a purge of so many entries is quicker than removing each. */
-export const isWorthPurge = ({ owed }: Pick<PurgePorts, 'owed'>, count: number): boolean =>
-  count > 1 && owed.total <= PURGE_SCAN_RATIO * (count - 1);
-
 interface Range {
   readonly first: number;
   last: number;
@@ -36,7 +30,7 @@ export async function removeShared(ports: PurgePorts): Promise<void> {
   const collecting = ports.members.forRemoval.members;
   for (const { first, last } of rangesOf(collecting)) {
     const count = last - first + 1;
-    if (count < MANY_MEMBERS || !isWorthPurge(ports, count)) continue;
+    if (count < MANY_MEMBERS || !isWorthPurge(ports.owed.total, count)) continue;
     const oldest = await ports.entries.oldest({ seq: first });
     if (oldest.kind !== 'oldest') return;
     // Meanwhile, a lane may have taken a member over.
@@ -63,7 +57,7 @@ async function purgeRange(ports: PurgePorts, { first, last }: Range, channel: st
   const isInRange = (seq: number): boolean => first <= seq && seq <= last;
   const shares = [...members.forRemoval.members]
     .filter(({ settled }) => settled.seqs.some(isInRange))
-    .map((state) => ({ state, seqs: state.beginSharedRemoval(isInRange) }));
+    .map((state) => ({ state, seqs: state.beginPartialRemoval(isInRange) }));
   const all = shares.flatMap(({ seqs }) => seqs);
   const purged = await entries.purgeOfAll({ channel, upTo: last, seqs: all });
   // The range may also have entries of other channels, and a broker that refuses a purge may still remove each entry.

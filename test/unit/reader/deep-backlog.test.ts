@@ -1,0 +1,197 @@
+/** In a deep backlog, confirmed entries wait for one purge: which of them, for how long, and that none counts as pending. */
+import { expect, it, vi } from 'vitest';
+import { numbers } from '../../../src/domain/daemon/numbers.ts';
+import { memberKey } from '../../../src/domain/names.ts';
+import { isWorthPurge, purgeBatch } from '../../../src/domain/reader/purge-cost.ts';
+import { pendingByChannel } from '../../../src/services/reader/queries/channel-backlogs.ts';
+import { owedTo } from '../../../src/services/reader/queries/owed-answers.ts';
+import { peekPending } from '../../../src/services/reader/queries/peek.ts';
+import { DeepBacklog } from '../../../src/services/reader/removal/deep-backlog.ts';
+import { Admission } from '../../../src/services/writer/admission.ts';
+import { SPACE } from '../../support/period.ts';
+import { ann, bob, cyd, range, startReader } from '../../support/reader.ts';
+
+const WINDOW = 4;
+/** Bob is absent with 4,100 entries. A purge then pays from 10 entries on, and its batch is 20. */
+const BATCH = 20;
+
+async function deep({ posts = 60, to = [ann], ...of } = {}) {
+  const reader = await startReader({ window: WINDOW, numbers: { removalBatch: 2 }, ...of });
+  await reader.store(range(1, 4_100), { to: [bob] });
+  await reader.store(range(1, posts), { to });
+  await reader.run();
+  const { serving, clock } = reader;
+  const { entries } = serving.ports;
+  const [purges, removals] = [vi.spyOn(entries, 'purge').mock.calls, vi.spyOn(entries, 'remove').mock.calls];
+  const goOn = (ms = 10) => reader.remove(ms).then(reader.run);
+  const read = async (count: number, member = ann) => {
+    for (let done = 0; done < count; done++) {
+      reader.confirm(1, member);
+      await goOn();
+    }
+  };
+  const writes = () => purges.length + removals.flatMap(([{ seqs }]) => seqs).length;
+  const ports = { ...serving.ports, ...serving, clock, space: SPACE, window: WINDOW, maxPayload: () => 1e6 };
+  return { ...reader, purges, removals, goOn, read, writes, ports };
+}
+
+it('a batch is twice the fewest entries for which a purge pays', () => {
+  for (const total of [0, 500, 501, 31_500, 650_000]) {
+    const half = purgeBatch(total) / 2;
+    expect([isWorthPurge(total, half - 1), isWorthPurge(total, half)]).toEqual([false, true]);
+  }
+});
+
+it('confirmed entries leave the window, and wait until one purge removes a whole batch', async () => {
+  const { read, entries, handed, writes } = await deep();
+  await read(BATCH - 2);
+  expect([writes(), entries(), handed()]).toEqual([0, range(1, 60), range(1, BATCH - 2 + WINDOW)]);
+  await read(2);
+  expect([writes(), entries()]).toEqual([1, range(BATCH + 1, 60)]);
+});
+
+it('a member that keeps up, beside one that is absent, also has its entries purged in batches', async () => {
+  const { store, run, read, entries, writes } = await deep({ posts: 0 });
+  for (const post of range(1, BATCH))
+    await store(post)
+      .then(run)
+      .then(() => read(1));
+  expect([writes(), entries()]).toEqual([1, []]);
+});
+
+it('members that read at different speeds each have their own batches', async () => {
+  const { read, entries, writes } = await deep({ to: [ann, cyd] });
+  for (let turn = 0; turn < BATCH; turn++) await read(2).then(() => read(1, cyd));
+  expect([writes(), entries(), entries(cyd)]).toEqual([3, range(2 * BATCH + 1, 60), range(BATCH + 1, 60)]);
+});
+
+it('waiting entries are removed once their member has stopped reading', async () => {
+  const { read, goOn, entries, writes } = await deep();
+  await read(12);
+  await goOn(numbers.laneRestMs - 100);
+  expect(writes()).toBe(0);
+  await goOn(100);
+  expect([writes(), entries()]).toEqual([1, range(13, 60)]);
+});
+
+it('waiting entries are removed once the store is short of room, and no others wait then', async () => {
+  let isShort = false;
+  const { read, goOn, entries } = await deep({ isShortOfRoom: () => isShort });
+  await read(6);
+  isShort = true;
+  await goOn();
+  expect(entries()).toEqual(range(7, 60));
+  await read(2);
+  expect(entries()).toEqual(range(9, 60));
+});
+
+it('entries behind a pending post are removed one by one, and no purge goes past that post', async () => {
+  const { broker, read, goOn, entries, purges, removals } = await deep();
+  await read(12);
+  broker.deliveries.take(ann, 1);
+  await read(2 * BATCH);
+  expect([purges, Math.max(...removals.map(([{ seqs }]) => seqs.length))]).toEqual([[], 2]);
+  expect(entries()).toEqual([...range(1, 13), ...range(54, 60)]);
+  await goOn(numbers.laneRestMs);
+  expect(entries()).toEqual([13, ...range(54, 60)]);
+});
+
+it('an entry that is confirmed before its mark is stored does not wait', async () => {
+  const { serving, store, lane, confirm, remove, entries } = await deep({ posts: 0 });
+  await store([1, 2]).then(() => lane());
+  await serving.handOff.authorize();
+  await serving.handOff.storeCopies();
+  confirm();
+  await remove(0);
+  expect(entries()).toEqual([]);
+});
+
+it('a review removes waiting entries before it answers, and a leave does not count them', async () => {
+  const { read, leave, run, entries } = await deep();
+  await read(6);
+  const [left] = await Promise.all([leave(), run()]);
+  expect([left, entries()]).toMatchObject([{ dropped: 54 }, []]);
+});
+
+it('the next daemon removes waiting entries, and hands none of them off again', async () => {
+  const { read, start, handed } = await deep();
+  await read(12);
+  const next = await start();
+  await next.recover();
+  const ports = { ...next.serving.ports, ...next.serving, clock: next.clock, window: WINDOW };
+  expect(await owedTo(ports, ann)).toMatchObject({ pending: 48 });
+  await next.remove().then(next.run);
+  expect([next.entries(), handed()]).toEqual([range(13, 60), range(1, 12 + WINDOW)]);
+});
+
+it.each(['refuse', 'loseAnswer', 'silent'])(
+  'after a purge that fails (%s), each post is handed off once',
+  async (fault) => {
+    const { faults, read, goOn, entries, handed } = await deep();
+    if (fault === 'refuse') faults.refuse('entries.purge', '10110', 1);
+    else faults[fault]('entries.purge', 1);
+    await read(BATCH);
+    await goOn(numbers.giveUpSpacingMs);
+    await read(60 - BATCH);
+    await goOn(numbers.laneRestMs);
+    expect([entries(), handed()]).toEqual([[], range(1, 60)]);
+  },
+);
+
+it('waiting entries are forgotten if the store loses its end, because their sequences name other entries then', async () => {
+  const { broker, read, store, goOn, entries, clock } = await deep({ posts: 8 });
+  await read(8);
+  broker.inbox.rewind(4_100);
+  clock.advance(10);
+  await store([1, 2], { to: [cyd] });
+  await goOn(numbers.laneRestMs).then(() => goOn());
+  expect(entries(cyd)).toEqual([1, 2]);
+});
+
+it.each([
+  ['while they wait', 13, undefined],
+  ['while their purge is on its way', BATCH, 'sent'],
+  ['while the answer to their purge is on its way', BATCH, 'done'],
+])('confirmed posts do not count as pending %s', async (_, confirmed, purge) => {
+  const { serving, broker, read, confirm, remove, ports, state, entry } = await deep();
+  await read(confirmed - 1);
+  confirm(1);
+  vi.mocked(serving.ports.entries.purge).mockImplementation(({ seqs }) => {
+    if (purge === 'done') for (const seq of seqs) broker.inbox.remove(seq);
+    return new Promise(() => {});
+  });
+  if (purge) void remove(0);
+  const pending = 60 - confirmed;
+  expect(await owedTo(ports, ann)).toMatchObject({ pending });
+  expect((await pendingByChannel(ports, ann)).channels).toEqual([{ channel: 'ops', pending }]);
+  const { items } = await peekPending(ports, ann, { after: 0, limit: 1, maxPayload: 1e6 });
+  expect(items).toMatchObject([{ seq: confirmed + 1 }]);
+  const quota = { owed: serving.reader.owed, quotaAt: () => pending + 1, isStored: () => false };
+  const admission = new Admission({ ...quota, settled: () => state().settled });
+  admission.check({ ...entry(ann, { channel: 'ops', seq: 61, id: 'p61' }), sender: 'local.sender' });
+  expect(admission.uncounted.has(memberKey(ann))).toBe(false);
+});
+
+it('a count of pending posts reads none of the waiting entries', async () => {
+  const { read, ports, searched } = await deep();
+  await read(BATCH - 2);
+  searched();
+  await owedTo(ports, ann);
+  await pendingByChannel(ports, ann);
+  expect(searched()).toBeLessThanOrEqual(WINDOW);
+});
+
+it('the survey leaves a member alone whose entries all wait', async () => {
+  const { serving, read, state } = await deep({ posts: 6 });
+  await read(6);
+  for (const _ of [1, 2]) await serving.survey.make({ all: false });
+  expect([state().phase, state().settled.count]).toEqual(['idle', 6]);
+});
+
+it('no further entries wait once half of INBOX is settled, as it would be with hundreds of members', () => {
+  const backlog = new DeepBacklog({ owed: { total: 100_000 }, numbers });
+  backlog.addSettled(49_999);
+  expect(backlog.mayWait(64, 0)).toBe(true);
+  backlog.addSettled(1);
+  expect(backlog.mayWait(64, 0)).toBe(false);
+});
