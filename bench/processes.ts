@@ -6,6 +6,8 @@ const TICK_MS = 10;
 
 export interface Held {
   readonly rss: number;
+  /** The largest `rss` so far. */
+  readonly peakRss: number;
   readonly descriptors: number;
   /** CPU time used so far. */
   readonly cpuMs: number;
@@ -16,14 +18,15 @@ export interface Held {
 export function heldBy(pid: number): Held {
   try {
     const after = readFileSync(`/proc/${pid}/stat`, 'utf8').split(') ').at(-1)?.split(' ') ?? [];
-    const rss = /^VmRSS:\s+(\d+) kB$/m.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1];
+    const status = readFileSync(`/proc/${pid}/status`, 'utf8');
     return {
-      rss: Number(rss) * 1024,
+      rss: Number(/^VmRSS:\s+(\d+) kB$/m.exec(status)?.[1]) * 1024,
+      peakRss: Number(/^VmHWM:\s+(\d+) kB$/m.exec(status)?.[1]) * 1024,
       descriptors: readdirSync(`/proc/${pid}/fd`).length,
       cpuMs: (Number(after[11]) + Number(after[12])) * TICK_MS,
       writes: Number(/^syscw: (\d+)$/m.exec(readFileSync(`/proc/${pid}/io`, 'utf8'))?.[1]),
     };
   } catch {
-    return { rss: Number.NaN, descriptors: Number.NaN, cpuMs: Number.NaN, writes: Number.NaN };
+    return { rss: Number.NaN, peakRss: Number.NaN, descriptors: Number.NaN, cpuMs: Number.NaN, writes: Number.NaN };
   }
 }

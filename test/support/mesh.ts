@@ -45,8 +45,8 @@ export interface Mesh extends MeshSpace {
   readonly tls: TestCertificate | undefined;
   /** Those of `besides`, in their order. */
   readonly others: readonly MeshSpace[];
-  /** Stops the broker and starts it again on the same port and store. */
-  restartBroker(): Promise<void>;
+  /** Stops the broker and starts it again on the same port and store, with this durability from then on. */
+  restartBroker(durability?: Durability): Promise<void>;
   stopBroker(): Promise<void>;
   /** SIGKILL. `startBroker` starts it again. */
   killBroker(): Promise<void>;
@@ -58,7 +58,8 @@ export interface Mesh extends MeshSpace {
 }
 
 export async function startMesh(options: MeshOptions = {}): Promise<Mesh> {
-  const { space = 'main', durability = 'relaxed', open = false } = options;
+  const { space = 'main', open = false } = options;
+  let { durability = 'relaxed' } = options;
   const root = mkdtempSync(join(tmpdir(), 'plane3-mesh-'));
   const tls = options.tls === true ? selfSigned(join(root, 'tls')) : undefined;
   const [binary, operator] = await Promise.all([findNatsServer(), operatorKeys({ root, create: true })]);
@@ -148,7 +149,8 @@ export async function startMesh(options: MeshOptions = {}): Promise<Mesh> {
     binary,
     operator,
     tls,
-    restartBroker: async () => {
+    restartBroker: async (next = durability) => {
+      durability = next;
       await end();
       await again();
     },
