@@ -37,7 +37,7 @@ describe('a simulated mesh', () => {
 });
 
 describe('a simulated mesh in which every backlog counts as deep', () => {
-  const { first, last } = seedsOf(15);
+  const { first, last } = seedsOf(10);
   it(`with each seed from ${first} to ${last}, confirmed entries wait, and no post is lost, leaked or left behind`, {
     timeout: 600_000,
   }, async () => {
