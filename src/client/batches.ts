@@ -3,7 +3,7 @@
  * loop, or while the previous request is in flight.
  */
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { NAMED_MAX, REPLY_FRAME, REQUEST_MAX } from '../domain/wire/rail.ts';
+import { NAMED_MAX, REPLY_FRAME, REQUEST_MAX } from '../domain/wire/ops/limits.ts';
 import { onAbort } from './abort.ts';
 
 interface Call<In, Out> {

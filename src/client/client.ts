@@ -19,7 +19,7 @@ import { filterWarnings, HISTORY_FILTERS, type HistoryFilters, readFilters } fro
 import { type Member, parseChannel, parseChannels } from '../domain/names.ts';
 import { plainCopy } from '../domain/plain-copy.ts';
 import type { Message } from '../domain/wire/message.ts';
-import { HISTORY_DEFAULT } from '../domain/wire/rail.ts';
+import { HISTORY_DEFAULT } from '../domain/wire/ops/limits.ts';
 import type { Journal } from '../services/ports.ts';
 import type { Tally } from '../services/tally.ts';
 import { type Abortable, abortably, mustNotBeAborted, orAborted } from './abort.ts';

@@ -4,7 +4,7 @@ import { addresseesOf } from '../domain/client/addressed.ts';
 import { directChannel } from '../domain/client/direct.ts';
 import { nameOf } from '../domain/client/thread.ts';
 import { type Message, mentionsOf } from '../domain/wire/message.ts';
-import { HISTORY_MAX } from '../domain/wire/rail.ts';
+import { HISTORY_MAX } from '../domain/wire/ops/limits.ts';
 import { shortId } from '../services/short-id.ts';
 import { type AskHistory, bothSidesOf } from './history.ts';
 

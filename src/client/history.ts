@@ -3,7 +3,8 @@
 import { recipientOf } from '../domain/client/direct.ts';
 import { continuedAt, goesForwards, type HistoryQuery, isInTime } from '../domain/client/history-query.ts';
 import { Plane3Error } from '../domain/errors/catalogue.ts';
-import { type ArgsOf, type DataOf, HISTORY_MAX, NAMED_MAX, REQUEST_MAX } from '../domain/wire/rail.ts';
+import { HISTORY_MAX, NAMED_MAX, REQUEST_MAX } from '../domain/wire/ops/limits.ts';
+import type { ArgsOf, DataOf } from '../domain/wire/rail.ts';
 import { PostFilter } from '../services/daemon/history/post-filter.ts';
 import { shortId } from '../services/short-id.ts';
 import { isRefusal } from './daemon.ts';

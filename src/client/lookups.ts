@@ -2,7 +2,8 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { Plane3Error } from '../domain/errors/catalogue.ts';
 import type { JobKey } from '../domain/wire/link.ts';
 import type { Message } from '../domain/wire/message.ts';
-import type { Admission, ArgsOf, DataOf, JobStanding, PostState } from '../domain/wire/rail.ts';
+import type { Admission, JobStanding, PostState } from '../domain/wire/ops/jobs.ts';
+import type { ArgsOf, DataOf } from '../domain/wire/rail.ts';
 import { batched, fits } from './batches.ts';
 import { type AskDaemon, ifKnown, isRefusal } from './daemon.ts';
 

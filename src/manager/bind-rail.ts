@@ -2,7 +2,7 @@
 
 import { attestationText, judgeProof, proofText } from '../domain/manager/store-proof.ts';
 import { shaped } from '../domain/wire/message.ts';
-import { adminOps } from '../domain/wire/rail.ts';
+import { adminOps } from '../domain/wire/ops/admin.ts';
 import { leaseRowSchema } from '../domain/wire/rows.ts';
 import { LEASE_KEY } from '../domain/wire/subjects.ts';
 import { railWaitMachine } from '../machines/manager/rail-wait.machine.ts';

@@ -19,7 +19,7 @@ import {
 } from '../client/client.ts';
 import type { AddressedQuery } from '../client/reading/addressed.ts';
 import { isSameMember } from '../domain/names.ts';
-import type { EntryName } from '../domain/wire/rail.ts';
+import type { EntryName } from '../domain/wire/ops/pending.ts';
 import type { Outcome } from '../machines/mcp/inbox-call.machine.ts';
 import { type Connection, connect, type WithAgent } from './connection.ts';
 import { endedAmong, statesOf } from './held-check.ts';

@@ -2,7 +2,7 @@
 import type { Agent } from '../client/client.ts';
 import { ifKnown } from '../client/daemon.ts';
 import { batchesOf } from '../client/reading/addressed.ts';
-import type { EntryState } from '../domain/wire/rail.ts';
+import type { EntryState } from '../domain/wire/ops/pending.ts';
 import { entryOf, type HeldPost, type OpenPost } from './held-post.ts';
 
 /**

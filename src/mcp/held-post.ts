@@ -1,6 +1,6 @@
 /** The life of a post in a server with `--confirm explicit`: its states, and the one function that changes them. */
 import type { AddressedPost, Surfaced } from '../client/client.ts';
-import type { EntryName } from '../domain/wire/rail.ts';
+import type { EntryName } from '../domain/wire/ops/pending.ts';
 import type { Item } from './keeper.ts';
 
 /** What keeps a post from the agent's other readers: a report to the daemon while it is `ahead` of its copy, or that copy. */

@@ -11,7 +11,7 @@ import {
   readFilters,
 } from '../domain/client/history-query.ts';
 import { coveredByAny, typedChannel, typedPattern } from '../domain/names.ts';
-import { HISTORY_MAX } from '../domain/wire/rail.ts';
+import { HISTORY_MAX } from '../domain/wire/ops/limits.ts';
 import { noPostsNotice } from '../notices/history-notices.ts';
 import type { LongPosts } from './long-posts.ts';
 import { asPostNumber, integer, parameters, READS, unlessAnyZero, unlessZero, within } from './parameters.ts';

@@ -1,7 +1,8 @@
 /** An agent that was away, through the commands and the official MCP client; and what the operator sees of a flood. */
 import { stripVTControlCharacters } from 'node:util';
 import { expect, it, onTestFinished } from 'vitest';
-import { adminOps, deliveryOps } from '../../src/domain/wire/rail.ts';
+import { adminOps } from '../../src/domain/wire/ops/admin.ts';
+import { deliveryOps } from '../../src/domain/wire/rail.ts';
 import { addAgent } from '../../src/manager/embed.ts';
 import { joinDurably, untilHandedOff } from '../support/agents.ts';
 import { startInProcess } from '../support/delivery/daemon.ts';

@@ -1,7 +1,7 @@
 /** Many questions at once, and how each one ends. */
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { type Agent, type AskOptions, isReply, type Surfaced, textOf } from '../../src/client/client.ts';
-import { REQUEST_MAX } from '../../src/domain/wire/rail.ts';
+import { REQUEST_MAX } from '../../src/domain/wire/ops/limits.ts';
 import { addAgent, retire } from '../../src/manager/embed.ts';
 import { McpAsk } from '../../src/mcp/ask.ts';
 import { applicationsOf } from '../support/mcp.ts';

@@ -8,7 +8,8 @@ import { managerOps } from '../../src/domain/manager/manager-rail.ts';
 import { clientFrames } from '../../src/domain/provider/frames.ts';
 import { limitVariables, parseLimits } from '../../src/domain/provider/limits.ts';
 import { linkVariables, readLinkNumbers } from '../../src/domain/provider/link-numbers.ts';
-import { adminOps, deliveryOps } from '../../src/domain/wire/rail.ts';
+import { adminOps } from '../../src/domain/wire/ops/admin.ts';
+import { deliveryOps } from '../../src/domain/wire/rail.ts';
 
 const page = (path: string) => readFileSync(new URL(`../../docs/${path}`, import.meta.url), 'utf8');
 /** The first cells of the table rows that begin with a name in code, without their backticks. */

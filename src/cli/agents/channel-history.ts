@@ -1,6 +1,6 @@
 /** `cotal channel history`: prints the newest posts of a channel that the agent may read. */
 import { typedChannel } from '../../domain/names.ts';
-import { HISTORY_MAX } from '../../domain/wire/rail.ts';
+import { HISTORY_MAX } from '../../domain/wire/ops/limits.ts';
 import { MAY_BE_GONE } from '../../notices/history-notices.ts';
 import { asAgent } from '../shared/as-agent.ts';
 import { integerIn } from '../shared/flags.ts';

@@ -6,7 +6,7 @@
 
 import { inboxPrefix } from '../../domain/auth/permissions.ts';
 import { coveredByAny, typedChannel } from '../../domain/names.ts';
-import { OWED_MAX } from '../../domain/wire/rail.ts';
+import { OWED_MAX } from '../../domain/wire/ops/admin.ts';
 import { type Attendance, attendanceText } from '../../domain/wire/reports.ts';
 import { durableMembers, subscribedTo } from '../../manager/members.ts';
 import { listAgents } from '../../manager/roster.ts';

@@ -5,7 +5,7 @@ import { isRefusal } from '../../client/daemon.ts';
 import { type AskHistory, type AskTrimmed, HistoryPages } from '../../client/history.ts';
 import { ASK_EVERY_MS } from '../../client/reading/addressed.ts';
 import { type ErrorCode, messageOf, Plane3Error } from '../../domain/errors/catalogue.ts';
-import { HISTORY_MAX } from '../../domain/wire/rail.ts';
+import { HISTORY_MAX } from '../../domain/wire/ops/limits.ts';
 import { hasSpace } from '../../launcher/backup/workspace.ts';
 import {
   historyFollowMachine,

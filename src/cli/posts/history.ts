@@ -14,7 +14,7 @@ import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { isChannel, typedPattern } from '../../domain/names.ts';
 import { idText, terminalLine } from '../../domain/terminal-text.ts';
 import { readJson } from '../../domain/wire/message.ts';
-import { HISTORY_DEFAULT, HISTORY_MAX } from '../../domain/wire/rail.ts';
+import { HISTORY_DEFAULT, HISTORY_MAX } from '../../domain/wire/ops/limits.ts';
 import { MAY_BE_GONE, noPostsNotice } from '../../notices/history-notices.ts';
 import { integerIn, nonEmpty, postNumber } from '../shared/flags.ts';
 import { type Call, type Define, examples } from '../shared/frame.ts';

@@ -7,7 +7,7 @@ import { idInRun } from '../../domain/client/reply.ts';
 import { agentNamed, isNamed, nameOf } from '../../domain/client/thread.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { idText } from '../../domain/terminal-text.ts';
-import { NAMED_MAX } from '../../domain/wire/rail.ts';
+import { NAMED_MAX } from '../../domain/wire/ops/limits.ts';
 import { isAgentFile, warningsBesidesDaemon } from '../shared/as-agent.ts';
 import type { ExitCode } from '../shared/failure.ts';
 import { integerIn, names, nonEmpty } from '../shared/flags.ts';

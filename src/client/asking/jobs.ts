@@ -5,7 +5,8 @@ import { isAnswer, type JobEvidence, type JobState, judgeJob } from '../../domai
 import { agentNamed, isNamed, nameOf } from '../../domain/client/thread.ts';
 import { messageOf, Plane3Error } from '../../domain/errors/catalogue.ts';
 import type { Message } from '../../domain/wire/message.ts';
-import type { ArgsOf, PostState } from '../../domain/wire/rail.ts';
+import type { PostState } from '../../domain/wire/ops/jobs.ts';
+import type { ArgsOf } from '../../domain/wire/rail.ts';
 import type { Abortable } from '../abort.ts';
 import { batched } from '../batches.ts';
 import { type AskDaemon, ifKnown, isRefusal, isSilence } from '../daemon.ts';

@@ -3,7 +3,7 @@ import type { Findings } from '../../domain/client/question.ts';
 import { nameOf } from '../../domain/client/thread.ts';
 import { messageOf, Plane3Error } from '../../domain/errors/catalogue.ts';
 import type { Message } from '../../domain/wire/message.ts';
-import type { PostState } from '../../domain/wire/rail.ts';
+import type { PostState } from '../../domain/wire/ops/jobs.ts';
 import { isSilence } from '../daemon.ts';
 import type { Epoch } from '../epochs.ts';
 import type { ThreadRead } from '../lookups.ts';

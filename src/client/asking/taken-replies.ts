@@ -5,7 +5,7 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { messageOf } from '../../domain/errors/catalogue.ts';
 import type { Message } from '../../domain/wire/message.ts';
-import type { PostState } from '../../domain/wire/rail.ts';
+import type { PostState } from '../../domain/wire/ops/jobs.ts';
 import type { Journal } from '../../services/ports.ts';
 import { batched, fits, fittingCount } from '../batches.ts';
 import { type AskDaemon, ifKnown, isRefusal } from '../daemon.ts';

@@ -10,7 +10,7 @@ import { COPY_EARLIER_HEADER, COPY_RESTORE_HEADER, readCopy } from '../../domain
 import type { HeaderLookup } from '../../domain/wire/entry.ts';
 import { keyIn } from '../../domain/wire/epoch.ts';
 import type { Message } from '../../domain/wire/message.ts';
-import type { EntryName } from '../../domain/wire/rail.ts';
+import type { EntryName } from '../../domain/wire/ops/pending.ts';
 import { deliveryConsumer, streams } from '../../domain/wire/subjects.ts';
 import { electionsOn, repeated } from '../../services/nats/connection/elections.ts';
 import { failureOf, type GatedBroker, silence } from '../../services/nats/connection/gated-broker.ts';

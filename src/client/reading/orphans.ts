@@ -1,7 +1,7 @@
 /** Filters out orphans (child jobs whose parent has ended) for `cotal inbox` and MCP, whose users cannot check that themselves. */
 import { linkOf } from '../../domain/client/child.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
-import type { JobStanding } from '../../domain/wire/rail.ts';
+import type { JobStanding } from '../../domain/wire/ops/jobs.ts';
 import type { Surfaced } from './receiver.ts';
 
 /**

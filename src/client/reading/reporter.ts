@@ -9,7 +9,7 @@
  */
 import { randomUUID } from 'node:crypto';
 import { hostname } from 'node:os';
-import { REPLY_FRAME, REQUEST_MAX } from '../../domain/wire/rail.ts';
+import { REPLY_FRAME, REQUEST_MAX } from '../../domain/wire/ops/limits.ts';
 import { type Announcement, REPORT_MS, REPORTED_MAX, type Report, STALL_TEXT_MAX } from '../../domain/wire/reports.ts';
 import type { RailAnswer } from '../daemon.ts';
 import { type NoteContent, type NotedPost, RunNotes } from './run-notes.ts';

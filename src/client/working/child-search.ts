@@ -6,7 +6,7 @@ import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { CHILDREN_MAX } from '../../domain/wire/kept.ts';
 import { type ChildId, childId, type JobKey, type Link, readChildId } from '../../domain/wire/link.ts';
 import type { Message } from '../../domain/wire/message.ts';
-import type { Admission } from '../../domain/wire/rail.ts';
+import type { Admission } from '../../domain/wire/ops/jobs.ts';
 import { type Abortable, orAborted } from '../abort.ts';
 import { ask } from '../asking/ask.ts';
 import type { AskOptions } from '../asking/call.ts';

@@ -1,7 +1,8 @@
 /** Finds and confirms a page of posts that need no run. These are the effects of the machine `intake`, which has the rules. */
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import type { Message } from '../../domain/wire/message.ts';
-import { type DataOf, HISTORY_MAX } from '../../domain/wire/rail.ts';
+import { HISTORY_MAX } from '../../domain/wire/ops/limits.ts';
+import type { DataOf } from '../../domain/wire/rail.ts';
 import type { ConfirmFact, PeekFact } from '../../machines/work/intake.machine.ts';
 import { fittingCount } from '../batches.ts';
 import { isSilence } from '../daemon.ts';

@@ -1,7 +1,7 @@
 /** What a read of the history asks for, and where its next page begins. */
 import { messageOf, Plane3Error } from '../errors/catalogue.ts';
 import { mayMeanMonths, readPastTime } from '../times.ts';
-import { LAST_TIME, SEARCH_MAX } from '../wire/rail.ts';
+import { LAST_TIME, SEARCH_MAX } from '../wire/ops/limits.ts';
 import { agentNamed } from './thread.ts';
 
 /**

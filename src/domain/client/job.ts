@@ -1,7 +1,7 @@
 /** The state of a direct post as its sender sees it, from the daemon's record and the posts that reply to it. */
 import { terminalLine } from '../terminal-text.ts';
 import type { Message } from '../wire/message.ts';
-import type { PostState } from '../wire/rail.ts';
+import type { PostState } from '../wire/ops/jobs.ts';
 import { markOf } from './direct.ts';
 
 export const JOB_STATES = ['queued', 'running', 'parked', 'answered', 'done', 'gone', 'unknown'] as const;

@@ -1,6 +1,6 @@
 /** What an asker has learnt about one question, and the outcome that follows from it. */
 import type { Message } from '../wire/message.ts';
-import type { PostState } from '../wire/rail.ts';
+import type { PostState } from '../wire/ops/jobs.ts';
 import { type DirectMark, markOf } from './direct.ts';
 import { isAnswer, type JobState, judgeJob } from './job.ts';
 import { isNamed, Thread } from './thread.ts';

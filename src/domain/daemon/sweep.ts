@@ -11,7 +11,7 @@
  */
 import { z } from 'zod';
 import { readUserClaims } from '../auth/claims.ts';
-import type { EvictionResult } from '../wire/rail.ts';
+import type { EvictionResult } from '../wire/ops/admin.ts';
 import { type ServerIdentity, silenceOf } from './known-servers.ts';
 
 export const sweepNumbers = {

@@ -5,7 +5,7 @@
 import { z } from 'zod';
 import { principalSchema } from '../names.ts';
 import { shaped } from '../wire/message.ts';
-import { adminOps, type EvictionResult } from '../wire/rail.ts';
+import { adminOps, type EvictionResult } from '../wire/ops/admin.ts';
 
 /** Key of the cursor for one instance of an endpoint. */
 export const cursorKey = (endpoint: string, instance: string): string => `eprepair.${endpoint}.${instance}`;

@@ -10,7 +10,7 @@
  *   N5  nothing is prefetched before or during a page: a prefetched post counts as delivered, and would end it
  */
 import { assign, not, or, setup } from 'xstate';
-import { HISTORY_MAX } from '../../domain/wire/rail.ts';
+import { HISTORY_MAX } from '../../domain/wire/ops/limits.ts';
 import { type EffectFailed, effect, fact, ignoreLateErrors, promiseEffect } from '../effects.ts';
 
 /** No post of this page can be removed, or the daemon does not do it. */

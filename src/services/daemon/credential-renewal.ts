@@ -50,7 +50,7 @@ export class CredentialRenewal {
    * Returns the handler of the request `reloadCreds`. The handler passes the request to the running credential machine, which
    * `credential()` returns, and replies with that machine's decision.
    */
-  handlers(credential: () => AnyActorRef | undefined): Handlers {
+  handlers(credential: () => AnyActorRef | undefined): Pick<Handlers, 'reloadCreds'> {
     return {
       reloadCreds: async ({ args: { expected } }) => {
         const { ticket, answer } = this.#pendingRequests.open();

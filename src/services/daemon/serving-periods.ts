@@ -15,7 +15,7 @@ import type { Unsettled } from '../writer/fanout-work.ts';
 import { HOLDER } from './bind-daemon.ts';
 import type { DaemonRecord } from './daemon-record.ts';
 import { type PeriodEvent, ServingPeriod } from './period.ts';
-import type { Handlers } from './rails/rail-work.ts';
+import type { ProcessHandlers } from './rails/rail-work.ts';
 import type { DaemonSetting } from './setting.ts';
 import type { Start } from './start.ts';
 
@@ -63,7 +63,7 @@ export class ServingPeriods {
    * Closes the current serving period, if there is one, and opens a new one.
    * @param handlers Request handlers from other parts of the daemon. The period answers their requests in addition to its own.
    */
-  async open(handlers: Handlers): Promise<{ kind: 'open' } | Silent> {
+  async open(handlers: ProcessHandlers): Promise<{ kind: 'open' } | Silent> {
     const { space, incarnation, numbers, quota, clock, journal, tally, start, fence, record, tell } = this.#of;
     this.close();
     record.write();

@@ -9,7 +9,7 @@ import type { SystemServices } from './bind-daemon.ts';
 import type { CredentialRenewal } from './credential-renewal.ts';
 import type { DaemonRecord } from './daemon-record.ts';
 import type { ProcessProof } from './rails/admin-ops.ts';
-import type { Handlers } from './rails/rail-work.ts';
+import type { ProcessHandlers } from './rails/rail-work.ts';
 import type { Readiness } from './readiness.ts';
 import type { ServingPeriods } from './serving-periods.ts';
 import type { DaemonSetting } from './setting.ts';
@@ -23,7 +23,7 @@ export interface DaemonParts extends DaemonSetting {
   readonly periods: ServingPeriods;
   readonly renewal: CredentialRenewal;
   readonly proof: ProcessProof;
-  readonly handlers: Handlers;
+  readonly handlers: ProcessHandlers;
   readonly readiness: Readiness;
   readonly stalls: StallRecorder;
   /** Undefined if the program that embeds the daemon handles signals itself. */

@@ -3,7 +3,8 @@
  * that pages, is counted in two stores, of which one has ten times as much that the call does not ask for.
  */
 import { beforeAll, expect, it } from 'vitest';
-import { deliveryOps, HISTORY_MAX, NAMED_MAX, storeReadOf } from '../../../src/domain/wire/rail.ts';
+import { HISTORY_MAX, NAMED_MAX } from '../../../src/domain/wire/ops/limits.ts';
+import { deliveryOps, storeReadOf } from '../../../src/domain/wire/rail.ts';
 import { MOST_SUBJECTS } from '../../../src/services/daemon/history/trimmed.ts';
 import { crowdedStore } from '../../support/cost/crowded-store.ts';
 import { type Cost, costOf, countSteps, least } from '../../support/cost/meter.ts';

@@ -4,7 +4,8 @@
  */
 import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { adminOps, deliveryOps } from '../../../src/domain/wire/rail.ts';
+import { adminOps } from '../../../src/domain/wire/ops/admin.ts';
+import { deliveryOps } from '../../../src/domain/wire/rail.ts';
 import { buckets, memberRowKey } from '../../../src/domain/wire/subjects.ts';
 import { fingerprintOf } from '../../../src/services/credential.ts';
 import { credsPath } from '../../../src/services/local/mint.ts';

@@ -4,7 +4,7 @@ import { expect, it, onTestFinished, vi } from 'vitest';
 import { TakenReplies } from '../../../src/client/asking/taken-replies.ts';
 import { Lookups } from '../../../src/client/lookups.ts';
 import { Plane3Error } from '../../../src/domain/errors/catalogue.ts';
-import { REQUEST_MAX } from '../../../src/domain/wire/rail.ts';
+import { REQUEST_MAX } from '../../../src/domain/wire/ops/limits.ts';
 
 function daemon(answers) {
   const asked: string[] = [];

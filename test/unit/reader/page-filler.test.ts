@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { encodeReply, REPLY_FRAME } from '../../../src/domain/wire/rail.ts';
+import { REPLY_FRAME } from '../../../src/domain/wire/ops/limits.ts';
+import { encodeReply } from '../../../src/domain/wire/rail.ts';
 import { firstThatFit, PageFiller } from '../../../src/services/reader/queries/page-filler.ts';
 
 const MAX = REPLY_FRAME + 1_000;

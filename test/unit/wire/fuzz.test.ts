@@ -8,7 +8,8 @@ import { isChannel, memberKey, readMember } from '../../../src/domain/names.ts';
 import { readCopy, readEnvelope } from '../../../src/domain/wire/copy.ts';
 import { readEntry } from '../../../src/domain/wire/entry.ts';
 import { readJson, readPost, shaped } from '../../../src/domain/wire/message.ts';
-import { adminOps, deliveryOps, readRequest, replySchema } from '../../../src/domain/wire/rail.ts';
+import { adminOps } from '../../../src/domain/wire/ops/admin.ts';
+import { deliveryOps, readRequest, replySchema } from '../../../src/domain/wire/rail.ts';
 import { laneMarkSchema, leaseRowSchema, memberRowSchema, readAcl } from '../../../src/domain/wire/rows.ts';
 import { chatSubject, copySubject, entrySubject, readMemberRowKey } from '../../../src/domain/wire/subjects.ts';
 

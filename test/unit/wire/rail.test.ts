@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { adminOps, deliveryOps, encodeReply, readRequest } from '../../../src/domain/wire/rail.ts';
+import { adminOps } from '../../../src/domain/wire/ops/admin.ts';
+import { deliveryOps, encodeReply, readRequest } from '../../../src/domain/wire/rail.ts';
 import { isReplyOf, type RAILS } from '../../../src/domain/wire/subjects.ts';
 
 const uid = 'u'.repeat(26);

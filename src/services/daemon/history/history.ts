@@ -4,7 +4,8 @@
  */
 import { goesForwards, isInTime } from '../../../domain/client/history-query.ts';
 import { readJson, readPost } from '../../../domain/wire/message.ts';
-import { type ArgsOf, HISTORY_DEFAULT } from '../../../domain/wire/rail.ts';
+import { HISTORY_DEFAULT } from '../../../domain/wire/ops/limits.ts';
+import type { ArgsOf } from '../../../domain/wire/rail.ts';
 import { readChatSubject } from '../../../domain/wire/subjects.ts';
 import type { Posts } from '../../ports.ts';
 import type { Scope, View } from '../../reader/access/history-view.ts';

@@ -5,7 +5,8 @@
 
 import type { Member } from '../../../domain/names.ts';
 import { type ChildId, type JobKey, readChildId } from '../../../domain/wire/link.ts';
-import type { Admission, ArgsOf, DataOf } from '../../../domain/wire/rail.ts';
+import type { Admission } from '../../../domain/wire/ops/jobs.ts';
+import type { ArgsOf, DataOf } from '../../../domain/wire/rail.ts';
 import type { ChildIndex } from '../../children/child-index.ts';
 import type { Aside } from '../rails/read-turns.ts';
 import { briefly } from '../rails/short-waits.ts';

@@ -12,7 +12,8 @@
 import { directChannel } from '../../../domain/client/direct.ts';
 import { type Member, memberKey, readMember } from '../../../domain/names.ts';
 import { DEPTH_MAX, type JobKey } from '../../../domain/wire/link.ts';
-import type { ArgsOf, DataOf, JobStanding } from '../../../domain/wire/rail.ts';
+import type { JobStanding } from '../../../domain/wire/ops/jobs.ts';
+import type { ArgsOf, DataOf } from '../../../domain/wire/rail.ts';
 import { type CopiesPorts, heldCopies, knownCopies } from '../../reader/queries/known-copies.ts';
 import type { Found } from '../../reader/queries/record.ts';
 import { allAnswered } from '../../silence.ts';

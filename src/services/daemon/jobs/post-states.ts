@@ -5,7 +5,8 @@
 import { directChannel, markOf } from '../../../domain/client/direct.ts';
 import { type Member, memberKey, memberOf, principalOf } from '../../../domain/names.ts';
 import { readPost } from '../../../domain/wire/message.ts';
-import type { ArgsOf, DataOf, PostState } from '../../../domain/wire/rail.ts';
+import type { PostState } from '../../../domain/wire/ops/jobs.ts';
+import type { ArgsOf, DataOf } from '../../../domain/wire/rail.ts';
 import type { AclState } from '../../../domain/wire/rows.ts';
 import type { Parked, StoredPost } from '../../ports.ts';
 import { viewOf } from '../../reader/access/history-view.ts';

@@ -1,6 +1,7 @@
 /** Adds to the state of a pending post what the recipient's clients have reported about running it, such as its progress. */
 
-import type { DataOf, PostState } from '../../../domain/wire/rail.ts';
+import type { PostState } from '../../../domain/wire/ops/jobs.ts';
+import type { DataOf } from '../../../domain/wire/rail.ts';
 import { PageFiller } from '../../reader/queries/page-filler.ts';
 import type { ReaderReports } from '../../reader/queries/reader-reports.ts';
 

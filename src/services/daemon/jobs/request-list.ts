@@ -5,7 +5,8 @@
 import { Plane3Error } from '../../../domain/errors/catalogue.ts';
 import { groupedBy } from '../../../domain/grouped.ts';
 import { memberKey, memberOf, principalOf } from '../../../domain/names.ts';
-import type { ArgsOf, DataOf, PostState } from '../../../domain/wire/rail.ts';
+import type { PostState } from '../../../domain/wire/ops/jobs.ts';
+import type { ArgsOf, DataOf } from '../../../domain/wire/rail.ts';
 import type { ChildIndex, ParentJob } from '../../children/child-index.ts';
 import type { KeptOutcomes } from '../../children/outcomes.ts';
 import type { WriterPosition } from '../../ports.ts';

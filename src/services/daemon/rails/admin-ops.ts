@@ -45,7 +45,7 @@ export function adminHandlers(of: {
   sweeper(): Sweeper;
   /** The principal that this daemon itself connects as. */
   own(): string;
-}): Handlers {
+}): Pick<Handlers, 'reloadStoreIdentity' | 'principalLiveness' | 'evictPrincipals'> {
   return {
     reloadStoreIdentity: async ({ args: { challenge } }) => of.proof.answer(of.store(), challenge),
     principalLiveness: async ({ args: { principal } }) => of.sweeper().liveness(principal),

@@ -4,7 +4,7 @@
  */
 import { Plane3Error } from '../../../domain/errors/catalogue.ts';
 import { entrySeqOf, keyIn } from '../../../domain/wire/epoch.ts';
-import type { EntryName } from '../../../domain/wire/rail.ts';
+import type { EntryName } from '../../../domain/wire/ops/pending.ts';
 import type { Handlers } from './rail-work.ts';
 
 type Asked<Args> = { args: Args };
@@ -35,8 +35,8 @@ export function withEpochKeys(handlers: Handlers, epoch: number): Handlers {
       return key ? [{ ...post, key }] : [];
     });
 
-  const { peekPending, peekAddressed, listParked, findJobs, skipPosts } = handlers as Required<Handlers>;
-  const { checkPosts, confirmPosts, unparkPost, silentChildren } = handlers as Required<Handlers>;
+  const { peekPending, peekAddressed, listParked, findJobs, skipPosts } = handlers;
+  const { checkPosts, confirmPosts, unparkPost, silentChildren } = handlers;
   return {
     ...handlers,
     peekPending: paged(peekPending),

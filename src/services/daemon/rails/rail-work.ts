@@ -8,16 +8,10 @@ import { describeError, Plane3Error } from '../../../domain/errors/catalogue.ts'
 import { type Member, memberKey } from '../../../domain/names.ts';
 import type { JoinAnswer, LeaveAnswer } from '../../../domain/registry/membership.ts';
 import { readPost } from '../../../domain/wire/message.ts';
+import { OWED_MAX } from '../../../domain/wire/ops/admin.ts';
+import { HISTORY_DEFAULT } from '../../../domain/wire/ops/limits.ts';
 import { totalOf } from '../../../domain/wire/parked.ts';
-import {
-  type AdminOp,
-  type ArgsOf,
-  type DataOf,
-  type DeliveryOp,
-  HISTORY_DEFAULT,
-  OWED_MAX,
-  readRequest,
-} from '../../../domain/wire/rail.ts';
+import { type AdminOp, type ArgsOf, type DataOf, type DeliveryOp, readRequest } from '../../../domain/wire/rail.ts';
 import { type AclState, type InvalidPost, mayRead } from '../../../domain/wire/rows.ts';
 import { memberRowKey } from '../../../domain/wire/subjects.ts';
 import type { KeptOutcomes } from '../../children/outcomes.ts';
@@ -66,7 +60,16 @@ type Handler<O extends DeliveryOp | AdminOp> = (asked: {
   /** Awaits a promise while letting the agent's other reads go ahead (`read-turns.ts`). */
   aside: Aside;
 }) => Promise<O extends DeliveryOp ? Answer<O> : DataOf<O>>;
-export type Handlers = { [O in DeliveryOp | AdminOp]?: Handler<O> };
+export type Handlers = { [O in DeliveryOp | AdminOp]: Handler<O> };
+
+/** The handlers that outlast a serving period. `src/main.ts` puts them together. */
+export type ProcessHandlers = Pick<
+  Handlers,
+  'reloadCreds' | 'reloadStoreIdentity' | 'evictPrincipals' | 'principalLiveness' | 'roomFor'
+>;
+export type ReaderHandlers = Pick<Handlers, 'reading' | 'reportReader' | 'servedFor' | 'readersOf'>;
+/** All other operations, so a new one has to be answered by `deliveryHandlers`. */
+type DeliveryHandlers = Omit<Handlers, keyof ProcessHandlers | keyof ReaderHandlers | 'dropEntries' | 'writerFloor'>;
 
 export interface RailPorts extends OwedPorts, ParkingPorts, StatePorts, Omit<AdmissionPorts, 'members'> {
   readonly outcomes: KeptOutcomes;
@@ -116,8 +119,7 @@ export async function answerRequest(
   const op = read.kind === 'request' ? read.op : 'request';
   try {
     if (read.kind === 'refused') throw read.error;
-    const handler = handlers[read.op] as Handler<DeliveryOp> | undefined;
-    if (handler === undefined) throw new Plane3Error('rail.not-wired', { op, reason: 'it was started without it' });
+    const handler = handlers[read.op] as Handler<DeliveryOp>;
     const data = await handler({ principal: request.principal, args: read.args, aside });
     request.reply(op, { ok: true, data });
   } catch (error) {
@@ -132,7 +134,7 @@ export async function answerRequest(
  * The handlers of the requests on the subject `ctl.delivery`, and of those requests on `ctl.delivery-admin` that need nothing
  * but the daemon's streams and buckets.
  */
-export function deliveryHandlers(ports: RailPorts): Handlers {
+export function deliveryHandlers(ports: RailPorts): DeliveryHandlers {
   const { rows, posts, index, space, moving } = ports;
   const changes = new InOrder();
 

@@ -9,7 +9,7 @@ import type { RoutingIndex } from '../../../domain/writer/routing.ts';
 import type { Pause, RailRequest } from '../../ports.ts';
 import type { ReaderDemand } from '../../reader/members/reader-demand.ts';
 import type { ReaderReports } from '../../reader/queries/reader-reports.ts';
-import type { Handlers } from './rail-work.ts';
+import type { ReaderHandlers } from './rail-work.ts';
 
 /**
  * `trackClient` may delay a reply until an agent's copies are stored in DLV. It checks for that at most this many times, which
@@ -38,7 +38,7 @@ function announce({ demand, requestHandOff }: ReaderPorts, principal: string, re
   return wanted > 0 && requestHandOff(`${principal}.${lifecycleUid}`);
 }
 
-export const readerHandlers = (ports: ReaderPorts): Handlers => ({
+export const readerHandlers = (ports: ReaderPorts): ReaderHandlers => ({
   reading: async ({ principal, args }) => ({ more: announce(ports, principal, args) }),
   reportReader: async ({ principal, args }) => {
     const { reports, demand, index } = ports;

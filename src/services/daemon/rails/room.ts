@@ -61,7 +61,7 @@ class SharedReads<T> {
   }
 }
 
-export function roomHandlers(broker: () => GatedBroker, space: string, time: Time): Handlers {
+export function roomHandlers(broker: () => GatedBroker, space: string, time: Time): Pick<Handlers, 'roomFor'> {
   const readRoom = () => Promise.all([readStreamRoom(broker(), streams(space).chat), writerBacklog(broker(), space)]);
   const rooms = new SharedReads<Awaited<ReturnType<typeof readRoom>>>(time);
   const histories = new SharedReads<Awaited<ReturnType<typeof sendersAbove>>>(time);

@@ -2,7 +2,8 @@
 import { memberKey, principalOf } from '../../../domain/names.ts';
 import type { DoneAnswer, HostedDaemon } from '../../../domain/provider/hosted-inbox.ts';
 import { inBatches } from '../../../domain/wire/batches.ts';
-import { type AdminOp, type ArgsOf, DROP_MAX } from '../../../domain/wire/rail.ts';
+import { DROP_MAX } from '../../../domain/wire/ops/admin.ts';
+import type { AdminOp, ArgsOf } from '../../../domain/wire/rail.ts';
 import { silence } from '../connection/gated-broker.ts';
 import { Redialled, type RedialSetting } from '../connection/redialled.ts';
 import { askRail } from './rail-client.ts';

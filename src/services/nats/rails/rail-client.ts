@@ -4,10 +4,10 @@
  */
 import { type Msg, type NatsConnection, nuid } from '@nats-io/nats-core';
 import { readJson, shaped } from '../../../domain/wire/message.ts';
+import { adminOps } from '../../../domain/wire/ops/admin.ts';
 import {
   type AdminOp,
   type ArgsOf,
-  adminOps,
   type DataOf,
   type DeliveryOp,
   deliveryOps,

@@ -7,7 +7,8 @@
 import type { Msg } from '@nats-io/nats-core';
 import { describeError, Plane3Error } from '../../../domain/errors/catalogue.ts';
 import { readJson } from '../../../domain/wire/message.ts';
-import { encodeReply, REQUEST_MAX } from '../../../domain/wire/rail.ts';
+import { REQUEST_MAX } from '../../../domain/wire/ops/limits.ts';
+import { encodeReply } from '../../../domain/wire/rail.ts';
 import { isReplyOf, RAILS, type RailName, railSubjects, readRequester } from '../../../domain/wire/subjects.ts';
 import type { Journal, Rails } from '../../ports.ts';
 import type { Tally } from '../../tally.ts';

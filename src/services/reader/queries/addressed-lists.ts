@@ -3,7 +3,7 @@
  * An entry leaves INBOX after its hand-off, which the member's mark and copies show, or in a review, which is reported here.
  */
 import { type Member, memberKey } from '../../../domain/names.ts';
-import { NAMED_MAX } from '../../../domain/wire/rail.ts';
+import { NAMED_MAX } from '../../../domain/wire/ops/limits.ts';
 import { ListCache } from './list-cache.ts';
 import { readSorted, type SortedEntry, type SortingPorts } from './sorted-entries.ts';
 

@@ -1,6 +1,7 @@
 /** Tells a member which of the posts that it has fetched are still pending. It reads only their own entries. */
 import type { Member } from '../../../domain/names.ts';
-import type { ArgsOf, DataOf, EntryName, EntryState } from '../../../domain/wire/rail.ts';
+import type { EntryName, EntryState } from '../../../domain/wire/ops/pending.ts';
+import type { ArgsOf, DataOf } from '../../../domain/wire/rail.ts';
 import type { HeldEntry } from '../../ports.ts';
 import { answered } from '../../silence.ts';
 import { Access } from '../access/access.ts';

@@ -1,6 +1,6 @@
 /** Fills the page of an answer, so that its reply stays within the broker's `max_payload`. */
 import { KEY_GROWTH } from '../../../domain/wire/epoch.ts';
-import { REPLY_FRAME } from '../../../domain/wire/rail.ts';
+import { REPLY_FRAME } from '../../../domain/wire/ops/limits.ts';
 
 /** A post that fits into no reply, with its size. */
 export interface Omitted {

@@ -1,6 +1,7 @@
 /** Shows a member the pending posts that are addressed to it, ahead of the others. Nothing is delivered. */
 import { type Member, memberKey, principalOf } from '../../../domain/names.ts';
-import { type ArgsOf, HISTORY_DEFAULT } from '../../../domain/wire/rail.ts';
+import { HISTORY_DEFAULT } from '../../../domain/wire/ops/limits.ts';
+import type { ArgsOf } from '../../../domain/wire/rail.ts';
 import type { HeldEntry } from '../../ports.ts';
 import { answered } from '../../silence.ts';
 import { Access } from '../access/access.ts';

@@ -3,7 +3,7 @@
  * list is short and lasts as long as it is asked for, so no backlog, the member's or another's, makes an idle listener cost more.
  */
 import { type Member, memberKey } from '../../../domain/names.ts';
-import { HISTORY_MAX, NAMED_MAX } from '../../../domain/wire/rail.ts';
+import { HISTORY_MAX, NAMED_MAX } from '../../../domain/wire/ops/limits.ts';
 import { REPORT_MS } from '../../../domain/wire/reports.ts';
 import { WAKING_HOPS } from '../../../domain/wire/sessions.ts';
 import type { OwedPorts } from './owed-answers.ts';
