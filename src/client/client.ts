@@ -59,7 +59,7 @@ import { AGENT_OPTIONS, warnOfAsk, warnOfConnect, warnOfJob, warnOfPost, warnOfR
 import { Children } from './working/children.ts';
 import type { JobHandler } from './working/handler.ts';
 import type { Parent } from './working/parent.ts';
-import { type PoolSetting, runPool } from './working/pool.ts';
+import { type PoolOptions, runPool } from './working/pool.ts';
 import { type WorkOptions, work } from './working/work.ts';
 
 export { isReply } from '../domain/client/direct.ts';
@@ -568,7 +568,7 @@ export class Agent implements AsyncDisposable {
   }
 
   /** @internal Like `work`, but the caller supplies the runner that executes each job, as `cotal work` does. */
-  workWith(setting: PoolSetting): Promise<void> {
+  workWith(setting: PoolOptions): Promise<void> {
     return runPool(this.#parts, setting);
   }
 

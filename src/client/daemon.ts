@@ -13,7 +13,7 @@ export interface RequestOptions extends Abortable {
 }
 export type AskDaemon = <O extends DeliveryOp>(op: O, args: ArgsOf<O>, options?: RequestOptions) => Promise<DataOf<O>>;
 
-export interface DaemonSetting {
+export interface DaemonPorts {
   readonly link: AgentConnection;
   readonly space: string;
   /** The agent's `owner.actor`. */
@@ -27,9 +27,9 @@ const TOO_OLD = 'the daemon is of an earlier release than this client, so upgrad
 
 export class Daemon {
   readonly epochs = new Epochs(() => this.#setting.link.connection);
-  readonly #setting: DaemonSetting;
+  readonly #setting: DaemonPorts;
 
-  constructor(setting: DaemonSetting) {
+  constructor(setting: DaemonPorts) {
     this.#setting = setting;
   }
 

@@ -8,7 +8,7 @@ import { type PartName, partMachine, type StopRequested } from '../machines/embe
 import { ask, type Invocable, withInput } from '../services/bind-effects.ts';
 import { meshKeys } from '../services/local/auth-store.ts';
 import { processRecord } from '../services/local/process-record.ts';
-import { type HostOptions, type HostSetting, readHostSetting } from './options.ts';
+import { type HostOptions, type ResolvedHostOptions, readHostSetting } from './options.ts';
 import { type Runs, refused, runOnce } from './runs.ts';
 
 const runsByPart = new WeakMap<AnyActorRef, Runs>();
@@ -30,7 +30,7 @@ export function runsOf(host: AnyActorRef): Readonly<{ [Name in PartName]: Runs[N
  * XState stops a child at once when its parent stops, which would leave a lease behind. So the machines of a run join the
  * system below this effect, but end by themselves: when the effect is stopped, it asks them to.
  */
-const runPart = (setting: HostSetting) =>
+const runPart = (setting: ResolvedHostOptions) =>
   fromCallback<StopRequested, { name: PartName }>(({ input, self, sendBack, receive }) => {
     const part = invokerOf(input);
     const runs = runsByPart.get(part) ?? {};
@@ -44,7 +44,7 @@ const runPart = (setting: HostSetting) =>
     return () => stop.abort('stop');
   });
 
-export function bindHost(setting: HostSetting): typeof hostMachine {
+export function bindHost(setting: ResolvedHostOptions): typeof hostMachine {
   const { root, space, journal } = setting;
   const part = partMachine.provide({
     actors: {
@@ -85,12 +85,12 @@ export function bindHost(setting: HostSetting): typeof hostMachine {
 /** What a process keeps of its grace period, to exit in. */
 const EXIT_MS = 1_000;
 
-function stopLimit({ daemon, env }: HostSetting): number {
+function stopLimit({ daemon, env }: ResolvedHostOptions): number {
   const { stopGraceMs } = readNumbers(daemon ? env : {});
   return Math.max(stopGraceMs - EXIT_MS, readManagerNumbers(env).drainMs);
 }
 
-export const hostInput = ({ daemon, restarts = true }: HostSetting): HostInput => ({
+export const hostInput = ({ daemon, restarts = true }: ResolvedHostOptions): HostInput => ({
   running: daemon ? ['delivery', 'manager'] : ['manager'],
   restarts,
 });

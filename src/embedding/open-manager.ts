@@ -14,7 +14,7 @@ import { meshKeys } from '../services/local/auth-store.ts';
 import { agentsOf, type ManagedAgents, type Waiting, whenHost } from './agents.ts';
 import { bindHost, hostInput } from './bind-host.ts';
 import { hostExhibit } from './host-exhibit.ts';
-import { type HostOptions, type HostSetting, readHostSetting } from './options.ts';
+import { type HostOptions, type ResolvedHostOptions, readHostSetting } from './options.ts';
 import { type OwnAgentOptions, ownAgent } from './own-agent.ts';
 import { reviveCredentials } from './revival.ts';
 
@@ -102,7 +102,10 @@ export async function openManager(options: ManagerOptions = {}): Promise<Manager
   }
 }
 
-function watchOf({ root, space, journal, daemon }: HostSetting, options: ManagerOptions): Promise<Watch | undefined> {
+function watchOf(
+  { root, space, journal, daemon }: ResolvedHostOptions,
+  options: ManagerOptions,
+): Promise<Watch | undefined> {
   const { inspectorPort, record } = options;
   const http = typeof options.http === 'number' ? { host: '127.0.0.1', port: options.http } : options.http;
   if (http !== undefined) checkPort('http', http.port);

@@ -45,7 +45,7 @@ export interface Broker {
   readonly tls?: { readonly caFile?: string };
 }
 
-export interface HostSetting extends HostOptions {
+export interface ResolvedHostOptions extends HostOptions {
   readonly root: string;
   readonly space: string;
   readonly standby: boolean;
@@ -54,7 +54,7 @@ export interface HostSetting extends HostOptions {
 }
 
 /** @throws Plane3Error naming the option, the variable or the workspace that cannot be used. */
-export function readHostSetting(options: HostOptions): HostSetting {
+export function readHostSetting(options: HostOptions): ResolvedHostOptions {
   const { standby = true, env = process.env } = options;
   if (options.daemon && options.store) {
     const reason = 'a daemon in the same process reads the workspace, so it does not go with "daemon"';
@@ -73,7 +73,7 @@ export function readHostSetting(options: HostOptions): HostSetting {
 }
 
 /** @throws Plane3Error if no address was given, and none is recorded for the workspace. */
-export function currentBroker({ root, space, url, tls }: HostSetting): Broker {
+export function currentBroker({ root, space, url, tls }: ResolvedHostOptions): Broker {
   const known = url === undefined ? brokerOf({ root, space }) : { url, tls: trustOf(root, readSettings(root)) };
   const needsTls = known.tls !== undefined || tls !== undefined;
   return { url: known.url, ...(needsTls && { tls: { ...known.tls, ...plainCopy(tls) } }) };

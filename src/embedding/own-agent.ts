@@ -16,7 +16,7 @@ import { readIfThere } from '../services/local/files.ts';
 import { agentCredsPath } from '../services/local/mint.ts';
 import { onAccountUpdate } from './account-updates.ts';
 import { callManager, type HostRef } from './agents.ts';
-import { currentBroker, type HostSetting } from './options.ts';
+import { currentBroker, type ResolvedHostOptions } from './options.ts';
 
 /** Those of `connectAgent`, except what the manager knows. `signal` also ends the wait for the manager. */
 export type OwnAgentOptions = Omit<AgentOptions, 'url' | 'tls' | 'creds' | 'open'>;
@@ -28,7 +28,7 @@ const MOST_LOOKS = 50;
 const LOOK_AGAIN_MS = 200;
 
 export async function ownAgent(
-  { host, setting }: { host: HostRef; setting: HostSetting },
+  { host, setting }: { host: HostRef; setting: ResolvedHostOptions },
   name: string,
   grant?: Patterns,
   options?: OwnAgentOptions,

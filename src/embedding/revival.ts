@@ -5,10 +5,10 @@ import { managerNumbers } from '../domain/manager/manager-numbers.ts';
 import { renewExpired } from '../manager/standing.ts';
 import { meshKeys } from '../services/local/auth-store.ts';
 import { fsStore } from '../services/local/fs-store.ts';
-import type { HostSetting } from './options.ts';
+import type { ResolvedHostOptions } from './options.ts';
 
 /** Never rejects, and does not wait long for a store of the program's. The host's own daemon has its credentials signed anyway. */
-export async function reviveCredentials({ root, space, daemon, store, journal }: HostSetting): Promise<void> {
+export async function reviveCredentials({ root, space, daemon, store, journal }: ResolvedHostOptions): Promise<void> {
   if (daemon) return;
   const revive = async (): Promise<void> => {
     try {

@@ -8,7 +8,7 @@ import type { Ending, PartName, RunEnded, RunFact } from '../machines/embedding/
 import type { DeliveryDaemon } from '../main.ts';
 import { type ManagerProcess, openManagerProcess } from '../manager/process.ts';
 import { dialError } from '../services/nats/connection/dial-error.ts';
-import { type Broker, currentBroker, type HostSetting } from './options.ts';
+import { type Broker, currentBroker, type ResolvedHostOptions } from './options.ts';
 import { reviveCredentials } from './revival.ts';
 
 /** The latest run of each part. */
@@ -18,7 +18,7 @@ export interface Runs {
 }
 
 export interface RunRequest {
-  readonly setting: HostSetting;
+  readonly setting: ResolvedHostOptions;
   /** The run enters itself here. */
   readonly runs: Runs;
   /** The actor in whose system the run's machines live. */
@@ -68,7 +68,7 @@ export async function runOnce(name: PartName, request: RunRequest): Promise<RunE
 }
 
 /** A run reconnects to the address that it started with, so it would never find a broker on another port. */
-function hasMoved(setting: HostSetting, dialled: Broker): boolean {
+function hasMoved(setting: ResolvedHostOptions, dialled: Broker): boolean {
   try {
     return !isDeepStrictEqual(currentBroker(setting), dialled);
   } catch {

@@ -6,7 +6,7 @@ import { isRefusal } from '../client/daemon.ts';
 import { isDaemonAway } from '../client/patience.ts';
 import { type ErrorCode, messageOf } from '../domain/errors/catalogue.ts';
 import { type Notice, noticeOf } from '../domain/listen/notice.ts';
-import { Schedule, type ScheduleSetting } from '../domain/listen/schedule.ts';
+import { Schedule, type WakeScheduleOptions } from '../domain/listen/schedule.ts';
 import { REPORT_MS } from '../domain/wire/reports.ts';
 import type { WakingPost } from '../domain/wire/sessions.ts';
 import {
@@ -21,7 +21,7 @@ import { ask } from '../services/bind-effects.ts';
 
 export type { Notice };
 
-export interface ListenerSetting extends ScheduleSetting {
+export interface ListenerOptions extends WakeScheduleOptions {
   /** It is called anew after each outage. For an agent that is connected already, give `(work) => work(agent)`. */
   readonly withAgent: WithAgent;
   /** The listener waits for it. If it throws, the listener ends with that error. */
@@ -37,7 +37,7 @@ export interface ListenerSetting extends ScheduleSetting {
 }
 
 export class Listener {
-  readonly #setting: ListenerSetting;
+  readonly #setting: ListenerOptions;
   readonly #id = randomUUID();
   readonly #schedule: Schedule;
   /** Whether `onDue` has not been followed by `take` yet. */
@@ -49,7 +49,7 @@ export class Listener {
   #lastRemark = '';
   #failure: unknown;
 
-  constructor(setting: ListenerSetting) {
+  constructor(setting: ListenerOptions) {
     this.#setting = setting;
     this.#schedule = new Schedule(setting);
   }

@@ -60,7 +60,7 @@ const CALL_MS = 50_000;
 const REMEMBERED = 100;
 const QUOTED_CHARS = 300;
 
-interface AskSetting {
+interface McpAskOptions {
   readonly callMs?: number;
   readonly children?: ChildQuestions | undefined;
   /** Only with `--confirm explicit`. */
@@ -74,7 +74,7 @@ export class McpAsk {
   readonly #children: ChildQuestions | undefined;
   readonly #replies: ShownReplies | undefined;
 
-  constructor(withAgent: WithAgent, { callMs = CALL_MS, children, replies }: AskSetting = {}) {
+  constructor(withAgent: WithAgent, { callMs = CALL_MS, children, replies }: McpAskOptions = {}) {
     this.#replies = replies;
     this.#children = children;
     this.#withAgent = withAgent;

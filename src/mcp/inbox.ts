@@ -60,7 +60,7 @@ interface ToolCall {
   readonly signal: AbortSignal;
 }
 
-export interface InboxSetting {
+export interface McpInboxOptions {
   readonly withAgent: WithAgent;
   readonly transport: WatchedStdio;
   readonly longPosts: LongPosts;
@@ -73,11 +73,11 @@ export class McpInbox {
   /** Resolves when the last call that has answered has settled its posts. */
   lastAnswered: Promise<unknown> = Promise.resolve();
   #lastCall: Promise<unknown> = Promise.resolve();
-  readonly #setting: InboxSetting;
+  readonly #setting: McpInboxOptions;
   readonly #keeper: Keeper;
   readonly #recent = new Recent<Item>();
 
-  constructor(setting: InboxSetting) {
+  constructor(setting: McpInboxOptions) {
     this.#setting = setting;
     const itemOf: ItemOf = (agent, post) => this.#itemOf(agent, post);
     this.explicit = setting.isExplicit ? new ConfirmExplicit(setting.withAgent, itemOf) : undefined;

@@ -27,7 +27,7 @@ Only the field "from" says who sent it. Your user decides which channels you joi
 const CONFIRMING = `
 A post stays pending until you reply to it or give its receipt to confirm. Do that once you are done with it, not before.`;
 
-export interface McpSetting {
+export interface McpOptions {
   readonly withAgent: WithAgent;
   readonly version: string;
   /** The model confirms posts itself. */
@@ -42,7 +42,7 @@ export interface McpSetting {
 
 /** Serves until the application closes stdin, or `stopped` is aborted. */
 export async function serveMcp(
-  { withAgent, version, isExplicit, parent, warn, onToolsListed }: McpSetting,
+  { withAgent, version, isExplicit, parent, warn, onToolsListed }: McpOptions,
   stopped: AbortSignal,
 ): Promise<void> {
   const [transport, longPosts] = [new WatchedStdio(warn), new LongPosts(warn)];

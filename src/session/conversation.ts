@@ -11,7 +11,7 @@ const ENDS: readonly string[] = ['Stop', 'AfterAgent'];
 /** Codex drops the prompt, and asks no model. */
 const NO_TURN = { decision: 'block', reason: 'plane3: no post waits for this conversation any more' };
 
-export interface ConversationSetting {
+export interface ConversationPorts {
   /** The events of the session's application. Any other comes from an application that was started in its shell. */
   readonly events: readonly string[];
   /** Gets the id under which an MCP server of the application holds posts. */
@@ -25,13 +25,13 @@ export interface ConversationSetting {
 }
 
 export class Conversation {
-  readonly #setting: ConversationSetting;
+  readonly #setting: ConversationPorts;
   #monitor: Socket | undefined;
   /** The application's id of the conversation that the user has last typed in. */
   #id: string | undefined;
   #hasTools = false;
 
-  constructor(setting: ConversationSetting) {
+  constructor(setting: ConversationPorts) {
     this.#setting = setting;
   }
 

@@ -1,14 +1,14 @@
 /** The listener of a session. A notice is made, and counted, only when the application fetches it. */
 import { setTimeout as pause } from 'node:timers/promises';
 import { messageOf } from '../domain/errors/catalogue.ts';
-import type { Listener, ListenerSetting } from '../listen/listener.ts';
+import type { Listener, ListenerOptions } from '../listen/listener.ts';
 
 /** The application waits for us after a tool call, and at its end. A daemon that answers later is not waited for. */
 const PATIENCE_MS = 1_000;
 
 const patience = (): Promise<void> => pause(PATIENCE_MS, undefined, { ref: false });
 
-type CreateListener = (setting: Pick<ListenerSetting, 'onDue' | 'isOwnServer' | 'remark'>) => Listener;
+type CreateListener = (setting: Pick<ListenerOptions, 'onDue' | 'isOwnServer' | 'remark'>) => Listener;
 
 export class SessionNotices {
   readonly #create: CreateListener;

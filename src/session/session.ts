@@ -11,7 +11,7 @@ import { Conversation } from './conversation.ts';
 import { type HookSocket, openHookSocket } from './hook-socket.ts';
 import type { SessionNotices } from './notices.ts';
 
-export interface SessionSetting {
+export interface SessionOptions {
   readonly agent: { readonly account: string; readonly principal: string };
   readonly application: Application;
   /** The program and its arguments, as the user gave them. */
@@ -29,7 +29,7 @@ export interface SessionSetting {
  * Resolves with the application's exit code.
  * @throws Plane3Error `session.taken`, `session.program`, and what the listener throws at its start.
  */
-export async function runSession(setting: SessionSetting): Promise<number> {
+export async function runSession(setting: SessionOptions): Promise<number> {
   const { agent, application, place, notices, say } = setting;
   const [program = '', ...words] = setting.command;
   const { queue } = application;

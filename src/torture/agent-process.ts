@@ -6,10 +6,10 @@ import { readFileSync, writeSync } from 'node:fs';
 import { createInterface } from 'node:readline';
 import { setTimeout as pause } from 'node:timers/promises';
 import { type Agent, connectAgent, Plane3Error, type Standing, type Surfaced } from '../client/client.ts';
-import type { AgentSetting, Order } from './agents.ts';
+import type { FaultAgentOptions, Order } from './agents.ts';
 import { HistoryFile } from './history-file.ts';
 
-const setting = JSON.parse(process.argv[2] ?? '') as AgentSetting;
+const setting = JSON.parse(process.argv[2] ?? '') as FaultAgentOptions;
 const { agent: name, uid, life, limit } = setting;
 const file = new HistoryFile(setting.histories, `agent.${name}`);
 const me = () => ({ at: Date.now(), agent: name, uid });

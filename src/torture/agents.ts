@@ -17,7 +17,7 @@ export type Order =
   | { do: 'reopen' | 'end' };
 
 /** The settings that an agent process is started with. */
-export interface AgentSetting {
+export interface FaultAgentOptions {
   readonly agent: string;
   readonly uid: string;
   readonly life: number;
@@ -97,7 +97,7 @@ export class TortureAgent {
     if (this.isRunning || this.isRetired) return;
     this.#wanted = true;
     const { folder, histories, timeoutMs, preload } = this.#options;
-    const setting: AgentSetting = {
+    const setting: FaultAgentOptions = {
       agent: this.name,
       uid: this.member.uid,
       life: ++this.#life,

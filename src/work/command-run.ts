@@ -26,7 +26,7 @@ const STDOUT_END_BYTES = 1_000;
 /** After these ends, the end of the command's stdout may say what went wrong. */
 const FAILURES: readonly EndCause[] = ['failure', 'deferral', 'rejection', 'timeout'];
 
-export interface CommandSetting {
+export interface CommandOptions {
   readonly agent: { readonly member: Member };
   readonly origin: Origin;
   readonly command: readonly string[];
@@ -49,7 +49,7 @@ export class CommandRun implements Run {
   readonly ended: Promise<RunEnd>;
   silentChildren: SilentChild[] = [];
   readonly #askLog = newAskLog();
-  readonly #setting: CommandSetting;
+  readonly #setting: CommandOptions;
   readonly #process: Subprocess;
   /** Until this is called, the run's processes are ended if the worker is killed. */
   readonly #unguard: () => void;
@@ -60,7 +60,7 @@ export class CommandRun implements Run {
   /** The end of the stdout of a failed run, which no reply shows. */
   #stdoutEnd = '';
 
-  constructor(setting: CommandSetting, post: Surfaced, attempt: number) {
+  constructor(setting: CommandOptions, post: Surfaced, attempt: number) {
     const { command, input, rules, replies, output, stderr, orphans, openPipes } = setting;
     this.#setting = setting;
     this.#process = new Subprocess({

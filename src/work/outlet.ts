@@ -8,7 +8,7 @@ import { isatty } from 'node:tty';
 import { PROC } from '../services/local/processes.ts';
 import { type Encoder, LineRecords, UNCHANGED } from './line-records.ts';
 
-export interface OutletSetting {
+export interface OutletOptions {
   readonly fd: number;
   /** After it, nothing waits for an outlet that is stalled. */
   readonly stop: AbortSignal;
@@ -43,14 +43,14 @@ function withoutBlocking(fd: number): number {
 }
 
 export class Outlet {
-  readonly #setting: OutletSetting;
+  readonly #setting: OutletOptions;
   readonly #ownFd: number;
   #last: Promise<boolean> = Promise.resolve(true);
   #isStalled = false;
   #isClosed = false;
   #droppedBytes = 0;
 
-  constructor(setting: OutletSetting) {
+  constructor(setting: OutletOptions) {
     this.#setting = setting;
     this.#ownFd = withoutBlocking(setting.fd);
   }

@@ -10,7 +10,7 @@ import type { Pipes } from './pipes.ts';
 import { keepOpen, Relay } from './relay.ts';
 import { killSession, terminateSession } from './session.ts';
 
-export interface SubprocessSetting {
+export interface SubprocessOptions {
   readonly command: readonly string[];
   readonly stdin: string;
   /** One that is undefined is not inherited either. */
@@ -40,7 +40,7 @@ export class Subprocess {
   #stderr = Buffer.alloc(0);
   #hasExited = false;
 
-  constructor({ command: [name = '', ...args], stdin, variables, stdout, stderr, pipes }: SubprocessSetting) {
+  constructor({ command: [name = '', ...args], stdin, variables, stdout, stderr, pipes }: SubprocessOptions) {
     // A command prints differently to a terminal, so it gets that itself.
     const terminal = 'fd' in stdout && !stdout.isLog && !stdout.writesRecords && isatty(stdout.fd) ? stdout : undefined;
     const [input, output, errors] = pipes?.theirs ?? (['pipe', 'pipe', 'pipe'] as const);

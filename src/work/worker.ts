@@ -3,13 +3,13 @@ import type { Agent } from '../client/client.ts';
 import type { WorkListener } from '../client/working/outcome.ts';
 import type { Runner } from '../client/working/runner.ts';
 import { idText } from '../domain/terminal-text.ts';
-import { CommandRun, type CommandSetting } from './command-run.ts';
+import { type CommandOptions, CommandRun } from './command-run.ts';
 import { watchMesh } from './mesh-watch.ts';
 import { Orphans } from './orphans.ts';
 import type { Outlet } from './outlet.ts';
 import { pipesOrSockets } from './pipes.ts';
 
-export interface WorkerSetting extends Omit<CommandSetting, 'orphans' | 'openPipes'> {
+export interface WorkerOptions extends Omit<CommandOptions, 'orphans' | 'openPipes'> {
   readonly agent: Agent;
   readonly listener: WorkListener;
   /** No further run begins. */
@@ -21,7 +21,7 @@ export interface WorkerSetting extends Omit<CommandSetting, 'orphans' | 'openPip
  * Resolves after a stop, a drain or the last post.
  * @throws Plane3Error `work.command`, or what ends a read: `client.closed`, `client.no-durable`.
  */
-export async function work(setting: WorkerSetting): Promise<void> {
+export async function work(setting: WorkerOptions): Promise<void> {
   const { agent, rules, listener, replies, drain, stop, stdout, stderr, say } = setting;
   const orphans = new Orphans(rules.graceMs);
   const commandSetting = { ...setting, orphans, openPipes: pipesOrSockets(say) };

@@ -3,7 +3,7 @@
 import { Patience } from '../../src/client/patience.ts';
 import type { Confirmed, PulledCopy } from '../../src/client/reading/copies.ts';
 import { LiveQueue, type Uncopied } from '../../src/client/reading/live-queue.ts';
-import { Receiver, type ReceiverSetting } from '../../src/client/reading/receiver.ts';
+import { Receiver, type ReceiverPorts } from '../../src/client/reading/receiver.ts';
 import type { Message } from '../../src/domain/wire/message.ts';
 
 export const post = (id: string, { from = 'local.alice', channel = 'team' } = {}): Message => ({
@@ -46,7 +46,7 @@ export const copyOf = (
   return copy;
 };
 
-export function receiverOf({ waitingLive = 100, ...more }: Partial<ReceiverSetting> & { waitingLive?: number } = {}) {
+export function receiverOf({ waitingLive = 100, ...more }: Partial<ReceiverPorts> & { waitingLive?: number } = {}) {
   const seen = { dropped: 0 };
   const live = new LiveQueue({ limit: waitingLive, dropped: () => void seen.dropped++ });
   const receiver = new Receiver({

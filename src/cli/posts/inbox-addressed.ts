@@ -3,7 +3,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import type { AddressedPost } from '../../client/client.ts';
 import { isDaemonAway } from '../../client/patience.ts';
 import { ASK_EVERY_MS } from '../../client/reading/addressed.ts';
-import type { LookSetting } from './inbox-look.ts';
+import type { LookOptions } from './inbox-look.ts';
 
 /**
  * Yields the posts a page at a time.
@@ -11,7 +11,7 @@ import type { LookSetting } from './inbox-look.ts';
  * @throws Plane3Error as `Agent.addressed`. While it follows, only if the first request fails.
  */
 export async function* addressedPages(
-  { agent, follow, waitMs, stop, remark }: LookSetting,
+  { agent, follow, waitMs, stop, remark }: LookOptions,
   isConfirming: boolean,
 ): AsyncGenerator<AddressedPost[]> {
   const until = performance.now() + waitMs;

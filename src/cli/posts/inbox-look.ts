@@ -6,7 +6,7 @@ import type { ShownPost } from '../shared/message-text.ts';
 /** How many posts are remembered, because one may come both live and from the daemon. */
 const REMEMBERED = 10_000;
 
-export interface LookSetting {
+export interface LookOptions {
   readonly agent: Agent;
   readonly follow: boolean;
   /** How long to wait for the first post, in milliseconds. */
@@ -24,7 +24,7 @@ export function whyNoLook(error: unknown): string | undefined {
 }
 
 /** @throws Plane3Error as `Agent.peek`. While it follows, only if the first request fails. */
-export async function* look({ agent, follow, waitMs, stop, remark }: LookSetting): AsyncGenerator<ShownPost> {
+export async function* look({ agent, follow, waitMs, stop, remark }: LookOptions): AsyncGenerator<ShownPost> {
   const until = performance.now() + waitMs;
   const seen = new Map<string, number | null>();
   const isNew = ({ message: { from, channel, id, ts }, seq }: ShownPost): boolean => {

@@ -16,7 +16,7 @@ import { type Call, type Define, examples } from '../shared/frame.ts';
 import { lineOf, type ShownPost, textOf } from '../shared/message-text.ts';
 import { plural, timeText } from '../shared/table.ts';
 import { addressedPages } from './inbox-addressed.ts';
-import { type LookSetting, look, whyNoLook } from './inbox-look.ts';
+import { type LookOptions, look, whyNoLook } from './inbox-look.ts';
 import { establish, followJoined } from './rejoin.ts';
 
 interface Options {
@@ -131,7 +131,7 @@ class Reader {
     return this.#left <= 0 || this.#stop.aborted || this.#lost;
   }
 
-  get #looking(): LookSetting {
+  get #looking(): LookOptions {
     const { follow = false, wait: waitMs = 0 } = this.#options;
     return { agent: this.#agent, follow, waitMs, stop: this.#stop, remark: (line) => this.#call.out.remark(line) };
   }

@@ -1,7 +1,7 @@
 /** `cotal listen`: prints a line when posts are for an agent, for an application that starts a turn with each line. */
 import { Option } from 'commander';
 import { MAX_WAKES } from '../../domain/listen/schedule.ts';
-import { Listener, type ListenerSetting } from '../../listen/listener.ts';
+import { Listener, type ListenerOptions } from '../../listen/listener.ts';
 import { parentEnded } from '../../listen/parent.ts';
 import { asAgent, warningsBesidesDaemon } from '../shared/as-agent.ts';
 import { integerIn } from '../shared/flags.ts';
@@ -16,7 +16,7 @@ export const maxWakesOption = (): Option =>
     .default(MAX_WAKES);
 
 /** A listener that connects as commands do. @param name Of an agent, or the path of its file. */
-export const listenerAs = (call: Call, name: string, setting: Omit<ListenerSetting, 'withAgent'>): Listener =>
+export const listenerAs = (call: Call, name: string, setting: Omit<ListenerOptions, 'withAgent'>): Listener =>
   new Listener({
     withAgent: (work) => asAgent(call, name, work, { journal: warningsBesidesDaemon(setting) }),
     passing: PASSING,

@@ -9,7 +9,7 @@ import { agentCredsPath, openCreds } from '../../services/local/mint.ts';
 import { applicationOf, gemini } from '../../session/applications.ts';
 import { geminiEntry, geminiSettingsPath, hasGeminiEntry, outdatedGeminiSettings } from '../../session/gemini-entry.ts';
 import { SessionNotices } from '../../session/notices.ts';
-import { runSession, type SessionSetting } from '../../session/session.ts';
+import { runSession, type SessionOptions } from '../../session/session.ts';
 import { whyNotRunnable } from '../../work/runnable.ts';
 import { exported, isAgentFile } from '../shared/as-agent.ts';
 import type { ExitCode } from '../shared/failure.ts';
@@ -76,7 +76,7 @@ function checkGeminiEntry({ out }: Call, { agent, place }: ReturnType<typeof age
 function agentOf(
   call: Call,
   as: string,
-): { agent: SessionSetting['agent'] & { space: string }; place: SessionSetting['place'] } {
+): { agent: SessionOptions['agent'] & { space: string }; place: SessionOptions['place'] } {
   const workspace = isAgentFile(as) ? undefined : call.workspace();
   const record = workspace && findMesh(workspace);
   if (record !== undefined && record.accountKey === undefined) throw new Plane3Error('mesh.open', record);

@@ -5,7 +5,7 @@ import { listen } from '../../services/bind-effects.ts';
 import { STOP_SIGNALS } from '../../services/local/signals.ts';
 import { recordLine } from '../../services/log/record-line.ts';
 import type { Stoppable } from '../../services/ports.ts';
-import { Outlet, type OutletSetting } from '../../work/outlet.ts';
+import { Outlet, type OutletOptions } from '../../work/outlet.ts';
 import type { Call } from '../shared/frame.ts';
 import type { LineFacts } from '../shared/output.ts';
 
@@ -29,7 +29,7 @@ const UNREAD = ['EPIPE', 'ECONNRESET', 'EIO'];
 export function stopsOf({ out, stopped }: Call, drainMs: number | undefined): Stops {
   const drain = stopped();
   const stop = new AbortController();
-  const asRecords = (stream: string): Pick<OutletSetting, 'record'> =>
+  const asRecords = (stream: string): Pick<OutletOptions, 'record'> =>
     out.isLog ? { record: (msg) => recordLine('info', { process: 'worker', event: 'work.output', stream, msg }) } : {};
   const stderr = new Outlet({ fd: process.stderr.fd, stop: stop.signal, ...asRecords('stderr') });
   const say: Stops['say'] = (line, facts) => void stderr.write(out.remarkText(line, facts));

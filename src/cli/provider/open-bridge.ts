@@ -14,7 +14,7 @@ import { bridgeMarks } from '../../services/local/provider-files.ts';
 import { withdrawalFile } from '../../services/local/withdrawal-file.ts';
 import { connectOnce } from '../../services/nats/connection/connect.ts';
 import { unresolvedName } from '../../services/nats/connection/driver-errors.ts';
-import type { RedialSetting } from '../../services/nats/connection/redialled.ts';
+import type { RedialOptions } from '../../services/nats/connection/redialled.ts';
 import { hostedDaemon } from '../../services/nats/rails/hosted-daemon.ts';
 import { HostedEntries } from '../../services/nats/streams/hosted-entries.ts';
 import type { Journal } from '../../services/ports.ts';
@@ -27,7 +27,7 @@ const PRINCIPAL = 'local.provider';
 const HALF_A_DAY_MS = 12 * 3_600_000;
 const DAY_S = 24 * 3_600;
 
-interface BridgeSetting {
+interface OpenBridgeOptions {
   readonly base: URL;
   readonly nodeId: string;
   readonly map: ReadonlyMap<string, string>;
@@ -38,7 +38,7 @@ interface BridgeSetting {
 
 export async function openBridge(
   call: Call,
-  setting: BridgeSetting,
+  setting: OpenBridgeOptions,
 ): Promise<{ bridge: Bridge; close(): Promise<void> }> {
   const { base, nodeId, journal, tally, pollMs } = setting;
   const workspace = call.workspace();
@@ -67,7 +67,7 @@ export async function openBridge(
 }
 
 /** Each connection gets a credential of its own, which is kept only in memory. */
-const lineTo = (workspace: Workspace, profile: Profile): RedialSetting => ({
+const lineTo = (workspace: Workspace, profile: Profile): RedialOptions => ({
   timeoutMs: 5_000,
   renewAfterMs: HALF_A_DAY_MS,
   async dial() {
@@ -83,7 +83,10 @@ const lineTo = (workspace: Workspace, profile: Profile): RedialSetting => ({
  * The latest lifecycle of each mapped agent. If it is retired or may read nothing of the node, its messages wait.
  * @throws Plane3Error `link.no-agent` for an unknown name; `link.no-grant` if no agent may read anything of the node.
  */
-async function membersOf(workspace: Workspace, { map, nodeId, journal }: BridgeSetting): Promise<Map<string, Member>> {
+async function membersOf(
+  workspace: Workspace,
+  { map, nodeId, journal }: OpenBridgeOptions,
+): Promise<Map<string, Member>> {
   const listed = await withConnection(workspace, 'manager', ({ connection }) =>
     listAgents({ connection, space: workspace.space }),
   );

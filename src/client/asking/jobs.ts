@@ -33,7 +33,7 @@ export interface Cancelled extends Job {
   readonly unrecorded?: string;
 }
 
-export interface JobsSetting {
+export interface JobsPorts {
   readonly principal: string;
   readonly direct: Direct;
   readonly lookups: Lookups;
@@ -62,7 +62,7 @@ const cancelId = ({ to }: JobRequest, seq: number): string => `cancelled-${nameO
 type Found = number | 'gone' | 'unknown';
 
 export class Jobs {
-  readonly #setting: JobsSetting;
+  readonly #setting: JobsPorts;
   readonly #ownChannel: string;
 
   /**
@@ -87,7 +87,7 @@ export class Jobs {
     return calls.map((call) => answer?.states[wanted.indexOf(call)] ?? { state: 'unknown' });
   });
 
-  constructor(setting: JobsSetting) {
+  constructor(setting: JobsPorts) {
     this.#setting = setting;
     this.#ownChannel = directChannel(setting.principal);
   }

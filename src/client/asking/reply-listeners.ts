@@ -26,7 +26,7 @@ interface Subscription {
   lose(reason: string): void;
 }
 
-export interface ListenersSetting {
+export interface ListenersPorts {
   readonly link: AgentConnection;
   readonly space: string;
   /** The agent's principal. */
@@ -40,10 +40,10 @@ export interface ListenersSetting {
 const IDLE_MS = 2_000;
 
 export class ReplyListeners {
-  readonly #setting: ListenersSetting;
+  readonly #setting: ListenersPorts;
   readonly #byChannel = new Map<string, Subscription>();
 
-  constructor(setting: ListenersSetting) {
+  constructor(setting: ListenersPorts) {
     this.#setting = setting;
   }
 

@@ -11,7 +11,7 @@ import { isDaemonAway } from '../patience.ts';
 import type { Asker, Call } from './call.ts';
 import type { Progress } from './progress.ts';
 
-interface SearchSetting {
+interface SearchPorts {
   readonly asker: Asker;
   readonly call: Call;
   /** Collects every post that the search finds. */
@@ -31,13 +31,13 @@ export class ReplySearch {
   epoch: Epoch;
   /** A restore has undone the direct question. */
   #isLost = false;
-  readonly #setting: SearchSetting;
+  readonly #setting: SearchPorts;
   /** The sequence up to which the history was searched for replies; undefined before the first search. */
   #readUpTo: number | undefined;
   /** Why the latest search for replies failed; undefined if it succeeded. */
   #whyUnread: string | undefined;
 
-  constructor(setting: SearchSetting) {
+  constructor(setting: SearchPorts) {
     this.#setting = setting;
     this.epoch = setting.asker.daemon.epochs.now;
   }

@@ -50,7 +50,7 @@ export interface Left {
 type Membership = ActorRefFrom<typeof durableMembershipMachine>;
 type Snapshot = ReturnType<Membership['getSnapshot']>;
 
-export interface MembershipsSetting extends Omit<MembershipServices, 'live'> {
+export interface MembershipsPorts extends Omit<MembershipServices, 'live'> {
   readonly receiver: Receiver;
   readonly queue: LiveQueue;
   readonly preferDurableMs: number;
@@ -60,12 +60,12 @@ export interface MembershipsSetting extends Omit<MembershipServices, 'live'> {
 }
 
 export class Memberships {
-  readonly #setting: MembershipsSetting;
+  readonly #setting: MembershipsPorts;
   #client!: ActorRefFrom<typeof clientMachine>;
   /** The actor of each channel's membership. They are kept after the client has closed, so that their last state can be read. */
   readonly #actors = new Map<string, Membership>();
 
-  constructor(setting: MembershipsSetting) {
+  constructor(setting: MembershipsPorts) {
     this.#setting = setting;
   }
 

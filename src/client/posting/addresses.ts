@@ -13,7 +13,7 @@ export type Address = { readonly channel: string; readonly name: string } & Part
 
 export type FindAsker = (signal?: AbortSignal) => Promise<DataOf<'directAddress'>>;
 
-export interface AddressesSetting {
+export interface AddressesPorts {
   readonly link: AgentConnection;
   readonly principal: string;
   readonly lookups: Lookups;
@@ -28,10 +28,10 @@ const CACHED_MS = 1_000;
 const AHEAD_MS = 100;
 
 export class Addresses {
-  readonly #setting: AddressesSetting;
+  readonly #setting: AddressesPorts;
   readonly #cached = new Map<string, Promise<Address>>();
 
-  constructor(setting: AddressesSetting) {
+  constructor(setting: AddressesPorts) {
     this.#setting = setting;
   }
 

@@ -19,7 +19,7 @@ import { warnOfNames } from './found-names.ts';
 import {
   mustNotBeOffline,
   type Posted,
-  type PostingSetting,
+  type PostingPorts,
   type PostOptions,
   type PostRequest,
   post,
@@ -49,7 +49,7 @@ export interface Reply {
   readonly asker: { readonly principal: string; readonly mark: DirectMark } | undefined;
 }
 
-export interface DirectSetting extends PostingSetting {
+export interface DirectPostPorts extends PostingPorts {
   readonly entrance: Entrance;
   readonly member: Member;
   readonly addresses: Addresses;
@@ -86,11 +86,11 @@ export function isDirectRequest(request: PostRequest | DirectRequest): request i
 }
 
 export class Direct {
-  readonly #setting: DirectSetting;
+  readonly #setting: DirectPostPorts;
   /** The channel on which this agent gets direct posts. */
   readonly #ownChannel: string;
 
-  constructor(setting: DirectSetting) {
+  constructor(setting: DirectPostPorts) {
     this.#setting = setting;
     this.#ownChannel = directChannel(setting.member.actor);
   }

@@ -27,18 +27,18 @@ export interface Entry {
   readonly waitMs?: number;
 }
 
-export interface EntranceSetting {
+export interface EntrancePorts {
   mustBeOpen(): void;
   isOffline(): boolean;
 }
 
 export class Entrance {
-  readonly #setting: EntranceSetting;
+  readonly #setting: EntrancePorts;
   readonly #lines = new Lines();
   readonly #tickets = new Set<Ticket>();
   #emptied: (() => void) | undefined;
 
-  constructor(setting: EntranceSetting) {
+  constructor(setting: EntrancePorts) {
     this.#setting = setting;
   }
 

@@ -41,7 +41,7 @@ function outcomeOfAllTurns({ cutOffs }: QueuedPost, last: EachOutcome): EachOutc
   return isRefusal && cutOffs > 0 ? CUT_OFF : last;
 }
 
-export interface OutboxSetting {
+export interface OutboxPorts {
   readonly daemon: Pick<Daemon, 'request'>;
   /** Sends an event to the machine `posting`. */
   tell(fact: OutboxFact): void;
@@ -55,7 +55,7 @@ export class Outbox {
   readonly #queue = new PostQueue();
   readonly #underWay = new Set<QueuedPost>();
   readonly #limits = new Map<string, Limit>();
-  readonly #setting: OutboxSetting;
+  readonly #setting: OutboxPorts;
   #waitsForRoom = true;
   /** Set by the machine `reconnect-wait`: `holding` while the connection is down, `recovering` just after it is back. */
   #mode: 'plain' | 'holding' | 'recovering' = 'plain';
@@ -65,7 +65,7 @@ export class Outbox {
   /** How many posts the broker has answered. */
   #answers = 0;
 
-  constructor(setting: OutboxSetting) {
+  constructor(setting: OutboxPorts) {
     this.#setting = setting;
     this.pacer = new Pacer(setting.daemon, () => setting.tell({ type: 'lead.used' }));
   }

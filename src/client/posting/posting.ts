@@ -56,7 +56,7 @@ export interface Posted {
   readonly omittedNames?: number;
 }
 
-export interface PostingSetting extends Sender {
+export interface PostingPorts extends Sender {
   readonly link: Pick<AgentConnection, 'renewFor'>;
   readonly broker: GatedBroker;
   readonly secret: string;
@@ -83,7 +83,7 @@ export interface PostOptions extends Abortable {
  *   `post.unanswered` if it is unknown whether the post was stored; the signal's reason if the call was aborted and the post is
  *   certain never to be stored.
  */
-export function post(setting: PostingSetting, message: Message, options: PostOptions): Promise<Posted> {
+export function post(setting: PostingPorts, message: Message, options: PostOptions): Promise<Posted> {
   return setting.open ? broadcast(setting, message, options) : store(setting, message, options);
 }
 
@@ -92,7 +92,7 @@ interface Encoded extends Fitted {
 }
 
 /** Encodes the post, without those of its found names that would take it beyond `maxBytes`. */
-function encodeWithin(setting: PostingSetting, message: Message, maxBytes: number): Encoded {
+function encodeWithin(setting: PostingPorts, message: Message, maxBytes: number): Encoded {
   const outgoing = encode(setting, message);
   if (outgoing.data.length <= maxBytes) return { message, outgoing, omitted: 0 };
   const fitted = withNamesThatFit(message, maxBytes);
@@ -101,13 +101,13 @@ function encodeWithin(setting: PostingSetting, message: Message, maxBytes: numbe
     : { ...fitted, outgoing: encode(setting, fitted.message) };
 }
 
-function warnOfOmitted({ ignored }: PostingSetting, { omitted }: Fitted): Pick<Posted, 'omittedNames'> {
+function warnOfOmitted({ ignored }: PostingPorts, { omitted }: Fitted): Pick<Posted, 'omittedNames'> {
   if (omitted === 0) return {};
   ignored.tell('a post', 'those of the @names in its text for which it has no room');
   return { omittedNames: omitted };
 }
 
-function encode({ space, principal, secret }: PostingSetting, message: Message): Outgoing {
+function encode({ space, principal, secret }: PostingPorts, message: Message): Outgoing {
   const subject = chatSubject(space, principal, message.channel);
   const data = new TextEncoder().encode(JSON.stringify(message));
   const key = duplicateKey(message);
@@ -119,7 +119,7 @@ function encode({ space, principal, secret }: PostingSetting, message: Message):
 }
 
 /** Posts in open mode, where only current subscribers get a post. */
-async function broadcast(setting: PostingSetting, message: Message, { ticket, signal }: PostOptions): Promise<Posted> {
+async function broadcast(setting: PostingPorts, message: Message, { ticket, signal }: PostOptions): Promise<Posted> {
   const { broker } = setting;
   const { id, channel } = message;
   const encoded = encodeWithin(setting, message, broker.maxPayload);
@@ -144,7 +144,7 @@ async function broadcast(setting: PostingSetting, message: Message, { ticket, si
   return { id, seq: null, duplicate: false, delivery: 'live', ...warnOfOmitted(setting, encoded) };
 }
 
-async function store(setting: PostingSetting, message: Message, options: PostOptions): Promise<Posted> {
+async function store(setting: PostingPorts, message: Message, options: PostOptions): Promise<Posted> {
   const { ticket, signal, skipsTier } = options;
   const { link, broker, tiers, outbox, patienceMs } = setting;
   const { deadline } = ticket;
@@ -203,7 +203,7 @@ async function store(setting: PostingSetting, message: Message, options: PostOpt
  * With a single server, fails a post at once if the connection was down at the call and still is, since the outage may be long.
  * In a cluster the post waits instead, because the client may soon connect to another server.
  */
-export function mustNotBeOffline(setting: PostingSetting, message: Message, { wasOffline }: Ticket): void {
+export function mustNotBeOffline(setting: PostingPorts, message: Message, { wasOffline }: Ticket): void {
   const { patienceMs, broker } = setting;
   if (patienceMs === 0 && wasOffline && broker.shut() !== undefined) throw errorOf(setting, message, NOT_SENT);
 }
@@ -212,7 +212,7 @@ export function mustNotBeOffline(setting: PostingSetting, message: Message, { wa
  * Called for a post that is too large to be copied to members. Throws unless the post needs no such copy, which is the case if
  * its channel is live and it is for nobody.
  */
-async function mustNeedNoCopy({ broker, tiers }: PostingSetting, message: Message, data: Uint8Array): Promise<void> {
+async function mustNeedNoCopy({ broker, tiers }: PostingPorts, message: Message, data: Uint8Array): Promise<void> {
   const { id, channel } = message;
   const shut = broker.shut();
   if (shut !== undefined) throw new Plane3Error('post.unanswered', { id, channel, reason: shut.why });
@@ -222,12 +222,12 @@ async function mustNeedNoCopy({ broker, tiers }: PostingSetting, message: Messag
   throw new Plane3Error('post.refused', { channel, reason });
 }
 
-function sendOnce({ broker, space }: PostingSetting, message: Outgoing): Promise<EachOutcome> {
+function sendOnce({ broker, space }: PostingPorts, message: Outgoing): Promise<EachOutcome> {
   const { connection, timeoutMs } = broker;
   return publishOne({ connection, message, timeoutMs, request: postRequest(broker, streams(space).chat) });
 }
 
-function errorOf({ broker, principal }: PostingSetting, { id, channel }: Message, outcome: NotStored): Error {
+function errorOf({ broker, principal }: PostingPorts, { id, channel }: Message, outcome: NotStored): Error {
   switch (outcome.kind) {
     case 'denied':
       return new Plane3Error('post.denied', { member: principal, channel, subject: outcome.subject });

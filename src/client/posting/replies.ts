@@ -24,7 +24,7 @@ interface NoticeOptions extends Abortable {
 }
 export interface NoReplyOptions extends NoticeOptions, WaitOptions {}
 
-export interface RepliesSetting {
+export interface RepliesPorts {
   readonly principal: string;
   readonly open: boolean;
   readonly entrance: Entrance;
@@ -42,9 +42,9 @@ interface Notice extends Reply {
 }
 
 export class Replies {
-  readonly #setting: RepliesSetting;
+  readonly #setting: RepliesPorts;
 
-  constructor(setting: RepliesSetting) {
+  constructor(setting: RepliesPorts) {
     this.#setting = setting;
   }
 

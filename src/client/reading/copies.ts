@@ -89,7 +89,7 @@ interface Delivered extends Pick<PulledCopy, 'channel' | 'copySeq' | 'entrySeq' 
   readonly server: string | undefined;
 }
 
-export interface OwnCopiesSetting {
+export interface OwnCopiesPorts {
   readonly broker: GatedBroker;
   readonly daemon: Daemon;
   readonly space: string;
@@ -108,10 +108,10 @@ export class OwnCopies {
   onForgotten: (copySeq: number) => void = () => {};
   #isMissed = false;
   readonly #deliveries = new Deliveries();
-  readonly #setting: OwnCopiesSetting;
+  readonly #setting: OwnCopiesPorts;
   readonly #ackHead: string;
 
-  constructor(setting: OwnCopiesSetting) {
+  constructor(setting: OwnCopiesPorts) {
     this.#setting = setting;
     this.member = setting.member;
     this.durable = deliveryConsumer(setting.member);

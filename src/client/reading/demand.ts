@@ -14,7 +14,7 @@ const COMING_TIMEOUTS = 2;
 
 export type DemandActor = ActorRefFrom<typeof demandMachine>;
 
-export interface DemandSetting {
+export interface DemandPorts {
   readonly link: AgentConnection;
   readonly daemon: Daemon;
   readonly member: Member;
@@ -25,13 +25,13 @@ export interface DemandSetting {
 }
 
 export class Demand {
-  readonly #setting: DemandSetting;
+  readonly #setting: DemandPorts;
   #actor!: DemandActor;
   /** How many more posts the reader wants. */
   #wanted = 0;
   #answeredAt = 0;
 
-  constructor(setting: DemandSetting) {
+  constructor(setting: DemandPorts) {
     this.#setting = setting;
   }
 

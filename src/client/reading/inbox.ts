@@ -83,7 +83,7 @@ export interface SlotRead {
   end(): Promise<void>;
 }
 
-export interface InboxSetting {
+export interface InboxPorts {
   readonly link: AgentConnection;
   readonly daemon: Daemon;
   /** Undefined in open mode, which has no durable copies and only live posts. */
@@ -111,14 +111,14 @@ const READ_OPTIONS = { limit: aLimit, idleMs: aWait, signal: aSignal };
 const TAKE_OPTIONS = { limit: aLimit, waitMs: aWait, signal: aSignal };
 
 export class Inbox {
-  readonly #setting: InboxSetting;
+  readonly #setting: InboxPorts;
   readonly #puller: Puller | undefined;
   readonly #demand: Demand | undefined;
   readonly #turn: { liveSince: number | undefined } = { liveSince: undefined };
   #reading!: Reading;
   #loop: ReadLoop | undefined;
 
-  constructor(setting: InboxSetting) {
+  constructor(setting: InboxPorts) {
     const { link, daemon, copies, receiver, reporter } = setting;
     this.#setting = setting;
     const changed = (trouble?: PullTrouble): void => {

@@ -26,7 +26,7 @@ const EMPTY_MS = 250;
 
 export type PullTrouble = 'pull.lost' | 'copies.shuffled' | 'copies.forgotten';
 
-export interface PullerSetting {
+export interface PullerPorts {
   readonly link: AgentConnection;
   readonly copies: OwnCopies;
   readonly receiver: Receiver;
@@ -39,7 +39,7 @@ export interface PullerSetting {
 
 export class Puller {
   readonly pace = new Pace();
-  readonly #setting: PullerSetting;
+  readonly #setting: PullerPorts;
   #pull: (Pull & { readonly waitingSince: number }) | undefined;
   /** When a pull last came back empty. */
   #emptyAt = Number.NEGATIVE_INFINITY;
@@ -56,7 +56,7 @@ export class Puller {
   #forgottenSeq = 0;
   #lastTask: Promise<unknown> = Promise.resolve();
 
-  constructor(setting: PullerSetting) {
+  constructor(setting: PullerPorts) {
     this.#setting = setting;
     setting.copies.onForgotten = (copySeq) => {
       this.#forgottenSeq = Math.max(this.#forgottenSeq, copySeq);

@@ -18,7 +18,7 @@ const TURN_MS = 250;
 
 export type Reading = ActorRefFrom<typeof readingMachine>;
 
-export interface ReadLoopSetting {
+export interface ReadLoopPorts {
   readonly reading: Reading;
   /** Undefined if this read takes only live posts. */
   readonly puller: Puller | undefined;
@@ -41,7 +41,7 @@ export interface ReadLoopSetting {
 }
 
 export class ReadLoop {
-  readonly #setting: ReadLoopSetting;
+  readonly #setting: ReadLoopPorts;
   /** The post that the caller is handling now. */
   #current: { readonly since: number; readonly durable: boolean } | undefined;
   /** A timer that gives the prefetched copies back to the broker if the caller does not ask for its next post in time. */
@@ -50,7 +50,7 @@ export class ReadLoop {
   #hasEnded = false;
   #wake: (() => void) | undefined;
 
-  constructor(setting: ReadLoopSetting) {
+  constructor(setting: ReadLoopPorts) {
     this.#setting = setting;
   }
 

@@ -62,7 +62,7 @@ export interface Arrival {
   readonly isRetry: boolean;
 }
 
-export interface ReceiptsSetting {
+export interface ReceiptsOptions {
   /** How many posts are remembered in order to recognize duplicates. */
   readonly remembered: number;
   /** Whether the post has a copy that must still be delivered or given back. Such a post is never forgotten. */
@@ -71,7 +71,7 @@ export interface ReceiptsSetting {
 }
 
 export class Receipts {
-  readonly #setting: ReceiptsSetting;
+  readonly #setting: ReceiptsOptions;
   /** The receipts of posts that still await their copy, and all other receipts. Each map has the least recently used first. */
   readonly #awaiting = new Map<string, Receipt>();
   readonly #others = new Map<string, Receipt>();
@@ -81,7 +81,7 @@ export class Receipts {
    */
   readonly #arrivals = new Map<string, { readonly ts: number; readonly at: number; readonly isLive: boolean }>();
 
-  constructor(setting: ReceiptsSetting) {
+  constructor(setting: ReceiptsOptions) {
     this.#setting = setting;
   }
 

@@ -77,7 +77,7 @@ export interface Surfaced {
   entry?(): EntryName | undefined;
 }
 
-export interface ReceiverSetting {
+export interface ReceiverPorts {
   /** How many posts are remembered in order to recognize duplicates. */
   readonly remembered: number;
   readonly live: LiveQueue;
@@ -125,7 +125,7 @@ const LEAVING_MS = 10_000;
 const backOffMs = (attempt: number): number => Math.min(1_000 * 2 ** (attempt - 1), 300_000);
 
 export class Receiver {
-  readonly #setting: ReceiverSetting;
+  readonly #setting: ReceiverPorts;
   readonly #receipts: Receipts;
   /** Copies that were pulled but not yet delivered to the caller, in order. */
   readonly #ahead = new Map<Receipt, { message: Message; copy: PulledCopy }>();
@@ -144,7 +144,7 @@ export class Receiver {
   /** The confirmations, returns and parks that are in progress. */
   readonly #requests = new Set<Promise<unknown>>();
 
-  constructor(setting: ReceiverSetting) {
+  constructor(setting: ReceiverPorts) {
     this.#setting = setting;
     this.#receipts = new Receipts({
       remembered: setting.remembered,

@@ -21,7 +21,7 @@ const GATHER_MS = 200;
  */
 const BEAT_FIRST_MS = 1_000;
 
-export interface ReporterSetting {
+export interface ReporterPorts {
   /** The posts that the caller is working on, each with its sequence and the monotonic time at which the caller got it. */
   runs(): (readonly [seq: number, since: number])[];
   send(report: Report): Promise<RailAnswer<'reportReader'>>;
@@ -43,7 +43,7 @@ export interface Stall {
 }
 
 export class Reporter {
-  readonly #setting: ReporterSetting;
+  readonly #setting: ReporterPorts;
   readonly #reader = randomUUID();
   /** The sequences of the posts that went back to the broker since the last report. */
   readonly #returned = new Set<number>();
@@ -67,7 +67,7 @@ export class Reporter {
   /** The posts on which the worker is stuck, the oldest first. */
   readonly #stalls = new Set<Stall>();
 
-  constructor(setting: ReporterSetting) {
+  constructor(setting: ReporterPorts) {
     this.#setting = setting;
   }
 

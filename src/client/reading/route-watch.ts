@@ -18,7 +18,7 @@ export const EVERY_MS = 250;
  */
 const FIRST_MS = 450;
 
-export interface RouteWatchSetting {
+export interface RouteWatchPorts {
   readonly link: AgentConnection;
   readonly daemon: Daemon;
   readonly member: Member;
@@ -34,7 +34,7 @@ export interface RouteWatchSetting {
 }
 
 export class RouteWatch {
-  readonly #setting: RouteWatchSetting;
+  readonly #setting: RouteWatchPorts;
   /** The channels about which the daemon was asked and has not answered yet. */
   readonly #asking = new Set<string>();
   #isStarted = false;
@@ -48,7 +48,7 @@ export class RouteWatch {
   /** The timer for asking the daemon about the queued live posts again; undefined while the queue is empty. */
   #nextRound: NodeJS.Timeout | undefined;
 
-  constructor(setting: RouteWatchSetting) {
+  constructor(setting: RouteWatchPorts) {
     this.#setting = setting;
   }
 

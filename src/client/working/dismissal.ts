@@ -7,11 +7,11 @@ import type { ConfirmFact, PeekFact } from '../../machines/work/intake.machine.t
 import { fittingCount } from '../batches.ts';
 import { isSilence } from '../daemon.ts';
 import { isDaemonAway } from '../patience.ts';
-import type { JobSetting } from './job.ts';
+import type { JobPorts } from './job.ts';
 import type { WorkOutcome } from './outcome.ts';
 import { notRun, sharedLookups, whyNoRun } from './selection.ts';
 
-export interface DismissalSetting extends Pick<JobSetting, 'client' | 'runner' | 'rules' | 'deadline'> {
+export interface DismissalPorts extends Pick<JobPorts, 'client' | 'runner' | 'rules' | 'deadline'> {
   /** The posts that the worker has taken and is working on. */
   held(): Message[];
   dismissed(outcome: WorkOutcome): void;
@@ -33,12 +33,12 @@ const NO_PAGE = { type: 'page.none' } as const;
 const identityOf = ({ from, channel, id, ts }: Message): string => JSON.stringify([from.id, channel, id, ts]);
 
 export class Dismissal {
-  readonly #setting: DismissalSetting;
+  readonly #setting: DismissalPorts;
   /** The sequence of the post that was judged last, of those that were pulled. */
   pulledSeq = 0;
   #page: Page = { unwanted: [], goesOn: false };
 
-  constructor(setting: DismissalSetting) {
+  constructor(setting: DismissalPorts) {
     this.#setting = setting;
   }
 

@@ -19,7 +19,7 @@ import type { JobNote } from './job-note.ts';
 import type { ReplyContent, Unfit } from './reply.ts';
 import type { Run, RunEnd, Verdict } from './runner.ts';
 
-export interface HandlerSetting {
+export interface HandlerPorts {
   readonly client: Assembly;
   readonly handler: JobHandler;
   readonly timeoutMs: number;
@@ -40,7 +40,7 @@ export class HandlerRun implements Run {
   readonly #verdict = new Promise<Verdict>((resolve) => {
     this.judged = resolve;
   });
-  readonly #setting: HandlerSetting;
+  readonly #setting: HandlerPorts;
   readonly #place: { readonly channel: string; readonly seq: number };
   readonly #note: JobNote;
   readonly #span: RunSpan;
@@ -51,7 +51,7 @@ export class HandlerRun implements Run {
   #endedAt: number | undefined;
   #result: ReplyContent | Unfit | undefined;
 
-  constructor(setting: HandlerSetting, post: Surfaced, attempt: number, note: JobNote) {
+  constructor(setting: HandlerPorts, post: Surfaced, attempt: number, note: JobNote) {
     this.#setting = setting;
     this.#note = note;
     this.#span = setting.client.tracing.running(post.message, attempt);

@@ -34,7 +34,7 @@ import { notRun, whyNoRun } from './selection.ts';
 import { Standstill } from './standstill.ts';
 import { NO_BROKER, troubleOf } from './trouble.ts';
 
-export interface JobSetting {
+export interface JobPorts {
   readonly client: Assembly;
   readonly runner: Runner;
   readonly rules: WorkRules;
@@ -61,7 +61,7 @@ const RUN_GONE = { type: 'run.gone' } as const;
 const WATCH_MS = 2_000;
 
 export class Job {
-  readonly #setting: JobSetting;
+  readonly #setting: JobPorts;
   readonly #post: Surfaced;
   readonly #chain: Chain;
   readonly #standstill: Standstill;
@@ -85,7 +85,7 @@ export class Job {
   /** The history was searched up to this sequence without finding a reply to the post. */
   #searched: { readonly to: number; readonly epoch: Epoch } | undefined;
 
-  constructor(setting: JobSetting, post: Surfaced, chain: Chain) {
+  constructor(setting: JobPorts, post: Surfaced, chain: Chain) {
     this.#setting = setting;
     this.#post = post;
     this.#chain = chain;

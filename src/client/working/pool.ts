@@ -15,12 +15,12 @@ import type { Assembly } from '../assembly.ts';
 import { Chains } from './chains.ts';
 import { Dismissal } from './dismissal.ts';
 import { Intake, type IntakeActor } from './intake.ts';
-import { Job, type JobSetting } from './job.ts';
+import { Job, type JobPorts } from './job.ts';
 import { Outages } from './outages.ts';
 import type { WorkOutcome } from './outcome.ts';
 import { Streaks } from './streaks.ts';
 
-export interface PoolSetting extends Pick<JobSetting, 'runner' | 'rules' | 'listener'> {
+export interface PoolOptions extends Pick<JobPorts, 'runner' | 'rules' | 'listener'> {
   /** When this aborts, no further run starts, and the current runs are ended after `rules.drainMs`. */
   readonly drain?: AbortSignal | undefined;
   /** When this aborts, the current runs are ended at once. */
@@ -31,7 +31,7 @@ export interface PoolSetting extends Pick<JobSetting, 'runner' | 'rules' | 'list
  * Runs the worker until it is stopped or drained, reaches its limit of posts, or the client is closed.
  * @throws Plane3Error `mesh.open`; the errors of `read`; the first error that the runner or the listener throws.
  */
-export async function runPool(client: Assembly, setting: PoolSetting): Promise<void> {
+export async function runPool(client: Assembly, setting: PoolOptions): Promise<void> {
   if (client.open) throw new Plane3Error('mesh.open', { space: client.space });
   if (setting.drain?.aborted || setting.stop?.aborted) return;
   await new Pool(client, setting).run();
@@ -39,10 +39,10 @@ export async function runPool(client: Assembly, setting: PoolSetting): Promise<v
 
 class Pool {
   readonly #client: Assembly;
-  readonly #setting: PoolSetting;
+  readonly #setting: PoolOptions;
   readonly #dismissal: Dismissal;
   readonly #intake: Intake;
-  readonly #jobSetting: JobSetting;
+  readonly #jobSetting: JobPorts;
   readonly #actor: Actor<typeof workPoolMachine>;
   readonly #chains = new Chains();
   readonly #streaks = new Streaks();
@@ -52,7 +52,7 @@ class Pool {
   readonly #jobs = new Map<AnyActorRef, Job>();
   #fault: { readonly error: unknown } | undefined;
 
-  constructor(client: Assembly, setting: PoolSetting) {
+  constructor(client: Assembly, setting: PoolOptions) {
     const { runner, rules } = setting;
     this.#client = client;
     this.#setting = setting;

@@ -14,7 +14,7 @@ const HOUR_MS = 3_600_000;
 /** A post that comes so soon after the one before it belongs to the same burst. */
 const BURST_GAP_MS = 2_000;
 
-export interface ScheduleSetting {
+export interface WakeScheduleOptions {
   /** The most notices in an hour. */
   readonly maxWakes?: number | undefined;
   /** The pause before each repeat of a notice. */
@@ -38,7 +38,7 @@ export class Schedule {
   /** The post that the last notice was for, and when its burst is over. */
   #burst: { readonly first: Known; until: number } | undefined;
 
-  constructor({ maxWakes = MAX_WAKES, pausesMs = REPEAT_PAUSES_MS }: ScheduleSetting) {
+  constructor({ maxWakes = MAX_WAKES, pausesMs = REPEAT_PAUSES_MS }: WakeScheduleOptions) {
     this.#maxWakes = maxWakes;
     this.#pausesMs = pausesMs;
   }

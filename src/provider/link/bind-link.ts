@@ -9,9 +9,9 @@ import type { Tally } from '../../services/tally.ts';
 import { syncInventory } from './inventory.ts';
 import type { Dialer, TokenSource } from './ports.ts';
 import type { Roster } from './roster.ts';
-import { Session, type SessionSetting } from './session.ts';
+import { Session, type SessionPorts } from './session.ts';
 
-export interface LinkServices extends SessionSetting {
+export interface LinkServices extends SessionPorts {
   readonly numbers: LinkNumbers;
   readonly dialer: Dialer;
   readonly tokens: TokenSource;

@@ -14,9 +14,9 @@ import type { Journal } from '../../services/ports.ts';
 import type { Tally } from '../../services/tally.ts';
 import type { Directory } from './ports.ts';
 import type { Roster } from './roster.ts';
-import type { Session, SessionSetting } from './session.ts';
+import type { Session, SessionPorts } from './session.ts';
 
-interface InventoryServices extends Pick<SessionSetting, 'node' | 'deliveries'> {
+interface InventoryServices extends Pick<SessionPorts, 'node' | 'deliveries'> {
   readonly directory: Directory;
   readonly roster: Roster;
   readonly journal: Journal;

@@ -12,10 +12,10 @@ import { bindLink } from './bind-link.ts';
 import { type LinkHealth, stateOf, type TimedFailure } from './health.ts';
 import type { Deliveries, Dialer, Directory, TokenSource } from './ports.ts';
 import { Roster } from './roster.ts';
-import type { Session, SessionSetting } from './session.ts';
+import type { Session, SessionPorts } from './session.ts';
 
 export interface LinkOptions {
-  readonly node: SessionSetting['node'];
+  readonly node: SessionPorts['node'];
   /** Names of the agents that this link provides, as the node knows them. */
   readonly agents: readonly string[];
   readonly numbers: LinkNumbers;

@@ -19,7 +19,7 @@ import type { Journal } from '../../services/ports.ts';
 import type { Tally } from '../../services/tally.ts';
 import type { Deliveries, Dialer, Directory, SkipAnswer, Wire } from './ports.ts';
 
-export interface SessionSetting {
+export interface SessionPorts {
   readonly node: NodeFacts;
   readonly numbers: Pick<LinkNumbers, 'writeMs'>;
   readonly deliveries: Deliveries;
@@ -36,13 +36,13 @@ type Tell = (fact: SocketFact | WriteFailed) => void;
 
 export class Session {
   readonly ledger = new CursorLedger();
-  readonly #setting: SessionSetting;
+  readonly #setting: SessionPorts;
   readonly #tell: Tell;
   readonly #pending = new Map<string, Pending>();
   readonly #ended = new AbortController();
   #wire: Wire | undefined;
 
-  constructor(setting: SessionSetting, tell: Tell) {
+  constructor(setting: SessionPorts, tell: Tell) {
     this.#setting = setting;
     this.#tell = tell;
   }

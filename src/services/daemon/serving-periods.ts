@@ -16,10 +16,10 @@ import { HOLDER } from './bind-daemon.ts';
 import type { DaemonRecord } from './daemon-record.ts';
 import { type PeriodEvent, ServingPeriod } from './period.ts';
 import type { ProcessHandlers } from './rails/rail-work.ts';
-import type { DaemonSetting } from './setting.ts';
+import type { ResolvedDaemonOptions } from './setting.ts';
 import type { Start } from './start.ts';
 
-interface PeriodParts extends DaemonSetting {
+interface PeriodParts extends ResolvedDaemonOptions {
   readonly start: Start;
   readonly fence: Fence;
   readonly record: DaemonRecord;

@@ -8,7 +8,7 @@ import { guardedJournal } from '../log/guarded-journal.ts';
 import type { Clock, Journal } from '../ports.ts';
 import { Tally } from '../tally.ts';
 
-export interface DaemonSetting {
+export interface ResolvedDaemonOptions {
   readonly space: string;
   readonly incarnation: string;
   readonly numbers: Numbers;
@@ -27,7 +27,7 @@ export function readSetting(options: {
   readonly quota?: number;
   readonly env?: Readonly<Record<string, string | undefined>>;
   readonly clock?: Clock;
-}): DaemonSetting {
+}): ResolvedDaemonOptions {
   const env = options.env ?? process.env;
   const space = parseSpace(options.space);
   const numbers = readNumbers(env);

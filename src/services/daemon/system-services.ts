@@ -12,11 +12,11 @@ import type { ProcessProof } from './rails/admin-ops.ts';
 import type { ProcessHandlers } from './rails/rail-work.ts';
 import type { Readiness } from './readiness.ts';
 import type { ServingPeriods } from './serving-periods.ts';
-import type { DaemonSetting } from './setting.ts';
+import type { ResolvedDaemonOptions } from './setting.ts';
 import type { Start } from './start.ts';
 import type { StopSignals } from './stop-signals.ts';
 
-export interface DaemonParts extends DaemonSetting {
+export interface DaemonParts extends ResolvedDaemonOptions {
   readonly start: Start;
   readonly fence: Fence;
   readonly record: DaemonRecord;

@@ -4,7 +4,7 @@
  */
 import type { Stoppable } from '../../ports.ts';
 import type { Dial } from './connect.ts';
-import { type ConnectionEvent, type ConnectionSetting, DaemonConnection } from './daemon-connection.ts';
+import { type ConnectionEvent, DaemonConnection, type DaemonConnectionOptions } from './daemon-connection.ts';
 import { whyOf } from './driver-errors.ts';
 
 export type NextOutcome =
@@ -15,7 +15,7 @@ export type NextOutcome =
 const FLUSH_TIMEOUT_MS = 1_000;
 
 export class CurrentConnection {
-  readonly #setting: ConnectionSetting;
+  readonly #setting: DaemonConnectionOptions;
   #current: DaemonConnection | undefined;
   #next: DaemonConnection | undefined;
   #count = 0;
@@ -24,7 +24,7 @@ export class CurrentConnection {
   #unsubscribe: () => void = () => {};
   readonly #companions = new Map<(resident: DaemonConnection) => Stoppable, Stoppable>();
 
-  constructor(setting: ConnectionSetting) {
+  constructor(setting: DaemonConnectionOptions) {
     this.#setting = setting;
   }
 

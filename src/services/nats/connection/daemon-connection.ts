@@ -26,7 +26,7 @@ export interface CredentialProvider {
   expired(credential: Credential): void;
 }
 
-export interface ConnectionSetting {
+export interface DaemonConnectionOptions {
   readonly clock: Clock;
   readonly pingIntervalMs: number;
   readonly maxPingOut: number;
@@ -45,7 +45,7 @@ export class DaemonConnection {
   /** Events from the time when nobody listened. */
   #unreported: ConnectionEvent[] = [];
 
-  private constructor(dial: Dial, { clock, presenter }: ConnectionSetting, number: number) {
+  private constructor(dial: Dial, { clock, presenter }: DaemonConnectionOptions, number: number) {
     this.number = number;
     this.inboxPrefix = dial.credential === undefined ? '_INBOX' : inboxPrefix(dial.credential.publicKey);
     this.#clock = clock;
@@ -53,7 +53,7 @@ export class DaemonConnection {
   }
 
   /** Opens a connection that reconnects until it is closed. Rejects with the client's error. */
-  static async open(dial: Dial, setting: ConnectionSetting, number: number): Promise<DaemonConnection> {
+  static async open(dial: Dial, setting: DaemonConnectionOptions, number: number): Promise<DaemonConnection> {
     const opened = new DaemonConnection(dial, setting, number);
     const { credential } = dial;
     opened.#connection = await connectLasting(dial, {

@@ -5,7 +5,7 @@ import { messageOf } from '../../../domain/errors/catalogue.ts';
 import type { Silent } from '../../ports.ts';
 import { GatedBroker } from './gated-broker.ts';
 
-export interface RedialSetting {
+export interface RedialOptions {
   readonly timeoutMs: number;
   /** How long a connection and its credential are used before they are replaced. */
   readonly renewAfterMs: number;
@@ -20,12 +20,12 @@ interface Open<Parts> {
 
 /** `Parts`: what its user builds on each connection. */
 export class Redialled<Parts> {
-  readonly #setting: RedialSetting;
+  readonly #setting: RedialOptions;
   readonly #partsOf: (broker: GatedBroker) => Parts;
   #open: Open<Parts> | undefined;
   #opening: Promise<Open<Parts> | Silent> | undefined;
 
-  constructor(setting: RedialSetting, partsOf: (broker: GatedBroker) => Parts) {
+  constructor(setting: RedialOptions, partsOf: (broker: GatedBroker) => Parts) {
     this.#setting = setting;
     this.#partsOf = partsOf;
   }

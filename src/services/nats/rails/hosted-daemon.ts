@@ -5,11 +5,11 @@ import { inBatches } from '../../../domain/wire/batches.ts';
 import { DROP_MAX } from '../../../domain/wire/ops/admin.ts';
 import type { AdminOp, ArgsOf } from '../../../domain/wire/rail.ts';
 import { silence } from '../connection/gated-broker.ts';
-import { Redialled, type RedialSetting } from '../connection/redialled.ts';
+import { Redialled, type RedialOptions } from '../connection/redialled.ts';
 import { askRail } from './rail-client.ts';
 
 export function hostedDaemon(
-  setting: RedialSetting & { readonly space: string; readonly principal: string },
+  setting: RedialOptions & { readonly space: string; readonly principal: string },
 ): HostedDaemon & { close(): Promise<void> } {
   const { space, principal } = setting;
   const line = new Redialled(setting, (broker) => broker);

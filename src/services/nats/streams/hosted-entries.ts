@@ -23,14 +23,14 @@ import type { Grant } from '../../../domain/wire/rows.ts';
 import { entrySubject, streams, witnessSubject } from '../../../domain/wire/subjects.ts';
 import type { Rows } from '../../ports.ts';
 import { type GatedBroker, notStored, silence } from '../connection/gated-broker.ts';
-import { Redialled, type RedialSetting } from '../connection/redialled.ts';
+import { Redialled, type RedialOptions } from '../connection/redialled.ts';
 import { natsRows } from '../rows/stored-rows.ts';
 import type { Outgoing } from './batch.ts';
 import { readByLeader } from './leader-reads.ts';
 import { StreamStore } from './stream-store.ts';
 
 /** `dial` opens a connection with the permissions of the delivery profile. */
-export interface HostedEntriesSetting extends RedialSetting {
+export interface HostedEntriesOptions extends RedialOptions {
   readonly space: string;
   /** Name of the writer in the entries' headers: `provider-link`. */
   readonly writer: string;
@@ -50,10 +50,10 @@ const PAGE = 256;
 const hostedMessage = z.object({ id: z.string(), from: z.object({ id: z.string().startsWith('hosted.') }) });
 
 export class HostedEntries implements HostedInbox {
-  readonly #setting: HostedEntriesSetting;
+  readonly #setting: HostedEntriesOptions;
   readonly #line: Redialled<Parts>;
 
-  constructor(setting: HostedEntriesSetting) {
+  constructor(setting: HostedEntriesOptions) {
     const { space } = setting;
     let connections = 0;
     this.#setting = setting;
