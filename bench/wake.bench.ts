@@ -6,7 +6,7 @@ import { EventEmitter, once } from 'node:events';
 import { setTimeout as pause } from 'node:timers/promises';
 import { addressedPages } from '../src/cli/posts/inbox-addressed.ts';
 import { connectAgent, textOf } from '../src/client/client.ts';
-import { Listener } from '../src/listen/listener.ts';
+import { Listener } from '../src/connectors/listen/listener.ts';
 import { credsText } from '../src/services/credential.ts';
 import { countedWayTo } from '../test/support/sent-messages.ts';
 import type { Bench } from './bench.ts';

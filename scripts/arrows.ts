@@ -1,8 +1,8 @@
 /**
- * Checks which part of the source tree imports which. Prints every forbidden import, every cycle and every barrel file,
- * and exits 1 if there are any.
+ * Checks which folder of the source tree imports which, and exits 1 if it prints a fault. Biome checks packages, cycles and
+ * the two pure layers (`biome.imports.json`). It sees only the text of an import, so it cannot tell `domain/client` from `client`.
  */
-import { existsSync, globSync, readFileSync } from 'node:fs';
+import { globSync, readFileSync } from 'node:fs';
 import { dirname, relative, resolve } from 'node:path';
 
 interface Rule {
@@ -10,63 +10,58 @@ interface Rule {
   readonly from: string;
   /** Folders or files that they may import, besides their own folder. */
   readonly to: readonly string[];
-  /** Packages that they may import. `node:` allows all of Node's built-in modules. */
-  readonly packages: readonly string[] | 'any';
 }
 
 const WORKER = 'src/provider/cloudflare/';
 /** The only folder that may use what the NATS libraries do not make public. */
 const INTERNALS = 'src/services/nats/internals/';
-/** An import from below a package's entry point, or a private field that a cast reaches without one. */
-const internalsPattern = /(?<=['"])@nats-io\/[\w-]+\/[^'"]+|\b(?:_rdata|_msg|muxSubscriptions|protocol\.transport)\b/;
-/** The only folder that may interpret the verdicts on a post, and declare something released. */
+/** A private field that a cast reaches without an import. */
+const internalsPattern = /\b(?:_rdata|_msg|muxSubscriptions|protocol\.transport)\b/;
+/** The only folder that may declare something released. */
 const ACCESS = 'src/services/reader/access/';
-const accessPattern = /(?<=\/)disposition\.ts(?=['"])|\bas (?:Released\w*|Answer(?=<))/;
+const accessPattern = /\bas (?:Released\w*|Answer(?=<))/;
 const PIECES = ['writer', 'reader', 'registry', 'children'].map((piece) => `src/services/${piece}/`);
 const WORKSPACE_FS = 'src/services/local/workspace-fs.ts';
 const HELPERS = ['tally', 'short-id', 'post-print', 'silence'].map((name) => `src/services/${name}.ts`);
 const ON_PORTS = ['src/domain/', 'src/services/ports.ts', ...HELPERS, ...PIECES];
 
 export const RULES: readonly Rule[] = [
-  { from: 'src/domain/', to: [], packages: ['zod'] },
-  { from: 'src/machines/', to: ['src/domain/'], packages: ['xstate'] },
-  { from: 'src/services/ports.ts', to: ['src/domain/'], packages: [] },
+  // Biome has the rules of these two.
+  { from: 'src/domain/', to: ['src/'] },
+  { from: 'src/machines/', to: ['src/'] },
+  { from: 'src/services/ports.ts', to: ['src/domain/'] },
   {
     from: 'src/services/log.ts',
     to: ['src/domain/', 'src/services/ports.ts', 'src/services/log/', WORKSPACE_FS],
-    packages: ['node:'],
   },
   {
     from: 'src/services/log/',
     to: ['src/domain/', 'src/services/ports.ts', WORKSPACE_FS],
-    packages: ['pino', 'pino-pretty', 'node:'],
   },
-  { from: 'src/services/bind-effects.ts', to: ['src/domain/', 'src/services/ports.ts'], packages: ['xstate'] },
+  { from: 'src/services/bind-effects.ts', to: ['src/domain/', 'src/services/ports.ts'] },
   // These pieces work on ports alone, and only their bindings know the machines.
   ...PIECES.flatMap((piece) => [
-    { from: piece, to: ON_PORTS, packages: ['node:crypto', 'node:timers'] },
+    { from: piece, to: ON_PORTS },
     {
       from: `${piece}bind-`,
       to: [...ON_PORTS, 'src/machines/', 'src/services/bind-effects.ts', 'src/services/daemon/period.ts'],
-      packages: ['xstate'],
     },
   ]),
-  { from: 'src/services/daemon/', to: ['src/domain/', 'src/machines/', 'src/services/'], packages: 'any' },
-  { from: 'src/services/timers/', to: ['src/domain/', 'src/machines/', 'src/services/'], packages: 'any' },
-  { from: 'src/services/storage/', to: ['src/domain/', 'src/services/'], packages: 'any' },
-  { from: 'src/services/keys/', to: ['src/domain/', 'src/machines/', 'src/services/'], packages: 'any' },
-  { from: 'src/services/keep-open.ts', to: [], packages: [] },
-  { from: 'src/services/tally.ts', to: [], packages: [] },
-  { from: 'src/services/silence.ts', to: [], packages: [] },
-  { from: 'src/services/short-id.ts', to: [], packages: ['node:crypto'] },
-  { from: 'src/services/post-print.ts', to: ['src/domain/'], packages: ['node:crypto'] },
-  { from: 'src/services/fence.ts', to: ['src/domain/', 'src/services/ports.ts'], packages: [] },
+  { from: 'src/services/daemon/', to: ['src/domain/', 'src/machines/', 'src/services/'] },
+  { from: 'src/services/timers/', to: ['src/domain/', 'src/machines/', 'src/services/'] },
+  { from: 'src/services/storage/', to: ['src/domain/', 'src/services/'] },
+  { from: 'src/services/keys/', to: ['src/domain/', 'src/machines/', 'src/services/'] },
+  { from: 'src/services/keep-open.ts', to: [] },
+  { from: 'src/services/tally.ts', to: [] },
+  { from: 'src/services/silence.ts', to: [] },
+  { from: 'src/services/short-id.ts', to: [] },
+  { from: 'src/services/post-print.ts', to: ['src/domain/'] },
+  { from: 'src/services/fence.ts', to: ['src/domain/', 'src/services/ports.ts'] },
   {
     from: 'src/services/credential.ts',
     to: ['src/domain/', `${INTERNALS}key-codec.ts`],
-    packages: ['node:', '@nats-io/'],
   },
-  { from: INTERNALS, to: [], packages: ['node:', '@nats-io/'] },
+  { from: INTERNALS, to: [] },
   {
     from: 'src/services/nats/',
     to: [
@@ -76,38 +71,35 @@ export const RULES: readonly Rule[] = [
       'src/services/fence.ts',
       'src/services/tally.ts',
     ],
-    packages: 'any',
   },
   {
     from: 'src/services/local/',
     to: ['src/domain/', 'src/services/ports.ts', 'src/services/credential.ts'],
-    packages: 'any',
   },
-  { from: 'src/client/', to: ['src/domain/', 'src/machines/', 'src/services/'], packages: 'any' },
+  { from: 'src/client/', to: ['src/domain/', 'src/machines/', 'src/services/'] },
   {
-    from: 'src/mcp/',
+    from: 'src/connectors/mcp/',
     to: [
       'src/domain/',
       'src/machines/',
       'src/client/',
-      'src/notices/',
+      'src/connectors/connection.ts',
+      'src/connectors/warnings/',
       'src/services/local/',
       'src/services/bind-effects.ts',
-      'src/services/keep-open.ts',
       'src/services/post-print.ts',
       'src/services/short-id.ts',
     ],
-    packages: 'any',
   },
   {
-    from: 'src/listen/',
-    to: ['src/domain/', 'src/machines/', 'src/client/', 'src/mcp/connection.ts', 'src/services/bind-effects.ts'],
-    packages: 'any',
+    from: 'src/connectors/listen/',
+    to: ['src/domain/', 'src/machines/', 'src/client/', 'src/connectors/connection.ts', 'src/services/bind-effects.ts'],
   },
-  { from: 'src/notices/', to: ['src/client/', 'src/domain/'], packages: 'any' },
-  { from: 'src/work/', to: ['src/domain/', 'src/machines/', 'src/client/', 'src/services/'], packages: 'any' },
-  { from: 'src/session/', to: ['src/domain/', 'src/listen/', 'src/machines/', 'src/services/'], packages: 'any' },
-  { from: 'src/manager/', to: ['src/domain/', 'src/machines/', 'src/services/'], packages: 'any' },
+  { from: 'src/connectors/connection.ts', to: ['src/client/', 'src/services/keep-open.ts'] },
+  { from: 'src/connectors/warnings/', to: ['src/client/', 'src/domain/'] },
+  { from: 'src/connectors/work/', to: ['src/domain/', 'src/machines/', 'src/client/', 'src/services/'] },
+  { from: 'src/connectors/session/', to: ['src/domain/', 'src/connectors/listen/', 'src/machines/', 'src/services/'] },
+  { from: 'src/manager/', to: ['src/domain/', 'src/machines/', 'src/services/'] },
   {
     from: 'src/provider/',
     to: [
@@ -118,15 +110,13 @@ export const RULES: readonly Rule[] = [
       'src/services/tally.ts',
       'src/services/bind-effects.ts',
     ],
-    packages: 'any',
   },
   {
     from: WORKER,
     to: ['src/domain/', 'src/machines/', 'src/provider/', 'src/services/ports.ts'],
-    packages: ['xstate', 'zod', 'cloudflare:'],
   },
-  { from: 'src/inspector/', to: ['src/domain/', 'src/machines/', 'src/services/'], packages: 'any' },
-  { from: 'src/launcher/', to: ['src/domain/', 'src/machines/', 'src/services/'], packages: 'any' },
+  { from: 'src/inspector/', to: ['src/domain/', 'src/machines/', 'src/services/'] },
+  { from: 'src/launcher/', to: ['src/domain/', 'src/machines/', 'src/services/'] },
   {
     from: 'src/embedding/',
     to: [
@@ -139,16 +129,14 @@ export const RULES: readonly Rule[] = [
       'src/launcher/credentials.ts',
       'src/main.ts',
     ],
-    packages: 'any',
   },
   {
     from: 'src/testing/',
     to: ['src/domain/', 'src/services/', 'src/client/', 'src/manager/', 'src/launcher/', 'src/embedding/'],
-    packages: 'any',
   },
-  { from: 'src/torture/', to: ['src/domain/', 'src/services/', 'src/client/', 'src/manager/'], packages: 'any' },
-  { from: 'src/cli/', to: ['src/'], packages: 'any' },
-  { from: 'src/main.ts', to: ['src/'], packages: 'any' },
+  { from: 'src/torture/', to: ['src/domain/', 'src/services/', 'src/client/', 'src/manager/'] },
+  { from: 'src/cli/', to: ['src/'] },
+  { from: 'src/main.ts', to: ['src/'] },
 ];
 
 const importPattern =
@@ -169,19 +157,12 @@ function isBarrel(file: string, source: string): boolean {
   return code.trim() !== '' && rest === '' && !entryPoints.includes(file);
 }
 
-const allowsPackage = (packages: Rule['packages'], name: string) =>
-  packages === 'any' ||
-  packages.some((allowed) =>
-    allowed.endsWith(':') || allowed.endsWith('/')
-      ? name.startsWith(allowed)
-      : name === allowed || name.startsWith(`${allowed}/`),
-  );
-
 /** Finds all violations in the tree below `root`, one line each. */
 export function faults(root: string): string[] {
   const found: string[] = [];
-  const graph = new Map<string, string[]>();
-  for (const file of globSync('src/**/*.ts', { cwd: root }).sort()) {
+  const files = globSync('src/**/*.ts', { cwd: root });
+  if (files.length === 0) return [`${root}: has no sources`];
+  for (const file of files) {
     const rule = RULES.filter((each) => file.startsWith(each.from)).sort((a, b) => b.from.length - a.from.length)[0];
     if (rule === undefined) {
       found.push(`${file}: lies in no known part of the tree`);
@@ -193,40 +174,15 @@ export function faults(root: string): string[] {
     if (internal !== undefined) found.push(`${file}: only ${INTERNALS} may use ${internal}`);
     const access = file.startsWith(ACCESS) ? undefined : accessPattern.exec(source)?.[0];
     if (access !== undefined) found.push(`${file}: only ${ACCESS} may use "${access}"`);
-    const arrows: string[] = [];
-    for (const target of importsOf(source)) {
-      if (!target.startsWith('.')) {
-        if (!allowsPackage(rule.packages, target)) found.push(`${file}: must not import package ${target}`);
-        continue;
-      }
+    for (const target of importsOf(source).filter((each) => each.startsWith('.'))) {
       const path = relative(root, resolve(root, dirname(file), target));
-      if (!existsSync(resolve(root, path))) found.push(`${file}: imports ${target}, which is not there`);
-      arrows.push(path);
       // The Worker has its own runtime and types, although it lies in the provider's folder.
       const own =
         rule.from.endsWith('/') && path.startsWith(rule.from) && path.startsWith(WORKER) === (rule.from === WORKER);
       if (!own && !rule.to.some((prefix) => path.startsWith(prefix))) found.push(`${file}: must not import ${path}`);
     }
-    graph.set(file, arrows);
   }
-  if (found.length + graph.size === 0) return [`${root}: has no sources`];
-  return [...found.sort(), ...cycles(graph)];
-}
-
-function cycles(graph: ReadonlyMap<string, readonly string[]>): string[] {
-  const found: string[] = [];
-  const done = new Set<string>();
-  const visit = (file: string, trail: readonly string[]): void => {
-    if (trail.includes(file)) {
-      found.push(`cycle: ${[...trail.slice(trail.indexOf(file)), file].join(' → ')}`);
-      return;
-    }
-    if (done.has(file)) return;
-    for (const next of graph.get(file) ?? []) visit(next, [...trail, file]);
-    done.add(file);
-  };
-  for (const file of graph.keys()) visit(file, []);
-  return found;
+  return found.sort();
 }
 
 if (import.meta.main) {

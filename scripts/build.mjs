@@ -15,8 +15,8 @@ for (const path of [
   'provider/migrations',
   'inspector/page',
   'services/log/load-pino.cjs',
-  'session/plugin',
-  'session/hook.cjs',
+  'connectors/session/plugin',
+  'connectors/session/hook.cjs',
 ]) {
   cpSync(`src/${path}`, `dist/${path}`, { recursive: true });
 }

@@ -1,7 +1,7 @@
 /** `cotal session` with the real interactive applications, each in a terminal. */
 import { readFileSync } from 'node:fs';
 import { afterAll, describe, expect, it } from 'vitest';
-import { WAKE_PROMPT } from '../../src/session/applications.ts';
+import { WAKE_PROMPT } from '../../src/connectors/session/applications.ts';
 import { type Application, claude, codex, gemini } from './applications.ts';
 import type { Computer } from './computer.ts';
 import { answerPosts, lastAnswer, NOTICE, Window } from './window.ts';

@@ -1,11 +1,11 @@
 /** `cotal mcp --confirm explicit` as a woken model uses it: holds, `again`, the reply of `ask`, and loops. */
 import { expect, it, onTestFinished } from 'vitest';
+import { Listener } from '../../src/connectors/listen/listener.ts';
+import { Conversation } from '../../src/connectors/session/conversation.ts';
+import { openHookSocket } from '../../src/connectors/session/hook-socket.ts';
+import { SessionNotices } from '../../src/connectors/session/notices.ts';
 import { deliveryOps } from '../../src/domain/wire/rail.ts';
-import { Listener } from '../../src/listen/listener.ts';
 import { addAgent } from '../../src/manager/embed.ts';
-import { Conversation } from '../../src/session/conversation.ts';
-import { openHookSocket } from '../../src/session/hook-socket.ts';
-import { SessionNotices } from '../../src/session/notices.ts';
 import { startInProcess } from '../support/delivery/daemon.ts';
 import { listenAs } from '../support/listener.ts';
 import { applicationsOf, texts, untilConfirmed } from '../support/mcp.ts';

@@ -1,9 +1,9 @@
 /** Many questions at once, and how each one ends. */
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { type Agent, type AskOptions, isReply, type Surfaced, textOf } from '../../src/client/client.ts';
+import { McpAsk } from '../../src/connectors/mcp/ask.ts';
 import { REQUEST_MAX } from '../../src/domain/wire/ops/limits.ts';
 import { addAgent, retire } from '../../src/manager/embed.ts';
-import { McpAsk } from '../../src/mcp/ask.ts';
 import { applicationsOf } from '../support/mcp.ts';
 import { RunningMesh } from '../support/running-mesh.ts';
 import { until } from '../support/until.ts';

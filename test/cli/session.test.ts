@@ -2,9 +2,9 @@
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { beforeAll, expect, it } from 'vitest';
+import { HOOK_COMMAND, WAKE_PROMPT } from '../../src/connectors/session/applications.ts';
+import { reportTools } from '../../src/connectors/session/hook-socket.ts';
 import { addAgent } from '../../src/manager/embed.ts';
-import { HOOK_COMMAND, WAKE_PROMPT } from '../../src/session/applications.ts';
-import { reportTools } from '../../src/session/hook-socket.ts';
 import { COTAL } from '../support/cli.ts';
 import { reuseProcess } from '../support/reused-process.ts';
 import { RunningMesh } from '../support/running-mesh.ts';

@@ -1,8 +1,8 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
+import { LongPosts } from '../../src/connectors/mcp/long-posts.ts';
 import { memberKey } from '../../src/domain/names.ts';
-import { LongPosts } from '../../src/mcp/long-posts.ts';
 import { namesIn } from '../../src/services/local/files.ts';
 
 it('the MCP server keeps a long post although its folder is full of posts from the future', () => {

@@ -4,7 +4,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { Client } from '@modelcontextprotocol/client';
 import { StdioClientTransport } from '@modelcontextprotocol/client/stdio';
 import { expect, it, onTestFinished } from 'vitest';
-import type { Shown } from '../../src/mcp/shown.ts';
+import type { Shown } from '../../src/connectors/mcp/shown.ts';
 import { COTAL } from '../support/cli.ts';
 import { reuseProcess } from '../support/reused-process.ts';
 import { until } from '../support/until.ts';

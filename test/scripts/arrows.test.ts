@@ -1,6 +1,7 @@
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { spawnSync } from 'node:child_process';
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { dirname, join } from 'node:path';
+import { dirname, join, resolve } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { faults, importsOf } from '../../scripts/arrows.ts';
 import { filesWith } from '../support/scan.ts';
@@ -12,12 +13,14 @@ describe('the import check', () => {
   });
   afterEach(() => rmSync(root, { recursive: true, force: true }));
 
+  function write(name: string, text: string): void {
+    mkdirSync(dirname(join(root, name)), { recursive: true });
+    writeFileSync(join(root, name), text);
+  }
+
   /** The faults of a tree that consists of these files. */
   function faultsOf(files: Readonly<Record<string, string>>): string[] {
-    for (const [name, text] of Object.entries(files)) {
-      mkdirSync(dirname(join(root, name)), { recursive: true });
-      writeFileSync(join(root, name), text);
-    }
+    for (const [name, text] of Object.entries(files)) write(name, text);
     return faults(root);
   }
 
@@ -32,67 +35,66 @@ describe('the import check', () => {
     expect(found).toEqual([]);
   });
 
-  it('the import check refuses I/O packages in src/domain and src/machines, and one adapter importing another', () => {
+  it('the import check refuses one adapter importing another, and the listener importing the MCP server', () => {
     const found = faultsOf({
-      'src/domain/names.ts': "import { readFileSync } from 'node:fs';",
-      'src/machines/lease.machine.ts': "import 'node:timers';\nimport pino from 'pino';",
       'src/services/nats/lease.ts': "import { b } from '../local/lease.ts';",
-      'src/services/local/lease.ts': 'export const b = 1;',
-    });
-    expect(found).toEqual(
-      [
-        'src/domain/names.ts: must not import package node:fs',
-        'src/machines/lease.machine.ts: must not import package node:timers',
-        'src/machines/lease.machine.ts: must not import package pino',
-        'src/services/nats/lease.ts: must not import src/services/local/lease.ts',
-      ].sort(),
-    );
-  });
-
-  it('the import check refuses a file in src/domain that imports from src/services', () => {
-    const found = faultsOf({
-      'src/domain/names.ts': "import { c } from '../services/ports.ts';",
-      'src/services/ports.ts': 'export const c = 1;',
-    });
-    expect(found).toEqual(['src/domain/names.ts: must not import src/services/ports.ts']);
-  });
-
-  it('the import check allows internals of the NATS libraries in one folder', () => {
-    const deep = "import type { Parser } from '@nats-io/nats-core/internal';";
-    const found = faultsOf({
-      'src/services/nats/internals/a.ts': deep,
-      'src/services/nats/b.ts': deep,
-      'src/client/c.ts': 'export const bytesOf = (message) => message._rdata;',
+      'src/connectors/listen/listener.ts': "import { c } from '../mcp/server.ts';",
     });
     expect(found).toEqual([
-      'src/client/c.ts: only src/services/nats/internals/ may use _rdata',
-      'src/services/nats/b.ts: only src/services/nats/internals/ may use @nats-io/nats-core/internal',
+      'src/connectors/listen/listener.ts: must not import src/connectors/mcp/server.ts',
+      'src/services/nats/lease.ts: must not import src/services/local/lease.ts',
     ]);
   });
 
-  it('the import check lets one folder interpret the verdicts, and declare a post released', () => {
-    const verdicts = "import { disposition } from '../../../domain/reader/disposition.ts';";
+  it('the import check lets one folder use private fields of the NATS libraries, and one declare a post released', () => {
+    const field = 'export const bytesOf = (message) => message._rdata;';
     const cast = 'export const release = (post) => post as Released<Message>;';
     const found = faultsOf({
-      'src/domain/reader/disposition.ts': 'export const disposition = 1;',
-      'src/services/reader/access/a.ts': `${verdicts}\n${cast}`,
-      'src/services/daemon/jobs/b.ts': verdicts,
-      'src/services/reader/queries/c.ts': cast,
+      'src/services/nats/internals/a.ts': field,
+      'src/client/b.ts': field,
+      'src/services/reader/access/c.ts': cast,
+      'src/services/reader/queries/d.ts': cast,
     });
     expect(found).toEqual([
-      'src/services/daemon/jobs/b.ts: only src/services/reader/access/ may use "disposition.ts"',
-      'src/services/reader/queries/c.ts: only src/services/reader/access/ may use "as Released"',
+      'src/client/b.ts: only src/services/nats/internals/ may use _rdata',
+      'src/services/reader/queries/d.ts: only src/services/reader/access/ may use "as Released"',
     ]);
   });
 
-  it('the import check reports an import cycle with its path', () => {
-    const found = faultsOf({
-      'src/domain/a.ts': "import { b } from './b.ts';\nexport const a = b;",
-      'src/domain/b.ts': "import { c } from './c.ts';\nexport const b = c;",
-      'src/domain/c.ts': "import { a } from './a.ts';\nexport const c = a;",
-    });
-    expect(found).toHaveLength(1);
-    expect(found[0]).toMatch(/^cycle: src\/domain\/(\w)\.ts → .* → src\/domain\/\1\.ts$/);
+  it('Biome reports forbidden packages, imports out of the pure layers, and cycles of types', () => {
+    const verdicts = '../../../domain/reader/disposition.ts';
+    const [allowed, forbidden] = [
+      {
+        'domain/wire/ops/ok.ts': '../../names.ts',
+        'machines/daemon/ok.ts': '../../domain/names.ts',
+        'services/nats/internals/ok.ts': '@nats-io/nats-core/internal',
+        'services/reader/access/ok.ts': verdicts,
+        'services/reader/bind-ok.ts': 'xstate',
+      },
+      {
+        'domain/io.ts': 'node:fs',
+        'domain/up.ts': '../services/ports.ts',
+        'domain/wire/up.ts': '../../client/client.ts',
+        'domain/wire/ops/up.ts': '../../../client/client.ts',
+        'machines/up.ts': '../services/ports.ts',
+        'machines/daemon/io.ts': 'pino',
+        'machines/daemon/up.ts': '../../client/client.ts',
+        'services/nats/deep.ts': '@nats-io/nats-core/internal',
+        'services/daemon/jobs/verdicts.ts': verdicts,
+        'services/reader/queries/verdicts.ts': verdicts,
+        'services/writer/nats.ts': '@nats-io/jetstream',
+        'provider/cloudflare/node.ts': 'node:fs',
+        'client/hen.ts': './egg.ts',
+        'client/egg.ts': './hen.ts',
+      },
+    ];
+    for (const [name, from] of Object.entries({ ...allowed, ...forbidden })) {
+      write(`src/${name}`, `import type { A as B } from '${from}';\nexport type A = B[];`);
+    }
+    write('biome.json', readFileSync('biome.imports.json', 'utf8'));
+    const { stdout } = spawnSync(resolve('node_modules/.bin/biome'), ['lint', '--reporter=github'], { cwd: root });
+    const reported = String(stdout).matchAll(/(?:noRestrictedImports|noImportCycles),file=.*?src\/([^,]+)/g);
+    expect([...reported].map(([, name]) => name).sort()).toEqual(Object.keys(forbidden).sort());
   });
 
   it.each(['index', 'utils', 'util', 'helpers'])(
@@ -121,15 +123,8 @@ describe('the import check', () => {
     expect(found).toEqual([]);
   });
 
-  it('the import check reports a file outside the known layers, and an import of a missing file', () => {
-    const found = faultsOf({
-      'src/misc/a.ts': 'export {};',
-      'src/domain/b.ts': "import { gone } from './gone.ts';",
-    });
-    expect(found).toEqual([
-      'src/domain/b.ts: imports ./gone.ts, which is not there',
-      'src/misc/a.ts: lies in no known part of the tree',
-    ]);
+  it('the import check reports a file outside the known layers', () => {
+    expect(faultsOf({ 'src/misc/a.ts': 'export {};' })).toEqual(['src/misc/a.ts: lies in no known part of the tree']);
   });
 
   it('the import check finds static, type, dynamic and re-exporting imports, but none in comments', () => {

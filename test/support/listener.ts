@@ -1,5 +1,5 @@
 import { onTestFinished } from 'vitest';
-import { Listener, type Notice } from '../../src/listen/listener.ts';
+import { Listener, type Notice } from '../../src/connectors/listen/listener.ts';
 import { until } from './until.ts';
 
 /** A listener in this process. Without `pausesMs` it repeats nothing, so each notice is for a new post. */

@@ -1,7 +1,8 @@
 /** `cotal channel history`: prints the newest posts of a channel that the agent may read. */
+
+import { MAY_BE_GONE } from '../../connectors/warnings/history-notices.ts';
 import { typedChannel } from '../../domain/names.ts';
 import { HISTORY_MAX } from '../../domain/wire/ops/limits.ts';
-import { MAY_BE_GONE } from '../../notices/history-notices.ts';
 import { asAgent } from '../shared/as-agent.ts';
 import { integerIn } from '../shared/flags.ts';
 import { type Define, examples } from '../shared/frame.ts';

@@ -12,10 +12,10 @@ import {
   textOf,
 } from '../../client/client.ts';
 import { silentChildOf } from '../../client/working/children.ts';
+import { postWarnings } from '../../connectors/warnings/post-warnings.ts';
+import { noteAsk } from '../../connectors/work/ask-log.ts';
 import { agentNamed } from '../../domain/client/thread.ts';
 import { terminalLine, terminalText } from '../../domain/terminal-text.ts';
-import { postWarnings } from '../../notices/post-warnings.ts';
-import { noteAsk } from '../../work/ask-log.ts';
 import { asAgent, inheritedTrace, warningsBesidesDaemon } from '../shared/as-agent.ts';
 import { duration } from '../shared/flags.ts';
 import { type Define, examples } from '../shared/frame.ts';

@@ -3,6 +3,7 @@ import { Option } from 'commander';
 import { isRefusal } from '../../client/daemon.ts';
 import { type AskHistory, type AskTrimmed, HistoryPages } from '../../client/history.ts';
 import { firstWithId } from '../../client/history-ids.ts';
+import { MAY_BE_GONE, noPostsNotice } from '../../connectors/warnings/history-notices.ts';
 import {
   filterWarnings,
   goesForwards,
@@ -15,7 +16,6 @@ import { isChannel, typedPattern } from '../../domain/names.ts';
 import { idText, terminalLine } from '../../domain/terminal-text.ts';
 import { readJson } from '../../domain/wire/message.ts';
 import { HISTORY_DEFAULT, HISTORY_MAX } from '../../domain/wire/ops/limits.ts';
-import { MAY_BE_GONE, noPostsNotice } from '../../notices/history-notices.ts';
 import { integerIn, nonEmpty, postNumber } from '../shared/flags.ts';
 import { type Call, type Define, examples } from '../shared/frame.ts';
 import { printHistory } from '../shared/history-text.ts';

@@ -1,8 +1,8 @@
 /** `cotal listen`: prints a line when posts are for an agent, for an application that starts a turn with each line. */
 import { Option } from 'commander';
+import { Listener, type ListenerOptions } from '../../connectors/listen/listener.ts';
+import { parentEnded } from '../../connectors/listen/parent.ts';
 import { MAX_WAKES } from '../../domain/listen/schedule.ts';
-import { Listener, type ListenerOptions } from '../../listen/listener.ts';
-import { parentEnded } from '../../listen/parent.ts';
 import { asAgent, warningsBesidesDaemon } from '../shared/as-agent.ts';
 import { integerIn } from '../shared/flags.ts';
 import { type Call, type Define, examples } from '../shared/frame.ts';

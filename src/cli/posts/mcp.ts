@@ -1,9 +1,9 @@
 /** `cotal mcp`: serves an agent's tools to an application that speaks MCP. */
-import type { WithAgent } from '../../mcp/connection.ts';
+import type { WithAgent } from '../../connectors/connection.ts';
+import { reportTools } from '../../connectors/session/hook-socket.ts';
+import { jobInRun } from '../../connectors/work/job-variable.ts';
 import { JoinedChannels } from '../../services/local/joined-channels.ts';
 import { version } from '../../services/local/version.ts';
-import { reportTools } from '../../session/hook-socket.ts';
-import { jobInRun } from '../../work/job-variable.ts';
 import { asAgent } from '../shared/as-agent.ts';
 import { oneOf } from '../shared/flags.ts';
 import { type Define, examples } from '../shared/frame.ts';
@@ -27,7 +27,7 @@ export const define: Define = (command, frame) => {
     )
     .action(
       frame.action<[options: { as: string; confirm: string; child?: true }]>(async (call, { as, confirm, child }) => {
-        const { serveMcp } = await import('../../mcp/server.ts');
+        const { serveMcp } = await import('../../connectors/mcp/server.ts');
         const more = { timeoutMs: TIMEOUT_MS };
         const withAgent: WithAgent = (work) =>
           asAgent(

@@ -2,14 +2,14 @@
 
 import type { Command } from 'commander';
 import type { Agent, DeliveryTier, DirectRequest, PostRequest } from '../../client/client.ts';
+import { postWarnings } from '../../connectors/warnings/post-warnings.ts';
+import { replyAuthor } from '../../connectors/warnings/reply-target.ts';
 import { directChannel } from '../../domain/client/direct.ts';
 import { mentionsIn } from '../../domain/client/mentions.ts';
 import { hopsInRun, idInRun } from '../../domain/client/reply.ts';
 import { agentNamed } from '../../domain/client/thread.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { typedChannel } from '../../domain/names.ts';
-import { postWarnings } from '../../notices/post-warnings.ts';
-import { replyAuthor } from '../../notices/reply-target.ts';
 import { asAgent, inheritedTrace } from '../shared/as-agent.ts';
 import { names, nonEmpty } from '../shared/flags.ts';
 import { type Call, type Define, examples } from '../shared/frame.ts';

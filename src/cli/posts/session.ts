@@ -1,16 +1,21 @@
 /** `cotal session`: starts an AI application as an agent, so that the posts for that agent reach it. */
 import { resolve } from 'node:path';
+import { applicationOf, gemini } from '../../connectors/session/applications.ts';
+import {
+  geminiEntry,
+  geminiSettingsPath,
+  hasGeminiEntry,
+  outdatedGeminiSettings,
+} from '../../connectors/session/gemini-entry.ts';
+import { SessionNotices } from '../../connectors/session/notices.ts';
+import { runSession, type SessionOptions } from '../../connectors/session/session.ts';
+import { whyNotRunnable } from '../../connectors/work/runnable.ts';
 import { accountOf } from '../../domain/auth/claims.ts';
 import { readIdentity } from '../../domain/client/agent-identity.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { principalOf } from '../../domain/names.ts';
 import { findMesh } from '../../services/local/mesh-registry.ts';
 import { agentCredsPath, openCreds } from '../../services/local/mint.ts';
-import { applicationOf, gemini } from '../../session/applications.ts';
-import { geminiEntry, geminiSettingsPath, hasGeminiEntry, outdatedGeminiSettings } from '../../session/gemini-entry.ts';
-import { SessionNotices } from '../../session/notices.ts';
-import { runSession, type SessionOptions } from '../../session/session.ts';
-import { whyNotRunnable } from '../../work/runnable.ts';
 import { exported, isAgentFile } from '../shared/as-agent.ts';
 import type { ExitCode } from '../shared/failure.ts';
 import { type Call, type Define, examples } from '../shared/frame.ts';

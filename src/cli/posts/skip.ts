@@ -1,6 +1,7 @@
 /** `cotal skip`: takes a channel's backlog out of an agent's inbox, unread. */
+
+import { noPostsNotice } from '../../connectors/warnings/history-notices.ts';
 import { typedChannel } from '../../domain/names.ts';
-import { noPostsNotice } from '../../notices/history-notices.ts';
 import { asAgent } from '../shared/as-agent.ts';
 import { postNumber } from '../shared/flags.ts';
 import { type Define, examples } from '../shared/frame.ts';

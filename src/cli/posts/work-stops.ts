@@ -1,11 +1,11 @@
 /** Runs the machine `work-stop` for `cotal work`, and gives the worker its signals and its output. */
 import { createActor } from 'xstate';
+import { Outlet, type OutletOptions } from '../../connectors/work/outlet.ts';
 import { type SignalFact, type WorkStopEvent, workStopMachine } from '../../machines/work/work-stop.machine.ts';
 import { listen } from '../../services/bind-effects.ts';
 import { STOP_SIGNALS } from '../../services/local/signals.ts';
 import { recordLine } from '../../services/log/record-line.ts';
 import type { Stoppable } from '../../services/ports.ts';
-import { Outlet, type OutletOptions } from '../../work/outlet.ts';
 import type { Call } from '../shared/frame.ts';
 import type { LineFacts } from '../shared/output.ts';
 

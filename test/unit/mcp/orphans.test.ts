@@ -1,8 +1,8 @@
 /** Child jobs of which the daemon cannot say whether they are wanted. */
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { OrphanFilter } from '../../../src/client/reading/orphans.ts';
+import { ConfirmExplicit } from '../../../src/connectors/mcp/confirm-explicit.ts';
 import { Plane3Error } from '../../../src/domain/errors/catalogue.ts';
-import { ConfirmExplicit } from '../../../src/mcp/confirm-explicit.ts';
 
 const parent = { channel: 'to.planner', seq: 1, id: 'trip', above: ['local.planner'], request: 'trip' };
 const child = () => ({

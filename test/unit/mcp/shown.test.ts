@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { mostThatFit } from '../../../src/mcp/shown.ts';
+import { mostThatFit } from '../../../src/connectors/mcp/shown.ts';
 
 it.each([
   ['no post when none is waiting', { someOf: [], next: [], most: 0 }],

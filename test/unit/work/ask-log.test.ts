@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs';
 import { expect, it } from 'vitest';
-import { newAskLog, noteAsk, takeSilentChild } from '../../../src/work/ask-log.ts';
+import { newAskLog, noteAsk, takeSilentChild } from '../../../src/connectors/work/ask-log.ts';
 
 const [payer, writer] = ['payer', 'writer'].map((to) => ({ to, id: `child-${'0'.repeat(24)}` }));
 

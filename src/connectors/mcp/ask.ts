@@ -1,0 +1,205 @@
+/** The tool `ask`. It hears the reply itself, so the agent need not be a member of the channel. */
+import { randomUUID } from 'node:crypto';
+import { z } from 'zod';
+import { type Agent, type Message, Plane3Error, type Posted, textOf } from '../../client/client.ts';
+import { jobText } from '../../domain/client/job.ts';
+import { mentionsIn } from '../../domain/client/mentions.ts';
+import { isNamed } from '../../domain/client/thread.ts';
+import type { WithAgent } from '../connection.ts';
+import { postWarnings } from '../warnings/post-warnings.ts';
+import { jobFields, shownJob } from './cancel.ts';
+import type { ChildQuestions } from './child-questions.ts';
+import { parameters, WRITES, within } from './parameters.ts';
+import { destination, destinationOf } from './post.ts';
+import { fitting, LONGEST_ID, pageOf, type Shown, shownSchema, shownTo } from './shown.ts';
+import type { ShownReplies } from './shown-replies.ts';
+
+export const askTool = {
+  description:
+    'Ask one agent (to) or a channel, and wait for the first reply. If none comes in time, call it again with the id alone: the question is not asked twice.',
+  inputSchema: parameters({
+    ...destination,
+    text: z.string().optional().describe('Not empty; not needed with id'),
+    from: z.string().optional().describe('With channel: take only the reply of this agent'),
+    context_id: z.string().optional().describe('Names a conversation'),
+    id: z.string().max(LONGEST_ID).optional().describe('Only for waiting again: the id of the earlier call'),
+    wait_seconds: within(z.number(), 0, 40, 40, 'How long to wait for the reply'),
+  }),
+  outputSchema: z.object({
+    note: z.string().optional(),
+    id: z.string(),
+    outcome: z
+      .enum(['answered', 'waiting', 'parked', 'no-reply', 'gone'])
+      .describe('waiting: a reply may still come. After parked, no-reply or gone, none will'),
+    state: jobFields.state.optional().describe('With to, unless it is answered: what has become of the question'),
+    since: jobFields.since,
+    listening: jobFields.listening,
+    reply: shownSchema.optional(),
+    question: shownSchema
+      .optional()
+      .describe('The agent that you asked asks back. Answer it with post, then wait again'),
+    warnings: z.array(z.string()).optional(),
+  }),
+  annotations: WRITES,
+};
+type Answer = z.infer<typeof askTool.outputSchema>;
+
+type Input = z.infer<typeof askTool.inputSchema>;
+
+interface Memory {
+  input: Input;
+  /** The questions in return that have ended a call. */
+  readonly shown: Set<string>;
+  /** Of a child: the name of its step, and once it is asked, its own id. */
+  step?: string;
+}
+
+/** Applications end a call after a minute. */
+const CALL_MS = 50_000;
+/** Questions of which the id is enough. */
+const REMEMBERED = 100;
+const QUOTED_CHARS = 300;
+
+interface McpAskOptions {
+  readonly callMs?: number;
+  readonly children?: ChildQuestions | undefined;
+  /** Only with `--confirm explicit`. */
+  readonly replies?: ShownReplies | undefined;
+}
+
+export class McpAsk {
+  readonly #withAgent: WithAgent;
+  readonly #callMs: number;
+  readonly #asked = new Map<string, Memory>();
+  readonly #children: ChildQuestions | undefined;
+  readonly #replies: ShownReplies | undefined;
+
+  constructor(withAgent: WithAgent, { callMs = CALL_MS, children, replies }: McpAskOptions = {}) {
+    this.#replies = replies;
+    this.#children = children;
+    this.#withAgent = withAgent;
+    this.#callMs = callMs;
+  }
+
+  async ask(given: Input, signal: AbortSignal): Promise<Answer> {
+    let id = given.id || randomUUID();
+    const known = this.#asked.get(id)?.input;
+    const input = given.to || given.channel ? given : { ...known, wait_seconds: given.wait_seconds, text: given.text };
+    const [from, contextId] = [given.from || input.from, input.context_id];
+    refuseUnused(given, input);
+    if (given.id && !input.to && !input.channel) throw new Plane3Error('mcp.which-question', { id });
+    const where = destinationOf(input);
+    const before = known !== undefined && known.to === input.to && known.channel === input.channel ? known : undefined;
+    const text = input.text || before?.text || '';
+    const request = { ...where, id, text, ...(contextId && { contextId }) };
+    const found = { foundMentions: mentionsIn(text) };
+    const memory = (before && this.#asked.get(id)) ?? this.#remember(id, { input, shown: new Set() });
+    if (this.#children && 'to' in request) memory.step ??= given.id || this.#children.nextStep(request);
+
+    const ended = new AbortController();
+    let endEarly = (_: Omit<Answer, 'id'>): void => {};
+    const early = new Promise<Omit<Answer, 'id'>>((resolve) => {
+      endEarly = resolve;
+    });
+    let [isAsked, unsent] = [false, ''];
+    const warnings: string[] = [];
+    const asking = async (agent: Agent): Promise<Omit<Answer, 'id'>> => {
+      let warned: Promise<unknown> | undefined;
+      const whyNoChild = 'to' in request ? this.#children?.whyNot(agent) : undefined;
+      if (whyNoChild !== undefined) warnings.push(whyNoChild);
+      const children = 'to' in request && whyNoChild === undefined ? this.#children : undefined;
+      /** A child's id derives from its step and its text, so one that an earlier run has asked has this text. */
+      const keepChildId = (childId: string): boolean => {
+        if (children === undefined || childId === memory.step) return false;
+        id = childId;
+        this.#remember(id, memory).step = id;
+        return true;
+      };
+      const onAsked = (posted: Posted, earlier?: Message): void => {
+        const hasThisText = keepChildId(posted.id) || !posted.duplicate;
+        isAsked = true;
+        const stored = hasThisText ? text : earlier ? textOf(earlier) : before?.text;
+        memory.input = { ...input, text: stored };
+        if (posted.duplicate) unsent = unsentNote(text, stored);
+        else
+          warned = postWarnings(agent, 'channel' in where ? where.channel : '', posted).then((all) =>
+            warnings.push(...all),
+          );
+      };
+      // The reply of a child does not stay pending.
+      const replies = children ? undefined : this.#replies;
+      const show = async (post: Message, share: number, isHeard: boolean): Promise<Shown> =>
+        pageOf({ ...shownTo(agent, post, null), ...(await replies?.receiptOf(agent, post, isHeard)) }, 0, share);
+      const onQuestion = async (question: Message): Promise<void> => {
+        if (memory.shown.has(question.id)) return;
+        memory.shown.add(question.id);
+        endEarly({ outcome: 'waiting', question: await show(question, 1 / 2, false) });
+      };
+      // The application may miss this result, and a long reply is cut, so it stays pending.
+      const options = { keepPending: true, isNewId: !given.id, ...(from && { from }) };
+      const wait = {
+        onAsked,
+        onQuestion,
+        waitMs: input.wait_seconds * 1_000,
+        signal: AbortSignal.any([signal, ended.signal]),
+      };
+      try {
+        const reply = await (children && 'to' in request
+          ? children.ask(agent, { ...request, id: memory.step ?? id }, wait)
+          : agent.ask({ ...request, ...found }, { ...options, ...wait }));
+        // The kept reply of a child comes without a question.
+        if (children && !isAsked && !keepChildId(reply.replyTo ?? id)) unsent = unsentNote(text, before?.text);
+        return { outcome: 'answered', reply: await show(reply, 2 / 3, true) };
+      } catch (error) {
+        if (!(error instanceof Plane3Error && (error.is('ask.timeout') || error.is('ask.unanswered')))) throw error;
+        await warned;
+        if (error.is('ask.unanswered')) {
+          const { outcome } = error.facts;
+          await replies?.keepNotices(agent, id);
+          return { outcome, state: outcome === 'no-reply' ? 'done' : outcome, note: error.message };
+        }
+        const job = 'to' in where ? await agent.job({ to: where.to, id }).catch(() => undefined) : undefined;
+        const state = job ? `It is ${jobText(job, Date.now())}. ` : '';
+        return { outcome: 'waiting', ...(job && shownJob(job)), note: `${state}${error.message}` };
+      }
+    };
+    const unannounced = (agent: Agent): Promise<Omit<Answer, 'id'>> =>
+      this.#replies?.whileAsking(agent, id, () => asking(agent)) ?? asking(agent);
+    const late = setTimeout(() => {
+      const what = isAsked ? 'no reply has come yet' : 'the question may not have been sent yet';
+      endEarly({ outcome: 'waiting', note: `The mesh is slow to answer, and ${what}. Call ask again with this id.` });
+    }, this.#callMs);
+    try {
+      const { note = '', ...answer } = await Promise.race([this.#withAgent(unannounced), early]);
+      const [said, told] = [`${unsent} ${note}`.trim().slice(0, 1_000), answer.reply ? [] : fitting(warnings, 1 / 4)];
+      return { ...(said && { note: said }), id, ...answer, ...(told.length > 0 && { warnings: told }) };
+    } finally {
+      clearTimeout(late);
+      ended.abort();
+    }
+  }
+
+  #remember(id: string, memory: Memory): Memory {
+    const [oldest = id] = this.#asked.set(id, memory).keys();
+    if (this.#asked.size > REMEMBERED) this.#asked.delete(oldest);
+    return memory;
+  }
+}
+
+/** @param asked The arguments with which the question is asked, or was asked before. */
+function refuseUnused({ from, context_id: contextId }: Input, asked: Input): void {
+  if (from && asked.to && !isNamed(asked.to, from) && !isNamed(from, asked.to)) {
+    throw new Plane3Error('mcp.unused', { name: 'from', other: 'to' });
+  }
+  if (contextId && (asked.to || asked.channel) && contextId !== asked.context_id) {
+    throw new Plane3Error('mcp.unused', { name: 'context_id', other: 'the id of an earlier question' });
+  }
+}
+
+/** What a call is told whose id was used before. Nothing if it only waits again. */
+function unsentNote(text: string, earlier: string | undefined): string {
+  if (!text || text === earlier) return '';
+  const what =
+    earlier === undefined ? 'an earlier question' : `the question ${JSON.stringify(earlier.slice(0, QUOTED_CHARS))}`;
+  return `This text was NOT sent: its id was used for ${what}, and this result is about that one. Ask without an id to send it.`;
+}

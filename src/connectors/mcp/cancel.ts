@@ -1,0 +1,41 @@
+/** The tool `cancel`, and the state of a job as the tools show it. */
+import { z } from 'zod';
+import type { Agent, Job } from '../../client/client.ts';
+import { JOB_STATES, jobText } from '../../domain/client/job.ts';
+import { parameters, WRITES } from './parameters.ts';
+import { LONGEST_ID } from './shown.ts';
+
+export const jobFields = {
+  state: z.enum(JOB_STATES),
+  since: z.string().optional().describe('Since when it is running'),
+  listening: z.boolean().optional().describe('The recipient has an open session, which is told of it'),
+};
+
+export const shownJob = ({
+  state,
+  since,
+  listening,
+}: Job): { state: Job['state']; since?: string; listening?: true } => ({
+  state,
+  ...(listening && { listening }),
+  ...(since !== undefined && { since: new Date(since).toISOString() }),
+});
+
+export const cancelTool = {
+  description: 'Take back a question or post that you sent to one agent, so that it stops working on it.',
+  inputSchema: parameters({
+    to: z.string().describe('The name of that agent'),
+    id: z.string().max(LONGEST_ID).describe('The id that ask or post gave you'),
+  }),
+  outputSchema: z.object({ id: z.string(), cancelled: z.boolean(), ...jobFields, note: z.string() }),
+  annotations: { ...WRITES, destructiveHint: true },
+};
+
+export async function cancel(
+  agent: Agent,
+  input: z.infer<typeof cancelTool.inputSchema>,
+): Promise<z.infer<typeof cancelTool.outputSchema>> {
+  const job = await agent.cancel(input);
+  const next = job.state === 'answered' ? '; ask with this id has the reply' : '';
+  return { id: job.id, cancelled: job.cancelled, ...shownJob(job), note: `${jobText(job, Date.now())}${next}` };
+}

@@ -1,0 +1,41 @@
+/** Asks the daemon what has become of the posts that a server holds, or has held. A silent daemon proves nothing. */
+import type { Agent } from '../../client/client.ts';
+import { ifKnown } from '../../client/daemon.ts';
+import { batchesOf } from '../../client/reading/addressed.ts';
+import type { EntryState } from '../../domain/wire/ops/pending.ts';
+import { entryOf, type HeldPost, type OpenPost } from './held-post.ts';
+
+/**
+ * The state of each post, by its receipt. A post is left out if its entry is unknown, or the daemon is older than 0.12.0.
+ * @throws Plane3Error `rail.silent`, `rail.refused`.
+ */
+export async function statesOf(agent: Agent, posts: readonly HeldPost[]): Promise<Map<string, EntryState>> {
+  const named = posts.filter((post) => entryOf(post) !== undefined);
+  const states: EntryState[] = [];
+  for (const batch of batchesOf(named.flatMap((post) => entryOf(post) ?? []))) {
+    const answer = await ifKnown(agent.askDaemon('checkPosts', { posts: batch }));
+    if (answer === undefined) return new Map();
+    states.push(...answer.states);
+  }
+  return new Map(named.map(({ item }, at) => [item.receipt, states[at] ?? 'pending']));
+}
+
+/**
+ * The posts that are certainly no longer pending as they were fetched: confirmed elsewhere, cancelled, purged, withdrawn,
+ * orphaned, or fetched before a restore.
+ */
+export async function endedAmong(agent: Agent, posts: readonly OpenPost[]): Promise<OpenPost[]> {
+  const states = await statesOf(agent, posts).catch(() => undefined);
+  if (states === undefined) return [];
+  const hasEnded = async ({ item, claim }: OpenPost): Promise<boolean> => {
+    const state = states.get(item.receipt);
+    if (state !== undefined && state !== 'pending') return true;
+    if (claim.kind === 'ahead') return agent.isOrphan(claim.post);
+    const { message, seq } = claim.post;
+    return state === undefined || seq === null
+      ? !(await claim.post.isPending())
+      : agent.isOrphan({ msg: message, seq });
+  };
+  const ended = await Promise.all(posts.map((post) => hasEnded(post).catch(() => false)));
+  return posts.filter((_, at) => ended[at]);
+}

@@ -1,0 +1,67 @@
+/** The life of a post in a server with `--confirm explicit`: its states, and the one function that changes them. */
+import type { AddressedPost, Surfaced } from '../../client/client.ts';
+import type { EntryName } from '../../domain/wire/ops/pending.ts';
+import type { Item } from './keeper.ts';
+
+/** What keeps a post from the agent's other readers: a report to the daemon while it is `ahead` of its copy, or that copy. */
+export type Claim =
+  | { readonly kind: 'ahead'; readonly post: AddressedPost }
+  | { readonly kind: 'copy'; readonly post: Surfaced };
+
+/**
+ * - `unseen`: the model has not seen it, and the next answer shows it.
+ * - `shown`: the model has seen it.
+ * - `repeating`: the model may have seen it, and the next answer shows it again.
+ */
+export interface OpenPost {
+  readonly state: 'unseen' | 'shown' | 'repeating';
+  readonly item: Item;
+  readonly claim: Claim;
+  /** By `performance.now()`. */
+  readonly since: number;
+  /** It is the outcome of the model's own question, so it wakes nobody. */
+  readonly isHeard: boolean;
+}
+
+/** It was confirmed or withdrawn. That proves nothing later, because a restore can make it pending again. */
+export interface EndedPost {
+  readonly state: 'ended';
+  readonly item: Item;
+  readonly entry: EntryName | undefined;
+}
+
+export type HeldPost = OpenPost | EndedPost;
+
+export type Change =
+  | { readonly type: 'inbox.answered' }
+  | { readonly type: 'ask.answered'; readonly isHeard: boolean }
+  | { readonly type: 'repeat.wanted' }
+  | { readonly type: 'copy.came'; readonly copy: Surfaced }
+  | { readonly type: 'post.ended'; readonly entry: EntryName | undefined };
+
+export function changed(post: HeldPost, change: Change): HeldPost {
+  if (post.state === 'ended') return post;
+  switch (change.type) {
+    case 'inbox.answered':
+      return { ...post, state: 'shown' };
+    case 'ask.answered':
+      // The application may miss the result of `ask`, so `inbox` shows the post once more.
+      return { ...post, state: post.state === 'unseen' ? 'repeating' : post.state, isHeard: change.isHeard };
+    case 'repeat.wanted':
+      return post.state === 'shown' ? { ...post, state: 'repeating' } : post;
+    case 'copy.came':
+      return { ...post, claim: { kind: 'copy', post: change.copy } };
+    case 'post.ended':
+      return { state: 'ended', item: post.item, entry: change.entry };
+  }
+}
+
+export const isOpen = (post: HeldPost | undefined): post is OpenPost => post !== undefined && post.state !== 'ended';
+
+/** How the daemon knows the post. Undefined for a copy that was delivered while no daemon named the store's epoch. */
+export function entryOf(post: HeldPost): EntryName | undefined {
+  if (post.state === 'ended') return post.entry;
+  const { claim } = post;
+  if (claim.kind === 'copy') return claim.post.entry?.();
+  return { key: claim.post.key, channel: claim.post.msg.channel, seq: claim.post.seq };
+}

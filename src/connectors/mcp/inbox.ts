@@ -1,0 +1,181 @@
+/** The tools `inbox` and `confirm`. Each call of `inbox` is an actor of the machine `inbox-call`. */
+import type { RequestId } from '@modelcontextprotocol/server';
+import { createActor, waitFor } from 'xstate';
+import { z } from 'zod';
+import { type Agent, type Message, Plane3Error, type Surfaced } from '../../client/client.ts';
+import { isAddressed } from '../../domain/client/addressed.ts';
+import { markOf } from '../../domain/client/direct.ts';
+import { hopsOf } from '../../domain/client/reply.ts';
+import { inboxCallMachine } from '../../machines/mcp/inbox-call.machine.ts';
+import { ask } from '../../services/bind-effects.ts';
+import { printOf } from '../../services/post-print.ts';
+import { type Connection, connect, type WithAgent } from '../connection.ts';
+import { takeAddressed } from './addressed-answer.ts';
+import { ConfirmExplicit } from './confirm-explicit.ts';
+import { ConfirmShown } from './confirm-shown.ts';
+import { type Answer, answerSchema, checkKept, MAX_POSTS, namingAgain, takeAnswer } from './inbox-answer.ts';
+import { type Item, type ItemOf, type Keeper, Recent, receiptOf } from './keeper.ts';
+import type { LongPosts } from './long-posts.ts';
+import { integer, parameters, WRITES, within } from './parameters.ts';
+import { pageOf, type Shown, shownTo } from './shown.ts';
+import type { WatchedStdio } from './transport.ts';
+
+const reading = {
+  limit: within(integer, 1, MAX_POSTS, MAX_POSTS, 'How many posts at most'),
+  wait_seconds: within(z.number(), 0, 50, 0, 'If there is no post, wait this long for one'),
+  addressed: z
+    .boolean()
+    .optional()
+    .describe('Only what is for you: direct posts, @you, @all and replies; the others stay pending'),
+};
+
+export const inboxTool = {
+  description:
+    'Read your new posts, oldest first. They count as read and do not come again. If more is true, call it again. Behind a long backlog, begin with addressed.',
+  inputSchema: parameters(reading),
+  outputSchema: answerSchema,
+  annotations: WRITES,
+};
+
+export const explicitInboxTool = {
+  ...inboxTool,
+  description:
+    'Read your new posts, oldest first. If more is true, call it again. Behind a long backlog, begin with addressed. When you are done with a post, reply to it or call confirm; otherwise it comes again in your next session.',
+  inputSchema: parameters({
+    ...reading,
+    again: z.boolean().optional().describe('Also show the posts that you were shown and have not confirmed'),
+  }),
+};
+
+export const confirmTool = {
+  description:
+    'Say that you are done with posts of your inbox, so that they do not come again. Call it after the work.',
+  inputSchema: parameters({ receipts: z.array(z.string()).describe('The receipt of each post') }),
+  outputSchema: z.object({ unconfirmed: z.number().describe('Posts that you still have to confirm') }),
+  annotations: { ...WRITES, idempotentHint: true },
+};
+
+interface ToolCall {
+  readonly id: RequestId;
+  readonly signal: AbortSignal;
+}
+
+export interface McpInboxOptions {
+  readonly withAgent: WithAgent;
+  readonly transport: WatchedStdio;
+  readonly longPosts: LongPosts;
+  readonly isExplicit: boolean;
+}
+
+export class McpInbox {
+  /** Undefined if showing confirms. */
+  readonly explicit: ConfirmExplicit | undefined;
+  /** Resolves when the last call that has answered has settled its posts. */
+  lastAnswered: Promise<unknown> = Promise.resolve();
+  #lastCall: Promise<unknown> = Promise.resolve();
+  readonly #setting: McpInboxOptions;
+  readonly #keeper: Keeper;
+  readonly #recent = new Recent<Item>();
+
+  constructor(setting: McpInboxOptions) {
+    this.#setting = setting;
+    const itemOf: ItemOf = (agent, post) => this.#itemOf(agent, post);
+    this.explicit = setting.isExplicit ? new ConfirmExplicit(setting.withAgent, itemOf) : undefined;
+    this.#keeper = this.explicit ?? new ConfirmShown(itemOf);
+  }
+
+  /** Resolves with the answer. The connection stays until it is known what became of that. */
+  read(input: z.infer<typeof explicitInboxTool.inputSchema>, { id, signal }: ToolCall): Promise<Answer> {
+    const [keeper, earlier] = [this.#keeper, this.#lastCall];
+    const until = performance.now() + input.wait_seconds * 1_000;
+    return new Promise((resolve, reject) => {
+      let connection: Connection | undefined;
+      let taken: { items: Item[]; answer: Answer } | undefined;
+      let failure: unknown;
+      const take = async (): Promise<readonly Item[]> => {
+        connection = await connect(this.#setting.withAgent);
+        const { agent } = connection;
+        if (agent.open) throw new Plane3Error('mesh.open', { space: agent.space });
+        const unconfirmed = (): Item[] => keeper.shown.filter((item) => item.isAddressed || !input.addressed);
+        if (input.again === true) keeper.repeat(unconfirmed());
+        await checkKept(agent, keeper);
+        const pageOf = (message: Message, seq: number): Shown => this.#pageOf(agent, message, seq);
+        const answerOf = input.addressed === true ? takeAddressed : takeAnswer;
+        const { items, answer } = await answerOf(agent, keeper, { limit: input.limit, until, signal, pageOf });
+        const coming = new Set([...items, ...keeper.due].map(({ receipt }) => receipt));
+        const hidden = unconfirmed().filter(({ receipt }) => !coming.has(receipt));
+        taken = { items, answer: namingAgain(answer, hidden.length) };
+        return items;
+      };
+      const machine = inboxCallMachine.provide({
+        actors: {
+          awaitTurn: ask(() => earlier.then(() => ({ type: 'turn.came' }))),
+          takePosts: ask(() =>
+            take().then(
+              (items) => ({ type: items.length > 0 ? 'posts.taken' : 'posts.none' }),
+              (error: unknown) => {
+                failure = error;
+                throw error;
+              },
+            ),
+          ),
+          settlePosts: ask(async ({ outcome }) => {
+            await keeper.settle(taken?.items ?? [], outcome).finally(() => connection?.close());
+            connection = undefined;
+            return { type: 'posts.settled' };
+          }),
+        },
+        actions: {
+          answer: ({ self }) => {
+            if (taken === undefined) return reject(failure);
+            this.lastAnswered = settled;
+            for (const item of taken.items) this.#recent.set(item.receipt, item);
+            if (taken.items.length > 0)
+              this.#setting.transport.watch(id, (type) => isActive(self) && self.send({ type }));
+            resolve(taken.answer);
+          },
+          repeat: () => keeper.repeat(taken?.items ?? []),
+        },
+      });
+      const actor = createActor(machine, { input: { explicit: keeper.isExplicit } }).start();
+      const abort = (): void => void (isActive(actor) && actor.send({ type: 'call.aborted' }));
+      const settled = waitFor(actor, (state) => state.hasTag('settled')).then(() => reject(signal.reason), reject);
+      this.#lastCall = Promise.all([earlier, settled]);
+      if (signal.aborted) abort();
+      else signal.addEventListener('abort', abort);
+    });
+  }
+
+  /** The posts of this channel that the model was shown under this id or receipt; unconfirmed ones if there are any. */
+  shownAs(channel: string, name: string): Item[] {
+    const isNamed = ({ receipt, page }: Item): boolean => page.channel === channel && [receipt, page.id].includes(name);
+    const held = this.explicit?.shown.filter(isNamed) ?? [];
+    return held.length > 0 ? held : [...this.#recent.values()].filter(isNamed);
+  }
+
+  /** Waits for the calls, which the end of the transport has aborted. Posts that are still held go back. */
+  async close(): Promise<void> {
+    await this.#lastCall;
+    await this.#keeper.close();
+    await this.explicit?.reports.report();
+  }
+
+  /** It leaves room for the mark of a repeat. */
+  #pageOf(agent: Agent, message: Message, seq: number | null): Shown {
+    const receipt = this.explicit && { receipt: receiptOf(message, seq) };
+    const { repeated: _, ...page } = pageOf({ ...shownTo(agent, message, seq), ...receipt, repeated: true });
+    return page;
+  }
+
+  #itemOf(agent: Agent, { message, seq }: Pick<Surfaced, 'message' | 'seq'>): Item {
+    const page = this.#pageOf(agent, message, seq);
+    if (page.truncated) this.#setting.longPosts.keep(agent.member, shownTo(agent, message, seq));
+    const { id, ts, space, from, channel, contextId } = message;
+    const head = { id, ts, space, from, channel, contextId, parts: [], hops: hopsOf(message), direct: markOf(message) };
+    const { member } = agent;
+    const names = { receipt: receiptOf(message, seq), print: printOf(message) };
+    return { ...names, member, isAddressed: isAddressed(message, member.actor), page, head };
+  }
+}
+
+const isActive = (actor: { getSnapshot(): { status: string } }): boolean => actor.getSnapshot().status === 'active';

@@ -1,0 +1,156 @@
+/** The tool `post`. A reply goes to its asker as a worker's does, and confirms the post that it answers. */
+import { z } from 'zod';
+import { type Agent, type Message, Plane3Error } from '../../client/client.ts';
+import { directChannel, isReply, markOf, recipientOf } from '../../domain/client/direct.ts';
+import { mentionsIn } from '../../domain/client/mentions.ts';
+import { hopsInRun, hopsOf, idInRun } from '../../domain/client/reply.ts';
+import { isNamed, nameOf } from '../../domain/client/thread.ts';
+import { messageOf } from '../../domain/errors/catalogue.ts';
+import { typedChannel } from '../../domain/names.ts';
+import { WAKING_HOPS } from '../../domain/wire/sessions.ts';
+import { postWarnings } from '../warnings/post-warnings.ts';
+import { type ReplyTarget, replyTarget } from '../warnings/reply-target.ts';
+import type { McpInbox } from './inbox.ts';
+import type { Item } from './keeper.ts';
+import { asPostName, parameters, WRITES } from './parameters.ts';
+import { fitting, LONGEST_ID } from './shown.ts';
+
+export const destination = {
+  channel: z.string().optional().describe('The full name, such as team.plan'),
+  to: z.string().optional().describe('Instead of a channel: the name of the one agent that is to get it'),
+};
+
+/** Models fill in "" for what they do not mean. */
+export function destinationOf({
+  channel,
+  to,
+}: {
+  channel?: string | undefined;
+  to?: string | undefined;
+}): { channel: string } | { to: string } {
+  if (Boolean(channel) === Boolean(to)) throw new Plane3Error('mcp.destination', {});
+  return to ? { to } : { channel: typedChannel(channel ?? '') };
+}
+
+export const postTool = {
+  description:
+    'Post to a channel, or to one agent. Unless the channel is live, they get the post even if they are away now. @name in the text mentions an agent.',
+  inputSchema: parameters(
+    {
+      ...destination,
+      text: z.string().describe('Not empty'),
+      reply_to: z
+        .string('expected the id of a post, or its number from 1 on; omit it if this is no reply')
+        .optional()
+        .describe('The id of the post that you answer; give its channel too'),
+      context_id: z.string().optional().describe('Names a conversation. A reply keeps that of its post'),
+      mention: z.array(z.string()).optional().describe('Names of further agents to mention'),
+      id: z
+        .string()
+        .max(LONGEST_ID)
+        .optional()
+        .describe(`Only for trying again: posts with the same id count as one. At most ${LONGEST_ID} characters`),
+    },
+    { reply_to: asPostName },
+  ),
+  outputSchema: z.object({
+    id: z.string(),
+    seq: z.number().nullable(),
+    duplicate: z.boolean().describe('A post with this id was stored before, so this text was not'),
+    delivery: z
+      .enum(['durable', 'queued', 'live', 'unknown'])
+      .describe('durable: every member gets it; queued: later; live: only connected and mentioned agents'),
+    confirmed: z.boolean().optional().describe('Whether this has confirmed the post that it replies to'),
+    warnings: z.array(z.string()).optional(),
+  }),
+  annotations: WRITES,
+};
+
+export async function post(
+  agent: Agent,
+  inbox: McpInbox,
+  input: z.infer<typeof postTool.inputSchema>,
+): Promise<z.infer<typeof postTool.outputSchema>> {
+  const { text, mention = [], id } = input;
+  const [named, contextId] = [input.reply_to, input.context_id].map(
+    (typed) => typed && (idInRun(process.env, typed) ?? typed),
+  );
+  const where = destinationOf(input);
+  const channel = 'to' in where ? directChannel(agent.principal) : where.channel;
+  const isShown = !named || inbox.shownAs(channel, named).length === 1;
+  const target = isShown ? undefined : await replyTarget(agent, channel, named);
+  const replyTo = target?.replyTo ?? named;
+  const question = replyTo ? questionOf(inbox, channel, replyTo, { to: input.to, author: target?.author }) : undefined;
+  const answered = question?.head ?? (target && foundQuestion(agent, target, input.to));
+  const asker = answered && nameOf(answered.from.id);
+  const request = {
+    text,
+    mentions: mention,
+    foundMentions: mentionsIn(text),
+    ...(id && { id }),
+    ...(contextId && { contextId }),
+  };
+  const inRun = replyTo && question === undefined ? hopsInRun(process.env) : {};
+  const hops = Math.max(answered ? hopsOf(answered) + 1 : 0, inRun.hops ?? 0);
+  const posted = await (answered
+    ? agent.reply(answered, { ...request, hops }, { waitMs: 0 })
+    : agent.post({ ...where, ...request, ...(replyTo && { replyTo, replyAuthor: target?.author, ...inRun }) }));
+  const warnings = [
+    ...(hops >= WAKING_HOPS ? [loopWarning(hops)] : []),
+    ...(await postWarnings(agent, channel, posted, { asker })),
+    ...(answered ? [] : (target?.warnings ?? [])),
+  ];
+  if (posted.direct && replyTo && (await isFollowUp(agent, replyTo, answered))) {
+    warnings.push('a worker confirms a reply without a run; for a follow-up, give context_id in place of reply_to');
+  }
+  const mayConfirm = inbox.explicit !== undefined && Boolean(replyTo);
+  // A duplicate may be another text under an id that was used before, and then the question has no reply.
+  let confirmed = mayConfirm && question !== undefined && !posted.duplicate;
+  if (confirmed && question !== undefined) {
+    await inbox.explicit?.confirm([question.receipt]).catch((error: unknown) => {
+      confirmed = false;
+      warnings.unshift(`the reply is stored, but ${messageOf(error)}`);
+    });
+  }
+  const { direct: _, omittedNames: _omitted, ...stored } = posted;
+  return {
+    ...stored,
+    ...(mayConfirm && { confirmed }),
+    ...(warnings.length > 0 && { warnings: fitting(warnings, 3 / 4) }),
+  };
+}
+
+const loopWarning = (hops: number): string =>
+  `this is reply ${hops} in a row, so agents may be answering each other in a loop: it is stored, but wakes no session. Do not reply to a post that needs no answer`;
+
+/** Whether a direct post with this `reply_to` answers no question. False while that is unknown. */
+async function isFollowUp(agent: Agent, replyTo: string, answered: Message | undefined): Promise<boolean> {
+  if (answered !== undefined) return isReply(answered);
+  const thread = await agent.wholeThread(directChannel(agent.principal), replyTo, 0).catch(() => undefined);
+  return thread?.items.every(({ msg }) => msg.id !== replyTo || isReply(msg)) === true;
+}
+
+/** The one post of the history that a reply can mean. On a direct channel, that is another agent's post to this one. */
+function foundQuestion({ principal }: Agent, { posts }: ReplyTarget, to: string | undefined): Message | undefined {
+  const isReceived = (post: Message): boolean =>
+    post.channel === directChannel(principal) && markOf(post) !== undefined && post.from.id !== principal;
+  const meant = posts.filter(
+    (post) => recipientOf(post.channel) === undefined || (isReceived(post) && (!to || isNamed(post.from.id, to))),
+  );
+  return meant.length === 1 ? meant[0] : undefined;
+}
+
+/** Undefined if this server has not shown it. */
+function questionOf(
+  inbox: McpInbox,
+  channel: string,
+  name: string,
+  { to, author }: { to: string | undefined; author: string | undefined },
+): Item | undefined {
+  const [only, ...others] = inbox
+    .shownAs(channel, name)
+    .filter(({ page }) => (!to || (page.direct && isNamed(page.from, to))) && (!author || page.from === author));
+  if (others.length === 0) return only;
+  if (inbox.explicit === undefined) return undefined;
+  throw new Plane3Error('mcp.which-post', { count: others.length + 1, id: JSON.stringify(name) });
+}

@@ -1,0 +1,84 @@
+/** Posts as a model sees them, in answers of a size that applications do not cut. */
+import { z } from 'zod';
+import type { Agent, Message, Part } from '../../client/client.ts';
+import { namesFor } from '../../domain/client/addressed.ts';
+import { directChannel, markOf } from '../../domain/client/direct.ts';
+import { mentionName } from '../../domain/names.ts';
+
+/** Bytes of JSON for the items of an answer. With what surrounds them, it stays within 8,000. */
+const ROOM = 7_500;
+export const LONGEST_ID = 200;
+
+export const shownSchema = z.object({
+  id: z.string(),
+  seq: z.number().nullable(),
+  channel: z.string(),
+  from: z.string().describe('The sender, as the broker verified it'),
+  at: z.string().nullable().describe("By the sender's clock"),
+  text: z.string(),
+  mentions_you: z.boolean(),
+  reply_to: z.string().optional().describe('The id of the post that it answers'),
+  context_id: z.string().optional(),
+  direct: z.boolean().optional().describe('It was sent to you alone, and your reply goes to its sender alone'),
+  receipt: z.string().optional().describe('Give it to confirm when you are done with the post'),
+  repeated: z.boolean().optional().describe('You may have seen it before'),
+  truncated: z.boolean().optional(),
+  next_offset: z.number().optional().describe('Give it to history as offset, with channel and id, to read on'),
+});
+export type Shown = z.infer<typeof shownSchema>;
+
+const partText = (part: Part): string =>
+  part.kind === 'text' ? part.text : JSON.stringify(part.kind === 'data' ? part.data : part);
+
+export const shownTo = ({ member }: Agent, message: Message, seq: number | null): Shown => ({
+  id: message.id.slice(0, LONGEST_ID),
+  seq,
+  channel: message.channel,
+  from: message.from.id,
+  at: new Date(message.ts).toJSON(),
+  text: message.parts.map(partText).join('\n'),
+  mentions_you: namesFor(message).includes(mentionName(member.actor)),
+  ...(message.replyTo && { reply_to: message.replyTo.slice(0, LONGEST_ID) }),
+  ...(message.contextId && { context_id: message.contextId.slice(0, LONGEST_ID) }),
+  ...(message.channel === directChannel(member.actor) && markOf(message) && { direct: true }),
+});
+
+const sizeOf = (value: unknown): number => Buffer.byteLength(JSON.stringify(value)) + 1;
+
+/** The share of an answer that the items take. */
+export const shareOf = (items: readonly unknown[]): number =>
+  items.reduce((sum: number, item) => sum + sizeOf(item), 0) / ROOM;
+
+/** The first items that fit into this share of an answer. */
+export function fitting<T>(items: readonly T[], share = 1): T[] {
+  let room = ROOM * share;
+  return items.filter((item) => {
+    room -= sizeOf(item);
+    return room >= 0;
+  });
+}
+
+/** How many items fit into this share of an answer, whichever of `someOf` come before those of `next`. */
+export function mostThatFit<T>({ someOf, next }: { someOf: readonly T[]; next: readonly T[] }, share = 1): number {
+  const largest = [...someOf].sort((a, b) => sizeOf(b) - sizeOf(a));
+  let most = someOf.length + next.length;
+  for (let some = 0; some <= Math.min(most, largest.length); some++) {
+    const items = [...largest.slice(0, some), ...next.slice(0, most)];
+    const count = fitting(items, share).length;
+    if (count < items.length) most = Math.min(most, count);
+  }
+  return most;
+}
+
+/** The post with as much of its text from `offset` on as fits into this share of an answer. */
+export function pageOf(post: Shown, offset = 0, share = 1): Shown {
+  const rest = post.text.slice(offset);
+  let room = (ROOM - sizeOf({ ...post, text: '', truncated: true, next_offset: post.text.length })) * share;
+  let text = '';
+  for (const character of rest) {
+    room -= sizeOf(character) - sizeOf('');
+    if (room < 0) return { ...post, text, truncated: true, next_offset: offset + text.length };
+    text += character;
+  }
+  return { ...post, text };
+}

@@ -1,0 +1,18 @@
+/** An agent has one session at a time: <COTAL_HOME>/sessions/<key of its account>.<principal>.lock is a kernel lock. */
+import { join } from 'node:path';
+import { messageOf } from '../../domain/errors/catalogue.ts';
+import { SECRET_FOLDER } from '../../services/local/files.ts';
+import { type KernelLock, takeLock } from '../../services/local/kernel-lock.ts';
+import { cotalHome } from '../../services/local/nats-binary.ts';
+import { makeFolder } from '../../services/local/workspace-fs.ts';
+
+/** An agent is the same by its name and by its exported file. */
+export function lockAgent({ account, principal }: { account: string; principal: string }): KernelLock {
+  const folder = join(cotalHome(), 'sessions');
+  try {
+    makeFolder(folder, SECRET_FOLDER);
+  } catch (error) {
+    return { kind: 'unavailable', reason: messageOf(error) };
+  }
+  return takeLock(join(folder, `${account}.${principal}.lock`));
+}

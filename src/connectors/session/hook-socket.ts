@@ -1,0 +1,80 @@
+/**
+ * The socket on which a session hears from its application's hooks. It is in a folder that only this user can enter,
+ * beside the script `hook` that calls it. COTAL_SESSION names that folder, so the hooks' commands are always the same.
+ */
+import { once } from 'node:events';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { connect, createServer, type Socket } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join, resolve } from 'node:path';
+import { createInterface } from 'node:readline';
+import { fileURLToPath } from 'node:url';
+import { z } from 'zod';
+import { quoted } from '../../domain/terminal-text.ts';
+import { readJson, shaped } from '../../domain/wire/message.ts';
+
+const CLIENT = fileURLToPath(new URL('hook.cjs', import.meta.url));
+/** The path of a socket has at most 103 bytes on macOS, and our part of it takes 28. */
+const LONGEST_TMPDIR = 75;
+
+const hookSchema = z.object({
+  kind: z.literal('hook'),
+  event: z.string(),
+  conversation: z.string(),
+  isSubagent: z.boolean(),
+  prompt: z.string().optional(),
+});
+export type HookCall = z.infer<typeof hookSchema>;
+
+/** `monitor`: Claude Code's, which stays connected. `tools`: our MCP server has given the application its tools. */
+const callSchema = z.union([
+  hookSchema,
+  z.object({ kind: z.enum(['monitor', 'tools']), holder: z.string().optional() }),
+]);
+export type Call = z.infer<typeof callSchema>;
+
+export interface HookSocket {
+  readonly folder: string;
+  close(): void;
+}
+
+/** @param answer Has to end the caller's connection, or keep it. */
+export async function openHookSocket(answer: (call: Call, caller: Socket) => void): Promise<HookSocket> {
+  const usual = resolve(tmpdir());
+  const folder = mkdtempSync(join(Buffer.byteLength(usual) > LONGEST_TMPDIR ? '/tmp' : usual, 'cotal-session-'));
+  const [path, script] = [join(folder, 'socket'), join(folder, 'hook')];
+  const callers = new Set<Socket>();
+  const server = createServer((caller) => {
+    callers.add(caller);
+    caller.on('close', () => callers.delete(caller));
+    const lines = createInterface({ input: caller }).on('error', () => caller.destroy());
+    caller.on('error', () => {});
+    lines.once('line', (line) => {
+      const call = shaped(callSchema, readJson(Buffer.from(line)));
+      if (call === undefined) caller.end();
+      else answer(call, caller);
+    });
+  });
+  const close = (): void => {
+    server.close();
+    for (const caller of callers) caller.destroy();
+    rmSync(folder, { recursive: true, force: true });
+  };
+  try {
+    writeFileSync(script, `exec ${[process.execPath, CLIENT, path].map(quoted).join(' ')} "$@"\n`);
+    await once(server.listen(path), 'listening');
+  } catch (error) {
+    close();
+    throw error;
+  }
+  return { folder, close };
+}
+
+/** For `cotal mcp`: tells its session, if it has one, that the application has asked for the tools and got them. */
+export function reportTools({ COTAL_SESSION: folder }: NodeJS.ProcessEnv, holder?: string): void {
+  if (!folder) return;
+  const call: Call = { kind: 'tools', holder };
+  connect(join(folder, 'socket'))
+    .on('error', () => {})
+    .end(`${JSON.stringify(call)}\n`);
+}

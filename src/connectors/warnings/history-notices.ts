@@ -1,0 +1,19 @@
+/** What is said beside a read of the history, so that finding nothing is not taken for proof that nothing was said. */
+import { isRefusal } from '../../client/daemon.ts';
+import type { AskHistory } from '../../client/history.ts';
+import { recipientOf } from '../../domain/client/direct.ts';
+import { isChannel } from '../../domain/names.ts';
+
+export const MAY_BE_GONE = 'older posts may be gone: the history keeps only the newest posts of each sender';
+
+/** Undefined if the channel or pattern has a post, or if the daemon does not answer. */
+export async function noPostsNotice(ask: AskHistory, channel: string): Promise<string | undefined> {
+  try {
+    const page = await ask({ channel, limit: 1 });
+    if (page.items.length > 0 || page.omitted || page.more) return undefined;
+  } catch (error) {
+    return isRefusal(error, 'rail.not-readable') ? `the agent may not read ${channel}; check the name` : undefined;
+  }
+  const isWhole = isChannel(channel) && recipientOf(channel) === undefined;
+  return `the history of ${channel} has no posts at all${isWhole ? '' : ' that you can see'}`;
+}

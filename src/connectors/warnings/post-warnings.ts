@@ -1,0 +1,62 @@
+/** Tells whoever typed a post that it was not stored, or misses somebody, which is mostly a misspelled name. */
+import { setTimeout as pause } from 'node:timers/promises';
+import type { Agent, Posted } from '../../client/client.ts';
+import { NAMES_SHOWN } from '../../client/ignored.ts';
+import { omittedNamesText } from '../../client/posting/found-names.ts';
+import { EVERYBODY } from '../../domain/client/addressed.ts';
+
+/** How long a typed post waits for what the daemon knows about it. A daemon that hangs must not hold it up for long. */
+export const DAEMON_WAIT_MS = 4_000;
+
+interface Context {
+  /** The name of the agent that a reply is for, which needs no copy to get it. */
+  readonly asker?: string | undefined;
+}
+
+export async function postWarnings(
+  agent: Agent,
+  channel: string,
+  posted: Posted,
+  context: Context = {},
+): Promise<string[]> {
+  const omitted = posted.omittedNames && !posted.duplicate ? [omittedNamesText(posted.omittedNames)] : [];
+  return [...omitted, ...(await deliveryWarnings(agent, channel, posted, context))];
+}
+
+/** Only a running daemon knows the recipients. Without its answer nobody is known to be missed. */
+async function deliveryWarnings(
+  agent: Agent,
+  channel: string,
+  { seq, delivery, duplicate, direct }: Posted,
+  { asker }: Context,
+): Promise<string[]> {
+  if (duplicate)
+    return [
+      `this text was not stored: post ${seq} has the same id, which counts for two hours; if it is the same post, nothing is left to do, and otherwise use another id`,
+    ];
+  if (direct?.to === null)
+    return [`no delivery daemon answers, so it is unknown whether an agent has ${direct.channel}`];
+  if (seq === null || delivery === 'queued') return [];
+  const asked = agent.recipients(direct?.channel ?? channel, seq).catch(() => undefined);
+  const recipients = await Promise.race([asked, pause(DAEMON_WAIT_MS, undefined, { ref: false })]);
+  if (recipients === undefined) return [];
+  const isDurable = recipients.class === 'durable';
+  const needs = isDurable ? 'is a member of' : 'may read';
+  const { overQuota = 0 } = recipients;
+  const who =
+    overQuota === 1 ? '1 member gets no copy: it is at its' : `${overQuota} members get no copy: they are at their`;
+  const whyMissed = (name: string): string =>
+    name === EVERYBODY && !isDurable
+      ? `${channel} is live, so only the agents that are connected get it`
+      : `no agent of this name ${needs} ${channel}`;
+  const missed = (direct ? [] : recipients.unreached).filter((name) => name !== asker);
+  const unnamed = missed.length - NAMES_SHOWN;
+  return [
+    ...(overQuota > 0 ? [`${who} quota of pending posts`] : []),
+    ...(isDurable && recipients.count + overQuota === 0 && asker === undefined
+      ? [`${channel} has no other member, so nobody gets a copy`]
+      : []),
+    ...missed.slice(0, NAMES_SHOWN).map((name) => `@${name} gets no copy: ${whyMissed(name)}`),
+    ...(unnamed > 0 ? [`${unnamed} more names get no copy`] : []),
+  ];
+}

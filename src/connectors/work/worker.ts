@@ -1,0 +1,46 @@
+/** The worker of `cotal work`: the client's pool, with a process for each run. */
+import type { Agent } from '../../client/client.ts';
+import type { WorkListener } from '../../client/working/outcome.ts';
+import type { Runner } from '../../client/working/runner.ts';
+import { idText } from '../../domain/terminal-text.ts';
+import { type CommandOptions, CommandRun } from './command-run.ts';
+import { watchMesh } from './mesh-watch.ts';
+import { Orphans } from './orphans.ts';
+import type { Outlet } from './outlet.ts';
+import { pipesOrSockets } from './pipes.ts';
+
+export interface WorkerOptions extends Omit<CommandOptions, 'orphans' | 'openPipes'> {
+  readonly agent: Agent;
+  readonly listener: WorkListener;
+  /** No further run begins. */
+  readonly drain: AbortSignal;
+  readonly stdout: Outlet;
+}
+
+/**
+ * Resolves after a stop, a drain or the last post.
+ * @throws Plane3Error `work.command`, or what ends a read: `client.closed`, `client.no-durable`.
+ */
+export async function work(setting: WorkerOptions): Promise<void> {
+  const { agent, rules, listener, replies, drain, stop, stdout, stderr, say } = setting;
+  const orphans = new Orphans(rules.graceMs);
+  const commandSetting = { ...setting, orphans, openPipes: pipesOrSockets(say) };
+  const runner: Runner = {
+    replies,
+    // While the worker's own output is stalled, the posts stay free for other workers.
+    ready: () => Promise.all([stdout.write(), stderr.write()]),
+    start: (post, attempt) => {
+      const { channel, seq, message } = post;
+      say(`• ${channel} #${seq} of ${message.from.id}: attempt ${attempt} starts (${idText(message.id)})`);
+      return new CommandRun(commandSetting, post, attempt);
+    },
+  };
+  const ended = new AbortController();
+  void watchMesh(agent, say, ended.signal);
+  try {
+    await agent.workWith({ runner, rules, listener, drain, stop });
+  } finally {
+    ended.abort();
+    orphans.close();
+  }
+}
