@@ -41,6 +41,15 @@ const daily: readonly CommandEntry[] = [
   { name: 'listen', summary: 'print a line when posts are for an agent', load: () => import('./posts/listen.ts') },
 ];
 
+const processes: readonly CommandEntry[] = [
+  {
+    name: 'deliver',
+    summary: 'run only a delivery daemon, in the foreground',
+    load: () => import('./mesh/deliver.ts'),
+  },
+  { name: 'manager', summary: 'run only a manager, in the foreground', load: () => import('./mesh/manager.ts') },
+];
+
 const agents: readonly CommandEntry[] = [
   {
     name: 'agent',
@@ -234,12 +243,6 @@ const rare: readonly CommandEntry[] = [
     ],
   },
   {
-    name: 'deliver',
-    summary: 'run only a delivery daemon, in the foreground',
-    load: () => import('./mesh/deliver.ts'),
-  },
-  { name: 'manager', summary: 'run only a manager, in the foreground', load: () => import('./mesh/manager.ts') },
-  {
     name: 'adopt',
     summary: 'make a workspace for a space that lives on its servers',
     load: () => import('./mesh/adopt.ts'),
@@ -267,6 +270,7 @@ const under = (group: string, entries: readonly CommandEntry[]): CommandEntry[] 
 
 export const commands: readonly CommandEntry[] = [
   ...under('Every day:', daily),
+  ...under('The daemon and the manager alone:', processes),
   ...under('Agents and channels:', agents),
   ...under('Jobs and timers:', jobs),
   ...under('Store:', store),

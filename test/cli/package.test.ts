@@ -13,6 +13,7 @@ import { createTestHarness } from 'wrangler';
 import { addAgent, openWorkstation } from '../../src/manager/embed.ts';
 import { RELEASES, samplePath } from '../released/samples.ts';
 import { CHROMIUM_MS, openChromium } from '../support/chromium.ts';
+import { withoutSourceTree } from '../support/examples.ts';
 import { deployAndCrash } from '../support/service.ts';
 import { install, STAND_IN, startLine } from '../support/sessions.ts';
 import { until } from '../support/until.ts';
@@ -121,15 +122,16 @@ it.each(Object.keys(exports))(
   },
 );
 
-it('the installed package has every file that its README links to', () => {
-  const links = readFileSync(join(installed, 'README.md'), 'utf8').match(/(?<=\]\()(?!https?:)[^)#]+/g) ?? [];
+it('the installed package has every file that its README links to, but for the machines’ sources and tests', () => {
+  const links =
+    withoutSourceTree(readFileSync(join(installed, 'README.md'), 'utf8')).match(/(?<=\]\()(?!https?:)[^)#]+/g) ?? [];
   expect(links).toContain('docs/architecture.md');
   expect(links.filter((link) => !existsSync(join(installed, link)))).toEqual([]);
 });
 
 it('the installed package runs the README’s first commands', () => {
   const blocks = readFileSync(join(installed, 'README.md'), 'utf8').split('```');
-  const examples = blocks.filter((block) => block.startsWith('sh\nbin/cotal') && !block.includes('agent.mjs')).join('');
+  const examples = blocks.filter((block) => block.startsWith('sh\nbin/cotal')).join('');
   const lines = examples.match(/(?<=^(bin\/|npx )?)cotal .*/gm) ?? [];
   expect(lines.length).toBeGreaterThan(5);
   const script = ['cotal --version', ...lines, 'wait $!', 'cotal down']

@@ -1,6 +1,4 @@
 /** Runs the examples of the README as they are printed. */
-import { writeFileSync } from 'node:fs';
-import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { readAll, textOf } from '../support/agents.ts';
 import { blocksOf, examplesOn } from '../support/examples.ts';
@@ -11,10 +9,10 @@ import { Workstation } from '../support/workstation.ts';
 const mesh = new RunningMesh();
 const { start } = examplesOn(mesh);
 
-it('the README’s examples run one after the other: the team, the question, and the agent', async () => {
+it('the README’s examples run one after the other: the post to an absent member, and the question', async () => {
   const station = new Workstation();
   onTestFinished(async () => void (await station.dispose()));
-  const [team, question, agent] = blocksOf('README.md', 'sh')
+  const [team, question] = blocksOf('README.md', 'sh')
     .filter((block) => block.startsWith('bin/cotal'))
     .map((block) => block.replaceAll('bin/', '').replace('cotal up', 'cotal up --port 0'));
 
@@ -30,18 +28,12 @@ it('the README’s examples run one after the other: the team, the question, and
   );
   expect(await station.shell(work)).toMatchObject({ code: 0 });
   expect(await answer).toMatchObject({ code: 0, stdout: 'IS ANYBODY THERE?\n' });
-
-  // Outside of the clone, the file would not find the package by its name.
-  const program = blocksOf('README.md', 'js')[0].replace('plane3/client', import.meta.resolve('plane3/client'));
-  writeFileSync(join(station.root, 'agent.mjs'), program);
-  const asked = await station.shell(`${agent.replace('npx node', process.execPath)}kill $!`);
-  expect(asked).toMatchObject({ code: 0, stdout: expect.stringMatching(/the build is red\nnoted\n$/) });
 });
 
 it('the README’s embedded daemon stands by, takes over from the mesh’s own, and ends on Ctrl-C', async () => {
   const [sender, member] = [await mesh.member('author'), await mesh.member('audience', 'team.news')];
-  const daemon = start('README.md', 'plane3/manager', mesh.ws.root);
-  for (const line of ['delivery: standing by', 'local.audience'])
+  const daemon = start('README.md', 'plane3/manager', mesh.url, mesh.ws.root);
+  for (const line of ['delivery: standing by', 'wait.answered'])
     await until(() => daemon.output().includes(line), daemon.output);
   expect(await mesh.shell('cotal down delivery')).toMatchObject({ code: 0 });
   await sender.post({ channel: 'team.news', text: 'embedded' });

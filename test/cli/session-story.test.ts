@@ -1,4 +1,4 @@
-/** The commands with which the README and the guide begin, with a stand-in for Claude Code. */
+/** The commands with which the guide begins, with a stand-in for Claude Code. */
 import { expect, it, onTestFinished } from 'vitest';
 import { blocksOf } from '../support/examples.ts';
 import { install, STAND_IN, startLine } from '../support/sessions.ts';
@@ -8,8 +8,7 @@ it('two open sessions get what is for them: a post from before their start, and 
   const ws = new Workstation();
   onTestFinished(async () => void (await ws.dispose()));
   install(ws, 'claude', STAND_IN);
-  const [block] = blocksOf('README.md', 'sh');
-  expect(blocksOf('docs/team.md', 'sh')[0]).toBe(block);
+  const [block] = blocksOf('docs/team.md', 'sh');
   const lines = block.replace('cotal up', 'cotal up --port 0').trim().split('\n');
   const early = 'cotal post --to ann early --id early --as bob';
   expect(await ws.shell([...lines.slice(0, 3), early].join('\n'))).toMatchObject({ code: 0 });

@@ -21,7 +21,8 @@ it('projects below the home have their own meshes after a session, and a mesh in
     return ran.stdout;
   }
 
-  const [sessions, , talk, question] = blocksOf('README.md', 'sh');
+  const [sessions] = blocksOf('docs/team.md', 'sh');
+  const [talk, question] = blocksOf('README.md', 'sh').filter((block) => block.startsWith('bin/cotal'));
   await run(one, sessions);
   expect(existsSync(join(home, '.cotal', 'sessions'))).toBe(true);
   writeFileSync(join(home, '.cotal', 'of-a-later-release'), '');

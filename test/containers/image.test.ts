@@ -48,7 +48,7 @@ afterEach(() => engine.dispose());
 it('the README’s first examples run in the image, not as root', async () => {
   const example = readFileSync('README.md', 'utf8')
     .split('```')
-    .filter((block) => block.startsWith('sh\nbin/cotal') && !block.includes('agent.mjs'))
+    .filter((block) => block.startsWith('sh\nbin/cotal'))
     .join('');
   const script = `${example.replace(/^sh\n/gm, '').replaceAll('bin/cotal', 'cotal')}wait $!`;
   const container = await engine.start('readme', { volumes: services.mesh.volumes, command: ['sh', '-ec', script] });

@@ -1,15 +1,16 @@
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { expect, it } from 'vitest';
 import { anchorsOf } from '../support/anchors.ts';
+import { blocksOf, withoutSourceTree } from '../support/examples.ts';
 import { filesMatching } from '../support/scan.ts';
 
 const pages = filesMatching('*.md', 'docs/**/*.md');
 const FOR_CONTRIBUTORS =
   /^(CONTRIBUTING\.md|docs\/(architecture|performance|reference\/(tests|specification))\.md|docs\/decisions\/)/;
 const textOf = (page: string) => readFileSync(page, 'utf8');
-const linksOf = (page: string) =>
-  [...textOf(page).matchAll(/\]\(([\w./-]*)(?:#([^)]+))?\)/g)].map(([, path, anchor]) => ({
+const linksOf = (page: string, text = textOf(page)) =>
+  [...text.matchAll(/\]\(([\w./-]*)(?:#([^)]+))?\)/g)].map(([, path, anchor]) => ({
     file: path ? join(dirname(page), path) : page,
     anchor,
   }));
@@ -18,15 +19,22 @@ it('the documentation for users mentions no file that is left out of the npm pac
   const packed = ['README.md', ...JSON.parse(textOf('package.json')).files];
   const lacking = pages
     .filter((page) => !FOR_CONTRIBUTORS.test(page))
-    .flatMap((page) =>
+    .map((page) => [page, page === 'README.md' ? withoutSourceTree(textOf(page)) : textOf(page)])
+    .flatMap(([page, text]) =>
       [
-        ...linksOf(page).map(({ file }) => file),
-        ...(textOf(page).match(/(?<![\w/.-])(src|test|scripts|bench)\/[\w./-]*/g) ?? []),
+        ...linksOf(page, text).map(({ file }) => file),
+        ...(text.match(/(?<![\w/.-])(src|test|scripts|bench)\/[\w./-]*/g) ?? []),
       ]
         .filter((file) => !packed.includes(file.split('/')[0]))
         .map((file) => `${page}: ${file}`),
     );
   expect(lacking).toEqual([]);
+});
+
+it('the README’s map names every folder of src, and no other', () => {
+  const map = blocksOf('README.md', 'text').find((block) => block.startsWith('src/'));
+  const named = map.match(/^src\/\S+(, \S+)?/gm).flatMap((names) => names.slice('src/'.length).split(', '));
+  expect(named.map((name) => name.replace('/', '')).sort()).toEqual(readdirSync('src').sort());
 });
 
 const isBroken = ({ file, anchor }) =>

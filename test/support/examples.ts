@@ -14,6 +14,10 @@ export const blocksOf = (page: string, language: string): string[] =>
     ([, kind, text = '']) => (kind === language ? [text] : []),
   );
 
+/** The README without its table of machines and its map, which are for readers of a clone. */
+export const withoutSourceTree = (readme: string): string =>
+  readme.replace(/^\| machine \|.*?\n\n/ms, '').replace(/^```text\nsrc\/.*?^```/ms, '');
+
 export function examplesOn(mesh: RunningMesh) {
   /** Starts the page's first example that imports this module. */
   const start = (page: string, module: string, ...args: string[]) => startWith(page, `from '${module}'`, ...args);
