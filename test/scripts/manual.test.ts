@@ -33,7 +33,7 @@ it('the documentation for users mentions no file that is left out of the npm pac
 
 it('the README’s map names every folder of src, and no other', () => {
   const map = blocksOf('README.md', 'text').find((block) => block.startsWith('src/'));
-  const named = map.match(/^src\/\S+(, \S+)?/gm).flatMap((names) => names.slice('src/'.length).split(', '));
+  const named = map.match(/^src\/[^\s,]+(, \S+)?/gm).flatMap((names) => names.slice('src/'.length).split(', '));
   expect(named.map((name) => name.replace('/', '')).sort()).toEqual(readdirSync('src').sort());
 });
 

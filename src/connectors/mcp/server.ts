@@ -107,6 +107,7 @@ function adviceFor(error: unknown): string {
       return 'The tool channels shows what you may do. If you need more, ask your user to allow it.';
     }
     if (Object(error.facts).code === 'history.too-wide') return 'Nothing was read. Use a narrower pattern.';
+    if (code === 'credential.unreadable') return 'Trying again does not help. Tell your user this message.';
     if (code === 'direct.unknown') return 'Nothing was sent. Check the name, or ask your user.';
     if (/^child\.(circle|depth|too-many)/.test(code))
       return 'Nothing was sent, and asking again does not help. Answer without it.';
