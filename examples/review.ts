@@ -152,7 +152,7 @@ function show(session: string, outcome: (snapshot: AnyMachineSnapshot) => string
   say(`   steps      ${page}#${id}/${session}${opensAt}`);
   say(`   chart      diagrams/${pathOf(id)}.md`);
   say(`   source     src/machines/${pathOf(id)}.machine.ts`);
-  say(`   path test  test/paths/${pathOf(id)}.samples.ts`);
+  say(`   path test  test/paths/${pathOf(id)}.test.ts`);
 }
 
 async function until<Found>(what: string, find: () => Found | false | null | undefined): Promise<Found> {

@@ -9,9 +9,9 @@ import { fileURLToPath, pathToFileURL } from 'node:url';
 import { parseArgs } from 'node:util';
 import { instance } from '@viz-js/viz';
 import { catalogue, chartFile, pathOf } from '../src/machines/catalogue.ts';
-import { explore } from '../test/support/paths/explore.ts';
+import { samplesFor } from '../test/support/paths/catalogue.ts';
 import { goldenTable } from '../test/support/paths/golden.ts';
-import { samplesFor } from '../test/support/paths/proved.ts';
+import { explore } from '../test/support/paths/graph.ts';
 import { type Chart, chartOf } from './diagrams/chart.ts';
 import { definitionFile, drawingOf, indexOf, treeOf } from './diagrams/drawing.ts';
 import { lifeChart } from './diagrams/life.ts';
@@ -47,11 +47,11 @@ for (const entry of catalogue) {
     process.exitCode = 1;
     continue;
   }
-  const exploration = explore(entry.machine, samples);
-  await draw(chartFile(entry.name), chartOf(entry.name, exploration));
+  const graph = explore(entry.machine, samples);
+  await draw(chartFile(entry.name), chartOf(entry.name, graph));
   files.set(`${pathOf(entry.name)}.json`, definitionFile(entry.machine));
-  files.set(`${pathOf(entry.name)}.md`, goldenTable(entry.name, exploration));
-  if (entry.name === 'daemon') await draw('life.svg', lifeChart(exploration));
+  files.set(`${pathOf(entry.name)}.md`, goldenTable(entry.name, graph));
+  if (entry.name === 'daemon') await draw('life.svg', lifeChart(graph));
 }
 const machines = catalogue.map(({ name }) => name);
 if (values.machine === undefined)

@@ -3,7 +3,7 @@
  *
  *   npm run probe -- mutants [--machine NAME] [--json] [--list] [--quick]
  *
- * - `killed`: a promise failed, or a check for unreachable states, dead ends or crashes.
+ * - `killed`: an invariant was violated, or a check for unreachable states, dead ends or crashes.
  * - `killedByGoldenOnly`: only the golden table differs, which shows a change but not whether it is wrong.
  * - `survivors`: nothing noticed the mutant. It is explained if the samples give a reason (`equivalent`).
  *
@@ -15,12 +15,12 @@
 import { parseArgs } from 'node:util';
 import { isMainThread, parentPort, Worker } from 'node:worker_threads';
 import { catalogue } from '../src/machines/catalogue.ts';
+import { samplesFor } from '../test/support/paths/catalogue.ts';
 import { faultsOf } from '../test/support/paths/checks.ts';
-import { explore } from '../test/support/paths/explore.ts';
 import { goldenTable } from '../test/support/paths/golden.ts';
-import { judge, quickly, type Verdict } from '../test/support/paths/judge.ts';
+import { explore } from '../test/support/paths/graph.ts';
 import { mutantsOf } from '../test/support/paths/mutants.ts';
-import { samplesFor } from '../test/support/paths/proved.ts';
+import { type MutantResult, quickly, testMutant } from '../test/support/paths/mutation-test.ts';
 
 /** A part of the work: some mutants of one machine, by their index. */
 interface Share {
@@ -29,7 +29,7 @@ interface Share {
   readonly isQuick: boolean;
 }
 
-async function benchFor(name: string) {
+async function subjectOf(name: string) {
   const entry = catalogue.find((each) => each.name === name);
   const samples = entry === undefined ? undefined : await samplesFor(entry);
   if (entry === undefined || samples === undefined) throw new Error(`${name} has no samples`);
@@ -37,26 +37,26 @@ async function benchFor(name: string) {
 }
 
 /** The machine as it is. If it fails its own tests, every mutant would count as killed. */
-function originalOf({ entry, samples }: Awaited<ReturnType<typeof benchFor>>) {
-  const exploration = explore(entry.machine, samples);
-  const [fault] = faultsOf(exploration);
+function originalOf({ entry, samples }: Awaited<ReturnType<typeof subjectOf>>) {
+  const graph = explore(entry.machine, samples);
+  const [fault] = faultsOf(graph);
   if (fault !== undefined) throw new Error(`${entry.name} is red as it is: ${fault}`);
-  return { golden: goldenTable(entry.name, exploration), exploration };
+  return { golden: goldenTable(entry.name, graph), graph };
 }
 
-async function judgeShare({ machine, places, isQuick }: Share): Promise<Verdict[]> {
-  const bench = await benchFor(machine);
-  const { samples, mutants } = bench;
-  const { golden, exploration } = originalOf(bench);
-  const quick = isQuick ? quickly(exploration) : undefined;
+async function testShare({ machine, places, isQuick }: Share): Promise<MutantResult[]> {
+  const subject = await subjectOf(machine);
+  const { samples, mutants } = subject;
+  const { golden, graph } = originalOf(subject);
+  const quick = isQuick ? quickly(graph) : undefined;
   return places.flatMap((place) => {
     const mutant = mutants[place];
-    return mutant === undefined ? [] : [judge(mutant, samples, golden, quick)];
+    return mutant === undefined ? [] : [testMutant(mutant, samples, golden, quick)];
   });
 }
 
 /** Distributes the shares over two worker threads. */
-async function judgeAll(shares: readonly Share[], done: (share: Share, verdicts: readonly Verdict[]) => void) {
+async function testAll(shares: readonly Share[], done: (share: Share, results: readonly MutantResult[]) => void) {
   const waiting = [...shares];
   const work = (worker: Worker) =>
     new Promise<void>((resolve, reject) => {
@@ -66,14 +66,14 @@ async function judgeAll(shares: readonly Share[], done: (share: Share, verdicts:
         if (current === undefined) void worker.terminate().then(() => resolve());
         else worker.postMessage(current);
       };
-      worker.on('message', (verdicts: readonly Verdict[]) => {
-        if (current !== undefined) done(current, verdicts);
+      worker.on('message', (results: readonly MutantResult[]) => {
+        if (current !== undefined) done(current, results);
         next();
       });
       worker.once('error', reject);
       next();
     });
-  // The garbage of a walk is many small objects of a short life.
+  // The garbage of a traversal is many small objects of a short life.
   const resourceLimits = { maxYoungGenerationSizeMb: 192 };
   await Promise.all([0, 1].map(() => work(new Worker(new URL(import.meta.url), { resourceLimits }))));
 }
@@ -95,26 +95,27 @@ async function main(): Promise<void> {
   const shares: Share[] = [];
   const reasons = new Map<string, Readonly<Record<string, string>>>();
   for (const machine of names) {
-    const { samples, mutants } = await benchFor(machine);
+    const { samples, mutants } = await subjectOf(machine);
     reasons.set(machine, samples.equivalent ?? {});
-    // Each share walks over the original first, so only a single machine is split between the threads.
+    // Each share explores the original first, so only a single machine is split between the threads.
     const parts = names.length === 1 ? 2 : 1;
     for (let part = 0; part < parts; part++) {
       const places = [...mutants.keys()].filter((place) => place % parts === part);
       shares.push({ machine, places, isQuick: values.quick === true });
     }
   }
-  const verdicts = new Map<string, Verdict[]>(names.map((name) => [name, []]));
-  await judgeAll(shares, ({ machine }, some) => verdicts.get(machine)?.push(...some)).catch((error: Error) => {
+  const results = new Map<string, MutantResult[]>(names.map((name) => [name, []]));
+  await testAll(shares, ({ machine }, some) => results.get(machine)?.push(...some)).catch((error: Error) => {
     process.stderr.write(`✗ ${error.message}\n`);
     process.exit(1);
   });
 
   const total = { mutants: 0, killed: 0, killedByGoldenOnly: 0, survivors: 0, unexplained: 0 };
   const say = (line: string) => process.stdout.write(`${line}\n`);
-  for (const [machine, all] of verdicts) {
-    const fated = (fate: Verdict['fate']) => all.filter((verdict) => verdict.fate === fate).map(({ mutant }) => mutant);
-    const [killed, golden, survivors] = [fated('killed'), fated('golden'), fated('survived')];
+  for (const [machine, all] of results) {
+    const withStatus = (status: MutantResult['status']) =>
+      all.filter((result) => result.status === status).map(({ mutant }) => mutant);
+    const [killed, golden, survivors] = [withStatus('killed'), withStatus('golden'), withStatus('survived')];
     const explained = reasons.get(machine) ?? {};
     const unexplained = survivors.filter((mutant) => !(mutant in explained));
     const pointless = Object.keys(explained).filter((mutant) => !survivors.includes(mutant));
@@ -156,4 +157,4 @@ async function main(): Promise<void> {
 }
 
 if (isMainThread) await main();
-else parentPort?.on('message', async (share: Share) => parentPort?.postMessage(await judgeShare(share)));
+else parentPort?.on('message', async (share: Share) => parentPort?.postMessage(await testShare(share)));

@@ -2,16 +2,17 @@
  * Explores every machine of the catalogue and prints how much was covered.
  *
  *   npm run probe -- paths               prints a table
- *   npm run -s probe -- paths --json  one line per machine: machine, states, edges, paths, snapshots, promises, limitHit
+ *   npm run -s probe -- paths --json  one line per machine: machine, states, edges, paths, snapshots, invariants, limitHit
  *
- * Exits 1 if a machine has no samples, if an exploration hit its limit, or if a promise was broken.
+ * Exits 1 if a machine has no samples, if a traversal hit its limit, or if an invariant was violated.
  */
 import { parseArgs } from 'node:util';
 import { catalogue } from '../src/machines/catalogue.ts';
-import { faultsOf, misnamed, unsampled } from '../test/support/paths/checks.ts';
-import { explore, isReal } from '../test/support/paths/explore.ts';
-import { routesOver } from '../test/support/paths/live.ts';
-import { samplesFor, unproved } from '../test/support/paths/proved.ts';
+import { samplesFor, untested } from '../test/support/paths/catalogue.ts';
+import { faultsOf, missingSamples, unknownNames } from '../test/support/paths/checks.ts';
+import { explore } from '../test/support/paths/graph.ts';
+import { hasEffect } from '../test/support/paths/model.ts';
+import { pathsOverEveryTransition } from '../test/support/paths/paths.ts';
 
 const { values } = parseArgs({ options: { json: { type: 'boolean', default: false }, machine: { type: 'string' } } });
 
@@ -22,34 +23,34 @@ interface Figures {
   /** `edges` counts those on which something happens, `visited` every sample in every snapshot. */
   readonly edges: number;
   readonly visited: number;
-  /** Number of routes that are replayed on a live actor. */
+  /** Number of paths that are replayed on a live actor. */
   readonly paths: number;
   readonly snapshots: number;
-  readonly promises: number;
+  readonly invariants: number;
   readonly limitHit: boolean;
   readonly faults: number;
 }
 
 const figures: Figures[] = [];
-const faults = unproved().map((fault) => `✗ ${fault}`);
+const faults = untested().map((fault) => `✗ ${fault}`);
 for (const entry of catalogue) {
   const { name, machine } = entry;
   if (values.machine !== undefined && values.machine !== name) continue;
   const samples = await samplesFor(entry);
   if (samples === undefined) continue;
-  const exploration = explore(machine, samples);
-  const found = [...unsampled(exploration), ...misnamed(exploration), ...faultsOf(exploration)];
+  const graph = explore(machine, samples);
+  const found = [...missingSamples(graph), ...unknownNames(graph), ...faultsOf(graph)];
   const shown = found.slice(0, 10).map((fault) => `✗ ${name}: ${fault}`);
   faults.push(...shown, ...(found.length > 10 ? [`✗ ${name}: … and ${found.length - 10} more`] : []));
   figures.push({
     machine: name,
-    states: exploration.anatomy.states.length,
-    edges: exploration.edges.filter(isReal).length,
-    visited: exploration.edges.length,
-    paths: exploration.limitHit ? 0 : routesOver(exploration).length,
-    snapshots: exploration.spots.length,
-    promises: samples.promises.length,
-    limitHit: exploration.limitHit,
+    states: graph.structure.states.length,
+    edges: graph.edges.filter(hasEffect).length,
+    visited: graph.edges.length,
+    paths: graph.limitHit ? 0 : pathsOverEveryTransition(graph).length,
+    snapshots: graph.states.length,
+    invariants: samples.invariants.length,
+    limitHit: graph.limitHit,
     faults: found.length,
   });
 }
@@ -59,7 +60,7 @@ if (values.machine !== undefined && !catalogue.some(({ name }) => name === value
 
 if (values.json) for (const line of figures) process.stdout.write(`${JSON.stringify(line)}\n`);
 else {
-  const columns = ['machine', 'states', 'edges', 'visited', 'paths', 'snapshots', 'promises', 'faults'] as const;
+  const columns = ['machine', 'states', 'edges', 'visited', 'paths', 'snapshots', 'invariants', 'faults'] as const;
   const rows = [columns, ...figures.map((line) => columns.map((column) => String(line[column])))];
   const width = (n: number) => Math.max(...rows.map((row) => row[n]?.length ?? 0));
   const lineOf = (row: readonly string[]) =>

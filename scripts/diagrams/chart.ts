@@ -1,8 +1,8 @@
 import type { AnyStateNode, AnyTransitionDefinition } from 'xstate';
 import { actionOf, everyState, guardName, isPlumbing, type NamedAction } from '../../src/inspector/chart-names.ts';
-import { eventName, isInert, pathOf } from '../../test/support/paths/anatomy.ts';
-import type { Exploration } from '../../test/support/paths/explore.ts';
+import type { StateGraph } from '../../test/support/paths/graph.ts';
 import { happyStep } from '../../test/support/paths/samples.ts';
+import { eventName, isInert, pathOf } from '../../test/support/paths/structure.ts';
 
 /** A machine as it is drawn: nested states and arrows. It includes what XState's `toDirectedGraph` leaves out. */
 
@@ -49,19 +49,19 @@ export function lengthOf(ms: number): string {
   return ms % 60_000 === 0 ? `${ms / 60_000} min` : `${ms / 1_000} s`;
 }
 
-export function chartOf(name: string, exploration: Exploration): Chart {
-  const { bench, anatomy, edges, samples } = exploration;
-  const { delays } = bench.machine.implementations;
+export function chartOf(name: string, graph: StateGraph): Chart {
+  const { simulator, structure, edges, samples } = graph;
+  const { delays } = simulator.machine.implementations;
   const entryReports = new Set(
-    anatomy.nodes.flatMap((node) =>
+    structure.nodes.flatMap((node) =>
       [...node.entry, ...node.exit].flatMap((action) => staticReport(actionOf(action)) ?? []),
     ),
   );
   /** The reports that occur on every edge with this transition, except those of entered states. */
   const reportsOn = (transition: AnyTransitionDefinition): string[] => {
-    const seen = edges.filter(({ move }) => move.taken.includes(transition));
-    const reports = seen.map(({ move }) =>
-      move.effects.flatMap((effect) => (effect.kind === 'report' ? [`↑ ${effect.event.type}`] : [])),
+    const seen = edges.filter(({ macrostep }) => macrostep.taken.includes(transition));
+    const reports = seen.map(({ macrostep }) =>
+      macrostep.effects.flatMap((effect) => (effect.kind === 'report' ? [`↑ ${effect.event.type}`] : [])),
     );
     return [...new Set(reports.flat())].filter(
       (type) => !entryReports.has(type) && reports.every((all) => all.includes(type)),
@@ -117,7 +117,7 @@ export function chartOf(name: string, exploration: Exploration): Chart {
   };
 
   const happySteps = new Set<AnyTransitionDefinition>();
-  const happy = samples.happy.map(happyStep);
+  const happy = samples.happyPath.map(happyStep);
   happy.forEach(({ state, by }, n) => {
     const before = happy[n - 1]?.state;
     const step = edges.find(
@@ -128,11 +128,11 @@ export function chartOf(name: string, exploration: Exploration): Chart {
         !each.ignored &&
         (by === undefined || each.fact.type === by),
     );
-    for (const transition of step?.move.taken ?? []) happySteps.add(transition);
+    for (const transition of step?.macrostep.taken ?? []) happySteps.add(transition);
   });
 
   const arrows = new Map<string, ChartArrow>();
-  for (const transition of anatomy.transitions) {
+  for (const transition of structure.transitions) {
     for (const target of (transition.target ?? []) as AnyStateNode[]) {
       const from = pathOf(transition.source) || everyState;
       const to = pathOf(target);
@@ -146,7 +146,7 @@ export function chartOf(name: string, exploration: Exploration): Chart {
     }
   }
   // A history state with nothing to remember yet leads to its parent's initial state.
-  for (const node of anatomy.nodes) {
+  for (const node of structure.nodes) {
     const parent = node.parent;
     if (node.type !== 'history' || parent?.type !== 'compound') continue;
     const to = pathOf(parent.initial.target[0] as AnyStateNode);
@@ -154,7 +154,7 @@ export function chartOf(name: string, exploration: Exploration): Chart {
     const isHappy = happy.some(({ state }) => state === to || state.startsWith(`${to}.`));
     arrows.set(`${from} → ${to}`, { from, to, texts: ['at first'], isHappy });
   }
-  const { root } = bench.machine;
+  const { root } = simulator.machine;
   return {
     name,
     begins: root.type === 'compound' ? pathOf(root.initial.target[0] as AnyStateNode) : '',

@@ -1,14 +1,15 @@
 /** The daemon's life: its machine, reduced to the five phases that its states are tagged with. */
 import { daemonMachine, type Phase, phases } from '../../src/machines/daemon/daemon.machine.ts';
-import type { Exploration, Spot } from '../../test/support/paths/explore.ts';
+import type { StateGraph } from '../../test/support/paths/graph.ts';
+import type { State } from '../../test/support/paths/model.ts';
 import type { Chart } from './chart.ts';
 
-const phaseOf = ({ snapshot }: Spot): Phase | undefined => phases.find((phase) => snapshot.hasTag(phase));
+const phaseOf = ({ snapshot }: State): Phase | undefined => phases.find((phase) => snapshot.hasTag(phase));
 
 /** The phases that can come next, directly or through states without a phase. */
-export function phasesAfter({ edges, spots }: Exploration, phase: Phase): Phase[] {
+export function phasesAfter({ edges, states }: StateGraph, phase: Phase): Phase[] {
   const leaving = Map.groupBy(edges, ({ from }) => from.key);
-  const reached = new Set(spots.filter((spot) => phaseOf(spot) === phase).map(({ key }) => key));
+  const reached = new Set(states.filter((state) => phaseOf(state) === phase).map(({ key }) => key));
   const next = new Set<Phase>();
   for (const key of reached) {
     for (const { to } of leaving.get(key) ?? []) {
@@ -20,14 +21,14 @@ export function phasesAfter({ edges, spots }: Exploration, phase: Phase): Phase[
   return phases.filter((each) => next.has(each));
 }
 
-export function lifeChart(exploration: Exploration): Chart {
+export function lifeChart(graph: StateGraph): Chart {
   const states = phases.map((name) => {
     const { type, description } = daemonMachine.getStateNodeById(name);
     const kind = type === 'final' ? type : ('atomic' as const);
     return { path: name, name, kind, description, tags: [], lines: [], children: [] };
   });
   const arrows = phases.flatMap((from, n) =>
-    phasesAfter(exploration, from).map((to) => {
+    phasesAfter(graph, from).map((to) => {
       const isHappy = to === phases[n + 1] && states[n + 1]?.kind !== 'final';
       return { from, to, texts: phases.indexOf(to) < n ? ['after a doubt'] : [], isHappy };
     }),

@@ -1,17 +1,17 @@
 import { expect, it } from 'vitest';
 import { catalogue } from '../../src/machines/catalogue.ts';
 import { drawnTree } from '../support/actor-tree.ts';
-import { unproved } from '../support/paths/proved.ts';
+import { untested } from '../support/paths/catalogue.ts';
 import { filesWith } from '../support/scan.ts';
 
 it('every machine file is in the catalogue, with samples and a path test', () => {
-  expect(unproved().join('\n')).toBe('');
+  expect(untested()).toEqual([]);
 });
 
 it('the check of the machine catalogue reports a listed machine that has no sample events or no source file', () => {
   const [lease] = catalogue;
   if (lease === undefined) throw new Error('the catalogue is empty');
-  const faults = unproved([...catalogue, { ...lease, name: 'ghost' }]);
+  const faults = untested([...catalogue, { ...lease, name: 'ghost' }]);
   expect(faults).toContain('ghost has no samples');
   expect(faults).toContain('the catalogue lists "ghost", which has no machine file');
 });

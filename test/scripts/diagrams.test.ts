@@ -10,7 +10,7 @@ import { layoutOf, overlapsIn } from '../../scripts/diagrams/layout.ts';
 import { catalogue, chartFile, pathOf } from '../../src/machines/catalogue.ts';
 import { switchboardMachine } from '../paths/kit/switchboard.machine.ts';
 import { samples } from '../paths/kit/switchboard.samples.ts';
-import { explore } from '../support/paths/explore.ts';
+import { explore } from '../support/paths/graph.ts';
 
 describe('the chart of a machine', () => {
   const chart: Chart = chartOf('switchboard', explore(switchboardMachine, samples));

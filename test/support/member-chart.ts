@@ -3,7 +3,7 @@ import { getInitialSnapshot, transition } from 'xstate';
 import { memberMachine } from '../../src/machines/reader/member.machine.ts';
 import type { Members } from '../../src/services/reader/members/members.ts';
 import { STATES, samples } from '../paths/reader/member.samples.ts';
-import { anatomyOf, transitionName } from './paths/anatomy.ts';
+import { structureOf, transitionName } from './paths/structure.ts';
 
 const initial = getInitialSnapshot(memberMachine);
 const seenIn = (state: string, context: object) => ({
@@ -24,16 +24,16 @@ function move(from: typeof initial, event) {
   return moves.get(key);
 }
 
-/** The promises of the chart's path tests that this change of a real member breaks. */
+/** The invariants of the chart's path tests that this change of a real member breaks. */
 function brokenBy(before, after, fact): string[] {
-  const step = { before, after, fact, heard: (...types: string[]) => types.includes(fact.type) };
-  return samples.promises
+  const step = { before, after, fact, received: (...types: string[]) => types.includes(fact.type) };
+  return samples.invariants
     .filter(({ when, holds }) => when(step) && holds(step) !== true)
     .map(({ clause, says }) => `${clause} "${says}"`);
 }
 
 export function memberChart() {
-  const untaken = new Set(anatomyOf(memberMachine).transitions);
+  const untaken = new Set(structureOf(memberMachine).transitions);
   return {
     /** The transitions that no member has taken yet. One with a target counts only if it changed the phase. */
     untaken: () => [...untaken].map(transitionName),

@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from 'node:util';
 import type { ContextFrom } from 'xstate';
 import { clientMachine, membershipId } from '../../../src/machines/client/client.machine.ts';
 import { samplesOf } from '../../support/paths/samples.ts';
-import type { Step } from '../../support/paths/seen.ts';
+import type { Step } from '../../support/paths/step.ts';
 
 type ClientStep = Step<ContextFrom<typeof clientMachine>>;
 
@@ -13,12 +13,12 @@ const workEnded = ({ event }: ClientStep): boolean => WORK_ENDED.includes(event?
 const isSound = ({ before }: ClientStep): boolean => before.is(open) && before.context.closed === null;
 /** The steps of a close handle their own failures. */
 const isFault = (step: ClientStep): boolean =>
-  step.heard('connection.closed', 'effect.failed') && !['hearHandlers', 'flushPosts'].includes(step.from);
+  step.received('connection.closed', 'effect.failed') && !['hearHandlers', 'flushPosts'].includes(step.from);
 /** Whether the step carries out a close that the caller has asked for. */
 const closesAsAsked = (step: ClientStep): boolean =>
   step.before.is(stoppingWorker)
     ? workEnded(step)
-    : step.before.is(`${open}.NoWorker`) && step.heard('close.requested');
+    : step.before.is(`${open}.NoWorker`) && step.received('close.requested');
 const closes = (step: ClientStep): boolean => isSound(step) && (closesAsAsked(step) || isFault(step));
 const sent = ({ effects }: ClientStep): string[] =>
   effects.flatMap((effect) => (effect.kind === 'send' ? [`${effect.event.type} to ${effect.to}`] : []));
@@ -48,9 +48,13 @@ export const samples = samplesOf(clientMachine, {
   },
   spawned: ['membership.a', 'membership.team.b'],
   peers: ['work-pool'],
-  clamp: ({ channels, closed, ...flags }) => ({ ...flags, channels: [...channels].sort(), asked: closed?.asked }),
+  abstractContext: ({ channels, closed, ...flags }) => ({
+    ...flags,
+    channels: [...channels].sort(),
+    asked: closed?.asked,
+  }),
   bounded: { [stoppingWorker]: 'the pool, whose stop waits only so long for its runs and for the mesh' },
-  happy: [
+  happyPath: [
     `${open}.NoWorker`,
     'close.requested → Running.EndingRead',
     'Running.Flushing',
@@ -58,7 +62,7 @@ export const samples = samplesOf(clientMachine, {
     'Disconnecting',
     'Closed',
   ],
-  promises: [
+  invariants: [
     {
       clause: 'C1',
       says: 'a new client starts its connection, posting, reading, presence and route-watching actors all at once',
@@ -73,7 +77,7 @@ export const samples = samplesOf(clientMachine, {
     {
       clause: 'C1',
       says: "a join or leave is passed to that channel's membership machine, which is started on first use",
-      when: (step) => isSound(step) && step.heard('join.requested', 'leave.requested'),
+      when: (step) => isSound(step) && step.received('join.requested', 'leave.requested'),
       holds: (step) => {
         const { type, channel } = step.fact;
         const id = membershipId(channel);
@@ -87,9 +91,9 @@ export const samples = samplesOf(clientMachine, {
     {
       clause: 'C2',
       says: 'a lost or restored connection is reported to the actors for reading posts, for holding them back and for each membership',
-      when: (step) => isSound(step) && step.heard('connection.lost', 'connection.restored'),
+      when: (step) => isSound(step) && step.received('connection.lost', 'connection.restored'),
       holds: (step) => {
-        const isBack = step.heard('connection.restored');
+        const isBack = step.received('connection.restored');
         const hearers = [...(isBack ? ['work-pool'] : []), ...memberships(step), 'reading', 'reconnectWait'];
         const wanted = hearers.map((id) => `${step.fact.type} to ${id}`);
         const actions = isBack ? ['doubtPull', 'checkPlane'] : ['doubtSubscriptions'];
@@ -162,14 +166,14 @@ export const samples = samplesOf(clientMachine, {
       clause: 'C5',
       says: 'the client knows whether a worker runs on it',
       when: (step) =>
-        step.before.is(open) && !step.before.is(stoppingWorker) && (step.heard('work.began') || workEnded(step)),
+        step.before.is(open) && !step.before.is(stoppingWorker) && (step.received('work.began') || workEnded(step)),
       holds: (step) =>
-        step.after.is(step.heard('work.began') ? `${open}.Working` : `${open}.NoWorker`) || 'a close would not know',
+        step.after.is(step.received('work.began') ? `${open}.Working` : `${open}.NoWorker`) || 'a close would not know',
     },
     {
       clause: 'C5',
       says: 'the client stays open while a close waits for its worker',
-      when: (step) => isSound(step) && !step.before.is(`${open}.NoWorker`) && step.heard('close.requested'),
+      when: (step) => isSound(step) && !step.before.is(`${open}.NoWorker`) && step.received('close.requested'),
       holds: ({ after }) =>
         (after.tagged('stoppingWorker') && after.context.closed === null) || 'finished results are dropped',
     },
@@ -191,7 +195,7 @@ export const samples = samplesOf(clientMachine, {
       clause: 'C6',
       says: 'during a close the posts hear of a lost or restored connection until they are given up',
       when: (step) =>
-        step.before.is('Running') && !step.before.is(open) && step.heard('connection.lost', 'connection.restored'),
+        step.before.is('Running') && !step.before.is(open) && step.received('connection.lost', 'connection.restored'),
       holds: (step) =>
         isDeepStrictEqual(sent(step), step.before.context.isPatient ? [`${step.fact.type} to reconnectWait`] : []) ||
         'they fail, or wait in vain',

@@ -19,9 +19,9 @@ export const samples = samplesOf(connectionMachine, {
     dropSocket: [{ type: 'socket.dropped' }],
     rereadCredential: [{ type: 'credential.renewed' }, { type: 'credential.unchanged' }],
   },
-  clamp: ({ isRefusedAgain }) => ({ isRefusedAgain }),
-  happy: ['Open.Up.Trusted', 'socket.lost → Open.Down.Dialing', 'Open.Proving', 'Open.Up.Trusted'],
-  promises: [
+  abstractContext: ({ isRefusedAgain }) => ({ isRefusedAgain }),
+  happyPath: ['Open.Up.Trusted', 'socket.lost → Open.Down.Dialing', 'Open.Proving', 'Open.Up.Trusted'],
+  invariants: [
     {
       clause: 'N1',
       says: 'it starts as connected, and watches the socket until that is closed',
@@ -47,7 +47,7 @@ export const samples = samplesOf(connectionMachine, {
           step.reported('connection.restored') !== undefined,
         ];
         return (
-          signs.every((sign) => sign === (step.heard('ping.answered') && !step.before.is('Open.Up'))) ||
+          signs.every((sign) => sign === (step.received('ping.answered') && !step.before.is('Open.Up'))) ||
           'it is relied on too early, or never'
         );
       },
@@ -55,20 +55,20 @@ export const samples = samplesOf(connectionMachine, {
     {
       clause: 'N1',
       says: 'after the socket is lost, it waits for the reconnect',
-      when: (step) => step.before.is('Open') && step.heard('socket.lost', 'socket.dropped'),
+      when: (step) => step.before.is('Open') && step.received('socket.lost', 'socket.dropped'),
       holds: ({ after }) => isDialing(after) || 'it counts on the old socket',
     },
     {
       clause: 'N1',
       says: 'the broker is pinged after a reconnect, and after the pause that follows a failure',
-      when: (step) => (isDialing(step.before) && step.heard('socket.reconnected')) || step.elapsed === 'pingAgain',
+      when: (step) => (isDialing(step.before) && step.received('socket.reconnected')) || step.elapsed === 'pingAgain',
       holds: (step) => step.started('ping') !== undefined || 'it is never proved',
     },
     {
       clause: 'N1',
       says: 'if a ping or a reconnect fails, the broker is pinged after a pause',
       when: (step) =>
-        step.heard('effect.failed', 'ping.disconnected') &&
+        step.received('effect.failed', 'ping.disconnected') &&
         ['ping', 'dropSocket'].includes(step.from) &&
         !step.before.is('Open.Up'),
       holds: (step) => step.armed('pingAgain') || 'it stays down',
@@ -77,16 +77,16 @@ export const samples = samplesOf(connectionMachine, {
       clause: 'N2',
       says: 'a renewal first lets arrive what is on its way on the old socket',
       when: (step) =>
-        step.heard('renewal.requested') &&
+        step.received('renewal.requested') &&
         ['Open.Up', 'Open.Proving', 'Open.Unproved', 'Open.Renewing.Proving'].some(step.before.is),
       holds: (step) => step.started('settleLine') !== undefined || 'the old credential stays in use',
     },
     {
       clause: 'N4',
       says: 'a working line that is doubted is pinged, and is relied on unless the ping stalls',
-      when: (step) => step.before.is('Open.Up') && (step.heard('line.doubted') || step.from === 'ping'),
-      holds: ({ after, heard }) =>
-        (after.running('ping') === heard('line.doubted') && after.tagged('serving') !== heard('ping.stalled')) ||
+      when: (step) => step.before.is('Open.Up') && (step.received('line.doubted') || step.from === 'ping'),
+      holds: ({ after, received }) =>
+        (after.running('ping') === received('line.doubted') && after.tagged('serving') !== received('ping.stalled')) ||
         'a dead line is kept, or a slow one given up',
     },
     {
@@ -97,7 +97,7 @@ export const samples = samplesOf(connectionMachine, {
         const isSettled =
           step.from === 'settleLine' || (step.before.running('settleLine') && step.elapsed === 'timeout');
         return (
-          (step.started('dropSocket') !== undefined) === (isSettled || step.heard('ping.stalled')) ||
+          (step.started('dropSocket') !== undefined) === (isSettled || step.received('ping.stalled')) ||
           'it is too early, or never'
         );
       },
@@ -106,8 +106,8 @@ export const samples = samplesOf(connectionMachine, {
       clause: 'N5',
       says: 'calls wait from the request of a renewal until its new connection is proved',
       when: (step) =>
-        (step.heard('renewal.requested') && step.before.is('Open') && !step.before.is('Open.Dead')) ||
-        (step.before.tagged('renewing') && step.heard('line.settled', 'socket.dropped', 'socket.reconnected')),
+        (step.received('renewal.requested') && step.before.is('Open') && !step.before.is('Open.Dead')) ||
+        (step.before.tagged('renewing') && step.received('line.settled', 'socket.dropped', 'socket.reconnected')),
       holds: ({ after }) => after.tagged('renewing') || 'they go on with the old credential',
     },
     {
@@ -121,17 +121,17 @@ export const samples = samplesOf(connectionMachine, {
       says: 'the wait for a new credential begins with the first refusal after the connection was lost, and later ones do not prolong it',
       when: ({ before }) => before.begun,
       holds: (step) =>
-        step.armed('newCredential') === (step.before.is('Open.Down.Dialing') && step.heard('credential.refused')) ||
+        step.armed('newCredential') === (step.before.is('Open.Down.Dialing') && step.received('credential.refused')) ||
         'it waits for ever, or not at all',
     },
     {
       clause: 'N6',
       says: 'a refusal counts as repeated from the second one on, until the connection is back',
       when: ({ after }) => after.status === 'active',
-      holds: ({ before, after, heard }) => {
+      holds: ({ before, after, received }) => {
         const isAgain =
           before.begun &&
-          (before.context.isRefusedAgain || (heard('credential.refused') && !before.is('Open.Down.Dialing')));
+          (before.context.isRefusedAgain || (received('credential.refused') && !before.is('Open.Down.Dialing')));
         return (
           after.context.isRefusedAgain === (isAgain && before.is('Open.Down') && after.is('Open.Down')) ||
           'it is miscounted'
@@ -143,7 +143,7 @@ export const samples = samplesOf(connectionMachine, {
       says: 'after the wait the credential is read once more, and the connection is closed if that one was refused repeatedly',
       when: ({ before }) => before.begun,
       holds: (step) => {
-        const isHopeless = step.heard('credential.unchanged') && step.before.context.isRefusedAgain;
+        const isHopeless = step.received('credential.unchanged') && step.before.context.isRefusedAgain;
         const isOverdue =
           step.from === 'rereadCredential' || (step.before.tagged('overdue') && step.after.is('Open.Down'));
         return (
@@ -159,7 +159,7 @@ export const samples = samplesOf(connectionMachine, {
       says: 'when the socket closes for good or watching it fails, the connection is reported as closed, with the reason',
       when: ({ before }) => before.is('Open'),
       holds: (step) => {
-        const isOver = step.heard('socket.closed') || step.from === 'watchSocket';
+        const isOver = step.received('socket.closed') || step.from === 'watchSocket';
         const reason = isOver ? (step.fact.reason ?? step.fact.message) : undefined;
         return (
           ((step.after.status === 'done') === isOver && step.reported('connection.closed')?.reason === reason) ||

@@ -4,7 +4,7 @@ import { named, samplesOf } from '../../support/paths/samples.ts';
 const promised = (at) => ({ type: 'copies.promised', at, patienceMs: 10 });
 const isAnswer = (step) => step.from === 'askDaemon' || step.elapsed === 'firstAnswer';
 const isSilent = (step) =>
-  step.elapsed === 'firstAnswer' || (step.from === 'askDaemon' && step.heard('daemon.silent', 'effect.failed'));
+  step.elapsed === 'firstAnswer' || (step.from === 'askDaemon' && step.received('daemon.silent', 'effect.failed'));
 const isUnannounced = ({ is }) => is('Unannounced') || is('Announced.Resumed');
 const awaitsCopy = ({ is }) =>
   ['Asking.First', 'Asking.Again', 'Promised', 'Drained'].some((state) => is(`Announced.${state}`));
@@ -21,9 +21,9 @@ export const samples = samplesOf(demandMachine, {
       { type: 'daemon.silent' },
     ],
   },
-  clamp: ({ promisedAt }) => ({ promisedAt }),
+  abstractContext: ({ promisedAt }) => ({ promisedAt }),
   bounded: { Unannounced: 'the read, with which it ends', Announced: 'the read, with which it ends' },
-  happy: [
+  happyPath: [
     'Unannounced',
     'Announced.Asking.First',
     'Announced.Asking.Overtaken',
@@ -31,20 +31,20 @@ export const samples = samplesOf(demandMachine, {
     'Announced.Asking.Again',
     'copies.none → Announced.Drained',
   ],
-  promises: [
+  invariants: [
     {
       clause: 'M1',
       says: 'a read begins unannounced, and is so again after a pause, with no promise of the daemon kept',
-      when: (step) => !step.before.begun || step.heard('read.resumed'),
+      when: (step) => !step.before.begun || step.received('read.resumed'),
       holds: ({ after }) => (isUnannounced(after) && after.context.promisedAt === null) || 'old answers count',
     },
     {
       clause: 'M1',
       says: 'the daemon is asked when an unannounced read wants a post, or an empty pull leaves open whether more will come',
       when: ({ before }) => before.begun,
-      holds: ({ before, after, heard }) => {
+      holds: ({ before, after, received }) => {
         const isOpen = before.is('Announced.Open') || before.is('Announced.Promised');
-        const [isFirst, isAgain] = [isUnannounced(before) && heard('post.wanted'), isOpen && heard('pull.empty')];
+        const [isFirst, isAgain] = [isUnannounced(before) && received('post.wanted'), isOpen && received('pull.empty')];
         if (isFirst || isAgain) return after.is(`Announced.Asking.${isFirst ? 'First' : 'Again'}`) || 'it is not asked';
         return before.running('askDaemon') || !after.running('askDaemon') || 'it is asked in vain';
       },
@@ -52,7 +52,7 @@ export const samples = samplesOf(demandMachine, {
     {
       clause: 'M1',
       says: 'the announcement is repeated from the first wanted post on, also during a pause',
-      when: (step) => step.heard('post.wanted') && step.before.is('Unannounced'),
+      when: (step) => step.received('post.wanted') && step.before.is('Unannounced'),
       holds: ({ after }) => after.running('announceRead') || 'the daemon forgets the read',
     },
     {
@@ -75,7 +75,7 @@ export const samples = samplesOf(demandMachine, {
     {
       clause: 'M2',
       says: 'a read waits for a promised copy, counting from the first promise, but only for so long',
-      when: (step) => step.heard('copies.promised'),
+      when: (step) => step.received('copies.promised'),
       holds: ({ before, after, fact }) => {
         const since = before.context.promisedAt ?? fact.at;
         if (fact.at - since > fact.patienceMs) return after.is('Announced.Drained') || 'it waits for ever';
@@ -91,7 +91,7 @@ export const samples = samplesOf(demandMachine, {
     {
       clause: 'M3',
       says: 'the answer that no copy is coming lets the read end, unless a copy has overtaken it',
-      when: (step) => step.heard('copies.none'),
+      when: (step) => step.received('copies.none'),
       holds: ({ before, after }) =>
         after.is(before.is('Announced.Asking.Overtaken') ? 'Announced.Open' : 'Announced.Drained') ||
         'the read ends too early, or never',
@@ -99,7 +99,7 @@ export const samples = samplesOf(demandMachine, {
     {
       clause: 'M3',
       says: 'a copy voids what the daemon has said or is about to say, and further copies change nothing',
-      when: (step) => step.heard('copy.taken') && awaitsCopy(step.before),
+      when: (step) => step.received('copy.taken') && awaitsCopy(step.before),
       holds: ({ before, after }) =>
         (after.is(before.running('askDaemon') ? 'Announced.Asking.Overtaken' : 'Announced.Open') &&
           after.context.promisedAt === null) ||
@@ -110,7 +110,7 @@ export const samples = samplesOf(demandMachine, {
       says: 'only the first answer to a read is awaited briefly',
       when: ({ before }) => before.begun,
       holds: (step) =>
-        step.armed('firstAnswer') === (isUnannounced(step.before) && step.heard('post.wanted')) ||
+        step.armed('firstAnswer') === (isUnannounced(step.before) && step.received('post.wanted')) ||
         'a read hangs, or misses posts that are held back',
     },
   ],

@@ -1,6 +1,6 @@
 import { durableMembershipMachine } from '../../../src/machines/client/durable-membership.machine.ts';
 import { samplesOf } from '../../support/paths/samples.ts';
-import { promises } from './durable-membership.promises.ts';
+import { invariants } from './durable-membership.invariants.ts';
 
 export const samples = samplesOf(durableMembershipMachine, {
   inputs: { general: { channel: 'team.general' } },
@@ -32,7 +32,7 @@ export const samples = samplesOf(durableMembershipMachine, {
       { type: 'leave.unanswered', reason: 'no responders' },
     ],
   },
-  clamp: ({ backstop: { generation, joinCursor, closed, owedLeave }, asked }) => ({
+  abstractContext: ({ backstop: { generation, joinCursor, closed, owedLeave }, asked }) => ({
     asked,
     generation,
     joinCursor,
@@ -41,12 +41,12 @@ export const samples = samplesOf(durableMembershipMachine, {
   }),
   goals: ['Left', 'Subscribed.JoinedDurable.Standing', 'Subscribed.JoinedLive.Resting'],
   bounded: { Left: 'the agent, who joins when it wants to' },
-  happy: [
+  happyPath: [
     'Left',
     'Subscribed.JoiningLive',
     'Subscribed.JoinedLive.Asking.Once',
     'Subscribed.JoinedDurable.Standing',
     'Closing.Asking',
   ],
-  promises,
+  invariants,
 });

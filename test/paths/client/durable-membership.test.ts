@@ -1,4 +1,4 @@
-import { provesPaths } from '../../support/paths/prove.ts';
+import { testPaths } from '../../support/paths/suite.ts';
 import { samples } from './durable-membership.samples.ts';
 
-provesPaths('durable-membership', samples);
+testPaths('durable-membership', samples);

@@ -19,10 +19,10 @@ export const samples = samplesOf(postingMachine, {
   events: [{ type: 'lead.used' }, { type: 'limit.reached', limit: 'store' }, { type: 'limit.passed', limit: 'store' }],
   answers: { askWriter: [...ofWriter], checkBurst: [...ofWriter, { type: 'burst.ended' }] },
   spawned: [WAIT],
-  clamp: () => ({}),
+  abstractContext: () => ({}),
   bounded: { Sending: 'the next burst, or the client, which stops it' },
-  happy: ['Sending', 'lead.used → Ahead.Asking', 'Sending'],
-  promises: [
+  happyPath: ['Sending', 'lead.used → Ahead.Asking', 'Sending'],
+  invariants: [
     {
       clause: 'PO1',
       says: 'it starts without a request or a timer',
@@ -32,21 +32,21 @@ export const samples = samplesOf(postingMachine, {
     {
       clause: 'PO1',
       says: 'the daemon is asked for its writer when the lead is used up, and after each pause',
-      when: (step) => (step.before.is('Sending') && step.heard('lead.used')) || step.elapsed === 'askAgain',
+      when: (step) => (step.before.is('Sending') && step.received('lead.used')) || step.elapsed === 'askAgain',
       holds: (step) => step.after.running('askWriter') || 'the posts wait for nothing',
     },
     {
       clause: 'PO1',
       says: 'once the writer is near, exactly as many posts are allowed as fit the lead',
-      when: (step) => step.heard('writer.near'),
+      when: (step) => step.received('writer.near'),
       holds: (step) => (step.after.is('Sending') && isDeepStrictEqual(allowed(step), [300])) || 'the lead is another',
     },
     {
       clause: 'PO2',
       says: 'posts wait for a writer that is behind, and only its advance prolongs that wait',
-      when: (step) => step.from === 'askWriter' && step.heard('writer.advanced', 'writer.stood'),
+      when: (step) => step.from === 'askWriter' && step.received('writer.advanced', 'writer.stood'),
       holds: (step) =>
-        (step.armed('askAgain') && step.armed('standstill') === step.heard('writer.advanced')) ||
+        (step.armed('askAgain') && step.armed('standstill') === step.received('writer.advanced')) ||
         'the wait ends too early, or never',
     },
     {
@@ -54,7 +54,7 @@ export const samples = samplesOf(postingMachine, {
       says: 'all posts are let go if the writer stands still or no daemon tells, and only then',
       when: ({ before }) => before.begun,
       holds: (step) => {
-        const isUntold = step.from === 'askWriter' && step.heard('writer.unknown', 'effect.failed');
+        const isUntold = step.from === 'askWriter' && step.received('writer.unknown', 'effect.failed');
         const isInVain = isUntold || step.elapsed === 'standstill';
         return acted(step, 'allowAll').length === Number(isInVain) || 'posts wait in vain, or outrun the writer';
       },
@@ -69,7 +69,7 @@ export const samples = samplesOf(postingMachine, {
     {
       clause: 'PO3',
       says: 'pacing begins again when the writer advances or the burst has ended, and not before',
-      when: (step) => step.from === 'checkBurst' && !step.heard('writer.near'),
+      when: (step) => step.from === 'checkBurst' && !step.received('writer.near'),
       holds: (step) => {
         const posts = { 'writer.advanced': [0], 'burst.ended': [LEAST_LEAD] }[step.fact.type] ?? [];
         const state = posts.length === 0 ? 'Unpaced' : 'Sending';
@@ -79,13 +79,13 @@ export const samples = samplesOf(postingMachine, {
     {
       clause: 'PO4',
       says: 'a limit that is reached gets an actor',
-      when: (step) => step.heard('limit.reached'),
+      when: (step) => step.received('limit.reached'),
       holds: (step) => step.started(WAIT)?.limit === 'store' || 'its posts wait for ever',
     },
     {
       clause: 'PO4',
       says: 'a limit is lifted when its actor has ended or failed',
-      when: (step) => step.heard('limit.passed') || step.from === WAIT,
+      when: (step) => step.received('limit.passed') || step.from === WAIT,
       holds: (step) => (acted(step, 'lift')[0]?.limit === 'store' && !step.after.running(WAIT)) || 'it stays',
     },
   ],

@@ -30,10 +30,10 @@ export const samples = samplesOf(questionMachine, {
     findReply: looks,
     lastLook: looks,
   },
-  clamp: ({ named, outcome }) => ({ named, outcome: finalOf(outcome) }),
+  abstractContext: ({ named, outcome }) => ({ named, outcome: finalOf(outcome) }),
   bounded: { 'Open.Subscribing': 'the subscription is confirmed or lost with the next ping' },
-  happy: ['Open.Subscribing', 'Open.Posting.Sending', 'Open.Waiting.Resting', 'Answered'],
-  promises: [
+  happyPath: ['Open.Subscribing', 'Open.Posting.Sending', 'Open.Waiting.Resting', 'Answered'],
+  invariants: [
     {
       clause: 'K1',
       says: 'it subscribes to replies first, and stays subscribed until it ends',
@@ -45,12 +45,12 @@ export const samples = samplesOf(questionMachine, {
       clause: 'K2',
       says: 'the question is posted only after subscribing to replies, and not again if the history already has its id',
       when: ({ before }) => before.begun,
-      holds: ({ before, heard, started }) => {
-        const isBound = before.is('Open.Subscribing') && heard('live.bound');
+      holds: ({ before, received, started }) => {
+        const isBound = before.is('Open.Subscribing') && received('live.bound');
         const { named } = before.context;
         return (
           ((started('recallQuestion') !== undefined) === (isBound && named) &&
-            (started('postQuestion') !== undefined) === ((isBound && !named) || heard('question.missing'))) ||
+            (started('postQuestion') !== undefined) === ((isBound && !named) || received('question.missing'))) ||
           'it asks twice, too early or never'
         );
       },
@@ -58,22 +58,22 @@ export const samples = samplesOf(questionMachine, {
     {
       clause: 'K3',
       says: 'once the question is stored the deadline starts, and only one that is not new looks for its reply at once',
-      when: (step) => !step.before.is(OVERTAKEN) && step.heard('question.stored', 'question.known'),
+      when: (step) => !step.before.is(OVERTAKEN) && step.received('question.stored', 'question.known'),
       holds: (step) =>
         (step.started('timeWait')?.waitMs === 60_000 &&
-          (step.started('findReply') !== undefined) === step.heard('question.known') &&
-          (step.started('timeRest') !== undefined) === step.heard('question.stored')) ||
+          (step.started('findReply') !== undefined) === step.received('question.known') &&
+          (step.started('timeRest') !== undefined) === step.received('question.stored')) ||
         'it does not wait, or reads the history for nothing',
     },
     {
       clause: 'K3',
       says: 'a search of the history that finds no reply is repeated after a pause, within the same deadline',
       when: (step) =>
-        (step.from === 'findReply' && step.heard('outcome.missing')) ||
-        (step.before.running('timeRest') && step.heard('rest.ended')),
+        (step.from === 'findReply' && step.received('outcome.missing')) ||
+        (step.before.running('timeRest') && step.received('rest.ended')),
       holds: (step) =>
         (step.started('timeWait') === undefined &&
-          (step.heard('outcome.missing')
+          (step.received('outcome.missing')
             ? step.started('timeRest') !== undefined
             : step.started('findReply') !== undefined)) ||
         'a missed reply is never found',
@@ -83,30 +83,32 @@ export const samples = samplesOf(questionMachine, {
       says: 'at the deadline the history is searched once more, and only then does the question time out',
       when: ({ before }) => before.is('Open'),
       holds: (step) =>
-        ((step.started('lastLook') !== undefined) === (step.before.running('timeWait') && step.heard('wait.ended')) &&
-          step.after.is('TimedOut') === (step.from === 'lastLook' && step.heard('outcome.missing'))) ||
+        ((step.started('lastLook') !== undefined) ===
+          (step.before.running('timeWait') && step.received('wait.ended')) &&
+          step.after.is('TimedOut') === (step.from === 'lastLook' && step.received('outcome.missing'))) ||
         'it gives up too early, or never',
     },
     {
       clause: 'K5',
       says: 'an outcome that is found after the question was stored ends it in the final state of that outcome',
-      when: ({ before, heard }) => heard('outcome.found') && (before.is('Open.Waiting') || before.is('Open.Overdue')),
+      when: ({ before, received }) =>
+        received('outcome.found') && (before.is('Open.Waiting') || before.is('Open.Overdue')),
       holds: ({ after, fact }) => after.is(finalOf(fact.outcome)) || 'the outcome is dropped, or taken for another',
     },
     {
       clause: 'K5',
       says: 'without an outcome, an abort ends the question as aborted and a failure as failed, and nothing else does',
       when: ({ before }) => before.is('Open') && !before.is(OVERTAKEN),
-      holds: ({ after, heard }) =>
-        (after.is('Failed') === heard('call.failed', 'effect.failed') &&
-          after.is('Aborted') === heard('call.aborted')) ||
+      holds: ({ after, received }) =>
+        (after.is('Failed') === received('call.failed', 'effect.failed') &&
+          after.is('Aborted') === received('call.aborted')) ||
         'it waits in vain',
     },
     {
       clause: 'K6',
       says: 'before the question is stored, an outcome is kept only while a question with a new id is being posted',
-      when: ({ before, heard }) =>
-        heard('outcome.found') && ['Open.Subscribing', 'Open.Recalling', 'Open.Posting'].some(before.is),
+      when: ({ before, received }) =>
+        received('outcome.found') && ['Open.Subscribing', 'Open.Recalling', 'Open.Posting'].some(before.is),
       holds: ({ before, after, fact }) => {
         const counts = before.is('Open.Posting') && !before.context.named;
         return (
@@ -118,9 +120,9 @@ export const samples = samplesOf(questionMachine, {
     {
       clause: 'K6',
       says: 'a kept outcome decides the question when the posting ends, even by an abort or a failure',
-      when: ({ before, heard }) =>
+      when: ({ before, received }) =>
         before.is(OVERTAKEN) &&
-        heard('question.stored', 'question.known', 'call.aborted', 'call.failed', 'effect.failed'),
+        received('question.stored', 'question.known', 'call.aborted', 'call.failed', 'effect.failed'),
       holds: ({ before, after }) => after.is(finalOf(before.context.outcome)) || 'a confirmed reply is lost',
     },
   ],

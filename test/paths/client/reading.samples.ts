@@ -1,7 +1,7 @@
 import type { ContextFrom } from 'xstate';
 import { readingMachine } from '../../../src/machines/client/reading.machine.ts';
 import { samplesOf } from '../../support/paths/samples.ts';
-import type { Step } from '../../support/paths/seen.ts';
+import type { Step } from '../../support/paths/step.ts';
 
 type ReadingStep = Step<ContextFrom<typeof readingMachine>>;
 
@@ -33,7 +33,7 @@ export const samples = samplesOf(readingMachine, {
     settleCopies: settled,
     checkConsumer: [{ type: 'consumer.checked' }, { type: 'consumer.gone', reason: 'the broker has no such consumer' }],
   },
-  clamp: ({ connected, follow, failures, why }) => ({
+  abstractContext: ({ connected, follow, failures, why }) => ({
     connected,
     follow,
     failures: Math.min(failures, 3),
@@ -43,8 +43,8 @@ export const samples = samplesOf(readingMachine, {
     Idle: 'the agent, who reads when it wants to',
     'Reading.Failed': 'the loop, which throws when it asks next',
   },
-  happy: ['Idle', pulling, 'Ending', 'Idle'],
-  promises: [
+  happyPath: ['Idle', pulling, 'Ending', 'Idle'],
+  invariants: [
     {
       clause: 'I1',
       says: 'it starts idle, with no read in progress',
@@ -54,7 +54,7 @@ export const samples = samplesOf(readingMachine, {
     {
       clause: 'I1',
       says: 'a new read starts with a failure count of zero, and pulls at once if the client is connected',
-      when: (step) => step.before.is('Idle') && step.heard('read.requested'),
+      when: (step) => step.before.is('Idle') && step.received('read.requested'),
       holds: ({ before, after, fact }) =>
         (after.is(before.context.connected ? pulling : 'Reading.Offline.Waiting') &&
           after.context.follow === fact.follow &&
@@ -65,7 +65,7 @@ export const samples = samplesOf(readingMachine, {
     {
       clause: 'I1',
       says: 'when a read ends, its unconfirmed copies are returned to the broker',
-      when: (step) => step.before.is('Reading') && step.heard('read.ended'),
+      when: (step) => step.before.is('Reading') && step.received('read.ended'),
       holds: (step) => step.started('returnAll') !== undefined || 'they wait for the ack wait',
     },
     {
@@ -77,7 +77,7 @@ export const samples = samplesOf(readingMachine, {
     {
       clause: 'I1',
       says: 'closing the client returns the unconfirmed copies, in every state',
-      when: (step) => step.heard('close.requested') && step.before.status === 'active' && !step.before.is('Closing'),
+      when: (step) => step.received('close.requested') && step.before.status === 'active' && !step.before.is('Closing'),
       holds: (step) => step.started('settleCopies') !== undefined || 'they wait for the ack wait',
     },
     {
@@ -90,15 +90,15 @@ export const samples = samplesOf(readingMachine, {
       clause: 'I2',
       says: 'copies that sat in the client too long, or were fetched before a reconnect, are returned to the broker',
       when: (step) =>
-        (step.before.is(pulling) && step.heard('copies.stale')) ||
-        (step.before.is('Reading.Offline') && step.heard('connection.restored')),
+        (step.before.is(pulling) && step.received('copies.stale')) ||
+        (step.before.is('Reading.Offline') && step.received('connection.restored')),
       holds: (step) => step.started('returnAhead') !== undefined || 'they surface',
     },
     {
       clause: 'I3',
       says: 'a lost or restored connection is recorded even while no read is running',
-      when: (step) => step.heard('connection.lost', 'connection.restored') && step.before.status === 'active',
-      holds: (step) => step.after.context.connected === step.heard('connection.restored') || 'it missed the news',
+      when: (step) => step.received('connection.lost', 'connection.restored') && step.before.status === 'active',
+      holds: (step) => step.after.context.connected === step.received('connection.restored') || 'it missed the news',
     },
     {
       clause: 'I3',
@@ -109,7 +109,7 @@ export const samples = samplesOf(readingMachine, {
     {
       clause: 'I3',
       says: 'a read that loses its connection waits for the reconnect',
-      when: (step) => step.before.is(online) && step.heard('connection.lost'),
+      when: (step) => step.before.is(online) && step.received('connection.lost'),
       holds: (step) => step.armed('reconnectWait') || 'the read fails at once',
     },
     {
@@ -121,7 +121,7 @@ export const samples = samplesOf(readingMachine, {
     {
       clause: 'I4',
       says: 'copies that arrive out of order are sorted',
-      when: (step) => step.before.is(pulling) && step.heard('copies.shuffled'),
+      when: (step) => step.before.is(pulling) && step.received('copies.shuffled'),
       holds: (step) => step.started('sortCopies') !== undefined || 'they surface out of order',
     },
     {
@@ -137,14 +137,15 @@ export const samples = samplesOf(readingMachine, {
     {
       clause: 'I4',
       says: 'pulling resumes once a retry pause is over, or once fetched copies have been returned or sorted',
-      when: (step) => (isAfterOrdering(step) && step.heard('copies.settled')) || step.elapsed === 'pullAgain',
+      when: (step) => (isAfterOrdering(step) && step.received('copies.settled')) || step.elapsed === 'pullAgain',
       holds: ({ after }) => after.is(pulling) || 'it is stuck',
     },
     {
       clause: 'I5',
       says: 'a failed pull of copies is counted, and the client checks that its JetStream consumer still exists',
       when: (step) =>
-        (step.before.is(pulling) && step.heard('pull.lost')) || (isAfterOrdering(step) && step.heard('effect.failed')),
+        (step.before.is(pulling) && step.received('pull.lost')) ||
+        (isAfterOrdering(step) && step.received('effect.failed')),
       holds: ({ before, after, started }) =>
         (started('checkConsumer')?.follow === before.context.follow &&
           after.context.failures === before.context.failures + 1) ||
@@ -156,7 +157,7 @@ export const samples = samplesOf(readingMachine, {
       when: (step) => step.from === 'checkConsumer',
       holds: (step) => {
         const { follow, failures, why } = step.after.context;
-        const isFailure = step.heard('consumer.gone') || (!follow && failures >= 3);
+        const isFailure = step.received('consumer.gone') || (!follow && failures >= 3);
         return (
           ((isFailure ? step.after.is('Reading.Failed') : step.armed('pullAgain')) &&
             step.after.tagged('failed') === isFailure &&
@@ -168,7 +169,7 @@ export const samples = samplesOf(readingMachine, {
     {
       clause: 'I6',
       says: 'a running read keeps extending the ack deadline of its unconfirmed posts, so that the broker does not redeliver them',
-      when: (step) => step.before.is('Reading') && !step.heard('read.ended', 'close.requested'),
+      when: (step) => step.before.is('Reading') && !step.received('read.ended', 'close.requested'),
       holds: (step) =>
         (step.after.is('Reading') && (step.after.running('extendCopies') || step.after.tagged('failed'))) ||
         'a post that is being handled goes back',
@@ -189,7 +190,7 @@ export const samples = samplesOf(readingMachine, {
     {
       clause: 'I7',
       says: 'copies whose delivery the broker has forgotten are pulled again',
-      when: (step) => step.before.is(pulling) && step.heard('copies.forgotten'),
+      when: (step) => step.before.is(pulling) && step.received('copies.forgotten'),
       holds: (step) => step.started('reclaimCopies') !== undefined || 'their confirmations are never answered',
     },
   ],

@@ -8,13 +8,13 @@ export const samples = samplesOf(reconnectWaitMachine, {
   inputs: { only: undefined },
   events: [{ type: 'connection.lost' }, { type: 'connection.restored' }],
   answers: {},
-  clamp: () => ({}),
+  abstractContext: () => ({}),
   bounded: {
     Connected: 'the next loss, or the client, which stops it',
     GivenUp: 'the reconnect, or the client, which stops it',
   },
-  happy: ['Connected', 'connection.lost → Holding', 'connection.restored → Recovering', 'Connected'],
-  promises: [
+  happyPath: ['Connected', 'connection.lost → Holding', 'connection.restored → Recovering', 'Connected'],
+  invariants: [
     {
       clause: 'RC1',
       says: 'it starts as connected, and holds no post',
@@ -24,13 +24,13 @@ export const samples = samplesOf(reconnectWaitMachine, {
     {
       clause: 'RC1',
       says: 'each loss of a working connection holds the posts, for a limited time',
-      when: (step) => step.before.tagged('serving') && step.heard('connection.lost'),
+      when: (step) => step.before.tagged('serving') && step.received('connection.lost'),
       holds: (step) => (actions(step) === 'hold' && step.armed('patience')) || 'they are sent into nothing',
     },
     {
       clause: 'RC1',
       says: 'the posts go on as soon as the connection is back, also after the wait was given up',
-      when: (step) => step.before.begun && !step.before.tagged('serving') && step.heard('connection.restored'),
+      when: (step) => step.before.begun && !step.before.tagged('serving') && step.received('connection.restored'),
       holds: (step) => (actions(step) === 'resume' && step.armed('recovery')) || 'they wait in vain',
     },
     {

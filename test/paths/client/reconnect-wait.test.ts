@@ -1,4 +1,4 @@
-import { provesPaths } from '../../support/paths/prove.ts';
+import { testPaths } from '../../support/paths/suite.ts';
 import { samples } from './reconnect-wait.samples.ts';
 
-provesPaths('reconnect-wait', samples);
+testPaths('reconnect-wait', samples);

@@ -4,14 +4,14 @@ import { samplesOf } from '../../support/paths/samples.ts';
 
 const [SENDING, GIVEN_UP, PATIENT] = ['Limited.Sending', 'Limited.GivenUp', 'Limited.Waiting.Patient'];
 const acts = ({ effects }) => effects.filter((effect) => effect.kind === 'act');
-const did = (step, ...actions: string[]) =>
+const ranAction = (step, ...actions: string[]) =>
   isDeepStrictEqual(
     acts(step).map(({ action }) => action),
     actions,
   );
 const isSetback = (step) =>
-  (step.heard('room.lacking') && !step.fact.hasAdvanced) ||
-  (step.heard('line.blocked') && step.before.is(`${PATIENT}.Trying`));
+  (step.received('room.lacking') && !step.fact.hasAdvanced) ||
+  (step.received('line.blocked') && step.before.is(`${PATIENT}.Trying`));
 
 export const samples = samplesOf(roomWaitMachine, {
   inputs: { only: { limit: 'store' } },
@@ -25,50 +25,51 @@ export const samples = samplesOf(roomWaitMachine, {
       { type: 'room.unknown' },
     ],
   },
-  clamp: ({ isOverdue, awaited }) => ({ isOverdue, awaited }),
-  happy: [SENDING, `line.blocked → ${PATIENT}.Asking`, `${PATIENT}.Trying`, SENDING, 'line.idle → Passed'],
-  promises: [
+  abstractContext: ({ isOverdue, awaited }) => ({ isOverdue, awaited }),
+  happyPath: [SENDING, `line.blocked → ${PATIENT}.Asking`, `${PATIENT}.Trying`, SENDING, 'line.idle → Passed'],
+  invariants: [
     {
       clause: 'RW1',
       says: 'the daemon is asked for room when the line is blocked, and after each pause',
-      when: (step) => (step.before.is(SENDING) && step.heard('line.blocked')) || step.elapsed === 'askAgain',
-      holds: (step) => (step.started('askRoom')?.limit === 'store' && did(step)) || 'it sends without asking',
+      when: (step) => (step.before.is(SENDING) && step.received('line.blocked')) || step.elapsed === 'askAgain',
+      holds: (step) => (step.started('askRoom')?.limit === 'store' && ranAction(step)) || 'it sends without asking',
     },
     {
       clause: 'RW1',
       says: 'exactly the room that the daemon has found is admitted',
-      when: (step) => step.heard('room.found'),
+      when: (step) => step.received('room.found'),
       holds: (step) =>
-        (did(step, 'admit') && acts(step)[0].params.posts === 7 && step.after.is(`${PATIENT}.Trying`)) || 'it is not',
+        (ranAction(step, 'admit') && acts(step)[0].params.posts === 7 && step.after.is(`${PATIENT}.Trying`)) ||
+        'it is not',
     },
     {
       clause: 'RW2',
       says: 'without an answer, nothing is sent before a pause',
-      when: (step) => step.from === 'askRoom' && step.heard('room.unknown', 'effect.failed'),
-      holds: (step) => (did(step) && step.armed('tryAgain')) || 'subscribers are flooded',
+      when: (step) => step.from === 'askRoom' && step.received('room.unknown', 'effect.failed'),
+      holds: (step) => (ranAction(step) && step.armed('tryAgain')) || 'subscribers are flooded',
     },
     {
       clause: 'RW2',
       says: 'after that pause a post is tried',
       when: (step) => step.elapsed === 'tryAgain',
-      holds: (step) => (did(step, 'admit') && step.after.is(`${PATIENT}.Trying`)) || 'room is never found',
+      holds: (step) => (ranAction(step, 'admit') && step.after.is(`${PATIENT}.Trying`)) || 'room is never found',
     },
     {
       clause: 'RW3',
       says: 'every wait has a longest time',
-      when: (step) => step.before.is(SENDING) && step.heard('line.blocked'),
+      when: (step) => step.before.is(SENDING) && step.received('line.blocked'),
       holds: (step) => step.armed('longestWait') || 'a slow writer holds the posts for ever',
     },
     {
       clause: 'RW3',
       says: 'no wait is timed at the start, or once a post is stored',
-      when: (step) => !step.before.begun || (step.before.is('Limited') && step.heard('line.moved')),
+      when: (step) => !step.before.begun || (step.before.is('Limited') && step.received('line.moved')),
       holds: ({ after }) => after.is(SENDING) || 'a line that moves may be refused',
     },
     {
       clause: 'RW3',
       says: 'an advance of the writer renews the patience, but not the longest wait',
-      when: (step) => step.heard('room.lacking') && step.fact.hasAdvanced,
+      when: (step) => step.received('room.lacking') && step.fact.hasAdvanced,
       holds: (step) =>
         (step.armed('patience') && step.armed('askAgain') && !step.armed('longestWait')) || 'the timers are others',
     },
@@ -89,29 +90,31 @@ export const samples = samplesOf(roomWaitMachine, {
     {
       clause: 'RW3',
       says: 'the cause of a refusal is taken from the last answer',
-      when: (step) => step.from === 'askRoom' && !step.heard('room.denied'),
+      when: (step) => step.from === 'askRoom' && !step.received('room.denied'),
       holds: (step) => step.after.context.awaited === (step.fact.awaited ?? 'nobody') || 'the cause is an old one',
     },
     {
       clause: 'RW4',
       says: 'posts for which the store is full are refused with the daemon’s reason, and the others are tried',
-      when: (step) => step.heard('room.denied'),
+      when: (step) => step.received('room.denied'),
       holds: (step) =>
-        (did(step, 'refuse', 'admit') && acts(step)[0].params.reason === step.fact.reason && step.after.is(SENDING)) ||
+        (ranAction(step, 'refuse', 'admit') &&
+          acts(step)[0].params.reason === step.fact.reason &&
+          step.after.is(SENDING)) ||
         'they wait in vain',
     },
     {
       clause: 'RW4',
       says: 'the line is refused after the longest wait, and from then on whenever it is blocked',
-      when: (step) => step.elapsed === 'longestWait' || (step.before.is(GIVEN_UP) && step.heard('line.blocked')),
-      holds: (step) => (did(step, 'giveUp', 'admit') && step.after.is(GIVEN_UP)) || 'each post waits anew',
+      when: (step) => step.elapsed === 'longestWait' || (step.before.is(GIVEN_UP) && step.received('line.blocked')),
+      holds: (step) => (ranAction(step, 'giveUp', 'admit') && step.after.is(GIVEN_UP)) || 'each post waits anew',
     },
     {
       clause: 'RW5',
       says: 'it ends and reports that when the line is idle or cannot be watched, and not before',
       when: ({ before }) => before.is('Limited'),
       holds: (step) => {
-        const isOver = step.heard('line.idle') || step.from === 'watchLine';
+        const isOver = step.received('line.idle') || step.from === 'watchLine';
         const signs = [step.after.status === 'done', step.reported('limit.passed')?.limit === 'store'];
         return signs.every((sign) => sign === isOver) || 'the limit stays, or is lifted too early';
       },

@@ -1,4 +1,4 @@
-import { provesPaths } from '../../support/paths/prove.ts';
+import { testPaths } from '../../support/paths/suite.ts';
 import { samples } from './room-wait.samples.ts';
 
-provesPaths('room-wait', samples);
+testPaths('room-wait', samples);

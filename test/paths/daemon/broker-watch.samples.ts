@@ -23,14 +23,14 @@ export const samples = samplesOf(brokerWatchMachine, {
     measureForWindow: [windowAt(14_999, 0), windowAt(15_000, 0), windowAt(20_000, 6_000)],
     measureForBackstop: [backstopAt(59_999, 0), backstopAt(60_000, 59_000)],
   },
-  clamp: ({ connection }) => ({ connection }),
+  abstractContext: ({ connection }) => ({ connection }),
   goals: ['Connected'],
   bounded: {
     Connected: 'the connection, whose events end it',
     Suspended: 'the credential, which ends in renewal or past its own backstop',
   },
-  happy: ['Connected'],
-  promises: [
+  happyPath: ['Connected'],
+  invariants: [
     {
       clause: 'B1',
       says: 'it starts with the broker counted as connected',
@@ -40,7 +40,7 @@ export const samples = samplesOf(brokerWatchMachine, {
     {
       clause: 'B2',
       says: 'the broker is reported gone when an outage, minus the time the daemon itself was stalled, reaches the limit',
-      when: (step) => step.heard('window.measured'),
+      when: (step) => step.received('window.measured'),
       holds: ({ fact, after, reported, before }) => {
         const isGone = fact.elapsedMs - fact.stalledMs >= before.context.windowMs;
         return (
@@ -51,7 +51,7 @@ export const samples = samplesOf(brokerWatchMachine, {
     {
       clause: 'B2',
       says: 'a broker outage that has not reached its time limit yet is measured again when the remaining time has passed',
-      when: (step) => step.heard('window.measured') && !step.after.is('Gone'),
+      when: (step) => step.received('window.measured') && !step.after.is('Gone'),
       holds: ({ fact, before, after, armed }) =>
         (armed('window') &&
           after.context.windowWaitMs === before.context.windowMs - (fact.elapsedMs - fact.stalledMs)) ||
@@ -60,17 +60,17 @@ export const samples = samplesOf(brokerWatchMachine, {
     {
       clause: 'B3',
       says: 'a broker outage is reported once it reaches the hard (wall-clock) limit, even if the daemon was stalled meanwhile',
-      when: (step) => step.heard('backstop.measured'),
+      when: (step) => step.received('backstop.measured'),
       holds: ({ fact, after, reported, before }) => {
         const isPast = fact.elapsedMs >= before.context.backstopMs;
-        const told = reported('broker.past-backstop') !== undefined;
-        return (after.is('PastBackstop') === isPast && told === isPast) || 'it is said wrongly';
+        const isReported = reported('broker.past-backstop') !== undefined;
+        return (after.is('PastBackstop') === isPast && isReported === isPast) || 'it is said wrongly';
       },
     },
     {
       clause: 'B3',
       says: 'a broker outage below the hard (wall-clock) limit is measured again when the remaining time has passed',
-      when: (step) => step.heard('backstop.measured') && !step.after.is('PastBackstop'),
+      when: (step) => step.received('backstop.measured') && !step.after.is('PastBackstop'),
       holds: ({ fact, before, after, armed }) =>
         (armed('backstop') && after.context.backstopWaitMs === before.context.backstopMs - fact.elapsedMs) ||
         'it is not',
@@ -79,7 +79,7 @@ export const samples = samplesOf(brokerWatchMachine, {
       clause: 'B3',
       says: 'it never reports the broker as gone without measuring the outage',
       when: ({ after }) => after.status === 'done',
-      holds: (step) => step.heard('window.measured', 'backstop.measured') || `it is given on ${step.fact.type}`,
+      holds: (step) => step.received('window.measured', 'backstop.measured') || `it is given on ${step.fact.type}`,
     },
     {
       clause: 'B2',
@@ -93,7 +93,7 @@ export const samples = samplesOf(brokerWatchMachine, {
     {
       clause: 'B2',
       says: 'a failed measurement of a broker outage is repeated, and the other outage timer keeps running',
-      when: (step) => step.before.is('Disconnected') && step.heard('effect.failed'),
+      when: (step) => step.before.is('Disconnected') && step.received('effect.failed'),
       holds: ({ from, armed, stopped }) => {
         const [mine, other] = from === 'measureForWindow' ? ['window', 'Backstop'] : ['backstop', 'Window'];
         return (armed(mine ?? '') && !stopped(`measureFor${other}`)) || 'a clock has stopped';

@@ -1,4 +1,4 @@
-import { provesPaths } from '../../support/paths/prove.ts';
+import { testPaths } from '../../support/paths/suite.ts';
 import { samples } from './broker-watch.samples.ts';
 
-provesPaths('broker-watch', samples);
+testPaths('broker-watch', samples);

@@ -1,6 +1,6 @@
 import { credentialMachine } from '../../../src/machines/daemon/credential.machine.ts';
 import { named, samplesOf } from '../../support/paths/samples.ts';
-import { promises } from './credential.promises.ts';
+import { invariants } from './credential.invariants.ts';
 
 const asked = (ticket: string, expected: string) =>
   named(`reload to ${expected}`, { type: 'reload.asked', ticket, expected } as const);
@@ -39,14 +39,14 @@ export const samples = samplesOf(credentialMachine, {
       { type: 'expiry.measured', elapsedMs: 60_000 },
     ],
   },
-  clamp: ({ connection, failures, asked: waiting, later }) => ({
+  abstractContext: ({ connection, failures, asked: waiting, later }) => ({
     connection,
     failed: failures > 0,
     asked: [...new Set(waiting.map(({ expected }) => expected))].sort().join(' '),
     later: [...new Set(later.map(({ expected }) => expected))].sort().join(' '),
   }),
   goals: ['Living.renewal.Fresh.Waiting'],
-  happy: [
+  happyPath: [
     'Living.renewal.Fresh.Measuring',
     'Living.renewal.Fresh.Flying.Rereading',
     'Living.renewal.Fresh.Flying.Proving',
@@ -63,5 +63,5 @@ export const samples = samplesOf(credentialMachine, {
     'Living.renewal.Fresh.Measuring on effect.failed: guard isOf removed':
       'nothing else is under way while the life is measured, and what comes late is heard by nobody',
   },
-  promises,
+  invariants,
 });

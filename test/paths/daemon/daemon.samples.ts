@@ -1,6 +1,6 @@
 import { daemonMachine } from '../../../src/machines/daemon/daemon.machine.ts';
 import { samplesOf } from '../../support/paths/samples.ts';
-import { promises } from './daemon.promises.ts';
+import { invariants } from './daemon.invariants.ts';
 
 const done = { type: 'step.done' } as const;
 const refused = { type: 'start.refused', code: 'a-reason', message: 'it is refused' } as const;
@@ -53,8 +53,8 @@ export const samples = samplesOf(daemonMachine, {
     openStores: [done, refused, unopened],
     closeAll: [{ type: 'all.closed' }],
   },
-  clamp: ({ end, namelessSince, why }) => ({ end, namelessSince, isTold: why === unopened.why }),
-  happy: [
+  abstractContext: ({ end, namelessSince, why }) => ({ end, namelessSince, isTold: why === unopened.why }),
+  happyPath: [
     'Starting.FindingRoot',
     'Starting.ReadingCredential',
     'Starting.FindingBroker',
@@ -75,5 +75,5 @@ export const samples = samplesOf(daemonMachine, {
     'Closing',
     'Stopped',
   ],
-  promises,
+  invariants,
 });

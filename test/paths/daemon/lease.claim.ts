@@ -1,22 +1,23 @@
 import type { ContextFrom } from 'xstate';
 import type { leaseMachine } from '../../../src/machines/daemon/lease.machine.ts';
-import type { PathPromise } from '../../support/paths/samples.ts';
-import type { Step } from '../../support/paths/seen.ts';
+import type { Invariant } from '../../support/paths/samples.ts';
+import type { Step } from '../../support/paths/step.ts';
 
 type LeaseStep = Step<ContextFrom<typeof leaseMachine>>;
 const isStopping = ({ before }: LeaseStep) => before.is('Releasing') || before.is('Claiming.Unwanted');
 
 /** Claiming the lease, standing by, being ready, and renewing. */
-export const claiming: readonly PathPromise<ContextFrom<typeof leaseMachine>>[] = [
+export const claiming: readonly Invariant<ContextFrom<typeof leaseMachine>>[] = [
   {
     clause: 'L1',
     says: 'the lease is reported as "ready" only once the broker has stored its row with the ready flag',
     when: (step) =>
       step.reported('lease.ready') !== undefined ||
-      (step.before.is('Held.Ready.Serving') && step.heard('service.ready')),
+      (step.before.is('Held.Ready.Serving') && step.received('service.ready')),
     holds: (step) => {
-      const stored = step.before.is('Held.Ready.Declaring') && step.from === 'renewLease' && step.heard('row.stored');
-      const again = step.before.is('Held.Ready.Serving') && step.heard('service.ready');
+      const stored =
+        step.before.is('Held.Ready.Declaring') && step.from === 'renewLease' && step.received('row.stored');
+      const again = step.before.is('Held.Ready.Serving') && step.received('service.ready');
       return (step.reported('lease.ready') !== undefined) === (stored || again) || `reported on ${step.fact.type}`;
     },
   },
@@ -35,7 +36,7 @@ export const claiming: readonly PathPromise<ContextFrom<typeof leaseMachine>>[] 
   {
     clause: 'L1',
     says: 'when the daemon becomes ready, the lease row is updated at once, or after the renewal in progress',
-    when: (step) => step.heard('service.ready') && step.before.is('Held.NotReady'),
+    when: (step) => step.received('service.ready') && step.before.is('Held.NotReady'),
     holds: ({ after }) =>
       after.is('Held.Ready.Declaring') || after.is('Held.NotReady.Renewing.ServiceReady') || 'it is forgotten',
   },
@@ -57,7 +58,7 @@ export const claiming: readonly PathPromise<ContextFrom<typeof leaseMachine>>[] 
   {
     clause: 'L1',
     says: 'every successful lease renewal schedules the next renewal',
-    when: (step) => step.heard('row.stored') && step.before.is('Held') && !step.after.is('Held.Ready.Declaring'),
+    when: (step) => step.received('row.stored') && step.before.is('Held') && !step.after.is('Held.Ready.Declaring'),
     holds: (step) => step.armed('renewEvery') || 'the row would lapse',
   },
   {
@@ -74,13 +75,13 @@ export const claiming: readonly PathPromise<ContextFrom<typeof leaseMachine>>[] 
       step.after.running('watchLease') !== step.after.is('Held.Ready.Serving')
         ? 'served without a watch, or watched without service'
         : !step.before.is('Held.Ready.Serving') ||
-          step.heard('watch.bound') === (step.reported('lease.watched') !== undefined) ||
+          step.received('watch.bound') === (step.reported('lease.watched') !== undefined) ||
           'the beginning of the watch is not told',
   },
   {
     clause: 'L2',
     says: "a stop requested while the lease is being claimed waits a limited time for the claim's outcome",
-    when: (step) => step.heard('stop.requested') && step.before.is('Claiming.Wanted'),
+    when: (step) => step.received('stop.requested') && step.before.is('Claiming.Wanted'),
     holds: (step) =>
       (step.after.is('Claiming.Unwanted') && step.after.running('claimLease') && step.armed('claimGrace')) ||
       'the outcome is not waited for',
@@ -88,7 +89,7 @@ export const claiming: readonly PathPromise<ContextFrom<typeof leaseMachine>>[] 
   {
     clause: 'L2',
     says: 'a lease that is acquired after a stop was requested is released',
-    when: (step) => step.before.is('Claiming.Unwanted') && step.heard('row.stored'),
+    when: (step) => step.before.is('Claiming.Unwanted') && step.received('row.stored'),
     holds: (step) => step.started('releaseLease')?.revision === step.fact.revision || 'it is kept',
   },
   {
@@ -96,13 +97,13 @@ export const claiming: readonly PathPromise<ContextFrom<typeof leaseMachine>>[] 
     says: 'a daemon that is stopped during an unanswered lease claim reads the lease row, so as not to leave its own behind',
     when: (step) =>
       step.before.is('Claiming.Unwanted') &&
-      (step.elapsed === 'claimGrace' || step.heard('write.unanswered', 'effect.failed')),
+      (step.elapsed === 'claimGrace' || step.received('write.unanswered', 'effect.failed')),
     holds: ({ after }) => after.is('Releasing.Looking') || 'a row of ours may be left',
   },
   {
     clause: 'L2',
     says: 'a stop during a claim releases nothing if another daemon holds the lease row',
-    when: (step) => step.before.is('Claiming.Unwanted') && step.heard('row.held'),
+    when: (step) => step.before.is('Claiming.Unwanted') && step.received('row.held'),
     holds: ({ after }) => after.is('Released') || 'it is not over',
   },
   {
@@ -115,23 +116,23 @@ export const claiming: readonly PathPromise<ContextFrom<typeof leaseMachine>>[] 
   {
     clause: 'L1',
     says: 'after a successful claim, the lease is held and its first renewal is scheduled',
-    when: (step) => step.before.is('Claiming.Wanted') && step.heard('row.stored'),
+    when: (step) => step.before.is('Claiming.Wanted') && step.received('row.stored'),
     holds: ({ after }) => after.is('Held.NotReady.Resting') || 'it is not held',
   },
   {
     clause: 'standby',
     says: 'if another daemon holds the lease, its name is reported; a standby then waits, and any other daemon gives up',
-    when: (step) => step.heard('row.held') && step.before.context.revision === 0 && !isStopping(step),
+    when: (step) => step.received('row.held') && step.before.context.revision === 0 && !isStopping(step),
     holds: (step) => {
       const { standby } = step.before.context;
-      const told = standby || step.reported('lease.refused') !== undefined;
-      return (told && step.after.is(standby ? 'Waiting' : 'Refused')) || 'the loser does otherwise';
+      const isReported = standby || step.reported('lease.refused') !== undefined;
+      return (isReported && step.after.is(standby ? 'Waiting' : 'Refused')) || 'the loser does otherwise';
     },
   },
   {
     clause: 'standby',
     says: 'a standby reports each daemon that holds the lease only once',
-    when: (step) => step.heard('row.held') && step.before.context.standby && step.after.is('Waiting'),
+    when: (step) => step.received('row.held') && step.before.context.standby && step.after.is('Waiting'),
     holds: ({ before, after, fact, reported }) => {
       const rival = `${fact.holder}/${fact.incarnation}`;
       const isNew = before.context.waitsFor !== rival;
@@ -142,7 +143,7 @@ export const claiming: readonly PathPromise<ContextFrom<typeof leaseMachine>>[] 
   {
     clause: 'standby',
     says: 'a standby tries to claim the lease every second, until it is asked to stop',
-    when: (step) => step.before.is('Waiting') && (step.elapsed === 'standbyProbe' || step.heard('stop.requested')),
+    when: (step) => step.before.is('Waiting') && (step.elapsed === 'standbyProbe' || step.received('stop.requested')),
     holds: ({ after, elapsed }) => after.is(elapsed === 'standbyProbe' ? 'Claiming' : 'Released') || 'it waits on',
   },
 ];

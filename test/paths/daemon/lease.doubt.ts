@@ -1,21 +1,21 @@
 import type { ContextFrom } from 'xstate';
 import type { leaseMachine } from '../../../src/machines/daemon/lease.machine.ts';
-import type { PathPromise } from '../../support/paths/samples.ts';
+import type { Invariant } from '../../support/paths/samples.ts';
 
 const isMiss = (step) =>
-  step.heard('write.unanswered', 'watch.lost') && !step.before.is('Doubtful') && step.after.is('Doubtful');
+  step.received('write.unanswered', 'watch.lost') && !step.before.is('Doubtful') && step.after.is('Doubtful');
 
 /** What happens while the lease is in doubt. */
-export const doubting: readonly PathPromise<ContextFrom<typeof leaseMachine>>[] = [
+export const doubting: readonly Invariant<ContextFrom<typeof leaseMachine>>[] = [
   {
     clause: 'L3',
     says: 'a failed renewal, a lost watch, or a lease row that was taken or deleted makes a held lease count as uncertain',
     when: (step) =>
       step.before.is('Held') &&
-      (step.heard('write.conflicted', 'write.unanswered', 'effect.failed', 'doubt.raised') ||
+      (step.received('write.conflicted', 'write.unanswered', 'effect.failed', 'doubt.raised') ||
         (step.before.tagged('serving') &&
-          (step.heard('watch.lost') ||
-            (step.heard('row.foreign', 'row.gone') && step.fact.revision > step.before.context.revision)))),
+          (step.received('watch.lost') ||
+            (step.received('row.foreign', 'row.gone') && step.fact.revision > step.before.context.revision)))),
     holds: ({ after }) => after.is('Doubtful') || 'it goes on as if nothing were',
   },
   {
@@ -27,7 +27,7 @@ export const doubting: readonly PathPromise<ContextFrom<typeof leaseMachine>>[] 
       const asking = step.effects.findIndex((effect) => effect.kind === 'start' && effect.id === 'inquireLease');
       const why: unknown = step.reported('lease.doubted')?.why;
       if (typeof why !== 'string' || why === '') return 'it is not reported';
-      if (step.heard('doubt.raised') && why !== step.fact.why) return 'the reason is another one';
+      if (step.received('doubt.raised') && why !== step.fact.why) return 'the reason is another one';
       if (asking !== -1 && asking < report) return 'it is asked about first';
       return !(step.after.running('renewLease') || step.after.running('watchLease')) || 'an effect goes on';
     },
@@ -35,7 +35,7 @@ export const doubting: readonly PathPromise<ContextFrom<typeof leaseMachine>>[] 
   {
     clause: 'L3',
     says: 'after an unexpected failure the lease row is read only after a pause, to avoid a busy loop',
-    when: (step) => step.heard('effect.failed') && step.after.is('Doubtful'),
+    when: (step) => step.received('effect.failed') && step.after.is('Doubtful'),
     holds: (step) => step.armed('askAgain') || 'it spins',
   },
   {
@@ -43,14 +43,14 @@ export const doubting: readonly PathPromise<ContextFrom<typeof leaseMachine>>[] 
     says: 'a change of the lease row that is not newer than the known revision does not make the lease uncertain',
     when: (step) =>
       step.before.tagged('serving') &&
-      step.heard('row.foreign', 'row.gone') &&
+      step.received('row.foreign', 'row.gone') &&
       step.fact.revision <= step.before.context.revision,
     holds: (step) => step.ignored || 'an old change is doubted',
   },
   {
     clause: 'L3',
     says: 'if the broker does not answer a lease claim, the daemon treats it as uncertain who holds the lease',
-    when: (step) => step.before.is('Claiming.Wanted') && step.heard('write.unanswered', 'effect.failed'),
+    when: (step) => step.before.is('Claiming.Wanted') && step.received('write.unanswered', 'effect.failed'),
     holds: ({ after }) => after.is('Doubtful') || 'nobody knows whose the row is',
   },
   {
@@ -75,7 +75,7 @@ export const doubting: readonly PathPromise<ContextFrom<typeof leaseMachine>>[] 
     when: (step) =>
       !step.before.is('Doubtful') &&
       step.after.is('Doubtful') &&
-      !step.heard('effect.failed') &&
+      !step.received('effect.failed') &&
       !(isMiss(step) && step.before.context.misses > 0),
     holds: (step) => step.started('inquireLease') !== undefined || 'the question waits',
   },
@@ -99,12 +99,12 @@ export const doubting: readonly PathPromise<ContextFrom<typeof leaseMachine>>[] 
     clause: 'L3',
     says: 'an uncertain lease stays uncertain until the lease row was read or a stop is requested',
     when: ({ before, after }) => before.is('Doubtful') && !after.is('Doubtful'),
-    holds: (step) => step.from === 'inquireLease' || step.heard('stop.requested') || `it ended by ${step.fact.type}`,
+    holds: (step) => step.from === 'inquireLease' || step.received('stop.requested') || `it ended by ${step.fact.type}`,
   },
   {
     clause: 'L3',
     says: 'an uncertain lease is held again if the lease row names this daemon, and claimed again if that row is gone',
-    when: (step) => step.before.is('Doubtful') && step.heard('row.ours', 'row.absent'),
+    when: (step) => step.before.is('Doubtful') && step.received('row.ours', 'row.absent'),
     holds: ({ after, fact }) =>
       after.is(fact.type === 'row.ours' ? 'Held' : 'Claiming.Wanted') || 'the row tells otherwise',
   },
@@ -117,7 +117,7 @@ export const doubting: readonly PathPromise<ContextFrom<typeof leaseMachine>>[] 
   {
     clause: 'L3',
     says: 'an uncertain lease that turns out to be still held is renewed at once',
-    when: (step) => step.before.is('Doubtful') && step.heard('row.ours'),
+    when: (step) => step.before.is('Doubtful') && step.received('row.ours'),
     holds: (step) => step.started('renewLease')?.revision === step.fact.revision || 'it is held by an old renewal',
   },
 ];

@@ -1,7 +1,7 @@
 import type { ContextFrom } from 'xstate';
 import type { leaseMachine } from '../../../src/machines/daemon/lease.machine.ts';
-import type { PathPromise } from '../../support/paths/samples.ts';
-import type { Step } from '../../support/paths/seen.ts';
+import type { Invariant } from '../../support/paths/samples.ts';
+import type { Step } from '../../support/paths/step.ts';
 
 type LeaseStep = Step<ContextFrom<typeof leaseMachine>>;
 const rivalReports = ['lease.taken', 'lease.refused', 'lease.waiting'];
@@ -9,11 +9,11 @@ const isStopping = ({ before }: LeaseStep) => before.is('Releasing') || before.i
 const asks = ({ effects }: LeaseStep) => effects.some(({ kind }) => kind === 'start' || kind === 'arm');
 
 /** Releasing the lease, being refused, and being taken over. */
-export const ending: readonly PathPromise<ContextFrom<typeof leaseMachine>>[] = [
+export const ending: readonly Invariant<ContextFrom<typeof leaseMachine>>[] = [
   {
     clause: 'L5',
     says: "after writing or reading its own lease row, the daemon records the row's revision for its next conditional write",
-    when: (step) => step.heard('row.stored', 'row.ours'),
+    when: (step) => step.received('row.stored', 'row.ours'),
     holds: ({ after, fact }) => after.context.revision === fact.revision || 'the revision is not kept',
   },
   {
@@ -30,7 +30,7 @@ export const ending: readonly PathPromise<ContextFrom<typeof leaseMachine>>[] = 
   {
     clause: 'L5',
     says: 'a stop releases a held lease at once, and reads the row first if the lease is uncertain',
-    when: (step) => step.heard('stop.requested') && (step.before.is('Held') || step.before.is('Doubtful')),
+    when: (step) => step.received('stop.requested') && (step.before.is('Held') || step.before.is('Doubtful')),
     holds: ({ before, after, armed }) =>
       (after.is(before.is('Held') ? 'Releasing.Giving' : 'Releasing.Looking') && armed('releaseGrace')) ||
       'it is not given back',
@@ -38,7 +38,7 @@ export const ending: readonly PathPromise<ContextFrom<typeof leaseMachine>>[] = 
   {
     clause: 'L5',
     says: 'if the lease row changed before its release, it is read, and released if it still names this daemon',
-    when: (step) => step.before.is('Releasing') && step.heard('write.conflicted', 'row.ours'),
+    when: (step) => step.before.is('Releasing') && step.received('write.conflicted', 'row.ours'),
     holds: ({ after, fact }) =>
       after.is(fact.type === 'row.ours' ? 'Releasing.Giving' : 'Releasing.Looking') || 'a row of ours is left',
   },
@@ -57,7 +57,7 @@ export const ending: readonly PathPromise<ContextFrom<typeof leaseMachine>>[] = 
     when: (step) =>
       step.before.is('Releasing') &&
       (step.elapsed === 'releaseGrace' ||
-        step.heard(
+        step.received(
           'row.released',
           'row.absent',
           'row.held',
@@ -70,7 +70,7 @@ export const ending: readonly PathPromise<ContextFrom<typeof leaseMachine>>[] = 
   {
     clause: 'L6',
     says: 'a lease write that the broker denies ends the lease, and the denied subject and operation are reported',
-    when: (step) => step.heard('write.denied'),
+    when: (step) => step.received('write.denied'),
     holds: (step) => {
       const report = step.reported('lease.denied');
       const named = report?.subject === step.fact.subject && report?.operation === step.fact.operation;
@@ -85,13 +85,13 @@ export const ending: readonly PathPromise<ContextFrom<typeof leaseMachine>>[] = 
       const [report] = rivalReports.flatMap((type) => step.reported(type) ?? []);
       const { holder, expiresInMs } = step.fact;
       const same = report?.holder === holder && report?.expiresInMs === expiresInMs;
-      return (step.heard('row.held') && same) || `it is named on ${step.fact.type}`;
+      return (step.received('row.held') && same) || `it is named on ${step.fact.type}`;
     },
   },
   {
     clause: 'L7',
     says: 'if another daemon has taken the lease, that is reported, and the lease row is not written again',
-    when: (step) => step.heard('row.held') && step.before.context.revision > 0 && !isStopping(step),
+    when: (step) => step.received('row.held') && step.before.context.revision > 0 && !isStopping(step),
     holds: (step) =>
       (step.after.is('Taken') && step.reported('lease.taken') !== undefined && !asks(step)) || 'it is touched again',
   },

@@ -44,7 +44,12 @@ export const samples = samplesOf(leaseMachine, {
     ],
     releaseLease: [{ type: 'row.released' }, { type: 'write.unanswered' }, { type: 'write.conflicted' }],
   },
-  clamp: ({ standby, revision, waitsFor, misses }) => ({ standby, held: revision > 0, waitsFor, missed: misses > 0 }),
-  happy: ['Claiming.Wanted', 'Held.NotReady.Resting', 'Held.Ready.Declaring', 'Held.Ready.Serving.Resting'],
-  promises: [...claiming, ...doubting, ...ending],
+  abstractContext: ({ standby, revision, waitsFor, misses }) => ({
+    standby,
+    held: revision > 0,
+    waitsFor,
+    missed: misses > 0,
+  }),
+  happyPath: ['Claiming.Wanted', 'Held.NotReady.Resting', 'Held.Ready.Declaring', 'Held.Ready.Serving.Resting'],
+  invariants: [...claiming, ...doubting, ...ending],
 });

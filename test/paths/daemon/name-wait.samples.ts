@@ -1,7 +1,7 @@
 import type { ContextFrom } from 'xstate';
 import { nameWaitMachine } from '../../../src/machines/daemon/name-wait.machine.ts';
-import { type PathPromise, samplesOf } from '../../support/paths/samples.ts';
-import type { Step } from '../../support/paths/seen.ts';
+import { type Invariant, samplesOf } from '../../support/paths/samples.ts';
+import type { Step } from '../../support/paths/step.ts';
 
 type Context = ContextFrom<typeof nameWaitMachine>;
 
@@ -11,7 +11,7 @@ const isInTime = ({ before: { context }, fact: { at } }: Step<Context>) =>
   Number(at) - (context.namelessSince ?? Number(at)) < context.nameWaitMs;
 const ENDS = { 'work.done': 'Done', 'work.failed': 'Failed', 'effect.failed': 'Failed' } as const;
 
-const promises: readonly PathPromise<Context>[] = [
+const invariants: readonly Invariant<Context>[] = [
   {
     clause: 'N1',
     says: 'the first attempt to connect starts at once',
@@ -21,13 +21,13 @@ const promises: readonly PathPromise<Context>[] = [
   {
     clause: 'N1',
     says: 'an attempt to connect is not retried if it succeeds, or fails for a reason other than an unresolved host name',
-    when: (step) => step.heard('work.done', 'work.failed', 'effect.failed'),
+    when: (step) => step.received('work.done', 'work.failed', 'effect.failed'),
     holds: ({ after, fact }) => after.is(ENDS[fact.type as keyof typeof ENDS]) || 'it waits',
   },
   {
     clause: 'N2',
     says: 'an unresolved host name is logged and counted, and retried after a pause while there is time',
-    when: (step) => step.heard('name.unresolved') && isInTime(step),
+    when: (step) => step.received('name.unresolved') && isInTime(step),
     holds: (step) => {
       const { nameless: times, namelessSince } = step.after.context;
       const isKept =
@@ -46,7 +46,7 @@ const promises: readonly PathPromise<Context>[] = [
   {
     clause: 'N3',
     says: 'it gives up on an unresolved host name at the time limit, counted from the first failure',
-    when: (step) => step.heard('name.unresolved') && !isInTime(step),
+    when: (step) => step.received('name.unresolved') && !isInTime(step),
     holds: ({ after, armed }) => (after.is('Failed') && !armed('dialAgain')) || 'it waits for ever',
   },
 ];
@@ -57,7 +57,7 @@ export const samples = samplesOf(nameWaitMachine, {
   answers: {
     work: [{ type: 'work.done' }, { type: 'work.failed' }, nameless(1_000), nameless(60_999), nameless(61_000)],
   },
-  clamp: ({ namelessSince }) => ({ namelessSince }),
-  happy: ['Working', 'Done'],
-  promises,
+  abstractContext: ({ namelessSince }) => ({ namelessSince }),
+  happyPath: ['Working', 'Done'],
+  invariants,
 });

@@ -1,4 +1,4 @@
-import { provesPaths } from '../../support/paths/prove.ts';
+import { testPaths } from '../../support/paths/suite.ts';
 import { samples } from './name-wait.samples.ts';
 
-provesPaths('name-wait', samples);
+testPaths('name-wait', samples);

@@ -5,9 +5,9 @@ export const samples = samplesOf(railsMachine, {
   inputs: { only: undefined },
   events: [{ type: 'rails.bound' }, { type: 'rails.lost', why: 'the subscription ended' }],
   answers: {},
-  clamp: ({ failures }) => ({ failed: failures > 0 }),
-  happy: ['Serving.Unbound', 'Serving.Bound'],
-  promises: [
+  abstractContext: ({ failures }) => ({ failed: failures > 0 }),
+  happyPath: ['Serving.Unbound', 'Serving.Bound'],
+  invariants: [
     {
       clause: 'K1',
       says: 'the rails start in the "not yet subscribed" state',
@@ -19,7 +19,7 @@ export const samples = samplesOf(railsMachine, {
       says: 'the rails count as serving only after their subscriptions for requests are in place',
       when: (step) => step.after.tagged('serving') && !step.before.tagged('serving'),
       holds: (step) =>
-        (step.heard('rails.bound') && step.reported('rails.bound') !== undefined) || `serves on ${step.fact.type}`,
+        (step.received('rails.bound') && step.reported('rails.bound') !== undefined) || `serves on ${step.fact.type}`,
     },
     {
       clause: 'K1',
@@ -30,7 +30,7 @@ export const samples = samplesOf(railsMachine, {
     {
       clause: 'K1',
       says: 'if the request handler fails or loses its subscriptions, that is logged, reported and retried after a pause',
-      when: (step) => step.before.is('Serving') && step.heard('rails.lost', 'effect.failed'),
+      when: (step) => step.before.is('Serving') && step.received('rails.lost', 'effect.failed'),
       holds: (step) => {
         const why: unknown = step.reported('rails.lost')?.why;
         const isTold = step.effects.some((effect) => effect.kind === 'act' && effect.action === 'tellLost');
@@ -64,7 +64,7 @@ export const samples = samplesOf(railsMachine, {
     {
       clause: 'K1',
       says: 'subscribing to requests successfully resets the count of lost subscriptions',
-      when: (step) => step.heard('rails.bound') && step.before.is('Serving.Unbound'),
+      when: (step) => step.received('rails.bound') && step.before.is('Serving.Unbound'),
       holds: ({ after }) => after.context.failures === 0 || 'it does not',
     },
   ],

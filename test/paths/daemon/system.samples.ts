@@ -1,7 +1,7 @@
 import type { ContextFrom } from 'xstate';
 import { systemMachine } from '../../../src/machines/daemon/system.machine.ts';
 import { samplesOf } from '../../support/paths/samples.ts';
-import type { Step } from '../../support/paths/seen.ts';
+import type { Step } from '../../support/paths/step.ts';
 
 type SystemStep = Step<ContextFrom<typeof systemMachine>>;
 
@@ -10,7 +10,7 @@ const connection = ['broker.disconnected', 'broker.closed', 'broker.reconnected'
 const isResident = ({ before, fact }: SystemStep) => fact.connection === before.context.connection;
 const sentTo = ({ effects }: SystemStep, to: string) =>
   effects.flatMap((effect) => (effect.kind === 'send' && effect.to === to ? [effect.event] : []));
-const told = ({ effects }: SystemStep, action: string) =>
+const ranAction = ({ effects }: SystemStep, action: string) =>
   effects.some((effect) => effect.kind === 'act' && effect.action === action);
 
 export const samples = samplesOf(systemMachine, {
@@ -50,18 +50,18 @@ export const samples = samplesOf(systemMachine, {
     { type: 'liveness.lost', why: 'the subscription ended' },
   ],
   answers: { daemon: [undefined] },
-  clamp: ({ end, connection: resident }) => ({ end, connection: resident }),
+  abstractContext: ({ end, connection: resident }) => ({ end, connection: resident }),
   bounded: { Ending: 'the daemon, which bounds its own end' },
-  happy: ['Starting', 'Watching.Binding', 'Watching.Serving', 'Ended'],
-  promises: [
+  happyPath: ['Starting', 'Watching.Binding', 'Watching.Serving', 'Ended'],
+  invariants: [
     {
       clause: 'B1',
       says: "the broker outage monitor starts as soon as there is a connection, and gets that connection's events",
       when: (step) =>
-        (step.before.is('Starting') && step.heard('daemon.connected')) ||
-        (step.before.is('Watching') && step.heard(...connection) && isResident(step)),
+        (step.before.is('Starting') && step.received('daemon.connected')) ||
+        (step.before.is('Watching') && step.received(...connection) && isResident(step)),
       holds: (step) =>
-        step.heard('daemon.connected')
+        step.received('daemon.connected')
           ? (step.after.is('Watching.Binding') &&
               step.after.running('brokerWatch') &&
               step.after.running('credential') &&
@@ -72,9 +72,9 @@ export const samples = samplesOf(systemMachine, {
     {
       clause: 'L3',
       says: 'every disconnect and final close of the connection is forwarded to the daemon',
-      when: (step) => step.before.is('Watching') && step.heard(...connection) && isResident(step),
+      when: (step) => step.before.is('Watching') && step.received(...connection) && isResident(step),
       holds: (step) => {
-        const isOutage = step.heard('broker.disconnected', 'broker.closed');
+        const isOutage = step.received('broker.disconnected', 'broker.closed');
         const news = sentTo(step, 'daemon').map(({ type }) => type);
         return JSON.stringify(news) === JSON.stringify(isOutage ? ['broker.disconnected'] : []) || 'it is told wrongly';
       },
@@ -82,16 +82,16 @@ export const samples = samplesOf(systemMachine, {
     {
       clause: 'B2',
       says: 'an outage that the broker outage monitor reports is logged and passed to the daemon',
-      when: (step) => step.before.is('Watching') && step.heard('broker.gone', 'broker.past-backstop'),
+      when: (step) => step.before.is('Watching') && step.received('broker.gone', 'broker.past-backstop'),
       holds: (step) =>
-        (told(step, 'tellGone') && sentTo(step, 'daemon')[0]?.type === 'broker.gone' && step.after.is('Ending')) ||
+        (ranAction(step, 'tellGone') && sentTo(step, 'daemon')[0]?.type === 'broker.gone' && step.after.is('Ending')) ||
         'the daemon lives on',
     },
     {
       clause: 'B1',
       says: 'a failure of the outage monitor, credential renewal or connection listener stops the daemon with the reason',
       when: (step) =>
-        ['brokerWatch', 'credential', 'hearConnection'].includes(String(step.from)) && step.heard('effect.failed'),
+        ['brokerWatch', 'credential', 'hearConnection'].includes(String(step.from)) && step.received('effect.failed'),
       holds: (step) => {
         const [stop] = sentTo(step, 'daemon');
         const isTold = stop?.type === 'stop.requested' && stop.signal === step.fact.message;
@@ -101,7 +101,7 @@ export const samples = samplesOf(systemMachine, {
     {
       clause: 'B5',
       says: 'a "credential expired" event goes to the outage monitor and the renewal machine, not to the daemon machine',
-      when: (step) => step.before.is('Watching') && step.heard('credential.expired') && isResident(step),
+      when: (step) => step.before.is('Watching') && step.received('credential.expired') && isResident(step),
       holds: (step) =>
         (sentTo(step, 'brokerWatch')[0] === step.fact &&
           sentTo(step, 'credential')[0] === step.fact &&
@@ -111,13 +111,13 @@ export const samples = samplesOf(systemMachine, {
     {
       clause: 'B6',
       says: 'events of a replaced broker connection are not forwarded',
-      when: (step) => step.before.is('Watching') && step.heard(...connection) && !isResident(step),
+      when: (step) => step.before.is('Watching') && step.received(...connection) && !isResident(step),
       holds: ({ ignored }) => ignored || 'it is heard',
     },
     {
       clause: 'C7',
       says: 'when the broker connection is replaced, both the outage monitor and the daemon machine are told',
-      when: (step) => step.before.is('Watching') && step.heard('connection.replaced'),
+      when: (step) => step.before.is('Watching') && step.received('connection.replaced'),
       holds: (step) =>
         (step.after.context.connection === step.fact.connection &&
           sentTo(step, 'brokerWatch')[0] === step.fact &&
@@ -127,38 +127,39 @@ export const samples = samplesOf(systemMachine, {
     {
       clause: 'B5',
       says: 'a credential that expired and was not renewed in time ends the daemon',
-      when: (step) => step.before.is('Watching') && step.heard('credential.lapsed'),
+      when: (step) => step.before.is('Watching') && step.received('credential.lapsed'),
       holds: (step) =>
         (sentTo(step, 'daemon')[0]?.type === 'credential.lapsed' && step.after.is('Ending')) || 'it goes on',
     },
     {
       clause: 'C4',
       says: 'the "daemon started" event is forwarded to the machine that renews the credential',
-      when: (step) => step.before.is('Watching.Serving') && step.heard('daemon.started'),
+      when: (step) => step.before.is('Watching.Serving') && step.received('daemon.started'),
       holds: (step) => sentTo(step, 'credential')[0]?.type === 'daemon.started' || 'it is not told',
     },
     {
       clause: 'U1',
       says: 'the process shows as serving only between the daemon\'s "serving" report and its "stopped work" report',
       when: (step) =>
-        step.before.is('Watching') && (step.heard('daemon.serving', 'daemon.quiesced') || step.after.tagged('serving')),
+        step.before.is('Watching') &&
+        (step.received('daemon.serving', 'daemon.quiesced') || step.after.tagged('serving')),
       holds: (step) => {
-        if (step.heard('daemon.serving')) return step.after.tagged('serving') || 'it is not said';
-        if (step.heard('daemon.quiesced')) return !step.after.tagged('serving') || 'it is said in doubt';
+        if (step.received('daemon.serving')) return step.after.tagged('serving') || 'it is not said';
+        if (step.received('daemon.quiesced')) return !step.after.tagged('serving') || 'it is said in doubt';
         return step.before.tagged('serving') || `it is said on ${step.fact.type}`;
       },
     },
     {
       clause: 'U1',
       says: "the daemon's start is logged, and so is every time that its lease becomes uncertain",
-      when: (step) => step.before.is('Watching.Serving') && step.heard('daemon.started', 'daemon.quiesced'),
+      when: (step) => step.before.is('Watching.Serving') && step.received('daemon.started', 'daemon.quiesced'),
       holds: (step) =>
-        told(step, step.heard('daemon.started') ? 'tellStarted' : 'tellQuiesced') || 'nobody hears of it',
+        ranAction(step, step.received('daemon.started') ? 'tellStarted' : 'tellQuiesced') || 'nobody hears of it',
     },
     {
       clause: 'D4',
       says: 'a request to stop is forwarded to the daemon in every state',
-      when: (step) => step.heard('stop.requested'),
+      when: (step) => step.received('stop.requested'),
       holds: (step) => {
         const [stop] = sentTo(step, 'daemon');
         return (stop?.type === 'stop.requested' && stop.signal === step.fact.signal) || 'it is lost';
@@ -172,7 +173,7 @@ export const samples = samplesOf(systemMachine, {
         if (step.from !== 'daemon' || !step.before.running('daemon'))
           return step.after.status === 'active' || 'it ends early';
         if (!step.after.is('Ended')) return 'it lives without a daemon';
-        if (!step.heard('effect.failed'))
+        if (!step.received('effect.failed'))
           return step.after.context.end === step.before.context.end || 'the reason is another one';
         const { end, message } = step.after.context;
         return (end === 'faulted' && message.includes(String(step.fact.message))) || 'it does not say why';
@@ -181,7 +182,7 @@ export const samples = samplesOf(systemMachine, {
     {
       clause: 'D3',
       says: "the daemon's exit reason and message are recorded when it ends",
-      when: (step) => step.heard('daemon.ended'),
+      when: (step) => step.received('daemon.ended'),
       holds: ({ after, fact }) =>
         (after.context.end === fact.end && after.context.message === fact.message) || 'it is forgotten',
     },
@@ -190,9 +191,9 @@ export const samples = samplesOf(systemMachine, {
       says: 'if the responder to liveness probes fails, the failure is logged and the daemon keeps running',
       when: (step) =>
         step.before.is('Watching') &&
-        (step.heard('liveness.lost') || (step.from === 'answerLiveness' && step.heard('effect.failed'))),
+        (step.received('liveness.lost') || (step.from === 'answerLiveness' && step.received('effect.failed'))),
       holds: (step) =>
-        (told(step, 'tellLivenessLost') && sentTo(step, 'daemon').length === 0 && step.after.is('Watching')) ||
+        (ranAction(step, 'tellLivenessLost') && sentTo(step, 'daemon').length === 0 && step.after.is('Watching')) ||
         'it is passed over, or takes something down',
     },
     {
@@ -213,9 +214,11 @@ export const samples = samplesOf(systemMachine, {
     {
       clause: 'T4',
       says: 'if the service for workflow timers fails, that is logged and the daemon keeps serving',
-      when: (step) => step.from === 'timerWriter' && step.heard('effect.failed'),
+      when: (step) => step.from === 'timerWriter' && step.received('effect.failed'),
       holds: (step) =>
-        (told(step, 'tellTimersLost') && step.before.is('Watching.Serving') && step.after.is('Watching.Serving')) ||
+        (ranAction(step, 'tellTimersLost') &&
+          step.before.is('Watching.Serving') &&
+          step.after.is('Watching.Serving')) ||
         'it is not told, or takes something down',
     },
   ],

@@ -27,7 +27,7 @@ export const samples = samplesOf(hostMachine, {
   ],
   answers: { 'part.delivery': endsOf('delivery'), 'part.manager': endsOf('manager') },
   spawned: ['part.delivery', 'part.manager'],
-  clamp: ({ running, serving, end, standsBy, calls }) => ({
+  abstractContext: ({ running, serving, end, standsBy, calls }) => ({
     running,
     serving: serving.toSorted(),
     end,
@@ -37,7 +37,7 @@ export const samples = samplesOf(hostMachine, {
   bounded: {
     'Hosting.Up.Waiting': 'the parts, which serve or end',
   },
-  happy: [
+  happyPath: [
     'Hosting.Up.Waiting',
     'Hosting.Up.Serving',
     'stop.requested → Hosting.Stopping.Releasing',
@@ -51,7 +51,7 @@ export const samples = samplesOf(hostMachine, {
     'Hosting.Up on effect.failed: → Hosting.Stopping.Releasing instead of Hosting.Stopping.Next':
       'in Up, no part has ended yet',
   },
-  promises: [
+  invariants: [
     {
       clause: 'HO1',
       says: 'an embedded manager and its daemon start together',
@@ -62,7 +62,7 @@ export const samples = samplesOf(hostMachine, {
     {
       clause: 'HO2',
       says: 'a host serves exactly while each of its parts has last reported that it serves',
-      when: (step) => step.heard('part.serving', 'part.paused') && step.before.tagged('up'),
+      when: (step) => step.received('part.serving', 'part.paused') && step.before.tagged('up'),
       holds: ({ before: { context }, after, fact }) => {
         const serves = (name) => (name === fact.name ? fact.type === 'part.serving' : context.serving.includes(name));
         return after.tagged('serving') === context.running.every(serves) || 'its tag is wrong';
@@ -71,7 +71,7 @@ export const samples = samplesOf(hostMachine, {
     {
       clause: 'HO3',
       says: 'a stop of a host goes to its first part alone, with the signal',
-      when: (step) => step.heard('stop.requested') && step.before.tagged('up') && step.before.context.calls === 0,
+      when: (step) => step.received('stop.requested') && step.before.tagged('up') && step.before.context.calls === 0,
       holds: (step) =>
         stopsOf(step)
           .map(({ to, event }) => `${to} ${event.signal}`)
@@ -80,7 +80,7 @@ export const samples = samplesOf(hostMachine, {
     {
       clause: 'HO3',
       says: 'when a part has ended or anything has failed, a host stops its next part, and ends after the last one',
-      when: (step) => isActive(step) && step.heard('part.ended', 'effect.failed'),
+      when: (step) => isActive(step) && step.received('part.ended', 'effect.failed'),
       holds: (step) => {
         const gone = step.fact.name ?? step.fact.effect.replace('part.', '');
         const next = step.before.context.running.find((name) => name !== gone);
@@ -94,7 +94,7 @@ export const samples = samplesOf(hostMachine, {
     {
       clause: 'HO4',
       says: 'a host keeps the first failure as the cause of its end',
-      when: (step) => isActive(step) && step.heard('part.ended', 'effect.failed') && step.fact.end !== 'stopped',
+      when: (step) => isActive(step) && step.received('part.ended', 'effect.failed') && step.fact.end !== 'stopped',
       holds: ({ before, after, fact }) =>
         after.context.message === (before.context.end === 'stopped' ? fact : before.context).message ||
         'it has another',
@@ -108,14 +108,14 @@ export const samples = samplesOf(hostMachine, {
     {
       clause: 'HO6',
       says: 'a host counts the calls that have begun and not ended',
-      when: (step) => step.heard('call.began', 'call.ended') && step.before.tagged('up'),
+      when: (step) => step.received('call.began', 'call.ended') && step.before.tagged('up'),
       holds: ({ before, after, fact }) =>
         after.context.calls - before.context.calls === (fact.type === 'call.began' ? 1 : -1) || 'it does not',
     },
     {
       clause: 'HO6',
       says: 'a host with a begun call stops no part yet, and takes no further call',
-      when: (step) => step.heard('stop.requested') && step.before.tagged('up') && step.before.context.calls > 0,
+      when: (step) => step.received('stop.requested') && step.before.tagged('up') && step.before.context.calls > 0,
       holds: (step) =>
         (stopsOf(step).length === 0 && !step.after.tagged('up') && step.armed('callsLimit')) || 'it does otherwise',
     },
@@ -123,7 +123,7 @@ export const samples = samplesOf(hostMachine, {
       clause: 'HO6',
       says: 'the first part is stopped when the last call has ended, or the time for them is over',
       when: (step) =>
-        step.before.is('Hosting.Stopping.Draining') && (step.heard('call.ended') || step.elapsed === 'callsLimit'),
+        step.before.is('Hosting.Stopping.Draining') && (step.received('call.ended') || step.elapsed === 'callsLimit'),
       holds: (step) =>
         stopsOf(step).length === (step.elapsed === 'callsLimit' || step.before.context.calls === 1 ? 1 : 0) ||
         'it does otherwise',
@@ -131,7 +131,7 @@ export const samples = samplesOf(hostMachine, {
     {
       clause: 'HO7',
       says: 'a host takes its manager for a standby from that report until the manager pauses',
-      when: (step) => step.heard('part.standby', 'part.paused') && step.before.tagged('up'),
+      when: (step) => step.received('part.standby', 'part.paused') && step.before.tagged('up'),
       holds: ({ before, after, fact }) =>
         after.context.standsBy === (fact.name === 'manager' ? fact.type === 'part.standby' : before.context.standsBy) ||
         'it does not',

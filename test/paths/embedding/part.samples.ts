@@ -3,7 +3,7 @@ import { named, samplesOf } from '../../support/paths/samples.ts';
 
 const ended = (outlook, end) => named(outlook, { type: 'run.ended', outlook, end, message: `why: ${end}`, help: '' });
 const isUnaskedEnd = (step) =>
-  step.heard('run.ended', 'effect.failed') &&
+  step.received('run.ended', 'effect.failed') &&
   ['Signing', 'Running.Waiting', 'Running.StandingBy', 'Running.Serving'].some((state) => step.before.is(state));
 const endOf = (state) => (state.is('Ended') ? state.context : undefined);
 const outlookOf = ({ fact }) => fact.outlook ?? 'unclear';
@@ -27,14 +27,19 @@ export const samples = samplesOf(partMachine, {
     { type: 'stop.requested', signal: 'SIGTERM' },
   ],
   answers: { signCredentials: [{ type: 'credentials.ready' }, ended('lasting', 'refused')] },
-  clamp: ({ name, restarts, unclear, failures }) => ({ name, restarts, unclear, failures: Math.min(failures, 6) }),
+  abstractContext: ({ name, restarts, unclear, failures }) => ({
+    name,
+    restarts,
+    unclear,
+    failures: Math.min(failures, 6),
+  }),
   bounded: {
     'Running.StandingBy': 'the other manager, whose lease it waits for',
     'Running.Waiting': 'the run, which serves or ends',
     'Running.Stopping': 'the run, whose stop has time limits',
   },
-  happy: ['Signing', 'Running.Waiting', 'Running.Serving', 'Running.Stopping', 'Ended'],
-  promises: [
+  happyPath: ['Signing', 'Running.Waiting', 'Running.Serving', 'Running.Stopping', 'Ended'],
+  invariants: [
     {
       clause: 'PT1',
       says: 'each start of an embedded daemon begins with signing its credentials, and a manager starts at once',
@@ -45,7 +50,7 @@ export const samples = samplesOf(partMachine, {
     {
       clause: 'PT1',
       says: 'an embedded daemon starts once its credentials are ready',
-      when: (step) => step.heard('credentials.ready'),
+      when: (step) => step.received('credentials.ready'),
       holds: (step) => step.started('runPart')?.name === 'delivery' || 'it does not start',
     },
     {
@@ -75,7 +80,7 @@ export const samples = samplesOf(partMachine, {
     {
       clause: 'PT4',
       says: 'a stop is passed on to the running daemon or manager, and waits for it; between runs it ends the part at once',
-      when: (step) => step.heard('stop.requested') && step.before.status === 'active',
+      when: (step) => step.received('stop.requested') && step.before.status === 'active',
       holds: ({ before, after, effects }) => {
         if (!before.is('Running')) return endOf(after)?.end === 'stopped' || 'it goes on';
         const isTold = effects.some(({ to, event }) => to === 'runPart' && event.signal === 'SIGTERM');
@@ -85,19 +90,20 @@ export const samples = samplesOf(partMachine, {
     {
       clause: 'PT4',
       says: 'an embedded part that was asked to stop is never started again',
-      when: (step) => step.heard('run.ended', 'effect.failed') && step.before.is('Running.Stopping'),
+      when: (step) => step.received('run.ended', 'effect.failed') && step.before.is('Running.Stopping'),
       holds: (step) => endOf(step.after)?.message === step.fact.message || 'it goes on',
     },
     {
       clause: 'PT5',
       says: 'an embedded manager reports when it stands by',
-      when: (step) => step.heard('run.standby') && step.before.is('Running.Waiting'),
+      when: (step) => step.received('run.standby') && step.before.is('Running.Waiting'),
       holds: ({ reported }) => !!reported('part.standby') || 'it does not',
     },
     {
       clause: 'PT5',
       says: 'an embedded manager reports when it ceases to stand by',
-      when: (step) => step.heard('run.paused', 'run.ended', 'stop.requested') && step.before.is('Running.StandingBy'),
+      when: (step) =>
+        step.received('run.paused', 'run.ended', 'stop.requested') && step.before.is('Running.StandingBy'),
       holds: ({ reported }) =>
         (!!reported('part.paused') && !reported('part.serving') && !reported('part.standby')) || 'it does not',
     },
@@ -105,7 +111,7 @@ export const samples = samplesOf(partMachine, {
       clause: 'PT5',
       says: 'an embedded part reports when it serves, and forgets its failures then',
       when: (step) =>
-        step.heard('run.serving') && (step.before.is('Running.Waiting') || step.before.is('Running.StandingBy')),
+        step.received('run.serving') && (step.before.is('Running.Waiting') || step.before.is('Running.StandingBy')),
       holds: ({ after, reported }) =>
         (after.tagged('serving') &&
           !!reported('part.serving') &&
@@ -115,7 +121,7 @@ export const samples = samplesOf(partMachine, {
     {
       clause: 'PT5',
       says: 'an embedded part reports when it ceases to serve',
-      when: (step) => step.heard('run.paused', 'run.ended', 'stop.requested') && step.before.tagged('serving'),
+      when: (step) => step.received('run.paused', 'run.ended', 'stop.requested') && step.before.tagged('serving'),
       holds: ({ after, reported }) => (!after.tagged('serving') && !!reported('part.paused')) || 'it does not',
     },
   ],

@@ -3,7 +3,7 @@ import { samplesOf } from '../../support/paths/samples.ts';
 
 const troubles = [{ type: 'mesh.away' }, { type: 'mesh.refused' }];
 const reaching = [{ type: 'mesh.reached' }, ...troubles];
-const did = (step, name) => step.effects.some(({ action }) => action === name);
+const ranAction = (step, name) => step.effects.some(({ action }) => action === name);
 const isAway = (seen) => seen.is('Running.Away');
 
 export const samples = samplesOf(historyFollowMachine, {
@@ -15,9 +15,9 @@ export const samples = samplesOf(historyFollowMachine, {
     findPlace: reaching,
     findPlaceAgain: reaching,
   },
-  clamp: () => ({}),
-  happy: ['Running.Starting', 'Running.Following.Reading', 'Running.Following.Waiting'],
-  promises: [
+  abstractContext: () => ({}),
+  happyPath: ['Running.Starting', 'Running.Following.Reading', 'Running.Following.Waiting'],
+  invariants: [
     {
       clause: 'HF1',
       says: 'it begins with the posts that are there',
@@ -27,26 +27,27 @@ export const samples = samplesOf(historyFollowMachine, {
     {
       clause: 'HF1',
       says: 'a failure before the first posts are shown ends it',
-      when: (step) => step.from === 'showHistory' && !step.heard('mesh.reached'),
+      when: (step) => step.from === 'showHistory' && !step.received('mesh.reached'),
       holds: (step) => step.after.is('Failed') || 'a wrong channel or a stopped mesh is not reported',
     },
     {
       clause: 'HF2',
       says: 'it reads on once it is connected, after a page that is not the last, and after a pause',
       when: (step) =>
-        step.heard('mesh.reached', 'page.printed') || (step.elapsed === 'poll' && step.before.is('Running.Following')),
+        step.received('mesh.reached', 'page.printed') ||
+        (step.elapsed === 'poll' && step.before.is('Running.Following')),
       holds: (step) => step.started('printPage') !== undefined || 'a post is not printed',
     },
     {
       clause: 'HF2',
       says: 'it pauses at the end of the history',
-      when: (step) => step.heard('history.ended'),
+      when: (step) => step.received('history.ended'),
       holds: (step) => (step.armed('poll') && !step.after.running('printPage')) || 'it asks without a pause',
     },
     {
       clause: 'HF3',
       says: 'each sign of an outage begins a pause, and the time in which refusals are passed over',
-      when: (step) => step.heard('mesh.away') && step.from !== 'showHistory',
+      when: (step) => step.received('mesh.away') && step.from !== 'showHistory',
       holds: (step) => (step.armed('poll') && step.armed('settle')) || 'it ends, or asks without a pause',
     },
     {
@@ -58,7 +59,7 @@ export const samples = samplesOf(historyFollowMachine, {
     {
       clause: 'HF4',
       says: 'a refusal soon after an outage is tried again, and does not prolong that time',
-      when: (step) => step.heard('mesh.refused') && step.from === 'findPlace',
+      when: (step) => step.received('mesh.refused') && step.from === 'findPlace',
       holds: (step) => (step.armed('poll') && !step.armed('settle')) || 'a restore ends it, or a retirement does not',
     },
     {
@@ -70,25 +71,25 @@ export const samples = samplesOf(historyFollowMachine, {
     {
       clause: 'HF4',
       says: 'any other refusal, and any fault, ends it',
-      when: (step) => step.heard('effect.failed') || (step.heard('mesh.refused') && step.from !== 'findPlace'),
+      when: (step) => step.received('effect.failed') || (step.received('mesh.refused') && step.from !== 'findPlace'),
       holds: (step) => step.after.is('Failed') || 'the error is not reported',
     },
     {
       clause: 'HF5',
       says: 'it says so when an outage begins, and at no other time',
-      when: (step) => did(step, 'tellAway') || isAway(step.after) > isAway(step.before),
-      holds: (step) => (did(step, 'tellAway') && !isAway(step.before)) || 'it is silent, or repeats itself',
+      when: (step) => ranAction(step, 'tellAway') || isAway(step.after) > isAway(step.before),
+      holds: (step) => (ranAction(step, 'tellAway') && !isAway(step.before)) || 'it is silent, or repeats itself',
     },
     {
       clause: 'HF5',
       says: 'it says so when the mesh is back',
-      when: (step) => isAway(step.before) && step.heard('mesh.reached'),
-      holds: (step) => did(step, 'tellBack') || 'it is silent',
+      when: (step) => isAway(step.before) && step.received('mesh.reached'),
+      holds: (step) => ranAction(step, 'tellBack') || 'it is silent',
     },
     {
       clause: 'HF6',
       says: 'a stop ends it without an error',
-      when: (step) => step.before.is('Running') && step.heard('stop.requested'),
+      when: (step) => step.before.is('Running') && step.received('stop.requested'),
       holds: (step) => step.after.is('Stopped') || 'it goes on',
     },
   ],

@@ -1,4 +1,4 @@
-import { provesPaths } from '../../support/paths/prove.ts';
+import { testPaths } from '../../support/paths/suite.ts';
 import { samples } from './history-follow.samples.ts';
 
-provesPaths('history-follow', samples);
+testPaths('history-follow', samples);

@@ -1,6 +1,6 @@
 import { doorMachine } from '../../../src/machines/inspector/door.machine.ts';
 import { samplesOf } from '../../support/paths/samples.ts';
-import type { Step } from '../../support/paths/seen.ts';
+import type { Step } from '../../support/paths/step.ts';
 
 const acted = ({ effects }: Pick<Step<unknown>, 'effects'>, name: string) =>
   effects.some((effect) => effect.kind === 'act' && effect.action === name);
@@ -15,14 +15,14 @@ export const samples = samplesOf(doorMachine, {
     { type: 'stop.requested' },
   ],
   answers: {},
-  clamp: ({ failures, why }) => ({ failures: Math.min(failures, 4), why }),
+  abstractContext: ({ failures, why }) => ({ failures: Math.min(failures, 4), why }),
   goals: ['Keeping.Open'],
   bounded: {
     'Keeping.Opening': 'the effect, which opens the door or is refused',
     'Keeping.Open': 'the effect, which says when the door is lost',
   },
-  happy: ['Keeping.Opening', 'Keeping.Open', 'stop.requested → Closed'],
-  promises: [
+  happyPath: ['Keeping.Opening', 'Keeping.Open', 'stop.requested → Closed'],
+  invariants: [
     {
       clause: 'I1',
       says: 'the inspector or metrics server tries to open its port as soon as it starts',
@@ -32,7 +32,7 @@ export const samples = samplesOf(doorMachine, {
     {
       clause: 'I1',
       says: 'an inspector or metrics port that cannot be opened, or closes unexpectedly, is retried after a backoff',
-      when: (step) => step.before.is('Keeping') && step.heard('door.refused', 'door.lost', 'effect.failed'),
+      when: (step) => step.before.is('Keeping') && step.received('door.refused', 'door.lost', 'effect.failed'),
       holds: ({ after, before, armed, stopped }) => {
         if (!after.is('BackingOff') || !armed('backOff')) return 'it is not tried again';
         if (!stopped('keepDoor')) return 'the old one is still being kept';
@@ -48,7 +48,7 @@ export const samples = samplesOf(doorMachine, {
     {
       clause: 'I1',
       says: 'opening the inspector or metrics port is logged and resets the failure count',
-      when: (step) => step.before.is('Keeping.Opening') && step.heard('door.opened'),
+      when: (step) => step.before.is('Keeping.Opening') && step.received('door.opened'),
       holds: (step) =>
         (step.after.is('Keeping.Open') && step.after.context.failures === 0 && acted(step, 'tellOpened')) ||
         'it does not',
@@ -62,14 +62,14 @@ export const samples = samplesOf(doorMachine, {
     {
       clause: 'I2',
       says: 'a failure to open the inspector or metrics port is logged once, and again only if the reason changes',
-      when: (step) => step.before.is('Keeping') && step.heard('door.refused', 'door.lost'),
+      when: (step) => step.before.is('Keeping') && step.received('door.refused', 'door.lost'),
       holds: (step) =>
         acted(step, 'tellRefused') === (step.fact.why !== step.before.context.why) || 'it is told wrongly',
     },
     {
       clause: 'I3',
       says: 'after a stop request, nothing listens on the inspector or metrics port',
-      when: (step) => step.heard('stop.requested') && step.before.status === 'active',
+      when: (step) => step.received('stop.requested') && step.before.status === 'active',
       holds: ({ after }) => (after.is('Closed') && !after.running('keepDoor')) || 'it goes on',
     },
     {

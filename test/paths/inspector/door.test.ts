@@ -1,4 +1,4 @@
-import { provesPaths } from '../../support/paths/prove.ts';
+import { testPaths } from '../../support/paths/suite.ts';
 import { samples } from './door.samples.ts';
 
-provesPaths('door', samples);
+testPaths('door', samples);

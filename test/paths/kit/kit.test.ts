@@ -1,26 +1,27 @@
 import { describe, expect, it } from 'vitest';
 import { type AnyEventObject, type AnyStateMachine, assign, createMachine } from 'xstate';
 import {
-  broken,
+  crashes,
   deadEnds,
-  deaths,
+  exceededLimit,
   faultsOf,
-  hidden,
-  misnamed,
-  unfinished,
-  unhappy,
-  unreached,
-  unsampled,
+  missingSamples,
+  unknownNames,
+  unreachable,
+  unsoundAbstraction,
+  violations,
 } from '../../support/paths/checks.ts';
 import { PathClock } from '../../support/paths/clock.ts';
-import { explore } from '../../support/paths/explore.ts';
 import { goldenTable } from '../../support/paths/golden.ts';
-import { judge } from '../../support/paths/judge.ts';
-import { differences, routesOver } from '../../support/paths/live.ts';
+import { explore } from '../../support/paths/graph.ts';
+import { replay } from '../../support/paths/live.ts';
 import { mutantsOf } from '../../support/paths/mutants.ts';
+import { testMutant } from '../../support/paths/mutation-test.ts';
+import { happyPath, pathsOverEveryTransition, pathToEachState } from '../../support/paths/paths.ts';
 import { notJson, unrestorable, unsaveable } from '../../support/paths/restore.ts';
 import type { AnySamples } from '../../support/paths/samples.ts';
-import type { Step } from '../../support/paths/seen.ts';
+import type { Step } from '../../support/paths/step.ts';
+import { happyPathTitle } from '../../support/paths/titles.ts';
 import { switchboardMachine } from './switchboard.machine.ts';
 import { samples } from './switchboard.samples.ts';
 
@@ -41,8 +42,8 @@ const stateOf = (config: Config, name: string): Record<string, unknown> & { on: 
   return state as Record<string, unknown> & { on: Record<string, unknown> };
 };
 
-const only = (faults: readonly string[]) => faults.join('\n');
-const promise = (when: boolean, verdict: true | string) => ({
+const asText = (faults: readonly string[]) => faults.join('\n');
+const invariant = (when: boolean, verdict: true | string) => ({
   clause: 'X1',
   says: 'as it should be',
   when: () => when,
@@ -53,41 +54,57 @@ describe('the path test kit on a correct example machine', () => {
   const whole = explore(switchboardMachine, samples);
 
   it('the path test kit reports no fault for a correct machine', () => {
-    expect(only([...unsampled(whole), ...misnamed(whole), ...unhappy(whole), ...faultsOf(whole)])).toBe('');
+    expect([...missingSamples(whole), ...unknownNames(whole), ...faultsOf(whole)]).toEqual([]);
   });
 
   it('the path test kit correctly predicts the steps of a real run in which child actors are spawned, replaced and stopped', () => {
-    const routes = routesOver(whole);
-    expect(only(routes.flatMap((route) => differences(whole, route)))).toBe('');
-    const fired = new Set(routes.flatMap(({ shots }) => shots.map(({ label }) => label)));
+    const paths = pathsOverEveryTransition(whole);
+    expect(paths.flatMap((path) => replay(whole, path))).toEqual([]);
+    const fired = new Set(paths.flatMap(({ steps }) => steps.slice(1).map(({ event }) => whole.serializeEvent(event))));
     for (const label of ['operator.relieved', 'line.a fails', 'after patience in Dialing', 'dial fails']) {
       expect(fired).toContain(label);
     }
   });
 
+  it('the path test kit titles a path by its states, and has one to each state, also to one that is left at once', () => {
+    expect(happyPathTitle(whole)).toBe('Dialing → Open');
+    expect(
+      pathToEachState(whole)
+        .map(({ title }) => title)
+        .sort(),
+    ).toEqual([
+      'Dialing',
+      'Dialing → Open',
+      'Dialing → Pausing',
+      'Dialing → Pausing → Dialing → Pausing → Dialing → GivenUp',
+      'Dialing → Refused',
+      'Dialing → Stopped',
+    ]);
+  });
+
   it("the path test kit finds that the example machine's snapshots are plain JSON and survive saving and restoring", () => {
-    expect(only([...notJson(whole), ...unsaveable(whole)])).toBe('');
+    expect([...notJson(whole), ...unsaveable(whole)]).toEqual([]);
   });
 
   it('the path test kit detects every mutant of its example machine', () => {
     const golden = goldenTable('switchboard', whole);
-    const verdicts = mutantsOf(switchboardMachine, {}).map((mutant) => judge(mutant, samples, golden));
-    expect(verdicts.length).toBeGreaterThan(50);
-    expect(verdicts.filter(({ fate }) => fate === 'survived').map(({ mutant }) => mutant)).toEqual([]);
+    const results = mutantsOf(switchboardMachine, {}).map((mutant) => testMutant(mutant, samples, golden));
+    expect(results.length).toBeGreaterThan(50);
+    expect(results.filter(({ status }) => status === 'survived').map(({ mutant }) => mutant)).toEqual([]);
   });
 });
 
 describe('the path test kit on faulty machines', () => {
   const faults = (machine: AnyStateMachine, check: (e: ReturnType<typeof explore>) => string[], given = samples) =>
-    only(check(explore(machine, given)));
+    asText(check(explore(machine, given)));
 
   it('the path test kit reports an event without a sample', () => {
     const events = samples.events.filter((sample) => (sample as AnyEventObject).type !== 'trunk.down');
-    expect(faults(switchboardMachine, unsampled, { ...samples, events })).toBe('no sample for trunk.down');
+    expect(faults(switchboardMachine, missingSamples, { ...samples, events })).toBe('no sample for trunk.down');
   });
 
   it('the path test kit reports a test setup whose sample events or results are missing, or name a child that does not exist', () => {
-    expect(faults(switchboardMachine, unsampled, { ...samples, answers: { dail: [{ type: 'trunk.up' }] } })).toBe(
+    expect(faults(switchboardMachine, missingSamples, { ...samples, answers: { dail: [{ type: 'trunk.up' }] } })).toBe(
       [
         'no sample for trunk.refused',
         'no sample for done dial',
@@ -100,28 +117,28 @@ describe('the path test kit on faulty machines', () => {
     const machine = changed((config) => {
       stateOf(config, 'Open').invoke = { src: 'listen' };
     });
-    expect(faults(machine, unsampled)).toContain('has no id of its own');
-    expect(faults(machine, unsampled)).toContain('has no onError');
+    expect(faults(machine, missingSamples)).toContain('has no id of its own');
+    expect(faults(machine, missingSamples)).toContain('has no onError');
   });
 
   it('the path test kit reports a state that is never reached and a transition that is never taken', () => {
     const machine = changed((config) => {
       config.states.Lost = { on: { 'trunk.up': 'Open' } };
     });
-    expect(faults(machine, unreached)).toBe('the state Lost is never reached\nnever taken: Lost on trunk.up → Open');
+    expect(faults(machine, unreachable)).toBe('the state Lost is never reached\nnever taken: Lost on trunk.up → Open');
   });
 
   it('the path test kit reports an eventless transition that is never taken', () => {
     const machine = changed((config) => {
       stateOf(config, 'Refused').always = [{ guard: 'isExhausted', target: 'GivenUp' }, 'Pausing', 'Dialing'];
     });
-    expect(faults(machine, unreached)).toBe('never taken: Refused on always #3 → Dialing');
+    expect(faults(machine, unreachable)).toBe('never taken: Refused on always #3 → Dialing');
   });
 
   it('the path test kit reports a test setup that wrongly lists a transition as never taken', () => {
     const untaken = { 'Dialing on trunk.up → Open': 'why not', 'Dialing on nothing → Open': 'why not' };
-    expect(faults(switchboardMachine, unreached, { ...samples, untaken })).toContain('taken, though the samples say');
-    expect(faults(switchboardMachine, misnamed, { ...samples, untaken })).toContain('"Dialing on nothing → Open"');
+    expect(faults(switchboardMachine, unreachable, { ...samples, untaken })).toContain('taken, though the samples say');
+    expect(faults(switchboardMachine, unknownNames, { ...samples, untaken })).toContain('"Dialing on nothing → Open"');
   });
 
   it('the path test kit reports a dead end, and a state that can wait forever', () => {
@@ -147,46 +164,55 @@ describe('the path test kit on faulty machines', () => {
 
   it('the path test kit reports a rule that the machine violates, and a rule whose condition never occurs', () => {
     const machine = switchboardMachine;
-    expect(faults(machine, (e) => broken(e, promise(true, 'it is not')))).toContain(
+    expect(faults(machine, (e) => violations(e, invariant(true, 'it is not')))).toContain(
       'X1 as it should be: it is not\n    at [empty]',
     );
-    expect(faults(machine, (e) => broken(e, promise(false, true)))).toBe('X1 as it should be: never exercised');
-    expect(faults(machine, (e) => broken(e, promise(true, true)))).toBe('');
+    expect(faults(machine, (e) => violations(e, invariant(false, true)))).toBe('X1 as it should be: never exercised');
+    expect(faults(machine, (e) => violations(e, invariant(true, true)))).toBe('');
   });
 
-  it('the path test kit reports a promise about a state that does not exist', () => {
+  it('the path test kit reports an invariant about a state that does not exist', () => {
     const holds = ({ after }: Step<never>) => after.is('Nowhere') || 'elsewhere';
-    const about = { ...promise(true, true), holds };
-    expect(() => faults(switchboardMachine, (e) => broken(e, about))).toThrow('no state "Nowhere"');
+    const about = { ...invariant(true, true), holds };
+    expect(() => faults(switchboardMachine, (e) => violations(e, about))).toThrow('no state "Nowhere"');
   });
 
   it("the path test kit reports a machine that crashes on a child's late failure, and names the fix", () => {
     const machine = changed((config) => {
       config.on = {};
     });
-    expect(faults(machine, deaths)).toContain('spread `ignoreLateErrors`');
+    expect(faults(machine, crashes)).toContain('spread `ignoreLateErrors`');
   });
 
   it('the path test kit reports an unhandled failure of a spawned child', () => {
     const machine = changed((config) => {
       delete stateOf(config, 'Open').on['xstate.error.actor.line.*'];
     });
-    expect(faults(machine, deaths)).toContain('a failure is not answered');
+    expect(faults(machine, crashes)).toContain('a failure is not answered');
   });
 
   it('the path test kit fails at its step limit when a context grows without bound', () => {
     const machine = changed((config) => {
       stateOf(config, 'Refused').always = 'Pausing';
     });
-    const endless = { ...samples, limit: 3_000, clamp: ({ refusals }: { refusals: number }) => ({ refusals }) };
-    expect(faults(machine, unfinished, endless as unknown as AnySamples)).toContain('the limit was hit');
+    const endless = {
+      ...samples,
+      limit: 3_000,
+      abstractContext: ({ refusals }: { refusals: number }) => ({ refusals }),
+    };
+    expect(faults(machine, exceededLimit, endless as unknown as AnySamples)).toContain('the limit was hit');
     expect(explore(machine, endless as unknown as AnySamples).limitHit).toBe(true);
   });
 
   it('the path test kit reports a test setup that ignores a context value on which a guard depends', () => {
-    expect(faults(switchboardMachine, hidden)).toBe('');
-    const blind = { ...samples, clamp: ({ callers }: { callers: string[] }) => ({ callers: [...callers].sort() }) };
-    expect(faults(switchboardMachine, hidden, blind as unknown as AnySamples)).toContain('the clamp hides');
+    expect(faults(switchboardMachine, unsoundAbstraction)).toBe('');
+    const blind = {
+      ...samples,
+      abstractContext: ({ callers }: { callers: string[] }) => ({ callers: [...callers].sort() }),
+    };
+    expect(faults(switchboardMachine, unsoundAbstraction, blind as unknown as AnySamples)).toContain(
+      'abstractContext hides',
+    );
   });
 
   it('the path test kit reports an impure machine, whose running actor differs from the prediction', () => {
@@ -200,14 +226,16 @@ describe('the path test kit on faulty machines', () => {
       },
     });
     const impure = explore(machine, samples);
-    expect(only(routesOver(impure).flatMap((route) => differences(impure, route)))).toContain('context after');
+    expect(asText(pathsOverEveryTransition(impure).flatMap((path) => replay(impure, path)))).toContain('context after');
   });
 
   it('the path test kit reports a declared happy path that the machine cannot take', () => {
-    expect(faults(switchboardMachine, unhappy, { ...samples, happy: ['Dialing', 'GivenUp'] })).toBe('');
-    expect(faults(switchboardMachine, unhappy, { ...samples, happy: ['Dialing', 'Stopped', 'Open'] })).toContain(
-      'from Stopped to Open, but no step does',
-    );
+    const through = (...states: string[]) => happyPath(explore(switchboardMachine, { ...samples, happyPath: states }));
+    expect(through('Dialing', 'Pausing', 'Dialing', 'Open').weight).toBe(3);
+    expect(() => through('Open')).toThrow('does not begin where the machine does');
+    expect(() => through('Dialing', 'Stopped', 'Open')).toThrow('from Stopped to Open, but no step does');
+    // Each of these steps exists, but only the third refusal leads to GivenUp.
+    expect(() => through('Dialing', 'GivenUp')).toThrow('from Dialing to GivenUp, but no step does');
   });
 
   it('the path test kit reports timers and eventless transitions in a machine that is meant to be restored from a snapshot', () => {

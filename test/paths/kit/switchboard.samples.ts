@@ -1,14 +1,14 @@
 import type { ContextFrom } from 'xstate';
-import { type PathPromise, samplesOf } from '../../support/paths/samples.ts';
+import { type Invariant, samplesOf } from '../../support/paths/samples.ts';
 import { switchboardMachine } from './switchboard.machine.ts';
 
 type Context = ContextFrom<typeof switchboardMachine>;
 
-export const promises: readonly PathPromise<Context>[] = [
+export const invariants: readonly Invariant<Context>[] = [
   {
     clause: 'S1',
     says: 'a caller has one line, however often it calls',
-    when: (step) => step.heard('call.opened') && step.before.is('Open'),
+    when: (step) => step.received('call.opened') && step.before.is('Open'),
     holds: ({ before, fact, started }) =>
       (started(`line.${fact.caller}`) === undefined) === before.context.callers.includes(fact.caller) ||
       'two lines or none',
@@ -17,7 +17,7 @@ export const promises: readonly PathPromise<Context>[] = [
     clause: 'S2',
     says: 'a line that ends or fails is forgotten',
     when: (step) =>
-      step.heard('line.ended') || (step.from?.startsWith('line.') === true && step.heard('effect.failed')),
+      step.received('line.ended') || (step.from?.startsWith('line.') === true && step.received('effect.failed')),
     holds: ({ after, fact }) => {
       const caller = fact.caller ?? String(fact.effect).slice('line.'.length);
       return (!after.context.callers.includes(caller) && !after.running(`line.${caller}`)) || 'it is still there';
@@ -32,7 +32,7 @@ export const promises: readonly PathPromise<Context>[] = [
   {
     clause: 'S4',
     says: 'a new operator takes the old one’s place',
-    when: (step) => step.heard('operator.relieved') && step.before.is('Open'),
+    when: (step) => step.received('operator.relieved') && step.before.is('Open'),
     holds: (step) => (step.stopped('operator') && step.after.running('operator')) || 'nobody sits there',
   },
 ];
@@ -50,7 +50,7 @@ export const samples = samplesOf(switchboardMachine, {
   ],
   answers: { dial: [{ type: 'trunk.up' }, { type: 'trunk.refused' }] },
   spawned: ['line.a', 'line.b', 'operator'],
-  clamp: ({ callers, refusals }) => ({ callers: [...callers].sort(), refusals: Math.min(refusals, 3) }),
-  happy: ['Dialing', 'Open'],
-  promises,
+  abstractContext: ({ callers, refusals }) => ({ callers: [...callers].sort(), refusals: Math.min(refusals, 3) }),
+  happyPath: ['Dialing', 'Open'],
+  invariants,
 });

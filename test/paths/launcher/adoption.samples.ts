@@ -18,26 +18,26 @@ export const samples = samplesOf(adoptionMachine, {
     readWorkspace: Object.keys(FIRST_WRITE).map((state) => ({ type: 'workspace.read', state })),
     ...Object.fromEntries(['askServers', ...Object.values(FIRST_WRITE), ...LATER].map((effect) => [effect, done])),
   },
-  clamp: ({ state }) => ({ state }),
-  happy: ['Reading', 'Asking', 'Unpacking', 'Merging', 'Updating', 'Recording', 'Adopted'],
-  promises: [
+  abstractContext: ({ state }) => ({ state }),
+  happyPath: ['Reading', 'Asking', 'Unpacking', 'Merging', 'Updating', 'Recording', 'Adopted'],
+  invariants: [
     {
       clause: 'AD1',
       says: '"cotal adopt" asks the servers whether they have the space before it writes to the workspace',
-      when: (step) => step.heard('workspace.read'),
+      when: (step) => step.received('workspace.read'),
       holds: (step) =>
         (step.started('askServers') !== undefined && step.after.context.state === step.fact.state) || 'they are not',
     },
     {
       clause: 'AD2',
       says: '"cotal adopt" unpacks the backup\'s keys into an empty or half-restored workspace, but not over a workspace\'s own keys',
-      when: (step) => step.from === 'askServers' && step.heard('step.done'),
+      when: (step) => step.from === 'askServers' && step.received('step.done'),
       holds: (step) => step.started(FIRST_WRITE[step.before.context.state]) !== undefined || 'another step follows',
     },
     {
       clause: 'AD3',
       says: '"cotal adopt" copies the servers\' revocations into the workspace as soon as that has keys and settings',
-      when: (step) => String(step.from) in BEFORE_MERGE && step.heard('step.done'),
+      when: (step) => String(step.from) in BEFORE_MERGE && step.received('step.done'),
       holds: (step) => step.started(BEFORE_MERGE[step.from]) !== undefined || `after ${step.from}`,
     },
     ...inOrder('AD3', LATER, WORDS),

@@ -1,4 +1,4 @@
-import { provesPaths } from '../../support/paths/prove.ts';
+import { testPaths } from '../../support/paths/suite.ts';
 import { samples } from './adoption.samples.ts';
 
-provesPaths('adoption', samples);
+testPaths('adoption', samples);

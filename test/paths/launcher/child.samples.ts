@@ -1,6 +1,6 @@
 import { childMachine } from '../../../src/machines/launcher/child.machine.ts';
 import { named, samplesOf } from '../../support/paths/samples.ts';
-import { promises } from './child.promises.ts';
+import { invariants } from './child.invariants.ts';
 
 const stopEnded = { type: 'stop.ended', target: 'delivery', pid: 77, message: 'it is there' } as const;
 
@@ -38,9 +38,9 @@ export const samples = samplesOf(childMachine, {
       named('failed', { ...stopEnded, end: 'failed' }),
     ],
   },
-  clamp: ({ code, signal, isOwn }) => ({ code, signal, isOwn }),
+  abstractContext: ({ code, signal, isOwn }) => ({ code, signal, isOwn }),
   goals: ['Running.Unbound', 'Running.Left', 'Restarting.Proving.Overdue'],
-  happy: ['Launching.Looking', 'Launching.Spawning', 'Launching.Proving', 'Running.Serving'],
+  happyPath: ['Launching.Looking', 'Launching.Spawning', 'Launching.Proving', 'Running.Serving'],
   equivalent: { 'Running: begins in Unbound instead of Serving': 'every way into Running names the state below it' },
-  promises,
+  invariants,
 });

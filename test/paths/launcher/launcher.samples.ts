@@ -1,6 +1,6 @@
 import { launcherMachine } from '../../../src/machines/launcher/launcher.machine.ts';
 import { named, samplesOf } from '../../support/paths/samples.ts';
-import { promises } from './launcher.promises.ts';
+import { invariants } from './launcher.invariants.ts';
 
 const refusal = {
   type: 'up.refused',
@@ -54,13 +54,13 @@ export const samples = samplesOf(launcherMachine, {
   },
   spawned: ['child.delivery', 'child.manager'],
   /** Once it is known how it ends, what was launched is no question any more: what is to be stopped is. */
-  clamp: ({ isForeground, standby, children, standing, ours, targets, end }) => ({
+  abstractContext: ({ isForeground, standby, children, standing, ours, targets, end }) => ({
     isForeground,
     standby,
     ...(end === 'launched' ? { children: children.length, standing, ours: [...ours].sort() } : { targets, end }),
   }),
   goals: ['Running.Up'],
-  happy: [
+  happyPath: [
     'Preparing.Locking',
     'Preparing.Planning',
     'Preparing.FindingBroker',
@@ -71,5 +71,5 @@ export const samples = samplesOf(launcherMachine, {
     'Running.Launching.Waiting',
     'Running.Up.Healthy',
   ],
-  promises,
+  invariants,
 });

@@ -34,19 +34,28 @@ export const samples = samplesOf(rebuildMachine, {
     ],
     ...Object.fromEntries(STEPS.map((effect) => [effect, done])),
   },
-  clamp: ({ lost }) => ({ lost: lost.join() }),
-  happy: ['Surveying', 'Confirming', 'Recording', 'Stopping', 'Creating', 'RestoringConsumers', 'Finishing', 'Rebuilt'],
-  promises: [
+  abstractContext: ({ lost }) => ({ lost: lost.join() }),
+  happyPath: [
+    'Surveying',
+    'Confirming',
+    'Recording',
+    'Stopping',
+    'Creating',
+    'RestoringConsumers',
+    'Finishing',
+    'Rebuilt',
+  ],
+  invariants: [
     {
       clause: 'RB1',
       says: 'if the store has lost no data, "cotal up" skips the rebuild and only creates streams and buckets that do not exist yet',
-      when: (step) => step.heard('store.whole'),
+      when: (step) => step.received('store.whole'),
       holds: (step) => step.started('complete') !== undefined || 'it is not',
     },
     {
       clause: 'RB2',
       says: 'if a stream or bucket looks lost, the rebuild first checks that it is really gone',
-      when: (step) => step.heard('store.damaged'),
+      when: (step) => step.received('store.damaged'),
       holds: (step) =>
         (step.started('confirmLoss') !== undefined && String(step.after.context.lost) === String(step.fact.lost)) ||
         'it is not',
@@ -55,7 +64,7 @@ export const samples = samplesOf(rebuildMachine, {
     {
       clause: 'RB3',
       says: "lost streams and buckets are refilled in a fixed order, before the members' consumers are restored",
-      when: (step) => step.heard('step.done') && ['create', ...Object.values(REFILLS)].includes(String(step.from)),
+      when: (step) => step.received('step.done') && ['create', ...Object.values(REFILLS)].includes(String(step.from)),
       holds: (step) => {
         const left = step.before.context.lost.filter((part) => REFILLS[part] !== step.from);
         if (String(step.after.context.lost) !== String(left)) return 'other parts are left';

@@ -1,4 +1,4 @@
-import { provesPaths } from '../../support/paths/prove.ts';
+import { testPaths } from '../../support/paths/suite.ts';
 import { samples } from './rebuild.samples.ts';
 
-provesPaths('rebuild', samples);
+testPaths('rebuild', samples);

@@ -1,4 +1,4 @@
-import { provesPaths } from '../../support/paths/prove.ts';
+import { testPaths } from '../../support/paths/suite.ts';
 import { samples } from './replacement.samples.ts';
 
-provesPaths('replacement', samples);
+testPaths('replacement', samples);

@@ -27,13 +27,26 @@ export const samples = samplesOf(restoreMachine, {
     placeConsumers: done,
     finish: done,
   },
-  clamp: ({ streams }) => ({ streams: streams.map(({ state }) => state).join() }),
-  happy: ['Surveying', 'Loading', 'Noting', 'Replicating', 'Creating', 'Placing', 'Finishing', 'Restored'],
-  promises: [
+  abstractContext: ({ streams }) => ({ streams: streams.map(({ state }) => state).join() }),
+  happyPath: [
+    'Surveying',
+    'Loading',
+    'Noting',
+    'Replicating',
+    'Loading',
+    'Noting',
+    'Replicating',
+    'Creating',
+    'Placing',
+    'Finishing',
+    'Restored',
+  ],
+  invariants: [
     {
       clause: 'RS1',
       says: 'a half-restored stream is deleted, an absent one is loaded, and a complete one is left alone',
-      when: (step) => step.heard('streams.surveyed') || (step.from === 'awaitReplicas' && step.heard('step.done')),
+      when: (step) =>
+        step.received('streams.surveyed') || (step.from === 'awaitReplicas' && step.received('step.done')),
       holds: (step) => {
         const left = step.from === 'survey' ? step.fact.streams : step.before.context.streams.slice(1);
         const [next] = left;
@@ -45,7 +58,7 @@ export const samples = samplesOf(restoreMachine, {
     {
       clause: 'RS2',
       says: 'a half-restored stream is deleted, loaded from the backup, recorded as complete and replicated, in this order',
-      when: (step) => step.heard('step.done') && String(step.from) in NEXT_STEP,
+      when: (step) => step.received('step.done') && String(step.from) in NEXT_STEP,
       holds: (step) =>
         step.started(NEXT_STEP[step.from])?.name === step.before.context.streams[0]?.name || `after ${step.from}`,
     },

@@ -1,6 +1,6 @@
 import { stopMachine } from '../../../src/machines/launcher/stop.machine.ts';
 import { samplesOf } from '../../support/paths/samples.ts';
-import { promises } from './stop.promises.ts';
+import { invariants } from './stop.invariants.ts';
 
 export const samples = samplesOf(stopMachine, {
   inputs: { delivery: { target: 'delivery' } },
@@ -29,8 +29,8 @@ export const samples = samplesOf(stopMachine, {
     removeTraces: [{ type: 'traces.removed' }],
     release: [{ type: 'reservation.released' }],
   },
-  clamp: ({ pid, end }) => ({ pid, end }),
-  happy: [
+  abstractContext: ({ pid, end }) => ({ pid, end }),
+  happyPath: [
     'Reserving',
     'Reserved.Checking',
     'Reserved.Marking',
@@ -42,5 +42,5 @@ export const samples = samplesOf(stopMachine, {
     'Leaving',
     'Ended',
   ],
-  promises,
+  invariants,
 });

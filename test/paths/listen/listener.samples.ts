@@ -14,8 +14,8 @@ export const samples = samplesOf(listenerMachine, {
     announce: [{ type: 'notice.given' }],
     leave: [{ type: 'listener.left' }],
   },
-  clamp: () => ({}),
-  happy: [
+  abstractContext: () => ({}),
+  happyPath: [
     'Running.Connecting',
     'Running.Listing',
     'Running.Waiting',
@@ -24,37 +24,37 @@ export const samples = samplesOf(listenerMachine, {
     'Running.Announcing',
     'Running.Waiting',
   ],
-  promises: [
+  invariants: [
     {
       clause: 'LI1',
       says: 'a notice is given when a fresh list makes one due, and at no other time',
       when: (step) =>
-        step.heard('notice.due') || step.after.is('Running.Announcing') > step.before.is('Running.Announcing'),
+        step.received('notice.due') || step.after.is('Running.Announcing') > step.before.is('Running.Announcing'),
       holds: (step) =>
-        (step.from === 'listPosts' && step.heard('notice.due') && step.after.running('announce')) || 'it is not',
+        (step.from === 'listPosts' && step.received('notice.due') && step.after.running('announce')) || 'it is not',
     },
     {
       clause: 'LI1',
       says: 'the posts are listed after each connect, and after each gathering',
-      when: (step) => step.heard('mesh.reached') || step.elapsed === 'gather',
+      when: (step) => step.received('mesh.reached') || step.elapsed === 'gather',
       holds: (step) => step.after.running('listPosts') || 'a post that came meanwhile is missed',
     },
     {
       clause: 'LI2',
       says: 'after a change, posts are gathered before they are listed',
-      when: (step) => step.heard('list.stale'),
+      when: (step) => step.received('list.stale'),
       holds: (step) => (step.armed('gather') && !step.after.running('listPosts')) || 'each post makes a notice',
     },
     {
       clause: 'LI2',
       says: 'with nothing more to say, it asks the daemon for the next change',
-      when: (step) => step.heard('notice.none', 'notice.given', 'list.current'),
+      when: (step) => step.received('notice.none', 'notice.given', 'list.current'),
       holds: (step) => step.effects.some(({ kind, id }) => kind === 'start' && id === 'awaitChange') || 'it is deaf',
     },
     {
       clause: 'LI3',
       says: 'it pauses while the mesh is away',
-      when: (step) => step.heard('mesh.away'),
+      when: (step) => step.received('mesh.away'),
       holds: (step) => (step.armed('retry') && !step.after.running('connect')) || 'it ends, or asks without a pause',
     },
     {
@@ -66,13 +66,13 @@ export const samples = samplesOf(listenerMachine, {
     {
       clause: 'LI4',
       says: 'a refusal or a fault ends it as failed',
-      when: (step) => isRunning(step) && step.heard('listener.refused', 'effect.failed'),
+      when: (step) => isRunning(step) && step.received('listener.refused', 'effect.failed'),
       holds: (step) => step.after.is('Failed') || 'the error is not reported',
     },
     {
       clause: 'LI4',
       says: 'at a stop it tells the daemon',
-      when: (step) => isRunning(step) && step.heard('stop.requested'),
+      when: (step) => isRunning(step) && step.received('stop.requested'),
       holds: (step) => step.after.running('leave') || 'the agent counts as listening',
     },
     {

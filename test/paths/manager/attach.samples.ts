@@ -1,6 +1,6 @@
 import type { ContextFrom } from 'xstate';
 import { attachMachine } from '../../../src/machines/manager/attach.machine.ts';
-import { named, type PathPromise, samplesOf } from '../../support/paths/samples.ts';
+import { type Invariant, named, samplesOf } from '../../support/paths/samples.ts';
 import { started, wait } from './family.samples.ts';
 
 type Context = ContextFrom<typeof attachMachine>;
@@ -8,14 +8,14 @@ type Context = ContextFrom<typeof attachMachine>;
 const gone = (principal: string) => ({ principal, kicked: 0, remaining: 0, verifiedGone: true, scanComplete: true });
 const isGone = (data: unknown): boolean => JSON.stringify(data) === JSON.stringify({ results: [gone('m.s')] });
 
-const promises: readonly PathPromise<Context>[] = [
+const invariants: readonly Invariant<Context>[] = [
   {
     clause: 'AT1',
     says: "a client's session counts as open only after its credential was issued",
     when: (step) => step.before.begun && step.after.is('Attached') !== step.before.is('Attached'),
     holds: (step) =>
       step.before.is('Attached') ||
-      (step.heard('holder.issued') && step.after.context.principal === step.fact.principal) ||
+      (step.received('holder.issued') && step.after.context.principal === step.fact.principal) ||
       step.fact.type,
   },
   {
@@ -25,7 +25,7 @@ const promises: readonly PathPromise<Context>[] = [
     holds: (step) => {
       const { end, reason } = step.after.context;
       const said = String(step.fact.principal ?? step.fact.reason ?? step.fact.message ?? 'did not answer');
-      const fits = end === (step.heard('session.taken') ? 'taken' : 'failed') && reason.includes(said);
+      const fits = end === (step.received('session.taken') ? 'taken' : 'failed') && reason.includes(said);
       return (fits && !started(step.effects)) || `${end}: ${reason}`;
     },
   },
@@ -35,7 +35,7 @@ const promises: readonly PathPromise<Context>[] = [
     when: (step) => step.started('railWait') !== undefined,
     holds: (step) => {
       const { op, args } = step.started('railWait') as { op: string; args: { principals: string[] } };
-      return (step.heard('holder.revoked') && op === 'evictPrincipals' && args.principals.join() === 'm.s') || op;
+      return (step.received('holder.revoked') && op === 'evictPrincipals' && args.principals.join() === 'm.s') || op;
     },
   },
   {
@@ -43,19 +43,21 @@ const promises: readonly PathPromise<Context>[] = [
     says: "a session's record is removed only after the daemon confirmed that its client is disconnected",
     when: (step) => step.started('removeHolder') !== undefined,
     holds: (step) =>
-      (step.heard('wait.answered') && isGone(step.fact.data) && step.started('removeHolder')?.credentialId === 'U1') ||
+      (step.received('wait.answered') &&
+        isGone(step.fact.data) &&
+        step.started('removeHolder')?.credentialId === 'U1') ||
       step.fact.type,
   },
   {
     clause: 'AT2',
     says: "a client's session is reported as ended only after its record was removed",
     when: ({ after }) => after.status === 'done' && after.is('Ended'),
-    holds: (step) => step.heard('holder.removed') || step.fact.type,
+    holds: (step) => step.received('holder.removed') || step.fact.type,
   },
   {
     clause: 'AT3',
     says: "if a client's session ends while its credential is being issued, the credential is revoked at once",
-    when: (step) => step.before.begun && step.before.is('Issuing.Unwanted') && step.heard('holder.issued'),
+    when: (step) => step.before.begun && step.before.is('Issuing.Unwanted') && step.received('holder.issued'),
     holds: (step) =>
       (step.after.is('Ending.Revoking') &&
         step.started('revokeHolder')?.credentialId === 'U1' &&
@@ -65,7 +67,7 @@ const promises: readonly PathPromise<Context>[] = [
   {
     clause: 'AT3',
     says: "when a client's open session ends, its credential is revoked",
-    when: (step) => step.before.begun && step.before.is('Attached') && step.heard('session.ended'),
+    when: (step) => step.before.begun && step.before.is('Attached') && step.received('session.ended'),
     holds: (step) =>
       (step.started('revokeHolder')?.principal === 'm.s' && step.after.context.end === 'ended') || 'it does not',
   },
@@ -83,14 +85,15 @@ const promises: readonly PathPromise<Context>[] = [
   {
     clause: 'AT4',
     says: "a session's record is kept if the daemon's answer does not prove that the client is disconnected",
-    when: (step) => step.heard('wait.answered') && !isGone(step.fact.data),
+    when: (step) => step.received('wait.answered') && !isGone(step.fact.data),
     holds: (step) => step.after.is('Kept') || 'it goes on',
   },
   {
     clause: 'AT4',
     says: 'if the store does not answer while a session is ended, the revocation is repeated after a pause',
     when: (step) =>
-      (step.before.begun && step.before.is('Ending') && step.heard('store.unanswered')) || step.elapsed === 'askAgain',
+      (step.before.begun && step.before.is('Ending') && step.received('store.unanswered')) ||
+      step.elapsed === 'askAgain',
     holds: (step) =>
       step.elapsed === 'askAgain'
         ? step.started('revokeHolder') !== undefined || 'it is not'
@@ -99,7 +102,7 @@ const promises: readonly PathPromise<Context>[] = [
   {
     clause: 'AT5',
     says: "a session's credential is revoked if it is unknown whether its record was stored",
-    when: (step) => step.heard('holder.doubtful'),
+    when: (step) => step.received('holder.doubtful'),
     holds: (step) => {
       const { principal, credentialId } = step.started('revokeHolder') ?? {};
       return (step.after.is('Ending.Revoking') && principal === 'm.s' && credentialId === 'U1') || 'it is left';
@@ -108,7 +111,7 @@ const promises: readonly PathPromise<Context>[] = [
   {
     clause: 'AT5',
     says: 'opening a session fails with the reason if it is unknown whether its record was stored',
-    when: (step) => step.heard('holder.doubtful'),
+    when: (step) => step.received('holder.doubtful'),
     holds: ({ after: { context }, fact }) =>
       (context.end === 'failed' && context.reason === fact.reason) || `${context.end}: ${context.reason}`,
   },
@@ -150,7 +153,7 @@ export const samples = samplesOf(attachMachine, {
     removeHolder: [{ type: 'holder.removed' }, ...trouble],
   },
   bounded: { Attached: 'whoever attached: the session ends' },
-  clamp: ({ end }) => ({ end }),
-  happy: ['Issuing.Wanted', 'Attached', 'Ending.Revoking', 'Ending.Evicting', 'Ending.Removing', 'Ended'],
-  promises,
+  abstractContext: ({ end }) => ({ end }),
+  happyPath: ['Issuing.Wanted', 'Attached', 'Ending.Revoking', 'Ending.Evicting', 'Ending.Removing', 'Ended'],
+  invariants,
 });

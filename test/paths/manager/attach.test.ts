@@ -1,4 +1,4 @@
-import { provesPaths } from '../../support/paths/prove.ts';
+import { testPaths } from '../../support/paths/suite.ts';
 import { samples } from './attach.samples.ts';
 
-provesPaths('attach', samples);
+testPaths('attach', samples);

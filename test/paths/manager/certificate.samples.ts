@@ -1,7 +1,7 @@
 import { certificateMachine } from '../../../src/machines/manager/certificate.machine.ts';
 import { samplesOf } from '../../support/paths/samples.ts';
 
-const told = ({ effects }, action: string) =>
+const ranAction = ({ effects }, action: string) =>
   effects.some((effect) => effect.kind === 'act' && effect.action === action);
 const isReloading = ({ before }) => before.is('Working.Reloading');
 
@@ -13,8 +13,8 @@ export const samples = samplesOf(certificateMachine, {
     shakeHands: [{ type: 'handshake.matched' }, { type: 'handshake.differed' }, { type: 'handshake.failed' }],
     signalBroker: [{ type: 'broker.signalled' }],
   },
-  clamp: (context) => context,
-  happy: [
+  abstractContext: (context) => context,
+  happyPath: [
     'Working.Checking',
     'Working.Comparing',
     'Working.Signalling',
@@ -22,7 +22,7 @@ export const samples = samplesOf(certificateMachine, {
     'Working.Reloading.Asking',
     'Resting',
   ],
-  promises: [
+  invariants: [
     {
       clause: 'CE1',
       says: "the broker's certificate is checked at the start and after every pause",
@@ -32,7 +32,7 @@ export const samples = samplesOf(certificateMachine, {
     {
       clause: 'CE2',
       says: "the certificate in the file is compared with the broker's, unless the broker has shown it before",
-      when: (step) => step.heard('certificate.kept'),
+      when: (step) => step.received('certificate.kept'),
       holds: (step) => {
         const { isShown, fingerprint } = step.before.context;
         if (isShown && fingerprint === step.fact.fingerprint)
@@ -44,35 +44,37 @@ export const samples = samplesOf(certificateMachine, {
     {
       clause: 'CE2',
       says: 'a renewal is done, and logged, when a handshake shows the new certificate',
-      when: (step) => step.heard('handshake.matched'),
+      when: (step) => step.received('handshake.matched'),
       holds: (step) =>
-        (step.after.context.isShown && step.armed('checkEvery') && told(step, 'tellRenewed') === isReloading(step)) ||
+        (step.after.context.isShown &&
+          step.armed('checkEvery') &&
+          ranAction(step, 'tellRenewed') === isReloading(step)) ||
         'it does otherwise',
     },
     {
       clause: 'CE3',
       says: 'the broker gets a signal only if it shows another certificate, and no second one while it reloads',
-      when: (step) => step.heard('handshake.differed', 'handshake.failed'),
+      when: (step) => step.received('handshake.differed', 'handshake.failed'),
       holds: (step) => {
         if (isReloading(step)) return (step.armed('askAgain') && !step.armed('reloadLimit')) || 'it does not wait';
-        if (step.heard('handshake.failed')) return step.armed('checkEvery') || 'it does not rest';
+        if (step.received('handshake.failed')) return step.armed('checkEvery') || 'it does not rest';
         return step.started('signalBroker') !== undefined || 'it gets none';
       },
     },
     {
       clause: 'CE3',
       says: 'after the signal, handshakes are repeated for a limited time',
-      when: (step) => step.heard('broker.signalled') || step.elapsed === 'askAgain',
+      when: (step) => step.received('broker.signalled') || step.elapsed === 'askAgain',
       holds: (step) =>
         (step.elapsed ? step.started('shakeHands') !== undefined : step.armed('reloadLimit')) || 'they are not',
     },
     {
       clause: 'CE4',
       says: 'a failed renewal is retried after a pause, without logging the same reason twice in a row',
-      when: (step) => step.heard('effect.failed') || step.elapsed === 'reloadLimit',
+      when: (step) => step.received('effect.failed') || step.elapsed === 'reloadLimit',
       holds: (step) => {
         const { why } = step.after.context;
-        const isLogged = told(step, 'tellFailure') === (why !== step.before.context.why);
+        const isLogged = ranAction(step, 'tellFailure') === (why !== step.before.context.why);
         return (step.armed('tryAgain') && why !== null && isLogged) || 'it does otherwise';
       },
     },

@@ -1,6 +1,6 @@
 import type { ContextFrom } from 'xstate';
 import { evictionMachine } from '../../../src/machines/manager/eviction.machine.ts';
-import { named, type PathPromise, samplesOf } from '../../support/paths/samples.ts';
+import { type Invariant, named, samplesOf } from '../../support/paths/samples.ts';
 
 type Context = ContextFrom<typeof evictionMachine>;
 
@@ -9,14 +9,16 @@ const there = (principal: string) => ({ ...gone(principal), remaining: 1, verifi
 const HOLDERS = ['m.a', 'm.b', 'm.c'];
 const batchOf = ({ remaining, batch }: Context) => remaining.slice(0, batch);
 
-const promises: readonly PathPromise<Context>[] = [
+const invariants: readonly Invariant<Context>[] = [
   {
     clause: 'E1',
     says: 'the daemon is asked to disconnect a batch of revoked clients only after the progress so far was loaded or saved',
     when: (step) => step.started('railWait') !== undefined,
     holds: (step) =>
-      (step.before.is('Opening') && step.heard('cursor.opened')) ||
-      (step.before.is('Recording') && step.heard('cursor.recorded') && step.before.context.judged.why === undefined) ||
+      (step.before.is('Opening') && step.received('cursor.opened')) ||
+      (step.before.is('Recording') &&
+        step.received('cursor.recorded') &&
+        step.before.context.judged.why === undefined) ||
       `it leaves on ${step.fact.type}`,
   },
   {
@@ -35,7 +37,7 @@ const promises: readonly PathPromise<Context>[] = [
   {
     clause: 'E1',
     says: "when the daemon confirms clients as disconnected, that progress is saved without overwriting another process's write",
-    when: (step) => step.heard('wait.answered') && step.after.is('Recording'),
+    when: (step) => step.received('wait.answered') && step.after.is('Recording'),
     holds: (step) => {
       const given = step.started('recordVerified') as { revision: number; verified: string[] } | undefined;
       const proved = step.after.context.judged.verified;
@@ -48,7 +50,7 @@ const promises: readonly PathPromise<Context>[] = [
   {
     clause: 'E1',
     says: 'clients that were saved as disconnected are left out of later requests',
-    when: (step) => step.heard('cursor.recorded'),
+    when: (step) => step.received('cursor.recorded'),
     holds: ({ before, after, fact }) => {
       const proved = before.context.judged.verified;
       const left = before.context.remaining.filter((holder) => !proved.includes(holder));
@@ -71,7 +73,7 @@ const promises: readonly PathPromise<Context>[] = [
   {
     clause: 'E2',
     says: 'a resumed eviction continues with the clients that its saved progress lists as not yet disconnected',
-    when: (step) => step.heard('cursor.opened'),
+    when: (step) => step.received('cursor.opened'),
     holds: ({ after, fact }) =>
       (after.context.remaining === fact.remaining &&
         after.context.revision === fact.revision &&
@@ -81,7 +83,7 @@ const promises: readonly PathPromise<Context>[] = [
   {
     clause: 'E2',
     says: 'if the store does not answer, the saved progress is read again after a pause',
-    when: (step) => step.heard('store.unanswered') || step.elapsed === 'askAgain',
+    when: (step) => step.received('store.unanswered') || step.elapsed === 'askAgain',
     holds: (step) =>
       step.elapsed === 'askAgain'
         ? step.started('openCursor') !== undefined || 'it is not asked again'
@@ -98,7 +100,7 @@ const promises: readonly PathPromise<Context>[] = [
   {
     clause: 'E3',
     says: 'if no client has to be disconnected, the result is "verified" without a request',
-    when: (step) => step.heard('cursor.opened') && (step.fact.remaining as string[]).length === 0,
+    when: (step) => step.received('cursor.opened') && (step.fact.remaining as string[]).length === 0,
     holds: (step) => (step.after.is('Verified') && step.started('railWait') === undefined) || 'it asks',
   },
   {
@@ -108,7 +110,7 @@ const promises: readonly PathPromise<Context>[] = [
     holds: (step) => {
       const { end, reason, judged } = step.after.context;
       const by = (step.fact.message ?? step.fact.reason ?? step.fact.opId ?? judged.why) as string | undefined;
-      const said = step.heard('cursor.unreadable') ? 'cannot be read' : (by ?? 'nothing');
+      const said = step.received('cursor.unreadable') ? 'cannot be read' : (by ?? 'nothing');
       return (end === 'unverified' && reason.includes(said) && reason !== '') || `${end}: ${reason}`;
     },
   },
@@ -116,7 +118,7 @@ const promises: readonly PathPromise<Context>[] = [
     clause: 'E3',
     says: 'a request to disconnect clients that fails or gets no usable answer gives the result "unverified"',
     when: (step) =>
-      step.heard(
+      step.received(
         'wait.refused',
         'wait.silent',
         'wait.denied',
@@ -130,7 +132,7 @@ const promises: readonly PathPromise<Context>[] = [
   {
     clause: 'E3',
     says: 'when the daemon confirms that clients are disconnected, the eviction saves that progress before it goes on',
-    when: (step) => step.heard('wait.answered'),
+    when: (step) => step.received('wait.answered'),
     holds: (step) => {
       const { judged, requests } = step.after.context;
       if (requests !== step.before.context.requests + 1) return 'the request is not counted';
@@ -140,21 +142,21 @@ const promises: readonly PathPromise<Context>[] = [
   {
     clause: 'E3',
     says: 'if the daemon confirms only some clients as disconnected, the eviction ends as "unverified" with the reason',
-    when: (step) => step.heard('cursor.recorded') && step.before.context.judged.why !== undefined,
+    when: (step) => step.received('cursor.recorded') && step.before.context.judged.why !== undefined,
     holds: ({ before, after }) =>
       (after.is('Unverified') && after.context.reason === before.context.judged.why) || 'it goes on',
   },
   {
     clause: 'E4',
     says: 'if the saved list of disconnected clients is unreadable or belongs to another operation, the eviction ends without writing',
-    when: (step) => step.heard('cursor.foreign', 'cursor.unreadable'),
+    when: (step) => step.received('cursor.foreign', 'cursor.unreadable'),
     holds: (step) =>
       (step.after.is('Unverified') && step.effects.every(({ kind }) => kind !== 'start')) || 'it goes on',
   },
   {
     clause: 'E4',
     says: 'if another process changed the saved list of disconnected clients, the eviction ends with a write conflict ("raced")',
-    when: (step) => step.heard('cursor.conflicted'),
+    when: (step) => step.received('cursor.conflicted'),
     holds: (step) =>
       (step.after.is('Raced') && step.after.context.end === 'raced' && step.after.context.reason !== '') ||
       'it goes on',
@@ -205,11 +207,11 @@ export const samples = samplesOf(evictionMachine, {
       { type: 'store.refused', reason: 'publish was denied' },
     ],
   },
-  clamp: ({ remaining, judged }) => ({
+  abstractContext: ({ remaining, judged }) => ({
     remaining: remaining.join(' '),
     left: judged.why !== undefined,
     verified: judged.verified.join(' '),
   }),
-  happy: ['Opening', 'cursor.opened → Requesting', 'Recording', 'Requesting', 'Recording', 'Verified'],
-  promises,
+  happyPath: ['Opening', 'cursor.opened → Requesting', 'Recording', 'Requesting', 'Recording', 'Verified'],
+  invariants,
 });

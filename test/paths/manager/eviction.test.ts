@@ -1,4 +1,63 @@
-import { provesPaths } from '../../support/paths/prove.ts';
+/** The paths of the eviction, which disconnects revoked clients in batches. ../README.md explains the terms. */
+import { adjacencyMapToArray, getAdjacencyMap, getShortestPaths } from '@xstate/graph';
+import { describe, expect, it } from 'vitest';
+import { evictionMachine } from '../../../src/machines/manager/eviction.machine.ts';
+import { violations } from '../../support/paths/checks.ts';
+import { DEFAULT_LIMIT, graphOf, type Path } from '../../support/paths/graph.ts';
+import { startActor } from '../../support/paths/live.ts';
+import { createModel } from '../../support/paths/model.ts';
+import { happyPath, pathsOverEveryTransition, pathToEachState } from '../../support/paths/paths.ts';
+import { testGraph } from '../../support/paths/suite.ts';
+import { happyPathTitle } from '../../support/paths/titles.ts';
 import { samples } from './eviction.samples.ts';
 
-provesPaths('eviction', samples);
+// The model is the real machine, with a stub for each actor that it invokes.
+const model = createModel(evictionMachine, samples);
+
+// @xstate/graph tries every sample event in every state that it can reach.
+const options = {
+  fromState: model.initialSnapshot('family'),
+  events: model.events, // also each result and failure of an actor, and each timer
+  serializeState: model.serializeState, // the state value, and the part of the context that guards read
+  serializeEvent: model.serializeEvent,
+  stopWhen: (snapshot) => snapshot.status !== 'active',
+  limit: DEFAULT_LIMIT,
+};
+const shortestPaths = getShortestPaths(model.logic, options);
+const transitions = adjacencyMapToArray(getAdjacencyMap(model.logic, options));
+const graph = graphOf(model, { family: { shortestPaths, transitions } });
+
+/** Sends the path's events to a live actor, which has to be in the path's state after each. */
+function run(path: Path) {
+  const actor = startActor(model, 'family');
+  // The first step of a path is its initial state.
+  for (const { event, state } of path.steps.slice(1)) {
+    actor.send(event);
+    expect(actor.getSnapshot().value, actor.trace).toEqual(state.value);
+  }
+  actor.stop();
+  // Its context, effects, children and timers were those of the model too, and it has left nothing running.
+  expect(actor.differences).toEqual([]);
+}
+
+it(happyPathTitle(model), () => run(happyPath(model)));
+
+describe('shortest path', () => {
+  for (const { title, path } of pathToEachState(graph)) it(title, () => run(path));
+});
+
+// Each of these is the shortest path to a state, followed by one of that state's transitions.
+const paths = pathsOverEveryTransition(graph);
+it(`all ${paths.length} generated paths run on a live actor`, () => {
+  for (const path of paths) run(path);
+});
+
+// An invariant is checked on every transition of the graph, and has to apply to at least one.
+for (const invariant of samples.invariants) {
+  it(`invariant ${invariant.clause}: ${invariant.says}`, () => {
+    expect(violations(graph, invariant)).toEqual([]);
+  });
+}
+
+// What holds for every machine: no unreachable state, no dead end, no crash.
+testGraph('eviction', () => graph);

@@ -1,6 +1,6 @@
 import type { ContextFrom } from 'xstate';
 import { familyMachine } from '../../../src/machines/manager/family.machine.ts';
-import { type PathPromise, samplesOf } from '../../support/paths/samples.ts';
+import { type Invariant, samplesOf } from '../../support/paths/samples.ts';
 
 type Context = ContextFrom<typeof familyMachine>;
 
@@ -9,7 +9,7 @@ const HOLDERS = ['m.a', 'm.b'];
 const CREDENTIALS = ['U1'];
 const FREEZE = { endpoint: 'manager', instance: 'i1', opId: 'op1', freezeToken: '7' };
 
-const promises: readonly PathPromise<Context>[] = [
+const invariants: readonly Invariant<Context>[] = [
   {
     clause: 'FA1',
     says: 'the clients of an agent or manager are disconnected only after all of its credentials were revoked',
@@ -17,13 +17,13 @@ const promises: readonly PathPromise<Context>[] = [
     holds: (step) => {
       const given = step.started('eviction') as { holders: string[]; freezeToken: string; opId: string; batch: number };
       const fits = given.holders.join() === HOLDERS.join() && given.freezeToken === '7' && given.opId === 'op1';
-      return (step.heard('family.revoked') && fits && given.batch === 256) || `it begins on ${step.fact.type}`;
+      return (step.received('family.revoked') && fits && given.batch === 256) || `it begins on ${step.fact.type}`;
     },
   },
   {
     clause: 'FA1',
     says: 'after the credentials of an agent or manager were listed, all of them and no others are revoked',
-    when: (step) => step.heard('family.listed'),
+    when: (step) => step.received('family.listed'),
     holds: (step) => {
       const given = step.started('revokeFamily') as { credentials: string[] } | undefined;
       return (step.after.is('Revoking') && given?.credentials.join() === CREDENTIALS.join()) || 'it is not';
@@ -34,14 +34,14 @@ const promises: readonly PathPromise<Context>[] = [
     says: "revoking a family's credentials succeeds when all its clients are confirmed disconnected, and in no other case",
     when: ({ after }) => after.status === 'done',
     holds: ({ after, fact, ...step }) => {
-      const verified = step.heard('eviction.ended') && fact.end === 'verified';
+      const verified = step.received('eviction.ended') && fact.end === 'verified';
       return (after.is('Cleared') === verified && (after.context.end === 'cleared') === verified) || after.context.end;
     },
   },
   {
     clause: 'FA2',
     says: "revoking a family's credentials fails with the eviction's reason if disconnecting its clients fails",
-    when: (step) => step.heard('eviction.ended') && step.fact.end !== 'verified',
+    when: (step) => step.received('eviction.ended') && step.fact.end !== 'verified',
     holds: ({ after, fact }) => {
       const end = fact.end === 'raced' ? 'raced' : 'unverified';
       const fits = after.is(end === 'raced' ? 'Raced' : 'Unverified') && after.context.end === end;
@@ -51,7 +51,7 @@ const promises: readonly PathPromise<Context>[] = [
   {
     clause: 'FA3',
     says: "revoking a family's credentials fails at once, with the reason, on an unreadable record, a store refusal or an error",
-    when: (step) => step.heard('row.unreadable', 'store.refused', 'effect.failed') && !step.ignored,
+    when: (step) => step.received('row.unreadable', 'store.refused', 'effect.failed') && !step.ignored,
     holds: (step) => {
       const { end, reason } = step.after.context;
       const said = String(step.fact.key ?? step.fact.reason ?? step.fact.message);
@@ -64,7 +64,7 @@ const promises: readonly PathPromise<Context>[] = [
   {
     clause: 'FA3',
     says: 'if the store does not answer while a family is revoked, its credentials are listed again after a pause',
-    when: (step) => step.heard('store.unanswered') || step.elapsed === 'askAgain',
+    when: (step) => step.received('store.unanswered') || step.elapsed === 'askAgain',
     holds: (step) =>
       step.elapsed === 'askAgain'
         ? step.started('listFamily') !== undefined || 'it is not asked'
@@ -88,7 +88,7 @@ export const samples = samplesOf(familyMachine, {
     revokeFamily: [{ type: 'family.revoked' }, ...trouble],
     eviction: [ended('verified'), ended('unverified', 'm.b is not verified gone'), ended('raced', 'another wrote')],
   },
-  clamp: () => ({}),
-  happy: ['Listing', 'Revoking', 'Evicting', 'Cleared'],
-  promises,
+  abstractContext: () => ({}),
+  happyPath: ['Listing', 'Revoking', 'Evicting', 'Cleared'],
+  invariants,
 });

@@ -1,6 +1,6 @@
 import type { ContextFrom } from 'xstate';
 import { gateRepairMachine } from '../../../src/machines/manager/gate-repair.machine.ts';
-import { named, type PathPromise, samplesOf } from '../../support/paths/samples.ts';
+import { type Invariant, named, samplesOf } from '../../support/paths/samples.ts';
 import { started, wait } from './family.samples.ts';
 
 type Context = ContextFrom<typeof gateRepairMachine>;
@@ -8,14 +8,14 @@ type Context = ContextFrom<typeof gateRepairMachine>;
 const live = (liveness: string, note?: string) => ({ type: 'wait.answered', data: { liveness, note } });
 const livenessOf = (data: unknown): unknown => (data as { liveness?: unknown } | null)?.liveness;
 
-const promises: readonly PathPromise<Context>[] = [
+const invariants: readonly Invariant<Context>[] = [
   {
     clause: 'G1',
     says: 'credentials are revoked only after the manager that left the registration lock was proved gone',
     when: (step) => step.started('family') !== undefined,
     holds: (step) => {
       const { freezeToken, opId, instance } = step.started('family') as Record<string, string>;
-      const proved = step.heard('wait.answered') && livenessOf(step.fact.data) === 'gone';
+      const proved = step.received('wait.answered') && livenessOf(step.fact.data) === 'gone';
       return (proved && freezeToken === '7' && opId === 'op1' && instance === 'i1') || `on ${step.fact.type}`;
     },
   },
@@ -32,9 +32,9 @@ const promises: readonly PathPromise<Context>[] = [
     clause: 'G1',
     says: 'the repair is refused with a reason if there is no registration lock that a known manager holds',
     when: (step) =>
-      step.heard('gate.absent', 'gate.otherwise', 'gate.unreadable') ||
-      (step.heard('freeze.seen') && step.fact.holder === '') ||
-      (step.heard('gate.open') && step.fact.settled !== 'op1'),
+      step.received('gate.absent', 'gate.otherwise', 'gate.unreadable') ||
+      (step.received('freeze.seen') && step.fact.holder === '') ||
+      (step.received('gate.open') && step.fact.settled !== 'op1'),
     holds: (step) => {
       const ends: Record<string, string> = {
         'gate.absent': 'no-gate',
@@ -50,20 +50,20 @@ const promises: readonly PathPromise<Context>[] = [
   {
     clause: 'G1',
     says: 'the repair is refused with the reason if the manager that holds the lock is or may be connected',
-    when: (step) => step.heard('wait.answered') && livenessOf(step.fact.data) !== 'gone',
+    when: (step) => step.received('wait.answered') && livenessOf(step.fact.data) !== 'gone',
     holds: (step) => {
       const { end, reason } = step.after.context;
       const wanted = livenessOf(step.fact.data) === 'live' ? 'holder-alive' : 'holder-unknown';
       const note = (step.fact.data as { note?: string } | null)?.note ?? '';
-      const told = reason.includes('m.dead') && reason.includes(note);
-      return (step.after.is('Refused') && end === wanted && told) || `${end}: ${reason}`;
+      const isReported = reason.includes('m.dead') && reason.includes(note);
+      return (step.after.is('Refused') && end === wanted && isReported) || `${end}: ${reason}`;
     },
   },
   {
     clause: 'G1',
     says: 'if it cannot be determined whether the locking manager is alive, the repair is refused with the reasons',
     when: (step) =>
-      step.heard(
+      step.received(
         'wait.refused',
         'wait.unreadable',
         'wait.denied',
@@ -75,7 +75,7 @@ const promises: readonly PathPromise<Context>[] = [
     holds: (step) => {
       const { end, reason } = step.after.context;
       const said = String(step.fact.message ?? step.fact.holder ?? step.fact.reason ?? 'nobody holds');
-      const first = step.heard('holder.absent', 'holder.there', 'holder.unknown') ? 'nobody answered' : '';
+      const first = step.received('holder.absent', 'holder.there', 'holder.unknown') ? 'nobody answered' : '';
       return (
         (step.after.is('Refused') &&
           end === 'liveness-unestablishable' &&
@@ -88,16 +88,16 @@ const promises: readonly PathPromise<Context>[] = [
   {
     clause: 'G1',
     says: "if the daemon does not answer whether the lock's holder is alive, the repair reads the lease to see if a daemon runs",
-    when: (step) => step.heard('wait.silent'),
+    when: (step) => step.received('wait.silent'),
     holds: (step) => (step.after.is('Working.Looking') && step.started('lookForHolder') !== undefined) || 'it is not',
   },
   {
     clause: 'G2',
     says: 'if another process changed the registration lock meanwhile, the repair is refused as "raced"',
     when: (step) =>
-      step.heard('gate.raced') ||
-      (step.heard('family.ended') && step.fact.end === 'raced') ||
-      (step.heard('freeze.seen') &&
+      step.received('gate.raced') ||
+      (step.received('family.ended') && step.fact.end === 'raced') ||
+      (step.received('freeze.seen') &&
         step.before.context.revision !== 0 &&
         step.before.context.revision !== step.fact.revision),
     holds: (step) =>
@@ -116,14 +116,14 @@ const promises: readonly PathPromise<Context>[] = [
   {
     clause: 'G3',
     says: "the step that releases a dead manager's lock is told whether that manager's registration had been stored",
-    when: (step) => step.heard('registration.seen'),
+    when: (step) => step.received('registration.seen'),
     holds: (step) => step.started('openGate')?.landed === step.fact.landed || 'it is not',
   },
   {
     clause: 'G3',
     says: 'a repair whose release of the lock was stored but not acknowledged goes on to clean up instead of failing',
     when: (step) =>
-      step.heard('gate.open') && step.fact.settled === step.before.context.opId && step.fact.settled !== '',
+      step.received('gate.open') && step.fact.settled === step.before.context.opId && step.fact.settled !== '',
     holds: (step) => step.started('forgetCursor') !== undefined || 'it is refused',
   },
   {
@@ -131,7 +131,7 @@ const promises: readonly PathPromise<Context>[] = [
     says: 'a successful repair reports "completed" if the dead manager\'s registration was already stored, otherwise "repaired"',
     when: ({ after }) => after.status === 'done' && after.is('Repaired'),
     holds: (step) =>
-      (step.heard('cursor.forgotten') &&
+      (step.received('cursor.forgotten') &&
         step.after.context.end === (step.after.context.landed ? 'completed' : 'repaired')) ||
       step.after.context.end,
   },
@@ -140,18 +140,20 @@ const promises: readonly PathPromise<Context>[] = [
     says: "the registration lock is released only after the old manager's clients were revoked and disconnected",
     when: (step) => step.started('lookAtRegistration') !== undefined,
     holds: (step) =>
-      (step.heard('family.ended') && step.fact.end === 'cleared' && step.after.context.holders === step.fact.holders) ||
+      (step.received('family.ended') &&
+        step.fact.end === 'cleared' &&
+        step.after.context.holders === step.fact.holders) ||
       step.fact.type,
   },
   {
     clause: 'G4',
     says: 'a repair that fails or cannot prove the old clients disconnected leaves the registration lock in place',
     when: (step) =>
-      (step.heard('family.ended') && step.fact.end === 'unverified') ||
-      (step.heard('store.refused', 'effect.failed') && !step.ignored),
+      (step.received('family.ended') && step.fact.end === 'unverified') ||
+      (step.received('store.refused', 'effect.failed') && !step.ignored),
     holds: (step) => {
       const { end, reason } = step.after.context;
-      const wanted = step.heard('family.ended') ? 'eviction-unverified' : 'store';
+      const wanted = step.received('family.ended') ? 'eviction-unverified' : 'store';
       const said = String(step.fact.reason ?? step.fact.message);
       return (step.after.is('Refused') && end === wanted && reason.includes(said) && !started(step.effects)) || reason;
     },
@@ -159,7 +161,7 @@ const promises: readonly PathPromise<Context>[] = [
   {
     clause: 'G4',
     says: 'if the store does not answer, the registration lock is read again after a pause',
-    when: (step) => step.heard('store.unanswered') || step.elapsed === 'askAgain',
+    when: (step) => step.received('store.unanswered') || step.elapsed === 'askAgain',
     holds: (step) =>
       step.elapsed === 'askAgain'
         ? step.started('lookAtGate') !== undefined || 'it does not look'
@@ -209,8 +211,8 @@ export const samples = samplesOf(gateRepairMachine, {
     openGate: [{ type: 'gate.written', revision: 9 }, { type: 'gate.raced' }, ...trouble],
     forgetCursor: [{ type: 'cursor.forgotten' }, ...trouble],
   },
-  clamp: ({ revision, opId, landed }) => ({ revision, opId, landed }),
-  happy: [
+  abstractContext: ({ revision, opId, landed }) => ({ revision, opId, landed }),
+  happyPath: [
     'Working.Observing',
     'freeze.seen → Working.Probing',
     'Working.Clearing',
@@ -219,5 +221,5 @@ export const samples = samplesOf(gateRepairMachine, {
     'Working.Forgetting',
     'Repaired',
   ],
-  promises,
+  invariants,
 });

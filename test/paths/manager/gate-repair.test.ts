@@ -1,4 +1,4 @@
-import { provesPaths } from '../../support/paths/prove.ts';
+import { testPaths } from '../../support/paths/suite.ts';
 import { samples } from './gate-repair.samples.ts';
 
-provesPaths('gate-repair', samples);
+testPaths('gate-repair', samples);

@@ -1,6 +1,6 @@
 import type { ContextFrom } from 'xstate';
 import { managerMachine } from '../../../src/machines/manager/manager.machine.ts';
-import { named, type PathPromise, samplesOf } from '../../support/paths/samples.ts';
+import { type Invariant, named, samplesOf } from '../../support/paths/samples.ts';
 import { wait } from './family.samples.ts';
 
 type Context = ContextFrom<typeof managerMachine>;
@@ -20,7 +20,7 @@ const END_OF: Readonly<Record<string, string>> = {
   'services.refused': 'services',
 };
 
-const told = (step: { effects: readonly { kind: string }[] }, type: string): boolean =>
+const effectsMention = (step: { effects: readonly { kind: string }[] }, type: string): boolean =>
   JSON.stringify(step.effects).includes(`"${type}"`);
 
 const RAILED = 'Running.Up.Railed';
@@ -28,12 +28,13 @@ const RAILED = 'Running.Up.Railed';
 /** One id for both kinds: each further one doubles the states. test/integration/manager/tasks.test.ts runs several. */
 const TASK = 'task.1';
 
-const promises: readonly PathPromise<Context>[] = [
+const invariants: readonly Invariant<Context>[] = [
   {
     clause: 'MG1',
     says: 'a manager that waits for the lease of another one logs that it stands by',
-    when: (step) => step.heard('lease.waiting') && step.before.is('Running.Up.Claiming'),
-    holds: (step) => (told(step, 'tellWaiting') && step.after.is('Running.Up.Claiming')) || 'it waits in silence',
+    when: (step) => step.received('lease.waiting') && step.before.is('Running.Up.Claiming'),
+    holds: (step) =>
+      (effectsMention(step, 'tellWaiting') && step.after.is('Running.Up.Claiming')) || 'it waits in silence',
   },
   {
     clause: 'MG1',
@@ -47,13 +48,13 @@ const promises: readonly PathPromise<Context>[] = [
     clause: 'MG1',
     says: 'a starting manager marks its lease as ready only when it listens for commands',
     when: (step) =>
-      told(step, 'service.ready') ||
-      (step.before.begun && step.before.is(`${RAILED}.Binding`) && step.heard('rail.bound')) ||
-      (step.before.begun && step.before.is(`${RAILED}.Declaring`) && step.heard('lease.held')),
+      effectsMention(step, 'service.ready') ||
+      (step.before.begun && step.before.is(`${RAILED}.Binding`) && step.received('rail.bound')) ||
+      (step.before.begun && step.before.is(`${RAILED}.Declaring`) && step.received('lease.held')),
     holds: (step) => {
-      const bound = step.before.is(`${RAILED}.Binding`) && step.heard('rail.bound');
-      const isBack = step.before.is(`${RAILED}.Declaring`) && step.heard('lease.held');
-      return told(step, 'service.ready') === (bound || isBack) || step.fact.type;
+      const bound = step.before.is(`${RAILED}.Binding`) && step.received('rail.bound');
+      const isBack = step.before.is(`${RAILED}.Declaring`) && step.received('lease.held');
+      return effectsMention(step, 'service.ready') === (bound || isBack) || step.fact.type;
     },
   },
   {
@@ -61,7 +62,7 @@ const promises: readonly PathPromise<Context>[] = [
     says: 'the manager starts to serve only after its lease was stored as ready',
     when: (step) => step.after.tagged('serving') && !(step.before.begun && step.before.tagged('serving')),
     holds: (step) =>
-      (step.before.is(`${RAILED}.Declaring`) && step.heard('lease.ready') && told(step, 'tellServing')) ||
+      (step.before.is(`${RAILED}.Declaring`) && step.received('lease.ready') && effectsMention(step, 'tellServing')) ||
       step.fact.type,
   },
   {
@@ -87,7 +88,7 @@ const promises: readonly PathPromise<Context>[] = [
   {
     clause: 'MG2',
     says: 'if an earlier manager\'s registration lock cannot be released, startup fails and suggests "cotal reconcile-gate"',
-    when: (step) => step.heard('repair.ended') && step.after.is('Running.Ending'),
+    when: (step) => step.received('repair.ended') && step.after.is('Running.Ending'),
     holds: (step) => {
       const { message } = step.after.context;
       return (message.includes('cotal reconcile-gate') && message.includes(String(step.fact.end))) || message;
@@ -97,7 +98,7 @@ const promises: readonly PathPromise<Context>[] = [
     clause: 'MG2',
     says: "on an unexpected error, the manager shuts down and reports the error's message",
     when: (step) =>
-      step.heard('effect.failed') &&
+      step.received('effect.failed') &&
       step.before.begun &&
       step.before.is('Running.Up') &&
       !step.ignored &&
@@ -111,7 +112,7 @@ const promises: readonly PathPromise<Context>[] = [
   {
     clause: 'MG2',
     says: "the manager's lease is given up only after its services were closed",
-    when: (step) => told(step, 'stop.requested') && !step.heard('stop.requested'),
+    when: (step) => effectsMention(step, 'stop.requested') && !step.received('stop.requested'),
     holds: (step) => step.before.is('Running.Ending.Closing') || step.fact.type,
   },
   {
@@ -120,14 +121,15 @@ const promises: readonly PathPromise<Context>[] = [
     when: (step) =>
       step.before.begun &&
       step.before.is('Running.Ending.Closing') &&
-      step.heard('services.closed', 'effect.failed') &&
+      step.received('services.closed', 'effect.failed') &&
       step.from !== 'lease',
-    holds: (step) => (step.after.is('Running.Ending.Releasing') && told(step, 'stop.requested')) || 'it is not',
+    holds: (step) =>
+      (step.after.is('Running.Ending.Releasing') && effectsMention(step, 'stop.requested')) || 'it is not',
   },
   {
     clause: 'MG2',
     says: 'on SIGTERM, the manager shuts down and gives the signal as the reason',
-    when: (step) => step.heard('stop.requested') && step.before.begun && step.before.is('Running.Up'),
+    when: (step) => step.received('stop.requested') && step.before.begun && step.before.is('Running.Up'),
     holds: (step) =>
       (step.after.is('Running.Ending') &&
         step.after.context.end === 'stopped' &&
@@ -145,18 +147,18 @@ const promises: readonly PathPromise<Context>[] = [
     says: 'the manager subscribes to commands only at startup, or to recover from a lost lease or subscription',
     when: (step) =>
       step.started('serveRail') !== undefined ||
-      step.heard('services.open') ||
-      (step.before.begun && step.before.is('Running.Up.Doubted') && step.heard('lease.held')),
+      step.received('services.open') ||
+      (step.before.begun && step.before.is('Running.Up.Doubted') && step.received('lease.held')),
     holds: (step) => {
-      const isBack = step.before.is('Running.Up.Doubted') && step.heard('lease.held');
-      const binds = step.heard('services.open') || isBack || step.elapsed === 'railAgain';
+      const isBack = step.before.is('Running.Up.Doubted') && step.received('lease.held');
+      const binds = step.received('services.open') || isBack || step.elapsed === 'railAgain';
       return (step.started('serveRail') !== undefined) === binds || step.fact.type;
     },
   },
   {
     clause: 'MG3',
     says: 'when the manager is no longer sure that it holds its lease, it stops answering commands and renewing credentials',
-    when: (step) => step.before.begun && step.before.is(RAILED) && step.heard('lease.doubted'),
+    when: (step) => step.before.begun && step.before.is(RAILED) && step.received('lease.doubted'),
     holds: (step) =>
       (step.stopped('serveRail') && !step.after.running('renewal') && step.after.is('Running.Up.Doubted')) ||
       'it serves on',
@@ -165,12 +167,13 @@ const promises: readonly PathPromise<Context>[] = [
     clause: 'MG3',
     says: 'after losing its subscription to commands, the manager checks its lease and subscribes again after a pause',
     when: (step) =>
-      (step.before.begun && step.before.is(RAILED) && step.heard('rail.lost')) || told(step, 'doubt.raised'),
+      (step.before.begun && step.before.is(RAILED) && step.received('rail.lost')) ||
+      effectsMention(step, 'doubt.raised'),
     holds: (step) =>
       (step.after.is('Running.Up.RailLost') &&
         step.armed('railAgain') &&
         !step.after.running('renewal') &&
-        told(step, 'doubt.raised') &&
+        effectsMention(step, 'doubt.raised') &&
         JSON.stringify(step.effects).includes(String(step.fact.why))) ||
       'it is not',
   },
@@ -184,7 +187,7 @@ const promises: readonly PathPromise<Context>[] = [
     clause: 'MG4',
     says: "nothing but the daemon's proof that both use the same credential store permits the manager to renew credentials",
     when: (step) => step.before.begun && step.before.context.mayRenew !== step.after.context.mayRenew,
-    holds: (step) => (step.heard('proof.ended') && step.fact.end === 'matched') || step.fact.type,
+    holds: (step) => (step.received('proof.ended') && step.fact.end === 'matched') || step.fact.type,
   },
   {
     clause: 'MG6',
@@ -202,7 +205,9 @@ const promises: readonly PathPromise<Context>[] = [
     clause: 'MG5',
     says: 'if another manager holds the lease or the broker denies writing it, the manager shuts down without touching the lease',
     when: (step) =>
-      step.heard('lease.refused', 'lease.denied', 'lease.taken') && step.before.begun && step.before.is('Running.Up'),
+      step.received('lease.refused', 'lease.denied', 'lease.taken') &&
+      step.before.begun &&
+      step.before.is('Running.Up'),
     holds: (step) => {
       const ends: Record<string, string> = {
         'lease.refused': 'lease-refused',
@@ -212,7 +217,10 @@ const promises: readonly PathPromise<Context>[] = [
       const { end, message } = step.after.context;
       const said = String(step.fact.holder ?? step.fact.subject);
       const fits = end === ends[step.fact.type] && message.includes(said);
-      return (step.after.is('Running.Ending.Alone') && fits && !told(step, 'stop.requested')) || `${end}: ${message}`;
+      return (
+        (step.after.is('Running.Ending.Alone') && fits && !effectsMention(step, 'stop.requested')) ||
+        `${end}: ${message}`
+      );
     },
   },
   {
@@ -221,14 +229,14 @@ const promises: readonly PathPromise<Context>[] = [
     when: (step) =>
       step.before.begun &&
       step.before.is('Running.Ending') &&
-      step.heard('lease.refused', 'lease.denied', 'lease.taken') &&
+      step.received('lease.refused', 'lease.denied', 'lease.taken') &&
       !step.ignored,
-    holds: (step) => !told(step, 'stop.requested') || 'it is',
+    holds: (step) => !effectsMention(step, 'stop.requested') || 'it is',
   },
   {
     clause: 'MG7',
     says: 'the manager starts a requested background task, but not a second time and not during shutdown',
-    when: (step) => step.heard('task.asked'),
+    when: (step) => step.received('task.asked'),
     holds: ({ before, after, fact, effects }) => {
       const { id, kind: src, input } = fact;
       const wanted = before.is('Running.Up') && !before.running(id) ? [{ kind: 'start', id, src, input }] : [];
@@ -327,14 +335,14 @@ export const samples = samplesOf(managerMachine, {
     closeServices: [{ type: 'services.closed' }],
     leaveBroker: [{ type: 'broker.left' }],
   },
-  clamp: ({ end, mayRenew }) => ({ end, mayRenew }),
+  abstractContext: ({ end, mayRenew }) => ({ end, mayRenew }),
   bounded: {
     'Running.Up.Claiming': 'the lease, which reports or fails',
     'Running.Up.Railed.Binding': 'the connection, which answers or is lost',
     'Running.Up.Railed.Declaring': 'the lease, which reports or fails',
     'Running.Up.Doubted': 'the lease, which reports or fails',
   },
-  happy: [
+  happyPath: [
     'Running.Up.Claiming',
     'Running.Up.Proving',
     'proof.ended → Running.Up.Repairing',
@@ -348,5 +356,5 @@ export const samples = samplesOf(managerMachine, {
     'lease.released → Running.Ending.Leaving',
     'Ended',
   ],
-  promises,
+  invariants,
 });

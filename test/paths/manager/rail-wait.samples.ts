@@ -1,6 +1,6 @@
 import type { ContextFrom } from 'xstate';
 import { railWaitMachine } from '../../../src/machines/manager/rail-wait.machine.ts';
-import { type PathPromise, samplesOf } from '../../support/paths/samples.ts';
+import { type Invariant, samplesOf } from '../../support/paths/samples.ts';
 
 type Context = ContextFrom<typeof railWaitMachine>;
 
@@ -12,7 +12,7 @@ const ENDS = {
   'effect.failed': ['Failed', 'wait.failed'],
 } as const;
 
-const promises: readonly PathPromise<Context>[] = [
+const invariants: readonly Invariant<Context>[] = [
   {
     clause: 'W1',
     says: 'the first request to the daemon is sent at once, together with starting the timer for the overall deadline',
@@ -30,7 +30,7 @@ const promises: readonly PathPromise<Context>[] = [
   {
     clause: 'W1',
     says: 'each request that the daemon does not answer adds one to the count of attempts',
-    when: (step) => step.heard('rail.silent'),
+    when: (step) => step.received('rail.silent'),
     holds: ({ before, after, fact }) =>
       (after.context.attempts === before.context.attempts + 1 &&
         after.context.since === fact.since &&
@@ -46,7 +46,7 @@ const promises: readonly PathPromise<Context>[] = [
   {
     clause: 'W2',
     says: 'an unanswered request to the daemon is retried after a pause, but not if too little time is left for an answer',
-    when: (step) => step.heard('rail.silent'),
+    when: (step) => step.received('rail.silent'),
     holds: (step) => {
       const hasRoom = (step.fact.leftMs as number) >= 100;
       return (
@@ -70,7 +70,7 @@ const promises: readonly PathPromise<Context>[] = [
   {
     clause: 'W4',
     says: 'an answer, a refusal or an error ends the wait for the daemon at once, each with its own result',
-    when: (step) => step.heard(...Object.keys(ENDS)) && !step.ignored,
+    when: (step) => step.received(...Object.keys(ENDS)) && !step.ignored,
     holds: (step) => {
       const [state, type] = ENDS[step.fact.type as keyof typeof ENDS];
       return (step.after.is(state) && step.after.context.outcome.type === type) || 'it ends otherwise';
@@ -79,7 +79,7 @@ const promises: readonly PathPromise<Context>[] = [
   {
     clause: 'W4',
     says: "the daemon's answer is passed on unchanged",
-    when: (step) => step.heard('rail.answered', 'rail.refused', 'rail.denied', 'effect.failed') && !step.ignored,
+    when: (step) => step.received('rail.answered', 'rail.refused', 'rail.denied', 'effect.failed') && !step.ignored,
     holds: ({ after, fact }) => {
       const outcome = after.context.outcome as unknown as Record<string, unknown>;
       if (fact.type === 'rail.answered') return outcome.data === fact.data || 'the answer is lost';
@@ -99,7 +99,7 @@ const promises: readonly PathPromise<Context>[] = [
   {
     clause: 'W5',
     says: 'an attempt that fails without a reason does not erase the earlier reason why the daemon did not answer',
-    when: (step) => step.heard('rail.silent'),
+    when: (step) => step.received('rail.silent'),
     holds: ({ before, after, fact }) =>
       after.context.why === (fact.why === '' ? before.context.why : fact.why) || after.context.why,
   },
@@ -143,7 +143,7 @@ export const samples = samplesOf(railWaitMachine, {
       { type: 'rail.silent', why: '', since: 7, leftMs: -1 },
     ],
   },
-  clamp: ({ attempts }) => ({ attempts: Math.min(attempts, 2) }),
-  happy: ['Waiting.Asking', 'Waiting.Resting', 'Waiting.Asking', 'rail.answered → Answered'],
-  promises,
+  abstractContext: ({ attempts }) => ({ attempts: Math.min(attempts, 2) }),
+  happyPath: ['Waiting.Asking', 'Waiting.Resting', 'Waiting.Asking', 'rail.answered → Answered'],
+  invariants,
 });

@@ -1,6 +1,6 @@
 import type { ContextFrom } from 'xstate';
 import { registrationMachine } from '../../../src/machines/manager/registration.machine.ts';
-import { type PathPromise, samplesOf } from '../../support/paths/samples.ts';
+import { type Invariant, samplesOf } from '../../support/paths/samples.ts';
 import { started, wait } from './family.samples.ts';
 
 type Context = ContextFrom<typeof registrationMachine>;
@@ -8,19 +8,19 @@ type Given = { revision: number; generation: number; processEpoch: number; opId:
 
 const WRITES = ['freezeGate', 'commitRegistration', 'reopenGate'] as const;
 
-const promises: readonly PathPromise<Context>[] = [
+const invariants: readonly Invariant<Context>[] = [
   {
     clause: 'RG1',
     says: 'a new manager is registered only after the clients of earlier ones were revoked and disconnected',
     when: (step) => step.started('commitRegistration') !== undefined,
-    holds: (step) => (step.heard('family.ended') && step.fact.end === 'cleared') || `on ${step.fact.type}`,
+    holds: (step) => (step.received('family.ended') && step.fact.end === 'cleared') || `on ${step.fact.type}`,
   },
   {
     clause: 'RG1',
     says: 'a new manager releases the registration lock only after its registration was stored, and writes its epoch into the lock',
     when: (step) => step.started('reopenGate') !== undefined,
     holds: (step) =>
-      (step.heard('registration.committed') &&
+      (step.received('registration.committed') &&
         (step.started('reopenGate') as Given).processEpoch === step.fact.processEpoch) ||
       `on ${step.fact.type}`,
   },
@@ -29,7 +29,7 @@ const promises: readonly PathPromise<Context>[] = [
     says: 'a manager reports itself as registered only after it has deleted its progress record of evicting old clients',
     when: ({ after }) => after.status === 'done' && after.context.end === 'registered',
     holds: (step) =>
-      (step.heard('cursor.forgotten') && step.after.is('Working') === false && step.after.is('Registered')) ||
+      (step.received('cursor.forgotten') && step.after.is('Working') === false && step.after.is('Registered')) ||
       step.fact.type,
   },
   {
@@ -37,8 +37,8 @@ const promises: readonly PathPromise<Context>[] = [
     says: 'the saved progress of disconnecting old clients is removed only after the registration lock was released',
     when: (step) => step.started('forgetCursor') !== undefined,
     holds: (step) =>
-      (step.before.is('Working.Reopening') && step.heard('gate.written')) ||
-      step.heard('gate.settled') ||
+      (step.before.is('Working.Reopening') && step.received('gate.written')) ||
+      step.received('gate.settled') ||
       step.fact.type,
   },
   {
@@ -53,7 +53,7 @@ const promises: readonly PathPromise<Context>[] = [
   {
     clause: 'RG2',
     says: 'a registering manager remembers the version of the registration lock that it read, so that its next write detects a race',
-    when: (step) => step.heard('gate.open', 'gate.ours'),
+    when: (step) => step.received('gate.open', 'gate.ours'),
     holds: ({ after: { context }, fact }) =>
       (context.revision === fact.revision &&
         context.generation === fact.generation &&
@@ -74,14 +74,14 @@ const promises: readonly PathPromise<Context>[] = [
     clause: 'RG2',
     says: "if another process wrote to the store first, the manager's registration ends with a write conflict and does nothing more",
     when: (step) =>
-      step.heard('gate.raced', 'registration.raced') || (step.heard('family.ended') && step.fact.end === 'raced'),
+      step.received('gate.raced', 'registration.raced') || (step.received('family.ended') && step.fact.end === 'raced'),
     holds: (step) =>
       (step.after.is('Raced') && step.after.context.end === 'raced' && !started(step.effects)) || 'it goes on',
   },
   {
     clause: 'RG3',
     says: 'if another operation holds the registration lock, registering fails with a message that names the holder and the repair command',
-    when: (step) => step.heard('gate.frozen'),
+    when: (step) => step.received('gate.frozen'),
     holds: (step) => {
       const { end, reason } = step.after.context;
       const named = ['takeover', 'm.other', 'op0', 'cotal reconcile-gate'].every((word) => reason.includes(word));
@@ -91,7 +91,7 @@ const promises: readonly PathPromise<Context>[] = [
   {
     clause: 'RG4',
     says: "if the clients of earlier managers are not confirmed disconnected, the new manager's registration fails with the reason",
-    when: (step) => step.heard('family.ended') && step.fact.end === 'unverified',
+    when: (step) => step.received('family.ended') && step.fact.end === 'unverified',
     holds: (step) =>
       (step.after.is('Unverified') &&
         step.after.context.end === 'unverified' &&
@@ -109,7 +109,7 @@ const promises: readonly PathPromise<Context>[] = [
   {
     clause: 'RG4',
     says: "a manager's registration fails with the reason on a store refusal, an unusable lock record or an unexpected error",
-    when: (step) => step.heard('store.refused', 'gate.unusable', 'effect.failed') && !step.ignored,
+    when: (step) => step.received('store.refused', 'gate.unusable', 'effect.failed') && !step.ignored,
     holds: (step) => {
       const { end, reason } = step.after.context;
       const said = String(step.fact.reason ?? step.fact.message);
@@ -119,7 +119,7 @@ const promises: readonly PathPromise<Context>[] = [
   {
     clause: 'RG5',
     says: 'if the store does not answer, the registration lock is read again after a pause',
-    when: (step) => step.heard('store.unanswered') || step.elapsed === 'askAgain',
+    when: (step) => step.received('store.unanswered') || step.elapsed === 'askAgain',
     holds: (step) =>
       step.elapsed === 'askAgain'
         ? step.started('observeGate') !== undefined || 'it does not look'
@@ -128,10 +128,10 @@ const promises: readonly PathPromise<Context>[] = [
   {
     clause: 'RG5',
     says: 'a retried registration does not take the registration lock again if its earlier write was stored',
-    when: (step) => step.heard('gate.ours', 'gate.settled'),
+    when: (step) => step.received('gate.ours', 'gate.settled'),
     holds: (step) =>
       (step.started('freezeGate') === undefined &&
-        (step.heard('gate.ours') || step.after.context.processEpoch === step.fact.processEpoch)) ||
+        (step.received('gate.ours') || step.after.context.processEpoch === step.fact.processEpoch)) ||
       'it is',
   },
 ];
@@ -174,8 +174,8 @@ export const samples = samplesOf(registrationMachine, {
     reopenGate: [{ type: 'gate.written', revision: 9 }, raced, ...trouble],
     forgetCursor: [{ type: 'cursor.forgotten' }, ...trouble],
   },
-  clamp: () => ({}),
-  happy: [
+  abstractContext: () => ({}),
+  happyPath: [
     'Working.Observing',
     'Working.Freezing',
     'Working.Clearing',
@@ -184,5 +184,5 @@ export const samples = samplesOf(registrationMachine, {
     'Working.Forgetting',
     'Registered',
   ],
-  promises,
+  invariants,
 });

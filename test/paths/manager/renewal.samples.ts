@@ -1,6 +1,6 @@
 import type { ContextFrom } from 'xstate';
 import { renewalMachine } from '../../../src/machines/manager/renewal.machine.ts';
-import { named, type PathPromise, samplesOf } from '../../support/paths/samples.ts';
+import { type Invariant, named, samplesOf } from '../../support/paths/samples.ts';
 import { wait } from './family.samples.ts';
 
 type Context = ContextFrom<typeof renewalMachine>;
@@ -10,13 +10,13 @@ const isAdopted = (data: unknown, offered: string): boolean => {
   return adopted === true && fingerprint === offered;
 };
 
-const promises: readonly PathPromise<Context>[] = [
+const invariants: readonly Invariant<Context>[] = [
   {
     clause: 'RN1',
     says: 'only credentials that are due for renewal are signed, and only while holding the renewal lock',
     when: (step) => step.started('signCredentials') !== undefined,
     holds: (step) =>
-      (step.heard('renewal.ours') &&
+      (step.received('renewal.ours') &&
         step.started('signCredentials')?.names === step.before.context.names &&
         step.before.context.names.length > 0) ||
       `on ${step.fact.type}`,
@@ -26,8 +26,8 @@ const promises: readonly PathPromise<Context>[] = [
     says: 'the renewal lock is not requested while no credential is due and the daemon has loaded the last renewed one',
     when: (step) => step.started('ownRenewal') !== undefined,
     holds: (step) =>
-      step.heard('credentials.due') ||
-      (step.heard('credentials.fresh') && step.before.context.offered !== '') ||
+      step.received('credentials.due') ||
+      (step.received('credentials.fresh') && step.before.context.offered !== '') ||
       step.fact.type,
   },
   {
@@ -37,7 +37,7 @@ const promises: readonly PathPromise<Context>[] = [
     holds: (step) => {
       const { op, args } = step.started('railWait') as { op: string; args: { expected: string } };
       const signed =
-        step.heard('credentials.signed') && step.fact.fingerprint !== '' ? step.fact.fingerprint : undefined;
+        step.received('credentials.signed') && step.fact.fingerprint !== '' ? step.fact.fingerprint : undefined;
       const wanted = signed ?? step.before.context.offered;
       return (op === 'reloadCreds' && args.expected === wanted && wanted !== '') || JSON.stringify(args);
     },
@@ -45,7 +45,7 @@ const promises: readonly PathPromise<Context>[] = [
   {
     clause: 'RN2',
     says: "a credential is recorded as loaded by the daemon only if the daemon's answer names its fingerprint",
-    when: (step) => step.heard('wait.answered'),
+    when: (step) => step.received('wait.answered'),
     holds: (step) => {
       const good = isAdopted(step.fact.data, step.before.context.offered);
       const given = step.started('recordOutcome');
@@ -59,45 +59,45 @@ const promises: readonly PathPromise<Context>[] = [
     clause: 'RN3',
     says: 'if the daemon has not loaded a renewed credential, the manager remembers the newest one to offer it again',
     when: (step) =>
-      step.before.begun && step.before.context.offered !== '' && !step.heard('wait.answered', 'credentials.signed'),
+      step.before.begun && step.before.context.offered !== '' && !step.received('wait.answered', 'credentials.signed'),
     holds: (step) => {
-      const stored = step.heard('credentials.fresh') ? String(step.fact.fingerprint) : '';
+      const stored = step.received('credentials.fresh') ? String(step.fact.fingerprint) : '';
       const { offered, fingerprint } = step.after.context;
-      if (step.heard('credentials.fresh') && fingerprint !== offered) return 'another one would be recorded';
+      if (step.received('credentials.fresh') && fingerprint !== offered) return 'another one would be recorded';
       return offered === (stored === '' ? step.before.context.offered : stored) || 'it is forgotten';
     },
   },
   {
     clause: 'RN3',
     says: 'a renewed credential that the daemon did not load is offered to it again, without being signed a second time',
-    when: (step) => step.heard('renewal.ours') && step.before.context.names.length === 0,
+    when: (step) => step.received('renewal.ours') && step.before.context.names.length === 0,
     holds: (step) => step.started('railWait') !== undefined || 'it is signed',
   },
   {
     clause: 'RN3',
     says: 'if the daemon refuses or fails to load a renewed credential, the manager records that outcome with the reason',
-    when: (step) => step.heard('wait.refused', 'wait.unreadable', 'wait.denied', 'wait.silent', 'wait.failed'),
+    when: (step) => step.received('wait.refused', 'wait.unreadable', 'wait.denied', 'wait.silent', 'wait.failed'),
     holds: (step) => {
       const given = step.started('recordOutcome');
-      const wanted = step.heard('wait.refused') ? 'refused' : 'failed';
+      const wanted = step.received('wait.refused') ? 'refused' : 'failed';
       return (given?.outcome === wanted && given.reason === step.fact.message) || String(given?.outcome);
     },
   },
   {
     clause: 'RN4',
     says: 'if a renewal cannot take the renewal lock, read the store or sign, the manager records that outcome with the reason',
-    when: (step) => step.heard('renewal.held', 'renewal.unanswered', 'signing.failed', 'store.unreadable'),
+    when: (step) => step.received('renewal.held', 'renewal.unanswered', 'signing.failed', 'store.unreadable'),
     holds: (step) => {
       const given = step.started('recordOutcome');
       const said = String(step.fact.by ?? step.fact.reason);
-      const wanted = step.heard('renewal.held') ? 'held' : 'failed';
+      const wanted = step.received('renewal.held') ? 'held' : 'failed';
       return (given?.outcome === wanted && String(given.reason).includes(said)) || 'it is not';
     },
   },
   {
     clause: 'RN4',
     says: "if the daemon's own credential was not among those renewed, the renewal is recorded without asking the daemon to reload",
-    when: (step) => step.heard('credentials.signed') && step.after.is('Recording'),
+    when: (step) => step.received('credentials.signed') && step.after.is('Recording'),
     holds: (step) => {
       const given = step.started('recordOutcome');
       return (given?.outcome === 'signed' && given.names === step.fact.names && step.fact.fingerprint === '') || 'not';
@@ -106,7 +106,7 @@ const promises: readonly PathPromise<Context>[] = [
   {
     clause: 'RN4',
     says: 'after the outcome of a credential renewal was recorded, a pause follows before the next check',
-    when: (step) => step.heard('outcome.recorded'),
+    when: (step) => step.received('outcome.recorded'),
     holds: (step) => (step.after.is('Resting') && step.armed('rest')) || 'it is not',
   },
   {
@@ -115,7 +115,7 @@ const promises: readonly PathPromise<Context>[] = [
     when: (step) => step.before.begun && !step.ignored,
     holds: (step) => {
       const [before, after] = [step.before.context.passes, step.after.context.passes];
-      const isFresh = step.heard('credentials.fresh') && step.after.is('Waiting');
+      const isFresh = step.received('credentials.fresh') && step.after.is('Waiting');
       const isRest = step.after.is('Resting') && !step.before.is('Resting');
       return after === (isFresh ? 0 : before + (isRest ? 1 : 0)) || `${before}, then ${after}`;
     },
@@ -123,13 +123,13 @@ const promises: readonly PathPromise<Context>[] = [
   {
     clause: 'RN5',
     says: 'each check for expiring credentials sets how long the manager waits until the next check',
-    when: (step) => step.heard('credentials.due', 'credentials.fresh'),
+    when: (step) => step.received('credentials.due', 'credentials.fresh'),
     holds: (step) => step.after.context.waitMs === step.fact.waitMs || 'it is not kept',
   },
   {
     clause: 'RN4',
     says: 'if no credential is due for renewal, the manager waits until the first one is',
-    when: (step) => step.heard('credentials.fresh') && step.before.context.offered === '',
+    when: (step) => step.received('credentials.fresh') && step.before.context.offered === '',
     holds: (step) =>
       (step.after.is('Waiting') && step.armed('untilDue') && step.after.context.waitMs === step.fact.waitMs) ||
       'it is not',
@@ -137,7 +137,7 @@ const promises: readonly PathPromise<Context>[] = [
   {
     clause: 'RN4',
     says: 'after an unexpected error, credential renewal pauses and then tries again',
-    when: (step) => step.heard('effect.failed') && !step.ignored,
+    when: (step) => step.received('effect.failed') && !step.ignored,
     holds: (step) =>
       (step.after.is('Resting') &&
         step.armed('rest') &&
@@ -190,7 +190,12 @@ export const samples = samplesOf(renewalMachine, {
     recordOutcome: [{ type: 'outcome.recorded' }],
   },
   goals: ['Waiting'],
-  clamp: ({ offered, names, outcome, passes }) => ({ offered, due: names.length > 0, outcome, passes: passes > 0 }),
-  happy: ['Looking', 'Owning', 'Signing', 'Reloading', 'Recording', 'Resting', 'Looking', 'Waiting'],
-  promises,
+  abstractContext: ({ offered, names, outcome, passes }) => ({
+    offered,
+    due: names.length > 0,
+    outcome,
+    passes: passes > 0,
+  }),
+  happyPath: ['Looking', 'Owning', 'Signing', 'Reloading', 'Recording', 'Resting', 'Looking', 'Waiting'],
+  invariants,
 });

@@ -12,9 +12,9 @@ export const samples = samplesOf(resumptionMachine, {
     findAbandoned: [named('one', found({ principal: 'local.bob', uid: 'first' })), named('none', found()), failed],
     retireAbandoned: [{ type: 'abandoned.retired' }, failed],
   },
-  clamp: ({ failures }) => ({ failures: Math.min(failures, 4) }),
-  happy: ['Looking', 'Retiring', 'Resting'],
-  promises: [
+  abstractContext: ({ failures }) => ({ failures: Math.min(failures, 4) }),
+  happyPath: ['Looking', 'Retiring', 'Resting'],
+  invariants: [
     {
       clause: 'RU1',
       says: 'a manager looks for abandoned retirements at once, and after every pause',
@@ -24,14 +24,14 @@ export const samples = samplesOf(resumptionMachine, {
     {
       clause: 'RU1',
       says: 'a manager resumes the retirement of exactly the lifecycles that it has found',
-      when: (step) => step.heard('abandoned.found'),
+      when: (step) => step.received('abandoned.found'),
       holds: ({ fact, started }) =>
         started('retireAbandoned')?.agents[0]?.uid === fact.agents[0]?.uid || 'it retires others',
     },
     {
       clause: 'RU2',
       says: 'a failure to resume a retirement is logged and counted, and a pause follows',
-      when: (step) => step.heard('resumption.failed', 'effect.failed'),
+      when: (step) => step.received('resumption.failed', 'effect.failed'),
       holds: (step) =>
         (isLogged(step) &&
           step.armed('lookAgain') &&
@@ -42,7 +42,7 @@ export const samples = samplesOf(resumptionMachine, {
       clause: 'RU2',
       says: 'once no abandoned retirement is left, the pause is the shortest again',
       when: (step) =>
-        step.heard('abandoned.retired') || (step.heard('abandoned.found') && step.fact.agents.length === 0),
+        step.received('abandoned.retired') || (step.received('abandoned.found') && step.fact.agents.length === 0),
       holds: (step) => (step.armed('lookAgain') && step.after.context.failures === 0) || 'it is not',
     },
   ],

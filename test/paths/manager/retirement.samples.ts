@@ -1,32 +1,32 @@
 import type { ContextFrom } from 'xstate';
 import { retirementMachine } from '../../../src/machines/manager/retirement.machine.ts';
-import { type PathPromise, samplesOf } from '../../support/paths/samples.ts';
-import type { Step } from '../../support/paths/seen.ts';
+import { type Invariant, samplesOf } from '../../support/paths/samples.ts';
+import type { Step } from '../../support/paths/step.ts';
 import { started, wait } from './family.samples.ts';
 
 type Context = ContextFrom<typeof retirementMachine>;
 type Given = { uid: string; opId: string; revision: number; principal: string };
 
 const WRITES = ['markRetiring', 'removeResources', 'writeTombstone', 'settleRetirement'] as const;
-const follows = (effect: string, facts: string[], clause: string, says: string): PathPromise<Context> => ({
+const follows = (effect: string, facts: string[], clause: string, says: string): Invariant<Context> => ({
   clause,
   says,
   when: (step) => step.started(effect) !== undefined,
-  holds: (step) => step.heard(...facts) || `on ${step.fact.type}`,
+  holds: (step) => step.received(...facts) || `on ${step.fact.type}`,
 });
 
 /** Another lifecycle has the name by now. */
 const isSuccessor = (step: Step<Context>): boolean =>
-  step.heard('lifecycle.active', 'lifecycle.retiring', 'lifecycle.retired') &&
+  step.received('lifecycle.active', 'lifecycle.retiring', 'lifecycle.retired') &&
   step.before.context.uid !== '' &&
   step.before.context.uid !== step.fact.uid;
 
-const promises: readonly PathPromise<Context>[] = [
+const invariants: readonly Invariant<Context>[] = [
   {
     clause: 'RT1',
     says: "a retired agent's data is removed only after its credentials were revoked and its connections closed",
     when: (step) => step.started('removeResources') !== undefined,
-    holds: (step) => (step.heard('family.ended') && step.fact.end === 'cleared') || `on ${step.fact.type}`,
+    holds: (step) => (step.received('family.ended') && step.fact.end === 'cleared') || `on ${step.fact.type}`,
   },
   {
     clause: 'RT1',
@@ -36,7 +36,7 @@ const promises: readonly PathPromise<Context>[] = [
       const given = step.started('family') as Record<string, string>;
       const { uid } = step.before.context;
       const fits = given.endpoint === 'agent' && given.instance === uid && given.freezeToken === step.fact.freezeToken;
-      return (step.heard('lifecycle.marked') && fits && given.opId === step.after.context.opId) || 'of another';
+      return (step.received('lifecycle.marked') && fits && given.opId === step.after.context.opId) || 'of another';
     },
   },
   follows(
@@ -69,14 +69,14 @@ const promises: readonly PathPromise<Context>[] = [
     clause: 'RT2',
     says: "a retirement remembers the latest revision of the agent's record, so that its next compare-and-set does not fail needlessly",
     when: (step) =>
-      step.heard('lifecycle.marked', 'resources.removed', 'belongings.removed') ||
-      (step.heard('lifecycle.active', 'lifecycle.retiring') && !isSuccessor(step)),
+      step.received('lifecycle.marked', 'resources.removed', 'belongings.removed') ||
+      (step.received('lifecycle.active', 'lifecycle.retiring') && !isSuccessor(step)),
     holds: ({ after, fact }) => after.context.revision === fact.revision || 'it is not',
   },
   {
     clause: 'RT2',
     says: "the counts of the agent's removed data add up over all attempts",
-    when: (step) => step.heard('resources.removed', 'belongings.removed'),
+    when: (step) => step.received('resources.removed', 'belongings.removed'),
     holds: ({ before: { context: was }, after: { context: is }, fact }) =>
       (is.durables === was.durables + (fact.durables as number) &&
         is.memberships === was.memberships + (fact.memberships as number) &&
@@ -89,15 +89,15 @@ const promises: readonly PathPromise<Context>[] = [
     when: ({ after }) => after.status === 'done' && after.context.end === 'retired',
     holds: (step) =>
       (step.after.is('Retired') &&
-        (step.heard('lifecycle.settled') ||
+        (step.received('lifecycle.settled') ||
           isSuccessor(step) ||
-          (step.heard('lifecycle.retired') && step.before.context.uid !== ''))) ||
+          (step.received('lifecycle.retired') && step.before.context.uid !== ''))) ||
       step.fact.type,
   },
   {
     clause: 'RT4',
     says: 'retiring an agent that is already retired reports "already" and removes nothing',
-    when: (step) => step.heard('lifecycle.retired') && step.before.context.uid === '',
+    when: (step) => step.received('lifecycle.retired') && step.before.context.uid === '',
     holds: (step) => {
       const { end, durables, memberships, marks, uid } = step.after.context;
       const zero = durables + memberships + marks === 0;
@@ -108,14 +108,14 @@ const promises: readonly PathPromise<Context>[] = [
   {
     clause: 'RT4',
     says: 'retiring an agent that never existed reports "unknown" and changes nothing',
-    when: (step) => step.heard('lifecycle.absent'),
+    when: (step) => step.received('lifecycle.absent'),
     holds: (step) =>
       (step.after.is('Unknown') && step.after.context.end === 'unknown' && !started(step.effects)) || 'it goes on',
   },
   {
     clause: 'RT5',
     says: 'an interrupted retirement is continued under its original operation id',
-    when: (step) => step.heard('lifecycle.active', 'lifecycle.retiring') && !isSuccessor(step),
+    when: (step) => step.received('lifecycle.active', 'lifecycle.retiring') && !isSuccessor(step),
     holds: (step) =>
       step.started('markRetiring')?.opId === (step.fact.opId ?? step.before.context.opId) || 'under another',
   },
@@ -123,9 +123,9 @@ const promises: readonly PathPromise<Context>[] = [
     clause: 'RT5',
     says: 'a retirement stops with the reason if a connection is not confirmed closed, a write conflicts or another error occurs',
     when: (step) =>
-      (step.heard('family.ended') && step.fact.end !== 'cleared') ||
-      step.heard('lifecycle.raced', 'lifecycle.unreadable') ||
-      (step.heard('store.refused', 'effect.failed') && !step.ignored),
+      (step.received('family.ended') && step.fact.end !== 'cleared') ||
+      step.received('lifecycle.raced', 'lifecycle.unreadable') ||
+      (step.received('store.refused', 'effect.failed') && !step.ignored),
     holds: (step) => {
       const { end, reason } = step.after.context;
       const ends: Record<string, string> = { 'lifecycle.raced': 'raced', 'family.ended': String(step.fact.end) };
@@ -137,7 +137,7 @@ const promises: readonly PathPromise<Context>[] = [
   {
     clause: 'RT5',
     says: "if the store does not answer during a retirement, the agent's record is read again after a pause",
-    when: (step) => step.heard('store.unanswered') || step.elapsed === 'askAgain',
+    when: (step) => step.received('store.unanswered') || step.elapsed === 'askAgain',
     holds: (step) =>
       step.elapsed === 'askAgain'
         ? step.started('lookAtLifecycle') !== undefined || 'it does not look'
@@ -196,8 +196,8 @@ export const samples = samplesOf(retirementMachine, {
     writeTombstone: [{ type: 'tombstone.written' }, ...trouble],
     settleRetirement: [{ type: 'lifecycle.settled' }, raced, ...trouble],
   },
-  clamp: ({ uid, opId }) => ({ uid, opId }),
-  happy: [
+  abstractContext: ({ uid, opId }) => ({ uid, opId }),
+  happyPath: [
     'Working.Observing',
     'lifecycle.active → Working.Marking',
     'Working.Clearing',
@@ -206,5 +206,5 @@ export const samples = samplesOf(retirementMachine, {
     'Working.Settling',
     'Retired',
   ],
-  promises,
+  invariants,
 });

@@ -1,4 +1,4 @@
-import { provesPaths } from '../../support/paths/prove.ts';
+import { testPaths } from '../../support/paths/suite.ts';
 import { samples } from './store-limit.samples.ts';
 
-provesPaths('store-limit', samples);
+testPaths('store-limit', samples);

@@ -1,6 +1,6 @@
 import type { ContextFrom } from 'xstate';
 import { storeProofMachine } from '../../../src/machines/manager/store-proof.machine.ts';
-import { type PathPromise, samplesOf } from '../../support/paths/samples.ts';
+import { type Invariant, samplesOf } from '../../support/paths/samples.ts';
 
 type Context = ContextFrom<typeof storeProofMachine>;
 
@@ -12,7 +12,7 @@ const FINALS: Readonly<Record<string, readonly string[]>> = {
   Undetermined: ['undetermined', 'silent'],
 };
 
-const promises: readonly PathPromise<Context>[] = [
+const invariants: readonly Invariant<Context>[] = [
   {
     clause: 'SP1',
     says: 'the manager starts by challenging the daemon to prove that both read the same credential store',
@@ -29,7 +29,7 @@ const promises: readonly PathPromise<Context>[] = [
   {
     clause: 'SP1',
     says: "the daemon's answer is verified against the challenge that was sent",
-    when: (step) => step.heard('wait.answered'),
+    when: (step) => step.received('wait.answered'),
     holds: (step) => {
       const given = step.started('verifyProof');
       return (given?.challenge === 'c1' && given.answer === step.fact.data) || 'it is not verified';
@@ -39,12 +39,12 @@ const promises: readonly PathPromise<Context>[] = [
     clause: 'SP1',
     says: "the credential stores count as the same only if the daemon's answer passed verification",
     when: ({ after }) => after.status === 'done' && after.is('Matched'),
-    holds: (step) => (step.heard('proof.matched') && step.from === 'verifyProof') || `said by ${step.fact.type}`,
+    holds: (step) => (step.received('proof.matched') && step.from === 'verifyProof') || `said by ${step.fact.type}`,
   },
   {
     clause: 'SP2',
     says: 'if manager and daemon read different credential stores, the error message names both stores',
-    when: (step) => step.heard('proof.mismatched'),
+    when: (step) => step.received('proof.mismatched'),
     holds: ({ after, fact }) => {
       const { message, ours, theirs } = after.context.outcome;
       const named = message.includes(fact.ours as string) && message.includes(fact.theirs as string);
@@ -66,7 +66,7 @@ const promises: readonly PathPromise<Context>[] = [
     clause: 'SP3',
     says: 'the check for a shared credential store ends as "refused" if the daemon refuses, and as "undetermined" on an error',
     when: (step) =>
-      step.heard(
+      step.received(
         'wait.refused',
         'wait.unreadable',
         'wait.denied',
@@ -75,18 +75,18 @@ const promises: readonly PathPromise<Context>[] = [
         'effect.failed',
       ) && !step.ignored,
     holds: (step) =>
-      step.after.is(step.heard('wait.refused') ? 'Refused' : 'Undetermined') || 'it counts as something else',
+      step.after.is(step.received('wait.refused') ? 'Refused' : 'Undetermined') || 'it counts as something else',
   },
   {
     clause: 'SP4',
     says: 'if the daemon does not say which credential store it reads, the manager reads the lease to see if a daemon runs',
-    when: (step) => step.heard('wait.silent'),
+    when: (step) => step.received('wait.silent'),
     holds: (step) => step.started('lookForHolder') !== undefined || 'it is not looked for',
   },
   {
     clause: 'SP4',
     says: 'if the daemon does not say which credential store it reads, the check reports "no-daemon" only if nobody holds the lease',
-    when: (step) => step.heard('holder.absent', 'holder.there', 'holder.unknown'),
+    when: (step) => step.received('holder.absent', 'holder.there', 'holder.unknown'),
     holds: (step) => {
       const { end, message } = step.after.context.outcome;
       const wanted = { 'holder.absent': 'no-daemon', 'holder.there': 'silent' }[step.fact.type] ?? 'undetermined';
@@ -125,7 +125,7 @@ export const samples = samplesOf(storeProofMachine, {
       { type: 'holder.unknown', reason: 'the lease row cannot be read' },
     ],
   },
-  clamp: () => ({}),
-  happy: ['Challenging', 'Verifying', 'Matched'],
-  promises,
+  abstractContext: () => ({}),
+  happyPath: ['Challenging', 'Verifying', 'Matched'],
+  invariants,
 });

@@ -1,4 +1,4 @@
-import { provesPaths } from '../../support/paths/prove.ts';
+import { testPaths } from '../../support/paths/suite.ts';
 import { samples } from './store-proof.samples.ts';
 
-provesPaths('store-proof', samples);
+testPaths('store-proof', samples);

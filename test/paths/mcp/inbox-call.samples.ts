@@ -1,9 +1,9 @@
 import { inboxCallMachine } from '../../../src/machines/mcp/inbox-call.machine.ts';
 import { samplesOf } from '../../support/paths/samples.ts';
-import type { Step } from '../../support/paths/seen.ts';
+import type { Step } from '../../support/paths/step.ts';
 
 const settled = [{ type: 'posts.settled' }];
-const did = ({ effects }: Step<unknown>, action: string) =>
+const ranAction = ({ effects }: Step<unknown>, action: string) =>
   effects.some((effect) => effect.kind === 'act' && effect.action === action);
 const isSettling = ({ from }: Step<unknown>) => ['keepPosts', 'doubtPosts', 'returnPosts'].includes(from ?? '');
 
@@ -17,13 +17,20 @@ export const samples = samplesOf(inboxCallMachine, {
     doubtPosts: settled,
     returnPosts: settled,
   },
-  clamp: ({ explicit }) => ({ explicit }),
+  abstractContext: ({ explicit }) => ({ explicit }),
   bounded: {
     Writing: 'the write ends, or the end of the server aborts the call',
     Answered: 'it holds nothing, and the transport forgets it after 100 later answers',
   },
-  happy: ['Queued', 'turn.came → Taking.Wanted', 'Writing', 'Crossing', 'Keeping.Accepted', 'posts.settled → Answered'],
-  promises: [
+  happyPath: [
+    'Queued',
+    'turn.came → Taking.Wanted',
+    'Writing',
+    'Crossing',
+    'Keeping.Accepted',
+    'posts.settled → Answered',
+  ],
+  invariants: [
     {
       clause: 'X1',
       says: 'a call of the MCP inbox tool fetches posts only after the earlier calls have finished',
@@ -40,13 +47,13 @@ export const samples = samplesOf(inboxCallMachine, {
       when: ({ before }) => before.begun && !before.tagged('settled'),
       holds: (step) =>
         step.after.tagged('settled') ===
-          (isSettling(step) || (step.before.is('Queued') && step.heard('call.aborted'))) ||
+          (isSettling(step) || (step.before.is('Queued') && step.received('call.aborted'))) ||
         'the next call begins too early, or never',
     },
     {
       clause: 'X2',
       says: 'an MCP inbox call that is aborted during its fetch waits for the fetched posts, so that they can be given back',
-      when: (step) => step.before.is('Taking') && step.heard('call.aborted'),
+      when: (step) => step.before.is('Taking') && step.received('call.aborted'),
       holds: ({ after }) => after.is('Taking.Unwanted') || 'posts are left held',
     },
     {
@@ -54,18 +61,18 @@ export const samples = samplesOf(inboxCallMachine, {
       says: 'an MCP inbox call returns the fetched posts to the client only if the call was not aborted',
       when: ({ before }) => before.begun,
       holds: (step) => {
-        const isShown = step.heard('posts.taken') && step.before.is('Taking.Wanted');
-        const isDue = isShown || (step.from === 'takePosts' && !step.heard('posts.taken'));
-        return (did(step, 'answer') === isDue && (!isShown || step.after.is('Writing'))) || 'the answer is wrong';
+        const isShown = step.received('posts.taken') && step.before.is('Taking.Wanted');
+        const isDue = isShown || (step.from === 'takePosts' && !step.received('posts.taken'));
+        return (ranAction(step, 'answer') === isDue && (!isShown || step.after.is('Writing'))) || 'the answer is wrong';
       },
     },
     {
       clause: 'X2',
       says: 'posts that an MCP inbox call fetched are given back as unread if their answer was not written to the client',
       when: ({ before }) => before.begun,
-      holds: ({ before, from, heard, started }) => {
-        const isUnsent = from === 'takePosts' && !(heard('posts.taken') && before.is('Taking.Wanted'));
-        const isUnwritten = before.is('Writing') && heard('answer.lost', 'call.aborted', 'call.cancelled');
+      holds: ({ before, from, received, started }) => {
+        const isUnsent = from === 'takePosts' && !(received('posts.taken') && before.is('Taking.Wanted'));
+        const isUnwritten = before.is('Writing') && received('answer.lost', 'call.aborted', 'call.cancelled');
         return (started('returnPosts')?.outcome === 'unseen') === (isUnsent || isUnwritten) || 'they are lost or held';
       },
     },
@@ -73,8 +80,8 @@ export const samples = samplesOf(inboxCallMachine, {
       clause: 'X3',
       says: 'posts in an MCP inbox answer count as read only after a short wait for a cancellation (no wait with --confirm explicit)',
       when: ({ before }) => before.begun,
-      holds: ({ before, after, heard, elapsed, armed, started }) => {
-        const isWritten = before.is('Writing') && heard('answer.written');
+      holds: ({ before, after, received, elapsed, armed, started }) => {
+        const isWritten = before.is('Writing') && received('answer.written');
         const isSeen = (isWritten && before.context.explicit) || elapsed === 'crossing';
         return (
           ((started('keepPosts')?.outcome === 'seen') === isSeen &&
@@ -88,20 +95,20 @@ export const samples = samplesOf(inboxCallMachine, {
       clause: 'X3',
       says: 'if the client cancels an MCP inbox call just as its answer is written, the posts are treated as possibly unread',
       when: ({ before }) => before.begun,
-      holds: ({ before, heard, started }) =>
-        (started('doubtPosts')?.outcome === 'crossed') === (before.is('Crossing') && heard('call.cancelled')) ||
+      holds: ({ before, received, started }) =>
+        (started('doubtPosts')?.outcome === 'crossed') === (before.is('Crossing') && received('call.cancelled')) ||
         'the cancellation is missed or made up',
     },
     {
       clause: 'X4',
       says: 'a cancelled MCP inbox call ends after it queues its posts to be shown again, so that it cannot queue them twice',
-      when: (step) => did(step, 'repeat'),
+      when: (step) => ranAction(step, 'repeat'),
       holds: ({ after }) => after.status === 'done' || 'it can repeat them again',
     },
     {
       clause: 'X4',
       says: 'a cancellation is not lost if it arrives while an MCP inbox call is recording its posts as read',
-      when: (step) => step.before.is('Keeping.Accepted') && (step.heard('call.cancelled') || isSettling(step)),
+      when: (step) => step.before.is('Keeping.Accepted') && (step.received('call.cancelled') || isSettling(step)),
       holds: (step) => step.after.is(isSettling(step) ? 'Answered' : 'Keeping.Cancelled') || 'it is missed',
     },
     {
@@ -111,11 +118,12 @@ export const samples = samplesOf(inboxCallMachine, {
       holds: (step) => {
         const { before, after } = step;
         const isDue = before.is('Answered')
-          ? step.heard('call.cancelled')
+          ? step.received('call.cancelled')
           : before.is('Keeping.Cancelled') && isSettling(step);
         const mayRepeat = !isDue && (before.is('Answered') || before.is('Keeping.Accepted'));
         return (
-          (did(step, 'repeat') === isDue && (!after.is('Answered') || mayRepeat)) || 'they are lost, or come for ever'
+          (ranAction(step, 'repeat') === isDue && (!after.is('Answered') || mayRepeat)) ||
+          'they are lost, or come for ever'
         );
       },
     },

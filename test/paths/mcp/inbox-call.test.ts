@@ -1,4 +1,4 @@
-import { provesPaths } from '../../support/paths/prove.ts';
+import { testPaths } from '../../support/paths/suite.ts';
 import { samples } from './inbox-call.samples.ts';
 
-provesPaths('inbox-call', samples);
+testPaths('inbox-call', samples);

@@ -1,7 +1,8 @@
 import { bridgeRoundsMachine } from '../../../src/machines/provider/bridge-rounds.machine.ts';
 import { samplesOf } from '../../support/paths/samples.ts';
 
-const goesOn = (step, ...facts) => step.from === 'runRound' && !step.before.context.isStopping && step.heard(...facts);
+const goesOn = (step, ...facts) =>
+  step.from === 'runRound' && !step.before.context.isStopping && step.received(...facts);
 const hasFailed = (step) => goesOn(step, 'round.failed', 'effect.failed');
 const pauses = (step, delay) => step.armed(delay) && !step.after.running('awaitWork');
 
@@ -19,13 +20,13 @@ export const samples = samplesOf(bridgeRoundsMachine, {
       { type: 'round.failed', message: 'no daemon' },
     ],
   },
-  clamp: ({ why, isStopping }) => ({ why, isStopping }),
-  happy: ['Resting.Idle', 'Working', 'Resting.Watching', 'Working', 'Resting.Idle'],
-  promises: [
+  abstractContext: ({ why, isStopping }) => ({ why, isStopping }),
+  happyPath: ['Resting.Idle', 'Working', 'Resting.Watching', 'Working', 'Resting.Idle'],
+  invariants: [
     {
       clause: 'BR1',
       says: 'a round starts when work is due, and after every pause',
-      when: (step) => step.heard('work.due') || step.elapsed !== undefined,
+      when: (step) => step.received('work.due') || step.elapsed !== undefined,
       holds: ({ after }) => after.running('runRound') || 'the work stays undone',
     },
     {
@@ -51,7 +52,7 @@ export const samples = samplesOf(bridgeRoundsMachine, {
     {
       clause: 'BR3',
       says: 'every failure is followed by a pause in which no work is awaited',
-      when: (step) => hasFailed(step) || (step.from === 'awaitWork' && step.heard('effect.failed')),
+      when: (step) => hasFailed(step) || (step.from === 'awaitWork' && step.received('effect.failed')),
       holds: (step) => pauses(step, 'tryAgain') || 'a sender sets the rate of the attempts',
     },
     {
@@ -73,7 +74,7 @@ export const samples = samplesOf(bridgeRoundsMachine, {
     {
       clause: 'BR5',
       says: 'a stop lets a running round go on, and otherwise ends the machine at once',
-      when: (step) => step.heard('stop.requested'),
+      when: (step) => step.received('stop.requested'),
       holds: ({ before, after }) =>
         (before.is('Working') ? after.running('runRound') && after.context.isStopping : after.status === 'done') ||
         'a round is cut off, or the stop is lost',

@@ -1,4 +1,4 @@
-import { provesPaths } from '../../support/paths/prove.ts';
+import { testPaths } from '../../support/paths/suite.ts';
 import { samples } from './bridge-rounds.samples.ts';
 
-provesPaths('bridge-rounds', samples);
+testPaths('bridge-rounds', samples);

@@ -1,6 +1,6 @@
 import { providerAgentMachine } from '../../../src/machines/provider/provider-agent.machine.ts';
 import { named, samplesOf } from '../../support/paths/samples.ts';
-import { promises } from './provider-agent.promises.ts';
+import { invariants } from './provider-agent.invariants.ts';
 
 const page = 'the next page, or the alarm after a failed one';
 const acknowledgement = 'an acknowledgement or a skip; meanwhile the cursor shows as stuck';
@@ -20,8 +20,8 @@ export const samples = samplesOf(providerAgentMachine, {
     { type: 'agent.withdrawn' },
   ],
   answers: {},
-  clamp: ({ base, sent }) => ({ base, sent }),
-  happy: ['NotReady', 'Ready.Replaying.Reading', 'Ready.Live'],
+  abstractContext: ({ base, sent }) => ({ base, sent }),
+  happyPath: ['NotReady', 'Ready.Replaying.Reading', 'Ready.Live'],
   goals: ['Ready.Live'],
   bounded: {
     NotReady: 'the peer, by a register, a recovery or an inventory',
@@ -31,5 +31,5 @@ export const samples = samplesOf(providerAgentMachine, {
     'Ready.Draining.Reading': page,
     'Ready.Draining.WindowFull': acknowledgement,
   },
-  promises,
+  invariants,
 });

@@ -1,4 +1,4 @@
-import { provesPaths } from '../../support/paths/prove.ts';
+import { testPaths } from '../../support/paths/suite.ts';
 import { samples } from './provider-agent.samples.ts';
 
-provesPaths('provider-agent', samples);
+testPaths('provider-agent', samples);

@@ -1,6 +1,6 @@
 import { providerLinkMachine } from '../../../src/machines/provider/provider-link.machine.ts';
 import { named, samplesOf } from '../../support/paths/samples.ts';
-import { promises } from './provider-link.promises.ts';
+import { invariants } from './provider-link.invariants.ts';
 
 const refusal = { code: 'provider_instance_conflict', message: 'another instance is attached' };
 
@@ -42,12 +42,12 @@ export const samples = samplesOf(providerLinkMachine, {
       { type: 'retry.planned', waitMs: 700 },
     ],
   },
-  clamp: ({ failures, unauthorized, end }) => ({ failing: failures > 0, unauthorized, end }),
-  happy: [
+  abstractContext: ({ failures, unauthorized, end }) => ({ failing: failures > 0, unauthorized, end }),
+  happyPath: [
     'Attempt.Disconnected',
     'Attempt.Unregistered.TransportConnected',
     'Attempt.Unregistered.Registering',
     'Attempt.Ready',
   ],
-  promises,
+  invariants,
 });

@@ -1,6 +1,6 @@
 import { providerSocketMachine } from '../../../src/machines/provider/provider-socket.machine.ts';
 import { named, samplesOf } from '../../support/paths/samples.ts';
-import { promises } from './provider-socket.promises.ts';
+import { invariants } from './provider-socket.invariants.ts';
 
 const provider = { name: 'broker', instance: 'i1' };
 const input = {
@@ -36,8 +36,12 @@ export const samples = samplesOf(providerSocketMachine, {
     { type: 'socket.closed', at: 120_000 },
   ],
   answers: {},
-  clamp: ({ unboundSince, registerAskedAt, provider: held }) => ({ unboundSince, registerAskedAt, held: held?.name }),
-  happy: ['Unbound.Waiting', 'Unbound.Registering', 'Bound.AgentScoped'],
+  abstractContext: ({ unboundSince, registerAskedAt, provider: held }) => ({
+    unboundSince,
+    registerAskedAt,
+    held: held?.name,
+  }),
+  happyPath: ['Unbound.Waiting', 'Unbound.Registering', 'Bound.AgentScoped'],
   goals: ['Bound.Immediate', 'Bound.AgentScoped'],
   bounded: {
     'Unbound.Waiting': 'the reaper: unboundMs after it became unbound',
@@ -47,5 +51,5 @@ export const samples = samplesOf(providerSocketMachine, {
     'Bound.Withdrawn': 'the reaper: reapMs after the last accepted frame',
   },
   equivalent: { 'Bound: begins in Immediate instead of Withdrawn': 'every way into Bound names the state below it' },
-  promises,
+  invariants,
 });

@@ -1,4 +1,4 @@
-import { provesPaths } from '../../support/paths/prove.ts';
+import { testPaths } from '../../support/paths/suite.ts';
 import { samples } from './provider-socket.samples.ts';
 
-provesPaths('provider-socket', samples);
+testPaths('provider-socket', samples);

@@ -1,6 +1,6 @@
 import { reaperMachine } from '../../../src/machines/provider/reaper.machine.ts';
 import { named, samplesOf } from '../../support/paths/samples.ts';
-import { promises } from './reaper.promises.ts';
+import { invariants } from './reaper.invariants.ts';
 
 export const samples = samplesOf(reaperMachine, {
   inputs: { woken: { leastMs: 250, againMs: 5_000 } },
@@ -16,13 +16,13 @@ export const samples = samplesOf(reaperMachine, {
     { type: 'sweep.failed', at: 10_000 },
   ],
   answers: {},
-  clamp: ({ dueAt }) => ({ dueAt }),
-  happy: ['Resting', 'Armed', 'Sweeping', 'Armed'],
+  abstractContext: ({ dueAt }) => ({ dueAt }),
+  happyPath: ['Resting', 'Armed', 'Sweeping', 'Armed'],
   goals: ['Resting', 'Armed'],
   bounded: {
     Resting: 'nobody: there is nothing to watch',
     Armed: 'the alarm of the platform, at dueAt',
     Sweeping: 'the deadline of the database, for every step of the sweep',
   },
-  promises,
+  invariants,
 });

@@ -1,6 +1,6 @@
 import { repairRunMachine } from '../../../src/machines/provider/repair-run.machine.ts';
 import { samplesOf } from '../../support/paths/samples.ts';
-import { promises } from './repair-run.promises.ts';
+import { invariants } from './repair-run.invariants.ts';
 
 export const samples = samplesOf(repairRunMachine, {
   inputs: {
@@ -29,7 +29,7 @@ export const samples = samplesOf(repairRunMachine, {
     ],
     rollBack: [{ type: 'rows.restored', rows: 2 }],
   },
-  clamp: ({ step, end, refusal, rows }) => ({ step, end, refusal, rows }),
-  happy: ['Finding', 'Counting', 'AwaitingApproval', 'Applying', 'Applied'],
-  promises,
+  abstractContext: ({ step, end, refusal, rows }) => ({ step, end, refusal, rows }),
+  happyPath: ['Finding', 'Counting', 'AwaitingApproval', 'Applying', 'Applied'],
+  invariants,
 });

@@ -1,4 +1,4 @@
-import { provesPaths } from '../../support/paths/prove.ts';
+import { testPaths } from '../../support/paths/suite.ts';
 import { samples } from './repair-run.samples.ts';
 
-provesPaths('repair-run', samples);
+testPaths('repair-run', samples);

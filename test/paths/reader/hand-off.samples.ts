@@ -21,31 +21,31 @@ export const samples = samplesOf(handOffMachine, {
       named('one collects', { type: 'entries.removed', collecting: 1 } as const),
     ],
   },
-  clamp: (context) => ({ ...context }),
+  abstractContext: (context) => ({ ...context }),
   goals: ['Failed'],
   bounded: {
     'Running.Copies.Idle': 'the writer, which stores entries',
     'Running.Entries.Idle': 'the reader, which hears confirmations',
     Failed: 'the daemon, which ends the serving period',
   },
-  happy: ['Running.Copies.Idle', 'Running.Copies.Authorizing', 'Running.Copies.Storing', 'Running.Copies.Marking'],
-  promises: [
+  happyPath: ['Running.Copies.Idle', 'Running.Copies.Authorizing', 'Running.Copies.Storing', 'Running.Copies.Marking'],
+  invariants: [
     {
       clause: 'H1',
       says: 'copies are stored only right after their entries passed the permission check, and marks right after the copies',
       when: ({ before }) => before.begun,
-      holds: ({ heard, fact, started }) =>
-        ((started('storeCopies') !== undefined) === (heard('batches.authorized') && fact.count > 0) &&
-          (started('storeMarks') !== undefined) === (heard('copies.stored') && fact.count > 0)) ||
+      holds: ({ received, fact, started }) =>
+        ((started('storeCopies') !== undefined) === (received('batches.authorized') && fact.count > 0) &&
+          (started('storeMarks') !== undefined) === (received('copies.stored') && fact.count > 0)) ||
         'the order is another',
     },
     {
       clause: 'H1',
       says: 'one step runs at a time, and the next begins as soon as members have become due',
       when: ({ before, after }) => before.is('Running') && after.is('Running'),
-      holds: ({ before, after, heard, started }) => {
+      holds: ({ before, after, received, started }) => {
         const running = copying.filter((effect) => after.running(effect)).length;
-        const isDue = before.context.areCopiesDue || heard('copies.due');
+        const isDue = before.context.areCopiesDue || received('copies.due');
         const isBegun = started('authorizeBatches') !== undefined;
         if (running > 1 || (running === 0 && isDue)) return `${running} run`;
         return (
@@ -57,8 +57,8 @@ export const samples = samplesOf(handOffMachine, {
       clause: 'H2',
       says: 'entries are removed as soon as that is due, without waiting for a step',
       when: ({ before, after }) => before.is('Running') && after.is('Running'),
-      holds: ({ before, after, heard, started, elapsed }) => {
-        const isDue = before.context.areRemovalsDue || heard('removals.due') || elapsed === 'collectFor';
+      holds: ({ before, after, received, started, elapsed }) => {
+        const isDue = before.context.areRemovalsDue || received('removals.due') || elapsed === 'collectFor';
         const isBegun = started('removeSettled') !== undefined;
         if (isDue ? !after.running('removeSettled') : isBegun) return 'it waits, or removes for nothing';
         return after.context.areRemovalsDue === (isDue && !isBegun) || 'the news is lost, or stays';
@@ -67,7 +67,7 @@ export const samples = samplesOf(handOffMachine, {
     {
       clause: 'H2',
       says: 'entries that are being collected are looked at again after a pause',
-      when: ({ before, heard }) => heard('entries.removed') && !before.context.areRemovalsDue,
+      when: ({ before, received }) => received('entries.removed') && !before.context.areRemovalsDue,
       holds: ({ fact, armed }) => armed('collectFor') === fact.collecting > 0 || 'they are forgotten, or polled',
     },
     {
@@ -81,8 +81,8 @@ export const samples = samplesOf(handOffMachine, {
       clause: 'H4',
       says: 'only an unexpected failure stops the hand-off; it then reports the failure and stays stopped',
       when: ({ before }) => before.begun,
-      holds: ({ before, after, heard, reported }) => {
-        const fails = before.is('Running') && heard('effect.failed');
+      holds: ({ before, after, received, reported }) => {
+        const fails = before.is('Running') && received('effect.failed');
         return (
           (after.is('Failed') === (fails || before.is('Failed')) &&
             (reported('stores.lost') !== undefined) === fails) ||

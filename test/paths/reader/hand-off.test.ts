@@ -1,4 +1,4 @@
-import { provesPaths } from '../../support/paths/prove.ts';
+import { testPaths } from '../../support/paths/suite.ts';
 import { samples } from './hand-off.samples.ts';
 
-provesPaths('hand-off', samples);
+testPaths('hand-off', samples);

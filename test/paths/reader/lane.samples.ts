@@ -9,8 +9,8 @@ const silent = { type: 'broker.silent' } as const;
 const retired = { type: 'lifecycle.retired' } as const;
 
 /** The state is recovered, and the review that this found to be due is made. */
-const isReviewed = ({ heard, fact }) =>
-  heard('copies.reviewed') || (heard('state.recovered', 'row.missing') && !fact.isReviewDue);
+const isReviewed = ({ received, fact }) =>
+  received('copies.reviewed') || (received('state.recovered', 'row.missing') && !fact.isReviewDue);
 
 export const samples = samplesOf(laneMachine, {
   inputs: { 'two retries': input },
@@ -31,9 +31,9 @@ export const samples = samplesOf(laneMachine, {
     giveUp: [{ type: 'mark.stored' }, silent],
     removeEverything: [{ type: 'everything.removed' }, { type: 'removal.refused' }, silent],
   },
-  clamp: ({ attempts, failures, retries }) => ({ attempts, failures: Math.min(failures, retries) }),
-  happy: ['Preparing.Recovering', 'Preparing.Reviewing', 'Preparing.Loading', 'Done'],
-  promises: [
+  abstractContext: ({ attempts, failures, retries }) => ({ attempts, failures: Math.min(failures, retries) }),
+  happyPath: ['Preparing.Recovering', 'Preparing.Reviewing', 'Preparing.Loading', 'Done'],
+  invariants: [
     {
       clause: 'R1',
       says: 'a lane recovers its member’s state when it starts and after every pause, and runs one effect at a time',
@@ -47,7 +47,8 @@ export const samples = samplesOf(laneMachine, {
     {
       clause: 'R1',
       says: 'after a failure a lane pauses, longer with each one, including those of its member’s steps',
-      when: ({ before, heard }) => before.is('Preparing') && heard('broker.silent', 'effect.failed', 'steps.failed'),
+      when: ({ before, received }) =>
+        before.is('Preparing') && received('broker.silent', 'effect.failed', 'steps.failed'),
       holds: ({ before, after, fact, armed }) =>
         (armed('backOff') && after.context.failures === (fact.failures ?? before.context.failures + 1)) ||
         'it goes on, or miscounts',
@@ -56,8 +57,8 @@ export const samples = samplesOf(laneMachine, {
       clause: 'R3',
       says: 'a lane reviews its member’s copies exactly when that is due, even without an ACL row',
       when: ({ before }) => before.begun,
-      holds: ({ heard, fact, started }) =>
-        (started('review') !== undefined) === (heard('state.recovered', 'row.missing') && fact.isReviewDue) ||
+      holds: ({ received, fact, started }) =>
+        (started('review') !== undefined) === (received('state.recovered', 'row.missing') && fact.isReviewDue) ||
         'it is skipped, or made for nothing',
     },
     {
@@ -65,9 +66,9 @@ export const samples = samplesOf(laneMachine, {
       says: 'a lane loads new entries only after the review, and only for a member with an ACL row',
       when: ({ before }) => before.begun,
       holds: (step) => {
-        const hasRow = step.heard('copies.reviewed')
+        const hasRow = step.received('copies.reviewed')
           ? step.before.context.attempts === 0
-          : step.heard('state.recovered');
+          : step.received('state.recovered');
         return (step.started('loadPage') !== undefined) === (isReviewed(step) && hasRow) || 'it is too early, or not';
       },
     },
@@ -83,7 +84,8 @@ export const samples = samplesOf(laneMachine, {
       when: ({ before }) => before.begun && before.status === 'active',
       holds: (step) => {
         const isOver =
-          step.heard('page.loaded', 'mark.stored', 'everything.removed') || acted(step, 'giveUpRemoval') !== undefined;
+          step.received('page.loaded', 'mark.stored', 'everything.removed') ||
+          acted(step, 'giveUpRemoval') !== undefined;
         const isTold = step.reported('lane.ended')?.member === input.member;
         return (isOver === (step.after.status === 'done') && isOver === isTold) || 'the member is handed back wrongly';
       },
@@ -91,19 +93,19 @@ export const samples = samplesOf(laneMachine, {
     {
       clause: 'R6',
       says: 'a lane removes everything only of a member that it has found retired, with all retries left',
-      when: (step) => step.heard('lifecycle.retired') || step.started('removeEverything') !== undefined,
-      holds: ({ before, after, heard, started }) =>
+      when: (step) => step.received('lifecycle.retired') || step.started('removeEverything') !== undefined,
+      holds: ({ before, after, received, started }) =>
         (started('removeEverything') !== undefined &&
-          (heard('lifecycle.retired') ? after.context.failures === 0 : before.is('Retired.Pausing'))) ||
+          (received('lifecycle.retired') ? after.context.failures === 0 : before.is('Retired.Pausing'))) ||
         'it does otherwise',
     },
     {
       clause: 'R6',
       says: 'a refused removal is retried as often as allowed and then given up; an unanswered one does not count',
-      when: ({ from, heard }) => from === 'removeEverything' && !heard('everything.removed'),
+      when: ({ from, received }) => from === 'removeEverything' && !received('everything.removed'),
       holds: (step) => {
         const { failures, retries } = step.before.context;
-        const counted = failures + (step.heard('removal.refused') ? 1 : 0);
+        const counted = failures + (step.received('removal.refused') ? 1 : 0);
         if (counted > retries) return acted(step, 'giveUpRemoval')?.member === input.member || 'it goes on';
         return (step.armed('retrySpacing') && step.after.context.failures === counted) || 'it is miscounted';
       },
@@ -112,11 +114,11 @@ export const samples = samplesOf(laneMachine, {
       clause: 'R7',
       says: 'a lane counts each spaced attempt that finds no ACL row, and forgets them when it finds one',
       when: ({ before }) => before.begun,
-      holds: ({ before, after, heard, fact, elapsed }) => {
+      holds: ({ before, after, received, fact, elapsed }) => {
         const { attempts, retries } = before.context;
         let expected = attempts + (elapsed !== undefined && before.is('Preparing') ? 1 : 0);
-        if (heard('state.recovered')) expected = 0;
-        if (heard('row.missing')) expected = fact.isGivenUp ? retries + 1 : Math.max(1, attempts);
+        if (received('state.recovered')) expected = 0;
+        if (received('row.missing')) expected = fact.isGivenUp ? retries + 1 : Math.max(1, attempts);
         return after.context.attempts === expected || `${after.context.attempts}, not ${expected}`;
       },
     },

@@ -20,23 +20,24 @@ const phaseOf = (seen) => Object.keys(STATES).find((phase) => seen.is(STATES[pha
 const enters = ({ before, after }, state) => before.begun && !before.is(state) && after.is(state);
 const hasRemovals = (seen) => seen.is('Free') || seen.is('Step');
 const isAtRest = (seen) => (seen.is('Free.Idle') || seen.is('Free.Held')) && !seen.context.isRemoving;
-const isEnd = ({ before, heard }) =>
-  (before.is('Step') && heard('step.ended')) || (before.is('Lane') && heard('lane.ended'));
-const isInDoubt = ({ before, heard }) => before.context.isInDoubt || (hasRemovals(before) && heard('state.doubted'));
-const isRemoving = ({ before, heard }) =>
-  hasRemovals(before) && (heard('removal.began') || (before.context.isRemoving && !heard('removal.ended')));
+const isEnd = ({ before, received }) =>
+  (before.is('Step') && received('step.ended')) || (before.is('Lane') && received('lane.ended'));
+const isInDoubt = ({ before, received }) =>
+  before.context.isInDoubt || (hasRemovals(before) && received('state.doubted'));
+const isRemoving = ({ before, received }) =>
+  hasRemovals(before) && (received('removal.began') || (before.context.isRemoving && !received('removal.ended')));
 
 /** The phases that a member may ask for after this cause. */
 function choices(step) {
-  const { before, heard } = step;
+  const { before, received } = step;
   if (isEnd(step)) return before.is('Lane') ? WISHES : ['idle', 'held', 'due', 'queued'];
-  if (heard('state.dropped')) return isAtRest(before) ? ['unknown'] : [];
-  if (before.is('Unknown') && heard('read.announced')) return ['queued'];
-  if (before.is('Free.Idle') && heard('entries.stored')) return ['held', 'due', 'queued'];
-  if (before.is('Free') && heard(...NEWS)) return ['held', 'queued'];
+  if (received('state.dropped')) return isAtRest(before) ? ['unknown'] : [];
+  if (before.is('Unknown') && received('read.announced')) return ['queued'];
+  if (before.is('Free.Idle') && received('entries.stored')) return ['held', 'due', 'queued'];
+  if (before.is('Free') && received(...NEWS)) return ['held', 'queued'];
   if (before.is('Free.Held'))
-    return heard('removal.ended') ? ['due', 'queued'] : heard('copy.settled') ? ['queued'] : [];
-  return before.is('Free.Due') && heard('copy.settled', 'step.began') ? ['held'] : [];
+    return received('removal.ended') ? ['due', 'queued'] : received('copy.settled') ? ['queued'] : [];
+  return before.is('Free.Due') && received('copy.settled', 'step.began') ? ['held'] : [];
 }
 
 export const samples = samplesOf(memberMachine, {
@@ -49,7 +50,7 @@ export const samples = samplesOf(memberMachine, {
     named('lane.began', { type: 'lane.began', wants: 'lane' }),
   ],
   answers: {},
-  clamp: (context) => ({ ...context }),
+  abstractContext: (context) => ({ ...context }),
   bounded: {
     Unknown: 'the writer, the survey or the member',
     Queued: 'the reader, which starts lanes',
@@ -59,9 +60,9 @@ export const samples = samplesOf(memberMachine, {
     'Free.Due': 'the hand-off, which begins a step',
     Step: 'the step',
   },
-  happy: ['Unknown', 'entries.stored → Queued', 'Lane', 'Free.Due', 'Step', 'Free.Idle', 'Free.Due'],
+  happyPath: ['Unknown', 'entries.stored → Queued', 'Lane', 'Free.Due', 'Step', 'Free.Idle', 'Free.Due'],
   equivalent: { 'Free: begins in Held instead of Idle': 'every transition into Free names one of its states' },
-  promises: [
+  invariants: [
     {
       clause: 'M1',
       says: 'no news takes a member out of a step or a lane; only the end of that work does',
@@ -72,16 +73,16 @@ export const samples = samplesOf(memberMachine, {
       clause: 'M1',
       says: 'a step takes exactly the members that are due and have room',
       when: ({ before }) => !before.is('Step'),
-      holds: ({ before, after, heard, fact }) =>
-        after.is('Step') === (before.is('Free.Due') && heard('step.began') && fact.wants !== 'held') ||
+      holds: ({ before, after, received, fact }) =>
+        after.is('Step') === (before.is('Free.Due') && received('step.began') && fact.wants !== 'held') ||
         'the step has another member',
     },
     {
       clause: 'M1',
       says: 'a lane begins only for a queued member, and that member waits for nothing else',
       when: (step) => step.before.is('Queued') || enters(step, 'Lane'),
-      holds: ({ before, after, heard }) =>
-        (before.is('Queued') && after.is(heard('lane.began') ? 'Lane' : 'Queued')) || 'the queue is passed by',
+      holds: ({ before, after, received }) =>
+        (before.is('Queued') && after.is(received('lane.began') ? 'Lane' : 'Queued')) || 'the queue is passed by',
     },
     {
       clause: 'M2',
@@ -121,15 +122,15 @@ export const samples = samplesOf(memberMachine, {
       clause: 'M4',
       says: 'a member is unknown at first, and again only if its lane gave up or the reader dropped it at rest',
       when: (step) => !step.before.begun || enters(step, 'Unknown'),
-      holds: ({ before, after, heard, fact }) =>
+      holds: ({ before, after, received, fact }) =>
         (before.begun
-          ? (heard('lane.ended') && fact.wants === 'unknown') || (heard('state.dropped') && isAtRest(before))
+          ? (received('lane.ended') && fact.wants === 'unknown') || (received('state.dropped') && isAtRest(before))
           : after.is('Unknown')) || 'its work is forgotten',
     },
     {
       clause: 'M4',
       says: 'an unknown member is queued for a lane when it gets an entry or is doubted',
-      when: ({ before, heard }) => before.is('Unknown') && heard('entries.stored', 'state.doubted'),
+      when: ({ before, received }) => before.is('Unknown') && received('entries.stored', 'state.doubted'),
       holds: ({ after }) => after.is('Queued') || 'nobody looks at it',
     },
     {
@@ -148,8 +149,8 @@ export const samples = samplesOf(memberMachine, {
         (step.before.is('Free') || step.before.is('Unknown')) &&
         !isInDoubt(step) &&
         !choices(step).includes(step.fact.wants) &&
-        !(step.before.is('Unknown') && step.heard('entries.stored', 'state.doubted')) &&
-        !(step.before.is('Free.Due') && step.heard('step.began')),
+        !(step.before.is('Unknown') && step.received('entries.stored', 'state.doubted')) &&
+        !(step.before.is('Free.Due') && step.received('step.began')),
       holds: ({ before, after }) => phaseOf(after) === phaseOf(before) || `it becomes ${phaseOf(after)}`,
     },
   ],

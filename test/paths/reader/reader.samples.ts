@@ -4,9 +4,9 @@ import { acted } from './acted.ts';
 
 const shared = { lane: { retries: 10, backOffMs: 250, backOffLimitMs: 30_000 }, scan: { room: 100 } };
 const lanesOf = ({ lanes = {} }) => Object.keys(lanes);
-const isOwnFailure = ({ from, heard }) => (from === 'survey' || from === 'scan') && heard('effect.failed');
-const isCrash = ({ from, heard }) => from?.startsWith('lane.') === true && heard('effect.failed');
-const isEnd = ({ heard, fact, before }) => heard('lane.ended') && fact.member in before.context.lanes;
+const isOwnFailure = ({ from, received }) => (from === 'survey' || from === 'scan') && received('effect.failed');
+const isCrash = ({ from, received }) => from?.startsWith('lane.') === true && received('effect.failed');
+const isEnd = ({ received, fact, before }) => received('lane.ended') && fact.member in before.context.lanes;
 
 export const samples = samplesOf(readerMachine, {
   inputs: {
@@ -30,23 +30,23 @@ export const samples = samplesOf(readerMachine, {
     ],
   },
   spawned: ['lane.a.0', 'lane.b.0', 'lane.b.1'],
-  clampChild: (id) => id.split('.').slice(0, -1).join('.'),
-  clamp: ({ laneLimit, lanes, working, waiting, failures }) => ({
+  abstractChildId: (id) => id.split('.').slice(0, -1).join('.'),
+  abstractContext: ({ laneLimit, lanes, working, waiting, failures }) => ({
     laneLimit,
     lanes: Object.keys(lanes).sort(),
     working,
     waiting,
     failed: failures > 0,
   }),
-  happy: ['Listening.Binding', 'Listening.Surveying', 'Listening.Reading'],
-  promises: [
+  happyPath: ['Listening.Binding', 'Listening.Surveying', 'Listening.Reading'],
+  invariants: [
     {
       clause: 'R1',
       says: "the reader starts its first survey of pending entries only after it has subscribed to members' confirmations",
-      when: (step) => step.started('survey')?.all === true || step.heard('confirmations.bound'),
+      when: (step) => step.started('survey')?.all === true || step.received('confirmations.bound'),
       holds: (step) =>
         !step.before.is('Listening.Binding') ||
-        (step.heard('confirmations.bound') && step.started('survey')?.all === true) ||
+        (step.received('confirmations.bound') && step.started('survey')?.all === true) ||
         'it is looked at too early, or not',
     },
     {
@@ -60,10 +60,10 @@ export const samples = samplesOf(readerMachine, {
       says: 'the reader restarts after a pause if its subscription to confirmations is lost or its first survey of entries fails',
       when: (step) =>
         step.before.is('Listening') &&
-        (step.heard('confirmations.lost') ||
-          (step.from === 'hearMembers' && step.heard('effect.failed')) ||
+        (step.received('confirmations.lost') ||
+          (step.from === 'hearMembers' && step.received('effect.failed')) ||
           isOwnFailure(step) ||
-          (step.before.is('Listening.Surveying') && step.heard('broker.silent'))),
+          (step.before.is('Listening.Surveying') && step.received('broker.silent'))),
       holds: ({ before, after, armed }) =>
         (after.is('BackingOff') && armed('backOff') && after.context.failures === before.context.failures + 1) ||
         'what was missed stays missed',
@@ -80,8 +80,8 @@ export const samples = samplesOf(readerMachine, {
       says: 'the survey of pending entries is repeated regularly, also after one that the broker did not answer',
       when: (step) =>
         step.elapsed === 'surveyEvery' ||
-        (step.before.is('Listening.Comparing') && step.heard('broker.silent', 'survey.made')) ||
-        (step.before.is('Listening.Surveying') && step.heard('survey.made')),
+        (step.before.is('Listening.Comparing') && step.received('broker.silent', 'survey.made')) ||
+        (step.before.is('Listening.Surveying') && step.received('survey.made')),
       holds: (step) =>
         step.elapsed === 'surveyEvery'
           ? step.started('survey')?.all === false || 'it is not asked'
@@ -90,13 +90,13 @@ export const samples = samplesOf(readerMachine, {
     {
       clause: 'R1',
       says: 'the reader resets its retry backoff once its first survey of pending entries succeeds',
-      when: (step) => step.before.is('Listening.Surveying') && step.heard('survey.made'),
+      when: (step) => step.before.is('Listening.Surveying') && step.received('survey.made'),
       holds: ({ after }) => after.context.failures === 0 || 'the pauses stay long',
     },
     {
       clause: 'R8',
       says: 'many members that have pending entries when the reader starts go through the scan',
-      when: (step) => step.before.is('Listening.Surveying') && step.heard('survey.made'),
+      when: (step) => step.before.is('Listening.Surveying') && step.received('survey.made'),
       holds: ({ effects, fact: { counted } }) => {
         const sent = effects.flatMap((effect) =>
           effect.kind === 'send' && effect.to === 'scan' ? effect.event.members : [],
@@ -115,9 +115,9 @@ export const samples = samplesOf(readerMachine, {
         step.reported('confirmations.bound') !== undefined ||
         step.reported('confirmations.lost') !== undefined,
       holds: (step) => {
-        const bound = step.before.is('Listening.Binding') && step.heard('confirmations.bound');
-        const isDeaf = step.from === 'hearMembers' && step.heard('effect.failed');
-        const lost = step.before.is('Listening') && (step.heard('confirmations.lost') || isDeaf);
+        const bound = step.before.is('Listening.Binding') && step.received('confirmations.bound');
+        const isDeaf = step.from === 'hearMembers' && step.received('effect.failed');
+        const lost = step.before.is('Listening') && (step.received('confirmations.lost') || isDeaf);
         const isTold = step.effects.some((effect) => effect.kind === 'act' && effect.action === 'tellLost');
         const right =
           (step.reported('confirmations.bound') !== undefined) === bound &&
@@ -130,9 +130,9 @@ export const samples = samplesOf(readerMachine, {
       says: 'each member that wants a lane has one or waits for one, in the order of asking, until that lane has ended',
       when: ({ before }) => before.begun,
       holds: (step) => {
-        const { before, after, heard, fact } = step;
+        const { before, after, received, fact } = step;
         const had = [...lanesOf(before.context), ...before.context.waiting];
-        const expected = new Set([...had, ...(heard('lanes.wanted') ? fact.members : [])]);
+        const expected = new Set([...had, ...(received('lanes.wanted') ? fact.members : [])]);
         if (isEnd(step)) expected.delete(fact.member);
         const now = [...lanesOf(after.context), ...after.context.waiting];
         if (isCrash(step)) return String(now.sort()) === String([...expected].sort()) || 'somebody is lost';
@@ -174,9 +174,9 @@ export const samples = samplesOf(readerMachine, {
       clause: 'R8',
       says: 'a lane counts as working from its start until it pauses or ends',
       when: ({ before }) => before.begun,
-      holds: ({ before, after, heard, fact, started }) =>
+      holds: ({ before, after, received, fact, started }) =>
         Object.entries(after.context.lanes).every(([member, id]) => {
-          const isPaused = heard('lane.paused') && fact.member === member;
+          const isPaused = received('lane.paused') && fact.member === member;
           const works = started(id)?.member === member || (before.context.working.includes(member) && !isPaused);
           return after.context.working.includes(member) === works;
         }) || 'it is miscounted',
@@ -184,7 +184,7 @@ export const samples = samplesOf(readerMachine, {
     {
       clause: 'R8',
       says: 'the reader leaves no member waiting while its limits allow another lane',
-      when: (step) => !step.ignored && (step.heard('lanes.wanted', 'lane.paused', 'survey.made') || isEnd(step)),
+      when: (step) => !step.ignored && (step.received('lanes.wanted', 'lane.paused', 'survey.made') || isEnd(step)),
       holds: ({ after: { context } }) =>
         context.waiting.length === 0 ||
         lanesOf(context).length === context.laneLimit ||

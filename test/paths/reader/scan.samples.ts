@@ -1,7 +1,7 @@
 import type { ContextFrom } from 'xstate';
 import { scanMachine } from '../../../src/machines/reader/scan.machine.ts';
 import { named, samplesOf } from '../../support/paths/samples.ts';
-import type { Step } from '../../support/paths/seen.ts';
+import type { Step } from '../../support/paths/step.ts';
 import { acted } from './acted.ts';
 
 type Context = ContextFrom<typeof scanMachine>;
@@ -18,8 +18,8 @@ const everybody = (context: Context): readonly string[] => [
   ...(context.round ?? []),
   ...(context.later ?? []).map(({ key }) => key),
 ];
-const toldOf = (step: ScanStep) => acted(step, 'recoverAll')?.members as readonly string[] | undefined;
-const isGivenUp = (step: ScanStep) => step.heard('round.unread', 'round.invalid', 'effect.failed');
+const recoveredIn = (step: ScanStep) => acted(step, 'recoverAll')?.members as readonly string[] | undefined;
+const isGivenUp = (step: ScanStep) => step.received('round.unread', 'round.invalid', 'effect.failed');
 const isSame = (one: readonly unknown[] | undefined, other: readonly unknown[]) =>
   JSON.stringify(one) === JSON.stringify(other);
 
@@ -37,11 +37,11 @@ export const samples = samplesOf(scanMachine, {
     ],
     handOut: [{ type: 'round.taken' }, { type: 'round.invalid', members: ['d'] }],
   },
-  clamp: ({ round, later }) => ({ round, later: later.map(({ key }) => key) }),
+  abstractContext: ({ round, later }) => ({ round, later: later.map(({ key }) => key) }),
   goals: ['Idle'],
   bounded: { Idle: 'the reader, which counts again when it begins anew' },
-  happy: ['Idle', 'Reading', 'HandingOut'],
-  promises: [
+  happyPath: ['Idle', 'Reading', 'HandingOut'],
+  invariants: [
     {
       clause: 'V1',
       says: "the reader's startup scan reads members' entries in groups, each as large as the size limit allows",
@@ -60,7 +60,7 @@ export const samples = samplesOf(scanMachine, {
     {
       clause: 'V1',
       says: "the reader's startup scan removes a group of members from its to-do list once their lanes have taken over",
-      when: (step) => step.heard('round.taken'),
+      when: (step) => step.received('round.taken'),
       holds: ({ before, after }) =>
         isSame(everybody(after.context), everybody(before.context).slice(before.context.round.length)) ||
         'somebody is left out, or twice there',
@@ -68,7 +68,7 @@ export const samples = samplesOf(scanMachine, {
     {
       clause: 'V1',
       says: "the reader's startup scan goes on to the next group of members, and becomes idle after the last one",
-      when: (step) => step.heard('round.taken'),
+      when: (step) => step.received('round.taken'),
       holds: (step) =>
         (step.before.context.later.length > 0
           ? step.after.is('Reading') && step.started('readRound') !== undefined
@@ -77,9 +77,9 @@ export const samples = samplesOf(scanMachine, {
     {
       clause: 'V2',
       says: "the reader's startup scan requests lanes for a group of members as soon as it has read their entries",
-      when: (step) => step.heard('round.read'),
+      when: (step) => step.received('round.read'),
       holds: (step) =>
-        (isSame(toldOf(step), step.fact.members) &&
+        (isSame(recoveredIn(step), step.fact.members) &&
           step.started('handOut') !== undefined &&
           step.after.is('HandingOut')) ||
         'they are not told of',
@@ -89,7 +89,7 @@ export const samples = samplesOf(scanMachine, {
       says: "the reader's startup scan requests a member's lane only after it has read that member's entries or abandoned the scan",
       when: (step) => step.before.begun,
       holds: (step) =>
-        toldOf(step) === undefined || step.heard('round.read') || isGivenUp(step) || 'somebody is told of',
+        recoveredIn(step) === undefined || step.received('round.read') || isGivenUp(step) || 'somebody is told of',
     },
     {
       clause: 'V3',
@@ -101,14 +101,15 @@ export const samples = samplesOf(scanMachine, {
         const left = fact.type === 'effect.failed' ? round : fact.members;
         const all = [...left, ...later.map(({ key }) => key)];
         return (
-          (isSame(toldOf(step), all) && after.is('Idle') && everybody(after.context).length === 0) || 'somebody waits'
+          (isSame(recoveredIn(step), all) && after.is('Idle') && everybody(after.context).length === 0) ||
+          'somebody waits'
         );
       },
     },
     {
       clause: 'V4',
       says: "given a new list of members, the reader's startup scan drops its work in progress and reads the new list",
-      when: (step) => step.heard('members.counted'),
+      when: (step) => step.received('members.counted'),
       holds: (step) =>
         (step.after.is('Reading') &&
           step.started('readRound') !== undefined &&

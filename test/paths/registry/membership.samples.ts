@@ -1,7 +1,7 @@
 import type { RowReading } from '../../../src/domain/registry/membership.ts';
 import { membershipMachine } from '../../../src/machines/registry/membership.machine.ts';
 import { named, samplesOf } from '../../support/paths/samples.ts';
-import { promises } from './membership.promises.ts';
+import { invariants } from './membership.invariants.ts';
 
 const join = { kind: 'join', ticket: 't-join' } as const;
 const leave = { kind: 'leave', ticket: 't-leave', generation: 3 } as const;
@@ -47,11 +47,11 @@ export const samples = samplesOf(membershipMachine, {
     ],
     withdraw: [{ type: 'member.withdrawn', dropped: 3 }, { type: 'broker.silent' }],
   },
-  clamp: ({ asks, generation }) => ({
+  abstractContext: ({ asks, generation }) => ({
     asks: asks.slice(0, 2).map(({ kind }) => kind),
     generation: Math.min(generation, 4),
   }),
   bounded: { Settled: 'whoever asks next, or the registry, which lets it go' },
-  happy: ['Settled', 'Reading', 'Opening', 'CatchingUp', 'Activating', 'Settled'],
-  promises,
+  happyPath: ['Settled', 'Reading', 'Opening', 'CatchingUp', 'Activating', 'Settled'],
+  invariants,
 });

@@ -1,7 +1,7 @@
 import type { ContextFrom } from 'xstate';
 import { registryMachine } from '../../../src/machines/registry/registry.machine.ts';
 import { named, samplesOf } from '../../support/paths/samples.ts';
-import type { Step } from '../../support/paths/seen.ts';
+import type { Step } from '../../support/paths/step.ts';
 
 type RegistryStep = Step<ContextFrom<typeof registryMachine>>;
 
@@ -37,8 +37,8 @@ export const samples = samplesOf(registryMachine, {
     ],
   },
   spawned: ['membership.a.0', 'membership.b.0', 'membership.b.1'],
-  clampChild: (id) => id.split('.').slice(0, -1).join('.'),
-  clamp: ({ rows, failures }) => ({
+  abstractChildId: (id) => id.split('.').slice(0, -1).join('.'),
+  abstractContext: ({ rows, failures }) => ({
     rows: Object.fromEntries(
       Object.entries(rows)
         .sort()
@@ -47,12 +47,12 @@ export const samples = samplesOf(registryMachine, {
     failed: failures > 0,
   }),
   bounded: { Registering: 'whoever asks next, or the daemon, which stops it' },
-  happy: ['Resuming', 'Registering'],
-  promises: [
+  happyPath: ['Resuming', 'Registering'],
+  invariants: [
     {
       clause: 'M4',
       says: 'at the start, every unfinished join gets an actor that completes it',
-      when: (step) => step.heard('rows.pending'),
+      when: (step) => step.received('rows.pending'),
       holds: (step) => {
         const keys: string[] = step.fact.keys;
         const resumed = keys.every((key) => sentTo(step, key).some(({ ask }) => ask.kind === 'resume'));
@@ -71,7 +71,7 @@ export const samples = samplesOf(registryMachine, {
       says: 'if listing the unfinished joins fails or times out, it is retried after a growing pause',
       when: (step) =>
         step.before.is('Resuming') &&
-        (step.heard('broker.silent') || (step.from === 'listPending' && step.heard('effect.failed'))),
+        (step.received('broker.silent') || (step.from === 'listPending' && step.received('effect.failed'))),
       holds: ({ before, after, armed }) =>
         (after.is('BackingOff') && armed('backOff') && after.context.failures === before.context.failures + 1) ||
         'the rows stay pending',
@@ -79,7 +79,7 @@ export const samples = samplesOf(registryMachine, {
     {
       clause: 'M6',
       says: 'the registry sends every join or leave for one membership to the same actor, and starts that actor if there is none',
-      when: (step) => step.heard('membership.asked'),
+      when: (step) => step.received('membership.asked'),
       holds: (step) => {
         const { key, ask } = step.fact;
         const known = knownRow(step, key);
@@ -92,7 +92,7 @@ export const samples = samplesOf(registryMachine, {
     {
       clause: 'M6',
       says: "the registry stops an idle membership's actor, but not while a join or leave sent to it is still unhandled",
-      when: (step) => step.heard('membership.quiet') && knownRow(step, step.fact.key) !== undefined,
+      when: (step) => step.received('membership.quiet') && knownRow(step, step.fact.key) !== undefined,
       holds: (step) => {
         const { key, asks } = step.fact;
         const known = knownRow(step, key);
@@ -107,7 +107,7 @@ export const samples = samplesOf(registryMachine, {
     {
       clause: 'M6',
       says: 'when the actor for one membership crashes, its open requests are ended and other memberships keep running',
-      when: (step) => step.from?.startsWith('membership.') === true && step.heard('effect.failed'),
+      when: (step) => step.from?.startsWith('membership.') === true && step.received('effect.failed'),
       holds: ({ before, after, from, effects }) => {
         const [key] = Object.keys(before.context.rows).filter((each) => before.context.rows[each]?.id === from);
         const ended = effects.flatMap((effect) =>
@@ -123,7 +123,7 @@ export const samples = samplesOf(registryMachine, {
     {
       clause: 'K4',
       says: 'every answer to a join or leave is passed to its caller',
-      when: (step) => step.heard('request.answered'),
+      when: (step) => step.received('request.answered'),
       holds: ({ effects, fact }) =>
         effects.some((effect) => effect.kind === 'act' && effect.action === 'answer' && effect.params === fact) ||
         'it is not handed on',

@@ -1,4 +1,4 @@
-import { provesPaths } from '../../support/paths/prove.ts';
+import { testPaths } from '../../support/paths/suite.ts';
 import { samples } from './registry.samples.ts';
 
-provesPaths('registry', samples);
+testPaths('registry', samples);

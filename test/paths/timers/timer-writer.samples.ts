@@ -1,23 +1,23 @@
 import type { ContextFrom } from 'xstate';
 import { timerWriterMachine } from '../../../src/machines/timers/timer-writer.machine.ts';
 import { samplesOf } from '../../support/paths/samples.ts';
-import type { Step } from '../../support/paths/seen.ts';
+import type { Step } from '../../support/paths/step.ts';
 
 type WriterStep = Step<ContextFrom<typeof timerWriterMachine>>;
 
-const told = ({ effects }: WriterStep, action: string) =>
+const actionOf = ({ effects }: WriterStep, action: string) =>
   effects.find((effect) => effect.kind === 'act' && effect.action === action);
 const isLost = (step: WriterStep) =>
-  step.before.is('Working') && (step.heard('writer.lost', 'effect.failed') || step.elapsed === 'dialLimit');
+  step.before.is('Working') && (step.received('writer.lost', 'effect.failed') || step.elapsed === 'dialLimit');
 
 export const samples = samplesOf(timerWriterMachine, {
   inputs: { only: undefined },
   events: [{ type: 'writer.running' }, { type: 'writer.lost', why: 'the connection was closed' }],
   answers: {},
-  clamp: ({ failures }) => ({ failed: failures > 0 }),
-  happy: ['Working.Dialing', 'Working.Running.Fresh', 'Working.Running.Steady'],
+  abstractContext: ({ failures }) => ({ failed: failures > 0 }),
+  happyPath: ['Working.Dialing', 'Working.Running.Fresh', 'Working.Running.Steady'],
   bounded: { 'Working.Running.Steady': 'nobody: it is where it is good to be' },
-  promises: [
+  invariants: [
     {
       clause: 'T1',
       says: 'the timer service begins by connecting to the broker, with a timeout',
@@ -29,7 +29,7 @@ export const samples = samplesOf(timerWriterMachine, {
     {
       clause: 'T4',
       says: 'the timer service goes from connecting to running once it pulls timer requests from the broker',
-      when: (step) => step.before.is('Working.Dialing') && step.heard('writer.running'),
+      when: (step) => step.before.is('Working.Dialing') && step.received('writer.running'),
       holds: (step) =>
         (step.after.is('Working.Running.Fresh') && step.armed('steady') && !step.stopped('writeTimers')) ||
         'it is not running',
@@ -39,7 +39,7 @@ export const samples = samplesOf(timerWriterMachine, {
       says: 'if the timer service fails or loses its connection, it logs the reason and pauses before it reconnects',
       when: isLost,
       holds: (step) => {
-        const down = told(step, 'tellDown');
+        const down = actionOf(step, 'tellDown');
         if (down === undefined) return 'it is not told';
         if (!JSON.stringify(down).includes('"why":"')) return 'it is told without a reason';
         return (
@@ -70,9 +70,9 @@ export const samples = samplesOf(timerWriterMachine, {
     {
       clause: 'T4',
       says: 'the timer service logs its recovery when it reconnects after a failure, but not at a clean start',
-      when: (step) => step.heard('writer.running'),
+      when: (step) => step.received('writer.running'),
       holds: (step) =>
-        (told(step, 'tellAgain') !== undefined) ===
+        (actionOf(step, 'tellAgain') !== undefined) ===
           (step.before.is('Working.Dialing') && step.before.context.failures > 0) || 'it is told wrongly',
     },
   ],

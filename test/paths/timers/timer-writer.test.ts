@@ -1,4 +1,4 @@
-import { provesPaths } from '../../support/paths/prove.ts';
+import { testPaths } from '../../support/paths/suite.ts';
 import { samples } from './timer-writer.samples.ts';
 
-provesPaths('timer-writer', samples);
+testPaths('timer-writer', samples);

@@ -3,9 +3,9 @@ import { named, samplesOf } from '../../support/paths/samples.ts';
 
 const confirmed = (isWhole) => ({ type: 'page.confirmed', count: 1, isWhole });
 const hasEnded = ({ status }) => status === 'done';
-const isGivenUp = ({ before, heard }) =>
-  heard('daemon.away') && (before.context.isOverdue || before.context.isStopping);
-const isMiss = (step) => step.heard('page.none') || isGivenUp(step);
+const isGivenUp = ({ before, received }) =>
+  received('daemon.away') && (before.context.isOverdue || before.context.isStopping);
+const isMiss = (step) => step.received('page.none') || isGivenUp(step);
 
 export const samples = samplesOf(intakeMachine, {
   inputs: { 'without a limit': { limit: null }, 'with a limit': { limit: 2 } },
@@ -19,7 +19,7 @@ export const samples = samplesOf(intakeMachine, {
       { type: 'daemon.away' },
     ],
   },
-  clamp: ({ remaining, gap, untilPage, isOverdue, isStopping }) => ({
+  abstractContext: ({ remaining, gap, untilPage, isOverdue, isStopping }) => ({
     remaining,
     gap: Math.min(gap, 4),
     untilPage: Math.min(untilPage, 4),
@@ -30,8 +30,8 @@ export const samples = samplesOf(intakeMachine, {
   equivalent: {
     'Pulling: begins in PageDue instead of Plain': 'each of the two goes to the other at once if that applies',
   },
-  happy: ['Pulling.Plain', 'Pulling.PageDue', 'Peeking', 'page.found → Confirming.Asking', 'Pulling.PageDue'],
-  promises: [
+  happyPath: ['Pulling.Plain', 'Pulling.PageDue', 'Peeking', 'page.found → Confirming.Asking', 'Pulling.PageDue'],
+  invariants: [
     {
       clause: 'N1',
       says: 'it begins by pulling, and two unwanted posts in a row make a page due',
@@ -43,9 +43,11 @@ export const samples = samplesOf(intakeMachine, {
     {
       clause: 'N1',
       says: 'an unwanted post brings the next page nearer, and a post that is run begins the count anew',
-      when: (step) => step.heard('post.unwanted', 'post.due') && step.before.status === 'active',
-      holds: ({ before: { context: was }, after: { context }, heard }) => {
-        const [streak, untilPage] = heard('post.due') ? [0, was.gap] : [was.streak + 1, Math.max(0, was.untilPage - 1)];
+      when: (step) => step.received('post.unwanted', 'post.due') && step.before.status === 'active',
+      holds: ({ before: { context: was }, after: { context }, received }) => {
+        const [streak, untilPage] = received('post.due')
+          ? [0, was.gap]
+          : [was.streak + 1, Math.max(0, was.untilPage - 1)];
         return (context.streak === streak && context.untilPage === untilPage) || 'it is miscounted';
       },
     },
@@ -55,14 +57,15 @@ export const samples = samplesOf(intakeMachine, {
       when: ({ before }) => before.begun,
       holds: (step) =>
         ((step.started('peekPage') !== undefined) ===
-          (step.before.is('Pulling.PageDue') && step.heard('backlog.found')) &&
-          (step.started('confirmPage') !== undefined) === (step.heard('page.found') || step.elapsed === 'askAgain')) ||
+          (step.before.is('Pulling.PageDue') && step.received('backlog.found')) &&
+          (step.started('confirmPage') !== undefined) ===
+            (step.received('page.found') || step.elapsed === 'askAgain')) ||
         'it is too early, or never',
     },
     {
       clause: 'N1',
       says: 'the next page follows a whole one at once, and pulls follow one that has ended before a post',
-      when: (step) => step.heard('page.confirmed'),
+      when: (step) => step.received('page.confirmed'),
       holds: ({ before, after, fact }) =>
         (after.context.untilPage === (fact.isWhole ? Math.min(before.context.untilPage, 2) : 2) &&
           after.context.gap === 2 &&
@@ -73,8 +76,8 @@ export const samples = samplesOf(intakeMachine, {
       clause: 'N2',
       says: 'each post that is taken or removed counts towards the limit, and nothing else does',
       when: ({ before }) => before.begun && before.context.remaining !== null,
-      holds: ({ before, after, heard, fact }) => {
-        const count = heard('page.confirmed') ? fact.count : Number(before.is('Pulling') && heard('post.taken'));
+      holds: ({ before, after, received, fact }) => {
+        const count = received('page.confirmed') ? fact.count : Number(before.is('Pulling') && received('post.taken'));
         return after.context.remaining === before.context.remaining - count || 'it is miscounted';
       },
     },
@@ -109,10 +112,10 @@ export const samples = samplesOf(intakeMachine, {
     {
       clause: 'N3',
       says: 'a confirmation that the daemon has not answered is sent again, until the time for that page is over',
-      when: (step) => step.heard('daemon.away', 'page.found') || step.elapsed === 'patience',
+      when: (step) => step.received('daemon.away', 'page.found') || step.elapsed === 'patience',
       holds: (step) => {
         if (step.elapsed === 'patience') return step.after.context.isOverdue || 'it is repeated for ever';
-        if (step.heard('page.found'))
+        if (step.received('page.found'))
           return (step.armed('patience') && !step.after.context.isOverdue) || 'it has no time';
         return step.armed('askAgain') !== isGivenUp(step) || 'its outcomes are lost, or it never ends';
       },
@@ -122,12 +125,12 @@ export const samples = samplesOf(intakeMachine, {
       says: 'a stop ends it at once, unless a confirmation is on its way: then it ends with the answer',
       when: ({ before }) => before.status === 'active' && before.begun,
       holds: (step) => {
-        const { before, after, heard } = step;
-        const isStopped = heard('stop.requested') || before.context.isStopping;
+        const { before, after, received } = step;
+        const isStopped = received('stop.requested') || before.context.isStopping;
         const isWaiting = before.running('confirmPage') && step.from !== 'confirmPage';
         if (isStopped && isWaiting)
           return (after.running('confirmPage') && after.context.isStopping) || 'outcomes are lost';
-        const isDue = isStopped || heard('effect.failed') || after.context.remaining === 0;
+        const isDue = isStopped || received('effect.failed') || after.context.remaining === 0;
         return hasEnded(after) === isDue || 'it is too early, or never';
       },
     },

@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from 'node:util';
 import type { ContextFrom } from 'xstate';
 import { workPoolMachine } from '../../../src/machines/work/work-pool.machine.ts';
 import { samplesOf } from '../../support/paths/samples.ts';
-import type { Step } from '../../support/paths/seen.ts';
+import type { Step } from '../../support/paths/step.ts';
 
 type PoolStep = Step<ContextFrom<typeof workPoolMachine>>;
 
@@ -17,8 +17,9 @@ function allHear({ effects, after }: PoolStep, type: string): boolean {
   return isDeepStrictEqual(sent, expected);
 }
 const isFirstDrain = (step: PoolStep): boolean =>
-  step.heard('drain.requested') && ['Reading.Working', 'Reading.Failing'].some(step.before.is);
-const isCrash = (step: PoolStep): boolean => step.heard('effect.failed') && [...WORKERS, 'intake'].includes(step.from);
+  step.received('drain.requested') && ['Reading.Working', 'Reading.Failing'].some(step.before.is);
+const isCrash = (step: PoolStep): boolean =>
+  step.received('effect.failed') && [...WORKERS, 'intake'].includes(step.from);
 
 export const samples = samplesOf(workPoolMachine, {
   inputs: {
@@ -30,9 +31,9 @@ export const samples = samplesOf(workPoolMachine, {
   })),
   answers: { 'worker.1': [undefined], 'worker.2': [undefined], endRead: [{ type: 'read.ended' }] },
   spawned: WORKERS,
-  clamp: ({ workers, drainMs }) => ({ workers, drainMs }),
-  happy: ['Reading.Working', 'Reading.Draining', 'EndingRead', 'read.ended → Stopped'],
-  promises: [
+  abstractContext: ({ workers, drainMs }) => ({ workers, drainMs }),
+  happyPath: ['Reading.Working', 'Reading.Draining', 'EndingRead', 'read.ended → Stopped'],
+  invariants: [
     {
       clause: 'J10',
       says: 'the pool starts one worker for each post that may run at a time, with the rules for its runs',
@@ -50,7 +51,7 @@ export const samples = samplesOf(workPoolMachine, {
     {
       clause: 'J10',
       says: 'every worker hears that the last post was taken',
-      when: (step) => step.before.is('Reading.Working') && step.heard('limit.reached'),
+      when: (step) => step.before.is('Reading.Working') && step.received('limit.reached'),
       holds: (step) => allHear(step, 'limit.reached') || 'a paused worker delays the end',
     },
     {
@@ -75,7 +76,7 @@ export const samples = samplesOf(workPoolMachine, {
       when: ({ before, after }) => before.is('Reading') && !before.is('Reading.Stopping') && after.is('Reading'),
       holds: (step) => {
         const hasNoTime = isFirstDrain(step) && step.before.context.drainMs === 0;
-        const isDue = step.heard('stop.requested') || step.elapsed === 'drain' || hasNoTime;
+        const isDue = step.received('stop.requested') || step.elapsed === 'drain' || hasNoTime;
         const deeds = [allHear(step, 'stop.requested'), step.armed('lastTry')];
         return deeds.every((isDone) => isDone === isDue) || 'it is too early, or never';
       },
@@ -89,7 +90,7 @@ export const samples = samplesOf(workPoolMachine, {
     {
       clause: 'J12',
       says: 'after a fault, or the crash of a worker, the other workers finish their runs without a deadline',
-      when: (step) => step.before.is('Reading.Working') && (step.heard('fault.found') || isCrash(step)),
+      when: (step) => step.before.is('Reading.Working') && (step.received('fault.found') || isCrash(step)),
       holds: (step) => (allHear(step, 'drain.requested') && !step.armed('drain')) || 'they go on, or are cut short',
     },
     {
@@ -111,7 +112,7 @@ export const samples = samplesOf(workPoolMachine, {
     {
       clause: 'J13',
       says: 'after a reconnect the broker is told that the posts are still held',
-      when: (step) => step.before.is('Reading') && step.heard('connection.restored'),
+      when: (step) => step.before.is('Reading') && step.received('connection.restored'),
       holds: (step) => acted(step, 'noteOutage') || 'a running post goes to another reader',
     },
     {

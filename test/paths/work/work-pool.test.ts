@@ -1,4 +1,4 @@
-import { provesPaths } from '../../support/paths/prove.ts';
+import { testPaths } from '../../support/paths/suite.ts';
 import { samples } from './work-pool.samples.ts';
 
-provesPaths('work-pool', samples);
+testPaths('work-pool', samples);

@@ -1,4 +1,4 @@
-import { provesPaths } from '../../support/paths/prove.ts';
+import { testPaths } from '../../support/paths/suite.ts';
 import { samples } from './work-stop.samples.ts';
 
-provesPaths('work-stop', samples);
+testPaths('work-stop', samples);

@@ -1,7 +1,7 @@
 import type { ContextFrom } from 'xstate';
 import { workerMachine } from '../../../src/machines/work/worker.machine.ts';
 import { samplesOf } from '../../support/paths/samples.ts';
-import type { Step } from '../../support/paths/seen.ts';
+import type { Step } from '../../support/paths/step.ts';
 
 type WorkerStep = Step<ContextFrom<typeof workerMachine>>;
 
@@ -11,12 +11,12 @@ const DELAY_MS = 35_000;
 const ASKED = { Checking: 'checkPost', Replying: 'postReply', Confirming: 'confirmPost', Parking: 'parkPost' };
 
 const starts = (step: WorkerStep, id: string): boolean => step.started(id) !== undefined;
-const isStop = (step: WorkerStep): boolean => step.heard('stop.requested') && step.before.status === 'active';
-const isDrain = (step: WorkerStep): boolean => step.heard('drain.requested') && step.before.status === 'active';
-const isFault = (step: WorkerStep): boolean => step.heard('effect.failed') && step.from !== 'terminateRun';
+const isStop = (step: WorkerStep): boolean => step.received('stop.requested') && step.before.status === 'active';
+const isDrain = (step: WorkerStep): boolean => step.received('drain.requested') && step.before.status === 'active';
+const isFault = (step: WorkerStep): boolean => step.received('effect.failed') && step.from !== 'terminateRun';
 /** The processes of a run were ended for one of these causes, and are gone now. */
 const hasEnded = (step: WorkerStep, ...causes: string[]): boolean =>
-  step.heard('run.gone') && causes.includes(step.before.context.cause);
+  step.received('run.gone') && causes.includes(step.before.context.cause);
 const hasFailed = (step: WorkerStep): boolean =>
   hasEnded(step, 'failure', 'timeout') && !step.before.context.isDraining;
 const isDeferred = (step: WorkerStep): boolean => hasEnded(step, 'deferral') && !step.before.context.isDraining;
@@ -39,7 +39,7 @@ const acts = ({ effects }: WorkerStep, name: string): boolean => effects.some(({
 const isLastTry = (step: WorkerStep): boolean =>
   isStop(step) && ['Replying', 'Confirming', 'Parking'].some((state) => step.before.is(`${state}.Stalled`));
 const isFirstAsk = (step: WorkerStep): boolean => step.before.begun && step.elapsed !== 'askAgain' && !isLastTry(step);
-const told = ({ effects }: WorkerStep, name: string) =>
+const paramsOf = ({ effects }: WorkerStep, name: string) =>
   effects.find((effect) => effect.kind === 'act' && effect.action === name)?.params;
 const restOf = ({ effects }: WorkerStep) =>
   effects.find((effect) => effect.kind === 'arm' && effect.timer.includes('.rest.'))?.ms;
@@ -65,7 +65,7 @@ export const samples = samplesOf(workerMachine, {
     parkPost: facts('post.settled', 'mesh.stalled'),
     releasePost: facts('post.released'),
   },
-  clamp: ({ failures, streak, isSibling, cause, delayMs, isClosing, isDraining, isStopping }) => ({
+  abstractContext: ({ failures, streak, isSibling, cause, delayMs, isClosing, isDraining, isStopping }) => ({
     failures,
     streak: Math.min(streak, 3),
     isSibling,
@@ -75,7 +75,7 @@ export const samples = samplesOf(workerMachine, {
     isDraining,
     isStopping,
   }),
-  happy: [
+  happyPath: [
     'Waiting',
     'Checking.Asking',
     'Running',
@@ -84,24 +84,24 @@ export const samples = samplesOf(workerMachine, {
     'post.settled → Releasing',
     'Waiting',
   ],
-  promises: [
+  invariants: [
     {
       clause: 'J1',
       says: 'the worker posts a reply after its run has succeeded, and in no other case',
       when: isFirstAsk,
-      holds: (step) => starts(step, 'postReply') === step.heard('run.succeeded') || 'it is posted, or lost',
+      holds: (step) => starts(step, 'postReply') === step.received('run.succeeded') || 'it is posted, or lost',
     },
     {
       clause: 'J1',
       says: 'the worker confirms a post once its reply is stored or found to exist already, and in no other case',
       when: isFirstAsk,
       holds: (step) =>
-        starts(step, 'confirmPost') === step.heard('reply.settled', 'post.answered') || 'it is too early, or never',
+        starts(step, 'confirmPost') === step.received('reply.settled', 'post.answered') || 'it is too early, or never',
     },
     {
       clause: 'J1',
       says: 'before every run, the worker checks that the post still needs to be handled',
-      when: (step) => step.heard('post.taken') || (step.elapsed === 'rest' && step.before.is('Resting')),
+      when: (step) => step.received('post.taken') || (step.elapsed === 'rest' && step.before.is('Resting')),
       holds: (step) =>
         (starts(step, 'checkPost') && step.started('checkPost')?.retries > 0 === step.before.is('Resting')) ||
         'it runs unchecked',
@@ -112,8 +112,9 @@ export const samples = samplesOf(workerMachine, {
       when: () => true,
       holds: (step) =>
         step.started('runPost')?.attempts ===
-          (step.heard('post.due') && !step.before.context.isDraining ? step.before.context.failures + 1 : undefined) ||
-        'it runs without a reason, or not at all',
+          (step.received('post.due') && !step.before.context.isDraining
+            ? step.before.context.failures + 1
+            : undefined) || 'it runs without a reason, or not at all',
     },
     {
       clause: 'J2',
@@ -124,12 +125,12 @@ export const samples = samplesOf(workerMachine, {
         const isIdle = ['Resting', 'Yielding', 'Checking.Stalled'].some(before.is);
         const isDue =
           (!['Waiting', 'Running'].some(before.is) &&
-            (step.heard('post.settled', 'post.withdrawn') || isFault(step))) ||
+            (step.received('post.settled', 'post.withdrawn') || isFault(step))) ||
           hasEnded(step, 'withdrawal') ||
           (isStop(step) && isIdle) ||
           (isDrain(step) && ['Checking', 'Yielding', 'Resting'].some(before.is)) ||
-          (before.context.isDraining && step.heard('post.due', 'post.contested', 'run.gone') && !isUnfit(step)) ||
-          (before.context.isStopping && step.heard('mesh.stalled'));
+          (before.context.isDraining && step.received('post.due', 'post.contested', 'run.gone') && !isUnfit(step)) ||
+          (before.context.isStopping && step.received('mesh.stalled'));
         return starts(step, 'releasePost') === isDue || 'a later post overtakes it, or it is kept for ever';
       },
     },
@@ -142,14 +143,14 @@ export const samples = samplesOf(workerMachine, {
         const isDue =
           !step.before.begun ||
           (step.before.is('Paused') && step.elapsed === 'rest') ||
-          (step.heard('post.released') && !isClosing && !earnsPause(step));
+          (step.received('post.released') && !isClosing && !earnsPause(step));
         return starts(step, 'takePost') === isDue || 'it has two posts, or none';
       },
     },
     {
       clause: 'J2',
       says: 'each post that the worker takes begins with no failed attempts',
-      when: (step) => step.heard('post.taken'),
+      when: (step) => step.received('post.taken'),
       holds: ({ after }) => after.context.failures === 0 || 'it is counted wrongly',
     },
     {
@@ -164,7 +165,8 @@ export const samples = samplesOf(workerMachine, {
       says: 'the worker parks a post only if its last attempt failed, the run rejected it, the output cannot be posted, or it came too often',
       when: isFirstAsk,
       holds: (step) =>
-        starts(step, 'parkPost') === (isSpent(step) || isUnfit(step) || step.heard('reply.unfit', 'post.exhausted')) ||
+        starts(step, 'parkPost') ===
+          (isSpent(step) || isUnfit(step) || step.received('reply.unfit', 'post.exhausted')) ||
         'it is parked too early, or blocks the others',
     },
     {
@@ -174,10 +176,10 @@ export const samples = samplesOf(workerMachine, {
       holds: (step) => {
         const { streak, retries, isSibling } = step.before.context;
         const isPause = streak >= 3 && !isSibling;
-        if (told(step, 'tellRest')?.isPause !== isPause) return 'its report is wrong';
+        if (paramsOf(step, 'tellRest')?.isPause !== isPause) return 'its report is wrong';
         const waitMs = restOf(step);
         const isRight = !isPause ? waitMs === Math.min(1_000 * 2 ** retries, 300_000) : waitMs >= times.pauseMs;
-        return (isRight && told(step, 'tellRest')?.waitMs === waitMs) || `it waits ${waitMs} ms`;
+        return (isRight && paramsOf(step, 'tellRest')?.waitMs === waitMs) || `it waits ${waitMs} ms`;
       },
     },
     {
@@ -185,7 +187,7 @@ export const samples = samplesOf(workerMachine, {
       says: 'after a run that has named its wait, the worker waits that long',
       when: (step) => isDeferred(step) && step.before.context.delayMs !== null,
       holds: (step) =>
-        (restOf(step) === DELAY_MS && told(step, 'tellRest')?.waitMs === DELAY_MS) || `it waits ${restOf(step)} ms`,
+        (restOf(step) === DELAY_MS && paramsOf(step, 'tellRest')?.waitMs === DELAY_MS) || `it waits ${restOf(step)} ms`,
     },
     {
       clause: 'J3',
@@ -198,7 +200,7 @@ export const samples = samplesOf(workerMachine, {
       says: "the worker's count of consecutive failed posts rises when a post fails for good, unless a sibling was counted, and is reset when one is confirmed",
       when: ({ before }) => before.begun,
       holds: (step) => {
-        const isConfirmed = step.from === 'confirmPost' && step.heard('post.settled');
+        const isConfirmed = step.from === 'confirmPost' && step.received('post.settled');
         const streak = step.before.context.streak + Number(isSpent(step) && !step.before.context.isSibling);
         if (acts(step, 'reportFailedPost') !== isSpent(step) || acts(step, 'reportConfirmed') !== isConfirmed)
           return 'the pool cannot tell siblings';
@@ -208,21 +210,21 @@ export const samples = samplesOf(workerMachine, {
     {
       clause: 'J4',
       says: 'each post begins without a run, and is a sibling only if the pool says so',
-      when: (step) => step.heard('post.taken'),
+      when: (step) => step.received('post.taken'),
       holds: ({ after: { context }, fact }) =>
         (context.cause === null && context.isSibling === (fact.isSibling ?? false)) || 'it is taken for the last post',
     },
     {
       clause: 'J4',
       says: 'once three posts in a row have failed, the worker pauses after each post that ran in vain and is no sibling, and logs the pause',
-      when: (step) => step.heard('post.released') && step.after.status === 'active' && earnsPause(step),
+      when: (step) => step.received('post.released') && step.after.status === 'active' && earnsPause(step),
       holds: (step) =>
-        (restOf(step) >= times.pauseMs && told(step, 'tellPause')?.waitMs === restOf(step)) || 'it parks the inbox',
+        (restOf(step) >= times.pauseMs && paramsOf(step, 'tellPause')?.waitMs === restOf(step)) || 'it parks the inbox',
     },
     {
       clause: 'J5',
       says: 'when a run fails, times out, prints too much, loses its post or is stopped, it is told to end, with a deadline',
-      when: (step) => step.before.is('Running') && step.heard(...Object.keys(CAUSES)),
+      when: (step) => step.before.is('Running') && step.received(...Object.keys(CAUSES)),
       holds: (step) =>
         (step.started('terminateRun')?.cause === CAUSES[step.fact.type] && step.armed('grace')) ||
         'the command goes on',
@@ -239,7 +241,7 @@ export const samples = samplesOf(workerMachine, {
       when: () => true,
       holds: (step) =>
         starts(step, 'killRun') ===
-          (step.elapsed === 'grace' || (step.from === 'terminateRun' && step.heard('effect.failed'))) ||
+          (step.elapsed === 'grace' || (step.from === 'terminateRun' && step.received('effect.failed'))) ||
         'it comes too early, or never',
     },
     {
@@ -258,7 +260,7 @@ export const samples = samplesOf(workerMachine, {
         const isDue =
           (step.from === 'releasePost' && (step.before.context.isClosing || isFault(step))) ||
           (['Waiting', 'Paused'].some(step.before.is) &&
-            (step.heard('limit.reached', 'drain.requested', 'stop.requested') || isFault(step)));
+            (step.received('limit.reached', 'drain.requested', 'stop.requested') || isFault(step)));
         return (step.after.status === 'done') === isDue || 'it is too early, or never';
       },
     },
@@ -274,7 +276,7 @@ export const samples = samplesOf(workerMachine, {
     {
       clause: 'J7',
       says: 'the worker repeats a request after a wait if the mesh does not answer it',
-      when: (step) => (step.heard('mesh.stalled') && !step.before.context.isStopping) || step.elapsed === 'askAgain',
+      when: (step) => (step.received('mesh.stalled') && !step.before.context.isStopping) || step.elapsed === 'askAgain',
       holds: (step) => {
         const [state, effect] = Object.entries(ASKED).find(([name]) => step.before.is(name)) ?? [];
         return (step.after.is(state) && (step.elapsed ? starts(step, effect) : step.armed('askAgain'))) || 'it is lost';
@@ -283,7 +285,7 @@ export const samples = samplesOf(workerMachine, {
     {
       clause: 'J7',
       says: 'a post that comes again after an outage waits for the worker that had it, and is then checked again',
-      when: (step) => (step.heard('post.contested') && !step.before.context.isDraining) || step.elapsed === 'yield',
+      when: (step) => (step.received('post.contested') && !step.before.context.isDraining) || step.elapsed === 'yield',
       holds: (step) => (step.elapsed ? starts(step, 'checkPost') : step.armed('yield')) || 'a finished run is repeated',
     },
     {
@@ -295,7 +297,7 @@ export const samples = samplesOf(workerMachine, {
     {
       clause: 'J9',
       says: 'a drain or --limit leaves a run alone, and the worker remembers to take no further post',
-      when: (step) => step.before.is('Running') && step.heard('drain.requested', 'limit.reached'),
+      when: (step) => step.before.is('Running') && step.received('drain.requested', 'limit.reached'),
       holds: (step) => (!step.stopped('runPost') && step.after.context.isClosing) || 'work is wasted',
     },
     {

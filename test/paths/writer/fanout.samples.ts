@@ -1,12 +1,12 @@
 import type { ContextFrom } from 'xstate';
 import { fanoutMachine } from '../../../src/machines/writer/fanout.machine.ts';
 import { samplesOf } from '../../support/paths/samples.ts';
-import type { Step } from '../../support/paths/seen.ts';
+import type { Step } from '../../support/paths/step.ts';
 
 type FanoutStep = Step<ContextFrom<typeof fanoutMachine>>;
 
 /** The facts that a service told about, by the name of the action. */
-const told = ({ effects }: FanoutStep, action: string): Record<string, unknown> | undefined => {
+const paramsOf = ({ effects }: FanoutStep, action: string): Record<string, unknown> | undefined => {
   for (const effect of effects) if (effect.kind === 'act' && effect.action === action) return effect.params as never;
   return undefined;
 };
@@ -15,8 +15,8 @@ const isTrouble = (step: FanoutStep) =>
   step.from !== 'hearPosts' &&
   step.from !== 'auditPosts' &&
   step.before.is('Pulling') &&
-  (step.heard('effect.failed', 'broker.silent') ||
-    (step.before.is('Pulling.StoringEach') && step.heard('store.refused')));
+  (step.received('effect.failed', 'broker.silent') ||
+    (step.before.is('Pulling.StoringEach') && step.received('store.refused')));
 
 export const samples = samplesOf(fanoutMachine, {
   inputs: { only: undefined },
@@ -52,15 +52,15 @@ export const samples = samplesOf(fanoutMachine, {
     ],
     settleRound: [{ type: 'posts.settled', posts: 2 }],
   },
-  clamp: ({ waiting, failures }) => ({ waiting: Math.min(waiting, 3), failed: failures > 0 }),
-  happy: ['Opening', 'Pulling.Idle', 'Pulling.Routing', 'Pulling.Storing', 'Pulling.Settling'],
-  promises: [
+  abstractContext: ({ waiting, failures }) => ({ waiting: Math.min(waiting, 3), failed: failures > 0 }),
+  happyPath: ['Opening', 'Pulling.Idle', 'Pulling.Routing', 'Pulling.Storing', 'Pulling.Settling'],
+  invariants: [
     {
       clause: 'F1',
       says: 'when the writer postpones a round to gather more posts, it runs that round after a short delay',
-      when: (step) => step.heard('round.deferred') || step.elapsed === 'gatherFor',
+      when: (step) => step.received('round.deferred') || step.elapsed === 'gatherFor',
       holds: (step) =>
-        (step.heard('round.deferred')
+        (step.received('round.deferred')
           ? step.armed('gatherFor') && step.after.tagged('serving')
           : step.started('routeRound') !== undefined) || 'it is not',
     },
@@ -69,23 +69,23 @@ export const samples = samplesOf(fanoutMachine, {
       says: "a round's posts are acknowledged only after all of its entries were stored, or if it has none",
       when: (step) => step.started('settleRound') !== undefined,
       holds: (step) =>
-        ((step.from === 'storeRound' || step.from === 'storeEach') && step.heard('entries.stored')) ||
-        (step.heard('round.routed') && step.fact.entries === 0) ||
+        ((step.from === 'storeRound' || step.from === 'storeEach') && step.received('entries.stored')) ||
+        (step.received('round.routed') && step.fact.entries === 0) ||
         `it is settled on ${step.fact.type}`,
     },
     {
       clause: 'F1',
       says: "a round's entries are stored as one batch, and its posts are acknowledged after that",
-      when: (step) => step.heard('round.routed', 'entries.stored'),
+      when: (step) => step.received('round.routed', 'entries.stored'),
       holds: (step) => {
-        const next = step.heard('round.routed') && step.fact.entries > 0 ? 'storeRound' : 'settleRound';
+        const next = step.received('round.routed') && step.fact.entries > 0 ? 'storeRound' : 'settleRound';
         return step.started(next) !== undefined || 'the round is forgotten';
       },
     },
     {
       clause: 'F5',
       says: "if the broker refuses a round's entries as one batch, they are stored one by one",
-      when: (step) => step.before.is('Pulling.Storing') && step.heard('entries.duplicated', 'store.refused'),
+      when: (step) => step.before.is('Pulling.Storing') && step.received('entries.duplicated', 'store.refused'),
       holds: (step) => step.started('storeEach') !== undefined || 'it is not stored',
     },
     {
@@ -93,7 +93,7 @@ export const samples = samplesOf(fanoutMachine, {
       says: 'a round that cannot be finished is logged with the reason, and retried after a growing pause',
       when: isTrouble,
       holds: (step) => {
-        const why: unknown = told(step, 'tellHolding')?.why;
+        const why: unknown = paramsOf(step, 'tellHolding')?.why;
         const counted = step.after.context.failures === step.before.context.failures + 1;
         const held = step.after.is('Pulling.Holding') && step.armed('backOff') && counted;
         if (!held || typeof why !== 'string' || why === '') return 'it is not held and told';
@@ -104,13 +104,14 @@ export const samples = samplesOf(fanoutMachine, {
     {
       clause: 'F1',
       says: 'after a retry pause or a finished round, the writer starts its next round with all waiting posts',
-      when: (step) => step.heard('posts.settled') || (step.before.is('Pulling.Holding') && step.elapsed === 'backOff'),
+      when: (step) =>
+        step.received('posts.settled') || (step.before.is('Pulling.Holding') && step.elapsed === 'backOff'),
       holds: (step) => step.started('routeRound')?.waiting === step.before.context.waiting || 'nothing is routed',
     },
     {
       clause: 'F1',
       says: "a finished round adds its posts to the writer's total and resets the retry backoff",
-      when: (step) => step.heard('posts.settled'),
+      when: (step) => step.received('posts.settled'),
       holds: ({ before, after, fact }) =>
         (after.context.failures === 0 && after.context.posts === before.context.posts + fact.posts) ||
         'the count is another one',
@@ -124,14 +125,14 @@ export const samples = samplesOf(fanoutMachine, {
     {
       clause: 'F1',
       says: 'the writer counts newly arrived posts as waiting even in the middle of a round, so that none is forgotten',
-      when: (step) => step.before.is('Pulling') && step.heard('posts.waiting'),
+      when: (step) => step.before.is('Pulling') && step.received('posts.waiting'),
       holds: ({ before, after, fact }) =>
         after.context.waiting === before.context.waiting + fact.count || 'they are forgotten',
     },
     {
       clause: 'F1',
       says: 'if posts arrive during a round that finds nothing to do, the writer starts another round instead of going idle',
-      when: (step) => step.heard('round.empty'),
+      when: (step) => step.received('round.empty'),
       holds: ({ before, after, fact }) => {
         const left = Math.max(0, before.context.waiting - fact.handled);
         return (
@@ -161,9 +162,9 @@ export const samples = samplesOf(fanoutMachine, {
       says: 'if pulling posts from the broker fails, the writer logs why and starts pulling again after a pause',
       when: (step) =>
         step.before.is('Pulling') &&
-        (step.heard('posts.lost') || (step.from === 'hearPosts' && step.heard('effect.failed'))),
+        (step.received('posts.lost') || (step.from === 'hearPosts' && step.received('effect.failed'))),
       holds: (step) => {
-        const why: unknown = told(step, 'tellReopening')?.why;
+        const why: unknown = paramsOf(step, 'tellReopening')?.why;
         const counted = step.after.context.failures === step.before.context.failures + 1;
         return (why === (step.fact.why ?? step.fact.message) && step.after.is('Reopening') && counted) || 'it is not';
       },
@@ -171,7 +172,7 @@ export const samples = samplesOf(fanoutMachine, {
     {
       clause: 'F1',
       says: 'if the stream of posts cannot be opened, the writer reports why and retries after a growing pause',
-      when: (step) => step.before.is('Opening') && step.heard('posts.unopened', 'effect.failed'),
+      when: (step) => step.before.is('Opening') && step.received('posts.unopened', 'effect.failed'),
       holds: (step) => {
         const { before, after, armed, fact } = step;
         const isReported = step.reported('stores.unopened')?.why === fact.message;
@@ -183,9 +184,11 @@ export const samples = samplesOf(fanoutMachine, {
       clause: 'F1',
       says: 'the writer opens the stream of posts when it starts and after every retry pause',
       when: (step) =>
-        !step.before.begun || step.heard('posts.opened') || (step.before.is('Reopening') && step.elapsed === 'backOff'),
+        !step.before.begun ||
+        step.received('posts.opened') ||
+        (step.before.is('Reopening') && step.elapsed === 'backOff'),
       holds: (step) =>
-        (step.heard('posts.opened')
+        (step.received('posts.opened')
           ? step.after.is(step.before.context.waiting > 0 ? 'Pulling.Routing' : 'Pulling.Idle') &&
             step.reported('fanout.opened')?.position === step.fact.position
           : step.started('openPosts') !== undefined) || 'they are not opened',

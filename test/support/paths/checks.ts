@@ -1,16 +1,17 @@
 import type { AnyMachineSnapshot, AnyTransitionDefinition } from 'xstate';
-import { eventName, isInert, pathOf, transitionName } from './anatomy.ts';
-import { type Edge, type Exploration, isReal, type Spot, spotOf } from './explore.ts';
-import { canCome } from './life.ts';
+import type { SampleEvent } from './events.ts';
+import type { StateGraph } from './graph.ts';
+import { type Edge, type State, stateOf } from './model.ts';
+import { isEnabled } from './pending.ts';
 import { happyStep } from './samples.ts';
-import type { Shot } from './shots.ts';
+import { eventName, isInert, pathOf, transitionName } from './structure.ts';
 
-/** What can be wrong with a machine, found on an exploration. Each check answers with faults that a person can act upon. */
+/** The checks of a state graph. Each returns a list of faults, which a test expects to be empty. */
 
-/** Everything that a chart itself can be wrong in: what must be red when one thing in it is changed. */
-export function* faultsOf(exploration: Exploration): Generator<string> {
-  for (const check of [unfinished, deaths, unreached, deadEnds]) yield* check(exploration);
-  for (const promise of exploration.samples.promises) yield* broken(exploration, promise);
+/** The faults that a change of the chart can cause. Any of them kills a mutant. */
+export function* faultsOf(graph: StateGraph): Generator<string> {
+  for (const check of [exceededLimit, crashes, unreachable, deadEnds]) yield* check(graph);
+  for (const invariant of graph.samples.invariants) yield* violations(graph, invariant);
 }
 
 const matches = (descriptor: string, type: string): boolean =>
@@ -18,21 +19,21 @@ const matches = (descriptor: string, type: string): boolean =>
   descriptor === '*' ||
   (descriptor.endsWith('.*') && (type === descriptor.slice(0, -2) || type.startsWith(descriptor.slice(0, -1))));
 
-/** Kind 1: every event type of the machine, every invoke and every timer has a sample. */
-export function unsampled({ bench, anatomy, samples, shots, edges }: Exploration): string[] {
-  const fired = new Set<string>(shots.map(({ event }) => event.type));
-  // Facts that were raised, by an answer, a failure or an action, have been heard when a transition of theirs was taken.
-  for (const { move } of edges) for (const { eventType } of move.taken) fired.add(eventType);
-  for (const { event, by } of shots) {
+/** Every event type of the machine, every invoke and every timer has a sample. */
+export function missingSamples({ simulator, structure, samples, sampleEvents, edges }: StateGraph): string[] {
+  const fired = new Set<string>(sampleEvents.map(({ event }) => event.type));
+  // Facts that were raised, by an answer, a failure or an action, were received when a transition of theirs was taken.
+  for (const { macrostep } of edges) for (const { eventType } of macrostep.taken) fired.add(eventType);
+  for (const { event, by } of sampleEvents) {
     const { output } = event as { output?: { type?: unknown } };
     if (by === 'answer' && typeof output?.type === 'string') fired.add(output.type);
     if (by === 'failure') fired.add('effect.failed');
   }
-  const faults = bench.machine.events
+  const faults = simulator.machine.events
     .filter((descriptor: string) => !/^xstate\.done\.state\./.test(descriptor))
     .filter((descriptor: string) => ![...fired].some((type) => matches(descriptor, type)))
     .map((descriptor: string) => `no sample for ${eventName(descriptor)}`);
-  for (const { id, node } of anatomy.invokes) {
+  for (const { id, node } of structure.invokes) {
     const where = `the invoke ${id} of ${pathOf(node) || '(root)'}`;
     if (/^\d+\./.test(id)) faults.push(`${where} has no id of its own`);
     if (!node.transitions.has(`xstate.error.actor.${id}`)) faults.push(`${where} has no onError`);
@@ -40,79 +41,78 @@ export function unsampled({ bench, anatomy, samples, shots, edges }: Exploration
       faults.push(`${where} has no onDone, but answers in the samples`);
     }
   }
-  const ids = new Set([...anatomy.invokes.map(({ id }) => id), ...(samples.spawned ?? [])]);
+  const ids = new Set([...structure.invokes.map(({ id }) => id), ...(samples.spawned ?? [])]);
   for (const id of Object.keys(samples.answers)) {
     if (!ids.has(id)) faults.push(`the samples let "${id}" answer, which is no child of the machine`);
   }
   return faults;
 }
 
-/** Kind 2: every declared state is reached, every declared transition is taken. */
-export function unreached({ anatomy, beginnings, edges, spots, samples }: Exploration): string[] {
-  const reached = new Set(spots.flatMap(({ snapshot }) => snapshot._nodes.map(pathOf)));
+/** Every declared state is reached, every declared transition is taken. */
+export function unreachable({ structure, initial, edges, states, samples }: StateGraph): string[] {
+  const reached = new Set(states.flatMap(({ snapshot }) => snapshot._nodes.map(pathOf)));
   const taken = new Set<AnyTransitionDefinition>();
-  for (const { move } of [...beginnings, ...edges]) {
-    for (const path of move.through) reached.add(path);
-    for (const transition of move.taken) taken.add(transition);
+  for (const { macrostep } of [...initial, ...edges]) {
+    for (const path of macrostep.through) reached.add(path);
+    for (const transition of macrostep.taken) taken.add(transition);
   }
   const excused = samples.untaken ?? {};
   return [
-    ...anatomy.states.filter((state) => !reached.has(state)).map((state) => `the state ${state} is never reached`),
-    ...anatomy.transitions
+    ...structure.states.filter((state) => !reached.has(state)).map((state) => `the state ${state} is never reached`),
+    ...structure.transitions
       .filter((transition) => !taken.has(transition) && excused[transitionName(transition)] === undefined)
       .map((transition) => `never taken: ${transitionName(transition)}`),
-    ...anatomy.transitions
+    ...structure.transitions
       .filter((transition) => taken.has(transition) && excused[transitionName(transition)] !== undefined)
       .map((transition) => `taken, though the samples say that it cannot be: ${transitionName(transition)}`),
   ];
 }
 
 /** What the samples name and the machine does not have. */
-export function misnamed({ anatomy, samples }: Exploration): string[] {
-  const names = new Set(anatomy.transitions.map(transitionName));
+export function unknownNames({ structure, samples }: StateGraph): string[] {
+  const names = new Set(structure.transitions.map(transitionName));
   const states = [
     ...(samples.goals ?? []),
     ...Object.keys(samples.bounded ?? {}),
-    ...samples.happy.map((step) => happyStep(step).state),
+    ...samples.happyPath.map((step) => happyStep(step).state),
   ];
   return [
     ...Object.keys(samples.untaken ?? {})
       .filter((name) => !names.has(name))
       .map((name) => `the samples excuse "${name}", which is no transition of the machine`),
     ...states
-      .filter((path) => !anatomy.isState(path))
+      .filter((path) => !structure.isState(path))
       .map((path) => `the samples speak of the state "${path}", which the machine does not have`),
   ];
 }
 
-export const where = ({ input, from, shot, to }: Pick<Edge, 'input' | 'from' | 'shot' | 'to'>): string =>
-  `[${input}] ${placeOf(from)} — ${shot.label} → ${placeOf(to)}`;
+const describeEdge = ({ input, from, sample, to }: Pick<Edge, 'input' | 'from' | 'sample' | 'to'>): string =>
+  `[${input}] ${describeState(from)} — ${sample.label} → ${describeState(to)}`;
 
-export function placeOf({ snapshot, clamp }: Spot): string {
+export function describeState({ snapshot, abstractContext }: State): string {
   const leaves = snapshot._nodes.filter((node) => Object.keys(node.states).length === 0).map(pathOf);
-  const remembered = Object.entries(clamp).map(([key, value]) => `${key}=${JSON.stringify(value)}`);
+  const remembered = Object.entries(abstractContext).map(([key, value]) => `${key}=${JSON.stringify(value)}`);
   return `${leaves.join(' + ')}${remembered.length === 0 ? '' : ` (${remembered.join(' ')})`}`;
 }
 
-/** Kind 3: one promise on every visited edge, the first steps included. Not exercised is a fault too. */
-export function broken(exploration: Exploration, promise: Exploration['samples']['promises'][number]): string[] {
+/** Checks an invariant on every edge and every initial step. One that applies to none of them is a fault too. */
+export function violations(graph: StateGraph, invariant: StateGraph['samples']['invariants'][number]): string[] {
   const faults: string[] = [];
   let exercised = 0;
   const ask = (step: Edge['step'], at: () => string) => {
-    if (!promise.when(step)) return;
+    if (!invariant.when(step)) return;
     exercised += 1;
-    const verdict = promise.holds(step);
-    if (verdict !== true) faults.push(`${promise.clause} ${promise.says}: ${verdict}\n    at ${at()}`);
+    const verdict = invariant.holds(step);
+    if (verdict !== true) faults.push(`${invariant.clause} ${invariant.says}: ${verdict}\n    at ${at()}`);
   };
-  for (const { input, step, spot } of exploration.beginnings)
-    ask(step, () => `[${input}] the beginning → ${placeOf(spot)}`);
-  for (const edge of exploration.edges) ask(edge.step, () => where(edge));
-  if (exercised === 0) faults.push(`${promise.clause} ${promise.says}: never exercised`);
+  for (const { input, step, state } of graph.initial) ask(step, () => `[${input}] the start → ${describeState(state)}`);
+  for (const edge of graph.edges) ask(edge.step, () => describeEdge(edge));
+  if (exercised === 0) faults.push(`${invariant.clause} ${invariant.says}: never exercised`);
   return faults;
 }
 
-/** Kind 5: from every state a final or serving state can be reached, and no state waits for what cannot come. */
-export function deadEnds({ edges, spots, samples }: Exploration): string[] {
+/** From every state a final or serving state can be reached, and no state waits for what cannot come. */
+export function deadEnds({ edges, states, samples }: StateGraph): string[] {
   const comesFrom = new Map<string, Set<string>>();
   const good: string[] = [];
   for (const { from, to } of edges) {
@@ -121,146 +121,130 @@ export function deadEnds({ edges, spots, samples }: Exploration): string[] {
     comesFrom.set(to.key, sources.add(from.key));
   }
   const goals = new Set(samples.goals ?? []);
-  for (const { key, snapshot } of spots) {
+  for (const { key, snapshot } of states) {
     const isGoal = snapshot.hasTag('serving') || snapshot._nodes.some((node) => goals.has(pathOf(node)));
-    // A machine that died is a fault of its own, see `deaths`.
+    // A machine that crashed is a fault of its own, see `crashes`.
     if (snapshot.status !== 'active' || isGoal) good.push(key);
   }
   const alive = new Set(good);
   for (const key of alive) for (const source of comesFrom.get(key) ?? []) alive.add(source);
   return [
-    ...spots.filter(({ key }) => !alive.has(key)).map((spot) => `a dead end: ${placeOf(spot)}`),
-    ...unbounded(spots, samples.bounded ?? {}),
+    ...states.filter(({ key }) => !alive.has(key)).map((state) => `a dead end: ${describeState(state)}`),
+    ...unbounded(states, samples.bounded ?? {}),
   ];
 }
 
 /** Where no child runs and no timer is armed, the machine waits for somebody: the samples say for whom. */
-function unbounded(spots: readonly Spot[], bounded: Readonly<Record<string, string>>): string[] {
+function unbounded(states: readonly State[], bounded: Readonly<Record<string, string>>): string[] {
   const waiting = new Set<string>();
-  for (const spot of spots) {
-    const { snapshot, life } = spot;
-    if (snapshot.status !== 'active' || life.children.size + life.timers.size > 0) continue;
-    if (!snapshot._nodes.some((node) => pathOf(node) in bounded)) waiting.add(placeOf({ ...spot, clamp: {} }));
+  for (const state of states) {
+    const { snapshot, pending } = state;
+    if (snapshot.status !== 'active' || pending.children.size + pending.timers.size > 0) continue;
+    if (!snapshot._nodes.some((node) => pathOf(node) in bounded))
+      waiting.add(describeState({ ...state, abstractContext: {} }));
   }
   return [...waiting].map((state) => `${state} waits with no effect and no timer: say in \`bounded\` who bounds it`);
 }
 
 /** Nothing ends a machine but its own final states, and every failure of a child that runs is answered. */
-export function deaths({ beginnings, edges }: Exploration): string[] {
-  const died = edges.filter(({ to }) => to.snapshot.status === 'error');
+export function crashes({ initial, edges }: StateGraph): string[] {
+  const crashed = edges.filter(({ to }) => to.snapshot.status === 'error');
   const unanswered = edges.filter(
-    ({ shot, step, move }) =>
-      shot.by === 'failure' &&
-      shot.child !== undefined &&
-      step.before.running(shot.child) &&
+    ({ sample, step, macrostep }) =>
+      sample.by === 'failure' &&
+      sample.child !== undefined &&
+      step.before.running(sample.child) &&
       step.after.status !== 'error' &&
-      move.taken.every(isInert),
+      macrostep.taken.every(isInert),
   );
-  const reason = ({ to, shot, step }: Edge) =>
-    shot.by === 'failure' && shot.child !== undefined && !step.before.running(shot.child)
+  const reason = ({ to, sample, step }: Edge) =>
+    sample.by === 'failure' && sample.child !== undefined && !step.before.running(sample.child)
       ? 'a late failure ends the machine: spread `ignoreLateErrors` into the `on` of its root'
-      : `the machine dies (${String(to.snapshot.error)})`;
+      : `the machine crashes (${String(to.snapshot.error)})`;
   return [
-    ...beginnings
-      .filter(({ spot }) => spot.snapshot.status === 'error')
-      .map(({ input, spot }) => `the machine dies at its beginning [${input}]: ${String(spot.snapshot.error)}`),
-    ...died.map((edge) => `${reason(edge)}\n    at ${where(edge)}`),
-    ...unanswered.map((edge) => `a failure is not answered\n    at ${where(edge)}`),
+    ...initial
+      .filter(({ state }) => state.snapshot.status === 'error')
+      .map(({ input, state }) => `the machine crashes at its start [${input}]: ${String(state.snapshot.error)}`),
+    ...crashed.map((edge) => `${reason(edge)}\n    at ${describeEdge(edge)}`),
+    ...unanswered.map((edge) => `a failure is not answered\n    at ${describeEdge(edge)}`),
   ];
 }
 
-/** Nothing is sent to a child that has ended: it would not be heard. */
-export function unheard({ edges }: Exploration): string[] {
+/** Nothing is sent to a child that has ended: the event would be lost. */
+export function sendsToEndedChildren({ edges }: StateGraph): string[] {
   const faults = new Set<string>();
-  for (const { from, shot, move } of edges) {
-    if (!canCome(from.life, shot.event)) continue;
-    const isOver = (id: string) => id in from.snapshot.children && !from.life.children.has(id);
-    for (const effect of move.effects) {
+  for (const { from, sample, macrostep } of edges) {
+    if (!isEnabled(from.pending, sample.event)) continue;
+    const isOver = (id: string) => id in from.snapshot.children && !from.pending.children.has(id);
+    for (const effect of macrostep.effects) {
       if (effect.kind !== 'send' || !isOver(effect.to)) continue;
-      faults.add(`${shot.label} in ${placeOf(from)} sends ${effect.event.type} to ${effect.to}, which may have ended`);
+      faults.add(
+        `${sample.label} in ${describeState(from)} sends ${effect.event.type} to ${effect.to}, which may have ended`,
+      );
     }
   }
   return [...faults];
 }
 
-/** Kind 6: the walk came to its end. */
-export const unfinished = ({ limitHit }: Exploration): string[] =>
-  limitHit ? ['the limit was hit: clamp the context further, or raise `limit` in the samples'] : [];
+/** The traversal came to its end. */
+export const exceededLimit = ({ limitHit }: StateGraph): string[] =>
+  limitHit ? ['the limit was hit: keep less in `abstractContext`, or raise `limit` in the samples'] : [];
 
-/** How far, and over how many snapshots, those that the walk took for one are compared. */
+/** How far, and over how many snapshots, the snapshots of one state are compared. */
 const comparing = { depth: 3, snapshots: 1_500 };
 
-/** The spot that a shot leads to: from those that the walk went on from it is known. */
-function stepsOver(exploration: Exploration): (from: Spot, shot: Shot) => Spot {
-  const known = new Map<AnyMachineSnapshot, Map<Shot, Spot>>();
+/** The state that a sample leads to: it is known for the snapshots that the traversal went on from. */
+function stepsOver(graph: StateGraph): (from: State, sample: SampleEvent) => State {
+  const known = new Map<AnyMachineSnapshot, Map<SampleEvent, State>>();
   const from = (snapshot: AnyMachineSnapshot) => {
-    const steps = known.get(snapshot) ?? new Map<Shot, Spot>();
+    const steps = known.get(snapshot) ?? new Map<SampleEvent, State>();
     known.set(snapshot, steps);
     return steps;
   };
-  for (const { from: spot, shot, to } of exploration.edges) from(spot.snapshot).set(shot, to);
-  return (spot, shot) => {
-    const there = known.get(spot.snapshot)?.get(shot);
+  for (const { from: state, sample, to } of graph.edges) from(state.snapshot).set(sample, to);
+  return (state, sample) => {
+    const there = known.get(state.snapshot)?.get(sample);
     if (there !== undefined) return there;
-    const { after } = exploration.bench.step(spot.snapshot, shot.event);
-    return after === spot.snapshot ? spot : spotOf(exploration, after);
+    const { after } = graph.simulator.step(state.snapshot, sample.event);
+    return after === state.snapshot ? state : stateOf(graph, after);
   };
 }
 
 /**
- * Kind 6, its other half: the clamp left out nothing that matters. Snapshots that are one to the walk go to the same state
- * by every sample, and nowhere where the walk was not; and so do those that they lead to.
+ * `abstractContext` leaves out nothing that matters. On every sample event, the snapshots of one state go to the same state
+ * value, and to no state outside the graph. So do their successors.
  */
-export function hidden(exploration: Exploration): string[] {
-  const { edges, spots, shots } = exploration;
-  const stepOver = stepsOver(exploration);
-  const chosen = new Map(spots.map((spot) => [spot.key, spot]));
+export function unsoundAbstraction(graph: StateGraph): string[] {
+  const { edges, states, sampleEvents } = graph;
+  const stepOver = stepsOver(graph);
+  const chosen = new Map(states.map((state) => [state.key, state]));
   const compared = new Set<string>();
-  const waiting: { spot: Spot; depth: number }[] = [];
-  const pairOf = ({ key, snapshot }: Spot) => `${key}\n${JSON.stringify(snapshot.context)}`;
-  const compare = (spot: Spot, depth: number) => {
-    if (spot.snapshot.status !== 'active' || depth > comparing.depth || compared.size >= comparing.snapshots) return;
-    const pair = pairOf(spot);
-    if (!compared.has(pair)) waiting.push({ spot, depth });
+  const waiting: { state: State; depth: number }[] = [];
+  const pairOf = ({ key, snapshot }: State) => `${key}\n${JSON.stringify(snapshot.context)}`;
+  const compare = (state: State, depth: number) => {
+    if (state.snapshot.status !== 'active' || depth > comparing.depth || compared.size >= comparing.snapshots) return;
+    const pair = pairOf(state);
+    if (!compared.has(pair)) waiting.push({ state, depth });
     compared.add(pair);
   };
-  for (const spot of spots) compared.add(pairOf(spot));
+  for (const state of states) compared.add(pairOf(state));
   for (const { to } of edges) compare(to, 1);
-  for (const { spot, depth } of waiting) {
-    const one = chosen.get(spot.key);
+  for (const { state, depth } of waiting) {
+    const one = chosen.get(state.key);
     if (one === undefined) continue;
-    for (const shot of shots) {
+    for (const sample of sampleEvents) {
       // A child that counts up runs under another name here: its end cannot be compared.
-      if (canCome(one.life, shot.event) !== canCome(spot.life, shot.event)) continue;
-      const here = stepOver(one, shot);
-      const there = stepOver(spot, shot);
+      if (isEnabled(one.pending, sample.event) !== isEnabled(state.pending, sample.event)) continue;
+      const here = stepOver(one, sample);
+      const there = stepOver(state, sample);
       compare(there, depth + 1);
       if (here.key === there.key) continue;
-      // A counter that is clamped at its top goes down by one here and stays at the top there: both were walked over.
+      // A counter that is capped at its top goes down by one here and stays at the top there: the graph has both.
       const standsAlike = JSON.stringify(here.snapshot.value) === JSON.stringify(there.snapshot.value);
       if (standsAlike && chosen.has(there.key)) continue;
-      const ends = `${placeOf(here)}, or to ${placeOf(there)}`;
-      return [`the clamp hides what a guard reads: ${shot.label} in ${placeOf(spot)} goes to ${ends}`];
+      const ends = `${describeState(here)}, or to ${describeState(there)}`;
+      return [`abstractContext hides what a guard reads: ${sample.label} in ${describeState(state)} goes to ${ends}`];
     }
   }
   return [];
-}
-
-/** The happy path that is drawn in green is one that can be walked. */
-export function unhappy({ edges, beginnings, samples: { happy } }: Exploration): string[] {
-  const faults: string[] = [];
-  const [first, ...rest] = happy.map(happyStep);
-  if (first === undefined || !beginnings.some(({ step }) => step.after.is(first.state))) {
-    faults.push(`the happy path does not begin where the machine does: ${first?.state ?? '(nowhere)'}`);
-  }
-  let before = first?.state ?? '';
-  for (const { state, by } of rest) {
-    const isStep = ({ step }: Edge) =>
-      step.before.is(before) && step.after.is(state) && (by === undefined || step.fact.type === by);
-    if (!edges.some((edge) => isReal(edge) && isStep(edge))) {
-      faults.push(`the happy path goes from ${before} to ${state}, but no step does`);
-    }
-    before = state;
-  }
-  return faults;
 }

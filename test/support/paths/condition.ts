@@ -1,21 +1,24 @@
 import { createHash } from 'node:crypto';
-import type { Spot } from './explore.ts';
-import { brief } from './shots.ts';
+import { brief } from './events.ts';
+import type { State } from './model.ts';
 
 /** What a row of a table is true of, in the fewest words. */
 
-type Clamp = Spot['clamp'];
+type AbstractContext = State['abstractContext'];
 
-/** The fewest clamp fields that tell these spots from the others. */
-function telling(these: readonly Clamp[], others: readonly Clamp[]): readonly string[] {
-  const fields = [...new Set([...these, ...others].flatMap((clamp) => Object.keys(clamp)))];
-  const view = (chosen: readonly string[]) => (clamp: Clamp) =>
-    JSON.stringify(chosen.map((field) => clamp[field] ?? null));
+/** The fewest fields that tell these states from the others. */
+function distinguishingFields(
+  these: readonly AbstractContext[],
+  others: readonly AbstractContext[],
+): readonly string[] {
+  const fields = [...new Set([...these, ...others].flatMap((context) => Object.keys(context)))];
+  const view = (chosen: readonly string[]) => (context: AbstractContext) =>
+    JSON.stringify(chosen.map((field) => context[field] ?? null));
   // For each pair that a set of fields did not tell apart, the fields that would have. Most sets fail on one of them.
   const needed: ReadonlySet<string>[] = [];
   const apart = (chosen: readonly string[]) => {
     if (!needed.every((differing) => chosen.some((field) => differing.has(field)))) return false;
-    const seen = new Map(these.map((clamp) => [view(chosen)(clamp), clamp]));
+    const seen = new Map(these.map((context) => [view(chosen)(context), context]));
     for (const other of others) {
       const same = seen.get(view(chosen)(other));
       if (same === undefined) continue;
@@ -43,8 +46,8 @@ export function few(texts: Iterable<string>): string {
   return `${all.slice(0, 2).join(' or ')} or … (${all.length} in all, #${mark})`;
 }
 
-/** What is true of these clamps and of none of the others. */
-export function condition(these: readonly Clamp[], others: readonly Clamp[]): string {
-  const chosen = telling(these, others);
-  return few(these.map((clamp) => chosen.map((field) => `${field} = ${brief(clamp[field] ?? '—')}`).join(', ')));
+/** What is true of these contexts and of none of the others. */
+export function condition(these: readonly AbstractContext[], others: readonly AbstractContext[]): string {
+  const chosen = distinguishingFields(these, others);
+  return few(these.map((context) => chosen.map((field) => `${field} = ${brief(context[field] ?? '—')}`).join(', ')));
 }

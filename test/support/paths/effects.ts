@@ -5,7 +5,7 @@ import type { AnyActorRef, AnyEventObject } from 'xstate';
  * was taken by a live actor.
  */
 export type Effect =
-  /** Told to the parent. */
+  /** Sent to the parent. */
   | { readonly kind: 'report'; readonly event: AnyEventObject }
   | { readonly kind: 'send'; readonly to: string; readonly event: AnyEventObject; readonly ms?: number }
   /** An invoke or a spawned child. */

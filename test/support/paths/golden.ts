@@ -2,11 +2,12 @@ import { isDeepStrictEqual } from 'node:util';
 import type { AnyMachineSnapshot } from 'xstate';
 import { pathOf as filesOf } from '../../../src/machines/catalogue.ts';
 import { providedDelay } from '../../../src/machines/effects.ts';
-import { eventName, pathOf } from './anatomy.ts';
 import { condition, few } from './condition.ts';
 import type { Effect } from './effects.ts';
-import { type Edge, type Exploration, isReal, type Spot } from './explore.ts';
-import { brief, briefEvent, type Shot } from './shots.ts';
+import { brief, briefEvent, type SampleEvent } from './events.ts';
+import type { StateGraph } from './graph.ts';
+import { type Edge, hasEffect, type State } from './model.ts';
+import { eventName, pathOf } from './structure.ts';
 
 /**
  * The transition table of a machine, for a reviewer: a section for each state and a row for each sample. A row has a
@@ -16,7 +17,7 @@ import { brief, briefEvent, type Shot } from './shots.ts';
 const code = (text: string): string => `\`${text.replaceAll('|', '\\|')}\``;
 
 /** Leaves of the active states: `Held.Ready.Serving.Resting`, or several joined where states are parallel. */
-const standing = (snapshot: AnyMachineSnapshot): string =>
+const leavesOf = (snapshot: AnyMachineSnapshot): string =>
   snapshot._nodes
     .filter((node) => Object.keys(node.states).length === 0)
     .map((node) => pathOf(node) || node.id)
@@ -80,21 +81,21 @@ interface Reading extends Pick<Known, 'child' | 'hasLength'> {
 
 /** What follows, without what is kept: edges with the same end share a row. */
 function endOf(edge: Edge, { begun, ...reading }: Reading): readonly [to: string, effects: string] {
-  if (!isReal(edge)) return ['(ignored)', ''];
-  const { after, effects } = edge.move;
+  if (!hasEffect(edge)) return ['(ignored)', ''];
+  const { after, effects } = edge.macrostep;
   const texts = effects
-    .filter((effect) => effect.kind !== 'stop' || (effect.id !== edge.shot.child && after.status === 'active'))
+    .filter((effect) => effect.kind !== 'stop' || (effect.id !== edge.sample.child && after.status === 'active'))
     .flatMap((effect) => effectText(effect, { ...reading, begun: begun(edge.input), now: after.context }) ?? []);
-  const stays = standing(after) === standing(edge.from.snapshot);
-  return [stays ? '·' : standing(after), texts.map(code).join(' ')];
+  const stays = leavesOf(after) === leavesOf(edge.from.snapshot);
+  return [stays ? '·' : leavesOf(after), texts.map(code).join(' ')];
 }
 
 /** Context fields that some of these edges change, with what they become. */
 function keptBy(edges: readonly Edge[]): string {
   const kept = new Map<string, Set<string>>();
-  for (const { move } of edges) {
-    const then = (move.before?.context ?? {}) as Context;
-    for (const [key, value] of Object.entries(move.after.context as Context)) {
+  for (const { macrostep } of edges) {
+    const then = (macrostep.before?.context ?? {}) as Context;
+    for (const [key, value] of Object.entries(macrostep.after.context as Context)) {
       if (isDeepStrictEqual(then[key], value)) continue;
       kept.set(key, (kept.get(key) ?? new Set()).add(brief(value)));
     }
@@ -102,38 +103,38 @@ function keptBy(edges: readonly Edge[]): string {
   return [...kept].map(([key, values]) => code(`${key} = ${few(values)}`)).join(' ');
 }
 
-type Clamp = Spot['clamp'];
+type AbstractContext = State['abstractContext'];
 
 /** The rows of each sample on which something happens in this state. */
-function rowsOf(edges: readonly Edge[], reading: Reading): Map<Shot, readonly string[]> {
-  const wanted = new Set(edges.filter(isReal).map(({ shot }) => shot));
-  const rows = new Map<Shot, readonly string[]>();
-  for (const [shot, same] of Map.groupBy(edges, ({ shot }) => shot)) {
-    if (!wanted.has(shot)) continue;
+function rowsOf(edges: readonly Edge[], reading: Reading): Map<SampleEvent, readonly string[]> {
+  const wanted = new Set(edges.filter(hasEffect).map(({ sample }) => sample));
+  const rows = new Map<SampleEvent, readonly string[]>();
+  for (const [sample, same] of Map.groupBy(edges, ({ sample }) => sample)) {
+    if (!wanted.has(sample)) continue;
     const groups = [...Map.groupBy(same, (edge) => endOf(edge, reading).join('\n')).values()];
     const row = (group: readonly Edge[]) => {
       const [to, effects] = group[0] === undefined ? ['', ''] : endOf(group[0], reading);
       const others = groups.filter((other) => other !== group).flat();
-      const when = groups.length === 1 ? '' : condition(clampsOf(group), clampsOf(others));
-      return `| ${code(shot.label)} | ${when} | ${to} | ${effects} | ${keptBy(group)} |`;
+      const when = groups.length === 1 ? '' : condition(abstractContextsOf(group), abstractContextsOf(others));
+      return `| ${code(sample.label)} | ${when} | ${to} | ${effects} | ${keptBy(group)} |`;
     };
-    rows.set(shot, groups.map(row));
+    rows.set(sample, groups.map(row));
   }
   return rows;
 }
 
-/** The different clamps of these edges' beginnings. */
-const clampsOf = (edges: readonly Edge[]): Clamp[] => [
-  ...new Map(edges.map(({ from }) => [JSON.stringify(from.clamp), from.clamp])).values(),
+/** The different abstract contexts of these edges' sources. */
+const abstractContextsOf = (edges: readonly Edge[]): AbstractContext[] => [
+  ...new Map(edges.map(({ from }) => [JSON.stringify(from.abstractContext), from.abstractContext])).values(),
 ];
 
-/** What the state does not want to hear: by type where no payload makes a difference. */
+/** What the state ignores: by type where no payload makes a difference. */
 function ignoredIn(edges: readonly Edge[]): string[] {
-  const sent = edges.filter(({ shot }) => shot.by === 'event');
-  const wanted = sent.filter(isReal).map(({ shot }) => shot);
+  const sent = edges.filter(({ sample }) => sample.by === 'event');
+  const wanted = sent.filter(hasEffect).map(({ sample }) => sample);
   const types = new Set(wanted.map(({ event }) => event.type));
-  const shots = sent.map(({ shot }) => shot).filter((shot) => !wanted.includes(shot));
-  return [...new Set(shots.map(({ label, event }) => (types.has(event.type) ? label : event.type)))];
+  const sampleEvents = sent.map(({ sample }) => sample).filter((sample) => !wanted.includes(sample));
+  return [...new Set(sampleEvents.map(({ label, event }) => (types.has(event.type) ? label : event.type)))];
 }
 
 const table = (rows: readonly string[]): string[] =>
@@ -141,13 +142,13 @@ const table = (rows: readonly string[]): string[] =>
     ? []
     : ['| event | only if | next state | effects | context |', '|---|---|---|---|---|', ...rows, ''];
 
-/** Samples that have the same rows in every state: the machine itself hears them. */
-function heardEverywhere(
-  tables: readonly ReadonlyMap<Shot, readonly string[]>[],
-): ReadonlyMap<Shot, readonly string[]> {
+/** Samples that have the same rows in every state: the machine's root handles them. */
+function sameInEveryState(
+  tables: readonly ReadonlyMap<SampleEvent, readonly string[]>[],
+): ReadonlyMap<SampleEvent, readonly string[]> {
   const [first, ...others] = tables;
-  const same = ([shot, rows]: readonly [Shot, readonly string[]]) =>
-    others.every((other) => isDeepStrictEqual(other.get(shot), rows));
+  const same = ([sample, rows]: readonly [SampleEvent, readonly string[]]) =>
+    others.every((other) => isDeepStrictEqual(other.get(sample), rows));
   return new Map(others.length < 2 ? [] : [...(first ?? [])].filter(same));
 }
 
@@ -161,62 +162,64 @@ function section(state: string, edges: readonly Edge[], rows: readonly string[])
   return lines;
 }
 
-function readingOf({ samples, anatomy, bench }: Exploration): Reading {
-  const invoked = new Set(anatomy.invokes.map(({ id }) => id));
+function readingOf({ samples, structure, simulator }: StateGraph): Reading {
+  const invoked = new Set(structure.invokes.map(({ id }) => id));
   return {
     begun: (input) => Object(samples.inputs[input]) as Context,
-    child: (id) => (invoked.has(id) ? id : (samples.clampChild?.(id) ?? id)),
-    hasLength: (delay) => bench.machine.implementations.delays[delay] !== providedDelay,
+    child: (id) => (invoked.has(id) ? id : (samples.abstractChildId?.(id) ?? id)),
+    hasLength: (delay) => simulator.machine.implementations.delays[delay] !== providedDelay,
   };
 }
 
 /** Tells whether an edge of a changed machine would add a row to the table of this one. */
-export function addsRowTo(exploration: Exploration): (edge: Edge) => boolean {
-  const reading = readingOf(exploration);
-  const rowOf = (edge: Edge) => [standing(edge.from.snapshot), edge.shot.label, ...endOf(edge, reading)].join('\n');
-  const rows = new Set(exploration.edges.filter(isReal).map(rowOf));
-  return (edge) => isReal(edge) && !rows.has(rowOf(edge));
+export function addsRowTo(graph: StateGraph): (edge: Edge) => boolean {
+  const reading = readingOf(graph);
+  const rowOf = (edge: Edge) => [leavesOf(edge.from.snapshot), edge.sample.label, ...endOf(edge, reading)].join('\n');
+  const rows = new Set(graph.edges.filter(hasEffect).map(rowOf));
+  return (edge) => hasEffect(edge) && !rows.has(rowOf(edge));
 }
 
 /** The table as Markdown. The same machine and samples give the same bytes. */
-export function goldenTable(name: string, exploration: Exploration): string {
-  const { samples, beginnings, edges, spots, anatomy } = exploration;
-  const reading = readingOf(exploration);
-  const byState = Map.groupBy(edges, ({ from }) => standing(from.snapshot));
-  const order = new Map(anatomy.states.map((state, n) => [state, n]));
+export function goldenTable(name: string, graph: StateGraph): string {
+  const { samples, initial, edges, structure } = graph;
+  const reading = readingOf(graph);
+  const byState = Map.groupBy(edges, ({ from }) => leavesOf(from.snapshot));
+  const order = new Map(structure.states.map((state, n) => [state, n]));
   const place = (state: string) => order.get(state.split(' + ')[0] ?? '') ?? order.size;
   const finals = [
-    ...new Set(spots.filter(({ snapshot }) => snapshot.status === 'done').map((spot) => standing(spot.snapshot))),
+    ...new Set(
+      graph.states.filter(({ snapshot }) => snapshot.status === 'done').map((state) => leavesOf(state.snapshot)),
+    ),
   ];
   const states = [...byState.keys()].sort((a, b) => place(a) - place(b) || a.localeCompare(b));
   const tables = new Map(states.map((state) => [state, rowsOf(byState.get(state) ?? [], reading)]));
-  const everywhere = heardEverywhere([...tables.values()]);
-  const { description } = exploration.bench.machine.root;
+  const everywhere = sameInEveryState([...tables.values()]);
+  const { description } = graph.simulator.machine.root;
   const files = filesOf(name);
   return [
     `# ${name}`,
     '',
     ...(description === undefined ? [] : [description, '']),
     `[The definition as JSON](${name}.json), to paste into Stately's tools. In a clone: [the source](../../src/machines/${files}.machine.ts),`,
-    `and [the path test](../../test/paths/${files}.test.ts) with [its samples and promises](../../test/paths/${files}.samples.ts).`,
+    `and [the path test](../../test/paths/${files}.test.ts) with [its samples and invariants](../../test/paths/${files}.samples.ts).`,
     '',
     `![${name}](${name}.svg)`,
     '',
     'Generated by `npm run generate` from the machine and its samples; a path test fails if it is out of date.',
     '',
-    '## Promises',
+    '## Invariants',
     '',
     'Each is checked on every transition below, and on every ignored event.',
     '',
-    ...samples.promises.map(({ clause, says }) => `- **${clause}** ${says}`),
+    ...samples.invariants.map(({ clause, says }) => `- **${clause}** ${says}`),
     '',
     '## Initial states',
     '',
-    ...beginnings.map(({ input, spot, move }) => {
-      const effects = move.effects.flatMap(
-        (effect) => effectText(effect, { ...reading, begun: reading.begun(input), now: move.after.context }) ?? [],
+    ...initial.map(({ input, state, macrostep }) => {
+      const effects = macrostep.effects.flatMap(
+        (effect) => effectText(effect, { ...reading, begun: reading.begun(input), now: macrostep.after.context }) ?? [],
       );
-      return `- ${input}: ${standing(spot.snapshot)} ${effects.map(code).join(' ')}`;
+      return `- ${input}: ${leavesOf(state.snapshot)} ${effects.map(code).join(' ')}`;
     }),
     '',
     '## Transitions',
@@ -227,7 +230,7 @@ export function goldenTable(name: string, exploration: Exploration): string {
     '',
     ...(everywhere.size === 0 ? [] : ['### In every state', '', ...table([...everywhere.values()].flat())]),
     ...states.flatMap((state) => {
-      const own = [...(tables.get(state) ?? [])].filter(([shot]) => !everywhere.has(shot));
+      const own = [...(tables.get(state) ?? [])].filter(([sample]) => !everywhere.has(sample));
       return section(
         state,
         byState.get(state) ?? [],

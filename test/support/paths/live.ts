@@ -1,3 +1,4 @@
+/** Runs paths on a live actor, and compares it after every event with what the model has calculated. */
 import {
   type ActorLogic,
   type AnyActorRef,
@@ -6,108 +7,41 @@ import {
   createActor,
   type Snapshot,
 } from 'xstate';
-import type { Move } from './bench.ts';
 import { PathClock } from './clock.ts';
-import { type Effect, effectOf, spawnedSilently } from './effects.ts';
-import { type Exploration, isReal, type Route, routeKey } from './explore.ts';
-import { canCome } from './life.ts';
-import { emptyStage, type PuppetCommand, puppetLogic } from './puppet.ts';
-import type { Shot } from './shots.ts';
+import { type AskedAction, effectOf, spawnedSilently } from './effects.ts';
+import type { SampleEvent } from './events.ts';
+import type { Path } from './graph.ts';
+import type { Model } from './model.ts';
+import type { Macrostep } from './simulator.ts';
+import { noStubs, type StubCommand, stubLogic } from './stub.ts';
 
-/**
- * Kind 4: routes taken by a live actor. It has a parent that keeps what is reported, puppets that answer when they are
- * told to, and a simulated clock. After every shot the live actor is compared with what was calculated: state, context,
- * effects in their order, what the parent heard, which children run and which timers are armed.
- */
+/** An actor of XState's `createActor`, with a parent, stubs for its children and a simulated clock. */
+export interface LiveActor {
+  /** Makes the event happen: a child's stub answers or fails, the clock lets a timer elapse, or the event is sent. */
+  send(event: AnyEventObject): void;
+  getSnapshot(): AnyMachineSnapshot;
+  stop(): void;
+  /** The input and the events so far. */
+  readonly trace: string;
+  /**
+   * Where the actor has differed from the model: in its state, context, effects and their order, events to the parent,
+   * running children or armed timers. After `stop`, also the children and timers that it has left behind.
+   */
+  readonly differences: readonly string[];
+}
 
-/** A parent, and no more: it keeps what it hears. */
-function parentLogic(heard: AnyEventObject[]): ActorLogic<Snapshot<unknown>, AnyEventObject> {
+/** A parent that only records the events that it receives. */
+function parentLogic(received: AnyEventObject[]): ActorLogic<Snapshot<unknown>, AnyEventObject> {
   const snapshot = { status: 'active', output: undefined, error: undefined } as Snapshot<unknown>;
   return {
     getInitialSnapshot: () => snapshot,
     getPersistedSnapshot: () => snapshot,
     transition: (same, event, scope) => {
       if (event.type === 'parent.dismiss') scope.stopChild(event.child);
-      else heard.push(event);
+      else received.push(event);
       return same;
     },
   };
-}
-
-interface LiveRun {
-  readonly actor: AnyActorRef;
-  readonly clock: PathClock;
-  /** What was asked for since the last look. */
-  effects(): readonly Effect[];
-  /** What the parent heard since the last look. */
-  heard(): readonly AnyEventObject[];
-  fire(shot: Shot): void;
-  /** The parent stops it; what is then still running or armed was left behind. */
-  dismiss(): { readonly running: readonly string[]; readonly armed: readonly string[] };
-}
-
-export function startLive({ bench, samples }: Exploration, input: unknown): LiveRun {
-  bench.stage = emptyStage();
-  const { stage } = bench;
-  const clock = new PathClock();
-  const heard: AnyEventObject[] = [];
-  const asked: { type: string; params: unknown }[] = [];
-  const parent: AnyActorRef = createActor(parentLogic(heard), { clock });
-  clock.serve(parent.system);
-  let children: AnyMachineSnapshot['children'] = {};
-  const actor: AnyActorRef = createActor(bench.machine, { parent, input, id: bench.machine.id });
-  parent.system.inspect((event) => {
-    if (event.type === '@xstate.action' && event.actorRef === actor) asked.push(event.action);
-  });
-  parent.start();
-  const deaf = puppetLogic(emptyStage);
-  for (const systemId of samples.peers ?? []) createActor(deaf, { parent, systemId }).start();
-  (actor as AnyActorRef & { start(): void }).start();
-  return {
-    actor,
-    clock,
-    effects: () => {
-      const { children: now } = actor.getSnapshot() as AnyMachineSnapshot;
-      const effects = asked.splice(0).flatMap((action) => effectOf(action, parent) ?? []);
-      const all = [...effects, ...spawnedSilently(children, now, effects)];
-      children = now;
-      return all;
-    },
-    heard: () => heard.splice(0),
-    fire: ({ by, event, child }) => {
-      if (by === 'timer') return clock.elapse(event.type);
-      if (child === undefined) return actor.send(event);
-      const puppet = stage.running.get(child);
-      if (puppet === undefined) throw new Error(`${child} does not run, so it cannot end`);
-      const command: PuppetCommand =
-        by === 'answer' ? { type: 'puppet.answer', output: event.output } : { type: 'puppet.fail', error: event.error };
-      puppet.send(command);
-    },
-    dismiss: () => {
-      parent.send({ type: 'parent.dismiss', child: actor });
-      return { running: [...stage.running.keys()], armed: clock.armed() };
-    },
-  };
-}
-
-/** Routes that together take every edge on which something happens; none is the beginning of another. */
-export function routesOver({ edges, routes }: Exploration): Route[] {
-  const all = edges
-    .filter((edge) => isReal(edge) && canCome(edge.from.life, edge.shot.event))
-    .map((edge): Route => {
-      const way = routes.get(routeKey(edge.input, edge.from));
-      if (way === undefined) throw new Error('a spot without a route to it');
-      return { input: edge.input, shots: [...way.shots, edge.shot], moves: [...way.moves, edge.move] };
-    });
-  const known = new Set<string>();
-  return all
-    .sort((a, b) => b.shots.length - a.shots.length)
-    .filter(({ input, shots }) => {
-      const prefixes = shots.map((_, n) => [input, ...shots.slice(0, n + 1).map(({ label }) => label)].join('\n'));
-      if (known.has(prefixes.at(-1) ?? input)) return false;
-      for (const prefix of prefixes) known.add(prefix);
-      return true;
-    });
 }
 
 const isAfter = (timer: string): boolean => timer.startsWith('xstate.after.');
@@ -115,58 +49,99 @@ const isAfter = (timer: string): boolean => timer.startsWith('xstate.after.');
 const json = (value: unknown): string =>
   JSON.stringify(value, (_key, field: unknown) => (field instanceof Error ? `Error: ${field.message}` : field)) ?? '';
 
-/** What was calculated along each way that a live actor has gone, by its shots: what routes share is compared once. */
-const gone = new WeakMap<Exploration, Map<string, Move>>();
+/** The traces at whose end a live actor has agreed with the model, so that a prefix of many paths is compared once. */
+const agreedTraces = new WeakMap<Model, Set<string>>();
 
-/** What a live actor does otherwise than calculated along this route; none when it does the same. */
-export function differences(exploration: Exploration, { input, shots, moves }: Route): string[] {
-  const { bench, samples } = exploration;
-  const known = gone.get(exploration) ?? new Map<string, Move>();
-  gone.set(exploration, known);
-  const live = startLive(exploration, samples.inputs[input]);
-  const faults: string[] = [];
-  /** Looks at the live actor after the shots of this way, unless an earlier route came the same way. */
-  const look = (way: string, calculate: () => Move): Move => {
-    const seen = { effects: live.effects(), heard: live.heard() };
-    const before = known.get(way);
-    if (before !== undefined) return before;
-    const move = calculate();
-    known.set(way, move);
-    const { after, effects, life } = move;
-    const now = live.actor.getSnapshot() as AnyMachineSnapshot;
-    const reports = effects.flatMap((effect) => (effect.kind === 'report' ? [effect.event] : []));
+/** Starts the model's machine with the input of this name. */
+export function startActor(model: Model, input: string): LiveActor {
+  const { simulator, samples } = model;
+  const agreed = agreedTraces.get(model) ?? new Set<string>();
+  agreedTraces.set(model, agreed);
+  const stubs = noStubs();
+  simulator.stubs = stubs;
+  const clock = new PathClock();
+  const received: AnyEventObject[] = [];
+  const asked: AskedAction[] = [];
+  const parent: AnyActorRef = createActor(parentLogic(received), { clock });
+  clock.serve(parent.system);
+  const actor = createActor(simulator.machine, { parent, input: samples.inputs[input], id: simulator.machine.id });
+  parent.system.inspect((event) => {
+    if (event.type === '@xstate.action' && event.actorRef === actor) asked.push(event.action);
+  });
+  parent.start();
+  for (const systemId of samples.peers ?? []) createActor(stubLogic(noStubs), { parent, systemId }).start();
+  actor.start();
+
+  const differences: string[] = [];
+  let trace = `[${input}]`;
+  let children: AnyMachineSnapshot['children'] = {};
+  const compareWith = ({ after, effects, pending }: Macrostep): void => {
+    const now: AnyMachineSnapshot = actor.getSnapshot();
+    const actions = asked.splice(0).flatMap((action) => effectOf(action, parent) ?? []);
+    const liveEffects = [...actions, ...spawnedSilently(children, now.children, actions)];
+    const liveReports = received.splice(0).filter(({ type }) => !type.startsWith('xstate.'));
+    children = now.children;
+    if (agreed.has(trace) || differences.length > 0) return;
     const pairs: [what: string, calculated: unknown, live: unknown][] = [
       ['state', [after.status, after.value], [now.status, now.value]],
       ['context', after.context, now.context],
-      ['effects', effects, seen.effects],
-      ['reports', reports, seen.heard.filter(({ type }) => !type.startsWith('xstate.'))],
-      ['children', [...life.children], [...bench.stage.running.keys()].sort()],
-      ['timers', [...life.timers].filter(isAfter).sort(), live.clock.armed().filter(isAfter)],
+      ['effects', effects, liveEffects],
+      ['reports', effects.flatMap((effect) => (effect.kind === 'report' ? [effect.event] : [])), liveReports],
+      ['children', [...pending.children], [...stubs.running.keys()].sort()],
+      ['timers', [...pending.timers].filter(isAfter).sort(), clock.armed().filter(isAfter)],
     ];
-    for (const [what, calculated, lived] of pairs) {
-      if (json(calculated) === json(lived)) continue;
-      faults.push(`${what} after ${way}\n    calculated ${json(calculated)}\n    live       ${json(lived)}`);
+    for (const [what, calculated, live] of pairs) {
+      if (json(calculated) === json(live)) continue;
+      differences.push(`${what} after ${trace}\n    calculated ${json(calculated)}\n    live       ${json(live)}`);
     }
-    return move;
+    if (differences.length === 0) agreed.add(trace);
   };
-  let way = `[${input}]`;
-  let move = look(way, () => moves[0] ?? bench.begin(samples.inputs[input]));
-  for (const [n, shot] of shots.entries()) {
-    if (faults.length > 0) break;
-    way = `${way} · ${shot.label}`;
-    const { after } = move;
-    try {
-      live.fire(shot);
-    } catch (error) {
-      // It went another way than the last time: nothing that is the same twice would.
-      faults.push(`the live actor cannot go on with ${way}: ${error instanceof Error ? error.message : String(error)}`);
-      break;
-    }
-    // The walk has gone on from one of the snapshots that are one to it; where that is another one, it is calculated here.
-    const walked = moves[n + 1];
-    move = look(way, () => (walked?.before === after ? walked : bench.step(after, shot.event)));
+  const cause = ({ by, event, child }: SampleEvent): void => {
+    if (by === 'timer') return clock.elapse(event.type);
+    if (child === undefined) return actor.send(event);
+    const stub = stubs.running.get(child);
+    if (stub === undefined) throw new Error(`${child} does not run, so it cannot end`);
+    const command: StubCommand =
+      by === 'answer' ? { type: 'stub.answer', output: event.output } : { type: 'stub.fail', error: event.error };
+    stub.send(command);
+  };
+
+  let expected = model.initialOf(input).macrostep;
+  compareWith(expected);
+  return {
+    send: (event) => {
+      const { sample, macrostep } = model.edgeOf(expected.after, event);
+      expected = macrostep;
+      trace = `${trace} · ${sample.label}`;
+      try {
+        cause(sample);
+      } catch (error) {
+        const reason = error instanceof Error ? error.message : String(error);
+        differences.push(`the live actor cannot go on with ${trace}: ${reason}`);
+      }
+      compareWith(expected);
+    },
+    getSnapshot: () => actor.getSnapshot(),
+    stop: () => {
+      parent.send({ type: 'parent.dismiss', child: actor });
+      const left = { running: [...stubs.running.keys()], armed: clock.armed() };
+      if (left.running.length + left.armed.length > 0) differences.push(`left behind after ${trace}: ${json(left)}`);
+    },
+    get trace() {
+      return trace;
+    },
+    differences,
+  };
+}
+
+/** Runs a path on a live actor, and lists where the actor differs from the model or leaves the path. */
+export function replay(model: Model, path: Path): readonly string[] {
+  const actor = startActor(model, model.inputOf(path.state));
+  for (const { event } of path.steps.slice(1)) {
+    if (actor.differences.length === 0) actor.send(event);
   }
-  const left = live.dismiss();
-  if (left.running.length + left.armed.length > 0) faults.push(`left behind when stopped: ${json(left)}`);
-  return faults;
+  const [end, wanted] = [json(actor.getSnapshot().value), json(path.state.value)];
+  actor.stop();
+  if (actor.differences.length > 0 || end === wanted) return actor.differences;
+  return [`${actor.trace} ends in ${end}, not in ${wanted}`];
 }

@@ -1,5 +1,5 @@
 import { type AnyStateMachine, type AnyStateNode, type AnyTransitionDefinition, createMachine, not } from 'xstate';
-import { anatomyOf, pathOf, transitionName } from './anatomy.ts';
+import { pathOf, structureOf, transitionName } from './structure.ts';
 
 /**
  * Mutants: the same machine with one thing wrong in its chart. The configuration is changed, never the source text. Where
@@ -122,12 +122,12 @@ export function mutantsOf(machine: AnyStateMachine, untaken: Readonly<Record<str
             node.path.flatMap((key) => ['states', key]),
           ),
         );
-        // A mutant may chase itself: an endless step is a death, not a test that hangs.
+        // A mutant may chase itself: an endless step is a crash, not a test that hangs.
         const bounded = { ...config, options: { ...(config.options as object), maxIterations: 1_000 } };
         return createMachine(bounded as never, machine.implementations as never) as unknown as AnyStateMachine;
       },
     });
-  for (const node of anatomyOf(machine).nodes) {
+  for (const node of structureOf(machine).nodes) {
     const place = pathOf(node) || `(${machine.id})`;
     const config = node.config as Config;
     for (const { slot, eventType } of transitionSlots(node)) {

@@ -1,12 +1,12 @@
 import type { AnyEventObject, AnyStateMachine, ContextFrom, EventFrom, InputFrom } from 'xstate';
-import type { Step } from './seen.ts';
+import type { Step } from './step.ts';
 
 /**
  * The samples of a machine: all that the path tests need to know about it beside the machine itself. One file a machine,
  * `test/paths/<part>/<name>.samples.ts`, which exports `samples`.
  */
 export interface Samples<Input, Event, Context> {
-  /** Where the exploration begins: one run for each, by name. */
+  /** Where the traversal begins: one run for each, by name. */
   readonly inputs: Readonly<Record<string, Input>>;
   /** Every event from outside, with every interesting payload: commands, what callbacks tell, what children report. */
   readonly events: readonly (Event | Labelled<Event>)[];
@@ -17,37 +17,37 @@ export interface Samples<Input, Event, Context> {
   /** Actors which the machine looks up by their system id. */
   readonly peers?: readonly string[];
   /**
-   * The part of the context that guards read, clamped so that it stays finite. Two snapshots with the same state value and
-   * the same clamp are one to the exploration; the replay on live actors fails where that hides a difference.
+   * The part of the context that guards read, with counters capped so that it stays finite. Snapshots with the same state
+   * value and the same abstract context are one state. The check `unsoundAbstraction` fails where that hides a difference.
    */
-  readonly clamp: (context: Context) => Readonly<Record<string, unknown>>;
+  readonly abstractContext: (context: Context) => Readonly<Record<string, unknown>>;
   /** Shortens ids of spawned children that count up, so that they stay finite: `lane.a.7` → `lane.a`. */
-  readonly clampChild?: (id: string) => string;
-  readonly promises: readonly PathPromise<Context>[];
+  readonly abstractChildId?: (id: string) => string;
+  readonly invariants: readonly Invariant<Context>[];
   /** Where it is good to be, beside final states and those tagged `serving`: paths of states. */
   readonly goals?: readonly string[];
   /** States that wait with no effect and no timer of their own: who bounds them. */
   readonly bounded?: Readonly<Record<string, string>>;
   /**
-   * The happy path, state by state: drawn in green. Each is reached from the one before in one step; where several facts
-   * lead there, the one that is meant stands before it: `stop.requested → Draining`.
+   * The happy path, state by state. It runs on a live actor, and is drawn in green. Where several events lead to a state,
+   * the one that is meant stands before it: `stop.requested → Draining`.
    */
-  readonly happy: readonly string[];
+  readonly happyPath: readonly string[];
   /** Transitions that no sample can take, by name, with the reason. */
   readonly untaken?: Readonly<Record<string, string>>;
   /** Mutants that change nothing anybody could see, by name, with the reason. */
   readonly equivalent?: Readonly<Record<string, string>>;
-  /** Steps after which the exploration gives up, and the test fails. */
+  /** Steps after which the traversal gives up, and the test fails. */
   readonly limit?: number;
 }
 
-/** A promise of the machine, asked on every visited edge, not on chosen examples. */
-export interface PathPromise<Context> {
+/** A rule of the machine that is checked on every edge of its graph. */
+export interface Invariant<Context> {
   /** The clause of the specification: L3. */
   readonly clause: string;
-  /** The promise as one sentence. */
+  /** The invariant as one sentence. */
   readonly says: string;
-  /** Whether the promise speaks about this step. One that never does is not exercised, and fails. */
+  /** Whether the invariant speaks about this step. One that never does is not exercised, and fails. */
   readonly when: (step: Step<Context>) => boolean;
   /** True, or what is wrong. */
   readonly holds: (step: Step<Context>) => true | string;

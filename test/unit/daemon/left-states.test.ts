@@ -3,8 +3,8 @@ import { describe, expect, it } from 'vitest';
 import { createActor, setup } from 'xstate';
 import { catalogue } from '../../../src/machines/catalogue.ts';
 import { ask, listen } from '../../../src/services/bind-effects.ts';
-import { explore } from '../../support/paths/explore.ts';
-import { samplesFor } from '../../support/paths/proved.ts';
+import { samplesFor } from '../../support/paths/catalogue.ts';
+import { explore } from '../../support/paths/graph.ts';
 import { until } from '../../support/until.ts';
 
 type News = { type: 'news.heard' } | { type: 'asked.again' };
@@ -89,9 +89,9 @@ describe('the path explorer', () => {
     const entry = catalogue.find(({ name }) => name === 'broker-watch');
     const samples = entry === undefined ? undefined : await samplesFor(entry);
     if (entry === undefined || samples === undefined) throw new Error('broker-watch has no samples');
-    const { edges, shots } = explore(entry.machine, samples);
-    const given = new Set(shots.map(({ event }) => event));
+    const { edges, sampleEvents } = explore(entry.machine, samples);
+    const given = new Set(sampleEvents.map(({ event }) => event));
     expect(edges.length).toBeGreaterThan(0);
-    for (const { shot } of edges) expect(given.has(shot.event), shot.label).toBe(true);
+    for (const { sample } of edges) expect(given.has(sample.event), sample.label).toBe(true);
   });
 });

@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { initialTransition } from 'xstate';
 import { shownFields } from '../../../src/domain/inspector/fields.ts';
 import { catalogue } from '../../../src/machines/catalogue.ts';
-import { samplesFor } from '../../support/paths/proved.ts';
+import { samplesFor } from '../../support/paths/catalogue.ts';
 import { contextReviews } from './context-reviews.ts';
 
 const isHidden = (field: string): boolean => (shownFields[field] ?? 'hidden') === 'hidden';

@@ -1,20 +1,20 @@
 import type { AgentContext } from '../../../src/machines/provider/provider-agent.machine.ts';
-import type { PathPromise } from '../../support/paths/samples.ts';
-import type { Step } from '../../support/paths/seen.ts';
+import type { Invariant } from '../../support/paths/samples.ts';
+import type { Step } from '../../support/paths/step.ts';
 
 type AgentStep = Step<AgentContext>;
 
 const startsReplay = (step: AgentStep) =>
-  step.heard('cursor.sent') && (step.before.is('NotReady') || (step.before.is('Ready') && step.fact.skipped !== 0));
+  step.received('cursor.sent') && (step.before.is('NotReady') || (step.before.is('Ready') && step.fact.skipped !== 0));
 const phase = (at: AgentStep['after']) => ['Replaying', 'Draining', 'Live'].find((name) => at.is(`Ready.${name}`));
-const isEmpty = (step: AgentStep) => step.heard('page.empty') && step.before.tagged('reading');
-const isAlone = (step: AgentStep) => step.heard('row.alone') && step.before.is('Ready.Draining');
+const isEmpty = (step: AgentStep) => step.received('page.empty') && step.before.tagged('reading');
+const isAlone = (step: AgentStep) => step.received('row.alone') && step.before.is('Ready.Draining');
 
-export const promises: readonly PathPromise<AgentContext>[] = [
+export const invariants: readonly Invariant<AgentContext>[] = [
   {
     clause: 'R1',
     says: 'an agent ignores all events until its cursor (the position to resume from) was sent on the socket',
-    when: (step) => step.before.is('NotReady') && !step.heard('cursor.sent'),
+    when: (step) => step.before.is('NotReady') && !step.received('cursor.sent'),
     holds: (step) => step.ignored || `changed by ${step.fact.type}`,
   },
   {
@@ -22,7 +22,7 @@ export const promises: readonly PathPromise<AgentContext>[] = [
     says: 'an agent stays ready for deliveries until it is withdrawn from the socket',
     when: ({ before }) => before.tagged('ready'),
     holds: (step) =>
-      (step.heard('agent.withdrawn') ? step.after.status === 'done' : step.after.tagged('ready')) ||
+      (step.received('agent.withdrawn') ? step.after.status === 'done' : step.after.tagged('ready')) ||
       'it ends too early, or not at all',
   },
   {
@@ -70,7 +70,7 @@ export const promises: readonly PathPromise<AgentContext>[] = [
     says: 'an agent on live delivery falls back to stored messages on a queued message, a resent cursor or a full window',
     when: (step) => step.before.is('Ready.Live') && step.after.is('Ready') && !startsReplay(step),
     holds: (step) =>
-      step.after.is('Ready.Draining') === step.heard('rows.queued', 'cursor.sent', 'window.filled') ||
+      step.after.is('Ready.Draining') === step.received('rows.queued', 'cursor.sent', 'window.filled') ||
       'a row is missed, or looked for without a reason',
   },
   {
@@ -79,13 +79,13 @@ export const promises: readonly PathPromise<AgentContext>[] = [
     when: (step) => step.after.is('Ready') && !startsReplay(step) && !isAlone(step),
     holds: (step) =>
       step.after.tagged('full') ===
-        (step.heard('window.filled') || (step.before.tagged('full') && !step.heard('window.freed'))) ||
+        (step.received('window.filled') || (step.before.tagged('full') && !step.received('window.freed'))) ||
       'it reads without room, or waits with room',
   },
   {
     clause: 'R4',
     says: 'room in a full delivery window does not switch an agent between replay, catch-up and live delivery',
-    when: (step) => step.heard('window.freed'),
+    when: (step) => step.received('window.freed'),
     holds: ({ before, after }) => phase(before) === phase(after) || 'it is somewhere else',
   },
   {
@@ -93,7 +93,7 @@ export const promises: readonly PathPromise<AgentContext>[] = [
     says: 'an agent\'s "last sent" sequence number advances with each frame written to the socket, and never goes back',
     when: (step) => step.before.is('Ready') && !startsReplay(step),
     holds: (step) => {
-      const written = step.heard('frames.written') ? Number(step.fact.seq) : 0;
+      const written = step.received('frames.written') ? Number(step.fact.seq) : 0;
       const below = isAlone(step) ? Number(step.fact.seq) - 1 : 0;
       return step.after.context.sent === Math.max(step.before.context.sent, written, below) || 'it is another';
     },

@@ -1,7 +1,7 @@
 import type { ContextFrom } from 'xstate';
 import type { stopMachine } from '../../../src/machines/launcher/stop.machine.ts';
-import type { PathPromise } from '../../support/paths/samples.ts';
-import type { Step } from '../../support/paths/seen.ts';
+import type { Invariant } from '../../support/paths/samples.ts';
+import type { Step } from '../../support/paths/step.ts';
 
 type StopStep = Step<ContextFrom<typeof stopMachine>>;
 
@@ -10,7 +10,7 @@ const signalled = (step: StopStep) => signals.find((id) => step.started(id) !== 
 const acts = (step: StopStep) =>
   [...signals, 'mark', 'findProcess', 'removeTraces'].some((id) => step.started(id) !== undefined);
 
-export const promises: readonly PathPromise<ContextFrom<typeof stopMachine>>[] = [
+export const invariants: readonly Invariant<ContextFrom<typeof stopMachine>>[] = [
   {
     clause: 'S1',
     says: 'stopping a process begins with taking the lock that allows only one stop at a time',
@@ -20,7 +20,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof stopMachine>>[] =
   {
     clause: 'S1',
     says: "if another command holds the stop lock, the process is left alone and the result names that command's pid",
-    when: (step) => step.heard('reservation.held'),
+    when: (step) => step.received('reservation.held'),
     holds: (step) =>
       (step.after.is('Ended') &&
         !acts(step) &&
@@ -46,13 +46,13 @@ export const promises: readonly PathPromise<ContextFrom<typeof stopMachine>>[] =
     says: 'a stop ends only after it has released the stop lock, or has failed to release it',
     when: ({ before, after }) => before.is('Leaving') && !after.is('Leaving'),
     holds: (step) =>
-      (step.after.is('Ended') && step.from === 'release' && step.heard('reservation.released', 'effect.failed')) ||
+      (step.after.is('Ended') && step.from === 'release' && step.received('reservation.released', 'effect.failed')) ||
       `it ends by ${step.fact.type}`,
   },
   {
     clause: 'S1',
     says: "if taking the stop lock fails, the stop fails with the error's message",
-    when: (step) => step.before.is('Reserving') && step.heard('effect.failed'),
+    when: (step) => step.before.is('Reserving') && step.received('effect.failed'),
     holds: ({ after, fact }) =>
       (after.is('Ended') && after.context.end === 'failed' && after.context.message === fact.message) ||
       'it is not told',
@@ -60,7 +60,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof stopMachine>>[] =
   {
     clause: 'down',
     says: 'a process that other running processes need is not stopped, and they are named in the result',
-    when: (step) => step.heard('dependants.running'),
+    when: (step) => step.received('dependants.running'),
     holds: (step) =>
       (!acts(step) && step.after.context.end === 'needed' && step.after.context.message === step.fact.names) ||
       'it goes on',
@@ -69,19 +69,19 @@ export const promises: readonly PathPromise<ContextFrom<typeof stopMachine>>[] =
     clause: 'S6',
     says: 'a process is flagged "do not restart" before the stop looks for it, so that its supervisor does not bring it back',
     when: (step) => step.started('findProcess') !== undefined && step.before.is('Reserved.Marking'),
-    holds: (step) => step.heard('target.marked') || 'whoever starts it again would not see it',
+    holds: (step) => step.received('target.marked') || 'whoever starts it again would not see it',
   },
   {
     clause: 'S6',
     says: 'if no other process needs the one to be stopped, the first step is to write its do-not-restart mark',
-    when: (step) => step.before.is('Reserved.Checking') && step.heard('dependants.none'),
+    when: (step) => step.before.is('Reserved.Checking') && step.received('dependants.none'),
     holds: (step) => (step.started('mark') !== undefined && !step.after.is('Reserved.Looking')) || 'it is not marked',
   },
   {
     clause: 'S6',
     says: 'after a signalled process has died, the stop searches again for processes that still have to be stopped',
     when: (step) =>
-      step.heard('process.gone') &&
+      step.received('process.gone') &&
       (step.from !== undefined || step.before.is('Reserved.Waiting') || step.before.is('Reserved.Confirming')),
     holds: (step) => step.started('findProcess') !== undefined || 'another one may run',
   },
@@ -89,12 +89,12 @@ export const promises: readonly PathPromise<ContextFrom<typeof stopMachine>>[] =
     clause: 'S6',
     says: "a stopped process's files are cleaned up only after a search finds no such process running",
     when: (step) => step.started('removeTraces') !== undefined,
-    holds: (step) => step.heard('process.none') || `it is over by ${step.fact.type}`,
+    holds: (step) => step.received('process.none') || `it is over by ${step.fact.type}`,
   },
   {
     clause: 'S6',
     says: 'a process that is found gets SIGTERM first',
-    when: (step) => step.heard('process.found'),
+    when: (step) => step.received('process.found'),
     holds: (step) =>
       (step.started('terminate')?.pid === step.fact.pid && step.started('kill') === undefined) || 'it is not asked',
   },
@@ -105,7 +105,8 @@ export const promises: readonly PathPromise<ContextFrom<typeof stopMachine>>[] =
     holds: (step) => {
       const { pid, start } = step.after.context;
       const given = step.started(signalled(step) ?? 'kill');
-      if (step.heard('process.found') && (pid !== step.fact.pid || start !== step.fact.start)) return 'to another one';
+      if (step.received('process.found') && (pid !== step.fact.pid || start !== step.fact.start))
+        return 'to another one';
       return (given?.pid === pid && given.start === start && pid !== 0) || 'to another one';
     },
   },
@@ -122,7 +123,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof stopMachine>>[] =
   {
     clause: 'S2',
     says: 'after each SIGTERM or SIGKILL, the stop waits for the process to die, with a time limit',
-    when: (step) => step.heard('signal.sent') && !step.ignored,
+    when: (step) => step.received('signal.sent') && !step.ignored,
     holds: (step) =>
       (step.started('awaitDeath')?.pid === step.after.context.pid &&
         step.armed(step.before.is('Reserved.Terminating') ? 'stopGrace' : 'stopConfirm')) ||
@@ -131,7 +132,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof stopMachine>>[] =
   {
     clause: 'S2',
     says: 'if the system does not permit signalling the process, the stop fails with the reason',
-    when: (step) => step.heard('signal.denied') && !step.ignored,
+    when: (step) => step.received('signal.denied') && !step.ignored,
     holds: ({ after, fact }) =>
       (after.is('Leaving') && after.context.end === 'failed' && after.context.message === fact.message) ||
       'it is not told',
@@ -161,7 +162,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof stopMachine>>[] =
   {
     clause: 'S4',
     says: 'if no process is found, no signal is sent, and the process record is removed',
-    when: (step) => step.heard('process.none'),
+    when: (step) => step.received('process.none'),
     holds: (step) =>
       (signalled(step) === undefined &&
         step.after.is('Reserved.Cleaning') &&
@@ -171,7 +172,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof stopMachine>>[] =
   {
     clause: 'S6',
     says: "an unexpected error while a process is being stopped makes the stop fail with the error's message",
-    when: (step) => step.before.is('Reserved') && step.heard('effect.failed'),
+    when: (step) => step.before.is('Reserved') && step.received('effect.failed'),
     holds: ({ after, fact }) =>
       (after.is('Leaving') && after.context.end === 'failed' && after.context.message === fact.message) ||
       'it goes on as if nothing were',

@@ -2,7 +2,7 @@ import type { AnyStateMachine, AnyStateNode, AnyTransitionDefinition } from 'xst
 
 /** What a machine declares: its states, transitions, effects and timers, each with a name that a person can read. */
 
-export interface Anatomy {
+export interface Structure {
   readonly nodes: readonly AnyStateNode[];
   /** Paths below the machine of every state that can be active: `Held.Ready`. History states are not among them. */
   readonly states: readonly string[];
@@ -25,7 +25,7 @@ function below(node: AnyStateNode): AnyStateNode[] {
   return Object.values(node.states).flatMap((child: AnyStateNode) => [child, ...below(child)]);
 }
 
-export function anatomyOf(machine: AnyStateMachine): Anatomy {
+export function structureOf(machine: AnyStateMachine): Structure {
   const nodes: AnyStateNode[] = [machine.root, ...below(machine.root)];
   const states = nodes.filter((node) => node.parent !== undefined && node.type !== 'history').map(pathOf);
   const known = new Set(states);

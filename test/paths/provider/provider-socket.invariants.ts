@@ -1,7 +1,7 @@
 import type { ContextFrom } from 'xstate';
 import type { providerSocketMachine } from '../../../src/machines/provider/provider-socket.machine.ts';
-import type { PathPromise } from '../../support/paths/samples.ts';
-import type { Step } from '../../support/paths/seen.ts';
+import type { Invariant } from '../../support/paths/samples.ts';
+import type { Step } from '../../support/paths/step.ts';
 
 type Context = ContextFrom<typeof providerSocketMachine>;
 type SocketStep = Step<Context>;
@@ -11,18 +11,18 @@ const sinceUnbound = ({ before, fact }: SocketStep) => Math.abs(Number(fact.at) 
 const sinceAsked = ({ before, fact }: SocketStep) => Math.abs(Number(fact.at) - before.context.registerAskedAt);
 const silence = ({ fact }: SocketStep) => Number(fact.at) - Number(fact.lastSeen);
 
-export const promises: readonly PathPromise<Context>[] = [
+export const invariants: readonly Invariant<Context>[] = [
   {
     clause: 'P1',
     says: 'a socket counts as registered only after a registration was accepted on this very connection',
     when: ({ before, after }) => after.tagged('bound') && !before.tagged('bound'),
     holds: (step) =>
-      (step.heard('register.accepted') && step.before.is('Unbound.Registering')) || `bound by ${step.fact.type}`,
+      (step.received('register.accepted') && step.before.is('Unbound.Registering')) || `bound by ${step.fact.type}`,
   },
   {
     clause: 'P1',
     says: 'an accepted registration binds the socket to that provider, with the delivery mode of the registration',
-    when: (step) => step.heard('register.accepted') && !step.ignored,
+    when: (step) => step.received('register.accepted') && !step.ignored,
     holds: ({ after, fact }) => {
       const mode = fact.mode === 'agent_scoped' ? 'Bound.AgentScoped' : 'Bound.Immediate';
       return (
@@ -40,13 +40,13 @@ export const promises: readonly PathPromise<Context>[] = [
   {
     clause: 'P1',
     says: 'accepting a registration that the socket never requested does not register it',
-    when: (step) => step.heard('register.accepted') && step.before.is('Unbound.Waiting'),
+    when: (step) => step.received('register.accepted') && step.before.is('Unbound.Waiting'),
     holds: (step) => step.ignored || 'it is bound unasked',
   },
   {
     clause: 'P1',
     says: 'after a deregistration the socket has no provider, and may register again',
-    when: (step) => step.heard('provider.deregistered') && step.before.tagged('bound'),
+    when: (step) => step.received('provider.deregistered') && step.before.tagged('bound'),
     holds: ({ after, fact }) =>
       (after.is('Unbound.Waiting') && after.context.provider === null && after.context.unboundSince === fact.at) ||
       'something is held',
@@ -54,7 +54,7 @@ export const promises: readonly PathPromise<Context>[] = [
   {
     clause: 'P3',
     says: 'after a failed registration, nothing can be delivered on the socket',
-    when: (step) => step.heard('register.failed') && (step.before.tagged('bound') || step.before.is('Unbound')),
+    when: (step) => step.received('register.failed') && (step.before.tagged('bound') || step.before.is('Unbound')),
     holds: ({ before, after }) =>
       (!after.tagged('deliverable') &&
         after.is(before.tagged('bound') ? 'Bound.Withdrawn' : 'Unbound.Waiting') &&
@@ -64,7 +64,7 @@ export const promises: readonly PathPromise<Context>[] = [
   {
     clause: 'P4',
     says: 'a register request records its time on the socket, from which the registration timeout is counted',
-    when: (step) => step.heard('register.asked') && !ended(step.before),
+    when: (step) => step.received('register.asked') && !ended(step.before),
     holds: ({ before, after, fact }) =>
       (after.context.registerAskedAt === fact.at &&
         after.tagged('bound') === before.tagged('bound') &&
@@ -74,7 +74,7 @@ export const promises: readonly PathPromise<Context>[] = [
   {
     clause: 'P4',
     says: 'an unregistered socket is closed at its time limit, except while a register request has not timed out yet',
-    when: (step) => step.heard('time.passed') && step.before.is('Unbound'),
+    when: (step) => step.received('time.passed') && step.before.is('Unbound'),
     holds: (step) => {
       const { unboundMs, registerMs } = step.before.context.bounds;
       const isOver = sinceUnbound(step) >= unboundMs;
@@ -85,7 +85,7 @@ export const promises: readonly PathPromise<Context>[] = [
   {
     clause: 'P5',
     says: 'a registered socket is closed once its peer has been silent for the time limit, and not before',
-    when: (step) => step.heard('time.passed') && step.before.tagged('bound'),
+    when: (step) => step.received('time.passed') && step.before.tagged('bound'),
     holds: (step) =>
       step.after.is('Reaped') === silence(step) >= step.before.context.bounds.reapMs ||
       'it is reaped too early, or kept for too long',
@@ -93,20 +93,20 @@ export const promises: readonly PathPromise<Context>[] = [
   {
     clause: 'P5',
     says: 'a periodic timeout check leaves a socket that has not timed out unchanged',
-    when: (step) => step.heard('time.passed') && !step.after.is('Reaped'),
+    when: (step) => step.received('time.passed') && !step.after.is('Reaped'),
     holds: (step) => step.ignored || 'time changed something',
   },
   {
     clause: 'P6',
     says: "a provider's new connection supersedes its registered socket, but does not affect an unregistered one",
-    when: (step) => step.heard('challenger.accepted'),
+    when: (step) => step.received('challenger.accepted'),
     holds: ({ before, after, ignored }) =>
       (before.tagged('bound') ? after.is('Superseded') : ignored) || 'the wrong one is superseded',
   },
   {
     clause: 'P6',
     says: 'a socket ends, in every state, when it is closed or its queue overflows',
-    when: (step) => step.heard('socket.closed', 'queue.overflowed') && !ended(step.before),
+    when: (step) => step.received('socket.closed', 'queue.overflowed') && !ended(step.before),
     holds: ({ after, fact }) =>
       after.is(fact.type === 'socket.closed' ? 'Closed' : 'Overloaded') || 'the connection goes on',
   },

@@ -1,11 +1,11 @@
 import type { AnyEventObject, AnyMachineSnapshot, StateValue } from 'xstate';
-import { type Anatomy, isInert, pathOf } from './anatomy.ts';
-import type { Move } from './bench.ts';
 import type { Effect } from './effects.ts';
-import type { Life } from './life.ts';
+import type { Pending } from './pending.ts';
+import type { Macrostep } from './simulator.ts';
+import { isInert, pathOf, type Structure } from './structure.ts';
 
-/** A machine before or after a step, as promises look at it. */
-export interface Seen<Context> {
+/** A machine before or after a step, as an invariant sees it. */
+export interface StateView<Context> {
   /** False before the very first step only. */
   readonly begun: boolean;
   readonly status: AnyMachineSnapshot['status'];
@@ -20,10 +20,10 @@ export interface Seen<Context> {
   remembered(path: string): string | undefined;
 }
 
-/** One visited edge. */
+/** One edge of the graph, as an invariant sees it. */
 export interface Step<Context> {
   readonly input: string;
-  readonly before: Seen<Context>;
+  readonly before: StateView<Context>;
   /** The event as XState gets it: `xstate.done.actor.claimLease`. */
   readonly event: AnyEventObject;
   /** What the event says: the answer of a done event, `effect.failed` of an error, the event itself otherwise. */
@@ -34,13 +34,13 @@ export interface Step<Context> {
   readonly late: string | undefined;
   /** The name of the delay that elapsed, when the event is that of a timer which was armed. */
   readonly elapsed: string | undefined;
-  readonly after: Seen<Context>;
+  readonly after: StateView<Context>;
   /** What was asked for, in order. */
   readonly effects: readonly Effect[];
   /** Whether nothing in the chart wanted the event. */
   readonly ignored: boolean;
   /** Whether the fact is of this type (or one of these) and can have come about: a child that ended was running. */
-  heard(...types: string[]): boolean;
+  received(...types: string[]): boolean;
   /** The first report of this type, if there was one. */
   reported(type: string): AnyEventObject | undefined;
   /** The input with which this child was started, if it was; an empty object stands for none. */
@@ -50,7 +50,11 @@ export interface Step<Context> {
   armed(delay: string): boolean;
 }
 
-export function seen<Context>(anatomy: Anatomy, snapshot: AnyMachineSnapshot | undefined, life: Life): Seen<Context> {
+export function viewOf<Context>(
+  structure: Structure,
+  snapshot: AnyMachineSnapshot | undefined,
+  pending: Pending,
+): StateView<Context> {
   let active: ReadonlySet<string> | undefined;
   return {
     begun: snapshot !== undefined,
@@ -60,38 +64,38 @@ export function seen<Context>(anatomy: Anatomy, snapshot: AnyMachineSnapshot | u
     is: (path) => {
       active ??= new Set(snapshot === undefined ? [] : snapshot._nodes.map(pathOf));
       if (active.has(path)) return true;
-      if (!anatomy.isState(path)) throw new Error(`the machine has no state "${path}"`);
+      if (!structure.isState(path)) throw new Error(`the machine has no state "${path}"`);
       return false;
     },
     tagged: (tag) => snapshot?.hasTag(tag) ?? false,
-    running: (id) => life.children.has(id),
+    running: (id) => pending.children.has(id),
     remembered: (path) => {
-      const history = anatomy.nodes.find((node) => node.type === 'history' && pathOf(node) === path);
+      const history = structure.nodes.find((node) => node.type === 'history' && pathOf(node) === path);
       if (history === undefined) throw new Error(`the machine has no history state "${path}"`);
       return snapshot?.historyValue[history.id]?.map(({ key }) => key).join(' + ');
     },
   };
 }
 
-export function stepOf<Context>(anatomy: Anatomy, input: string, move: Move): Step<Context> {
-  const { effects } = move;
-  const before = seen<Context>(anatomy, move.before, move.lifeBefore);
-  const { fact, from: child, delay } = factOf(move.event);
+export function stepOf<Context>(structure: Structure, input: string, macrostep: Macrostep): Step<Context> {
+  const { effects } = macrostep;
+  const before = viewOf<Context>(structure, macrostep.before, macrostep.pendingBefore);
+  const { fact, from: child, delay } = factOf(macrostep.event);
   const isLate = child !== undefined && !before.running(child);
   const from = isLate ? undefined : child;
-  const elapsed = move.lifeBefore.timers.has(move.event.type) ? delay : undefined;
+  const elapsed = macrostep.pendingBefore.timers.has(macrostep.event.type) ? delay : undefined;
   return {
     input,
     before,
-    event: move.event,
+    event: macrostep.event,
     fact,
     from,
     late: isLate ? child : undefined,
     elapsed,
-    after: seen<Context>(anatomy, move.after, move.life),
+    after: viewOf<Context>(structure, macrostep.after, macrostep.pending),
     effects,
-    ignored: move.before !== undefined && move.taken.every(isInert),
-    heard: (...types) => types.includes(fact.type) && !isLate,
+    ignored: macrostep.before !== undefined && macrostep.taken.every(isInert),
+    received: (...types) => types.includes(fact.type) && !isLate,
     reported: (type) => {
       for (const effect of effects) if (effect.kind === 'report' && effect.event.type === type) return effect.event;
       return undefined;

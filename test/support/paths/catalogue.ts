@@ -4,7 +4,7 @@ import { fileURLToPath } from 'node:url';
 import { type CatalogueEntry, catalogue, pathOf } from '../../../src/machines/catalogue.ts';
 import type { AnySamples } from './samples.ts';
 
-/** Which machines are proved: what the catalogue lists, the files that exist, and the samples beside them. */
+/** Which machines are tested: what the catalogue lists, the files that exist, and the samples beside them. */
 
 const root = new URL('../../../', import.meta.url);
 
@@ -20,7 +20,7 @@ export async function samplesFor({ name }: CatalogueEntry): Promise<AnySamples |
 }
 
 /** What is missing: a machine file that is not in the catalogue, an entry without samples or without its test. */
-export function unproved(entries: readonly CatalogueEntry[] = catalogue): string[] {
+export function untested(entries: readonly CatalogueEntry[] = catalogue): string[] {
   const files = globSync('src/machines/**/*.machine.ts', { cwd: fileURLToPath(root) }).map((file) =>
     basename(file, '.machine.ts'),
   );
@@ -33,8 +33,6 @@ export function unproved(entries: readonly CatalogueEntry[] = catalogue): string
     ...names.filter((name) => !existsSync(samplesFile(name))).map((name) => `${name} has no samples`),
     ...names
       .filter((name) => !existsSync(new URL(`test/paths/${pathOf(name)}.test.ts`, root)))
-      .map(
-        (name) => `${name} has no test: test/paths/${pathOf(name)}.test.ts with \`provesPaths('${name}', samples)\``,
-      ),
+      .map((name) => `${name} has no test: test/paths/${pathOf(name)}.test.ts with \`testPaths('${name}', samples)\``),
   ];
 }

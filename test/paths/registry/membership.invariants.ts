@@ -1,8 +1,8 @@
 import type { ContextFrom } from 'xstate';
 import { planMembership, type RowReading } from '../../../src/domain/registry/membership.ts';
 import type { membershipMachine } from '../../../src/machines/registry/membership.machine.ts';
-import type { PathPromise } from '../../support/paths/samples.ts';
-import type { Step } from '../../support/paths/seen.ts';
+import type { Invariant } from '../../support/paths/samples.ts';
+import type { Step } from '../../support/paths/step.ts';
 
 type Context = ContextFrom<typeof membershipMachine>;
 type MembershipStep = Step<Context>;
@@ -12,12 +12,12 @@ const startedIn = (step: MembershipStep) => effects.filter((id) => step.started(
 /** What the row that was read asks for, given the request that is being met. */
 const planOf = ({ before, fact }: MembershipStep) =>
   planMembership(before.context.asks[0] ?? { kind: 'resume' }, fact as unknown as RowReading);
-const isPlan = (step: MembershipStep, kind: string) => step.heard('row.read') && planOf(step).kind === kind;
+const isPlan = (step: MembershipStep, kind: string) => step.received('row.read') && planOf(step).kind === kind;
 const answerIn = (step: MembershipStep) => step.reported('request.answered')?.answer;
-const written = (step: MembershipStep, by: string) => step.from === by && step.heard('row.written');
-const isTrouble = (step: MembershipStep) => step.from !== undefined && step.heard('broker.silent', 'effect.failed');
+const written = (step: MembershipStep, by: string) => step.from === by && step.received('row.written');
+const isTrouble = (step: MembershipStep) => step.from !== undefined && step.received('broker.silent', 'effect.failed');
 
-export const promises: readonly PathPromise<Context>[] = [
+export const invariants: readonly Invariant<Context>[] = [
   {
     clause: 'M1',
     says: 'a join is recorded in the membership row before any posts are copied for the new member',
@@ -53,9 +53,10 @@ export const promises: readonly PathPromise<Context>[] = [
   {
     clause: 'M3',
     says: 'a new membership becomes active only after the posts that the writer processed during the join were copied for the member',
-    when: (step) => step.started('activateRow') !== undefined || step.heard('copies.complete'),
+    when: (step) => step.started('activateRow') !== undefined || step.received('copies.complete'),
     holds: (step) =>
-      (step.heard('copies.complete') && step.started('activateRow')?.generation === step.before.context.generation) ||
+      (step.received('copies.complete') &&
+        step.started('activateRow')?.generation === step.before.context.generation) ||
       `it becomes active on ${step.fact.type}`,
   },
   {
@@ -81,16 +82,16 @@ export const promises: readonly PathPromise<Context>[] = [
   {
     clause: 'M5',
     says: 'if retention deleted posts that an unfinished join still had to copy, the daemon logs the loss and ends the membership',
-    when: (step) => step.heard('retention.ate'),
+    when: (step) => step.received('retention.ate'),
     holds: (step) => {
-      const told = step.effects.some(
+      const isReported = step.effects.some(
         (effect) =>
           effect.kind === 'act' &&
           effect.action === 'tellLostToRetention' &&
           (effect.params as { first?: number }).first === step.fact.first,
       );
       const closes = step.started('closeRow')?.generation === step.before.context.generation;
-      return (told && closes && step.after.is('Abandoning')) || 'it passes for whole';
+      return (isReported && closes && step.after.is('Abandoning')) || 'it passes for whole';
     },
   },
   {
@@ -117,7 +118,7 @@ export const promises: readonly PathPromise<Context>[] = [
   {
     clause: 'M6',
     says: 'if a join or leave hits a write conflict on the membership row, the row is read again',
-    when: (step) => step.heard('write.conflicted'),
+    when: (step) => step.received('write.conflicted'),
     holds: (step) => (step.started('readRow') !== undefined && answerIn(step) === undefined) || 'it goes on blindly',
   },
   {
@@ -142,7 +143,7 @@ export const promises: readonly PathPromise<Context>[] = [
   {
     clause: 'M6',
     says: 'a join or leave request is queued if the membership is busy with another one, and handled at once otherwise',
-    when: (step) => step.heard('request.asked'),
+    when: (step) => step.received('request.asked'),
     holds: (step) => {
       const queued = step.after.context.asks.at(-1) === step.fact.ask;
       const more = step.after.context.asks.length === step.before.context.asks.length + 1;
@@ -162,9 +163,9 @@ export const promises: readonly PathPromise<Context>[] = [
   {
     clause: 'M7',
     says: "a leave is answered only after the member's copies and entries of the channel are removed, and says how many were dropped",
-    when: (step) => answerIn(step)?.left === true || step.heard('member.withdrawn'),
+    when: (step) => answerIn(step)?.left === true || step.received('member.withdrawn'),
     holds: (step) =>
-      (step.heard('member.withdrawn') &&
+      (step.received('member.withdrawn') &&
         answerIn(step)?.left === true &&
         answerIn(step)?.dropped === step.fact.dropped) ||
       `it is answered on ${step.fact.type}`,
@@ -202,7 +203,7 @@ export const promises: readonly PathPromise<Context>[] = [
   {
     clause: 'M4',
     says: 'successfully reading a membership, or storing a new one, resets the retry backoff',
-    when: (step) => step.heard('row.read') || written(step, 'openRow'),
+    when: (step) => step.received('row.read') || written(step, 'openRow'),
     holds: (step) => isPlan(step, 'refuse') || step.after.context.failures === 0 || 'the pauses stay long',
   },
   {

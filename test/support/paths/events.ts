@@ -1,13 +1,13 @@
 import type { AnyEventObject } from 'xstate';
-import { type Anatomy, eventName, pathOf } from './anatomy.ts';
 import type { AnySamples, Labelled } from './samples.ts';
+import { eventName, pathOf, type Structure } from './structure.ts';
 
 /**
  * The sample events of a machine in the form in which they are fired: every one in every state, late and stale ones
  * included. Errors and timers are made from the chart itself, so that none can be forgotten.
  */
-export interface Shot {
-  /** Unique among the shots of a machine; the name of the edge in tables. */
+export interface SampleEvent {
+  /** Unique among the sample events of a machine; the name of the edge in tables. */
   readonly label: string;
   readonly event: AnyEventObject;
   /** How it comes about: a child ends, a timer elapses, or it is simply sent. */
@@ -39,38 +39,38 @@ export function briefEvent({ type, ...payload }: AnyEventObject): string {
   return text === '{}' || text === '' ? type : `${type} {${text}}`;
 }
 
-export function shotsOf(anatomy: Anatomy, samples: AnySamples): Shot[] {
+export function sampleEventsOf(structure: Structure, samples: AnySamples): SampleEvent[] {
   const children = new Set([
-    ...anatomy.invokes.map(({ id }) => id),
+    ...structure.invokes.map(({ id }) => id),
     ...Object.keys(samples.answers),
     ...(samples.spawned ?? []),
   ]);
-  const shots: Shot[] = [
-    ...samples.events.map((sample): Shot => {
+  const sampleEvents: SampleEvent[] = [
+    ...samples.events.map((sample): SampleEvent => {
       const { label, event } = isLabelled(sample) ? sample : { label: briefEvent(sample), event: sample };
       return { label, event, by: 'event' };
     }),
     ...Object.entries(samples.answers).flatMap(([child, answers]) =>
-      answers.map((answer): Shot => {
+      answers.map((answer): SampleEvent => {
         const { label, event: output } = isLabelled(answer) ? answer : { label: answerLabel(answer), event: answer };
         const event = { type: `xstate.done.actor.${child}`, output, actorId: child };
         return { label: `${child}: ${label}`, event, by: 'answer', child };
       }),
     ),
-    ...[...children].map((child): Shot => {
+    ...[...children].map((child): SampleEvent => {
       const event = { type: `xstate.error.actor.${child}`, error: surprise(), actorId: child };
       return { label: `${child} fails`, event, by: 'failure', child };
     }),
-    ...anatomy.timers.map(({ event, node }): Shot => {
+    ...structure.timers.map(({ event, node }): SampleEvent => {
       return { label: `${eventName(event)} in ${pathOf(node)}`, event: { type: event }, by: 'timer' };
     }),
   ];
   const seen = new Set<string>();
-  for (const { label } of shots) {
+  for (const { label } of sampleEvents) {
     if (seen.has(label)) throw new Error(`two samples have the name "${label}"`);
     seen.add(label);
   }
-  return shots;
+  return sampleEvents;
 }
 
 const answerLabel = (answer: unknown): string =>

@@ -1,11 +1,11 @@
 /**
- * What the credential machine promises on every edge. Longer than 300 lines: one list, read beside the chart.
+ * The invariants of the credential machine. Longer than 300 lines: one list, read beside the chart.
  */
 import type { ContextFrom } from 'xstate';
 import type { Answered, Reload } from '../../../src/domain/daemon/reload.ts';
 import type { credentialMachine } from '../../../src/machines/daemon/credential.machine.ts';
-import type { PathPromise } from '../../support/paths/samples.ts';
-import type { Step } from '../../support/paths/seen.ts';
+import type { Invariant } from '../../support/paths/samples.ts';
+import type { Step } from '../../support/paths/step.ts';
 
 type Context = ContextFrom<typeof credentialMachine>;
 type CredentialStep = Step<Context>;
@@ -14,7 +14,7 @@ const FRESH = 'Living.renewal.Fresh';
 const AWAITING = 'Living.renewal.AwaitingProof';
 const RENEWED = 'Living.renewal.Renewed';
 
-const told = ({ effects }: CredentialStep, action: string) =>
+const ranAction = ({ effects }: CredentialStep, action: string) =>
   effects.some((effect) => effect.kind === 'act' && effect.action === action);
 const paramsOf = ({ effects }: CredentialStep, action: string) =>
   effects.flatMap((effect) => (effect.kind === 'act' && effect.action === action ? [effect.params] : []));
@@ -34,41 +34,41 @@ const expires = ({ before, fact }: CredentialStep) =>
   fact.connection === before.context.connection;
 /** Every way a flight fails: what is told of it. */
 const fails = (step: CredentialStep) =>
-  (step.before.is(`${FRESH}.Flying.Rereading`) && step.heard('credential.unusable')) ||
-  (step.before.is(`${FRESH}.Flying.Proving`) && step.heard('credential.unproved')) ||
-  (isFlying(step) && (step.elapsed === 'flightDeadline' || step.heard('effect.failed')));
+  (step.before.is(`${FRESH}.Flying.Rereading`) && step.received('credential.unusable')) ||
+  (step.before.is(`${FRESH}.Flying.Proving`) && step.received('credential.unproved')) ||
+  (isFlying(step) && (step.elapsed === 'flightDeadline' || step.received('effect.failed')));
 /** A reload that is not refused at once. */
 const asks = (step: CredentialStep) =>
-  step.before.begun && step.before.is('Living.reloads.Admitted') && step.heard('reload.asked');
+  step.before.begun && step.before.is('Living.reloads.Admitted') && step.received('reload.asked');
 const dials = (step: CredentialStep) => step.started('openResident') !== undefined;
 
-export const promises: readonly PathPromise<Context>[] = [
+export const invariants: readonly Invariant<Context>[] = [
   {
     clause: 'C1',
     says: 'after the credential expired, the daemon does not reconnect until the broker has accepted a renewed one',
     when: (step) => step.before.begun && step.before.is(AWAITING) && dials(step),
     holds: (step) =>
-      (step.before.is(`${AWAITING}.proof.Flying.Proving`) && step.heard('credential.proved')) ||
+      (step.before.is(`${AWAITING}.proof.Flying.Proving`) && step.received('credential.proved')) ||
       'a connection is dialled with what may be expired',
   },
   {
     clause: 'C2',
     says: 'the daemon switches to a renewed credential as soon as the broker accepts it, and never before',
     when: (step) =>
-      told(step, 'adopt') ||
+      ranAction(step, 'adopt') ||
       ((isFlying(step) || step.before.is(`${AWAITING}.proof.Flying`)) &&
-        step.heard('credential.proved') &&
+        step.received('credential.proved') &&
         step.before.running('proveCredential')),
     holds: (step) =>
-      (step.heard('credential.proved') && told(step, 'adopt') && told(step, 'tellAdopted')) ||
+      (step.received('credential.proved') && ranAction(step, 'adopt') && ranAction(step, 'tellAdopted')) ||
       'it is adopted unproved, or proved and not adopted',
   },
   {
     clause: 'C2',
     says: "a renewal that the broker has not accepted does not affect the daemon's main connection",
-    when: (step) => fails(step) || step.heard('credential.unproved'),
+    when: (step) => fails(step) || step.received('credential.unproved'),
     holds: (step) =>
-      (!dials(step) && !told(step, 'moveIn') && step.reported('connection.replaced') === undefined) ||
+      (!dials(step) && !ranAction(step, 'moveIn') && step.reported('connection.replaced') === undefined) ||
       'the connection is touched',
   },
   {
@@ -127,7 +127,7 @@ export const promises: readonly PathPromise<Context>[] = [
   {
     clause: 'C4',
     says: 'before the daemon has started, a request to reload its credential is refused at once and changes nothing',
-    when: (step) => step.before.begun && step.before.is('Living.reloads.Refused') && step.heard('reload.asked'),
+    when: (step) => step.before.begun && step.before.is('Living.reloads.Refused') && step.received('reload.asked'),
     holds: (step) => {
       const [answer] = answersOf(step);
       return (
@@ -143,14 +143,14 @@ export const promises: readonly PathPromise<Context>[] = [
     clause: 'C4',
     says: 'once the daemon has started, every request to reload its credential is accepted',
     when: (step) =>
-      (step.before.begun && step.before.is('Living.reloads.Refused') && step.heard('daemon.started')) ||
+      (step.before.begun && step.before.is('Living.reloads.Refused') && step.received('daemon.started')) ||
       (step.before.begun &&
         step.before.is('Living.reloads.Admitted') &&
-        step.heard('reload.asked') &&
+        step.received('reload.asked') &&
         step.before.is(FRESH)),
     holds: (step) => {
       if (!step.after.is('Living.reloads.Admitted')) return 'it is not admitted';
-      if (step.heard('daemon.started')) return true;
+      if (step.received('daemon.started')) return true;
       const { asked, later } = step.after.context;
       return expects([...asked, ...later], String(step.fact.expected)) > 0 || 'it is lost';
     },
@@ -161,11 +161,11 @@ export const promises: readonly PathPromise<Context>[] = [
     when: (step) =>
       step.before.begun &&
       step.before.is(`${FRESH}.Flying.Rereading`) &&
-      step.heard('credential.found') &&
+      step.received('credential.found') &&
       step.before.context.asked.length > 0 &&
       expects(step.before.context.asked, String(step.fact.fingerprint)) === 0,
     holds: (step) =>
-      (!told(step, 'adopt') &&
+      (!ranAction(step, 'adopt') &&
         step.started('proveCredential') === undefined &&
         answersOf(step).every(({ answer }) => answer.kind === 'other' && answer.found === step.fact.fingerprint)) ||
       'it is proved or adopted',
@@ -176,7 +176,7 @@ export const promises: readonly PathPromise<Context>[] = [
     when: (step) =>
       step.before.begun &&
       step.before.is(`${FRESH}.Flying.Rereading`) &&
-      step.heard('credential.found') &&
+      step.received('credential.found') &&
       (step.before.context.asked.length === 0 || expects(step.before.context.asked, String(step.fact.fingerprint)) > 0),
     holds: (step) =>
       (step.after.is(`${FRESH}.Flying.Proving`) && step.started('proveCredential') !== undefined) ||
@@ -186,7 +186,7 @@ export const promises: readonly PathPromise<Context>[] = [
     clause: 'C5',
     says: 'a reload request that names the credential already in use succeeds without a test connection',
     when: (step) =>
-      step.before.begun && step.before.is(`${FRESH}.Flying.Rereading`) && step.heard('credential.unchanged'),
+      step.before.begun && step.before.is(`${FRESH}.Flying.Rereading`) && step.received('credential.unchanged'),
     holds: (step) => {
       const { asked, later } = step.before.context;
       const adopted = answersOf(step).filter(({ answer }) => answer.kind === 'adopted').length;
@@ -197,7 +197,7 @@ export const promises: readonly PathPromise<Context>[] = [
   {
     clause: 'C3',
     says: 'a successful credential reload answers its callers before it opens the new connection',
-    when: (step) => isFlying(step) && step.before.is(`${FRESH}.Flying.Proving`) && step.heard('credential.proved'),
+    when: (step) => isFlying(step) && step.before.is(`${FRESH}.Flying.Proving`) && step.received('credential.proved'),
     holds: (step) => {
       const dialled = step.effects.findIndex((effect) => effect.kind === 'start' && effect.id === 'openResident');
       const { asked, later } = step.before.context;
@@ -214,17 +214,19 @@ export const promises: readonly PathPromise<Context>[] = [
     clause: 'C3',
     says: 'finding no renewed credential counts as a failure in a periodic check, but not in a requested reload',
     when: (step) =>
-      fails(step) || (isFlying(step) && step.before.running('readCredential') && step.heard('credential.unchanged')),
+      fails(step) || (isFlying(step) && step.before.running('readCredential') && step.received('credential.unchanged')),
     holds: (step) => {
       const own = step.before.context.asked.length === 0;
       if (step.after.context.failures !== step.before.context.failures + (own ? 1 : 0)) return 'it is counted wrongly';
-      return told(step, 'tellNotRenewed') === (own || !step.heard('credential.unchanged')) || 'it is told wrongly';
+      return (
+        ranAction(step, 'tellNotRenewed') === (own || !step.received('credential.unchanged')) || 'it is told wrongly'
+      );
     },
   },
   {
     clause: 'C3',
     says: 'the daemon looks for a renewed credential only once renewal is due, and pauses first if its last look failed',
-    when: (step) => step.before.begun && step.before.is(`${FRESH}.Measuring`) && step.heard('life.measured'),
+    when: (step) => step.before.begun && step.before.is(`${FRESH}.Measuring`) && step.received('life.measured'),
     holds: (step) => {
       if (!step.fact.isDue) {
         const { failures, waitMs } = step.after.context;
@@ -261,11 +263,11 @@ export const promises: readonly PathPromise<Context>[] = [
   {
     clause: 'C7',
     says: "a connection opened with a renewed credential is reported as the daemon's new main connection",
-    when: (step) => step.before.running('openResident') && step.heard('resident.opened'),
+    when: (step) => step.before.running('openResident') && step.received('resident.opened'),
     holds: (step) => {
       const report = step.reported('connection.replaced');
       return (
-        (told(step, 'moveIn') &&
+        (ranAction(step, 'moveIn') &&
           report?.connection === step.fact.connection &&
           report?.connected === true &&
           report?.at === step.fact.at &&
@@ -282,7 +284,7 @@ export const promises: readonly PathPromise<Context>[] = [
     when: (step) =>
       step.before.begun &&
       step.before.is(`${FRESH}.Swapping.Dialing`) &&
-      step.heard('resident.unreachable', 'effect.failed'),
+      step.received('resident.unreachable', 'effect.failed'),
     holds: (step) =>
       (step.after.is(`${FRESH}.Swapping.Resting`) &&
         step.armed('dialAgain') &&
@@ -293,7 +295,7 @@ export const promises: readonly PathPromise<Context>[] = [
   {
     clause: 'C7',
     says: 'if the broker is unreachable after an expired credential was renewed, the outage is reported once and connecting is retried',
-    when: (step) => step.before.begun && step.before.is(RENEWED) && step.heard('resident.unreachable'),
+    when: (step) => step.before.begun && step.before.is(RENEWED) && step.received('resident.unreachable'),
     holds: (step) => {
       const report = step.reported('connection.replaced');
       const first = step.before.is(`${RENEWED}.Dialing`);
@@ -304,7 +306,7 @@ export const promises: readonly PathPromise<Context>[] = [
         (isRight &&
           step.after.is(`${RENEWED}.Resting`) &&
           step.armed('dialAgain') &&
-          told(step, 'tellNotDialled') &&
+          ranAction(step, 'tellNotDialled') &&
           step.after.context.failures === step.before.context.failures + 1) ||
         'the clock is started wrongly'
       );
@@ -326,8 +328,8 @@ export const promises: readonly PathPromise<Context>[] = [
       return (
         (step.after.is(`${AWAITING}.clock.Measuring`) &&
           step.after.is(`${AWAITING}.proof.Flying.Rereading`) &&
-          told(step, 'tellExpired') &&
-          told(step, 'silence') &&
+          ranAction(step, 'tellExpired') &&
+          ranAction(step, 'silence') &&
           since === step.fact.at &&
           clean &&
           step.started('measureExpiry')?.since === since) ||
@@ -338,7 +340,7 @@ export const promises: readonly PathPromise<Context>[] = [
   {
     clause: 'B6',
     says: 'a "credential expired" error from an old, replaced connection is ignored',
-    when: (step) => step.before.begun && step.heard('credential.expired') && !expires(step),
+    when: (step) => step.before.begun && step.received('credential.expired') && !expires(step),
     holds: ({ ignored }) => ignored || 'it is heard',
   },
   {
@@ -346,28 +348,28 @@ export const promises: readonly PathPromise<Context>[] = [
     says: 'after the credential expired, it waits until the broker accepts a renewed one or the time limit is reached',
     when: ({ before, after }) => before.begun && before.is(AWAITING) && !after.is(AWAITING),
     holds: (step) =>
-      (step.heard('credential.proved') && step.after.is(`${RENEWED}.Dialing`) && dials(step)) ||
-      (step.heard('expiry.measured') && step.after.is('Lapsed')) ||
+      (step.received('credential.proved') && step.after.is(`${RENEWED}.Dialing`) && dials(step)) ||
+      (step.received('expiry.measured') && step.after.is('Lapsed')) ||
       `it ends on ${step.fact.type}`,
   },
   {
     clause: 'B5',
     says: 'an expired credential is logged and reported as not renewed when the time limit for renewal is reached, and not before',
-    when: (step) => step.before.begun && step.before.running('measureExpiry') && step.heard('expiry.measured'),
+    when: (step) => step.before.begun && step.before.running('measureExpiry') && step.received('expiry.measured'),
     holds: (step) => {
       const isPast = step.fact.elapsedMs >= step.before.context.backstopMs;
       const lapsed =
-        step.after.is('Lapsed') && told(step, 'tellLapsed') && step.reported('credential.lapsed') !== undefined;
+        step.after.is('Lapsed') && ranAction(step, 'tellLapsed') && step.reported('credential.lapsed') !== undefined;
       const waits =
         step.armed('backstop') &&
         step.after.context.backstopWaitMs === step.before.context.backstopMs - step.fact.elapsedMs;
-      return (isPast ? lapsed : waits && !told(step, 'tellLapsed')) || 'it is said wrongly';
+      return (isPast ? lapsed : waits && !ranAction(step, 'tellLapsed')) || 'it is said wrongly';
     },
   },
   {
     clause: 'B5',
     says: 'the time limit for replacing an expired credential is measured from the moment of expiry',
-    when: (step) => step.elapsed === 'backstop' || (step.from === 'measureExpiry' && step.heard('effect.failed')),
+    when: (step) => step.elapsed === 'backstop' || (step.from === 'measureExpiry' && step.received('effect.failed')),
     holds: (step) =>
       step.elapsed === 'backstop'
         ? step.started('measureExpiry')?.since === step.before.context.since || 'it is measured from elsewhere'
@@ -380,8 +382,8 @@ export const promises: readonly PathPromise<Context>[] = [
       step.before.begun &&
       step.before.is(`${AWAITING}.proof.Flying`) &&
       (step.elapsed === 'flightDeadline' ||
-        step.heard('credential.unusable', 'credential.unproved') ||
-        (step.heard('effect.failed') && step.from !== 'measureExpiry')) &&
+        step.received('credential.unusable', 'credential.unproved') ||
+        (step.received('effect.failed') && step.from !== 'measureExpiry')) &&
       step.after.is(AWAITING),
     holds: (step) =>
       (step.after.is(`${AWAITING}.proof.Resting`) &&
@@ -396,7 +398,7 @@ export const promises: readonly PathPromise<Context>[] = [
       step.elapsed === 'waitForRenewal' ||
       (step.before.begun &&
         step.before.is(`${AWAITING}.proof.Flying.Rereading`) &&
-        step.heard('credential.found', 'credential.unchanged')),
+        step.received('credential.found', 'credential.unchanged')),
     holds: (step) =>
       (step.elapsed === 'waitForRenewal'
         ? step.after.is(`${AWAITING}.proof.Flying.Rereading`) && step.armed('flightDeadline')
@@ -409,15 +411,15 @@ export const promises: readonly PathPromise<Context>[] = [
       step.before.begun &&
       step.before.is(`${AWAITING}.proof.Flying`) &&
       (step.elapsed === 'flightDeadline' ||
-        (step.heard('credential.unusable') && step.before.is(`${AWAITING}.proof.Flying.Rereading`)) ||
-        (step.heard('credential.unproved') && step.before.is(`${AWAITING}.proof.Flying.Proving`))),
-    holds: (step) => told(step, 'tellNotRenewed') || 'nobody hears of it',
+        (step.received('credential.unusable') && step.before.is(`${AWAITING}.proof.Flying.Rereading`)) ||
+        (step.received('credential.unproved') && step.before.is(`${AWAITING}.proof.Flying.Proving`))),
+    holds: (step) => ranAction(step, 'tellNotRenewed') || 'nobody hears of it',
   },
   {
     clause: 'C7',
     says: "an unexpected error while reconnecting after a credential's expiry does not restart the time limit or end the retries",
     when: (step) =>
-      step.before.begun && step.before.is(RENEWED) && step.heard('effect.failed') && step.from === 'openResident',
+      step.before.begun && step.before.is(RENEWED) && step.received('effect.failed') && step.from === 'openResident',
     holds: (step) =>
       step.before.is(`${RENEWED}.Dialing`)
         ? step.started('measureExpiry')?.since === step.before.context.since || 'nobody bounds it'
@@ -427,7 +429,7 @@ export const promises: readonly PathPromise<Context>[] = [
     clause: 'C3',
     says: 'requests to reload the credential that arrive while the connection is being replaced are handled right afterwards',
     when: (step) =>
-      step.before.begun && step.before.is(`${FRESH}.Swapping`) && (asks(step) || step.heard('resident.opened')),
+      step.before.begun && step.before.is(`${FRESH}.Swapping`) && (asks(step) || step.received('resident.opened')),
     holds: (step) => {
       if (asks(step))
         return step.after.context.later.length === step.before.context.later.length + 1 || 'it is forgotten';

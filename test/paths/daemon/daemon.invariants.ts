@@ -1,8 +1,8 @@
-/** What the daemon promises on every edge. Longer than 300 lines: one list, read beside the chart. */
+/** The invariants of the daemon. Longer than 300 lines: one list, read beside the chart. */
 import type { ContextFrom } from 'xstate';
 import type { daemonMachine } from '../../../src/machines/daemon/daemon.machine.ts';
-import type { PathPromise } from '../../support/paths/samples.ts';
-import type { Step } from '../../support/paths/seen.ts';
+import type { Invariant } from '../../support/paths/samples.ts';
+import type { Step } from '../../support/paths/step.ts';
 
 type DaemonStep = Step<ContextFrom<typeof daemonMachine>>;
 
@@ -26,10 +26,10 @@ const ends: Readonly<Record<string, string>> = {
 };
 /** The writer is open and the reader hears, with this very news. */
 const stands = (step: DaemonStep) =>
-  (step.before.is('Leased.Serving.Looping.Deaf') && step.heard('confirmations.bound')) ||
-  (step.before.is('Leased.Serving.Looping.Hearing') && step.heard('fanout.opened'));
+  (step.before.is('Leased.Serving.Looping.Deaf') && step.received('confirmations.bound')) ||
+  (step.before.is('Leased.Serving.Looping.Hearing') && step.received('fanout.opened'));
 const isPreparing = ({ before }: DaemonStep) => before.is('Leased.Preparing');
-const told = ({ effects }: DaemonStep, action: string) =>
+const ranAction = ({ effects }: DaemonStep, action: string) =>
   effects.some((effect) => effect.kind === 'act' && effect.action === action);
 const sent = ({ effects }: DaemonStep, to: string, type: string) =>
   effects.find((effect) => effect.kind === 'send' && effect.to === to && effect.event.type === type);
@@ -49,39 +49,40 @@ const isEnding = ({ before }: DaemonStep) =>
   before.is('Leased.Draining') || before.is('Closing') || before.status !== 'active' || !before.begun;
 /** A name without an address within the time that there is for it. */
 const isWaitedFor = (step: DaemonStep) =>
-  step.heard('name.unresolved') &&
+  step.received('name.unresolved') &&
   Number(step.fact.at) - (step.before.context.namelessSince ?? Number(step.fact.at)) < step.before.context.nameWaitMs;
 /** The lease has ended with this very news. */
 const isLeaseOver = (step: DaemonStep) =>
-  step.heard('lease.refused', 'lease.denied', 'lease.taken') || (step.from === 'lease' && step.heard('effect.failed'));
+  step.received('lease.refused', 'lease.denied', 'lease.taken') ||
+  (step.from === 'lease' && step.received('effect.failed'));
 const isReason = (step: DaemonStep) => {
   if (isWaitedFor(step)) return false;
-  if (isEnding(step) || !(step.fact.type in reasons) || !step.heard(step.fact.type)) return false;
+  if (isEnding(step) || !(step.fact.type in reasons) || !step.received(step.fact.type)) return false;
   return !step.fact.type.startsWith('lease.') || step.before.is('Leased');
 };
 
-export const promises: readonly PathPromise<ContextFrom<typeof daemonMachine>>[] = [
+export const invariants: readonly Invariant<ContextFrom<typeof daemonMachine>>[] = [
   {
     clause: 'D1',
     says: "the daemon's startup steps run in order, each only after the previous one is done",
     when: (step) =>
-      order.some((id) => step.started(id) !== undefined) || (step.before.is('Starting') && step.heard('step.done')),
+      order.some((id) => step.started(id) !== undefined) || (step.before.is('Starting') && step.received('step.done')),
     holds: (step) => {
       const n = order.findIndex((id) => step.started(id) !== undefined);
       if (step.elapsed === 'dialAgain') return order[n] === 'reachBroker' || 'another step begins again';
       const before = order[n - 1];
       return n === 0
         ? !step.before.begun || 'it begins anew'
-        : (step.heard('step.done') && step.from === before) || `${order[n]} begins out of order`;
+        : (step.received('step.done') && step.from === before) || `${order[n]} begins out of order`;
     },
   },
   {
     clause: 'D1',
     says: 'the daemon reports "connected" once its broker connection is open, and at no other time',
     when: (step) =>
-      step.reported('daemon.connected') !== undefined || (step.from === 'openEndpoint' && step.heard('step.done')),
+      step.reported('daemon.connected') !== undefined || (step.from === 'openEndpoint' && step.received('step.done')),
     holds: (step) =>
-      (step.from === 'openEndpoint' && step.heard('step.done') && step.reported('daemon.connected') !== undefined) ||
+      (step.from === 'openEndpoint' && step.received('step.done') && step.reported('daemon.connected') !== undefined) ||
       `it is reported on ${step.fact.type}`,
   },
   {
@@ -89,43 +90,43 @@ export const promises: readonly PathPromise<ContextFrom<typeof daemonMachine>>[]
     says: 'the daemon records its process id whenever it gets or confirms the lease, before it opens the stores',
     when: (step) =>
       step.started('writeRecord') !== undefined ||
-      (step.heard('lease.held') && (step.before.is('Leased.Claiming') || step.before.is('Leased.Quiesced'))) ||
-      (step.from === 'writeRecord' && step.heard('step.done')),
+      (step.received('lease.held') && (step.before.is('Leased.Claiming') || step.before.is('Leased.Quiesced'))) ||
+      (step.from === 'writeRecord' && step.received('step.done')),
     holds: (step) =>
-      (step.from === 'writeRecord' && step.heard('step.done')
+      (step.from === 'writeRecord' && step.received('step.done')
         ? step.started('openStores') !== undefined
-        : step.heard('lease.held') && step.started('writeRecord') !== undefined) || 'the order is another one',
+        : step.received('lease.held') && step.started('writeRecord') !== undefined) || 'the order is another one',
   },
   {
     clause: 'D1',
     says: "the writer and the reader start once the daemon's JetStream stores are open; a failure to open them is retried",
-    when: (step) => step.from === 'openStores' && step.heard('step.done', 'stores.unopened'),
+    when: (step) => step.from === 'openStores' && step.received('step.done', 'stores.unopened'),
     holds: (step) =>
-      (step.heard('step.done')
+      (step.received('step.done')
         ? serving.every((id) => step.started(id) !== undefined)
         : step.after.is('Leased.Preparing.Resting') && step.armed('askAgain')) || 'it does otherwise',
   },
   {
     clause: 'D7',
     says: "a failure to open the daemon's JetStream stores is logged, but not again while the reason stays the same",
-    when: (step) => step.heard('stores.unopened') && (isPreparing(step) || step.before.is('Leased.Serving')),
+    when: (step) => step.received('stores.unopened') && (isPreparing(step) || step.before.is('Leased.Serving')),
     holds: (step) =>
-      told(step, 'tellUnopened') === (step.before.context.why !== step.fact.why) || 'it is not told, or again',
+      ranAction(step, 'tellUnopened') === (step.before.context.why !== step.fact.why) || 'it is not told, or again',
   },
   {
     clause: 'D7',
     says: 'when the daemon cannot serve (uncertain lease, unopened stores, lost subscription), it records the latest reason',
     when: (step) =>
-      (step.heard('lease.doubted') && step.before.is('Leased') && !isEnding(step)) ||
-      (step.heard('stores.unopened') && (isPreparing(step) || step.before.is('Leased.Serving'))) ||
-      (step.heard('confirmations.lost') && step.before.is('Leased.Serving.Looping')) ||
-      (step.heard('rails.lost') && step.before.is('Leased.Serving.Railed.Binding')),
+      (step.received('lease.doubted') && step.before.is('Leased') && !isEnding(step)) ||
+      (step.received('stores.unopened') && (isPreparing(step) || step.before.is('Leased.Serving'))) ||
+      (step.received('confirmations.lost') && step.before.is('Leased.Serving.Looping')) ||
+      (step.received('rails.lost') && step.before.is('Leased.Serving.Railed.Binding')),
     holds: ({ after, fact }) => after.context.why === fact.why || 'nobody can ask for it',
   },
   {
     clause: 'D7',
     says: 'the daemon clears its reason for not serving once the writer and the reader are both ready',
-    when: (step) => stands(step) || (step.before.is('Leased.Serving.Railed') && step.heard('fanout.opened')),
+    when: (step) => stands(step) || (step.before.is('Leased.Serving.Railed') && step.received('fanout.opened')),
     holds: ({ after }) => after.context.why === null || 'it is told although it is over',
   },
   {
@@ -137,13 +138,13 @@ export const promises: readonly PathPromise<ContextFrom<typeof daemonMachine>>[]
   {
     clause: 'D6',
     says: 'while the host name does not resolve, each attempt is logged and repeated after a pause, up to a total time limit',
-    when: (step) => step.before.is('Starting') && step.heard('name.unresolved') && isWaitedFor(step),
+    when: (step) => step.before.is('Starting') && step.received('name.unresolved') && isWaitedFor(step),
     holds: (step) => {
       const { nameless, namelessSince } = step.after.context;
       const counts = nameless === step.before.context.nameless + 1;
       const since = namelessSince === (step.before.context.namelessSince ?? step.fact.at);
       const waits = step.after.is('Starting.AwaitingName') && step.armed('dialAgain');
-      return (counts && since && waits && told(step, 'tellNameless')) || 'it is not waited for';
+      return (counts && since && waits && ranAction(step, 'tellNameless')) || 'it is not waited for';
     },
   },
   {
@@ -159,9 +160,9 @@ export const promises: readonly PathPromise<ContextFrom<typeof daemonMachine>>[]
       step.started('rails') !== undefined ||
       sent(step, 'lease', 'service.ready') !== undefined ||
       stands(step) ||
-      (step.before.is('Leased.Serving.Railed.Binding') && step.heard('rails.bound')),
+      (step.before.is('Leased.Serving.Railed.Binding') && step.received('rails.bound')),
     holds: (step) => {
-      const declares = step.before.is('Leased.Serving.Railed.Binding') && step.heard('rails.bound');
+      const declares = step.before.is('Leased.Serving.Railed.Binding') && step.received('rails.bound');
       const isBound = (step.started('rails') !== undefined) === stands(step);
       return (
         (isBound && (sent(step, 'lease', 'service.ready') !== undefined) === declares) || 'the order is another one'
@@ -183,7 +184,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof daemonMachine>>[]
   {
     clause: 'K1',
     says: 'if the rails lose their established subscriptions, the daemon checks that it still holds the lease',
-    when: (step) => step.before.is('Leased.Serving.Railed') && step.heard('rails.lost'),
+    when: (step) => step.before.is('Leased.Serving.Railed') && step.received('rails.lost'),
     holds: (step) => {
       const doubt = sent(step, 'lease', 'doubt.raised');
       if (step.before.is('Leased.Serving.Railed.Binding')) return doubt === undefined || 'it begins anew over and over';
@@ -196,11 +197,11 @@ export const promises: readonly PathPromise<ContextFrom<typeof daemonMachine>>[]
     when: (step) =>
       step.reported('daemon.serving') !== undefined ||
       step.reported('daemon.started') !== undefined ||
-      (step.before.is('Leased.Serving.Railed.Declaring') && step.heard('lease.ready')) ||
-      (step.before.is('Leased.Serving.Railed.Ready') && step.heard('lease.watched')),
+      (step.before.is('Leased.Serving.Railed.Declaring') && step.received('lease.ready')) ||
+      (step.before.is('Leased.Serving.Railed.Ready') && step.received('lease.watched')),
     holds: (step) => {
-      const ready = step.before.is('Leased.Serving.Railed.Declaring') && step.heard('lease.ready');
-      const watched = step.before.is('Leased.Serving.Railed.Ready') && step.heard('lease.watched');
+      const ready = step.before.is('Leased.Serving.Railed.Declaring') && step.received('lease.ready');
+      const watched = step.before.is('Leased.Serving.Railed.Ready') && step.received('lease.watched');
       const isServing =
         (step.reported('daemon.serving') !== undefined) === ready && (!ready || step.after.tagged('serving'));
       const isStarted =
@@ -211,7 +212,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof daemonMachine>>[]
   {
     clause: 'L3',
     says: 'when the daemon is unsure that it still holds the lease, it stops all work and reports why',
-    when: (step) => step.heard('lease.doubted') && step.before.is('Leased') && !isEnding(step),
+    when: (step) => step.received('lease.doubted') && step.before.is('Leased') && !isEnding(step),
     holds: (step) => {
       const running = [...serving, 'registry', 'rails', 'openStores', 'writeRecord'].filter((id) =>
         step.after.running(id),
@@ -224,20 +225,20 @@ export const promises: readonly PathPromise<ContextFrom<typeof daemonMachine>>[]
     clause: 'L3',
     says: 'whenever the daemon stops serving, it closes its JetStream stores',
     when: ({ before, after }) => before.is('Leased.Serving') && !after.is('Leased.Serving'),
-    holds: (step) => told(step, 'closeStores') || 'late effects could land',
+    holds: (step) => ranAction(step, 'closeStores') || 'late effects could land',
   },
   {
     clause: 'L3',
     says: 'after a lost or replaced broker connection, the daemon checks that it still holds the lease',
     when: (step) =>
-      step.heard('broker.disconnected', 'connection.replaced') && step.before.is('Leased') && !isEnding(step),
+      step.received('broker.disconnected', 'connection.replaced') && step.before.is('Leased') && !isEnding(step),
     holds: (step) => sent(step, 'lease', 'doubt.raised') !== undefined || 'it is not told',
   },
   {
     clause: 'D2',
     says: 'a daemon that ends before claiming the lease closes without trying to release it',
     when: (step) => step.before.is('Starting') && (isReason(step) || step.after.is('Closing')),
-    holds: (step) => (step.after.is('Closing') && !told(step, 'leaveRecord')) || 'it leaves a trace',
+    holds: (step) => (step.after.is('Closing') && !ranAction(step, 'leaveRecord')) || 'it leaves a trace',
   },
   {
     clause: 'D3',
@@ -256,7 +257,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof daemonMachine>>[]
     says: 'after a failure, the daemon logs it, removes the record of its process id and releases a lease it still has',
     when: (step) => isReason(step) && step.before.is('Leased') && !isLeaseOver(step),
     holds: (step) => {
-      const isTold = !step.heard('effect.failed') || told(step, 'tellFault');
+      const isTold = !step.received('effect.failed') || ranAction(step, 'tellFault');
       const left = step.effects.findIndex((effect) => effect.kind === 'act' && effect.action === 'leaveRecord');
       const asked = step.effects.findIndex(
         (effect) => effect.kind === 'send' && effect.event.type === 'stop.requested',
@@ -268,13 +269,13 @@ export const promises: readonly PathPromise<ContextFrom<typeof daemonMachine>>[]
   {
     clause: 'D3',
     says: 'a fault that happens before the lease is claimed is logged',
-    when: (step) => step.before.is('Starting') && step.heard('effect.failed'),
-    holds: (step) => (told(step, 'tellFault') && step.after.is('Closing')) || 'the start hangs',
+    when: (step) => step.before.is('Starting') && step.received('effect.failed'),
+    holds: (step) => (ranAction(step, 'tellFault') && step.after.is('Closing')) || 'the start hangs',
   },
   {
     clause: 'D4',
     says: 'a request to stop is logged before the shutdown begins',
-    when: (step) => isReason(step) && step.heard('stop.requested'),
+    when: (step) => isReason(step) && step.received('stop.requested'),
     holds: (step) => {
       const line = step.effects.findIndex((effect) => effect.kind === 'act' && effect.action === 'tellStopping');
       const next = step.effects.findIndex(({ kind }) => kind === 'start');
@@ -286,7 +287,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof daemonMachine>>[]
     says: 'a daemon that has to end after its lease machine has ended closes without sending to that machine',
     when: (step) => isReason(step) && step.before.is('Leased') && isLeaseOver(step),
     holds: (step) => {
-      const isTold = !step.heard('effect.failed') || told(step, 'tellFault');
+      const isTold = !step.received('effect.failed') || ranAction(step, 'tellFault');
       const isSilent = step.effects.every((effect) => effect.kind !== 'send' || effect.to !== 'lease');
       return (isTold && isSilent && step.after.is('Closing')) || 'it is asked for what it has not';
     },
@@ -296,7 +297,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof daemonMachine>>[]
     says: 'at shutdown, the daemon closes everything once the lease has ended or its release has timed out',
     when: (step) =>
       step.before.is('Leased.Draining') &&
-      (step.elapsed === 'releaseLimit' || step.heard('lease.released') || isLeaseOver(step)),
+      (step.elapsed === 'releaseLimit' || step.received('lease.released') || isLeaseOver(step)),
     holds: (step) => (step.after.is('Closing') && step.started('closeAll') !== undefined) || 'it drains for ever',
   },
   {
@@ -311,7 +312,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof daemonMachine>>[]
     when: (step) =>
       step.after.status === 'done' || step.reported('daemon.ended') !== undefined || step.before.is('Closing'),
     holds: (step) => {
-      const isOver = step.heard('all.closed', 'effect.failed') || step.elapsed === 'drainLimit';
+      const isOver = step.received('all.closed', 'effect.failed') || step.elapsed === 'drainLimit';
       const report = step.reported('daemon.ended');
       if (!isOver) return (report === undefined && step.after.status === 'active') || 'it ends too early';
       const { end, message } = step.before.context;
@@ -335,7 +336,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof daemonMachine>>[]
   {
     clause: 'R1',
     says: 'a serving daemon forwards joins and leaves to their handler',
-    when: (step) => step.before.running('registry') && step.heard('membership.asked'),
+    when: (step) => step.before.running('registry') && step.received('membership.asked'),
     holds: (step) => {
       const news = sent(step, 'registry', step.fact.type);
       return (news?.kind === 'send' && news.event === step.fact) || 'they are lost';
@@ -345,7 +346,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof daemonMachine>>[]
     clause: 'M1',
     says: 'if the daemon can no longer watch its JetStream stores for changes, it checks that it still holds the lease',
     when: (step) =>
-      (step.before.is('Leased.Serving') || step.before.is('Leased.Preparing')) && step.heard('stores.lost'),
+      (step.before.is('Leased.Serving') || step.before.is('Leased.Preparing')) && step.received('stores.lost'),
     holds: (step) => {
       const doubt = sent(step, 'lease', 'doubt.raised');
       return (doubt?.kind === 'send' && doubt.event.why === step.fact.why) || 'it routes by old news';
@@ -354,7 +355,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof daemonMachine>>[]
   {
     clause: 'R9',
     says: "if a serving daemon loses its subscription to members' confirmations, it checks that it still holds the lease",
-    when: (step) => step.before.is('Leased.Serving') && step.heard('confirmations.lost'),
+    when: (step) => step.before.is('Leased.Serving') && step.received('confirmations.lost'),
     holds: (step) => {
       const doubt = sent(step, 'lease', 'doubt.raised');
       if (step.before.is('Leased.Serving.Looping')) return doubt === undefined || 'it begins anew over and over';
@@ -366,7 +367,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof daemonMachine>>[]
     says: 'a starting daemon does not forget that the writer is ready while it waits for the reader, or the reverse',
     when: (step) =>
       step.before.is('Leased.Serving.Looping') &&
-      step.heard('fanout.opened', 'confirmations.bound', 'confirmations.lost') &&
+      step.received('fanout.opened', 'confirmations.bound', 'confirmations.lost') &&
       !stands(step),
     holds: ({ before, after, fact }) => {
       const opened = fact.type === 'fanout.opened' || before.is('Leased.Serving.Looping.Deaf');
@@ -380,7 +381,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof daemonMachine>>[]
   {
     clause: 'standby',
     says: 'a daemon that waits for the lease logs who holds it',
-    when: (step) => step.before.is('Leased.Claiming') && step.heard('lease.waiting'),
-    holds: (step) => told(step, 'tellWaiting') || 'it waits in silence',
+    when: (step) => step.before.is('Leased.Claiming') && step.received('lease.waiting'),
+    holds: (step) => ranAction(step, 'tellWaiting') || 'it waits in silence',
   },
 ];

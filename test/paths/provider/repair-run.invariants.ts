@@ -1,7 +1,7 @@
 import type { ContextFrom } from 'xstate';
 import type { repairRunMachine } from '../../../src/machines/provider/repair-run.machine.ts';
-import type { PathPromise } from '../../support/paths/samples.ts';
-import type { Step } from '../../support/paths/seen.ts';
+import type { Invariant } from '../../support/paths/samples.ts';
+import type { Step } from '../../support/paths/step.ts';
 
 type Context = ContextFrom<typeof repairRunMachine>;
 
@@ -16,19 +16,19 @@ const DONE = {
 } as const;
 
 const found = (step: Step<Context>, asked: Context['step'], ...standings: string[]) =>
-  step.heard('run.found') && step.before.context.step === asked && standings.includes(String(step.fact.standing));
+  step.received('run.found') && step.before.context.step === asked && standings.includes(String(step.fact.standing));
 const started = (step: Step<Context>, effect: string) => step.started(effect) !== undefined;
 const refusedAs = ({ after }: Step<Context>, refusal: Context['refusal']) =>
   (after.is('Refused') && after.context.end === 'refused' && after.context.refusal === refusal) ||
   `${JSON.stringify(after.context)}`;
 
-export const promises: readonly PathPromise<Context>[] = [
+export const invariants: readonly Invariant<Context>[] = [
   {
     clause: 'X1',
     says: 'database rows are changed only right after the operator approved that apply or rollback',
     when: (step) => started(step, 'apply') || started(step, 'rollBack'),
     holds: (step) =>
-      (step.heard('approval.given') &&
+      (step.received('approval.given') &&
         step.before.is('AwaitingApproval') &&
         started(step, step.before.context.step === 'apply' ? 'apply' : 'rollBack')) ||
       `by ${step.fact.type}`,
@@ -40,7 +40,7 @@ export const promises: readonly PathPromise<Context>[] = [
     holds: (step) => {
       const asked = step.started('awaitApproval');
       return (
-        (step.heard('rows.counted') && asked?.step === step.before.context.step && asked?.rows === step.fact.rows) ||
+        (step.received('rows.counted') && asked?.step === step.before.context.step && asked?.rows === step.fact.rows) ||
         JSON.stringify(asked)
       );
     },
@@ -54,7 +54,7 @@ export const promises: readonly PathPromise<Context>[] = [
   {
     clause: 'X1',
     says: "applying or rolling back the database repair is refused without the operator's approval",
-    when: (step) => step.heard('approval.withheld'),
+    when: (step) => step.received('approval.withheld'),
     holds: (step) => refusedAs(step, 'not-approved'),
   },
   {
@@ -105,7 +105,7 @@ export const promises: readonly PathPromise<Context>[] = [
   {
     clause: 'X5',
     says: 'any failure ends the database repair with a message that names the failed operation',
-    when: (step) => step.heard('effect.failed'),
+    when: (step) => step.received('effect.failed'),
     holds: ({ after, fact }) =>
       (after.is('Failed') &&
         after.context.end === 'failed' &&
@@ -115,7 +115,7 @@ export const promises: readonly PathPromise<Context>[] = [
   {
     clause: 'X5',
     says: 'the database repair reports the outcome of its last operation, with the number of rows',
-    when: (step) => step.heard(...(Object.keys(DONE) as (keyof typeof DONE)[])),
+    when: (step) => step.received(...(Object.keys(DONE) as (keyof typeof DONE)[])),
     holds: ({ after, fact }) => {
       const [state, end] = DONE[fact.type as keyof typeof DONE];
       return (

@@ -1,7 +1,7 @@
 import type { ContextFrom } from 'xstate';
 import type { reaperMachine } from '../../../src/machines/provider/reaper.machine.ts';
-import type { PathPromise } from '../../support/paths/samples.ts';
-import type { Step } from '../../support/paths/seen.ts';
+import type { Invariant } from '../../support/paths/samples.ts';
+import type { Step } from '../../support/paths/step.ts';
 
 type Context = ContextFrom<typeof reaperMachine>;
 
@@ -11,11 +11,11 @@ const least = ({ before, fact }: Step<Context>) => Number(fact.at) + before.cont
 const wanted = (step: Step<Context>, news: number) =>
   Math.max(Math.min(step.before.context.dueAt ?? Number.POSITIVE_INFINITY, news), least(step));
 
-export const promises: readonly PathPromise<Context>[] = [
+export const invariants: readonly Invariant<Context>[] = [
   {
     clause: 'A1',
     says: 'when a new socket timeout or other deadline becomes known, the cleanup alarm is set to the earliest deadline',
-    when: (step) => step.heard('deadline.known'),
+    when: (step) => step.received('deadline.known'),
     holds: (step) =>
       (dueAt(step) === wanted(step, Number(step.fact.due)) && (step.after.is('Armed') || step.before.is('Sweeping'))) ||
       `armed for ${dueAt(step)}`,
@@ -23,7 +23,7 @@ export const promises: readonly PathPromise<Context>[] = [
   {
     clause: 'A1',
     says: 'after a failed cleanup, the alarm is set to the retry time or to an earlier deadline',
-    when: (step) => step.heard('sweep.failed') && step.before.is('Sweeping'),
+    when: (step) => step.received('sweep.failed') && step.before.is('Sweeping'),
     holds: (step) =>
       (step.after.is('Armed') && dueAt(step) === wanted(step, Number(step.fact.at) + step.before.context.againMs)) ||
       `armed for ${dueAt(step)}`,
@@ -43,14 +43,14 @@ export const promises: readonly PathPromise<Context>[] = [
   {
     clause: 'A3',
     says: 'after a cleanup that leaves no deadline to wait for, no further alarm is set',
-    when: (step) => step.heard('sweep.ended') && step.fact.next === null && step.before.context.dueAt === null,
+    when: (step) => step.received('sweep.ended') && step.fact.next === null && step.before.context.dueAt === null,
     holds: ({ after, before }) =>
       !before.is('Sweeping') || (after.is('Resting') && after.context.dueAt === null) || 'it ticks on',
   },
   {
     clause: 'A3',
     says: 'after a cleanup, the alarm is set to the earliest known deadline',
-    when: (step) => step.heard('sweep.ended') && step.before.is('Sweeping') && step.fact.next !== null,
+    when: (step) => step.received('sweep.ended') && step.before.is('Sweeping') && step.fact.next !== null,
     holds: (step) =>
       (step.after.is('Armed') && dueAt(step) === wanted(step, Number(step.fact.next))) || `armed for ${dueAt(step)}`,
   },
@@ -63,13 +63,13 @@ export const promises: readonly PathPromise<Context>[] = [
   {
     clause: 'A3',
     says: 'when the alarm fires, a cleanup starts and the alarm is cleared',
-    when: (step) => step.heard('alarm.fired') && !step.before.is('Sweeping'),
+    when: (step) => step.received('alarm.fired') && !step.before.is('Sweeping'),
     holds: ({ after }) => (after.is('Sweeping') && after.context.dueAt === null) || 'nobody sweeps',
   },
   {
     clause: 'A4',
     says: 'if a new deadline becomes known during a cleanup, an alarm is still set after that cleanup',
-    when: (step) => step.heard('sweep.ended') && step.before.is('Sweeping') && step.before.context.dueAt !== null,
+    when: (step) => step.received('sweep.ended') && step.before.is('Sweeping') && step.before.context.dueAt !== null,
     holds: (step) => step.after.is('Armed') || 'it is lost',
   },
   {
@@ -77,7 +77,7 @@ export const promises: readonly PathPromise<Context>[] = [
     says: 'a cleanup starts only when the alarm fires, and counts as running until it succeeds or fails',
     when: ({ before, after }) => before.is('Sweeping') !== after.is('Sweeping'),
     holds: (step) =>
-      step.heard(...(step.before.is('Sweeping') ? ['sweep.ended', 'sweep.failed'] : ['alarm.fired'])) ||
+      step.received(...(step.before.is('Sweeping') ? ['sweep.ended', 'sweep.failed'] : ['alarm.fired'])) ||
       `by ${step.fact.type}`,
   },
 ];

@@ -5,46 +5,44 @@ import type { ActorLogic, AnyActorRef, AnyActorScope, AnyEventObject, Snapshot }
  * it answers or fails, and XState itself then makes the real done or error event of that child.
  */
 
-type PuppetSnapshot = Snapshot<unknown>;
-export type PuppetCommand =
-  | { readonly type: 'puppet.answer'; readonly output: unknown }
-  | { readonly type: 'puppet.fail'; readonly error: unknown };
+type StubSnapshot = Snapshot<unknown>;
+export type StubCommand =
+  | { readonly type: 'stub.answer'; readonly output: unknown }
+  | { readonly type: 'stub.fail'; readonly error: unknown };
 
-/** The puppets that run now, and what they were told. */
-export interface Stage {
+/** The stubs that run now, by their id. */
+export interface Stubs {
   readonly running: Map<string, AnyActorRef>;
-  readonly told: { readonly to: string; readonly event: AnyEventObject }[];
 }
 
-export const emptyStage = (): Stage => ({ running: new Map(), told: [] });
+export const noStubs = (): Stubs => ({ running: new Map() });
 
-const ended = (end: Partial<PuppetSnapshot> & { status: PuppetSnapshot['status'] }): PuppetSnapshot =>
-  ({ output: undefined, error: undefined, ...end }) as PuppetSnapshot;
+const ended = (end: Partial<StubSnapshot> & { status: StubSnapshot['status'] }): StubSnapshot =>
+  ({ output: undefined, error: undefined, ...end }) as StubSnapshot;
 
-export function puppetLogic(stage: () => Stage): ActorLogic<PuppetSnapshot, AnyEventObject, unknown> {
+export function stubLogic(stubs: () => Stubs): ActorLogic<StubSnapshot, AnyEventObject, unknown> {
   const leave = (self: AnyActorRef) => {
-    if (stage().running.get(self.id) === self) stage().running.delete(self.id);
+    if (stubs().running.get(self.id) === self) stubs().running.delete(self.id);
   };
   return {
     getInitialSnapshot: () => ended({ status: 'active' }),
     getPersistedSnapshot: (snapshot) => snapshot,
-    restoreSnapshot: (snapshot) => snapshot as PuppetSnapshot,
+    restoreSnapshot: (snapshot) => snapshot as StubSnapshot,
     start: (_snapshot, { self }: AnyActorScope) => {
-      stage().running.set(self.id, self);
+      stubs().running.set(self.id, self);
     },
     transition: (snapshot, event, { self }: AnyActorScope) => {
       switch (event.type) {
-        case 'puppet.answer':
+        case 'stub.answer':
           leave(self);
           return ended({ status: 'done', output: event.output });
-        case 'puppet.fail':
+        case 'stub.fail':
           leave(self);
           return ended({ status: 'error', error: event.error });
         case 'xstate.stop':
           leave(self);
           return ended({ status: 'stopped' });
         default:
-          stage().told.push({ to: self.id, event });
           return snapshot;
       }
     },

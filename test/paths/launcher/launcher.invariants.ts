@@ -1,8 +1,8 @@
-/** What the launcher promises on every edge. Longer than 300 lines: one list, read beside the chart. */
+/** The invariants of the launcher. Longer than 300 lines: one list, read beside the chart. */
 import type { ContextFrom } from 'xstate';
 import type { launcherMachine } from '../../../src/machines/launcher/launcher.machine.ts';
-import type { PathPromise } from '../../support/paths/samples.ts';
-import type { Step } from '../../support/paths/seen.ts';
+import type { Invariant } from '../../support/paths/samples.ts';
+import type { Step } from '../../support/paths/step.ts';
 
 type LauncherStep = Step<ContextFrom<typeof launcherMachine>>;
 
@@ -28,7 +28,7 @@ const everyServes = ({ after }: LauncherStep) =>
 const begins = ({ before, after }: LauncherStep) =>
   !before.is('Stopping') && (after.is('Stopping') || after.is('Unlocking'));
 
-export const promises: readonly PathPromise<ContextFrom<typeof launcherMachine>>[] = [
+export const invariants: readonly Invariant<ContextFrom<typeof launcherMachine>>[] = [
   {
     clause: 'up',
     says: '"up" starts by locking the workspace root',
@@ -39,7 +39,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof launcherMachine>>
   {
     clause: 'up',
     says: 'a second "up" on the same root is refused with the pid of the first, and changes nothing',
-    when: (step) => step.heard('lock.held'),
+    when: (step) => step.received('lock.held'),
     holds: (step) =>
       (step.after.is('Ended') &&
         step.started('unlockRoot') === undefined &&
@@ -51,7 +51,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof launcherMachine>>
   {
     clause: 'U7',
     says: 'while another container has the workspace, "up" is refused with its host name, and a standby waits',
-    when: (step) => step.heard('lock.elsewhere'),
+    when: (step) => step.received('lock.elsewhere'),
     holds: (step) => {
       const { standby, end, message } = step.after.context;
       if (standby)
@@ -62,13 +62,13 @@ export const promises: readonly PathPromise<ContextFrom<typeof launcherMachine>>
   {
     clause: 'U7',
     says: 'after its wait, a standby takes the lock before it does anything else',
-    when: (step) => step.before.is('Preparing.StandingBy') && step.heard('lock.freed'),
+    when: (step) => step.before.is('Preparing.StandingBy') && step.received('lock.freed'),
     holds: (step) => step.started('lockRoot') !== undefined || 'it goes on without the lock',
   },
   {
     clause: 'up',
     says: 'each step of "up" begins only when the previous one is done',
-    when: (step) => step.heard('step.done', 'lock.taken'),
+    when: (step) => step.received('step.done', 'lock.taken'),
     holds: (step) => {
       const next: Record<string, string> = {
         lockRoot: 'plan',
@@ -83,10 +83,10 @@ export const promises: readonly PathPromise<ContextFrom<typeof launcherMachine>>
   {
     clause: 'up',
     says: 'if "up" is refused or fails while preparing, it stops what it started and ends with the reason',
-    when: (step) => step.before.is('Preparing') && step.heard('up.refused', 'effect.failed'),
+    when: (step) => step.before.is('Preparing') && step.received('up.refused', 'effect.failed'),
     holds: (step) => {
       const { end, message, help } = step.after.context;
-      const refused = step.heard('up.refused');
+      const refused = step.received('up.refused');
       return (
         (begins(step) &&
           end === (refused ? 'refused' : 'failed') &&
@@ -100,7 +100,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof launcherMachine>>
   {
     clause: 'U6',
     says: 'a broker that was already running is watched, and is not stopped if "up" fails',
-    when: (step) => step.heard('broker.running'),
+    when: (step) => step.received('broker.running'),
     holds: (step) =>
       (step.started('provision') !== undefined &&
         step.after.context.brokerPid === step.fact.pid &&
@@ -110,10 +110,10 @@ export const promises: readonly PathPromise<ContextFrom<typeof launcherMachine>>
   {
     clause: 'U6',
     says: 'a missing broker is started, and counts as started by this "up" from then on',
-    when: (step) => step.heard('broker.absent', 'broker.started'),
+    when: (step) => step.received('broker.absent', 'broker.started'),
     holds: (step) =>
       (step.after.context.ours.includes('broker') &&
-        (step.heard('broker.absent')
+        (step.received('broker.absent')
           ? step.started('startBroker') !== undefined
           : step.started('provision') !== undefined && step.after.context.brokerPid === step.fact.pid)) ||
       'it is not started, or would be left behind',
@@ -133,7 +133,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof launcherMachine>>
   {
     clause: 'U6',
     says: 'a newly spawned child process counts as started by this "up"',
-    when: (step) => step.before.is('Running') && step.heard('child.spawned'),
+    when: (step) => step.before.is('Running') && step.received('child.spawned'),
     holds: ({ after, fact }) => after.context.ours.some((each) => each === fact.name) || 'it would be left behind',
   },
   {
@@ -149,7 +149,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof launcherMachine>>
     says: 'if a serving child process ends before "up" has printed its result, "up" waits for its replacement',
     when: (step) =>
       isLaunching(step) &&
-      step.heard('child.lost', 'child.serving', 'child.unbound', 'child.stopped') &&
+      step.received('child.lost', 'child.serving', 'child.unbound', 'child.stopped') &&
       !step.before.is('Running.Launching.Late') &&
       step.after.context.children.some((each) => step.after.context.standing[each] === 'lost'),
     holds: (step) =>
@@ -159,9 +159,9 @@ export const promises: readonly PathPromise<ContextFrom<typeof launcherMachine>>
     clause: 'U1',
     says: '"up" waits only a limited time for a restarted child process before it reports that process as not serving',
     when: (step) =>
-      (isLaunching(step) && step.heard('child.lost')) || (step.elapsed === 'relaunchPatience' && !step.ignored),
+      (isLaunching(step) && step.received('child.lost')) || (step.elapsed === 'relaunchPatience' && !step.ignored),
     holds: (step) => {
-      if (step.heard('child.lost')) {
+      if (step.received('child.lost')) {
         return step.armed('relaunchPatience') === step.before.is('Running.Launching.Waiting') || 'without a bound';
       }
       const eachHasTold = step.after.context.children.every((each) => step.after.context.standing[each] !== undefined);
@@ -175,7 +175,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof launcherMachine>>
     when: (step) =>
       (isLaunching(step) || !step.before.is('Running')) &&
       step.after.status === 'active' &&
-      !step.heard('child.failed') &&
+      !step.received('child.failed') &&
       (step.after.is('Running') || settles(step)) &&
       (everyIsKnown(step) ||
         (step.before.is('Running.Launching.Late') &&
@@ -197,7 +197,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof launcherMachine>>
     clause: 'U1',
     says: '"up" records the latest state that a child process reported: serving, not serving, exited or stopped',
     when: (step) =>
-      step.before.is('Running') && step.heard('child.serving', 'child.unbound', 'child.lost', 'child.stopped'),
+      step.before.is('Running') && step.received('child.serving', 'child.unbound', 'child.lost', 'child.stopped'),
     holds: (step) => {
       const name = step.fact.name as 'delivery' | 'manager';
       return step.after.context.standing[name] === step.fact.type.slice('child.'.length) || 'it is not kept';
@@ -206,13 +206,14 @@ export const promises: readonly PathPromise<ContextFrom<typeof launcherMachine>>
   {
     clause: 'U1',
     says: '"up" logs each report that a child process has stopped, or runs without serving',
-    when: (step) => step.before.is('Running') && step.heard('child.unbound', 'child.stopped'),
-    holds: (step) => acted(step, step.heard('child.unbound') ? 'tellUnbound' : 'tellChildStopped') || 'nobody is told',
+    when: (step) => step.before.is('Running') && step.received('child.unbound', 'child.stopped'),
+    holds: (step) =>
+      acted(step, step.received('child.unbound') ? 'tellUnbound' : 'tellChildStopped') || 'nobody is told',
   },
   {
     clause: 'U1',
     says: 'a child process that could not be stopped is logged and does not count as serving',
-    when: (step) => step.before.is('Running') && step.heard('child.left'),
+    when: (step) => step.before.is('Running') && step.received('child.left'),
     holds: (step) =>
       (acted(step, 'tellLeft') &&
         step.after.context.standing[step.fact.name as 'delivery' | 'manager'] === 'unbound') ||
@@ -221,7 +222,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof launcherMachine>>
   {
     clause: 'U1',
     says: 'if a child process fails, "up" begins to stop the other processes that it started, and fails with the reason',
-    when: (step) => step.before.is('Running') && step.heard('child.failed'),
+    when: (step) => step.before.is('Running') && step.received('child.failed'),
     holds: (step) =>
       (begins(step) &&
         step.after.context.end === 'failed' &&
@@ -232,7 +233,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof launcherMachine>>
   {
     clause: 'U1',
     says: 'on an unexpected error while the mesh runs, "up" stops the processes that it started and fails with the message',
-    when: (step) => step.before.is('Running') && step.heard('effect.failed'),
+    when: (step) => step.before.is('Running') && step.received('effect.failed'),
     holds: (step) =>
       (begins(step) &&
         step.after.context.end === 'failed' &&
@@ -243,7 +244,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof launcherMachine>>
   {
     clause: 'U5',
     says: 'on a stop signal, a running foreground "up" stops the whole mesh, and any other "up" only the processes that it started',
-    when: (step) => step.heard('stop.requested') && (step.before.is('Preparing') || step.before.is('Running')),
+    when: (step) => step.received('stop.requested') && (step.before.is('Preparing') || step.before.is('Running')),
     holds: (step) => {
       const wanted = step.before.is('Running') && step.before.context.isForeground ? all(step) : own(step);
       return (
@@ -258,7 +259,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof launcherMachine>>
   {
     clause: 'U5',
     says: 'if the broker exits, the cause is logged and the other processes are stopped',
-    when: (step) => step.before.is('Running') && step.heard('broker.exited'),
+    when: (step) => step.before.is('Running') && step.received('broker.exited'),
     holds: (step) =>
       (begins(step) &&
         acted(step, 'tellBrokerExited') &&
@@ -277,7 +278,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof launcherMachine>>
   {
     clause: 'U4',
     says: 'during a stop, further signals and the exit of the broker change nothing',
-    when: (step) => step.before.is('Stopping') && step.heard('stop.requested', 'broker.exited'),
+    when: (step) => step.before.is('Stopping') && step.received('stop.requested', 'broker.exited'),
     holds: (step) => step.ignored || 'the stop is cut short',
   },
   {
@@ -289,7 +290,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof launcherMachine>>
   {
     clause: 'U4',
     says: 'during shutdown, "up" skips no process, and waits for one that another command is already stopping',
-    when: (step) => step.before.is('Stopping') && step.from === 'stop' && step.heard('stop.ended', 'effect.failed'),
+    when: (step) => step.before.is('Stopping') && step.from === 'stop' && step.received('stop.ended', 'effect.failed'),
     holds: (step) => {
       const { targets } = step.before.context;
       if (step.fact.end === 'held' && !step.before.is('Stopping.AskingLast')) {
@@ -306,7 +307,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof launcherMachine>>
   {
     clause: 'U4',
     says: 'the result of stopping each process is logged, except while another command is still stopping it',
-    when: (step) => step.before.is('Stopping') && step.heard('stop.ended'),
+    when: (step) => step.before.is('Stopping') && step.received('stop.ended'),
     holds: (step) =>
       acted(step, 'tellStop') === !step.after.is('Stopping.Resting') || 'nobody is told, or of what has not ended',
   },
@@ -314,11 +315,11 @@ export const promises: readonly PathPromise<ContextFrom<typeof launcherMachine>>
     clause: 'U4',
     says: 'after waiting for another command that is stopping a process, "up" tries to stop that process again',
     when: (step) =>
-      (step.before.is('Stopping.Resting') && step.heard('turn.free')) ||
+      (step.before.is('Stopping.Resting') && step.received('turn.free')) ||
       (step.elapsed === 'turnPatience' && !step.ignored),
     holds: (step) =>
       (step.started('stop')?.target === step.before.context.targets[0] &&
-        step.after.is('Stopping.AskingLast') === !step.heard('turn.free')) ||
+        step.after.is('Stopping.AskingLast') === !step.received('turn.free')) ||
       'it is not asked again',
   },
   {
@@ -329,10 +330,10 @@ export const promises: readonly PathPromise<ContextFrom<typeof launcherMachine>>
       (step.fact.end === 'survived' ||
         step.fact.end === 'failed' ||
         (step.fact.end === 'held' && step.before.is('Stopping.AskingLast')) ||
-        step.heard('effect.failed')),
+        step.received('effect.failed')),
     holds: (step) =>
       (step.from !== 'stop' && step.from !== 'awaitTurn') ||
-      !step.heard('stop.ended', 'effect.failed') ||
+      !step.received('stop.ended', 'effect.failed') ||
       (step.after.context.end === 'failed' && step.after.context.message.includes(String(step.fact.message))) ||
       'it counts as stopped',
   },

@@ -8,13 +8,13 @@ import {
   type AnyTransitionDefinition,
   createActor,
 } from 'xstate';
-import { pathOf } from './anatomy.ts';
 import { type AskedAction, type Effect, effectOf, spawnedSilently } from './effects.ts';
-import { canCome, endOf, isSameLife, type Life, lifeAfter, noLife } from './life.ts';
-import { emptyStage, puppetLogic, type Stage } from './puppet.ts';
+import { endOf, isEnabled, isSamePending, nothingPending, type Pending, pendingAfter } from './pending.ts';
+import { pathOf } from './structure.ts';
+import { noStubs, type Stubs, stubLogic } from './stub.ts';
 
-/** One step of a machine, calculated and not taken: nothing outside moves. */
-export interface Move {
+/** All that one event causes, eventless transitions included. It is only calculated: no effect runs. */
+export interface Macrostep {
   readonly before: AnyMachineSnapshot | undefined;
   readonly event: AnyEventObject;
   readonly after: AnyMachineSnapshot;
@@ -23,19 +23,19 @@ export interface Move {
   readonly taken: readonly AnyTransitionDefinition[];
   /** Paths of the states that were active in between: an eventless transition may leave a state at once. */
   readonly through: ReadonlySet<string>;
-  readonly lifeBefore: Life;
-  readonly life: Life;
+  readonly pendingBefore: Pending;
+  readonly pending: Pending;
 }
 
-/** A machine on the bench: puppets in the place of its effects and children, its own actions without hands. */
-export interface Bench {
+/** Calculates the steps of a machine in which stubs replace the actors, and the named actions do nothing. */
+export interface Simulator {
   readonly machine: AnyStateMachine;
-  /** Where the puppets of a live run appear. */
-  stage: Stage;
-  /** What still moves the machine in a snapshot that this bench has calculated. */
-  lifeOf(snapshot: AnyMachineSnapshot): Life;
-  begin(input: unknown): Move;
-  step(before: AnyMachineSnapshot, event: AnyEventObject): Move;
+  /** The stubs of the current live actor. */
+  stubs: Stubs;
+  /** The running children and armed timers in a snapshot that this simulator has calculated. */
+  pendingOf(snapshot: AnyMachineSnapshot): Pending;
+  begin(input: unknown): Macrostep;
+  step(before: AnyMachineSnapshot, event: AnyEventObject): Macrostep;
 }
 
 /** Lets the machine believe that it has a parent, and that the peers it looks up in its system are there. */
@@ -56,32 +56,32 @@ function inertScope(peers: readonly string[], logic: AnyActorLogic): AnyActorSco
   };
 }
 
-export function benchOf(original: AnyStateMachine, peers: readonly string[]): Bench {
-  let stage = emptyStage();
-  const puppet = puppetLogic(() => stage);
+export function simulatorOf(original: AnyStateMachine, peers: readonly string[]): Simulator {
+  let stubs = noStubs();
+  const stub = stubLogic(() => stubs);
   const { actors, actions } = original.implementations;
   const silent = Object.entries(actions).flatMap(([name, action]) =>
     typeof action === 'function' && !('resolve' in action) ? [[name, () => {}] as const] : [],
   );
   const machine = original.provide({
-    actors: Object.fromEntries(Object.keys(actors).map((name) => [name, puppet])),
+    actors: Object.fromEntries(Object.keys(actors).map((name) => [name, stub])),
     actions: Object.fromEntries(silent),
   });
-  const lives = new WeakMap<AnyMachineSnapshot, Life>();
-  const lifeOf = (snapshot: AnyMachineSnapshot | undefined) =>
-    (snapshot === undefined ? undefined : lives.get(snapshot)) ?? noLife;
+  const pendingBySnapshot = new WeakMap<AnyMachineSnapshot, Pending>();
+  const pendingOf = (snapshot: AnyMachineSnapshot | undefined) =>
+    (snapshot === undefined ? undefined : pendingBySnapshot.get(snapshot)) ?? nothingPending;
   /** The late end of a child that has already ended, or of a timer that has elapsed: XState never delivers one. */
   const isSpent = (before: AnyMachineSnapshot, event: AnyEventObject) =>
-    !canCome(lifeOf(before), event) && (endOf(event) === undefined || (endOf(event) as string) in before.children);
+    !isEnabled(pendingOf(before), event) && (endOf(event) === undefined || (endOf(event) as string) in before.children);
   let scope: AnyActorScope | undefined;
   const calculate = (
     before: AnyMachineSnapshot | undefined,
     event: AnyEventObject,
     next: (scope: AnyActorScope) => AnyMachineSnapshot,
-  ): Move => {
+  ): Macrostep => {
     // A child with a system id stays registered: the next step then needs a system of its own.
     if (scope === undefined || Object.keys(scope.system.getAll()).length > peers.length) {
-      scope = inertScope(peers, puppet);
+      scope = inertScope(peers, stub);
     }
     const parent = scope.self._parent;
     const asked: AskedAction[] = [];
@@ -103,28 +103,37 @@ export function benchOf(original: AnyStateMachine, peers: readonly string[]): Be
     }
     const actions = asked.flatMap((action) => effectOf(action, parent) ?? []);
     const effects = [...actions, ...spawnedSilently(before?.children ?? {}, after.children, actions)];
-    const lifeBefore = lifeOf(before);
-    const life = lifeAfter(lifeBefore, { before, event, after, effects });
-    // A snapshot stands for its life too: where only that changed, it becomes another one.
-    if (after === before && !isSameLife(life, lifeBefore)) after = { ...after };
-    lives.set(after, life);
-    return { before, event, after, taken, through, effects, lifeBefore, life };
+    const pendingBefore = pendingOf(before);
+    const pending = pendingAfter(pendingBefore, { before, event, after, effects });
+    // A snapshot also stands for what is pending: where only that changed, it becomes another one.
+    if (after === before && !isSamePending(pending, pendingBefore)) after = { ...after };
+    pendingBySnapshot.set(after, pending);
+    return { before, event, after, taken, through, effects, pendingBefore, pending };
   };
   return {
     machine,
-    get stage() {
-      return stage;
+    get stubs() {
+      return stubs;
     },
-    set stage(next) {
-      stage = next;
+    set stubs(next) {
+      stubs = next;
     },
     begin: (input) =>
       calculate(undefined, { type: 'xstate.init', input }, (inert) => machine.getInitialSnapshot(inert, input)),
-    lifeOf,
+    pendingOf,
     step: (before, event) => {
       if (!isSpent(before, event)) return calculate(before, event, (inert) => machine.transition(before, event, inert));
-      const life = lifeOf(before);
-      return { before, event, after: before, taken: [], through: new Set(), effects: [], lifeBefore: life, life };
+      const pending = pendingOf(before);
+      return {
+        before,
+        event,
+        after: before,
+        taken: [],
+        through: new Set(),
+        effects: [],
+        pendingBefore: pending,
+        pending,
+      };
     },
   };
 }

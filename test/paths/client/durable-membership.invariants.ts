@@ -1,13 +1,13 @@
 /**
- * What the machine of a durable membership promises on every edge. Longer than 300 lines: it is one list, read from above to
- * below beside the chart, and each promise stands alone.
+ * The invariants of the machine of a durable membership. Longer than 300 lines: it is one list, read from above to
+ * below beside the chart, and each invariant stands alone.
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { ContextFrom } from 'xstate';
 import { openGeneration } from '../../../src/domain/client/backstop.ts';
 import type { durableMembershipMachine } from '../../../src/machines/client/durable-membership.machine.ts';
-import type { PathPromise } from '../../support/paths/samples.ts';
-import type { Step } from '../../support/paths/seen.ts';
+import type { Invariant } from '../../support/paths/samples.ts';
+import type { Step } from '../../support/paths/step.ts';
 
 type Context = ContextFrom<typeof durableMembershipMachine>;
 type MembershipStep = Step<Context>;
@@ -22,8 +22,8 @@ const standing = 'Subscribed.JoinedDurable.Standing';
 
 const isCutOff = (at: MembershipStep['before']) => at.is('Subscribed.LiveCutOff') || at.is('Subscribed.DurableCutOff');
 
-const isNews = (step: MembershipStep) => step.heard('plane.ready', 'class.durable', 'connection.restored');
-const failing = (step: MembershipStep, child: string) => step.heard('effect.failed') && step.from === child;
+const isNews = (step: MembershipStep) => step.received('plane.ready', 'class.durable', 'connection.restored');
+const failing = (step: MembershipStep, child: string) => step.received('effect.failed') && step.from === child;
 /** Whether the pause of this very state is over. */
 const elapsedIn = (step: MembershipStep, state: string) =>
   step.elapsed === 'askAgain' && step.event.type.endsWith(`.${state}`);
@@ -32,11 +32,11 @@ const backstopOf = (step: MembershipStep) => step.after.context.backstop;
 const counted = ({ before, after }: MembershipStep) => after.context.failures === before.context.failures + 1;
 const asks = (step: MembershipStep, id: string) => step.started(id);
 
-export const promises: readonly PathPromise<Context>[] = [
+export const invariants: readonly Invariant<Context>[] = [
   {
     clause: 'A1',
     says: 'a join subscribes to the channel’s live posts at once, before it asks the daemon for a membership',
-    when: (step) => step.heard('join.requested') && (step.before.tagged('left') || step.before.is('Closing')),
+    when: (step) => step.received('join.requested') && (step.before.tagged('left') || step.before.is('Closing')),
     holds: (step) =>
       (step.started('subscribeLive')?.channel === 'team.general' &&
         step.after.is('Subscribed.JoiningLive') &&
@@ -47,9 +47,9 @@ export const promises: readonly PathPromise<Context>[] = [
     clause: 'A1',
     says: 'a new join or leave clears the failure count and error text of earlier attempts',
     when: (step) =>
-      (step.heard('join.requested') && (step.before.tagged('left') || step.before.is('Closing'))) ||
-      step.heard('access.allowed') ||
-      (step.heard('leave.requested') && !step.before.is('Closing')),
+      (step.received('join.requested') && (step.before.tagged('left') || step.before.is('Closing'))) ||
+      step.received('access.allowed') ||
+      (step.received('leave.requested') && !step.before.is('Closing')),
     holds: ({ after: { context } }) =>
       (context.failures === 0 && context.why === '' && context.dropped === 0) || 'something old is told',
   },
@@ -58,8 +58,8 @@ export const promises: readonly PathPromise<Context>[] = [
     says: 'live delivery starts only on an accepted subscription or on a reconnect',
     when: ({ before, after }) => after.tagged('live') && !before.tagged('live'),
     holds: (step) =>
-      (step.heard('live.bound') && step.after.is(joinedLive)) ||
-      (step.heard('connection.restored') && isCutOff(step.before)) ||
+      (step.received('live.bound') && step.after.is(joinedLive)) ||
+      (step.received('connection.restored') && isCutOff(step.before)) ||
       `it is joined by ${step.fact.type}`,
   },
   {
@@ -74,14 +74,14 @@ export const promises: readonly PathPromise<Context>[] = [
     says: 'live delivery of a channel never stops without a cause: a leave, a refused or lost subscription, or a lost connection',
     when: ({ before, after }) => before.tagged('live') && !after.tagged('live'),
     holds: (step) =>
-      step.heard('live.refused', 'live.lost', 'connection.lost', 'leave.requested', 'membership.closed') ||
+      step.received('live.refused', 'live.lost', 'connection.lost', 'leave.requested', 'membership.closed') ||
       failing(step, 'subscribeLive') ||
       `it ends by ${step.fact.type}`,
   },
   {
     clause: 'A1',
     says: "if the broker refuses the subscription, the channel counts as left, and the broker's reason is kept",
-    when: (step) => step.heard('live.refused') && step.before.is('Subscribed'),
+    when: (step) => step.received('live.refused') && step.before.is('Subscribed'),
     holds: ({ before, after, fact }) =>
       (after.is(before.is('Subscribed.JoiningLive') ? 'Left' : 'Denied.Resting') &&
         after.tagged('left') &&
@@ -94,14 +94,15 @@ export const promises: readonly PathPromise<Context>[] = [
     says: 'after the agent lost permission to read a channel, its credential is rechecked with growing pauses',
     when: (step) => step.after.is('Denied.Resting') && !step.ignored,
     holds: (step) =>
-      (step.armed('renewAgain') && (step.heard('live.refused') ? step.after.context.failures === 0 : counted(step))) ||
+      (step.armed('renewAgain') &&
+        (step.received('live.refused') ? step.after.context.failures === 0 : counted(step))) ||
       'it stays away, or spins',
   },
   {
     clause: 'A8',
     says: 'after losing permission to read a channel, the client rechecks its credential after a pause or a reconnect',
     when: (step) =>
-      step.before.is('Denied.Resting') && (step.elapsed === 'renewAgain' || step.heard('connection.restored')),
+      step.before.is('Denied.Resting') && (step.elapsed === 'renewAgain' || step.received('connection.restored')),
     holds: (step) => step.started('renewAccess')?.channel === 'team.general' || 'nobody looks',
   },
   {
@@ -109,15 +110,16 @@ export const promises: readonly PathPromise<Context>[] = [
     says: 'after losing permission to read a channel, the client resubscribes only once its credential allows reading again',
     when: (step) => step.from === 'renewAccess',
     holds: (step) =>
-      step.after.is(step.heard('access.allowed') ? 'Subscribed.JoiningLive' : 'Denied.Resting') || 'it does the other',
+      step.after.is(step.received('access.allowed') ? 'Subscribed.JoiningLive' : 'Denied.Resting') ||
+      'it does the other',
   },
   {
     clause: 'A1',
     says: 'after losing its subscription, the client subscribes again with backoff, or at once on a reconnect or a call of join',
     when: (step) =>
-      (step.before.is('Subscribed') && (step.heard('live.lost') || failing(step, 'subscribeLive'))) ||
+      (step.before.is('Subscribed') && (step.received('live.lost') || failing(step, 'subscribeLive'))) ||
       (step.before.is('SubscribingAgain') &&
-        (step.elapsed === 'subscribeAgain' || step.heard('connection.restored', 'join.requested'))),
+        (step.elapsed === 'subscribeAgain' || step.received('connection.restored', 'join.requested'))),
     holds: (step) =>
       step.before.is('SubscribingAgain')
         ? step.started('subscribeLive') !== undefined || 'it stays away'
@@ -131,12 +133,12 @@ export const promises: readonly PathPromise<Context>[] = [
     clause: 'A2',
     says: 'a membership is reported as durable only after the daemon granted it',
     when: ({ before, after }) => after.tagged('durable') && !before.tagged('durable'),
-    holds: (step) => (step.from === 'askDurable' && step.heard('durable.granted')) || `said on ${step.fact.type}`,
+    holds: (step) => (step.from === 'askDurable' && step.received('durable.granted')) || `said on ${step.fact.type}`,
   },
   {
     clause: 'A2',
     says: 'whenever the daemon accepts a join, the membership becomes durable, whatever was known before',
-    when: (step) => step.heard('durable.granted'),
+    when: (step) => step.received('durable.granted'),
     holds: (step) =>
       (step.after.is(standing) &&
         openGeneration(backstopOf(step)) === step.fact.generation &&
@@ -156,7 +158,9 @@ export const promises: readonly PathPromise<Context>[] = [
     clause: 'A2',
     says: 'a membership that is not durable shows the time of the first failure and the reason of the latest',
     when: (step) =>
-      step.before.tagged('live') && step.after.is(joinedLive) && step.heard('durable.withheld', 'durable.unanswered'),
+      step.before.tagged('live') &&
+      step.after.is(joinedLive) &&
+      step.received('durable.withheld', 'durable.unanswered'),
     holds: (step) => {
       if (step.before.is(`${asking}.Again`)) return step.after.is(asking) || 'the news is forgotten';
       const { since } = step.before.context.backstop;
@@ -174,7 +178,7 @@ export const promises: readonly PathPromise<Context>[] = [
   {
     clause: 'A2',
     says: 'if the channel is changed to be non-durable, the membership is no longer durable',
-    when: (step) => step.heard('class.live') && step.before.is(durable),
+    when: (step) => step.received('class.live') && step.before.is(durable),
     holds: (step) =>
       (step.after.is(resting) && backstopOf(step).reason === step.fact.reason && counted(step)) || 'it stays durable',
   },
@@ -183,9 +187,9 @@ export const promises: readonly PathPromise<Context>[] = [
     says: 'a durable membership stays durable if its recheck with the daemon goes unanswered, but not if the daemon refuses',
     when: (step) =>
       step.before.is(verifying) &&
-      (step.heard('durable.unanswered', 'durable.withheld') || failing(step, 'askDurable')),
+      (step.received('durable.unanswered', 'durable.withheld') || failing(step, 'askDurable')),
     holds: (step) =>
-      (step.heard('durable.withheld')
+      (step.received('durable.withheld')
         ? step.after.is(resting)
         : step.after.is(unverified) && step.armed('askAgain') && counted(step)) ||
       'silence counts as an answer, or a refusal as none',
@@ -230,7 +234,7 @@ export const promises: readonly PathPromise<Context>[] = [
     says: "a failed join request is repeated at once if the daemon or the channel's settings changed while it ran",
     when: (step) =>
       (isNews(step) && step.before.is(`${asking}.Once`)) ||
-      (step.before.is(`${asking}.Again`) && step.heard('durable.withheld', 'durable.unanswered')),
+      (step.before.is(`${asking}.Again`) && step.received('durable.withheld', 'durable.unanswered')),
     holds: (step) =>
       step.before.is(`${asking}.Once`)
         ? (step.after.is(`${asking}.Again`) && asks(step, 'askDurable') === undefined) || 'it is lost, or asked twice'
@@ -280,7 +284,7 @@ export const promises: readonly PathPromise<Context>[] = [
     says: 'a durable membership is verified regularly, after a reconnect, and when join is called again',
     when: (step) =>
       step.before.is(standing) &&
-      (step.elapsed === 'verifyEvery' || step.heard('connection.restored', 'join.requested')),
+      (step.elapsed === 'verifyEvery' || step.received('connection.restored', 'join.requested')),
     holds: (step) => (asks(step, 'askDurable') !== undefined && step.after.is(verifying)) || 'it is taken for granted',
   },
   {
@@ -288,7 +292,7 @@ export const promises: readonly PathPromise<Context>[] = [
     says: 'an unanswered check of a durable membership is repeated after a pause, or at once when the daemon is ready',
     when: (step) =>
       step.before.is(unverified) &&
-      (elapsedIn(step, unverified) || step.heard('plane.ready', 'connection.restored', 'join.requested')),
+      (elapsedIn(step, unverified) || step.received('plane.ready', 'connection.restored', 'join.requested')),
     holds: (step) => (asks(step, 'askDurable') !== undefined && step.after.is(verifying)) || 'it is taken for granted',
   },
   {
@@ -306,7 +310,7 @@ export const promises: readonly PathPromise<Context>[] = [
   {
     clause: 'A5',
     says: 'a leave unsubscribes and asks the daemon to end the membership that the client last knew of',
-    when: (step) => step.heard('leave.requested') && !step.before.is('Closing'),
+    when: (step) => step.received('leave.requested') && !step.before.is('Closing'),
     holds: (step) => {
       const asked = asks(step, 'closeDurable');
       const generation = openGeneration(step.before.context.backstop);
@@ -323,10 +327,11 @@ export const promises: readonly PathPromise<Context>[] = [
     says: 'an unanswered leave is repeated after a pause, or at once if the daemon or channel changes',
     when: (step) =>
       step.before.is('Closing') &&
-      (step.heard('leave.unanswered') ||
+      (step.received('leave.unanswered') ||
         failing(step, 'closeDurable') ||
         (step.before.is('Closing.Resting') &&
-          (elapsedIn(step, 'Closing.Resting') || step.heard('plane.ready', 'connection.restored', 'leave.requested')))),
+          (elapsedIn(step, 'Closing.Resting') ||
+            step.received('plane.ready', 'connection.restored', 'leave.requested')))),
     holds: (step) =>
       step.before.is('Closing.Resting')
         ? asks(step, 'closeDurable') !== undefined || 'nobody asks'
@@ -339,13 +344,13 @@ export const promises: readonly PathPromise<Context>[] = [
   {
     clause: 'A5',
     says: 'a leave is finished when the daemon has ended the membership, finds none, or refuses with a reason',
-    when: (step) => step.before.is('Closing') && step.heard('leave.closed', 'leave.absent', 'leave.refused'),
+    when: (step) => step.before.is('Closing') && step.received('leave.closed', 'leave.absent', 'leave.refused'),
     holds: (step) => {
       const { context } = step.after;
       if (!step.after.is('Left')) return 'it goes on';
       if (context.backstop.owedLeave !== null) return 'a leave is owed still';
-      if (step.heard('leave.refused')) return context.why === step.fact.reason || 'the refusal is not told';
-      if (step.heard('leave.absent')) {
+      if (step.received('leave.refused')) return context.why === step.fact.reason || 'the refusal is not told';
+      if (step.received('leave.absent')) {
         const { backstop } = step.before.context;
         return isDeepStrictEqual(context.backstop, { ...backstop, owedLeave: null }) || 'something changed';
       }
@@ -361,7 +366,7 @@ export const promises: readonly PathPromise<Context>[] = [
   {
     clause: 'A5',
     says: 'an agent that rejoins while its leave is unanswered still owes that leave, and does not reuse the old membership',
-    when: (step) => step.heard('join.requested') && step.before.is('Closing'),
+    when: (step) => step.received('join.requested') && step.before.is('Closing'),
     holds: (step) => {
       const asked = openGeneration(step.before.context.backstop);
       const { owedLeave } = backstopOf(step);
@@ -380,13 +385,13 @@ export const promises: readonly PathPromise<Context>[] = [
     when: ({ before }) => before.begun && before.context.backstop.owedLeave !== null,
     holds: (step) =>
       backstopOf(step).owedLeave !== null ||
-      step.heard('durable.granted', 'membership.closed', 'leave.closed', 'leave.absent', 'leave.refused') ||
+      step.received('durable.granted', 'membership.closed', 'leave.closed', 'leave.absent', 'leave.refused') ||
       `settled by ${step.fact.type}`,
   },
   {
     clause: 'A5',
     says: 'a join that the daemon grants clears an earlier unanswered leave',
-    when: (step) => step.heard('durable.granted'),
+    when: (step) => step.received('durable.granted'),
     holds: (step) => backstopOf(step).owedLeave === null || 'it would be left at the next question',
   },
   {
@@ -394,13 +399,13 @@ export const promises: readonly PathPromise<Context>[] = [
     says: "a channel counts as left only after the agent's leave, a refusal, or somebody else ending the membership",
     when: ({ before, after }) => before.begun && after.is('Left') && !before.is('Left'),
     holds: (step) =>
-      step.heard('leave.closed', 'leave.absent', 'leave.refused', 'live.refused', 'membership.closed') ||
+      step.received('leave.closed', 'leave.absent', 'leave.refused', 'live.refused', 'membership.closed') ||
       `left by ${step.fact.type}`,
   },
   {
     clause: 'A6',
     says: 'a membership that somebody else ended counts as left, with the reason, and is not rejoined automatically',
-    when: (step) => step.heard('membership.closed') && step.before.is('Subscribed'),
+    when: (step) => step.received('membership.closed') && step.before.is('Subscribed'),
     holds: (step) =>
       (step.after.is('Left') &&
         backstopOf(step).closed >= step.fact.generation &&
@@ -422,13 +427,13 @@ export const promises: readonly PathPromise<Context>[] = [
     when: ({ before }) => before.begun,
     holds: (step) =>
       step.after.context.asked ===
-        (step.heard('join.requested') || (step.before.context.asked && !step.heard('durable.granted'))) ||
+        (step.received('join.requested') || (step.before.context.asked && !step.received('durable.granted'))) ||
       'an earlier leave wins, or a later one does not',
   },
   {
     clause: 'A6',
     says: 'joining a channel that is already subscribed asks the daemon again at once, and stays subscribed',
-    when: (step) => step.heard('join.requested') && step.before.tagged('live'),
+    when: (step) => step.received('join.requested') && step.before.tagged('live'),
     holds: (step) =>
       (asks(step, 'askDurable') !== undefined && step.after.tagged('durable') === step.before.tagged('durable')) ||
       'it goes by an older answer',
@@ -436,13 +441,13 @@ export const promises: readonly PathPromise<Context>[] = [
   {
     clause: 'A1',
     says: 'live delivery of a channel starts when the broker accepts the subscription',
-    when: (step) => step.heard('live.bound') && step.before.is('Subscribed.JoiningLive'),
+    when: (step) => step.received('live.bound') && step.before.is('Subscribed.JoiningLive'),
     holds: ({ after }) => after.is(joinedLive) || 'it is not',
   },
   {
     clause: 'A7',
     says: 'a lost connection ends live delivery at once, with the reason; a durable membership stays durable',
-    when: (step) => step.heard('connection.lost') && step.before.tagged('live'),
+    when: (step) => step.received('connection.lost') && step.before.tagged('live'),
     holds: ({ before, after }) =>
       (isCutOff(after) &&
         after.tagged('settled') &&
@@ -461,7 +466,7 @@ export const promises: readonly PathPromise<Context>[] = [
   {
     clause: 'A7',
     says: 'after a reconnect, live delivery resumes and the daemon is asked about the membership at once',
-    when: (step) => step.heard('connection.restored') && isCutOff(step.before),
+    when: (step) => step.received('connection.restored') && isCutOff(step.before),
     holds: (step) =>
       (step.after.tagged('live') &&
         step.after.tagged('durable') === step.before.tagged('durable') &&
@@ -474,7 +479,7 @@ export const promises: readonly PathPromise<Context>[] = [
     says: 'a channel whose connection is lost stays offline until a reconnect, a leave or the end of its subscription',
     when: (step) => isCutOff(step.before) && !isCutOff(step.after),
     holds: (step) =>
-      step.heard('connection.restored', 'live.refused', 'live.lost', 'leave.requested') ||
+      step.received('connection.restored', 'live.refused', 'live.lost', 'leave.requested') ||
       failing(step, 'subscribeLive') ||
       `it ends by ${step.fact.type}`,
   },
