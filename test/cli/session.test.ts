@@ -4,6 +4,7 @@ import { dirname, join } from 'node:path';
 import { beforeAll, expect, it } from 'vitest';
 import { HOOK_COMMAND, WAKE_PROMPT } from '../../src/connectors/session/applications.ts';
 import { reportTools } from '../../src/connectors/session/hook-socket.ts';
+import { sessionOf } from '../../src/connectors/session/session-file.ts';
 import { addAgent } from '../../src/manager/embed.ts';
 import { COTAL } from '../support/cli.ts';
 import { reuseProcess } from '../support/reused-process.ts';
@@ -117,6 +118,8 @@ it('Codex is woken through its queue, and a wake starts a turn only for a notice
   const notice = { hookSpecificOutput: { additionalContext: expect.stringMatching(/^plane3: 1 post/) } };
   const noTurn = { decision: 'block' };
 
+  expect(sessionOf({ COTAL_SESSION: folder }, 'cody')).toMatchObject({ wakesWhenIdle: true });
+  expect(sessionOf({ COTAL_SESSION: folder }, 'alice')).toBeUndefined();
   expect(await prompt('one', 'hello')).toEqual({});
   expect(await hook(folder, { hook_event_name: 'BeforeAgent', session_id: 'a nested Gemini CLI' })).toEqual({});
   await postAndAwaitWake();
@@ -236,6 +239,7 @@ it('Gemini CLI is started only once its settings have the printed entry, and its
 
   const session = await open('cotal session --as gem --max-wakes 1 -- gemini');
   const call = (hook_event_name) => hook(session.folder, { hook_event_name, session_id: 'one', prompt: 'hello' });
+  expect(sessionOf({ COTAL_SESSION: session.folder }, 'gem')).toMatchObject({ wakesWhenIdle: false });
   expect(await call('BeforeAgent')).toEqual({});
   const nested = { hook_event_name: 'BeforeAgent', session_id: 'nested' };
   expect(await hook(session.folder, nested, { GEMINI_CLI: '1' })).toEqual({});

@@ -22,6 +22,8 @@ export const WAKE_PROMPT = 'plane3: posts are waiting for you.';
 export interface Application {
   /** When it gets a post, and when not. */
   readonly limits: string;
+  /** Whether a post starts a turn while it is idle. */
+  readonly wakesWhenIdle: boolean;
   /** The events at which it runs our hook. */
   readonly events: readonly string[];
   /**
@@ -35,6 +37,7 @@ export interface Application {
 
 const claude: Application = {
   limits: 'Claude Code is woken when it is idle; in a turn, it is told after the running tool',
+  wakesWhenIdle: true,
   events: [],
   // Without "=", a flag would take the user's prompt too. Without `alwaysLoad`, a woken turn may lack the tools.
   words: (mcp) => [
@@ -49,6 +52,7 @@ const QUEUE_TIMEOUT_MS = 60_000;
 const codex: Application = {
   limits: `Codex asks once to trust our hooks, and gets no notice without them. In a turn, it is told after the running tool.
   It is woken once you have sent a prompt in the conversation; after Esc, only when you type`,
+  wakesWhenIdle: true,
   events: ['UserPromptSubmit', 'PostToolUse', 'Stop'],
   words: (mcp) => {
     const server = {
@@ -78,6 +82,7 @@ const codex: Application = {
 export const gemini: Application = {
   limits:
     'Gemini CLI is not woken when it is idle: it is told at your next prompt, and in a turn after the running tool',
+  wakesWhenIdle: false,
   events: ['BeforeAgent', 'AfterTool', 'AfterAgent'],
   words: () => [],
 };

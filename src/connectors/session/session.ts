@@ -10,6 +10,7 @@ import type { Application } from './applications.ts';
 import { Conversation } from './conversation.ts';
 import { type HookSocket, openHookSocket } from './hook-socket.ts';
 import type { SessionNotices } from './notices.ts';
+import { writeSessionFile } from './session-file.ts';
 
 export interface SessionOptions {
   readonly agent: { readonly account: string; readonly principal: string };
@@ -66,6 +67,7 @@ export async function runSession(setting: SessionOptions): Promise<number> {
     const options = Object.entries(place);
     const mcp = ['mcp', '--confirm', 'explicit', ...options.map(([name, value]) => `--${name}=${value}`)];
     const variables = Object.fromEntries(options.map(([name, value]) => [`COTAL_${name.toUpperCase()}`, value]));
+    writeSessionFile(folder, { as: place.as, wakesWhenIdle: application.wakesWhenIdle });
     say(`• ${application.limits}.`);
     return runApplication(
       [program, ...application.words(mcp), ...words],
