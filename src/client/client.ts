@@ -264,6 +264,11 @@ export class Agent implements AsyncDisposable {
     return this.#parts.replies.noReply(post, options);
   }
 
+  /** @internal Whether the history has this agent's reply to a direct post. */
+  hasReplied(post: Pick<Surfaced, 'message' | 'seq'>): Promise<boolean> {
+    return this.#parts.replies.hasReplied(post);
+  }
+
   /**
    * Posts a question, and returns the first post of another agent on that channel whose `replyTo` is the question's id.
    * The call needs no membership and does not read the inbox, so it works inside a handler, and if this agent is a

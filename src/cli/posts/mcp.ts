@@ -1,10 +1,13 @@
 /** `cotal mcp`: serves an agent's tools to an application that speaks MCP. */
 import type { WithAgent } from '../../connectors/connection.ts';
+import type { Session } from '../../connectors/mcp/session.ts';
 import { reportTools } from '../../connectors/session/hook-socket.ts';
+import { sessionOf } from '../../connectors/session/session-file.ts';
 import { jobInRun } from '../../connectors/work/job-variable.ts';
+import { readIdentity } from '../../domain/client/agent-identity.ts';
 import { JoinedChannels } from '../../services/local/joined-channels.ts';
 import { version } from '../../services/local/version.ts';
-import { asAgent } from '../shared/as-agent.ts';
+import { asAgent, exported, isAgentFile } from '../shared/as-agent.ts';
 import { oneOf } from '../shared/flags.ts';
 import { type Define, examples } from '../shared/frame.ts';
 import { establish } from './rejoin.ts';
@@ -48,6 +51,7 @@ export const define: Define = (command, frame) => {
             version: version(),
             isExplicit: confirm === 'explicit',
             parent: child && jobInRun(process.env),
+            session: confirm === 'explicit' ? servedSession(as) : undefined,
             warn: frame.warn,
             onToolsListed: (holder) => reportTools(process.env, holder),
           },
@@ -62,3 +66,11 @@ export const define: Define = (command, frame) => {
   );
   examples(command, 'cotal mcp --as bob --confirm explicit --root /path/to/workspace');
 };
+
+/** `cotal session` has just read the agent's file, so that is known to be whole. */
+function servedSession(as: string): Session | undefined {
+  const session = sessionOf(process.env, as);
+  if (session === undefined) return undefined;
+  const identity = isAgentFile(as) ? readIdentity(exported(as).credential.claims) : undefined;
+  return { name: identity?.member.actor ?? as, isWoken: session.wakesWhenIdle };
+}

@@ -147,7 +147,9 @@ export class Question {
     const { channel } = address ?? this.#call;
     if (message === undefined) throw new Plane3Error('post.malformed', { channel, reason: 'it is empty' });
     const how = { ticket, signal };
-    const posted = await (address ? direct.send(address, message, how) : direct.sendOnChannel(message, how));
+    const posted = await (address
+      ? direct.send(address, message, { ...how, mark: { asks: true } })
+      : direct.sendOnChannel(message, how));
     ticket.end();
     this.search.posted(posted.seq);
     // If the caller gave no id, the id is random. A duplicate is then only this call's own retry, and is not reported.

@@ -1,6 +1,6 @@
 /** Answers the sender of a post, with a reply or with a notice that no reply will come. */
 import { createHash } from 'node:crypto';
-import { type DirectMark, type DirectOutcome, isReply, markOf } from '../../domain/client/direct.ts';
+import { type DirectMark, type DirectOutcome, directChannel, isReply, markOf } from '../../domain/client/direct.ts';
 import { type Trace, traceOf, withTrace } from '../../domain/client/trace.ts';
 import { lastingAs } from '../../domain/errors/passing.ts';
 import type { Message } from '../../domain/wire/message.ts';
@@ -84,8 +84,7 @@ export class Replies {
     if (markOf(message)?.onlyFailures && !options.exitCode) return;
     const notice = this.#composeNotice(message, 'no-reply', options);
     if (notice === undefined) return;
-    const thread = { id: message.id, after: seq ?? 0 };
-    await this.#notify(notice, wait, async () => !(await this.#hasReplied(notice.message.channel, thread, wait)));
+    await this.#notify(notice, wait, async () => !(await this.hasReplied({ message, seq }, wait)));
   }
 
   /**
@@ -146,9 +145,11 @@ export class Replies {
     });
   }
 
-  async #hasReplied(channel: string, thread: { id: string; after: number }, { signal }: Abortable): Promise<boolean> {
+  /** Whether the history has this agent's reply to a direct post. */
+  async hasReplied({ message, seq }: Post, { signal }: Abortable = {}): Promise<boolean> {
     const { principal, lookups } = this.#setting;
-    const { items } = await lookups.history(channel, thread, signal);
+    const thread = { id: message.id, after: seq ?? 0 };
+    const { items } = await lookups.history(directChannel(message.from.id), thread, signal);
     const own = items.filter(({ msg }) => msg.from.id === principal && msg.replyTo === thread.id);
     return own.some(({ msg }) => isReply(msg) && markOf(msg)?.outcome === undefined);
   }

@@ -9,14 +9,17 @@ import type { WithAgent } from '../connection.ts';
 import { postWarnings } from '../warnings/post-warnings.ts';
 import { jobFields, shownJob } from './cancel.ts';
 import type { ChildQuestions } from './child-questions.ts';
+import { CrossedPosts } from './crossed-posts.ts';
+import { waitingAdvice } from './instructions.ts';
 import { parameters, WRITES, within } from './parameters.ts';
 import { destination, destinationOf } from './post.ts';
+import type { Session } from './session.ts';
 import { fitting, LONGEST_ID, pageOf, type Shown, shownSchema, shownTo } from './shown.ts';
 import type { ShownReplies } from './shown-replies.ts';
 
 export const askTool = {
   description:
-    'Ask one agent (to) or a channel, and wait for the first reply. If none comes in time, call it again with the id alone: the question is not asked twice.',
+    'Ask one agent (to) or a channel, and wait for the first reply. If none comes in time, call it again with the id alone: the question is not asked twice. An agent is bob or local.bob; both work.',
   inputSchema: parameters({
     ...destination,
     text: z.string().optional().describe('Not empty; not needed with id'),
@@ -65,6 +68,7 @@ interface McpAskOptions {
   readonly children?: ChildQuestions | undefined;
   /** Only with `--confirm explicit`. */
   readonly replies?: ShownReplies | undefined;
+  readonly session?: Session | undefined;
 }
 
 export class McpAsk {
@@ -73,8 +77,11 @@ export class McpAsk {
   readonly #asked = new Map<string, Memory>();
   readonly #children: ChildQuestions | undefined;
   readonly #replies: ShownReplies | undefined;
+  readonly #session: Session | undefined;
+  readonly #crossed = new CrossedPosts();
 
-  constructor(withAgent: WithAgent, { callMs = CALL_MS, children, replies }: McpAskOptions = {}) {
+  constructor(withAgent: WithAgent, { callMs = CALL_MS, children, replies, session }: McpAskOptions = {}) {
+    this.#session = session;
     this.#replies = replies;
     this.#children = children;
     this.#withAgent = withAgent;
@@ -118,6 +125,11 @@ export class McpAsk {
       const onAsked = (posted: Posted, earlier?: Message): void => {
         const hasThisText = keepChildId(posted.id) || !posted.duplicate;
         isAsked = true;
+        const of = 'to' in where ? where.to : from;
+        if (this.#session && of) {
+          const crossing = this.#crossed.next(agent, { id, of, isDirect: 'to' in where }, wait.signal);
+          crossing.then(() => endEarly({ outcome: 'waiting', note: crossedNote(of) })).catch(() => {});
+        }
         const stored = hasThisText ? text : earlier ? textOf(earlier) : before?.text;
         memory.input = { ...input, text: stored };
         if (posted.duplicate) unsent = unsentNote(text, stored);
@@ -160,7 +172,8 @@ export class McpAsk {
         }
         const job = 'to' in where ? await agent.job({ to: where.to, id }).catch(() => undefined) : undefined;
         const state = job ? `It is ${jobText(job, Date.now())}. ` : '';
-        return { outcome: 'waiting', ...(job && shownJob(job)), note: `${state}${error.message}` };
+        const advice = this.#session ? `. ${waitingAdvice(this.#session)}` : '';
+        return { outcome: 'waiting', ...(job && shownJob(job)), note: `${state}${error.message}${advice}` };
       }
     };
     const unannounced = (agent: Agent): Promise<Omit<Answer, 'id'>> =>
@@ -185,6 +198,9 @@ export class McpAsk {
     return memory;
   }
 }
+
+const crossedNote = (name: string): string =>
+  `No reply yet, but ${name} has sent you a direct post, and may be waiting for you. Call inbox with addressed now. Your question stays open.`;
 
 /** @param asked The arguments with which the question is asked, or was asked before. */
 function refuseUnused({ from, context_id: contextId }: Input, asked: Input): void {

@@ -73,6 +73,22 @@ export class ConfirmExplicit implements Keeper {
     return this.#open.filter(({ state }) => state !== 'unseen').map(({ item }) => item);
   }
 
+  /** The jobs that were cancelled after the model had seen them, until `cancelsNamed`. */
+  get cancelled(): Item[] {
+    return [...this.#posts.values()].filter(({ state }) => state === 'cancelled').map(({ item }) => item);
+  }
+
+  cancelsNamed(items: readonly Item[]): void {
+    for (const { receipt } of items) this.#change(receipt, { type: 'inbox.answered' });
+  }
+
+  /** Whether the daemon says that the post's sender has cancelled it. */
+  async isCancelled(agent: Agent, { receipt }: Item): Promise<boolean> {
+    const post = this.#posts.get(receipt);
+    const states = post && (await statesOf(agent, [post]).catch(() => undefined));
+    return states?.get(receipt) === 'cancelled';
+  }
+
   async take(agent: Agent, options: TakeOptions & { waitMs: number; signal: AbortSignal }): Promise<Item[]> {
     if (this.#holder !== undefined && !isSameMember(this.#holder.agent.member, agent.member)) await this.close();
     const overdue = AbortSignal.timeout(Math.ceil(options.waitMs) + OVERDUE_MS);
@@ -152,7 +168,7 @@ export class ConfirmExplicit implements Keeper {
     const receipt = receiptOf(copy.message, copy.seq);
     const post = this.#posts.get(receipt);
     if (post === undefined) return false;
-    if (post.state === 'ended') {
+    if (!isOpen(post)) {
       const isPending = await copy.isPending().catch(() => true);
       if (!isPending) void copy.confirm();
       return !isPending;
@@ -180,7 +196,7 @@ export class ConfirmExplicit implements Keeper {
   async withdrawEnded(agent: Agent): Promise<void> {
     const ended = await endedAmong(agent, this.#open);
     if (ended.length === 0) return;
-    for (const post of ended) this.#end(post);
+    for (const { post, isCancelled } of ended) this.#end(post, isCancelled ? 'post.cancelled' : 'post.ended');
     // A restore makes a post pending again, and the daemon would hide it while this server reports a hold.
     await this.reports.report(agent);
     await this.#closeIfIdle();
@@ -205,11 +221,16 @@ export class ConfirmExplicit implements Keeper {
     if (pendingAgain > 0) throw new Plane3Error('mcp.pending-again', { count: pendingAgain });
   }
 
+  /** The posts that `confirm` would take these names for. @throws Plane3Error `mcp.not-held`. */
+  named(names: readonly string[]): Item[] {
+    return names.map((name) => this.#named(name).item);
+  }
+
   /** The one unconfirmed post with this receipt or id, or else the last such post that has ended. */
   #named(name: string): HeldPost {
     const named = [...this.#posts.values()].filter(({ item }) => item.receipt === name || item.page.id === name);
     const shown = named.filter(({ state }) => state === 'shown' || state === 'repeating');
-    const post = shown[0] ?? named.findLast(({ state }) => state === 'ended');
+    const post = shown[0] ?? named.findLast((each) => !isOpen(each));
     if (post !== undefined && shown.length <= 1) return post;
     throw new Plane3Error('mcp.not-held', { count: shown.length, name: JSON.stringify(name) });
   }
@@ -220,7 +241,7 @@ export class ConfirmExplicit implements Keeper {
     // A confirmed copy no longer names its entry.
     const entry = entryOf(post);
     const outcome = await confirmPatiently(post.claim.post);
-    if (outcome.kind !== 'unanswered') this.#end(post, entry);
+    if (outcome.kind !== 'unanswered') this.#end(post, 'post.ended', entry);
     return outcome;
   }
 
@@ -239,17 +260,21 @@ export class ConfirmExplicit implements Keeper {
       return statesOf(agent, ended).catch(() => undefined);
     });
     const states = await (ahead.length > 0 ? confirmed : confirmed.catch(() => undefined));
-    return [...(states?.values() ?? [])].filter((state) => state !== 'absent').length;
+    return [...(states?.values() ?? [])].filter((state) => state === 'pending' || state === 'other-epoch').length;
   }
 
   /** A copy that is not confirmed goes back, in case its post is pending after all. */
-  #end(post: OpenPost, entry: EntryName | undefined = entryOf(post)): void {
+  #end(
+    post: OpenPost,
+    type: 'post.ended' | 'post.cancelled' = 'post.ended',
+    entry: EntryName | undefined = entryOf(post),
+  ): void {
     const { receipt } = post.item;
     const current = this.#posts.get(receipt);
     if (!isOpen(current)) return;
     this.#posts.delete(receipt);
-    this.#posts.set(receipt, changed(current, { type: 'post.ended', entry }));
-    const ended = [...this.#posts.values()].filter(({ state }) => state === 'ended');
+    this.#posts.set(receipt, changed(current, { type, entry }));
+    const ended = [...this.#posts.values()].filter((each) => !isOpen(each));
     for (const { item } of ended.slice(0, -RECENT_MAX)) this.#posts.delete(item.receipt);
     if (current.claim.kind === 'copy') void current.claim.post.retryLater({ delayMs: 0 });
   }

@@ -24,7 +24,10 @@ export async function statesOf(agent: Agent, posts: readonly HeldPost[]): Promis
  * The posts that are certainly no longer pending as they were fetched: confirmed elsewhere, cancelled, purged, withdrawn,
  * orphaned, or fetched before a restore.
  */
-export async function endedAmong(agent: Agent, posts: readonly OpenPost[]): Promise<OpenPost[]> {
+export async function endedAmong(
+  agent: Agent,
+  posts: readonly OpenPost[],
+): Promise<{ post: OpenPost; isCancelled: boolean }[]> {
   const states = await statesOf(agent, posts).catch(() => undefined);
   if (states === undefined) return [];
   const hasEnded = async ({ item, claim }: OpenPost): Promise<boolean> => {
@@ -37,5 +40,7 @@ export async function endedAmong(agent: Agent, posts: readonly OpenPost[]): Prom
       : agent.isOrphan({ msg: message, seq });
   };
   const ended = await Promise.all(posts.map((post) => hasEnded(post).catch(() => false)));
-  return posts.filter((_, at) => ended[at]);
+  return posts
+    .filter((_, at) => ended[at])
+    .map((post) => ({ post, isCancelled: states.get(post.item.receipt) === 'cancelled' }));
 }

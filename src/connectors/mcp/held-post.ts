@@ -23,9 +23,12 @@ export interface OpenPost {
   readonly isHeard: boolean;
 }
 
-/** It was confirmed or withdrawn. That proves nothing later, because a restore can make it pending again. */
+/**
+ * It was confirmed or withdrawn. That proves nothing later, because a restore can make it pending again.
+ * `cancelled`: its sender took it back after the model had seen it, and `inbox` has not said so.
+ */
 export interface EndedPost {
-  readonly state: 'ended';
+  readonly state: 'ended' | 'cancelled';
   readonly item: Item;
   readonly entry: EntryName | undefined;
 }
@@ -37,10 +40,10 @@ export type Change =
   | { readonly type: 'ask.answered'; readonly isHeard: boolean }
   | { readonly type: 'repeat.wanted' }
   | { readonly type: 'copy.came'; readonly copy: Surfaced }
-  | { readonly type: 'post.ended'; readonly entry: EntryName | undefined };
+  | { readonly type: 'post.ended' | 'post.cancelled'; readonly entry: EntryName | undefined };
 
 export function changed(post: HeldPost, change: Change): HeldPost {
-  if (post.state === 'ended') return post;
+  if (!isOpen(post)) return change.type === 'inbox.answered' ? { ...post, state: 'ended' } : post;
   switch (change.type) {
     case 'inbox.answered':
       return { ...post, state: 'shown' };
@@ -53,14 +56,16 @@ export function changed(post: HeldPost, change: Change): HeldPost {
       return { ...post, claim: { kind: 'copy', post: change.copy } };
     case 'post.ended':
       return { state: 'ended', item: post.item, entry: change.entry };
+    case 'post.cancelled':
+      return { state: post.state === 'unseen' ? 'ended' : 'cancelled', item: post.item, entry: change.entry };
   }
 }
 
-export const isOpen = (post: HeldPost | undefined): post is OpenPost => post !== undefined && post.state !== 'ended';
+export const isOpen = (post: HeldPost | undefined): post is OpenPost => post !== undefined && 'claim' in post;
 
 /** How the daemon knows the post. Undefined for a copy that was delivered while no daemon named the store's epoch. */
 export function entryOf(post: HeldPost): EntryName | undefined {
-  if (post.state === 'ended') return post.entry;
+  if (!isOpen(post)) return post.entry;
   const { claim } = post;
   if (claim.kind === 'copy') return claim.post.entry?.();
   return { key: claim.post.key, channel: claim.post.msg.channel, seq: claim.post.seq };

@@ -22,6 +22,10 @@ export const answerSchema = z.object({
   more: z.boolean().nullable().describe('null: unknown'),
   addressed: z.number().optional().describe('At least so many further posts are for you'),
   unconfirmed: z.number().optional().describe('Posts that you were shown and have to confirm, including these'),
+  cancelled: z
+    .array(z.object({ id: z.string(), from: z.string() }))
+    .optional()
+    .describe('Jobs that you were shown, and that their senders took back'),
   note: z.string().optional(),
 });
 export type Answer = z.infer<typeof answerSchema>;
@@ -77,16 +81,6 @@ export async function takeAnswer(
   const items = all.slice(0, posts.length);
   const further = pending !== null && (rest.more || rest.note) && (await furtherAddressed(agent, keeper, items));
   return { items, answer: { you: agent.principal, posts, ...rest, ...further, ...unconfirmed } };
-}
-
-/**
- * A server outlives its application's conversation, so the model may never have seen the posts that the server has shown.
- * @param hidden How many of those are unconfirmed, and come only with `again`.
- */
-export function namingAgain(answer: Answer, hidden: number): Answer {
-  if (hidden === 0) return answer;
-  const again = `Unconfirmed posts that were shown before: ${hidden}. If you have not seen them, call inbox with again.`;
-  return { ...answer, note: answer.note === undefined ? again : `${answer.note} ${again}` };
 }
 
 /** Counts the addressed posts besides those that the model has seen, or sees now. Nothing if the daemon does not say. */

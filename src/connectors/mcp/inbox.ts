@@ -1,4 +1,4 @@
-/** The tools `inbox` and `confirm`. Each call of `inbox` is an actor of the machine `inbox-call`. */
+/** The tool `inbox`. Each call is an actor of the machine `inbox-call`. */
 import type { RequestId } from '@modelcontextprotocol/server';
 import { createActor, waitFor } from 'xstate';
 import { z } from 'zod';
@@ -13,7 +13,8 @@ import { type Connection, connect, type WithAgent } from '../connection.ts';
 import { takeAddressed } from './addressed-answer.ts';
 import { ConfirmExplicit } from './confirm-explicit.ts';
 import { ConfirmShown } from './confirm-shown.ts';
-import { type Answer, answerSchema, checkKept, MAX_POSTS, namingAgain, takeAnswer } from './inbox-answer.ts';
+import { type Answer, answerSchema, checkKept, MAX_POSTS, takeAnswer } from './inbox-answer.ts';
+import { namingAgain, namingCancelled, namingQuota } from './inbox-notes.ts';
 import { type Item, type ItemOf, type Keeper, Recent, receiptOf } from './keeper.ts';
 import type { LongPosts } from './long-posts.ts';
 import { integer, parameters, WRITES, within } from './parameters.ts';
@@ -29,9 +30,11 @@ const reading = {
     .describe('Only what is for you: direct posts, @you, @all and replies; the others stay pending'),
 };
 
+const READING_ON =
+  'If more is true, call it again. Behind a long backlog, begin with addressed. In the result, addressed counts the posts for you that you have not seen yet.';
+
 export const inboxTool = {
-  description:
-    'Read your new posts, oldest first. They count as read and do not come again. If more is true, call it again. Behind a long backlog, begin with addressed.',
+  description: `Read your new posts, oldest first. They count as read and do not come again. ${READING_ON}`,
   inputSchema: parameters(reading),
   outputSchema: answerSchema,
   annotations: WRITES,
@@ -39,20 +42,11 @@ export const inboxTool = {
 
 export const explicitInboxTool = {
   ...inboxTool,
-  description:
-    'Read your new posts, oldest first. If more is true, call it again. Behind a long backlog, begin with addressed. When you are done with a post, reply to it or call confirm; otherwise it comes again in your next session.',
+  description: `Read your new posts, oldest first. ${READING_ON} When you are done with a post, reply to it or call confirm; otherwise it comes again in your next session.`,
   inputSchema: parameters({
     ...reading,
     again: z.boolean().optional().describe('Also show the posts that you were shown and have not confirmed'),
   }),
-};
-
-export const confirmTool = {
-  description:
-    'Say that you are done with posts of your inbox, so that they do not come again. Call it after the work.',
-  inputSchema: parameters({ receipts: z.array(z.string()).describe('The receipt of each post') }),
-  outputSchema: z.object({ unconfirmed: z.number().describe('Posts that you still have to confirm') }),
-  annotations: { ...WRITES, idempotentHint: true },
 };
 
 interface ToolCall {
@@ -65,6 +59,7 @@ export interface McpInboxOptions {
   readonly transport: WatchedStdio;
   readonly longPosts: LongPosts;
   readonly isExplicit: boolean;
+  readonly isSession?: boolean;
 }
 
 export class McpInbox {
@@ -101,10 +96,14 @@ export class McpInbox {
         await checkKept(agent, keeper);
         const pageOf = (message: Message, seq: number): Shown => this.#pageOf(agent, message, seq);
         const answerOf = input.addressed === true ? takeAddressed : takeAnswer;
-        const { items, answer } = await answerOf(agent, keeper, { limit: input.limit, until, signal, pageOf });
+        const cancelled = (this.#setting.isSession && this.explicit?.cancelled) || [];
+        const asked = { limit: input.limit, until: cancelled.length > 0 ? 0 : until, signal, pageOf };
+        const { items, answer } = await answerOf(agent, keeper, asked);
         const coming = new Set([...items, ...keeper.due].map(({ receipt }) => receipt));
         const hidden = unconfirmed().filter(({ receipt }) => !coming.has(receipt));
-        taken = { items, answer: namingAgain(answer, hidden.length) };
+        const noted = namingCancelled(namingAgain(answer, hidden.length), cancelled);
+        taken = { items, answer: input.addressed === true ? await namingQuota(noted, agent) : noted };
+        if (!signal.aborted) this.explicit?.cancelsNamed(cancelled.slice(0, noted.cancelled?.length ?? 0));
         return items;
       };
       const machine = inboxCallMachine.provide({
@@ -163,7 +162,9 @@ export class McpInbox {
   /** It leaves room for the mark of a repeat. */
   #pageOf(agent: Agent, message: Message, seq: number | null): Shown {
     const receipt = this.explicit && { receipt: receiptOf(message, seq) };
-    const { repeated: _, ...page } = pageOf({ ...shownTo(agent, message, seq), ...receipt, repeated: true });
+    const shown = shownTo(agent, message, seq);
+    const waits = this.#setting.isSession && shown.direct && markOf(message)?.asks && { sender_waits: true };
+    const { repeated: _, ...page } = pageOf({ ...shown, ...waits, ...receipt, repeated: true });
     return page;
   }
 

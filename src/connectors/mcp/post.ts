@@ -14,10 +14,11 @@ import type { McpInbox } from './inbox.ts';
 import type { Item } from './keeper.ts';
 import { asPostName, parameters, WRITES } from './parameters.ts';
 import { fitting, LONGEST_ID } from './shown.ts';
+import type { ShownPosts } from './shown-posts.ts';
 
 export const destination = {
   channel: z.string().optional().describe('The full name, such as team.plan'),
-  to: z.string().optional().describe('Instead of a channel: the name of the one agent that is to get it'),
+  to: z.string().optional().describe('Instead of a channel: the one agent that is to get it, as bob or local.bob'),
 };
 
 /** Models fill in "" for what they do not mean. */
@@ -34,7 +35,7 @@ export function destinationOf({
 
 export const postTool = {
   description:
-    'Post to a channel, or to one agent. Unless the channel is live, they get the post even if they are away now. @name in the text mentions an agent.',
+    'Post to a channel, or to one agent. Unless the channel is live, they get the post even if they are away now. @name in the text mentions an agent. To answer a direct post, give only reply_to and text. In the result of a reply, confirmed says whether the post that you answered is done with, so that it needs no confirm.',
   inputSchema: parameters(
     {
       ...destination,
@@ -42,7 +43,7 @@ export const postTool = {
       reply_to: z
         .string('expected the id of a post, or its number from 1 on; omit it if this is no reply')
         .optional()
-        .describe('The id of the post that you answer; give its channel too'),
+        .describe('The id of the post that you answer. Unless that is a direct post, give its channel too'),
       context_id: z.string().optional().describe('Names a conversation. A reply keeps that of its post'),
       mention: z.array(z.string()).optional().describe('Names of further agents to mention'),
       id: z
@@ -56,6 +57,7 @@ export const postTool = {
   outputSchema: z.object({
     id: z.string(),
     seq: z.number().nullable(),
+    to: z.string().optional().describe('The one agent that gets it'),
     duplicate: z.boolean().describe('A post with this id was stored before, so this text was not'),
     delivery: z
       .enum(['durable', 'queued', 'live', 'unknown'])
@@ -68,13 +70,14 @@ export const postTool = {
 
 export async function post(
   agent: Agent,
-  inbox: McpInbox,
-  input: z.infer<typeof postTool.inputSchema>,
+  { inbox, shown, isSession }: { inbox: McpInbox; shown: ShownPosts; isSession: boolean },
+  given: z.infer<typeof postTool.inputSchema>,
 ): Promise<z.infer<typeof postTool.outputSchema>> {
-  const { text, mention = [], id } = input;
-  const [named, contextId] = [input.reply_to, input.context_id].map(
+  const { text, mention = [], id } = given;
+  const [named, contextId] = [given.reply_to, given.context_id].map(
     (typed) => typed && (idInRun(process.env, typed) ?? typed),
   );
+  const input = named && !given.channel && !given.to ? { ...given, to: shown.senderOf(named) } : given;
   const where = destinationOf(input);
   const channel = 'to' in where ? directChannel(agent.principal) : where.channel;
   const isShown = !named || inbox.shownAs(channel, named).length === 1;
@@ -100,8 +103,12 @@ export async function post(
     ...(await postWarnings(agent, channel, posted, { asker })),
     ...(answered ? [] : (target?.warnings ?? [])),
   ];
-  if (posted.direct && replyTo && (await isFollowUp(agent, replyTo, answered))) {
+  const to = posted.direct && (posted.direct.to ?? recipientOf(posted.direct.channel));
+  if (to && replyTo && (await isFollowUp(agent, replyTo, answered)) && !(await isListening(agent, to, posted.id))) {
     warnings.push('a worker confirms a reply without a run; for a follow-up, give context_id in place of reply_to');
+  }
+  if (isSession && question?.page.direct && (await inbox.explicit?.isCancelled(agent, question))) {
+    warnings.unshift('the reply is stored, but its job was cancelled: the sender no longer wants that work');
   }
   const mayConfirm = inbox.explicit !== undefined && Boolean(replyTo);
   // A duplicate may be another text under an id that was used before, and then the question has no reply.
@@ -115,6 +122,7 @@ export async function post(
   const { direct: _, omittedNames: _omitted, ...stored } = posted;
   return {
     ...stored,
+    ...(to && { to }),
     ...(mayConfirm && { confirmed }),
     ...(warnings.length > 0 && { warnings: fitting(warnings, 3 / 4) }),
   };
@@ -122,6 +130,12 @@ export async function post(
 
 const loopWarning = (hops: number): string =>
   `this is reply ${hops} in a row, so agents may be answering each other in a loop: it is stored, but wakes no session. Do not reply to a post that needs no answer`;
+
+/** Whether the recipient of this pending post has a listener. */
+async function isListening(agent: Agent, to: string, id: string): Promise<boolean> {
+  const job = await agent.job({ to, id }).catch(() => undefined);
+  return job?.listening === true;
+}
 
 /** Whether a direct post with this `reply_to` answers no question. False while that is unknown. */
 async function isFollowUp(agent: Agent, replyTo: string, answered: Message | undefined): Promise<boolean> {

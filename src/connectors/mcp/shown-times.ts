@@ -8,13 +8,14 @@ import type { Shown } from './shown.ts';
 
 type Post = Pick<Shown, 'channel' | 'id' | 'seq'>;
 type Range = { readonly since?: string | undefined; readonly until?: string | undefined };
-type Answer = { posts?: readonly Shown[]; reply?: Shown | undefined; question?: Shown | undefined };
+/** The answer of a tool that shows posts. */
+export type Showing = { posts?: readonly Shown[]; reply?: Shown | undefined; question?: Shown | undefined };
 
 export class ShownTimes {
   readonly #posts = new Recent<Post>();
 
   /** Returns the answer of the tool unchanged. */
-  readonly note = <T extends Answer>(answer: T): T => {
+  readonly note = <T extends Showing>(answer: T): T => {
     for (const post of [...(answer.posts ?? []).toReversed(), answer.reply, answer.question]) {
       if (post?.at) this.#posts.set(post.at, { channel: post.channel, id: post.id, seq: post.seq });
     }

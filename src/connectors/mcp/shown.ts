@@ -5,8 +5,9 @@ import { namesFor } from '../../domain/client/addressed.ts';
 import { directChannel, markOf } from '../../domain/client/direct.ts';
 import { mentionName } from '../../domain/names.ts';
 
-/** Bytes of JSON for the items of an answer. With what surrounds them, it stays within 8,000. */
-const ROOM = 7_500;
+const ANSWER_BYTES = 8_000;
+/** Bytes of JSON for the items of an answer. The rest is for what surrounds them. */
+const ROOM = ANSWER_BYTES - 500;
 export const LONGEST_ID = 200;
 
 export const shownSchema = z.object({
@@ -20,6 +21,7 @@ export const shownSchema = z.object({
   reply_to: z.string().optional().describe('The id of the post that it answers'),
   context_id: z.string().optional(),
   direct: z.boolean().optional().describe('It was sent to you alone, and your reply goes to its sender alone'),
+  sender_waits: z.boolean().optional().describe('Its sender waits for your reply'),
   receipt: z.string().optional().describe('Give it to confirm when you are done with the post'),
   repeated: z.boolean().optional().describe('You may have seen it before'),
   truncated: z.boolean().optional(),
@@ -44,6 +46,8 @@ export const shownTo = ({ member }: Agent, message: Message, seq: number | null)
 });
 
 const sizeOf = (value: unknown): number => Buffer.byteLength(JSON.stringify(value)) + 1;
+
+export const fitsAnswer = (answer: object): boolean => sizeOf(answer) <= ANSWER_BYTES;
 
 /** The share of an answer that the items take. */
 export const shareOf = (items: readonly unknown[]): number =>

@@ -43,6 +43,8 @@ export interface DirectMark {
   readonly reply?: true;
   readonly outcome?: DirectOutcome;
   readonly exitCode?: number;
+  /** It was sent by `ask`, so its sender waits for a reply or an outcome. */
+  readonly asks?: true;
   /** Its sender wants no word of a success. */
   readonly onlyFailures?: true;
   /** On the sender's own channel, in reply to its own post: it has taken back the post with this sequence. */
@@ -51,13 +53,14 @@ export interface DirectMark {
 
 /** The field is the sender's own, and may hold anything. */
 export function markOf({ direct }: Message): DirectMark | undefined {
-  const { uid, reply, outcome, exitCode, onlyFailures, cancelled } = Object(direct);
+  const { uid, reply, outcome, exitCode, asks, onlyFailures, cancelled } = Object(direct);
   if (typeof uid !== 'string') return undefined;
   return {
     uid,
     ...(reply === true && { reply }),
     ...((outcome === 'parked' || outcome === 'no-reply') && { outcome }),
     ...(Number.isSafeInteger(exitCode) && { exitCode }),
+    ...(asks === true && { asks }),
     ...(onlyFailures === true && { onlyFailures }),
     ...(Number.isSafeInteger(cancelled) && { cancelled }),
   };

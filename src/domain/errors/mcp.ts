@@ -27,6 +27,11 @@ export const mcpErrors = defineErrors({
     template: '{count} posts of this channel have the id {id}',
     help: 'Nothing was sent. Give the receipt of the post as reply_to.',
   },
+  'mcp.which-channel': {
+    kind: 'refuse',
+    template: 'a reply to {id} needs its destination: {places}',
+    help: 'Nothing was sent. Call post again with that argument.',
+  },
   'mcp.destination': {
     kind: 'refuse',
     template: 'give either channel or to',

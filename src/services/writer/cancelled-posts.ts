@@ -57,6 +57,11 @@ export class CancelledPosts {
     return this.#final.has(seq) && (this.#final.get(seq) ?? digest) === digest;
   }
 
+  /** Whether `isFinal` can hold for the post with this sequence. */
+  mayBeFinal(seq: number): boolean {
+    return this.#final.has(seq);
+  }
+
   /** The field of the row. The posts up to `floor` will not be routed again. */
   toSave(floor: number): Pick<FloorRow, 'cancelled'> {
     const passed = [...this.#unrouted].filter(([seq]) => seq <= floor);

@@ -33,15 +33,19 @@ export const byChannelSchema = z.object({
 const entryNameSchema = z.strictObject({ key: z.int().min(1), channel: channelSchema, seq: sequenceSchema });
 export type EntryName = z.infer<typeof entryNameSchema>;
 
-/** `other-epoch`: the store was restored or rebuilt since, so the post may be pending under another key. */
-const entryStateSchema = z.enum(['pending', 'absent', 'other-epoch']);
+/**
+ * `cancelled`: it is absent, and this daemon remembers that its sender took it back. `other-epoch`: the store was restored or
+ * rebuilt since, so the post may be pending under another key.
+ */
+const entryStateSchema = z.enum(['pending', 'absent', 'cancelled', 'other-epoch']);
 export type EntryState = z.infer<typeof entryStateSchema>;
 
 export const pendingOps = {
   pendingCount: {
     readsStore: true,
     args: z.strictObject({}),
-    data: owedSchema,
+    /** `nearQuota`: three quarters of the caller's quota are pending. */
+    data: owedSchema.extend({ nearQuota: z.literal(true).optional() }),
   },
   /** A page of the caller's pending posts, oldest first. Nothing is delivered. `keys`: each has a `key` for `confirmPosts`. */
   peekPending: {

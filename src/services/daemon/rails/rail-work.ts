@@ -30,6 +30,7 @@ import { peekAddressed } from '../../reader/queries/peek-addressed.ts';
 import type { PostOutlines } from '../../reader/queries/post-outlines.ts';
 import type { WakingLists } from '../../reader/queries/waking-lists.ts';
 import { allAnswered, answered, Silence } from '../../silence.ts';
+import type { CancelledPosts } from '../../writer/cancelled-posts.ts';
 import { readHistory } from '../history/history.ts';
 import type { HistoryIndex } from '../history/history-index.ts';
 import { readPendingThreads, readThreads } from '../history/thread.ts';
@@ -71,7 +72,8 @@ export type ReaderHandlers = Pick<Handlers, 'reading' | 'reportReader' | 'served
 /** All other operations, so a new one has to be answered by `deliveryHandlers`. */
 type DeliveryHandlers = Omit<Handlers, keyof ProcessHandlers | keyof ReaderHandlers | 'dropEntries' | 'writerFloor'>;
 
-export interface RailPorts extends OwedPorts, ParkingPorts, StatePorts, Omit<AdmissionPorts, 'members'> {
+export interface RailPorts extends OwedPorts, ParkingPorts, StatePorts, Omit<AdmissionPorts, 'members' | 'cancelled'> {
+  readonly cancelled: CancelledPosts;
   readonly outcomes: KeptOutcomes;
   readonly space: string;
   readonly posts: Posts;
@@ -89,6 +91,8 @@ export interface RailPorts extends OwedPorts, ParkingPorts, StatePorts, Omit<Adm
    */
   isDelivering(member: string): boolean;
   invalid(): InvalidPost[];
+  /** The most posts that may be pending for a member. */
+  quota(): number;
   /** How many of these members do not get the post, because they have reached their quota of pending posts. */
   overQuota(seq: number, members: readonly string[], aside: Aside): Promise<number>;
   /**
@@ -276,14 +280,11 @@ export function deliveryHandlers(ports: RailPorts): DeliveryHandlers {
         : { ...recipients, count: Math.max(0, recipients.count - overQuota), overQuota };
     },
 
-    pendingCount: forMember((_, member, _args, aside) =>
-      onceRouted(
-        ports,
-        aside,
-        whileCopying(() => owedTo(ports, member)),
-        isNothingOwed,
-      ),
-    ),
+    pendingCount: forMember(async (_, member, _args, aside) => {
+      const count = whileCopying(() => owedTo(ports, member));
+      const owed = await onceRouted(ports, aside, count, isNothingOwed);
+      return owed.pending >= (3 / 4) * ports.quota() ? { ...owed, nearQuota: true as const } : owed;
+    }),
 
     peekPending: forMember((_, member, { after = 0, limit = HISTORY_DEFAULT, keys = false }, aside) => {
       const read = () => peekPending(ports, member, { after, limit, keys, maxPayload: ports.maxPayload() });

@@ -1,16 +1,21 @@
-/** Tells a member which of the posts that it has fetched are still pending. It reads only their own entries. */
+/** Tells a member which of the posts that it has fetched are still pending. It reads only their own entries, and cancelled jobs. */
+
+import { directChannel } from '../../../domain/client/direct.ts';
 import type { Member } from '../../../domain/names.ts';
 import type { EntryName, EntryState } from '../../../domain/wire/ops/pending.ts';
 import type { ArgsOf, DataOf } from '../../../domain/wire/rail.ts';
-import type { HeldEntry } from '../../ports.ts';
+import type { HeldEntry, Posts } from '../../ports.ts';
 import { answered } from '../../silence.ts';
+import { type CancelledPosts, printOf } from '../../writer/cancelled-posts.ts';
 import { Access } from '../access/access.ts';
 import type { OwedPorts } from './owed-answers.ts';
 import { stillPending } from './peek.ts';
 import { pageOf, readAt } from './read-at.ts';
 
+type Ports = OwedPorts & { readonly posts: Posts; readonly cancelled: Pick<CancelledPosts, 'isFinal' | 'mayBeFinal'> };
+
 export async function checkPosts(
-  ports: OwedPorts,
+  ports: Ports,
   member: Member,
   { posts }: ArgsOf<'checkPosts'>,
 ): Promise<DataOf<'checkPosts'>> {
@@ -24,10 +29,24 @@ export async function checkPosts(
   const pending = await stillPending(ports, member, found);
   const entries = found.flatMap(({ entry }) => entry ?? []);
   const access = answered(await Access.read(ports.rows, member, entries));
+  const cancelled = await cancelledAmong(ports, member, posts);
   const stateOf = ({ key, channel, seq }: EntryName): EntryState => {
     const entry = found.find((held) => held.seq === key)?.entry;
     const isThere = entry?.channel === channel && entry.seq === seq && pending.has(key);
-    return isThere && !access.mustTakeBack(entry) ? 'pending' : 'absent';
+    if (isThere && !access.mustTakeBack(entry)) return 'pending';
+    return channel === directChannel(member.actor) && cancelled.has(seq) ? 'cancelled' : 'absent';
   };
   return { states: posts.map(stateOf) };
+}
+
+/** The history has to show that a post was for this member, or anybody could learn which jobs of others were cancelled. */
+async function cancelledAmong(ports: Ports, member: Member, posts: readonly EntryName[]): Promise<Set<number>> {
+  const channel = directChannel(member.actor);
+  const cancelled = new Set<number>();
+  await readAt(
+    posts.filter((post) => post.channel === channel && ports.cancelled.mayBeFinal(post.seq)).map(({ seq }) => seq),
+    async (range) => pageOf(answered(await ports.posts.page({ channel, ...range })).posts),
+    (post) => ports.cancelled.isFinal(printOf(post)) && cancelled.add(post.seq),
+  );
+  return cancelled;
 }
