@@ -83,3 +83,21 @@ it('a new daemon tells a listener that an earlier post is taken, until the serve
   time.ms += 1;
   expect(await states()).toEqual(['free', 'free']);
 });
+
+it('a restored post has a new name, so that a listener announces it again', async () => {
+  const { clock, reports } = start();
+  const waking = {
+    newest: async () => ({ entries: [{ seq: 1, storedAt: 1, entry: { seq: 1 } }], delivered: new Map() }),
+  };
+  const access = vi.spyOn(Access, 'read').mockResolvedValue({ kind: 'read', release: (held) => held });
+  onTestFinished(() => access.mockRestore());
+  const nameIn = async (epoch: number) => {
+    const { list } = await listWaking(
+      { clock, reports, waking, maxPayload: () => 2 ** 20, epoch: () => epoch },
+      member,
+    );
+    return list.posts[0].name;
+  };
+  expect(await nameIn(0)).toBe(await nameIn(0));
+  expect(await nameIn(2 ** 50)).not.toBe(await nameIn(0));
+});

@@ -3,7 +3,7 @@ import { globSync, readFileSync } from 'node:fs';
 import { DatabaseSync } from 'node:sqlite';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { parseLimits } from '../../../src/domain/provider/limits.ts';
-import { acknowledging } from '../../../src/provider/engine/acks.ts';
+import { acknowledging, ackOutcome } from '../../../src/provider/engine/acks.ts';
 import { duePage } from '../../../src/provider/engine/deliveries.ts';
 import { type Engine, randomId } from '../../../src/provider/engine/engine.ts';
 import { addWorkspace, hashToken } from '../../../src/provider/engine/keys.ts';
@@ -138,6 +138,53 @@ it('only an agent’s own node can report a delivery as undeliverable, once; its
   await retained();
   expect(column("SELECT data ->> 'text' FROM messages")).toEqual(['unread']);
 });
+
+/** Two agents with three posts each, of which the first was sent. */
+async function acking() {
+  await addAgents(2);
+  for (const text of ['sent', 'queued', 'queued too']) await post(text);
+  database.exec("UPDATE deliveries SET status = 'delivered' WHERE seq = 1");
+  const [id, otherId] = column('SELECT id FROM agents ORDER BY name');
+  const ack = async (given: object[], where = {}) => {
+    const acks = given.map((each) => ({ agent: 'a0', written: 0, writtenTo: null, ...each }));
+    const at = { workspace: workspace.id, node: 'n1', provider: 'broker', ...where };
+    return ackOutcome(acks, await engine.storage.batch(acknowledging(engine, at, acks)));
+  };
+  const statuses = (agent = id) => column(`SELECT status FROM deliveries WHERE agent_id = '${agent}' ORDER BY seq`);
+  return { id, otherId, ack, statuses };
+}
+const UNTOUCHED = ['delivered', 'queued', 'queued'];
+
+it('an ack does not count for a post that was never sent to that agent', async () => {
+  const { id, otherId, ack, statuses } = await acking();
+  database.exec(`UPDATE deliveries SET status = 'delivered' WHERE agent_id = '${otherId}'`);
+  for (const written of [{}, { written: 1, writtenTo: id }, { written: 3, writtenTo: otherId }]) {
+    expect(await ack([{ upTo: 2, ...written }])).toEqual({
+      cursors: [{ agent: id, cursor: 0 }],
+      beyond: [{ agent: 'a0', upTo: 2, cursor: 0 }],
+      unknown: [],
+    });
+  }
+  expect(statuses()).toEqual(UNTOUCHED);
+});
+
+it('the highest valid ack counts, also for a post that was written and is not marked yet, and none moves the cursor back', async () => {
+  const { id, otherId, ack, statuses } = await acking();
+  const written = { written: 2, writtenTo: id };
+  const outcome = await ack([1, 2, 3].map((upTo) => ({ upTo, ...written })));
+  expect(outcome.beyond).toEqual([{ agent: 'a0', upTo: 3, cursor: 2 }]);
+  expect(await ack([{ upTo: 1 }, { upTo: 2 }])).toMatchObject({ cursors: [{ agent: id, cursor: 2 }], beyond: [] });
+  expect([statuses(), statuses(otherId)]).toEqual([['acked', 'acked', 'queued'], UNTOUCHED]);
+});
+
+it.each([{ provider: 'other' }, { node: 'n2' }, { workspace: 'other' }])(
+  'an ack from %j does not count for the agent of another provider',
+  async (where) => {
+    const { ack, statuses } = await acking();
+    expect(await ack([{ upTo: 1 }], where)).toEqual({ cursors: [], beyond: [], unknown: ['a0'] });
+    expect(statuses()).toEqual(UNTOUCHED);
+  },
+);
 
 it('the migrations need no parser on D1: cut at every semicolon, they make the same schema', () => {
   const schema = "SELECT name FROM sqlite_master WHERE tbl_name <> 'schema_migrations' ORDER BY name";
