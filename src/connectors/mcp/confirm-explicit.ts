@@ -91,10 +91,11 @@ export class ConfirmExplicit implements Keeper {
 
   async take(agent: Agent, options: TakeOptions & { waitMs: number; signal: AbortSignal }): Promise<Item[]> {
     if (this.#holder !== undefined && !isSameMember(this.#holder.agent.member, agent.member)) await this.close();
-    const overdue = AbortSignal.timeout(Math.ceil(options.waitMs) + OVERDUE_MS);
     this.#isTaking = true;
     try {
       this.#holder ??= await connect(this.#withAgent).then((made) => ({ ...made, read: made.agent.openRead() }));
+      // Connecting does not count, because it waits for a daemon that hangs.
+      const overdue = AbortSignal.timeout(Math.ceil(options.waitMs) + OVERDUE_MS);
       const signal = AbortSignal.any([options.signal, overdue]);
       const posts = await takeWanted(
         options.waitMs,
