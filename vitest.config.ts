@@ -62,6 +62,8 @@ export default defineConfig({
     globalSetup: ['test/support/home.ts'],
     // Also on two cores: most of a test's time is waiting for a process or for the disk.
     maxWorkers: 5,
+    // Counts only what runs in the tests' own processes, not in a `cotal` that they start. So there is no threshold.
+    coverage: { provider: 'v8', include: ['src/**/*.ts'], reporter: ['text-summary', 'html'] },
     projects,
   },
 });

@@ -1,10 +1,11 @@
 // Runs a command of this project from a fresh clone, with nothing prepared.
 //
 //   node scripts/bootstrap.mjs [--tools] <command> [arguments…]
+//   node scripts/bootstrap.mjs --installed          after a plain "npm ci": takes that as the installation
 //
 // This is plain JavaScript without dependencies, because it runs before any are installed, with the system's node.
 //   1. installs what running needs, if it is missing or older than the lockfile;
-//   2. with --tools, or if they were there before, adds the tools for tests and scripts (tools/package.json);
+//   2. puts back the development tools that were there before; with --tools, adds all of them (also tools/package.json);
 //   3. runs the command with the project's own node first on PATH, forwards every signal, and exits like the command.
 import { spawn, spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
@@ -15,6 +16,7 @@ import { fileURLToPath } from 'node:url';
 
 /** The oldest major version of Node.js that runs the source. */
 const SOURCE_NODE = 24;
+const isOldNode = Number.parseInt(process.versions.node, 10) < SOURCE_NODE;
 
 const root = fileURLToPath(new URL('..', import.meta.url));
 const modules = join(root, 'node_modules');
@@ -28,9 +30,14 @@ const fingerprint = () =>
     .update(readFileSync(join(root, 'package-lock.json')))
     .digest('hex');
 const installed = (stamp) => existsSync(stamp) && readFileSync(stamp, 'utf8') === fingerprint();
+const has = (program) => existsSync(join(modules, '.bin', program));
 
 function npm(args, env) {
-  const run = spawnSync('npm', args, { cwd: root, env, stdio: ['ignore', 2, 2] });
+  const quiet = ['--no-audit', '--no-fund', '--loglevel=error'];
+  // The variable tells scripts/prepare.mjs that this script finishes the installation.
+  const marked = { ...env, PLANE3_BOOTSTRAP: '1' };
+  // The summary on stdout would count the leftovers of the install script of `node` as removed packages.
+  const run = spawnSync('npm', [...args, ...quiet], { cwd: root, env: marked, stdio: ['ignore', 'ignore', 2] });
   if (run.status === 0) return;
   process.stderr.write(
     `✗ plane3: "npm ${args.join(' ')}" failed (${run.error?.message ?? `exit ${run.status ?? run.signal}`}).\n` +
@@ -104,7 +111,9 @@ function ensureNodeStarts() {
   if (!existsSync(own) || spawnSync(own, ['--version']).status === 0) return;
   const cause =
     'the Node.js that npm has installed cannot start on this system (on Linux it needs glibc, which Alpine lacks)';
-  if (Number.parseInt(process.versions.node, 10) < SOURCE_NODE || !process.features.typescript) {
+  // Left there, it would also keep npm's scripts from starting this one.
+  rmSync(own);
+  if (isOldNode || !process.features.typescript) {
     process.stderr.write(
       `✗ plane3: ${cause}, and the system's ${process.version} cannot run the source.\n` +
         `  Install Node.js ${SOURCE_NODE} or later with its support of TypeScript, or install plane3 as a package: npm install git+URL\n`,
@@ -112,30 +121,54 @@ function ensureNodeStarts() {
     process.exit(1);
   }
   say(`${cause}; using ${process.execPath}`);
-  rmSync(own);
   symlinkSync(process.execPath, own);
 }
 
-function install(stamp, what, args, env) {
-  if (installed(stamp)) return;
-  say(`installing ${what} …`);
-  npm([...args, '--workspaces', '--include-workspace-root', '--no-audit', '--no-fund', '--loglevel=error'], env);
-  ensureNodeStarts();
+function markInstalled(stamp) {
   // npm does not sync to disk. Without this, the stamp could survive a power cut that left installed files empty.
   if (spawnSync('sync', ['-f', modules]).status !== 0) spawnSync('sync');
   writeFileSync(stamp, fingerprint());
 }
 
+function install(stamp, what, args, env) {
+  if (installed(stamp)) return;
+  say(`installing ${what} …`);
+  npm([...args, '--workspaces', '--include-workspace-root'], env);
+  ensureNodeStarts();
+  markInstalled(stamp);
+}
+
+// Unlike `ci`, `install` leaves the files of a running mesh alone. It has to run on the project's node: on an old one,
+// npm skips optional packages that ask for a newer one, such as Vite's native bundler and a relay broker.
+const ADD_DEVELOPMENT = ['install', '--no-save', '--include=dev'];
+
+function addRootTools() {
+  npm(ADD_DEVELOPMENT, ownNodeFirst);
+  ensureNodeStarts();
+}
+
+function adoptInstallation() {
+  if (!has('node')) return;
+  ensureNodeStarts();
+  if (isOldNode && has('vitest')) addRootTools();
+  markInstalled(stamps.running);
+}
+
 const asksForTools = process.argv[2] === '--tools';
 const [command, ...args] = process.argv.slice(asksForTools ? 3 : 2);
 
+if (command === '--installed') {
+  withInstallLock(adoptInstallation);
+  process.exit(0);
+}
+
 if (!installed(stamps.running) || (asksForTools && !installed(stamps.tools))) {
   withInstallLock(() => {
-    const wantsTools = asksForTools || existsSync(stamps.tools);
+    const wantsTools = asksForTools || existsSync(stamps.tools) || has('wrangler');
+    const hadRootTools = has('vitest');
     install(stamps.running, 'dependencies', ['ci', '--omit=dev'], process.env);
-    // Unlike `ci`, `install` leaves the files of a running mesh alone. On an old node, npm would skip a relay broker.
-    if (wantsTools)
-      install(stamps.tools, 'the development tools', ['install', '--no-save', '--include=dev'], ownNodeFirst);
+    if (wantsTools) install(stamps.tools, 'the development tools', ADD_DEVELOPMENT, ownNodeFirst);
+    else if (hadRootTools && !has('vitest')) addRootTools();
   });
 }
 

@@ -1,5 +1,6 @@
 // Builds `dist/`: what an installed package runs. Node.js runs no TypeScript below `node_modules`.
-// This is plain JavaScript, so that an install from git needs no other node than the user's.
+// This is plain JavaScript, so that an install from git needs no other node than the user's. It does not
+// look for one on PATH, where npm puts the pinned Node.js first, also on a system that cannot start it.
 import { execFileSync } from 'node:child_process';
 import { cpSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { resolve } from 'node:path';
@@ -10,7 +11,8 @@ const remove = (folder) => rmSync(folder, { recursive: true, force: true });
 
 remove('dist');
 // Each further checker would infer the types of the same machines again.
-execFileSync('tsc', ['-p', 'tsconfig.build.json', '--checkers', '1'], { stdio: 'inherit' });
+const tsc = ['node_modules/typescript/bin/tsc', '-p', 'tsconfig.build.json', '--checkers', '1'];
+execFileSync(process.execPath, tsc, { stdio: 'inherit' });
 for (const path of [
   'provider/migrations',
   'inspector/page',

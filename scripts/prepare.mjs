@@ -1,18 +1,25 @@
 // npm's `prepare` step: builds the package when it is packed or installed from git. npm also runs this step for
 // `npm ci` and `npm install` in a checkout, which runs from its source and needs no build.
-import { execFileSync } from 'node:child_process';
+//
+// npm puts the pinned Node.js first on PATH, also where it cannot start. So all of this runs on the node that runs npm.
+import { execFileSync, spawnSync } from 'node:child_process';
 import { existsSync, realpathSync } from 'node:fs';
-import { delimiter, resolve } from 'node:path';
 
 const { npm_command: command, npm_config_local_prefix: project } = process.env;
 const isCheckout = project !== undefined && existsSync(project) && realpathSync(project) === process.cwd();
+const isPlainInstall =
+  ['ci', 'install'].includes(command) &&
+  !['PLANE3_BOOTSTRAP', 'npm_config_dry_run', 'npm_config_package_lock_only'].some((name) => process.env[name]);
+
+// These options of the calling npm would keep ours from installing here.
+const inherited = /^(npm_config_(dry_run|global|location|prefix|omit)|NODE_ENV)$/i;
+const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !inherited.test(name)));
+const options = { env, stdio: ['ignore', 2, 2] };
 
 if (!isCheckout || ['pack', 'publish'].includes(command)) {
-  // These options of the calling npm would keep ours from installing the compiler here.
-  const inherited = /^(npm_config_(dry_run|global|location|prefix|omit)|NODE_ENV)$/i;
-  const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !inherited.test(name)));
-  env.PATH = [resolve('node_modules/.bin'), env.PATH].join(delimiter);
-  const run = (program, ...args) => execFileSync(program, args, { env, stdio: ['ignore', 2, 2] });
-  if (!existsSync('node_modules/.bin/tsc')) run('npm', 'install', '--no-save', '--ignore-scripts');
-  run('node', 'scripts/build.mjs');
+  if (!existsSync('node_modules/.bin/tsc')) execFileSync('npm', ['install', '--no-save', '--ignore-scripts'], options);
+  execFileSync(process.execPath, ['scripts/build.mjs'], options);
+} else if (isPlainInstall) {
+  // Its failure is not one of the install: an install from git also passes here, on systems that cannot run the source.
+  spawnSync(process.execPath, ['scripts/bootstrap.mjs', '--installed'], options);
 }

@@ -14,6 +14,7 @@ import { addAgent, openWorkstation } from '../../src/manager/embed.ts';
 import { RELEASES, samplePath } from '../released/samples.ts';
 import { CHROMIUM_MS, openChromium } from '../support/chromium.ts';
 import { withoutSourceTree } from '../support/examples.ts';
+import { commitWorkingTree, findNode, pathOfUser } from '../support/installs.ts';
 import { deployAndCrash } from '../support/service.ts';
 import { install, STAND_IN, startLine } from '../support/sessions.ts';
 import { until } from '../support/until.ts';
@@ -41,41 +42,18 @@ let node: string;
 let hostedNode: string;
 let ws: Workstation;
 
-/** The node of that version on PATH, or else one that npm keeps in its cache. */
-function findNode(release: string): string {
-  const isIt = (file: string) =>
-    spawnSync(file, ['--version'], { encoding: 'utf8' }).stdout?.startsWith(`v${release}.`);
-  const onPath = (process.env.PATH ?? '').split(delimiter).map((path) => join(path, 'node'));
-  const wanted = `node-${process.platform}-${process.arch}@${release}`;
-  return (
-    onPath.find(isIt) ??
-    execFileSync('npm', ['exec', '--yes', `--package=${wanted}`, '--', 'node', '-p', 'process.execPath'], {
-      cwd: folder,
-      encoding: 'utf8',
-    }).trim()
-  );
-}
-
 beforeAll(() => {
   node = findNode(oldest);
   hostedNode = findNode('22.13');
-  // A repository with the working tree as it is now.
-  const repository = join(folder, 'plane3.git');
-  const git = (...words: string[]) =>
-    execFileSync('git', ['--git-dir', repository, ...words], { cwd: home, stdio: 'pipe' });
-  git('init', '--bare');
-  git('config', 'core.compression', '0');
-  git('--work-tree', home, 'add', '--all');
-  git('--work-tree', home, '-c', 'user.name=test', '-c', 'user.email=test@localhost', 'commit', '-nm', 'test');
+  const repository = commitWorkingTree(folder);
   writeFileSync(join(folder, 'package.json'), '{}');
-  const path = (process.env.PATH ?? '').split(delimiter).filter((each) => !each.startsWith(home));
   execFileSync(
     'npm',
     ['install', '--prefer-offline', '--no-audit', `git+file://${repository}`, `xstate@${NEWER_XSTATE}`, ...TRACING],
     {
       cwd: folder,
       // At Go's default, tsc spends a third of its time collecting garbage.
-      env: { ...process.env, GOGC: '400', PATH: [dirname(node), ...path].join(delimiter) },
+      env: { ...process.env, GOGC: '400', PATH: pathOfUser(node) },
       stdio: 'pipe',
     },
   );

@@ -121,6 +121,22 @@ it('the tools are added when asked for, without removing what runs, and are kept
   expect(readFileSync(installations, 'utf8')).toBe('ci --omit=dev\ninstall --no-save\n'.repeat(2));
 });
 
+it('after a plain npm ci, bin/cotal installs nothing, and puts the test tools back after a git pull', async () => {
+  const cotal = checkout();
+  const [installations, vitest] = [join(folder, 'installations'), join(root, 'node_modules/.bin/vitest')];
+  const npm = `echo "$1" >> ${installations}; if [ "$1" = ci ]; then rm ${vitest}; else touch ${vitest}; fi`;
+  const run = (...command: string[]) => once(bootstrap(npm, command), 'exit');
+  writeFileSync(vitest, '');
+
+  await run(process.execPath, join(root, 'scripts', 'bootstrap.mjs'), '--installed');
+  expect(await run(cotal, 'up')).toEqual([0, null]);
+  expect(existsSync(installations)).toBe(false);
+  writeFileSync(join(root, 'package-lock.json'), '{ "pulled": true }');
+  expect(await run(cotal, 'up')).toEqual([0, null]);
+  expect(readFileSync(installations, 'utf8')).toBe('ci\ninstall\n');
+  expect(existsSync(vitest)).toBe(true);
+});
+
 it('bin/cotal still runs after a git pull when the checkout is read-only', async () => {
   const cotal = checkout();
   expect(await once(bootstrap('', [cotal]), 'exit')).toEqual([0, null]);

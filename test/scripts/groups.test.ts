@@ -47,6 +47,13 @@ it('npm test opens the workspace of the last release', () => {
   expect(files.filter((file) => groupOf.get(file)?.long !== true)).not.toEqual([]);
 });
 
+it('npm test checks all that npm run lint and npm run typecheck do', () => {
+  const { lint, typecheck } = JSON.parse(readFileSync('package.json', 'utf8')).scripts;
+  const lines = groups.flatMap(({ long, commands = [] }) => (long ? [] : commands));
+  const isRun = (command: string) => lines.some((line) => `${line} `.includes(`${command} `));
+  expect([lint, typecheck].flatMap((script) => script.split(' && ')).filter((each) => !isRun(each))).toEqual([]);
+});
+
 it('docs/reference/tests.md lists every test group', () => {
   const page = readFileSync('docs/reference/tests.md', 'utf8');
   expect(groups.map(({ name }) => name).filter((name) => !page.includes(`| \`${name}\``))).toEqual([]);

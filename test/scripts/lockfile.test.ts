@@ -4,6 +4,8 @@ import { expect, it } from 'vitest';
 
 interface Locked {
   readonly link?: boolean;
+  readonly dev?: boolean;
+  readonly resolved?: string;
   readonly integrity?: string;
   readonly hasInstallScript?: boolean;
 }
@@ -22,4 +24,16 @@ it('every dependency is locked by a checksum', () => {
 it('the dependencies that have install scripts are the same as those listed under allowScripts in package.json', () => {
   const running = installed.filter(([, { hasInstallScript }]) => hasInstallScript === true);
   expect(running.map(([path]) => nameOf(path)).sort()).toEqual(Object.keys(allowScripts).sort());
+});
+
+it('the lockfile names no registry', () => {
+  expect(installed.filter(([, { resolved }]) => resolved !== undefined)).toEqual([]);
+});
+
+it('of the development tools, npm start installs only node and esbuild, in the versions that npm ci installs', () => {
+  const [root, tools] = [read('package.json'), read('tools/package.json')];
+  const names = Object.keys({ ...root.devDependencies, ...tools.devDependencies });
+  const kept = installed.filter(([path, { dev }]) => !dev && names.includes(path.replace('node_modules/', '')));
+  expect(kept.map(([path]) => nameOf(path))).toEqual(['esbuild', 'node']);
+  expect(root.devDependencies).toMatchObject(tools.dependencies);
 });

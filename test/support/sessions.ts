@@ -6,6 +6,7 @@ import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { onTestFinished } from 'vitest';
 import { COTAL } from './cli.ts';
+import { requireTool } from './tools.ts';
 import { until } from './until.ts';
 import type { Workstation } from './workstation.ts';
 
@@ -13,6 +14,7 @@ export const STAND_IN = `exec "${process.execPath}" "${fileURLToPath(new URL('st
 
 /** Makes lines of shell the application of this name. */
 export function install(ws: Workstation, name: string, lines: string): void {
+  if (lines.includes(STAND_IN)) requireTool('@modelcontextprotocol/client');
   mkdirSync(join(ws.folder, 'bin'), { recursive: true });
   writeFileSync(join(ws.folder, 'bin', name), `#!/bin/sh\n${lines}\n`, { mode: 0o755 });
 }

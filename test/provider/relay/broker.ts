@@ -8,11 +8,14 @@ import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'no
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { requireTool } from '../../support/tools.ts';
 import { until } from '../../support/until.ts';
 import { requested } from '../support/requested.ts';
 
 const packages = { '12.4.1': 'relay-broker-current', '9.1.6': 'relay-broker-legacy' } as const;
 export type Version = keyof typeof packages;
+
+requireTool('relay-brokers');
 
 const API_KEY = 'br_test';
 const PATIENCE_MS = 90_000;
