@@ -3,13 +3,14 @@ import { expect, it, vi } from 'vitest';
 import { numbers } from '../../../src/domain/daemon/numbers.ts';
 import { memberKey } from '../../../src/domain/names.ts';
 import { isWorthPurge, purgeBatch } from '../../../src/domain/reader/purge-cost.ts';
+import { chatSubject } from '../../../src/domain/wire/subjects.ts';
 import { pendingByChannel } from '../../../src/services/reader/queries/channel-backlogs.ts';
 import { owedTo } from '../../../src/services/reader/queries/owed-answers.ts';
 import { peekPending } from '../../../src/services/reader/queries/peek.ts';
 import { DeepBacklog } from '../../../src/services/reader/removal/deep-backlog.ts';
 import { Admission } from '../../../src/services/writer/admission.ts';
 import { SPACE } from '../../support/period.ts';
-import { ann, bob, cyd, range, startReader } from '../../support/reader.ts';
+import { ann, bob, cyd, range, startReader, turn } from '../../support/reader.ts';
 
 const WINDOW = 4;
 /** Bob is absent with 4,100 entries. A purge then pays from 10 entries on, and its batch is 20. */
@@ -125,16 +126,16 @@ it('the next daemon removes waiting entries, and hands none of them off again', 
 });
 
 it.each(['refuse', 'loseAnswer', 'silent'])(
-  'after a purge that fails (%s), each post is handed off once',
+  'after a purge that fails (%s), each post is handed off once, and none stays in the quota',
   async (fault) => {
-    const { faults, read, goOn, entries, handed } = await deep();
+    const { serving, faults, read, goOn, entries, handed } = await deep();
     if (fault === 'refuse') faults.refuse('entries.purge', '10110', 1);
     else faults[fault]('entries.purge', 1);
     await read(BATCH);
     await goOn(numbers.giveUpSpacingMs);
     await read(60 - BATCH);
     await goOn(numbers.laneRestMs);
-    expect([entries(), handed()]).toEqual([[], range(1, 60)]);
+    expect([entries(), handed(), serving.reader.owed.of(memberKey(ann))]).toEqual([[], range(1, 60), 0]);
   },
 );
 
@@ -179,6 +180,31 @@ it('a count of pending posts reads none of the waiting entries', async () => {
   await owedTo(ports, ann);
   await pendingByChannel(ports, ann);
   expect(searched()).toBeLessThanOrEqual(WINDOW);
+});
+
+it('a sender that uses many channels does not make a count by channel ask for each', async () => {
+  const { store, run, read, ports } = await deep();
+  for (const post of range(61, 100)) await store(post, { channel: `spray.${post}` });
+  await run().then(() => read(6));
+  const pages = vi.spyOn(ports.entries, 'page');
+  const { channels } = await pendingByChannel(ports, ann);
+  expect([channels.length, channels[0]]).toEqual([41, { channel: 'ops', pending: 54 }]);
+  expect(pages.mock.calls.length).toBeLessThanOrEqual(WINDOW);
+});
+
+it("waiting entries do not count for the quota while their member's state is recovered again", async () => {
+  const { serving, read, recover, writeRow, broker, post } = await deep({ quota: 49 });
+  const { fanout, ports } = serving;
+  await read(12);
+  vi.spyOn(ports.copies, 'barrier').mockReturnValue(new Promise(() => {}));
+  void recover();
+  writeRow('ops');
+  await turn();
+  await fanout.open();
+  const heard = new Promise((resolve) => fanout.subscribe({ waiting: resolve, lost: () => {} }));
+  broker.chat.publish({ subject: chatSubject(SPACE, 'local.sender', 'ops'), data: post('local.sender', 'ops', 'x') });
+  await heard;
+  expect(await fanout.route()).toMatchObject({ posts: 1, entries: 1 });
 });
 
 it('the survey leaves a member alone whose entries all wait', async () => {

@@ -11,12 +11,18 @@ import { firstThatFit } from './page-filler.ts';
 
 type Ports = OwedPorts & { readonly posts: Posts; maxPayload(): number };
 
-export async function pendingByChannel(ports: Ports, member: Member): Promise<DataOf<'pendingByChannel'>> {
-  const after = waitingToOf(ports, member);
+export function pendingByChannel(ports: Ports, member: Member): Promise<DataOf<'pendingByChannel'>> {
+  return countByChannel(ports, member, waitingToOf(ports, member));
+}
+
+/** @param after The member has no pending entry up to this sequence. */
+async function countByChannel(ports: Ports, member: Member, after: number): Promise<DataOf<'pendingByChannel'>> {
   const [confirmed, { channels: stored = new Map<string, number>() }] = await allAnswered([
     confirmedEntries(ports, member, after),
     ports.entries.counts({ member }),
   ]);
+  // Counting behind the waiting entries takes a request for each channel, and senders choose how many channels there are.
+  if (after > 0 && stored.size > ports.window) return countByChannel(ports, member, 0);
   const counts = after === 0 ? stored : await countBehind(ports.entries, { member, channels: stored.keys(), after });
   const lastSeq = answered(await ports.posts.frontier()).seq;
   const stale = groupedBy(confirmed, ({ entry }) => entry?.channel);

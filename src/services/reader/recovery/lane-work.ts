@@ -68,6 +68,9 @@ export async function recover(ports: LanePorts, state: MemberState) {
     Math.min(backlog.scannedTo, firstWaiting - 1),
   );
   const isListProven = backlog.isListProven && plan.waiting.length === 0;
+  // A removal whose answer was lost has not lowered the writer's count.
+  const removed = state.lastSettled.all.filter((seq) => seq <= mark.handedTo && !posts.has(seq));
+  ports.owed.add(key, -removed.length, removed);
   state.recovered({ position, copies, settled: plan.settled, hasMore, isListProven });
   const isRefused = all.some((copy) => access.mustTakeBack(postRefOf(copy)));
   if (isRefused || all.length < backlog.copies.length) state.reviewAsked();
