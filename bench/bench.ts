@@ -9,6 +9,7 @@
  * - `--checkout DIR` measures another checkout, such as an earlier release, if the benchmark can. Nothing is saved then.
  *
  * Complete measurements are saved in `bench/results/<what>.json`. A quick or shortened run is saved only with `--keep`.
+ * A part that is `savedApart` and measured alone is saved in `<what>-<part>.json`.
  */
 import { existsSync, readdirSync } from 'node:fs';
 import { join, resolve } from 'node:path';
@@ -40,6 +41,8 @@ export interface Asked {
 export interface Bench {
   /** Names of the parts that can be requested. */
   readonly parts?: readonly string[];
+  /** Parts that have a file of their own if they are measured alone. Any other replaces the saved parts of an earlier commit. */
+  readonly savedApart?: readonly string[];
   /** Minutes of a complete measurement; a shorter run is only a try. Undefined if the benchmark has no length. */
   readonly minutes?: number;
   /** Whether it can measure another checkout. */
@@ -111,11 +114,13 @@ const figures = await bench.run({
 bar.end();
 const isTry = values.quick || (minutes !== undefined && minutes < (bench.minutes ?? 0));
 if (values.checkout === undefined && (!isTry || values.keep)) {
-  const words = ['npm run -s bench --', what, '--json'];
+  const apart = bench.savedApart?.find((part) => part === values.part.join());
+  const words = ['npm run -s bench --', what, ...(apart ? ['--part', apart] : []), '--json'];
   if (minutes !== undefined) words.push('--minutes', String(minutes));
   if (values.quick) words.push('--quick');
   if (isTry) words.push('--keep');
-  const kept = record(what, { command: words.join(' '), commit, on, figures, kept: values.part.length > 0 });
+  const name = apart ? `${what}-${apart}` : what;
+  const kept = record(name, { command: words.join(' '), commit, on, figures, kept: values.part.length > 0 });
   process.stderr.write(`kept: ${kept}\n`);
 }
 if (values.json) process.stdout.write(`${JSON.stringify(figures)}\n`);

@@ -17,6 +17,7 @@ const PARTS = ['members', 'spaces', 'backlog', 'deep', 'lives'] as const;
 
 export const bench: Bench = {
   parts: PARTS,
+  savedApart: ['deep', 'lives'],
   takesCheckout: true,
   async run({ quick, parts, checkout, say, at }) {
     const wanted = PARTS.filter((part) => parts.length === 0 || parts.includes(part));
