@@ -9,6 +9,7 @@ import { type Agent, connectAgent } from '../../src/client/client.ts';
 import { numbers } from '../../src/domain/daemon/numbers.ts';
 import { standingConsumers, streamLayouts } from '../../src/domain/wire/layout.ts';
 import { factsOf } from '../../src/launcher/doctor/facts.ts';
+import { keepLosses, readLosses } from '../../src/launcher/rebuild/losses.ts';
 import { stopOf } from '../../src/launcher/stopper.ts';
 import { createUp } from '../../src/launcher/up.ts';
 import { spaceKeys } from '../../src/services/local/auth-store.ts';
@@ -249,6 +250,8 @@ it('cotal up calls nothing lost for good if streams have lost only their meta.in
   await stopMesh();
   const files = globSync(ws.file('broker/store/jetstream/*/streams/*/meta.inf'));
   for (const file of files) writeFileSync(file, '');
+  // An earlier `up` has recorded one of these losses, and has failed before it created the stream.
+  keepLosses(place, { ...readLosses(place), rebuilding: { parts: ['stream CHAT_main'], at: Date.now() } });
   const [warning, ...losses] = await up();
   expect(warning).toContain('stream CHAT_main');
   expect(losses).toEqual([]);

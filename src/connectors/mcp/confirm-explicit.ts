@@ -25,7 +25,16 @@ import { type Connection, connect, type WithAgent } from '../connection.ts';
 import { endedAmong, statesOf } from './held-check.ts';
 import { type Change, type Claim, changed, entryOf, type HeldPost, isOpen, type OpenPost } from './held-post.ts';
 import { HoldReports } from './hold-reports.ts';
-import { type Item, type ItemOf, type Keeper, RECENT_MAX, receiptOf, repeatOf, takeWanted } from './keeper.ts';
+import {
+  type Checked,
+  type Item,
+  type ItemOf,
+  type Keeper,
+  RECENT_MAX,
+  receiptOf,
+  repeatOf,
+  takeWanted,
+} from './keeper.ts';
 
 /** How much longer than its wait a take may last. After that, its connection is not coming back. */
 const OVERDUE_MS = 8_000;
@@ -194,13 +203,15 @@ export class ConfirmExplicit implements Keeper {
     for (const post of this.#open) if (receipts.includes(post.item.receipt)) this.#end(post);
   }
 
-  async withdrawEnded(agent: Agent): Promise<void> {
+  async withdrawEnded(agent: Agent): Promise<Checked> {
     const ended = await endedAmong(agent, this.#open);
-    if (ended.length === 0) return;
+    if (ended === undefined) return 'unanswered';
+    if (ended.length === 0) return 'checked';
     for (const { post, isCancelled } of ended) this.#end(post, isCancelled ? 'post.cancelled' : 'post.ended');
     // A restore makes a post pending again, and the daemon would hide it while this server reports a hold.
     await this.reports.report(agent);
     await this.#closeIfIdle();
+    return 'checked';
   }
 
   /**

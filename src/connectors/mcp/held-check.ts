@@ -22,14 +22,14 @@ export async function statesOf(agent: Agent, posts: readonly HeldPost[]): Promis
 
 /**
  * The posts that are certainly no longer pending as they were fetched: confirmed elsewhere, cancelled, purged, withdrawn,
- * orphaned, or fetched before a restore.
+ * orphaned, or fetched before a restore. Undefined if the daemon does not say.
  */
 export async function endedAmong(
   agent: Agent,
   posts: readonly OpenPost[],
-): Promise<{ post: OpenPost; isCancelled: boolean }[]> {
+): Promise<{ post: OpenPost; isCancelled: boolean }[] | undefined> {
   const states = await statesOf(agent, posts).catch(() => undefined);
-  if (states === undefined) return [];
+  if (states === undefined) return undefined;
   const hasEnded = async ({ item, claim }: OpenPost): Promise<boolean> => {
     const state = states.get(item.receipt);
     if (state !== undefined && state !== 'pending') return true;

@@ -3,7 +3,7 @@ import { z } from 'zod';
 import type { Agent, Message } from '../../client/client.ts';
 import { coveredByAny, isSameMember } from '../../domain/names.ts';
 import { heldNotice, isAllHeld, WINDOW } from '../warnings/held-notice.ts';
-import { type Item, type Keeper, receiptOf } from './keeper.ts';
+import { type Checked, type Item, type Keeper, receiptOf } from './keeper.ts';
 import { fitting, mostThatFit, type Shown, shareOf, shownSchema } from './shown.ts';
 
 export const MAX_POSTS = 20;
@@ -35,6 +35,8 @@ export interface Asked {
   /** Until when to wait for a post, by `performance.now()`. */
   readonly until: number;
   readonly signal: AbortSignal;
+  /** A daemon that hangs would cost each further request a timeout, and applications end a call after a minute. */
+  readonly checked: Checked;
   /** A post as an answer would show it. */
   pageOf(message: Message, seq: number): Shown;
 }
@@ -52,10 +54,11 @@ export async function takeAnswer(
   asked: Asked,
 ): Promise<{ items: Item[]; answer: Answer }> {
   const { limit, until, signal } = asked;
+  const mayAsk = asked.checked === 'checked';
   const [known, delivered = 0, next] = await Promise.all([
-    pendingOf(agent),
+    mayAsk ? pendingOf(agent) : null,
     agent.deliveredCount(),
-    lookAhead(agent, keeper, asked),
+    mayAsk ? lookAhead(agent, keeper, asked) : undefined,
   ]);
   const due = keeper.due;
   const share = 1 - shareOf(due.map(({ page }) => page));
@@ -71,7 +74,8 @@ export async function takeAnswer(
   const posts = fitting(all.slice(0, limit).map(({ page }) => page));
   const left = all.slice(posts.length);
   // "No posts" must be known, so then a silent daemon is an error.
-  const pending = posts.length === 0 ? (await agent.pendingCount()).pending : await pendingOf(agent);
+  const count = async (): Promise<number | null> => (mayAsk ? pendingOf(agent) : null);
+  const pending = posts.length === 0 ? (await agent.pendingCount()).pending : await count();
   const own = keeper.isExplicit ? keeper.held.length : taken.length;
   const rest: Pick<Answer, 'more' | 'note'> =
     left.length > 0
@@ -110,8 +114,9 @@ async function lookAhead(
 }
 
 /** Checks the posts that an answer would take from the server's memory, before either way to read makes that answer. */
-export async function checkKept(agent: Agent, keeper: Keeper): Promise<void> {
-  await Promise.all([authorizeDue(agent, keeper), keeper.withdrawEnded?.(agent)]);
+export async function checkKept(agent: Agent, keeper: Keeper): Promise<Checked> {
+  const [checked = 'checked'] = await Promise.all([keeper.withdrawEnded?.(agent), authorizeDue(agent, keeper)]);
+  return checked;
 }
 
 /** This needs no daemon: the broker has just accepted the credential, so its grant is the current one. */

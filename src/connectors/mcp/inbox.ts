@@ -93,11 +93,11 @@ export class McpInbox {
         if (agent.open) throw new Plane3Error('mesh.open', { space: agent.space });
         const unconfirmed = (): Item[] => keeper.shown.filter((item) => item.isAddressed || !input.addressed);
         if (input.again === true) keeper.repeat(unconfirmed());
-        await checkKept(agent, keeper);
+        const checked = await checkKept(agent, keeper);
         const pageOf = (message: Message, seq: number): Shown => this.#pageOf(agent, message, seq);
         const answerOf = input.addressed === true ? takeAddressed : takeAnswer;
         const cancelled = (this.#setting.isSession && this.explicit?.cancelled) || [];
-        const asked = { limit: input.limit, until: cancelled.length > 0 ? 0 : until, signal, pageOf };
+        const asked = { limit: input.limit, until: cancelled.length > 0 ? 0 : until, signal, checked, pageOf };
         const { items, answer } = await answerOf(agent, keeper, asked);
         const coming = new Set([...items, ...keeper.due].map(({ receipt }) => receipt));
         const hidden = unconfirmed().filter(({ receipt }) => !coming.has(receipt));

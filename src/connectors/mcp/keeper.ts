@@ -22,6 +22,9 @@ export interface Item {
 
 export type ItemOf = (agent: Agent, post: Pick<Surfaced, 'message' | 'seq'>) => Item;
 
+/** `unanswered`: the daemon was asked about the held posts, in vain. */
+export type Checked = 'checked' | 'unanswered';
+
 export interface Keeper {
   readonly isExplicit: boolean;
   /** The receipts of the posts that it keeps pending between calls. */
@@ -44,7 +47,7 @@ export interface Keeper {
   /** The agent may no longer read these. */
   withdraw(receipts: readonly string[]): void;
   /** Withdraws the held posts of which the daemon says that they are no longer pending. */
-  withdrawEnded?(agent: Agent): Promise<void>;
+  withdrawEnded?(agent: Agent): Promise<Checked>;
   close(): Promise<void>;
 }
 

@@ -38,11 +38,17 @@ export async function emptiedStreams(store: Store, rows?: MemberRows): Promise<s
 /**
  * Those of the parts that were just created and have their content all the same. The broker passes over a stream whose `meta.inf`
  * is damaged, but a new stream of that name takes over its messages.
+ * @param earlier An unfinished rebuild. A stream that it may have created counts only if its messages are older than that.
  */
-export async function foundAgain(store: Store, created: readonly string[]): Promise<string[]> {
+export async function foundAgain(
+  store: Store,
+  created: readonly string[],
+  earlier: { readonly parts: readonly string[]; readonly at: number } | undefined,
+): Promise<string[]> {
   const found: string[] = [];
   for (const part of created.filter((each) => each.startsWith('stream '))) {
-    if (await store.predatesCreation(part.slice('stream '.length))) found.push(part);
+    const lostAt = earlier?.parts.includes(part) ? earlier.at : undefined;
+    if (await store.predatesCreation(part.slice('stream '.length), lostAt)) found.push(part);
   }
   const emptied = found.length > 0 ? await emptiedStreams(store) : [];
   return found.filter((part) => !emptied.includes(part));

@@ -83,9 +83,8 @@ function rebuild(store: Store, options: RebuildOptions): Promise<void> {
         }),
         create: steps.do(async () => {
           await options.create();
-          // What an earlier run has created may hold only the posts since then.
-          const created = parts.filter((part) => options.missing.includes(part) && !rebuilding?.parts.includes(part));
-          found.push(...(await foundAgain(store, created)));
+          const created = parts.filter((part) => options.missing.includes(part));
+          found.push(...(await foundAgain(store, created, rebuilding)));
           if (found.length === 0) return;
           record();
           journal.tell('up.found', { parts: found.join(', ') });

@@ -114,13 +114,14 @@ export class Store {
     return must(info, 'reply').value.state;
   }
 
-  /** Whether the stream has had messages before it was created. False if that cannot be read. */
-  async predatesCreation(stream: string): Promise<boolean> {
+  /** Whether the stream has had messages before it was created, or before `lostAt`. False if that cannot be read. */
+  async predatesCreation(stream: string, lostAt?: number): Promise<boolean> {
     const info = await this.#info(stream);
     if (info.kind !== 'reply') return false;
     const { created = '', state } = info.value;
     // Agents may post as soon as the stream exists, but nothing removes a message during a rebuild.
-    return state.messages === 0 ? state.last_seq > 0 : Date.parse(state.first_ts ?? '') < Date.parse(created);
+    if (state.messages === 0) return state.last_seq > 0 && lostAt === undefined;
+    return Date.parse(state.first_ts ?? '') < (lostAt ?? Date.parse(created));
   }
 
   #info(stream: string): ReturnType<StreamStore['info']> {

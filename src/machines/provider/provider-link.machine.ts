@@ -5,7 +5,7 @@
  * The *peer* is that server. A *deliver* is its frame with one message for an agent. An *inventory* is the link's
  * request that lists its agents; the reply has each agent's *cursor*, the number of its last acknowledged delivery.
  *
- * The machine keeps these promises, which its path tests cite by their numbers:
+ * The machine keeps these invariants, which its path tests cite by their numbers:
  *
  *   H1   connected means `Ready`: a register was accepted, with cursors, on this connection
  *   H2   before `Ready` only node.register is sent
