@@ -12,6 +12,8 @@ const mesh = new RunningMesh(['--history', '20']);
 const { ws } = mesh;
 const { application } = applicationsOf(mesh);
 
+const ADD_DIRECT = '• direct posts are left out; add --direct to include them\n';
+
 const direct = async (name) => mesh.connect(await addAgent(mesh.station, { name, read: [], post: [], direct: true }));
 /** Each line, from the sender on. */
 const history = async (...words) => (await ws.run(['history', ...words])).stdout.match(/(?<=#\d+ local\.).*/g) ?? [];
@@ -116,12 +118,44 @@ it('5M is five minutes for the library, the command and MCP, each of which warns
   expect((await call('history', { channel, until: '3 M ago' })).note).toContain('until "3 M ago": M means minutes');
 });
 
+it('the operator reads and follows direct posts with --direct, which an empty result names and no agent may use', async () => {
+  const [lead, cy] = [await direct('lead'), await direct('cy')];
+  const { seq } = await lead.post({ to: 'cy', id: 'job', text: 'mend it' });
+  const since = ['--after', seq - 1];
+  expect(await ws.run(['history', ...since])).toMatchObject({
+    stdout: 'no posts found\n',
+    stderr: expect.stringContaining(ADD_DIRECT),
+  });
+  await (await mesh.member('aside', 'team.aside')).post({ channel: 'team.aside', text: 'hello' });
+  const [asked, aside, answer] = ['lead → cy: mend it', 'aside: hello', `cy → lead (reply to #${seq}): mended`];
+  const follower = ws.start(['history', '--direct', '--follow', ...since]);
+  await ws.said(follower, aside);
+  await cy.post({ to: 'lead', replyTo: 'job', text: 'mended' });
+  await ws.said(follower, answer);
+  follower.kill('SIGTERM');
+  await follower.ended;
+  expect(follower.stdout().match(/(?<=#\d+ local\.).*/g)).toEqual([asked, aside, answer]);
+
+  expect(await history('team.aside', '--direct', ...since)).toEqual([asked, aside, answer]);
+  expect(await history('team.other', '--direct', ...since)).toEqual([asked, answer]);
+  expect(await history('to.cy', '--direct')).toEqual([asked]);
+  expect(await history('--direct', '--thread', 'job')).toEqual([asked, answer]);
+  expect(await history(...since)).toEqual([aside]);
+  for (const words of [['--direct'], ['to.cy'], ['--as', 'cy']])
+    expect((await ws.run(['history', '--search', 'unsaid', ...words])).stderr).not.toContain('--direct');
+  expect(await ws.run(['history', '--direct', '--as', 'cy'])).toMatchObject({
+    code: 64,
+    stdout: '',
+    stderr: expect.stringMatching(/--direct.*--as/),
+  });
+});
+
 it('an empty result repeats what was searched, and says if the channel has no posts at all', async () => {
   await (await mesh.member('typist', 'team.plan')).post({ channel: 'team.plan', text: 'we deploy' });
   const said = async (...words) => (await ws.run(words)).stderr;
   const none = (channel) => `the history of ${channel} has no posts at all`;
   expect(await said('history', '--search', 'we', 'deploy')).toBe(
-    `• searched the channel deploy for posts with the text "we"; ${none('deploy')}\n`,
+    `• searched the channel deploy for posts with the text "we"; ${none('deploy')}\n${ADD_DIRECT}`,
   );
   expect(await said('history', '--since', '12h', 'ago')).toMatch(/channel ago for posts since \d{4}-.*no posts at all/);
   expect(await said('history', 'team.plan', '--from', 'alcie', '--as', 'typist')).toBe(

@@ -20,7 +20,7 @@ import type { Call } from '../shared/frame.ts';
 import { printHistory } from '../shared/history-text.ts';
 import type { Workspace } from '../shared/workspace.ts';
 import { PASSING } from './await-broker.ts';
-import { type Source, withHistory } from './history-source.ts';
+import { type HistoryReader, type Source, withHistory } from './history-source.ts';
 
 /** A workspace lacks its keys while it is being replaced by a backup. */
 const NO_KEYS: readonly ErrorCode[] = ['place.root', 'start.root', 'auth.missing'];
@@ -33,7 +33,7 @@ function isOutage(error: Plane3Error, workspace: Workspace | undefined): boolean
 }
 
 interface Following {
-  readonly as: string | undefined;
+  readonly reader: HistoryReader;
   readonly channel: string;
   readonly pages: HistoryPages;
   /** Prints the posts that are there at the start. */
@@ -56,9 +56,9 @@ interface Position {
 
 /** Resolves at a stop. @throws any error before the first posts are shown; later, only one that is no outage. */
 export async function followHistory(call: Call, following: Following): Promise<void> {
-  const { as, channel, pages, show } = following;
+  const { reader, channel, pages, show } = following;
   const stopped = call.stopped();
-  const workspace = as !== undefined && isAgentFile(as) ? undefined : call.workspace();
+  const workspace = reader.as !== undefined && isAgentFile(reader.as) ? undefined : call.workspace();
   const position: Position = { seq: 0, newest: { seq: 0, storedAt: 0 } };
   let source: Open<Source> | undefined;
   let failure: unknown;
@@ -69,7 +69,7 @@ export async function followHistory(call: Call, following: Following): Promise<v
   async function connect(signal: AbortSignal): Promise<Source> {
     void source?.close();
     const opened = await keepOpen<Source>((work) =>
-      withHistory(call, as, (ask, askTrimmed) => work({ ask, askTrimmed })),
+      withHistory(call, reader, (ask, askTrimmed) => work({ ask, askTrimmed })),
     );
     if (signal.aborted) await opened.close();
     signal.throwIfAborted();

@@ -12,10 +12,16 @@ import { asAgent, warningsBesidesDaemon } from '../shared/as-agent.ts';
 import type { Call } from '../shared/frame.ts';
 import { type Opened, withConnection } from '../shared/open-mesh.ts';
 
+/** Who reads: the agent `as`, or else the operator, who may ask for the `direct` posts too. */
+export interface HistoryReader {
+  readonly as?: string | undefined;
+  readonly direct?: boolean | undefined;
+}
+
 /** Connects, runs `work`, and disconnects. The operator needs no daemon. */
 export function withHistory<T>(
   call: Call,
-  as: string | undefined,
+  { as, direct = false }: HistoryReader,
   work: (ask: AskHistory, askTrimmed: AskTrimmed) => Promise<T>,
 ): Promise<T> {
   const run = ({ ask, askTrimmed }: Source): Promise<T> => work(ask, askTrimmed);
@@ -23,18 +29,23 @@ export function withHistory<T>(
     return asAgent(call, as, (agent) => run(agent.historySource()), { journal: warningsBesidesDaemon(call.out) });
   }
   const workspace = call.workspace();
-  return withConnection(workspace, 'storage', (opened) => run(asOperator(opened, workspace.space)), LIFE_S.storage);
+  return withConnection(
+    workspace,
+    'storage',
+    (opened) => run(asOperator(opened, workspace.space, direct)),
+    LIFE_S.storage,
+  );
 }
 
 export type Source = { ask: AskHistory; askTrimmed: AskTrimmed };
 
-function asOperator(opened: Opened, space: string): Source {
+function asOperator(opened: Opened, space: string, direct: boolean): Source {
   const broker = gatedBroker(opened);
   // No reply is sent, so a page has room for the largest post.
   const ports = { space, posts: natsPosts({ broker, space }), maxPayload: () => 2 * broker.maxPayload };
   return {
-    ask: (args) => orUnanswered(readHistory(ports, operatorScope(args), args)),
-    askTrimmed: (args) => orUnanswered(historyTrimmed(ports, operatorScope(args), args)),
+    ask: (args) => orUnanswered(readHistory(ports, operatorScope(args, { direct }), args)),
+    askTrimmed: (args) => orUnanswered(historyTrimmed(ports, operatorScope(args, { direct }), args)),
   };
 }
 

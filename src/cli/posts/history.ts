@@ -16,6 +16,7 @@ import { isChannel, typedPattern } from '../../domain/names.ts';
 import { idText, terminalLine } from '../../domain/terminal-text.ts';
 import { readJson } from '../../domain/wire/message.ts';
 import { HISTORY_DEFAULT, HISTORY_MAX } from '../../domain/wire/ops/limits.ts';
+import { namesDirectChannels } from '../../services/reader/access/history-view.ts';
 import { integerIn, nonEmpty, postNumber } from '../shared/flags.ts';
 import { type Call, type Define, examples } from '../shared/frame.ts';
 import { printHistory } from '../shared/history-text.ts';
@@ -23,12 +24,11 @@ import type { Output } from '../shared/output.ts';
 import { Progress } from '../shared/progress.ts';
 import { timeText } from '../shared/table.ts';
 import { followHistory } from './history-follow.ts';
-import { withHistory } from './history-source.ts';
+import { type HistoryReader, withHistory } from './history-source.ts';
 
-interface Options extends Omit<HistoryFilters<string>, 'thread'> {
+interface Options extends Omit<HistoryFilters<string>, 'thread'>, HistoryReader {
   /** A post's number, or its id. */
   readonly thread?: number | string;
-  readonly as?: string;
   readonly limit?: number;
   readonly follow?: true;
 }
@@ -37,12 +37,14 @@ const NOTES = `
 It shows the newest ${HISTORY_DEFAULT} posts that match; with --since, --after or --thread,
 all from there on. Times are the broker's, and are typed and shown in your
 zone: 12h, 18:00, 2026-12-30, "2026-12-30 14:00", or ISO. Without --as,
-direct posts are shown only for a pattern that begins with "to.".`;
+direct posts are shown only with --direct, or for a pattern that begins
+with "to.".`;
 
 export const define: Define = (command, frame) => {
   command
     .argument('[channel]', 'a channel or a pattern', typedPattern, '>')
     .option('--as <name>', 'the agent that reads; without it, you read as the operator')
+    .addOption(new Option('--direct', 'include the direct posts of all agents').conflicts('as'))
     .option('--search <text>', 'only posts with this text, in any letter case')
     .option('--from <name>', 'only the posts of this agent')
     .option('--since <time>', 'only posts from this time on')
@@ -62,17 +64,21 @@ export const define: Define = (command, frame) => {
             'with --follow, --limit counts the last posts, so it cannot go with --since, --after or --thread';
           throw new Plane3Error('cli.usage', { reason, command: 'cotal history' });
         }
-        if (root !== undefined) query = { ...query, thread: await numberOf(call, options.as, channel, root) };
+        if (root !== undefined) query = { ...query, thread: await numberOf(call, options, channel, root) };
         const {
           as,
+          direct,
           follow = false,
           limit = goesForwards(query) ? Number.POSITIVE_INFINITY : HISTORY_DEFAULT,
         } = options;
         const pages = new HistoryPages(channel, query);
+        const omitsDirect = as === undefined && !direct && !namesDirectChannels(channel);
         const show = (ask: AskHistory, askTrimmed: AskTrimmed): Promise<void> =>
-          print(call.out, { ask, askTrimmed, channel }, { pages, query, limit, follow });
+          print(call.out, { ask, askTrimmed, channel }, { pages, query, limit, follow, omitsDirect });
         try {
-          await (follow ? followHistory(call, { as, channel, pages, show }) : withHistory(call, as, show));
+          await (follow
+            ? followHistory(call, { reader: options, channel, pages, show })
+            : withHistory(call, options, show));
         } catch (error) {
           if (isRefusal(error, 'rail.not-readable') && Object.values(query).some((filter) => filter !== undefined))
             call.out.remark(`• tried to search ${searchedText(channel, query)}`);
@@ -86,7 +92,7 @@ export const define: Define = (command, frame) => {
     command,
     "cotal history 'team.>' --since 12h --search deploy",
     "cotal history team.plan --thread '#17' --as bob",
-    "cotal history 'team.>' --follow",
+    'cotal history --direct --follow',
   );
 };
 
@@ -97,18 +103,27 @@ function postName(text: string): number | string {
   return nonEmpty('--thread')(typeof quoted === 'string' ? quoted : text);
 }
 
-async function numberOf(call: Call, as: string | undefined, channel: string, post: number | string): Promise<number> {
+async function numberOf(call: Call, reader: HistoryReader, channel: string, post: number | string): Promise<number> {
   if (typeof post === 'number') return post;
-  const seq = await withHistory(call, as, (ask) => firstWithId(ask, channel, post));
+  const seq = await withHistory(call, reader, (ask) => firstWithId(ask, channel, post));
   if (seq === undefined) throw new Plane3Error('history.no-id', { channel, id: idText(post) });
   return seq;
+}
+
+interface Printing {
+  readonly pages: HistoryPages;
+  readonly query: HistoryQuery;
+  readonly limit: number;
+  readonly follow: boolean;
+  /** Whether `--direct` would include further posts. */
+  readonly omitsDirect: boolean;
 }
 
 /** Prints oldest first, so the pages of a read that goes backwards wait for its end. */
 async function print(
   out: Output,
   source: { ask: AskHistory; askTrimmed: AskTrimmed; channel: string },
-  { pages, query, limit, follow }: { pages: HistoryPages; query: HistoryQuery; limit: number; follow: boolean },
+  { pages, query, limit, follow, omitsDirect }: Printing,
 ): Promise<void> {
   const { ask, askTrimmed, channel } = source;
   const [progress, forwards] = [new Progress(), goesForwards(query)];
@@ -131,6 +146,7 @@ async function print(
     const none = await noPostsNotice(ask, channel);
     if (!follow) out.text('no posts found');
     if (!follow || none) out.remark(`• searched ${[searchedText(channel, query), none ?? []].flat().join('; ')}`);
+    if (omitsDirect) out.remark('• direct posts are left out; add --direct to include them');
   }
   if (await pages.mayLackOlder(askTrimmed, next !== undefined)) out.remark(`• ${MAY_BE_GONE}`);
   if (follow || next === undefined) return;

@@ -109,11 +109,21 @@ function granted({ member, acl }: { member: Member; acl: AclState }, pattern: st
   return patterns;
 }
 
-/** The operator, who has the keys of the workspace, reads every channel, but direct posts only by a pattern that begins with `to.`. */
-export function operatorScope(asked: Asked): Scope {
-  const isShown = (channel: string): boolean => asked.channel.startsWith('to.') || recipientOf(channel) === undefined;
+export const namesDirectChannels = (pattern: string): boolean => pattern.startsWith('to.');
+
+/**
+ * The operator, who has the keys of the workspace, reads every channel, but direct posts only by a pattern that begins with `to.`.
+ * @param direct Adds all direct posts to any other pattern.
+ */
+export function operatorScope(asked: Asked, { direct = false } = {}): Scope {
+  const isNamed = namesDirectChannels(asked.channel);
+  const isShown = (channel: string): boolean => isNamed || direct || recipientOf(channel) === undefined;
+  const readsAllDirect = wantsBothSides(asked) || (direct && !isNamed);
   return {
-    views: [{ channel: wantsBothSides(asked) ? DIRECT_CHANNELS : asked.channel, floor: 0 }],
+    views: widest([asked.channel, ...(readsAllDirect ? [DIRECT_CHANNELS] : [])]).map((channel) => ({
+      channel,
+      floor: 0,
+    })),
     release: (_, message) => (isShown(message.channel) ? released(message) : undefined),
     floorOf: (channel) => (isShown(channel) ? 0 : Number.POSITIVE_INFINITY),
   };
