@@ -2,6 +2,7 @@
 import { Option } from 'commander';
 import { Listener, type ListenerOptions } from '../../connectors/listen/listener.ts';
 import { parentEnded } from '../../connectors/listen/parent.ts';
+import { stdoutReaderGone } from '../../connectors/listen/stdout-reader.ts';
 import { MAX_WAKES } from '../../domain/listen/schedule.ts';
 import { asAgent, warningsBesidesDaemon } from '../shared/as-agent.ts';
 import { integerIn } from '../shared/flags.ts';
@@ -29,7 +30,7 @@ export const define: Define = (command, frame) => {
     .addOption(maxWakesOption())
     .action(
       frame.action<[options: { as: string; maxWakes: number }]>(async (call, { as, maxWakes }) => {
-        const stopped = AbortSignal.any([call.stopped(), parentEnded()]);
+        const stopped = AbortSignal.any([call.stopped(), parentEnded(), stdoutReaderGone()]);
         const listener = listenerAs(call, as, {
           maxWakes,
           onNotice: (notice) => call.out.delivered(notice, notice.text),
@@ -41,7 +42,7 @@ export const define: Define = (command, frame) => {
     );
   command.addHelpText(
     'after',
-    '\nA notice has only fixed words and numbers. The posts stay pending: read them with "cotal inbox --addressed",\nor with the tool inbox of "cotal mcp". The command ends with the process that started it.',
+    '\nA notice has only fixed words and numbers. The posts stay pending: read them with "cotal inbox --addressed",\nor with the tool inbox of "cotal mcp". The command ends with the process that started it,\nor once nobody reads its output.',
   );
   examples(command, 'cotal listen --as bob', 'cotal listen --as bob --json --max-wakes 20');
 };

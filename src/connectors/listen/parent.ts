@@ -1,6 +1,6 @@
 /** Notices the end of the process that started this one. A parent that is killed sends no signal. */
 
-const LOOK_MS = 500;
+export const LOOK_MS = 500;
 
 /** Aborts when the parent has ended. `bin/cotal` names it in COTAL_PARENT, because it may end while Node.js is still starting. */
 export function parentEnded(): AbortSignal {
