@@ -1,4 +1,6 @@
 /** `cotal listen`: what makes a notice and what does not, who sees a listener, and what it outlasts. */
+import { spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
 import { readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
@@ -6,6 +8,7 @@ import { expect, it, onTestFinished } from 'vitest';
 import { connectAgent } from '../../src/client/client.ts';
 import { deliveryOps } from '../../src/domain/wire/rail.ts';
 import { joinDurably } from '../support/agents.ts';
+import { COTAL } from '../support/cli.ts';
 import { startInProcess } from '../support/delivery/daemon.ts';
 import { listenAs } from '../support/listener.ts';
 import { offices } from '../support/office.ts';
@@ -51,6 +54,19 @@ it('chatter, a confirmed post and a post of hop 20 wake nobody, and a burst make
   await notice(1);
   expect(notices.map(({ posts }) => posts)).toEqual([3, 1]);
   expect(await clerk.countAddressed()).toBe(2);
+});
+
+it('status names a listening agent while it has a post that wakes nobody because of its hops', async () => {
+  const { boss, clerk, to } = await office();
+  const { notice } = listenAs(clerk);
+  const status = async (...words: string[]) => (await cotal(['status', ...words]).ended).stdout;
+  await boss.post({ to, text: 'thanks', hops: 20 });
+  await boss.post({ to, text: 'still wakes', hops: 19 });
+  await notice(0);
+  expect(await status()).toMatch(new RegExp(`! local.${to} has 1 post .*"cotal history --direct"`));
+  expect(await status('--json')).toContain(JSON.stringify({ agent: `local.${to}`, posts: 1 }));
+  await confirmAll(clerk);
+  await until(async () => !(await status()).includes(`! local.${to} `), status);
 });
 
 it('a new post is announced behind any number of posts that stay unconfirmed', async () => {
@@ -198,6 +214,38 @@ it('it waits for the mesh, outlasts a restart and a restore that reuses its numb
   await untilNotices(listeners[0], before + 1);
   for (const listener of listeners) listener.kill('SIGTERM');
   for (const listener of listeners) expect(await listener.ended).toMatchObject({ code: 0 });
+});
+
+it('it ends silently once nobody reads its stdout, and not with a further ancestor', async () => {
+  const { ws } = await workstation();
+  const listeners = ['"$@" &', `"$@" | sh -c 'echo reader $$ >&2; exec cat' &`].map((line) => {
+    // Like npx, the middle shell stays. The outer one, the further ancestor, ends when its stdin does.
+    const middle = `sh -c 'echo listener $$ >&2; exec "$0" listen --as bob' "$0"; true`;
+    const application = spawn('sh', ['-c', `${line} read end`, 'sh', 'sh', '-c', middle, COTAL], {
+      cwd: ws.root,
+      env: { ...process.env, COTAL_HOME: ws.home },
+      detached: true,
+    });
+    onTestFinished(() => void spawnSync('sh', ['-c', `kill -KILL -${application.pid}`]));
+    const text = { stdout: '', stderr: '' };
+    for (const name of ['stdout', 'stderr']) application[name].on('data', (bytes) => (text[name] += bytes));
+    return { application, text };
+  });
+  for (const { application, text } of listeners) {
+    await until(() => text.stderr.includes('✓ listening'), 'it listens');
+    application.stdin.end();
+    await once(application, 'exit');
+  }
+  await ws.run(['post', '--as', 'ann', '--to', 'bob', 'hello']);
+  await until(() => listeners.every(({ text }) => text.stdout === `${ONE}\n`), 'both notices, and nothing else');
+  await ws.run(['inbox', '--as', 'bob']);
+
+  const pidOf = (role: string, { text }) => Number(text.stderr.match(`${role} (\\d+)`)[1]);
+  const [toSocket, toPipe] = listeners;
+  toSocket.application.stdout.destroy();
+  process.kill(pidOf('reader', toPipe));
+  await until(() => !listeners.some((each) => runs(pidOf('listener', each))), 'the end of both listeners');
+  for (const { text } of listeners) expect(text.stderr).toMatch(/✓ listening.*\n$/);
 });
 
 it('it ends with a parent that was killed, and says what it needs of an older daemon', async () => {

@@ -16,6 +16,7 @@ import { compareStore } from '../../services/nats/streams/provision.ts';
 import { askStoreHealth, type StoppedStore } from '../../services/nats/system/store-health.ts';
 import { type Fact, type FactOptions, fact, type Opened } from './fact.ts';
 import { floodFacts } from './flood-fact.ts';
+import { hopsFact } from './hops-fact.ts';
 import { listeningFact } from './listening-fact.ts';
 import { pausedFact } from './paused-fact.ts';
 import { stalledFact } from './stalled-fact.ts';
@@ -114,6 +115,7 @@ export async function shortfallFacts(of: {
   let stalled: DataOf<'owed'>['stalled'];
   let paused: DataOf<'owed'>['paused'];
   let listeners: DataOf<'owed'>['listeners'];
+  let beyondHops: DataOf<'owed'>['beyondHops'];
   for (let after = ''; ; ) {
     const answer = await askRail({ broker, space, principal, op: 'owed', args: after === '' ? {} : { after } });
     if (answer.kind !== 'answered') {
@@ -126,7 +128,7 @@ export async function shortfallFacts(of: {
       return names.map((name) => fact(name, null, null, `unknown: ${why}`));
     }
     const { members, more } = answer.data;
-    ({ discarded, invalid, stalled, paused, listeners } = answer.data);
+    ({ discarded, invalid, stalled, paused, listeners, beyondHops } = answer.data);
     all.push(...members);
     for (const { member, shortfall, blocked, behind } of members) {
       isBehind ||= behind === true;
@@ -163,6 +165,7 @@ export async function shortfallFacts(of: {
     ...(stalled === undefined ? [] : [stalledFact(names[4], stalled)]),
     ...(paused === undefined ? [] : [pausedFact(names[5], paused)]),
     ...(listeners?.count ? [listeningFact(listeners)] : []),
+    ...(beyondHops?.length ? [hopsFact(beyondHops)] : []),
     ...(await floodFacts(all, (args) => askRail({ broker, space, principal, op: 'backlogOf', args }))),
   ];
 }

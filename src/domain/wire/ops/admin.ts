@@ -114,6 +114,8 @@ export const adminOps = {
       paused: z.array(pausedWorkerSchema).optional(),
       /** The first agents of the whole space that have a listener, and their number. A daemon before 0.11.0 does not say. */
       listeners: z.object({ agents: z.array(listeningAgentSchema), count: z.int().min(0) }).optional(),
+      /** The first of those with `posts` that wake nobody because of their hops. A daemon before 0.12.0 does not say. */
+      beyondHops: z.array(z.object({ agent: z.string(), posts: z.int().min(1) })).optional(),
     }),
   },
   /**

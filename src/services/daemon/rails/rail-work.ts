@@ -51,7 +51,7 @@ import { directAddress } from './direct.ts';
 import { InOrder } from './in-order.ts';
 import { pendingFor } from './pending-for.ts';
 import type { Aside } from './read-turns.ts';
-import { awaitHolds, listen, listWaking, reportHolds } from './sessions.ts';
+import { awaitHolds, listBeyondHops, listen, listWaking, reportHolds } from './sessions.ts';
 import { onceRouted } from './short-waits.ts';
 import { skipPosts } from './skip-posts.ts';
 
@@ -332,7 +332,11 @@ export function deliveryHandlers(ports: RailPorts): DeliveryHandlers {
     owed: async ({ args: { principal, after = '', limit = OWED_MAX } }) => {
       mustCopy();
       if (principal === undefined) {
-        const [owed, kept] = await allAnswered([owedToAll(ports, { after, limit }), rows.floor()]);
+        const [owed, kept, beyondHops] = await allAnswered([
+          owedToAll(ports, { after, limit }),
+          rows.floor(),
+          listBeyondHops(ports),
+        ]);
         return {
           ...owed,
           discarded: kept.row?.discarded,
@@ -340,6 +344,7 @@ export function deliveryHandlers(ports: RailPorts): DeliveryHandlers {
           stalled: ports.reports.stalled(),
           paused: ports.reports.paused(),
           listeners: ports.reports.listenerList(),
+          ...(beyondHops.length > 0 && { beyondHops }),
         };
       }
       const lifecycle = await lifecycleOf(principal);

@@ -10,6 +10,7 @@ import type { AddressedLists } from '../../reader/queries/addressed-lists.ts';
 import type { OwedPorts } from '../../reader/queries/owed-answers.ts';
 import { firstThatFit } from '../../reader/queries/page-filler.ts';
 import { isGivenBack } from '../../reader/queries/peek-addressed.ts';
+import { STALLED_MAX } from '../../reader/queries/reader-reports.ts';
 import type { SortedEntry } from '../../reader/queries/sorted-entries.ts';
 import type { WakingLists } from '../../reader/queries/waking-lists.ts';
 import { shortId } from '../../short-id.ts';
@@ -37,6 +38,18 @@ export async function listWaking(ports: Ports, member: Member): Promise<DataOf<'
   }));
   const posts = firstThatFit(all, ports.maxPayload(), []);
   return { list: { posts, digest: shortId(JSON.stringify(posts)) } };
+}
+
+/** The first listening agents with posts that no reader has, and that wake nobody because of their hops. */
+export async function listBeyondHops(ports: Ports): Promise<NonNullable<DataOf<'owed'>['beyondHops']>> {
+  const agents = (await ports.waking.beyondHops()).flatMap(({ member, entries, delivered }) => {
+    const agent = principalOf(member);
+    const free = entries.filter(
+      (held) => stateOf(ports, member, held, delivered.get(held.seq) === true).state === 'free',
+    );
+    return free.length > 0 && ports.reports.listeners.has(agent) ? { agent, posts: free.length } : [];
+  });
+  return agents.sort((a, b) => a.agent.localeCompare(b.agent)).slice(0, STALLED_MAX);
 }
 
 async function readable({ rows }: Ports, member: Member, entries: SortedEntry[]): Promise<SortedEntry[]> {

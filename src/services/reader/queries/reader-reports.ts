@@ -23,7 +23,7 @@ import { ReportedNotes } from './reported-notes.ts';
  */
 const READERS_MAX = 256;
 /** So many agents with a stalled worker are named, and as many with a paused one, or with a listener. */
-const STALLED_MAX = 50;
+export const STALLED_MAX = 50;
 const FIRST_REPORTS_MS = 1.5 * REPORT_MS.idle.every;
 /** What a reader did last may be heard so long after its last report. */
 const TRAILING_MS = 2_000;

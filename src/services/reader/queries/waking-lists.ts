@@ -6,13 +6,17 @@ import { type Member, memberKey } from '../../../domain/names.ts';
 import { HISTORY_MAX, NAMED_MAX } from '../../../domain/wire/ops/limits.ts';
 import { REPORT_MS } from '../../../domain/wire/reports.ts';
 import { WAKING_HOPS } from '../../../domain/wire/sessions.ts';
+import { allAnswered } from '../../silence.ts';
 import type { OwedPorts } from './owed-answers.ts';
 import { stillPending } from './peek.ts';
 import { readSorted, type SortedEntry, type SortingPorts } from './sorted-entries.ts';
 
 interface List {
+  readonly member: Member;
   /** Ascending. */
   entries: SortedEntry[];
+  /** The newest addressed posts that wake nobody because of their hops. Only `beyondHops` drops those that were confirmed. */
+  beyondHops: SortedEntry[];
   readTo: number;
   /** Whether older pending posts were left out. */
   isCut: boolean;
@@ -31,11 +35,12 @@ export class WakingLists {
 
   /** The posts, ascending, and whether a reader has had each. Undefined while the backlog is not read to its end. */
   async newest(member: Member): Promise<{ entries: SortedEntry[]; delivered: Map<number, boolean> } | undefined> {
-    const list = this.#listOf(memberKey(member));
+    const list = this.#listOf(member);
     const page = await readSorted(this.#ports, { member, after: list.readTo, limit: NAMED_MAX });
     // In V8, a substring keeps the whole text that it was cut from in memory.
-    const added = structuredClone(page.entries.filter(({ isAddressed, hops }) => isAddressed && hops < WAKING_HOPS));
-    const all = list.entries.concat(added);
+    const added = structuredClone(page.entries.filter(({ isAddressed }) => isAddressed));
+    const all = list.entries.concat(added.filter(({ hops }) => hops < WAKING_HOPS));
+    list.beyondHops = list.beyondHops.concat(added.filter(({ hops }) => hops >= WAKING_HOPS)).slice(-HISTORY_MAX);
     Object.assign(list, { entries: all, readTo: page.upTo });
     const delivered = all.length === 0 ? new Map<number, boolean>() : await stillPending(this.#ports, member, all);
     const pending = list.entries.filter(({ seq }) => delivered.has(seq));
@@ -48,17 +53,33 @@ export class WakingLists {
     return undefined;
   }
 
+  /** For each member that has any, the pending posts that its list leaves out because of their hops, and whether a reader has had each. */
+  beyondHops(): Promise<{ member: Member; entries: SortedEntry[]; delivered: Map<number, boolean> }[]> {
+    const lists = [...this.#lists.values()].filter(({ beyondHops }) => beyondHops.length > 0);
+    return allAnswered(
+      lists.map(async (list) => {
+        const { member, beyondHops: asked, readTo } = list;
+        const delivered = await stillPending(this.#ports, member, asked);
+        list.beyondHops = list.beyondHops.filter(({ seq }) => delivered.has(seq) || seq > readTo);
+        return { member, entries: list.beyondHops, delivered };
+      }),
+    );
+  }
+
   /** @param removed Entries that a review has removed. Default: any may be gone. */
   forget(key: string, removed?: Iterable<number>): void {
     const [list, gone] = [this.#lists.get(key), new Set(removed)];
     if (removed === undefined) this.#lists.delete(key);
-    else if (list !== undefined) list.entries = list.entries.filter(({ seq }) => !gone.has(seq));
+    else if (list !== undefined) {
+      list.entries = list.entries.filter(({ seq }) => !gone.has(seq));
+      list.beyondHops = list.beyondHops.filter(({ seq }) => !gone.has(seq));
+    }
   }
 
   /** Drops the lists for which no listener has asked in time. */
-  #listOf(key: string): List {
-    const now = this.#ports.clock.now().monotonicMs;
-    const list = this.#lists.get(key) ?? { entries: [], readTo: 0, isCut: false, usedAt: now };
+  #listOf(member: Member): List {
+    const [key, now] = [memberKey(member), this.#ports.clock.now().monotonicMs];
+    const list = this.#lists.get(key) ?? { member, entries: [], beyondHops: [], readTo: 0, isCut: false, usedAt: now };
     list.usedAt = now;
     this.#lists.delete(key);
     this.#lists.set(key, list);
