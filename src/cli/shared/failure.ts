@@ -3,9 +3,11 @@ import { CommanderError } from 'commander';
 import { messageOf, Plane3Error } from '../../domain/errors/catalogue.ts';
 import { validSpelling } from '../../domain/names.ts';
 import { terminalText } from '../../domain/terminal-text.ts';
+import { defaultSpace } from '../../services/local/default-space.ts';
 import { withOwnerAdvice } from '../../services/local/ownership.ts';
+import { runningMeshes } from '../../services/local/running-meshes.ts';
 import { DASH_HINT } from './ambiguous-arguments.ts';
-import { word } from './command-text.ts';
+import { optionWords, word } from './command-text.ts';
 import type { Output } from './output.ts';
 
 /** 0: done, or asked to stop. 1: refused or failed. 2: a repair was refused. 64: wrong usage. */
@@ -59,8 +61,19 @@ function helpOf(error: Plane3Error): string {
     // A shell needs a pattern in quotes.
     return new Plane3Error('rail.not-readable', { principal, channel: word(channel) }).help;
   }
+  if (error.code === 'start.root' || error.code === 'place.root') return withRunningMeshes(error.help);
   const spelling = validSpelling(error);
   return spelling === undefined ? error.help : `Did you mean ${spelling}? ${error.help}`;
+}
+
+/** Whoever has a mesh elsewhere, as in a second repository, most likely means that one. */
+function withRunningMeshes(help: string): string {
+  const places = runningMeshes().map(({ root, space }) =>
+    optionWords({ root, space: space === defaultSpace(root) ? undefined : space }).join(' '),
+  );
+  if (places.length === 0) return help;
+  const which = places.length === 1 ? 'your running mesh' : 'one of your running meshes';
+  return `To use ${which}, add:\n${places.map((place) => `    ${place}\n`).join('')}  ${help}`;
 }
 
 /**
