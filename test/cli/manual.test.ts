@@ -29,7 +29,7 @@ it('the commands of team.md and concepts.md succeed, and print what the pages sh
   expect(printed).toMatchObject({
     "cotal history 'team.>' --since 12h": expect.stringMatching(/deploy on Friday.*the build is red/s),
     'cotal members team.plan': expect.stringContaining('local.alice, local.bob, local.cleo'),
-    'cotal pending --post 4': expect.stringMatching(/^(?!.*cleo).*local\.bob/s),
+    'cotal pending --post 4': expect.stringMatching(/^local\.bob .*\nlocal\.cleo .*\n$/),
   });
 });
 

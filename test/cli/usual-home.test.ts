@@ -29,11 +29,16 @@ it('projects below the home have their own meshes after a session, and a mesh in
   expect(await run(two, `${talk}${question}wait $!`)).toMatch(/ship on Friday.*IS ANYBODY THERE/s);
   expect(existsSync(join(two, '.cotal'))).toBe(true);
 
+  const lost = await run(three, 'cotal status 2>&1 || true');
+  expect(lost.match(/--root \/\S+/g)?.toSorted()).toEqual([`--root ${one}`, `--root ${two}`]);
+  expect(lost).toMatch(/--root \/.*cotal up/s);
+
   writeFileSync(join(three, 'bob.py'), blocksOf('docs/team.md', 'python')[0]);
   const guide = blocksOf('docs/team.md', 'console').flatMap((block) => block.match(/(?<=^\$ ).*/gm));
   expect(await run(three, ['cotal up --detach', ...guide, 'cotal down'].join('\n'))).toContain('the sum is 42');
   expect((await run(two, 'cotal agent list; cotal down')).match(/local\.\w+/g)).toEqual(['local.alice', 'local.carl']);
-  expect((await run(one, 'cotal agent list; cotal down')).match(/local\.\w+/g)).toEqual(['local.ann', 'local.bob']);
+  expect((await run(home, 'cotal status 2>&1 || true')).match(/--root \/\S+/g)).toEqual([`--root ${one}`]);
+  expect((await run(one, 'cotal agent list; cotal down')).match(/local\.\w+/g)).toEqual(['local.bob', 'local.lead']);
 
   await run(home, 'cotal up --detach --no-manager; mkdir four; cd four; cotal down');
   await ws.quiet();
