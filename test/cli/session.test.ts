@@ -200,6 +200,32 @@ it('the Gemini entry of 0.11.0 starts a session whose hooks work, and the sessio
   expect((await run('cotal session --as ann -- gemini', env)).stderr).not.toContain('outdated');
 });
 
+it('a Gemini entry that would not work starts with a warning that says why, and with the current entry', async () => {
+  const env = { GEMINI_CLI_HOME: join(ws.folder, 'faulty') };
+  const settings = join(env.GEMINI_CLI_HOME, '.gemini', 'settings.json');
+  install(ws, 'gemini', 'true');
+  const { stdout: entry } = await run('cotal session --as ann -- gemini', env);
+  const { mcpServers, hooks } = JSON.parse(entry);
+  mkdirSync(dirname(settings), { recursive: true });
+  const cases = [
+    [`${entry.replace(/^/gm, '// ')}\n{}`, /! no server of ours .*settings\.json/],
+    [
+      `{ "mcpServers": ${JSON.stringify(mcpServers)} /* , "hooks": ${JSON.stringify(hooks)} */ }`,
+      /! no hook of ours for BeforeAgent/,
+    ],
+    [entry.replace(COTAL, '/removed/cotal'), /! .*"\/removed\/cotal".* cannot be run/],
+    [`${entry},`, /! .*settings\.json is no valid JSON/],
+  ];
+  for (const [text, warning] of cases) {
+    writeFileSync(settings, text);
+    const { code, stderr } = await run('cotal session --as ann -- gemini', env);
+    expect([code, stderr]).toEqual([0, expect.stringMatching(warning)]);
+    expect(stderr).toContain(entry);
+  }
+  writeFileSync(settings, `/* mine */ ${entry.replace(COTAL, '$TOOLS/cotal')}`);
+  expect((await run('cotal session --as ann -- gemini', { ...env, TOOLS: dirname(COTAL) })).stderr).not.toContain('!');
+});
+
 it('in a session, an operator’s command that changes something is refused where it does not mean that mesh', async () => {
   const [other, empty, began] = ['other', 'began-not', 'began'].map((name) => join(ws.folder, name));
   for (const folder of [join(other, '.cotal'), empty, join(began, 'below')]) mkdirSync(folder, { recursive: true });

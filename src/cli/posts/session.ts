@@ -3,9 +3,9 @@ import { resolve } from 'node:path';
 import { applicationOf, gemini } from '../../connectors/session/applications.ts';
 import {
   geminiEntry,
+  geminiEntryFault,
   geminiSettingsPath,
   hasGeminiEntry,
-  outdatedGeminiSettings,
 } from '../../connectors/session/gemini-entry.ts';
 import { SessionNotices } from '../../connectors/session/notices.ts';
 import { runSession, type SessionOptions } from '../../connectors/session/session.ts';
@@ -64,7 +64,7 @@ export const define: Define = (command, frame) => {
   examples(command, 'cotal session --as ann -- claude', 'cotal session --as bob -- codex resume --last');
 };
 
-/** Prints the entry if the settings have none, or an outdated one. @throws Plane3Error `session.entry` for none. */
+/** Prints the entry if the settings have none, or a faulty one. @throws Plane3Error `session.entry` for none. */
 function checkGeminiEntry({ out }: Call, { agent, place }: ReturnType<typeof agentOf>): void {
   const entry = geminiEntry({ root: process.cwd(), space: agent.space, ...place });
   const text = JSON.stringify(entry, undefined, 2);
@@ -72,9 +72,8 @@ function checkGeminiEntry({ out }: Call, { agent, place }: ReturnType<typeof age
     out.answer({ entry }, text);
     throw new Plane3Error('session.entry', { path: geminiSettingsPath(), principal: agent.principal });
   }
-  const path = outdatedGeminiSettings();
-  if (path === undefined) return;
-  out.remark(`${text}\n! our hooks in ${path} are outdated, and can block every prompt; replace them by those above`);
+  const fault = geminiEntryFault();
+  if (fault !== undefined) out.remark(`${text}\n! ${fault}; the current entry is above`);
 }
 
 /** Reads the agent from its credential, so that a session can start while the mesh is down. */
