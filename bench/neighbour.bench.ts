@@ -4,7 +4,7 @@
  */
 import { setTimeout as pause } from 'node:timers/promises';
 import { until } from '../test/support/until.ts';
-import type { Bench } from './bench.ts';
+import type { Asked, Bench } from './bench.ts';
 import { median } from './figures.ts';
 import { type Address, MEMBERS } from './neighbour/clients.ts';
 import { type Ends, onPlain, onPlane3, slowdown, startPair, startRole, withEnds } from './neighbour/team.ts';
@@ -15,7 +15,7 @@ const DRAIN_MS = 600_000;
 const REST_MS = 6_000;
 
 /** By the name of each load. */
-async function measure(ends: Ends, address: Address, quick: boolean) {
+async function measure(ends: Ends, address: Address, { quick, parts }: Asked) {
   const ms = quick ? 500 : 4_000;
   const loads = {
     oneInFlight: { inFlight: 1, ms },
@@ -28,6 +28,7 @@ async function measure(ends: Ends, address: Address, quick: boolean) {
   const drained = () => until(async () => (await got()) >= posts * MEMBERS.length, got, DRAIN_MS);
   const figures = {};
   for (const [name, order] of Object.entries(loads)) {
+    if (parts.length > 0 && !parts.includes(name)) continue;
     const quiet = await during(pause(ms));
     const [began, sending] = [performance.now(), send(order)];
     const loaded = await during(sending);
@@ -47,13 +48,15 @@ const mediansOf = (all) =>
     : Object.fromEntries(Object.keys(all[0]).map((key) => [key, mediansOf(all.map((each) => each[key]))]));
 
 export const bench: Bench = {
+  parts: ['oneInFlight', 'manyInFlight', 'import'],
   takesCheckout: true,
-  async run({ quick, checkout, say, at }) {
+  async run(asked) {
+    const { quick, checkout, say, at } = asked;
     const turns = [];
     while (turns.length < (quick ? 1 : TURNS)) {
       say(`turn ${turns.length + 1}`);
-      const plane3 = await withEnds(async (ends) => measure(ends, await onPlane3(ends, checkout), quick));
-      const plain = await withEnds(async (ends) => measure(ends, await onPlain(ends), quick));
+      const plane3 = await withEnds(async (ends) => measure(ends, await onPlane3(ends, checkout), asked));
+      const plain = await withEnds(async (ends) => measure(ends, await onPlain(ends), asked));
       at(turns.push({ plane3, plain }) / TURNS);
     }
     return mediansOf(turns);
