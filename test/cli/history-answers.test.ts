@@ -120,7 +120,7 @@ it('5M is five minutes for the library, the command and MCP, each of which warns
 
 it('the operator reads and follows direct posts with --direct, which an empty result names and no agent may use', async () => {
   const [lead, cy] = [await direct('lead'), await direct('cy')];
-  const { seq } = await lead.post({ to: 'cy', id: 'job', text: 'mend it' });
+  const { seq } = await lead.post({ to: 'cy', id: 'mend', text: 'mend it' });
   const since = ['--after', seq - 1];
   expect(await ws.run(['history', ...since])).toMatchObject({
     stdout: 'no posts found\n',
@@ -130,7 +130,7 @@ it('the operator reads and follows direct posts with --direct, which an empty re
   const [asked, aside, answer] = ['lead → cy: mend it', 'aside: hello', `cy → lead (reply to #${seq}): mended`];
   const follower = ws.start(['history', '--direct', '--follow', ...since]);
   await ws.said(follower, aside);
-  await cy.post({ to: 'lead', replyTo: 'job', text: 'mended' });
+  await cy.post({ to: 'lead', replyTo: 'mend', text: 'mended' });
   await ws.said(follower, answer);
   follower.kill('SIGTERM');
   await follower.ended;
@@ -139,7 +139,7 @@ it('the operator reads and follows direct posts with --direct, which an empty re
   expect(await history('team.aside', '--direct', ...since)).toEqual([asked, aside, answer]);
   expect(await history('team.other', '--direct', ...since)).toEqual([asked, answer]);
   expect(await history('to.cy', '--direct')).toEqual([asked]);
-  expect(await history('--direct', '--thread', 'job')).toEqual([asked, answer]);
+  expect(await history('--direct', '--thread', 'mend')).toEqual([asked, answer]);
   expect(await history(...since)).toEqual([aside]);
   for (const words of [['--direct'], ['to.cy'], ['--as', 'cy']])
     expect((await ws.run(['history', '--search', 'unsaid', ...words])).stderr).not.toContain('--direct');
