@@ -26,9 +26,9 @@ const HELPERS = ['tally', 'short-id', 'post-print', 'silence'].map((name) => `sr
 const ON_PORTS = ['src/domain/', 'src/services/ports.ts', ...HELPERS, ...PIECES];
 
 export const RULES: readonly Rule[] = [
-  // Biome has the rules of these two.
-  { from: 'src/domain/', to: ['src/'] },
-  { from: 'src/machines/', to: ['src/'] },
+  // Biome has these two rules as well, but it overlooks `import('…')` in a type.
+  { from: 'src/domain/', to: [] },
+  { from: 'src/machines/', to: ['src/domain/'] },
   { from: 'src/services/ports.ts', to: ['src/domain/'] },
   {
     from: 'src/services/log.ts',

@@ -46,6 +46,17 @@ describe('the import check', () => {
     ]);
   });
 
+  it('the import check refuses the ways out of the pure layers that Biome does not see', () => {
+    const found = faultsOf({
+      'src/domain/a.ts': "import { b } from './../services/tally.ts';",
+      'src/machines/c.ts': "export type C = import('../services/ports.ts').Journal;",
+    });
+    expect(found).toEqual([
+      'src/domain/a.ts: must not import src/services/tally.ts',
+      'src/machines/c.ts: must not import src/services/ports.ts',
+    ]);
+  });
+
   it('the import check lets one folder use private fields of the NATS libraries, and one declare a post released', () => {
     const field = 'export const bytesOf = (message) => message._rdata;';
     const cast = 'export const release = (post) => post as Released<Message>;';
@@ -83,6 +94,8 @@ describe('the import check', () => {
         'services/daemon/jobs/verdicts.ts': verdicts,
         'services/reader/queries/verdicts.ts': verdicts,
         'services/writer/nats.ts': '@nats-io/jetstream',
+        'services/credential.ts': 'pino',
+        'services/keep-open.ts': 'node:fs',
         'provider/cloudflare/node.ts': 'node:fs',
         'client/hen.ts': './egg.ts',
         'client/egg.ts': './hen.ts',
