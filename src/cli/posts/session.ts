@@ -9,13 +9,13 @@ import {
 } from '../../connectors/session/gemini-entry.ts';
 import { SessionNotices } from '../../connectors/session/notices.ts';
 import { runSession, type SessionOptions } from '../../connectors/session/session.ts';
-import { whyNotRunnable } from '../../connectors/work/runnable.ts';
 import { accountOf } from '../../domain/auth/claims.ts';
 import { readIdentity } from '../../domain/client/agent-identity.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { principalOf } from '../../domain/names.ts';
 import { findMesh } from '../../services/local/mesh-registry.ts';
 import { agentCredsPath, openCreds } from '../../services/local/mint.ts';
+import { whyNotRunnable } from '../../services/local/runnable.ts';
 import { exported, isAgentFile } from '../shared/as-agent.ts';
 import type { ExitCode } from '../shared/failure.ts';
 import { type Call, type Define, examples } from '../shared/frame.ts';

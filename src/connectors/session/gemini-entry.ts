@@ -5,7 +5,7 @@ import stripJsonComments from 'strip-json-comments';
 import { z } from 'zod';
 import { terminalLine } from '../../domain/terminal-text.ts';
 import { readIfThere } from '../../services/local/files.ts';
-import { whyNotRunnable } from '../work/runnable.ts';
+import { whyNotRunnable } from '../../services/local/runnable.ts';
 import { COTAL, gemini, HOOK_COMMAND } from './applications.ts';
 
 const SETTINGS = join('.gemini', 'settings.json');

@@ -20,7 +20,7 @@ const model = createModel(daemonMachine, samples);
 
 // @xstate/graph tries every sample event in every state that it can reach.
 const options = {
-  fromState: model.initialSnapshot('only'),
+  fromState: model.initialSnapshot('only'), // 'only' names the one input of the samples
   events: model.events, // also each result and failure of an actor, and each timer
   serializeState: model.serializeState, // the state value, and the part of the context that guards read
   serializeEvent: model.serializeEvent,

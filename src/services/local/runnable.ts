@@ -2,7 +2,7 @@
 import { accessSync, closeSync, constants, openSync, readSync, statSync } from 'node:fs';
 import { basename, delimiter, resolve } from 'node:path';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
-import { encodingOf } from '../../services/local/bounded-reads.ts';
+import { encodingOf } from './bounded-reads.ts';
 
 /** Enough for a `#!` line, and for the headers of a binary with the name of its loader. */
 const HEAD_BYTES = 4_096;
