@@ -22,6 +22,7 @@ export const ASK_OPTIONS = namesOf<AskOptions>({
   onQuestion: true,
   onNoReader: true,
   onListening: true,
+  onUnwakeable: true,
   onProgress: true,
   onAway: true,
   isNewId: true,

@@ -90,27 +90,66 @@ export function describeSessions(computer: Computer): void {
       await expectAnswer(ben, 'escaped');
     });
 
-    it('Claude Code is woken again after a failed model request, and after a /clear that has hidden a question', async () => {
-      ann.isModelDown = true;
-      ben.plan(async function* () {
+    /** Posts a job, which the model fetches and then works on without end. */
+    async function startLongWork(window: Window, text: string): Promise<void> {
+      const before = window.seen.length;
+      window.plan(async function* () {
         yield { tool: 'inbox', input: { addressed: true } };
-        yield { text: 'not now' };
+        await new Promise(() => {});
       });
-      await Promise.all([post(ann, 'failed'), post(ben, 'hidden')]);
+      await post(window, text);
+      await window.until(() => window.seen.length === before + 2);
+    }
+
+    it('Claude Code is reminded after a failed model request, but of fetched work neither in its turn nor after Esc, until /clear', async () => {
+      await startLongWork(ben, 'hidden');
+      const before = ben.seen.length;
+      ann.isModelDown = true;
+      await post(ann, 'failed');
       await ann.shows('scripted failure');
       ann.isModelDown = false;
-      await ben.shows('not now');
+      // This takes a reminder, so one would be due for ben too.
+      await expectAnswer(ann, 'failed');
+      await ben.escape();
+      await expectAnswer(ben, 'new');
+      await expectAnswer(ben, 'newer');
+      expect(ben.seen.slice(before).filter(({ news }) => news.includes('still unconfirmed.'))).toEqual([]);
+      expect(await stateOf(ben, 'hidden')).toBe('running');
       await ben.type('/clear');
-      await Promise.all([expectAnswer(ann, 'failed'), expectAnswer(ben, 'hidden')]);
+      await expectAnswer(ben, 'hidden');
       expect(ben.seen.at(-1)?.prompt).not.toContain('keep working');
       await expectAnswer(ben, 'cleared');
+    });
+
+    it('after Esc, a fetched post counts again once the person has sent a prompt', async () => {
+      await startLongWork(ann, 'stopped');
+      await ann.escape();
+      await ann.prompt('something else');
+      await expectAnswer(ann, 'next');
+      expect(await stateOf(ann, 'stopped')).toBe('answered');
+    });
+
+    it('Claude Code is told in its turn that a job was cancelled', async () => {
+      let told = '';
+      ann.plan(async function* () {
+        yield { tool: 'inbox', input: { addressed: true } };
+        await succeed('cotal job ann-unwanted --to ann --as alice --cancel');
+        for (let limit = 1; limit <= 50 && !NOTICE.test(told); limit++) {
+          told = (yield { tool: 'history', input: { channel: 'team.sessions', limit } }).news;
+        }
+        yield { tool: 'inbox', input: { addressed: true } };
+      });
+      await post(ann, 'unwanted');
+      await ann.until(() => told !== '' && !ann.isInTurn);
+      expect(told).toContain('plane3: 1 job that you have fetched was cancelled');
+      await ann.idle();
     });
 
     it('Claude Code is woken across a restart of the mesh', async () => {
       await succeed('cotal down; cotal up --detach --no-manager');
       await expectAnswer(ben, 'restarted');
-      await expectAnsweredOnce(ben, 'busy', 'escaped', 'hidden', 'cleared', 'restarted');
-      await expectAnsweredOnce(ann, 'relayed', 'failed');
+      await expectAnsweredOnce(ben, 'busy', 'escaped', 'new', 'newer', 'hidden', 'cleared', 'restarted');
+      await expectAnsweredOnce(ann, 'relayed', 'failed', 'stopped', 'next');
     });
 
     it('a Claude Code that was quit leaves no process and answers nothing, and claude -p as a worker still ends', async () => {

@@ -4,6 +4,7 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { promisify } from 'node:util';
+import { expect } from 'vitest';
 import { environmentOf, inspectProcess, pidsByProc } from '../../src/services/local/processes.ts';
 import { until } from '../support/until.ts';
 import type { Application } from './applications.ts';
@@ -154,9 +155,16 @@ export class Window {
     });
     await this.type('think hard');
     await this.until(() => this.seen.length === before + 2);
-    await this.press('Escape');
-    await this.shows(/interrupted/i);
+    await this.escape();
+  }
+
+  /** Stops the running turn. */
+  async escape(): Promise<void> {
     this.#turn = undefined;
+    const count = async () => (await this.screen()).match(/interrupted/gi)?.length ?? 0;
+    const before = await count();
+    await this.press('Escape');
+    await this.until(async () => (await count()) > before);
   }
 
   /** Ctrl-Z, and `fg` once the shell has the terminal. */
@@ -181,6 +189,7 @@ export class Window {
     await this.until(() => this.processes().length === 0);
     await this.#tmux('send-keys', 'echo "exit code $?"', 'Enter');
     await this.shows('exit code 0');
+    expect(await this.screen()).not.toContain('could not be woken');
   }
 
   async close(): Promise<void> {

@@ -141,6 +141,39 @@ it('members, status, pending, job and a waiting ask say that the agent is listen
   expect(await boss.job({ to, id: 'q' })).not.toHaveProperty('listening');
 });
 
+it('members, status, pending, job and ask say when no listener of the agent can wake it', async () => {
+  const { clerk, from, to, seen } = await office();
+  const channel = `team.${to}`;
+  await joinDurably(clerk, channel);
+  const { remarks } = listenAs(clerk, { canWake: () => false });
+  await until(() => remarks.length > 0, 'it listens');
+  const asking = cotal(['ask', '--as', from, '--to', to, '--id', 'q', 'well?']);
+  await until(
+    () => asking.stderr.includes(`! ${to} is listening, but cannot be woken`),
+    () => asking.stderr,
+  );
+  expect(await seen('q', (job) => job.unwakeable)).toMatchObject({ listening: true, unwakeable: true });
+  const said = async (...words: string[]) => (await cotal(words).ended).stdout;
+  expect(await said('members', channel)).toContain(`  listening  local.${to} (cannot be woken)\n`);
+  expect(await said('status')).toContain(`local.${to} (cannot be woken)`);
+  expect(await said('pending', to)).toContain('; listening, but cannot be woken');
+  expect(await said('job', 'q')).toContain('its agent is listening, but cannot be woken');
+  listenAs(clerk);
+  expect(await seen('q', (job) => !job.unwakeable)).toMatchObject({ listening: true });
+});
+
+it('a listener that cannot wake its session sends a daemon of 0.11.0 only the arguments that it knows', async () => {
+  const { clerk } = await office();
+  const sent = [];
+  const askDaemon = async (op, args) => {
+    if (op === 'listen') sent.push(args);
+    const { takesUnwakeable: _, ...answer } = await clerk.askDaemon(op, args);
+    return answer;
+  };
+  listenAs({ askDaemon, timeoutMs: clerk.timeoutMs }, { canWake: () => false });
+  expect(Object.keys(await until(() => sent[0], 'a request'))).toEqual(['listener', 'known', 'waitMs', 'limitedMs']);
+});
+
 it('at --max-wakes it gives no further notice, status says so, and the posts stay pending', async () => {
   const { boss, clerk, to } = await office();
   const listening = cotal(['listen', '--as', to, '--max-wakes', '1']);

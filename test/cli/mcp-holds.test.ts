@@ -175,9 +175,21 @@ it('a session is reminded only of the posts that its own server holds', async ()
     await send(text);
     expect(texts(await call('inbox', { ...ADDRESSED, wait_seconds: 50 }))).toEqual([text]);
   }
-  await notices.start(() => {});
+  await notices.start({ onDue: () => {} });
   onTestFinished(() => void notices.stop());
   expect(await until(() => notices.take(), 'the reminder')).toMatch(/^plane3: 1 post is still unconfirmed/);
+});
+
+it('ask says that its recipient cannot be woken', async () => {
+  const { peer } = await pair('caller');
+  const { call } = await application('caller', EXPLICIT);
+  const { remarks } = listenAs(peer, { canWake: () => false });
+  await until(() => remarks.length > 0, 'it listens');
+  expect(await call('ask', { to: 'caller_peer', text: 'well?', wait_seconds: 0 })).toMatchObject({
+    listening: true,
+    unwakeable: true,
+    note: expect.stringContaining('cannot be woken'),
+  });
 });
 
 it('post warns of a loop from hop 20 on, and stores the reply', async () => {

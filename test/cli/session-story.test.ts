@@ -1,7 +1,11 @@
-/** The commands with which the guide begins, with a stand-in for Claude Code. */
+/** The commands with which the guide begins, and the work that follows, with a stand-in for Claude Code. */
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
+import { connectAgent } from '../../src/client/client.ts';
 import { blocksOf } from '../support/examples.ts';
-import { install, STAND_IN, startLine } from '../support/sessions.ts';
+import { install, manualSession, STAND_IN, startLine } from '../support/sessions.ts';
+import { until } from '../support/until.ts';
 import { Workstation } from '../support/workstation.ts';
 
 it('two open sessions get what is for them: a post from before their start, and each other’s questions', async () => {
@@ -29,6 +33,7 @@ it('two open sessions get what is for them: a post from before their start, and 
   const { code, stdout, stderr } = await lead.ended;
   expect(code, stderr).toBe(0);
   expect(stderr).toMatch(/listening for posts to local\.lead\n.*Claude Code is woken/);
+  expect(stderr).not.toContain('could not be woken');
   expect(stdout).toMatch(/^(woken by plane3: plane3: \d posts? (is|are) .*\n){2,}bob says THANKS\n/);
   bob.child.stdin.end();
   expect(await bob.ended).toMatchObject({ code: 0 });
@@ -36,4 +41,61 @@ it('two open sessions get what is for them: a post from before their start, and 
   expect(await ws.shell('cotal inbox --as lead --no-confirm --json')).toMatchObject({ code: 0, stdout: '' });
   await ws.run(['down']);
   await ws.quiet();
+});
+
+it('a session is reminded of no work that it does or that a person has stopped, and is told of a cancel', async () => {
+  const ws = new Workstation();
+  onTestFinished(async () => void (await ws.dispose()));
+  install(ws, 'claude', STAND_IN);
+  const setUp = 'cotal up --detach --port 0; for name in lead cy; do cotal agent add $name --direct; done';
+  expect(await ws.shell(`${setUp}; cotal agent export lead`)).toMatchObject({ code: 0 });
+  const lead = await connectAgent({ creds: readFileSync(join(ws.root, 'lead.creds')) });
+  onTestFinished(() => lead.close());
+  const cy = manualSession(ws, 'cy');
+  const job = (id) => lead.job({ to: 'cy', id });
+  const noticeOf = (id) => lead.post({ to: 'cy', id, text: id }).then(cy.nextNotice);
+  const fetch = async (input) => (await cy.does('call', 'inbox', input)).posts.map(({ id }) => id);
+  /** The notice of a further post shows whether the fetched ones count. */
+  const interject = async (id) => {
+    const notice = await noticeOf(id);
+    expect(await fetch({ addressed: true })).toEqual([id]);
+    await cy.does('call', 'confirm', { receipts: [id] });
+    return notice;
+  };
+  const ALONE = 'plane3: 1 post is for you. Call the tool inbox with addressed.';
+  const REMINDING = /^plane3: 1 post is for you, and 1 post is still unconfirmed/;
+  const CANCELLED = 'plane3: 1 job that you have fetched was cancelled. Call the tool inbox with addressed.';
+
+  expect([await noticeOf('long'), await fetch({ addressed: true })]).toEqual([ALONE, ['long']]);
+  expect(await interject('in-turn')).toBe(ALONE);
+  await cy.does('end', 'StopFailure');
+  expect(await interject('after-failure')).toMatch(REMINDING);
+  for (const release of [['prompt', 'go on'], ['clear']]) {
+    await cy.does('escape');
+    expect(await interject(`after-esc-${release[0]}`)).toBe(ALONE);
+    await cy.does('end');
+    expect(await interject(`after-turn-${release[0]}`)).toBe(ALONE);
+    await cy.does('escape');
+    await cy.does(...release);
+    await cy.does('end');
+    expect(await interject(`after-${release[0]}`)).toMatch(REMINDING);
+  }
+
+  await lead.cancel({ to: 'cy', id: 'long' });
+  expect(await cy.nextNotice()).toBe(CANCELLED);
+  expect([await noticeOf('plain'), await fetch({})]).toEqual([ALONE, ['plain']]);
+  await until(async () => (await job('plain')).state === 'running', 'the job is held');
+  await lead.cancel({ to: 'cy', id: 'plain' });
+  expect(await cy.nextNotice()).toBe(CANCELLED);
+  expect(await noticeOf('unfetched')).toBe(ALONE);
+  expect(await job('unfetched')).toEqual(expect.not.objectContaining({ unwakeable: true }));
+  await lead.cancel({ to: 'cy', id: 'unfetched' });
+  expect(await interject('last')).toBe(ALONE);
+
+  await cy.does('stopMonitor');
+  await lead.post({ to: 'cy', id: 'unheard', text: 'anybody?' });
+  await until(async () => (await job('unheard')).unwakeable, 'the job says that nothing wakes cy');
+  await until(async () => (await ws.run(['status'])).stdout.includes('local.cy (cannot be woken)'), 'so does status');
+  cy.child.stdin.end();
+  expect((await cy.ended).stderr).toContain('could not be woken: its monitor "plane3 posts" was stopped');
 });

@@ -149,6 +149,57 @@ it('Codex is woken through its queue, and a wake starts a turn only for a notice
   });
 });
 
+const untilWakeable = (name: string, wanted: boolean) =>
+  until(
+    async () => {
+      const { stdout } = await ws.run(['status']);
+      return stdout.includes(`local.${name}`) && stdout.includes(`local.${name} (cannot be woken)`) !== wanted;
+    },
+    `status does not say that ${name} can${wanted ? '' : 'not'} be woken`,
+  );
+
+it('Claude Code cannot be woken until it has a monitor, which a second one does not end, and never at --max-wakes', async () => {
+  await add('moni');
+  install(ws, 'claude', `echo "view off: $CLAUDE_CODE_DISABLE_AGENT_VIEW"; ${READY}; exec sleep 600`);
+  const { folder, text } = await open('cotal session --as moni --max-wakes 2 -- claude');
+  expect(text.stdout).toContain('view off: 1');
+  reportTools({ COTAL_SESSION: folder });
+  await untilWakeable('moni', false);
+  const [first, second] = [1, 2].map(() => startLine(ws, `sh ${folder}/hook monitor`));
+  await untilWakeable('moni', true);
+  await ws.run(['post', '--to', 'moni', 'one', '--as', 'alice']);
+  await Promise.all([first.printed('1 post'), second.printed('1 post')]);
+  second.child.kill();
+  await second.ended;
+  await ws.run(['inbox', '--as', 'moni']);
+  await ws.run(['post', '--to', 'moni', 'two', '--as', 'alice']);
+  await first.printed(/1 post.*\n.*1 post/);
+  await untilWakeable('moni', false);
+});
+
+it.each([
+  ['claude', /could not be woken: Claude Code started no monitor.*disableAllHooks/],
+  ['codex', /could not be woken: Codex reported no prompt/],
+])('a session whose %s has run nothing of ours names that at its end', async (name, cause) => {
+  install(ws, name, 'true');
+  expect(await run(`cotal session --as ann -- ${name}`)).toMatchObject({
+    code: 0,
+    stderr: expect.stringMatching(cause),
+  });
+});
+
+it('Codex cannot be woken while its queue fails, and the end names the error', async () => {
+  await add('quin');
+  install(ws, 'codex', `[ "$1" != queue ] || { echo 'no rollout found' >&2; exit 1; }; ${READY}; exec sleep 600`);
+  const session = await open('cotal session --as quin -- codex');
+  await hook(session.folder, { hook_event_name: 'UserPromptSubmit', session_id: 'one', prompt: 'hello' });
+  await untilWakeable('quin', true);
+  await ws.run(['post', '--to', 'quin', 'one', '--as', 'alice']);
+  await untilWakeable('quin', false);
+  session.child.kill('SIGTERM');
+  expect((await session.ended).stderr).toMatch(/could not be woken: "codex queue".*failed: no rollout found/);
+});
+
 it('the hook does nothing, and exits with 0, outside of a session and if its session is gone or broken', async () => {
   const input = { hook_event_name: 'AfterTool', session_id: 'one' };
   const folder = join(ws.folder, 'former');
@@ -267,6 +318,7 @@ it('Gemini CLI is started only once its settings have the printed entry, and its
   const call = (hook_event_name) => hook(session.folder, { hook_event_name, session_id: 'one', prompt: 'hello' });
   expect(sessionOf({ COTAL_SESSION: session.folder }, 'gem')).toMatchObject({ wakesWhenIdle: false });
   expect(await call('BeforeAgent')).toEqual({});
+  await untilWakeable('gem', false);
   const nested = { hook_event_name: 'BeforeAgent', session_id: 'nested' };
   expect(await hook(session.folder, nested, { GEMINI_CLI: '1' })).toEqual({});
   await ws.run(['post', '--to', 'gem', 'first', '--as', 'alice']);

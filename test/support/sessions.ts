@@ -42,3 +42,27 @@ export function startLine(ws: Workstation, line: string, { env = {} } = {}) {
       ),
   };
 }
+
+/** A session of the stand-in, in which the test plays the model and the person. It has to be installed as `claude`. */
+export function manualSession(ws: Workstation, name: string, options = '') {
+  const session = startLine(ws, `cotal session --as ${name} ${options} -- claude --manual`);
+  /** Each call waits for the next line of stdout with this start, and returns its rest. */
+  const linesAfter = (start: string) => {
+    let count = 0;
+    return async () => {
+      const at = count++;
+      const find = () => session.text.stdout.match(new RegExp(`(?<=^${start}).*(?=\\n)`, 'gm'))?.[at];
+      return until(find, () => session.text, 120_000);
+    };
+  };
+  const nextResult = linesAfter('did: ');
+  return {
+    ...session,
+    nextNotice: linesAfter('woken by plane3: '),
+    /** Does one of the `actions` of the stand-in, such as `('call', 'inbox', {})`, and resolves with its result. */
+    async does(...action: unknown[]) {
+      session.child.stdin.write(`${JSON.stringify(action)}\n`);
+      return JSON.parse(await nextResult());
+    },
+  };
+}

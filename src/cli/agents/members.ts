@@ -7,7 +7,7 @@
 import { inboxPrefix } from '../../domain/auth/permissions.ts';
 import { coveredByAny, typedChannel } from '../../domain/names.ts';
 import { OWED_MAX } from '../../domain/wire/ops/admin.ts';
-import { type Attendance, attendanceText } from '../../domain/wire/reports.ts';
+import { type Attendance, attendanceText, listenerText } from '../../domain/wire/reports.ts';
 import { durableMembers, subscribedTo } from '../../manager/members.ts';
 import { listAgents } from '../../manager/roster.ts';
 import { PlaneRows } from '../../services/nats/rows/plane-rows.ts';
@@ -64,7 +64,7 @@ export const define: Define = (command, frame) => {
       const notes = Object.entries({ offline: unsubscribed(0), 'unknown whether connected': unsubscribed(undefined) })
         .flatMap(([what, names]) => (names.length === 0 ? [] : [` (${what}: ${names.join(', ')})`]))
         .join('');
-      const listening = readers.flatMap((each) => (each.listening ? each.member : []));
+      const listening = readers.flatMap((each) => (each.listening ? listenerText(each.member, each) : []));
       out.answer(
         { channel, ...groups, live, pending, away, readers, ...(unnamed === 0 ? {} : { unnamed }), ...reason },
         [

@@ -80,10 +80,10 @@ function deliveryLine(of: (name: string) => Fact | undefined, host: string | und
 function behindText(members: Fact['members']): string | undefined {
   if (members === undefined) return undefined;
   const behind = members.filter(({ pending }) => pending > 0).sort((a, b) => b.pending - a.pending);
-  const named = behind.slice(0, NAMED).map(({ member, pending, oldestAgeMs, readers, running, listening }) => {
+  const named = behind.slice(0, NAMED).map(({ member, pending, oldestAgeMs, ...attendance }) => {
     const age = oldestAgeMs === null ? '' : `, for ${ageText(oldestAgeMs)}`;
     const who =
-      readers === undefined && !listening ? '' : `; ${attendanceText({ readers, running, listening }, pending)}`;
+      attendance.readers === undefined && !attendance.listening ? '' : `; ${attendanceText(attendance, pending)}`;
     return `${member.slice(0, member.lastIndexOf('.'))} (${plural(pending, 'post')}${age}${who})`;
   });
   const more = behind.length > NAMED ? ` and ${behind.length - NAMED} more: "cotal pending"` : '';

@@ -97,9 +97,13 @@ export const define: Define = (command, frame) => {
               if (isOnlyWaiting) out.remark(`• waiting for a reply to ${terminalText(posted.id)}`);
               else void printQuestionId(out, agent, request, posted);
             },
-            onListening: () => {
+            onUnwakeable: () => {
               isListening = true;
-              out.remark(`• ${options.to} is listening; the question waits for its session`);
+              out.remark(`! ${options.to} is listening, but cannot be woken now; the question waits for its session`);
+            },
+            onListening: () => {
+              if (!isListening) out.remark(`• ${options.to} is listening; the question waits for its session`);
+              isListening = true;
             },
             onNoReader: () => {
               if (!isListening) out.remark(`! no reader of ${options.to} is connected; the question waits for one`);

@@ -104,6 +104,7 @@ function textOf({
   readers,
   running,
   listening,
+  unwakeable,
 }: Omit<Owed, 'member'>): string {
   const waiting = pending <= handedOff ? '' : `, ${pending - handedOff} of them not handed off yet`;
   const age = oldestAgeMs === null ? '' : `, the oldest for ${Math.round(oldestAgeMs / 1000)} s`;
@@ -111,6 +112,8 @@ function textOf({
   const short = shortfall === undefined ? '' : `; ${shortfall.count} missed, because its quota was reached`;
   const stuck = blocked ? `; blocked: it has read ${handedOff} without confirming them, and gets no later post` : '';
   const who =
-    pending === 0 && !readers && !listening ? '' : `; ${attendanceText({ readers, running, listening }, pending)}`;
+    pending === 0 && !readers && !listening
+      ? ''
+      : `; ${attendanceText({ readers, running, listening, unwakeable }, pending)}`;
   return `${pending === 0 ? 'nothing' : pending} pending${waiting}${age}${who}${given}${short}${stuck}${parked ? `; ${parked} parked` : ''}`;
 }

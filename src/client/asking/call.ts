@@ -30,6 +30,8 @@ export interface AskOptions {
   readonly onNoReader?: () => void;
   /** Called once if a direct question is pending while its recipient has a listener (`cotal listen`), which is no reader. */
   readonly onListening?: () => void;
+  /** Called once if a direct question is pending while its recipient has a session that cannot be woken. */
+  readonly onUnwakeable?: () => void;
   /** For a direct question, called with the latest progress note of the recipient's handler, within 5 s of a change. */
   readonly onProgress?: (text: string) => void;
   /** Promises that the `id` was never used before, so that the history need not be searched for it. */

@@ -9,6 +9,7 @@ export class Progress {
   #note: string | undefined;
   #hadNoReader = false;
   #wasListening = false;
+  #wasUnwakeable = false;
   #isAway = false;
 
   constructor(options: AskOptions) {
@@ -39,6 +40,12 @@ export class Progress {
     if (this.#wasListening) return;
     this.#wasListening = true;
     this.#options.onListening?.();
+  }
+
+  unwakeable(): void {
+    if (this.#wasUnwakeable) return;
+    this.#wasUnwakeable = true;
+    this.#options.onUnwakeable?.();
   }
 
   away(what: 'broker' | 'daemon'): void {

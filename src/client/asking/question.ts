@@ -173,6 +173,7 @@ export class Question {
     const { record, pending = [] } = (await this.search.look(signal)) ?? {};
     const outcome = this.findings.outcome(record);
     if (outcome !== undefined) return { type: 'outcome.found', outcome };
+    if (record?.unwakeable) this.#progress.unwakeable();
     if (record?.listening) this.#progress.listening();
     if (record?.readers === 0) this.#progress.noReader();
     for (const message of pending) this.#tellIfAskingBack(message);

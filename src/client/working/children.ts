@@ -61,6 +61,7 @@ const CHILD_OPTIONS: Readonly<Record<keyof ChildOptions, Expected>> = {
   onQuestion: aFunction,
   onNoReader: aFunction,
   onListening: aFunction,
+  onUnwakeable: aFunction,
   onProgress: aFunction,
   onAway: aFunction,
 };

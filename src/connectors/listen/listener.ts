@@ -1,15 +1,16 @@
 /** Runs the machine `listener` for one agent. `cotal listen` prints its notices, and `cotal session` passes them on. */
 import { randomUUID } from 'node:crypto';
-import { createActor, toPromise } from 'xstate';
+import { type Actor, createActor, toPromise } from 'xstate';
 import { type Agent, Plane3Error } from '../../client/client.ts';
 import { isRefusal } from '../../client/daemon.ts';
 import { isDaemonAway } from '../../client/patience.ts';
 import { type ErrorCode, messageOf } from '../../domain/errors/catalogue.ts';
 import { type Notice, noticeOf } from '../../domain/listen/notice.ts';
-import { Schedule, type WakeScheduleOptions } from '../../domain/listen/schedule.ts';
+import { type Listed, Schedule, type WakeScheduleOptions } from '../../domain/listen/schedule.ts';
 import { REPORT_MS } from '../../domain/wire/reports.ts';
-import type { WakingPost } from '../../domain/wire/sessions.ts';
+import type { WakingList, WakingPost } from '../../domain/wire/sessions.ts';
 import {
+  type AnnounceFact,
   type ConnectFact,
   type ListFact,
   listenerMachine,
@@ -28,8 +29,13 @@ export interface ListenerOptions extends WakeScheduleOptions {
   onNotice?(notice: Notice): unknown;
   /** In place of `onNotice`: a notice is due. Nothing is counted, and no further one is due, until the caller calls `take`. */
   onDue?(): void;
-  /** Whether this MCP server is the session's. A post that another holds is not announced. Default: any may be. */
+  /**
+   * Whether this MCP server is the session's. A post that another holds is not announced, and the cancel of a job that this
+   * one holds is. Default: any server may be the session's, and no cancel is announced.
+   */
   isOwnServer?(holder: string): boolean;
+  /** Whether a notice would start a turn. Call `sessionChanged` when that changes. Default: the daemon is told nothing. */
+  canWake?(): boolean;
   /** Gets a line for people when the listener is ready, waits for the mesh, or has reached its limit. */
   remark(line: string): void;
   /** The errors of `withAgent` which mean that the mesh is not up yet. */
@@ -40,12 +46,10 @@ export class Listener {
   readonly #setting: ListenerOptions;
   readonly #id = randomUUID();
   readonly #schedule: Schedule;
-  /** Whether `onDue` has not been followed by `take` yet. */
-  #isOffered = false;
+  #actor: Actor<typeof listenerMachine> | undefined;
   #connection: Connection | undefined;
   #digest = '';
-  /** Whether a daemon has ever answered. */
-  #hasListened = false;
+  #takesUnwakeable = false;
   #lastRemark = '';
   #failure: unknown;
 
@@ -63,15 +67,21 @@ export class Listener {
       actors: {
         connect: ask((_, signal) => this.#orTrouble(this.#connect(signal), signal)),
         listPosts: ask((_, signal) => this.#orTrouble(this.#listPosts(signal), signal)),
-        awaitChange: ask((_, signal) => this.#orTrouble(this.#awaitChange(), signal)),
+        awaitChange: ask(({ isOffered }, signal) => this.#orTrouble(this.#awaitChange(isOffered), signal)),
         announce: ask(() => this.#announce().catch((error: unknown) => this.#fail(error))),
         leave: ask(async () => {
           await this.#connection?.agent.askDaemon('listen', { listener: this.#id });
           return { type: 'listener.left' };
         }),
       },
+      actions: {
+        tellAway: () => this.#remark(`• waiting for the mesh: ${messageOf(this.#failure)}`),
+        // The session may take the notice at once, so the machine has to finish its step first.
+        reportDue: () => queueMicrotask(() => this.#setting.onDue?.()),
+      },
     });
     const actor = createActor(machine).start();
+    this.#actor = actor;
     const stop = (): void => actor.send({ type: 'stop.requested' });
     const ended = toPromise(actor);
     if (stopped.aborted) stop();
@@ -86,10 +96,30 @@ export class Listener {
    * @param late Ends the wait for the daemon. Then, and while the mesh is away, the last list counts.
    */
   async take(late: Promise<unknown>): Promise<Notice | undefined> {
-    if (!this.#isOffered) return undefined;
+    if (!this.#actor?.getSnapshot().context.isOffered) return undefined;
     await Promise.race([this.#update().catch(() => {}), late]);
-    this.#isOffered = false;
-    return this.#noticeInMs() === 0 ? this.#nextNotice() : undefined;
+    const notice = this.#noticeInMs() === 0 ? this.#nextNotice() : undefined;
+    this.#tell({ type: 'notice.taken' });
+    this.sessionChanged();
+    return notice;
+  }
+
+  /** The answer of `canWake` or of `isInTurn` may be another now. */
+  sessionChanged(): void {
+    this.#tell({ type: 'session.changed' });
+  }
+
+  /** No notice counts the posts that the session has fetched so far, until `unshelve`. */
+  shelve(): void {
+    this.#schedule.shelve();
+  }
+
+  unshelve(): void {
+    this.#schedule.unshelve();
+  }
+
+  #tell(event: { type: 'notice.taken' | 'session.changed' }): void {
+    if (this.#actor?.getSnapshot().status === 'active') this.#actor.send(event);
   }
 
   async #connect(signal: AbortSignal): Promise<ConnectFact> {
@@ -115,49 +145,63 @@ export class Listener {
   /** Gives the schedule the daemon's list. Each request makes the daemon search a further page of the backlog. */
   async #update(signal?: AbortSignal): Promise<void> {
     for (;;) {
-      const { list } = await this.#agent.askDaemon('listWaking', {});
+      const { list, takesUnwakeable = false } = await this.#agent.askDaemon('listWaking', {});
       signal?.throwIfAborted();
       if (list === undefined) continue;
       this.#digest = list.digest;
-      return this.#schedule.update(list.posts.map(this.#seenBySession), performance.now());
+      this.#takesUnwakeable = takesUnwakeable;
+      return this.#schedule.update(this.#seenBySession(list), performance.now());
     }
   }
 
-  readonly #seenBySession = ({ name, state, holder }: WakingPost): WakingPost => {
-    const isElsewhere = holder !== undefined && this.#setting.isOwnServer?.(holder) === false;
-    return { name, state: isElsewhere ? 'taken' : state };
-  };
+  #seenBySession({ posts, cancelled = [] }: WakingList): Listed[] {
+    const stateOf = ({ state, holder }: WakingPost): Listed['state'] => {
+      if (holder === undefined || this.#setting.isOwnServer?.(holder) !== false) return state;
+      return state === 'held' ? 'elsewhere' : 'taken';
+    };
+    const own = cancelled.filter(({ holder }) => this.#setting.isOwnServer?.(holder));
+    return [
+      ...posts.map((post) => ({ name: post.name, state: stateOf(post) })),
+      ...own.map(({ name }) => ({ name, state: 'cancelled' as const })),
+    ];
+  }
 
   async #listPosts(signal: AbortSignal): Promise<ListFact> {
     await this.#update(signal);
-    this.#hasListened = true;
     return { type: this.#noticeInMs() === 0 ? 'notice.due' : 'notice.none' };
   }
 
   #noticeInMs(): number {
-    if (this.#isOffered) return Number.POSITIVE_INFINITY;
     const now = performance.now();
     return Math.max(this.#schedule.dueInMs(now), this.#schedule.limitedMs(now));
   }
 
-  async #awaitChange(): Promise<WaitFact> {
+  async #awaitChange(isOffered: boolean): Promise<WaitFact> {
     const agent = this.#agent;
+    const noticeInMs = (): number => (isOffered ? Number.POSITIVE_INFINITY : this.#noticeInMs());
     const limitedMs = Math.ceil(this.#schedule.limitedMs(performance.now()));
     // The answer has to come before the connection doubts the line, or each wait would also cost pings.
-    const waitMs = Math.ceil(Math.min(this.#noticeInMs(), 0.4 * agent.timeoutMs, REPORT_MS.busy.every));
-    const answer = agent.askDaemon('listen', { listener: this.#id, known: this.#digest, waitMs, limitedMs });
+    const waitMs = Math.ceil(Math.min(noticeInMs(), 0.4 * agent.timeoutMs, REPORT_MS.busy.every));
+    const canWake = this.#setting.canWake?.();
+    const isUnwakeable = canWake !== undefined && (!canWake || limitedMs > 0);
+    const answer = agent.askDaemon('listen', {
+      listener: this.#id,
+      known: this.#digest,
+      waitMs,
+      limitedMs,
+      ...(isUnwakeable && this.#takesUnwakeable && { unwakeable: true }),
+    });
     this.#remark(
       limitedMs > 0
         ? '! the limit of notices in an hour is reached; further posts stay pending, and are announced later'
         : `✓ listening for posts to ${agent.principal}`,
     );
     const { changed } = await answer;
-    return { type: changed || this.#noticeInMs() === 0 ? 'list.stale' : 'list.current' };
+    return { type: changed || noticeInMs() === 0 ? 'list.stale' : 'list.current' };
   }
 
-  async #announce(): Promise<{ type: 'notice.given' }> {
-    this.#isOffered = this.#setting.onDue !== undefined;
-    this.#setting.onDue?.();
+  async #announce(): Promise<AnnounceFact> {
+    if (this.#setting.onDue !== undefined) return { type: 'notice.offered' };
     await this.#setting.onNotice?.(this.#nextNotice());
     return { type: 'notice.given' };
   }
@@ -172,22 +216,10 @@ export class Listener {
     } catch (cause) {
       signal.throwIfAborted();
       const error = isRefusal(cause, 'rail.unknown-op') ? new Plane3Error('listen.old-daemon', {}) : cause;
-      if (this.#mayPass(error)) {
-        this.#remark(`• waiting for the mesh: ${messageOf(error)}`);
-        return { type: 'mesh.away' };
-      }
       this.#failure = error;
-      return { type: 'listener.refused' };
+      const isPassing = error instanceof Plane3Error && this.#setting.passing?.includes(error.code);
+      return { type: isPassing || isDaemonAway(error) ? 'mesh.away' : 'listener.refused' };
     }
-  }
-
-  /**
-   * An application does not start its listener again. So once it has listened, it outlasts every refusal: during a restore,
-   * even its workspace and its credential may be missing.
-   */
-  #mayPass(error: unknown): boolean {
-    if (this.#hasListened || isDaemonAway(error)) return true;
-    return error instanceof Plane3Error && this.#setting.passing?.includes(error.code) === true;
   }
 
   #fail(error: unknown): never {

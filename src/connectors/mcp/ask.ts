@@ -37,6 +37,7 @@ export const askTool = {
     state: jobFields.state.optional().describe('With to, unless it is answered: what has become of the question'),
     since: jobFields.since,
     listening: jobFields.listening,
+    unwakeable: jobFields.unwakeable,
     reply: shownSchema.optional(),
     question: shownSchema
       .optional()

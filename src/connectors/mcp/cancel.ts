@@ -9,15 +9,18 @@ export const jobFields = {
   state: z.enum(JOB_STATES),
   since: z.string().optional().describe('Since when it is running'),
   listening: z.boolean().optional().describe('The recipient has an open session, which is told of it'),
+  unwakeable: z.boolean().optional().describe('That session cannot be woken now, and may need a prompt of its user'),
 };
 
 export const shownJob = ({
   state,
   since,
   listening,
-}: Job): { state: Job['state']; since?: string; listening?: true } => ({
+  unwakeable,
+}: Job): { state: Job['state']; since?: string; listening?: true; unwakeable?: true } => ({
   state,
   ...(listening && { listening }),
+  ...(unwakeable && { unwakeable }),
   ...(since !== undefined && { since: new Date(since).toISOString() }),
 });
 

@@ -4,6 +4,7 @@ import { basename } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
+import type { SessionInput } from '../../machines/session/session.machine.ts';
 
 export const COTAL = fileURLToPath(new URL('../../../bin/cotal', import.meta.url));
 const PLUGIN = fileURLToPath(new URL('plugin', import.meta.url));
@@ -22,8 +23,9 @@ export const WAKE_PROMPT = 'plane3: posts are waiting for you.';
 export interface Application {
   /** When it gets a post, and when not. */
   readonly limits: string;
-  /** Whether a post starts a turn while it is idle. */
-  readonly wakesWhenIdle: boolean;
+  readonly wakes: SessionInput['wakes'];
+  /** Variables that it needs in a session. */
+  readonly variables?: Readonly<Record<string, string>>;
   /** The events at which it runs our hook. */
   readonly events: readonly string[];
   /**
@@ -37,8 +39,10 @@ export interface Application {
 
 const claude: Application = {
   limits: 'Claude Code is woken when it is idle; in a turn, it is told after the running tool',
-  wakesWhenIdle: true,
-  events: [],
+  wakes: 'monitor',
+  // The agent view runs all conversations in one background service, which keeps the variables of the first session.
+  variables: { CLAUDE_CODE_DISABLE_AGENT_VIEW: '1' },
+  events: ['SessionStart', 'UserPromptSubmit', 'PreToolUse', 'Stop', 'StopFailure'],
   // Without "=", a flag would take the user's prompt too. Without `alwaysLoad`, a woken turn may lack the tools.
   words: (mcp) => [
     `--plugin-dir=${PLUGIN}`,
@@ -52,7 +56,7 @@ const QUEUE_TIMEOUT_MS = 60_000;
 const codex: Application = {
   limits: `Codex asks once to trust our hooks, and gets no notice without them. In a turn, it is told after the running tool.
   It is woken once you have sent a prompt in the conversation; after Esc, only when you type`,
-  wakesWhenIdle: true,
+  wakes: 'queue',
   events: ['UserPromptSubmit', 'PostToolUse', 'Stop'],
   words: (mcp) => {
     const server = {
@@ -82,7 +86,7 @@ const codex: Application = {
 export const gemini: Application = {
   limits:
     'Gemini CLI is not woken when it is idle: it is told at your next prompt, and in a turn after the running tool',
-  wakesWhenIdle: false,
+  wakes: 'never',
   events: ['BeforeAgent', 'AfterTool', 'AfterAgent'],
   words: () => [],
 };

@@ -21,6 +21,8 @@ const hookSchema = z.object({
   kind: z.literal('hook'),
   event: z.string(),
   conversation: z.string(),
+  /** Only Claude Code names it. */
+  turn: z.string().optional(),
   isSubagent: z.boolean(),
   prompt: z.string().optional(),
 });

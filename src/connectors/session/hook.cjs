@@ -11,11 +11,12 @@ const PROMPT_CHARS = 200;
 
 /** The input of a hook also has whole results of tools, which the session does not need. */
 function hookCall() {
-  const { hook_event_name, session_id, agent_id, prompt } = JSON.parse(readFileSync(0, 'utf8'));
+  const { hook_event_name, session_id, agent_id, prompt_id, prompt } = JSON.parse(readFileSync(0, 'utf8'));
   return {
     kind: 'hook',
     event: hook_event_name,
     conversation: session_id,
+    turn: prompt_id,
     // Gemini CLI sets this variable for the commands of its shell, and not for its own hooks.
     isSubagent: Boolean(agent_id || process.env.GEMINI_CLI),
     prompt: prompt?.slice(0, PROMPT_CHARS),

@@ -8,7 +8,8 @@ const PATIENCE_MS = 1_000;
 
 const patience = (): Promise<void> => pause(PATIENCE_MS, undefined, { ref: false });
 
-type CreateListener = (setting: Pick<ListenerOptions, 'onDue' | 'isOwnServer' | 'remark'>) => Listener;
+type SessionPorts = Pick<ListenerOptions, 'onDue' | 'canWake' | 'isInTurn'>;
+type CreateListener = (setting: SessionPorts & Pick<ListenerOptions, 'isOwnServer' | 'remark'>) => Listener;
 
 export class SessionNotices {
   readonly #create: CreateListener;
@@ -24,10 +25,10 @@ export class SessionNotices {
   }
 
   /** Resolves with the listener's first remark: that it listens, or waits for the mesh. @throws as `Listener.run`. */
-  start(onDue: () => void): Promise<string> {
+  start(session: SessionPorts): Promise<string> {
     return new Promise((resolve, reject) => {
       this.#listener = this.#create({
-        onDue,
+        ...session,
         isOwnServer: (holder) => this.#servers.size === 0 || this.#servers.has(holder),
         remark: (line) => {
           this.#lastRemark = line;
@@ -39,6 +40,11 @@ export class SessionNotices {
         reject(error);
       });
     });
+  }
+
+  /** Undefined before `start`. */
+  get listener(): Pick<Listener, 'sessionChanged' | 'shelve' | 'unshelve'> | undefined {
+    return this.#listener;
   }
 
   addServer(holder: string): void {

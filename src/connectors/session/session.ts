@@ -1,6 +1,6 @@
 /** Runs an application as a session of an agent: binds the effects of the machine `session`. */
 import { closeSync, existsSync } from 'node:fs';
-import { createActor, toPromise } from 'xstate';
+import { type Actor, createActor, toPromise } from 'xstate';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { sessionMachine } from '../../machines/session/session.machine.ts';
 import { ask } from '../../services/bind-effects.ts';
@@ -11,6 +11,7 @@ import { Conversation } from './conversation.ts';
 import { type HookSocket, openHookSocket } from './hook-socket.ts';
 import type { SessionNotices } from './notices.ts';
 import { writeSessionFile } from './session-file.ts';
+import { canWake, wakingFault } from './wakeability.ts';
 
 export interface SessionOptions {
   readonly agent: { readonly account: string; readonly principal: string };
@@ -46,7 +47,7 @@ export async function runSession(setting: SessionOptions): Promise<number> {
       return notices.take();
     },
     queue: queue && ((id, signal) => queue(program, id, signal)),
-    isDoubted: () => actor.getSnapshot().hasTag('doubted'),
+    snapshot: () => actor.getSnapshot(),
     tell: (fact) => actor.send(fact),
   });
   /** The machine keeps only the fact that an effect has failed. */
@@ -67,21 +68,36 @@ export async function runSession(setting: SessionOptions): Promise<number> {
     const options = Object.entries(place);
     const mcp = ['mcp', '--confirm', 'explicit', ...options.map(([name, value]) => `--${name}=${value}`)];
     const variables = Object.fromEntries(options.map(([name, value]) => [`COTAL_${name.toUpperCase()}`, value]));
-    writeSessionFile(folder, { as: place.as, wakesWhenIdle: application.wakesWhenIdle });
+    writeSessionFile(folder, { as: place.as, wakesWhenIdle: application.wakes !== 'never' });
     say(`• ${application.limits}.`);
-    return runApplication(
+    const exitCode = await runApplication(
       [program, ...application.words(mcp), ...words],
       // With GEMINI_CLI, our hook would take the application for a nested one.
-      { ...process.env, ...variables, ...setting.variables, COTAL_SESSION: folder, GEMINI_CLI: undefined },
+      {
+        ...process.env,
+        ...application.variables,
+        ...variables,
+        ...setting.variables,
+        COTAL_SESSION: folder,
+        GEMINI_CLI: undefined,
+      },
       folder,
     );
+    const fault = wakingFault(actor.getSnapshot(), conversation.queueFailure);
+    if (fault !== undefined) say(fault);
+    return exitCode;
   }
 
   const machine = sessionMachine.provide({
     actors: {
       claimAgent: ask(async () => ({ type: (await claim().catch(keepFailure)) ? 'agent.claimed' : 'agent.taken' })),
       startListener: ask(async () => {
-        say(await notices.start(() => actor.send({ type: 'notice.due' })).catch(keepFailure));
+        const started = notices.start({
+          onDue: () => actor.send({ type: 'notice.due' }),
+          canWake: () => canWake(actor.getSnapshot()),
+          isInTurn: () => actor.getSnapshot().hasTag('in-turn'),
+        });
+        say(await started.catch(keepFailure));
         return { type: 'listener.started' };
       }),
       openSocket: ask(async () => {
@@ -99,8 +115,18 @@ export async function runSession(setting: SessionOptions): Promise<number> {
         return { type: 'session.closed' };
       }),
     },
+    actions: {
+      shelvePosts: () => notices.listener?.shelve(),
+      unshelvePosts: () => notices.listener?.unshelve(),
+    },
   });
-  const actor = createActor(machine);
+  const actor: Actor<typeof sessionMachine> = createActor(machine, { input: { wakes: application.wakes } });
+  let told = '';
+  actor.subscribe((session) => {
+    const now = String([canWake(session), session.hasTag('in-turn')]);
+    if (now !== told) notices.listener?.sessionChanged();
+    told = now;
+  });
   const { end, exitCode } = await toPromise(actor.start());
   if (end === 'exited') return exitCode;
   throw end === 'taken' ? new Plane3Error('session.taken', { principal: agent.principal }) : failure;

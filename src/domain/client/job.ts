@@ -2,6 +2,7 @@
 import { terminalLine } from '../terminal-text.ts';
 import type { Message } from '../wire/message.ts';
 import type { PostState } from '../wire/ops/jobs.ts';
+import { listeningText } from '../wire/reports.ts';
 import { markOf } from './direct.ts';
 
 export const JOB_STATES = ['queued', 'running', 'parked', 'answered', 'done', 'gone', 'unknown'] as const;
@@ -35,6 +36,8 @@ export interface JobState {
   readonly readers?: number;
   /** Of a pending job: the recipient has a listener (`cotal listen`), which is no reader. */
   readonly listening?: true;
+  /** With `listening`: a new post would start no turn of the recipient's session. The job waits until somebody prompts it. */
+  readonly unwakeable?: true;
   /** Of the run that has parked or finished it. */
   readonly exitCode?: number;
   readonly reply?: Message;
@@ -83,8 +86,12 @@ export function judgeJob({ record, replies, isCancelled, isCut }: JobEvidence, n
 }
 
 function judgePending(record: PostState, now: number | undefined): JobState {
-  const { delivered, returned, runningMs, nextRunMs, note, readers, listening, pausedMs } = record;
-  const known = { ...(readers !== undefined && { readers }), ...(listening && { listening }) };
+  const { delivered, returned, runningMs, nextRunMs, note, readers, listening, unwakeable, pausedMs } = record;
+  const known = {
+    ...(readers !== undefined && { readers }),
+    ...(listening && { listening }),
+    ...(unwakeable && { unwakeable }),
+  };
   if (runningMs !== undefined) {
     return {
       state: 'running',
@@ -119,8 +126,8 @@ export function jobText(job: JobState, now: number): string {
 }
 
 /** What a sender should know of who is there to take a pending job. */
-export function takerText({ readers, listening }: JobState): string | undefined {
-  if (listening) return 'its agent is listening';
+export function takerText({ readers, listening, unwakeable }: JobState): string | undefined {
+  if (listening) return `its agent is ${listeningText({ unwakeable })}`;
   return readers === 0 ? 'no reader is connected' : undefined;
 }
 

@@ -35,7 +35,11 @@ export const pausedWorkerSchema = z.object({ agent: z.string(), ms: z.int().min(
 export type PausedWorker = z.infer<typeof pausedWorkerSchema>;
 
 /** An agent that has a listener. `limitedMs`: that is at its limit, and gives no notice for so long. */
-export const listeningAgentSchema = z.object({ agent: z.string(), limitedMs: z.int().min(0).optional() });
+export const listeningAgentSchema = z.object({
+  agent: z.string(),
+  limitedMs: z.int().min(0).optional(),
+  unwakeable: z.literal(true).optional(),
+});
 export type ListeningAgent = z.infer<typeof listeningAgentSchema>;
 
 export const NOTE_CHARS = 256;
@@ -89,12 +93,25 @@ export const attendanceSchema = z.object({
   running: z.int().min(0).optional(),
   /** The agent has a listener, which is no reader. */
   listening: z.literal(true).optional(),
+  /** With `listening`: a new post would start no turn of the agent's session. */
+  unwakeable: z.literal(true).optional(),
 });
 export type Attendance = z.infer<typeof attendanceSchema>;
 
+/** For people, of an agent that has a listener. */
+export const listeningText = ({ unwakeable }: Pick<Attendance, 'unwakeable'>): string =>
+  unwakeable ? 'listening, but cannot be woken' : 'listening';
+
+/** For people: the name of an agent in a list of those that have a listener. */
+export const listenerText = (name: string, { unwakeable }: Pick<Attendance, 'unwakeable'>): string =>
+  unwakeable ? `${name} (cannot be woken)` : name;
+
 /** For people. @param pending Of the agent, to tell how many of them wait. */
-export function attendanceText({ readers, running = 0, listening }: Attendance, pending = 0): string {
-  if (listening) return readers ? `listening, ${attendanceText({ readers, running }, pending)}` : 'listening';
+export function attendanceText({ readers, running = 0, listening, unwakeable }: Attendance, pending = 0): string {
+  if (listening) {
+    const text = listeningText({ unwakeable });
+    return readers ? `${text}, ${attendanceText({ readers, running }, pending)}` : text;
+  }
   if (readers === undefined) return 'unknown whether a reader is connected';
   if (readers === 0) return 'no reader connected';
   const waiting = pending > running ? `, ${pending - running} waiting` : '';

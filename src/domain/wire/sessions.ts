@@ -19,6 +19,8 @@ export const listenSchema = z.strictObject({
   waitMs: z.int().min(0).max(LISTEN_MS).optional(),
   /** The listener has reached its limit of notices, and gives none for so many more milliseconds. */
   limitedMs: z.int32().min(0).optional(),
+  /** A new post would start no turn of the session. Only for a daemon that `takesUnwakeable`. */
+  unwakeable: z.literal(true).optional(),
 });
 export type ListenRequest = z.infer<typeof listenSchema>;
 
@@ -37,9 +39,17 @@ const wakingPostSchema = z.object({
 });
 export type WakingPost = z.infer<typeof wakingPostSchema>;
 
+/** A direct post that was taken back while an MCP server held it. It is listed until that server gives up its hold. */
+const cancelledJobSchema = z.object({ name: z.string(), holder: wordSchema });
+export type CancelledJob = z.infer<typeof cancelledJobSchema>;
+
 export const wakingListSchema = z.object({
   /** Absent while the daemon still searches the backlog: ask again. */
-  list: z.object({ posts: z.array(wakingPostSchema), digest: wordSchema }).optional(),
+  list: z
+    .object({ posts: z.array(wakingPostSchema), cancelled: z.array(cancelledJobSchema).optional(), digest: wordSchema })
+    .optional(),
+  /** A daemon of 0.11.0 refuses that argument of `listen`. */
+  takesUnwakeable: z.literal(true).optional(),
 });
 export type WakingList = NonNullable<z.infer<typeof wakingListSchema>['list']>;
 

@@ -1,5 +1,6 @@
 /** When a listener gives a notice. */
 import { expect, it } from 'vitest';
+import { noticeOf } from '../../../src/domain/listen/notice.ts';
 import { Schedule } from '../../../src/domain/listen/schedule.ts';
 
 /**
@@ -33,6 +34,11 @@ it.each([
   ['the reply that ask has shown is never announced', { 0: 'a:taken', 1: 'a:heard' }, []],
   ['nor is it while a new daemon has not heard of it', { 0: 'a:heard', 100: 'a', 104: 'a:heard' }, []],
   ['it is announced once its server has ended', { 0: 'a:heard', 100: 'a', 140: '' }, [130]],
+  ['a post whose holder has gone is announced at once', { 0: 'a', 1: 'a:held', 5: 'a', 10: '' }, [0, 5]],
+  ['so is that of a killed holder', { 0: 'a', 1: 'a:elsewhere', 5: 'a:taken', 9: 'a', 10: '' }, [0, 9]],
+  ['but only the first time', { 0: 'a', 1: 'a:held', 5: 'a', 6: 'a:held', 9: 'a', 130: '' }, [0, 5, 125]],
+  ['a new daemon alone makes no notice', { 0: 'a', 1: 'a:held', 5: 'a:taken', 9: 'a:held', 20: '' }, [0]],
+  ['a cancelled job is announced once, also in a burst', { 0: 'a', 1: 'a b:cancelled', 9: 'b:cancelled' }, [0, 1]],
   ['a reply after the wait is announced at once', { 0: 'a:taken', 1: 'a', 10: '' }, [1]],
   [
     'a new post is announced behind one that is given up',
@@ -46,4 +52,29 @@ it.each([
 it('no hour has more notices than the limit, and the post beyond it is announced later', () => {
   const lists = { 0: 'a', 10: 'b', 20: 'c', 3605: 'd', 3620: '' };
   expect(noticesOf(lists, { maxWakes: 2 })).toEqual([0, 10, 3_600, 3_610]);
+});
+
+it('the notice of a cancel keeps to the limit', () => {
+  expect(noticesOf({ 0: 'a', 10: 'b:cancelled' }, { maxWakes: 1 })).toEqual([0, 3_600]);
+});
+
+it('a fetched post gets no reminder during a turn or while it is shelved, and then has all four', () => {
+  let isInTurn = true;
+  const schedule = new Schedule({ isInTurn: () => isInTurn });
+  const held = { name: 'a', state: 'held' };
+  schedule.update([held], 0);
+  expect(schedule.dueInMs(180_000)).toBe(Infinity);
+  schedule.shelve();
+  isInTurn = false;
+  schedule.update([held, { name: 'b', state: 'free' }], 180_000);
+  expect(noticeOf(schedule.announce(180_000))).toMatchObject({ posts: 1, unconfirmed: 0 });
+  schedule.update([held], 181_000);
+  expect(schedule.dueInMs(181_000)).toBe(Infinity);
+  schedule.unshelve();
+  const pauses = [];
+  for (let now = 200_000; schedule.dueInMs(now) < Infinity; schedule.announce(now)) {
+    pauses.push(schedule.dueInMs(now));
+    now += pauses.at(-1);
+  }
+  expect(pauses).toEqual([0, 120_000, 480_000, 1_920_000]);
 });

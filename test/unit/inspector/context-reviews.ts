@@ -130,8 +130,8 @@ export const contextReviews: Readonly<Record<string, ContextReview>> = {
   'inbox-call': { shown: ['explicit'] },
   'work-stop': { shown: ['drainMs'] },
   'history-follow': { shown: [] },
-  listener: { shown: [] },
-  session: { shown: ['isDue', 'end', 'exitCode'] },
+  listener: { shown: ['hasListened', 'isOffered'] },
+  session: { shown: ['wakes', 'conversation', 'turn', 'isFailing', 'isDue', 'end', 'exitCode'] },
   question: { shown: ['named', 'waitMs', 'outcome'] },
   'provider-link': {
     shown: ['failures', 'unauthorized', 'end', 'failure', 'guidanceMs', 'waitMs'],

@@ -26,6 +26,7 @@ export const postStateSchema = z.object({
   readers: attendanceSchema.shape.readers,
   /** Of a pending post: the recipient has a listener. */
   listening: attendanceSchema.shape.listening,
+  unwakeable: attendanceSchema.shape.unwakeable,
   /** Of a pending post: a worker of the recipient pauses for so many more milliseconds. */
   pausedMs: z.int().optional(),
   /** Of the run that has parked it. */

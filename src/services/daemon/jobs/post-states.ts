@@ -191,6 +191,7 @@ export async function takeBack(ports: StatePorts, sender: Sender, sent: Sent): P
     if (state === 'parked' && (await ports.parked.remove({ key: at })).kind !== 'removed') throw new Silence();
   }
   noteCancelled(ports, found);
+  ports.reports.listeners.wake(principalOf(recipient));
   return inOrder(sent.seqs, states);
 }
 

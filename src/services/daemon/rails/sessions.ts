@@ -1,9 +1,10 @@
 /** Answers the listener and the MCP server of an interactive session. No answer has anything that a sender has chosen. */
+import { directChannel } from '../../../domain/client/direct.ts';
 import { type Member, principalOf } from '../../../domain/names.ts';
 import { keyIn } from '../../../domain/wire/epoch.ts';
 import type { ArgsOf, DataOf } from '../../../domain/wire/rail.ts';
 import { REPORT_MS } from '../../../domain/wire/reports.ts';
-import type { WakingPost } from '../../../domain/wire/sessions.ts';
+import type { CancelledJob, WakingPost } from '../../../domain/wire/sessions.ts';
 import type { Pause } from '../../ports.ts';
 import { Access } from '../../reader/access/access.ts';
 import type { AddressedLists } from '../../reader/queries/addressed-lists.ts';
@@ -15,12 +16,14 @@ import type { SortedEntry } from '../../reader/queries/sorted-entries.ts';
 import type { WakingLists } from '../../reader/queries/waking-lists.ts';
 import { shortId } from '../../short-id.ts';
 import { answered } from '../../silence.ts';
+import type { CancelledPosts } from '../../writer/cancelled-posts.ts';
 import type { Aside } from './read-turns.ts';
 import { briefly } from './short-waits.ts';
 
 type Ports = OwedPorts & {
   readonly addressed: AddressedLists;
   readonly waking: WakingLists;
+  readonly cancelled: Pick<CancelledPosts, 'mayBeFinal'>;
   readonly pause: Pause;
   maxPayload(): number;
   epoch?(): number;
@@ -36,8 +39,19 @@ export async function listWaking(ports: Ports, member: Member): Promise<DataOf<'
     name: `${keyIn(ports.epoch?.() ?? 0, held.seq)}@${held.storedAt}`,
     ...stateOf(ports, member, held, newest.delivered.get(held.seq) === true),
   }));
-  const posts = firstThatFit(all, ports.maxPayload(), []);
-  return { list: { posts, digest: shortId(JSON.stringify(posts)) } };
+  const cancelled = firstThatFit(cancelledJobs(ports, member, pending), ports.maxPayload() / 2, []);
+  const posts = firstThatFit(all, ports.maxPayload(), cancelled);
+  const list = { posts, ...(cancelled.length > 0 && { cancelled }) };
+  return { list: { ...list, digest: shortId(JSON.stringify(list)) }, takesUnwakeable: true };
+}
+
+/** A post that is pending was not cancelled: a CHAT that has lost its end has given it the sequence of one that was. */
+function cancelledJobs({ reports, cancelled }: Ports, member: Member, pending: readonly SortedEntry[]): CancelledJob[] {
+  return reports.holds
+    .fetched(principalOf(member))
+    .filter(({ entry }) => entry.channel === directChannel(member.actor) && cancelled.mayBeFinal(entry.seq))
+    .filter(({ print }) => !pending.some((held) => held.print === print))
+    .map(({ print, holder }) => ({ name: print, holder }));
 }
 
 /** The first listening agents with posts that no reader has, and that wake nobody because of their hops. */
@@ -47,7 +61,7 @@ export async function listBeyondHops(ports: Ports): Promise<NonNullable<DataOf<'
     const free = entries.filter(
       (held) => stateOf(ports, member, held, delivered.get(held.seq) === true).state === 'free',
     );
-    return free.length > 0 && ports.reports.listeners.has(agent) ? { agent, posts: free.length } : [];
+    return free.length > 0 && ports.reports.listeners.presence(agent).listening ? { agent, posts: free.length } : [];
   });
   return agents.sort((a, b) => a.agent.localeCompare(b.agent)).slice(0, STALLED_MAX);
 }
@@ -68,7 +82,7 @@ function stateOf(ports: Ports, member: Member, held: SortedEntry, isDelivered: b
   return holds.holdOf(principal, held) ?? { state: isTaken ? 'taken' : 'free' };
 }
 
-/** Only new posts and changed holds end the wait. Any other change is found at the start of the next request. */
+/** Only new posts, cancels and changed holds end the wait. Any other change is found at the start of the next request. */
 export async function listen(
   ports: Ports,
   member: Member,

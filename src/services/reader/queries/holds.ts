@@ -2,6 +2,7 @@
  * The addressed posts that MCP servers have shown to their models, by the servers' own reports. A hold keeps a post from other
  * reads of the addressed posts, and from nothing else. It ends when its server stops reporting it.
  */
+import type { Entry } from '../../../domain/wire/entry.ts';
 import { REPORT_MS, REPORTED_MAX } from '../../../domain/wire/reports.ts';
 import type { HoldsReport } from '../../../domain/wire/sessions.ts';
 import type { Clock } from '../../ports.ts';
@@ -14,6 +15,8 @@ const HOLDERS_MAX = 64;
 interface Hold {
   readonly since: number;
   readonly isHeard: boolean;
+  /** Is kept after the post has ceased to be pending. */
+  readonly entry: Entry | undefined;
 }
 
 interface Holder {
@@ -37,9 +40,15 @@ export class Holds {
   /** @param entries The member's entries of the reported posts. */
   report(principal: string, { holder, posts, asking, reads }: HoldsReport, entries: readonly SortedEntry[]): void {
     const now = this.#now();
+    const earlier = this.#agents.get(principal)?.get(holder)?.holds;
     this.#agents.get(principal)?.delete(holder);
     if (posts.length + asking.length === 0) return;
-    const holds = new Map(posts.map(({ print, ms, heard }) => [print, { since: now - ms, isHeard: heard === true }]));
+    const found = new Map(entries.map(({ print, entry }) => [print, entry]));
+    const holds = new Map<string, Hold>();
+    for (const { print, ms, heard } of posts) {
+      const entry = found.get(print) ?? earlier?.get(print)?.entry;
+      holds.set(print, { since: now - ms, isHeard: heard === true, entry });
+    }
     const runs = new Map(entries.map(({ entry, print }) => [entry.seq, holds.get(print)?.since ?? now]));
     this.#keep(principal, holder, { until: now, holds, runs, asking: new Set(asking), reads: reads === true });
   }
@@ -51,7 +60,7 @@ export class Holds {
     const fresh: Holder = { until: now, holds: new Map(), runs: new Map(), asking: new Set(), reads: false };
     const holder = this.#find(principal).get(id) ?? fresh;
     for (const { entry, print } of entries.slice(0, Math.max(0, REPORTED_MAX - holder.holds.size))) {
-      holder.holds.set(print, { since: now, isHeard: false });
+      holder.holds.set(print, { since: now, isHeard: false, entry });
       holder.runs.set(entry.seq, now);
     }
     this.#keep(principal, id, holder);
@@ -68,6 +77,13 @@ export class Holds {
       if (hold !== undefined) return { state: hold.isHeard ? 'heard' : 'held', holder };
     }
     return undefined;
+  }
+
+  /** The posts that the servers hold for their models to work on, pending or not. */
+  fetched(principal: string): { holder: string; print: string; entry: Entry }[] {
+    return [...this.#find(principal)].flatMap(([holder, { holds }]) =>
+      [...holds].flatMap(([print, { entry, isHeard }]) => (entry && !isHeard ? { holder, print, entry } : [])),
+    );
   }
 
   /** How many of the servers have a read open. */

@@ -3,7 +3,7 @@ import { isAddressed } from '../../../domain/client/addressed.ts';
 import { nameOf } from '../../../domain/client/thread.ts';
 import { isMention } from '../../../domain/wire/entry.ts';
 import { type Message, readJson } from '../../../domain/wire/message.ts';
-import { type ListeningAgent, REPORT_MS } from '../../../domain/wire/reports.ts';
+import { type Attendance, type ListeningAgent, REPORT_MS } from '../../../domain/wire/reports.ts';
 import type { ListenRequest } from '../../../domain/wire/sessions.ts';
 import type { Clock, HeldEntry } from '../../ports.ts';
 import type { Stored } from '../members/members.ts';
@@ -16,6 +16,7 @@ const LISTENERS_MAX = 256;
 interface Listener {
   readonly until: number;
   readonly limitedUntil: number;
+  readonly isUnwakeable: boolean;
   /** Ends the wait of its latest request. */
   wake(): void;
 }
@@ -31,13 +32,14 @@ export class Listeners {
   }
 
   /** Notes a listener's request. The promise resolves when the agent's addressed posts may have changed. */
-  waits(principal: string, { listener, waitMs = 0, limitedMs = 0 }: ListenRequest): Promise<void> {
+  waits(principal: string, { listener, waitMs = 0, limitedMs = 0, unwakeable }: ListenRequest): Promise<void> {
     this.ended(principal, listener);
     const [listeners, now] = [this.#agents.get(principal) ?? new Map<string, Listener>(), this.#now()];
     this.#agents.set(principal, listeners);
     return new Promise((wake) => {
       const until = now + waitMs + REPORT_MS.busy.lasts;
-      if (listeners.size < LISTENERS_MAX) listeners.set(listener, { until, limitedUntil: now + limitedMs, wake });
+      const noted = { until, limitedUntil: now + limitedMs, isUnwakeable: unwakeable === true, wake };
+      if (listeners.size < LISTENERS_MAX) listeners.set(listener, noted);
     });
   }
 
@@ -66,8 +68,12 @@ export class Listeners {
     for (const key of unlisted) this.wake(principalIn(key));
   }
 
-  has(principal: string): boolean {
-    return this.#find(principal) !== undefined;
+  /** An agent can be woken as long as one of its listeners can do that. */
+  presence(principal: string): Pick<Attendance, 'listening' | 'unwakeable'> {
+    const listeners = this.#find(principal);
+    if (listeners === undefined) return {};
+    const isUnwakeable = [...listeners.values()].every((listener) => listener.isUnwakeable);
+    return { listening: true, ...(isUnwakeable && { unwakeable: true }) };
   }
 
   /** The agents that have a listener. Those whose listener is at its limit come first. */
@@ -76,7 +82,8 @@ export class Listeners {
       const ends = [...(this.#find(agent)?.values() ?? [])].map(({ limitedUntil }) => limitedUntil);
       if (ends.length === 0) return [];
       const limitedMs = Math.ceil(Math.max(...ends) - this.#now());
-      return { agent, ...(limitedMs > 0 && { limitedMs }) };
+      const { unwakeable } = this.presence(agent);
+      return { agent, ...(limitedMs > 0 && { limitedMs }), ...(unwakeable && { unwakeable }) };
     });
     return agents.sort((a, b) => (b.limitedMs ?? 0) - (a.limitedMs ?? 0));
   }

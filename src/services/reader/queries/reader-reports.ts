@@ -137,7 +137,7 @@ export class ReaderReports {
   /** Who could take a pending post of the agent. */
   presence(principal: string): Omit<Attendance, 'running'> {
     const readers = this.readerCount(principal);
-    return { ...(readers !== undefined && { readers }), ...(this.listeners.has(principal) && { listening: true }) };
+    return { ...(readers !== undefined && { readers }), ...this.listeners.presence(principal) };
   }
 
   attendance(principal: string): Attendance {
