@@ -145,6 +145,40 @@ export function describeSessions(computer: Computer): void {
       await ann.idle();
     });
 
+    it('a Claude Code that waits for another gets its question back, and is told when no reply will come', async () => {
+      const results = {};
+      /** Waits again after each timeout. */
+      async function* ask(input: object) {
+        let answer = lastAnswer(yield { tool: 'ask', input });
+        while (answer.outcome === 'waiting' && !answer.note.includes('Call inbox')) {
+          answer = lastAnswer(yield { tool: 'ask', input: { id: answer.id } });
+        }
+        return answer;
+      }
+      const fetching = { tool: 'inbox', input: { addressed: true } };
+      ben.plan(async function* () {
+        [results.job] = lastAnswer(yield fetching).posts;
+        const { reply } = yield* ask({ to: 'ann', text: 'which?' });
+        results.first = lastAnswer(yield { tool: 'confirm', input: { receipts: [results.job.receipt, reply.receipt] } });
+        results.second = lastAnswer(yield { tool: 'confirm', input: { receipts: [results.job.receipt] } });
+      });
+      await ann.prompt('delegate', async function* () {
+        const { id } = yield* ask({ to: 'ben', text: 'job' });
+        const [question] = lastAnswer(yield fetching).posts;
+        yield { tool: 'post', input: { reply_to: question.id, text: 'that one' } };
+        results.end = yield* ask({ id });
+        const { posts } = lastAnswer(yield fetching);
+        yield { tool: 'confirm', input: { receipts: posts.map(({ receipt }) => receipt) } };
+      });
+      await ben.idle();
+      expect(results).toMatchObject({
+        job: { text: 'job', sender_waits: true },
+        first: { unconfirmed: 1, kept: [results.job.receipt] },
+        second: { unconfirmed: 0 },
+        end: { outcome: 'no-reply' },
+      });
+    });
+
     it('Claude Code is woken across a restart of the mesh', async () => {
       await succeed('cotal down; cotal up --detach --no-manager');
       await expectAnswer(ben, 'restarted');

@@ -43,7 +43,7 @@ it('two open sessions get what is for them: a post from before their start, and 
   await ws.quiet();
 });
 
-it('a session is reminded of no work that it does or that a person has stopped, and is told of a cancel', async () => {
+it('a session is reminded of no work that it does or that a person has stopped, is told of a cancel, and leaves no asker waiting', async () => {
   const ws = new Workstation();
   onTestFinished(async () => void (await ws.dispose()));
   install(ws, 'claude', STAND_IN);
@@ -83,6 +83,7 @@ it('a session is reminded of no work that it does or that a person has stopped, 
 
   await lead.cancel({ to: 'cy', id: 'long' });
   expect(await cy.nextNotice()).toBe(CANCELLED);
+  expect(await cy.does('call', 'inbox', { addressed: true })).toMatchObject({ cancelled: [{ id: 'long' }] });
   expect([await noticeOf('plain'), await fetch({})]).toEqual([ALONE, ['plain']]);
   await until(async () => (await job('plain')).state === 'running', 'the job is held');
   await lead.cancel({ to: 'cy', id: 'plain' });
@@ -91,6 +92,15 @@ it('a session is reminded of no work that it does or that a person has stopped, 
   expect(await job('unfetched')).toEqual(expect.not.objectContaining({ unwakeable: true }));
   await lead.cancel({ to: 'cy', id: 'unfetched' });
   expect(await interject('last')).toBe(ALONE);
+
+  const declined = lead.ask({ to: 'cy', id: 'declined', text: 'well?' }).catch((error) => error.facts.outcome);
+  await cy.nextNotice();
+  const crossed = await cy.does('call', 'ask', { to: 'lead', text: 'and you?' });
+  expect(crossed).toMatchObject({ outcome: 'waiting', note: expect.stringContaining('Call inbox') });
+  expect(await fetch({ addressed: true })).toEqual(['declined']);
+  const confirm = () => cy.does('call', 'confirm', { receipts: ['declined'] });
+  expect([await confirm(), await confirm()]).toMatchObject([{ unconfirmed: 1 }, { unconfirmed: 0 }]);
+  expect(await declined).toBe('no-reply');
 
   await cy.does('stopMonitor');
   await lead.post({ to: 'cy', id: 'unheard', text: 'anybody?' });
