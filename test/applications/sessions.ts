@@ -159,7 +159,9 @@ export function describeSessions(computer: Computer): void {
       ben.plan(async function* () {
         [results.job] = lastAnswer(yield fetching).posts;
         const { reply } = yield* ask({ to: 'ann', text: 'which?' });
-        results.first = lastAnswer(yield { tool: 'confirm', input: { receipts: [results.job.receipt, reply.receipt] } });
+        results.first = lastAnswer(
+          yield { tool: 'confirm', input: { receipts: [results.job.receipt, reply.receipt] } },
+        );
         results.second = lastAnswer(yield { tool: 'confirm', input: { receipts: [results.job.receipt] } });
       });
       await ann.prompt('delegate', async function* () {
