@@ -281,6 +281,22 @@ it('it ends silently once nobody reads its stdout, and not with a further ancest
   for (const { text } of listeners) expect(text.stderr).toMatch(/✓ listening.*\n$/);
 });
 
+it('its stdout ends when it is killed, even before its parent has waited for it', async () => {
+  const { ws } = await workstation();
+  const parent = `"$0" listen --as bob & echo listener $! >&2; exec sleep 600 >/dev/null`;
+  const application = spawn('sh', ['-c', 'sh -c "$1" "$0" | { cat; echo ended >&2; }', COTAL, parent], {
+    cwd: ws.root,
+    env: { ...process.env, COTAL_HOME: ws.home },
+    detached: true,
+  });
+  onTestFinished(() => void spawnSync('sh', ['-c', `kill -KILL -${application.pid}`]));
+  let stderr = '';
+  application.stderr.on('data', (bytes) => (stderr += bytes));
+  await until(() => stderr.includes('✓ listening'), 'it listens');
+  process.kill(Number(stderr.match(/listener (\d+)/)[1]), 'SIGKILL');
+  await until(() => stderr.includes('ended'), 'the end of its stdout');
+});
+
 it('it ends with a parent that was killed, and says what it needs of an older daemon', async () => {
   const { ws, url } = await workstation();
   const script =

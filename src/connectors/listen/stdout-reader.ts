@@ -5,6 +5,11 @@ import { Socket } from 'node:net';
 import { LOOK_MS } from './parent.ts';
 
 const STDOUT = 1;
+/**
+ * `tail` keeps stdout open, so it is killed when its stdin ends with this process. Its `--pid` would take a killed process for
+ * alive until the parent waits for it, and a parent may read stdout to its end first.
+ */
+const TAIL = 'exec 3<&0; { read -r line <&3; kill $$; } & exec tail -f /dev/null';
 
 /** Aborts when the reader has gone. A file has no reader, so then it never aborts. */
 export function stdoutReaderGone(): AbortSignal {
@@ -30,11 +35,10 @@ function watchSocket(tell: () => void): void {
  * GNU `tail` polls its stdout, and then ends by SIGPIPE. Without that program, the next notice finds the pipe closed.
  */
 function watchPipe(tell: () => void): void {
-  const tail = spawn('tail', ['-f', `--pid=${process.pid}`, '/dev/null'], { stdio: ['ignore', STDOUT, 'ignore'] });
+  const tail = spawn('/bin/sh', ['-c', TAIL], { stdio: ['pipe', STDOUT, 'ignore'] });
   tail.on('error', () => {});
   tail.on('exit', (_, signal) => {
     if (signal === 'SIGPIPE') tell();
   });
   tail.unref();
-  process.once('exit', () => tail.kill());
 }
