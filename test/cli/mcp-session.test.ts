@@ -3,6 +3,7 @@ import { mkdtempSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { textOf } from '../../src/client/client.ts';
+import { McpAsk } from '../../src/connectors/mcp/ask.ts';
 import { writeSessionFile } from '../../src/connectors/session/session-file.ts';
 import { addAgent } from '../../src/manager/embed.ts';
 import { joinDurably } from '../support/agents.ts';
@@ -108,6 +109,33 @@ it('two sessions that ask each other both return, once for each post, and an ans
   await cy.lead.post({ to: 'cy', text: 'and this' });
   await lead.call('post', { reply_to: back.id, text: 'that one' });
   expect(await cy.call('ask', { id: back.id })).toMatchObject({ outcome: 'answered', reply: { text: 'that one' } });
+});
+
+it.each([
+  ['reply', (asked, post) => asked.post(post)],
+  ['question', (asked, post) => void asked.ask(post).catch(() => {})],
+])('a %s that ask has heard is shown, although a crossed post is found while it is being kept', async (field, send) => {
+  const [to, name] = [`sends_${field}`, `hears_${field}`];
+  const [asked, asker] = [await connect(to), await connect(name)];
+  const [heard, looked] = [Promise.withResolvers(), Promise.withResolvers()];
+  const job = asker.job.bind(asker);
+  // The state of the job is read just before the post is sent, and arrives just after it.
+  asker.job = async (...words) => {
+    const state = await job(...words);
+    await send(asked, { to: name, replyTo: 'job', text: 'for the model' });
+    await heard.promise;
+    setImmediate(looked.resolve);
+    return state;
+  };
+  const receiptOf = () => {
+    heard.resolve();
+    return looked.promise;
+  };
+  const replies = { whileAsking: (_agent, _id, wait) => wait(), receiptOf };
+  const questions = new McpAsk((work) => work(asker), { replies, session: { name, isWoken: true } });
+  await asked.post({ to: name, text: 'by the way' });
+  const answer = await questions.ask({ to, id: 'job', text: 'job', wait_seconds: 40 }, new AbortController().signal);
+  expect(answer).toMatchObject({ [field]: { text: 'for the model' } });
 });
 
 it('inbox names a cancelled job once, and a late reply is stored with a warning', async () => {

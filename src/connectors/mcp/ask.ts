@@ -105,6 +105,8 @@ export class McpAsk {
     if (this.#children && 'to' in request) memory.step ??= given.id || this.#children.nextStep(request);
 
     const ended = new AbortController();
+    // A post that `ask` has heard counts as shown, so from then on no crossed post may end the call without it.
+    const heard = new AbortController();
     let endEarly = (_: Omit<Answer, 'id'>): void => {};
     const early = new Promise<Omit<Answer, 'id'>>((resolve) => {
       endEarly = resolve;
@@ -128,7 +130,8 @@ export class McpAsk {
         isAsked = true;
         const of = 'to' in where ? where.to : from;
         if (this.#session && of) {
-          const crossing = this.#crossed.next(agent, { id, of, isDirect: 'to' in where }, wait.signal);
+          const unheard = AbortSignal.any([wait.signal, heard.signal]);
+          const crossing = this.#crossed.next(agent, { id, of, isDirect: 'to' in where }, unheard);
           crossing.then(() => endEarly({ outcome: 'waiting', note: crossedNote(of) })).catch(() => {});
         }
         const stored = hasThisText ? text : earlier ? textOf(earlier) : before?.text;
@@ -146,6 +149,7 @@ export class McpAsk {
       const onQuestion = async (question: Message): Promise<void> => {
         if (memory.shown.has(question.id)) return;
         memory.shown.add(question.id);
+        heard.abort();
         endEarly({ outcome: 'waiting', question: await show(question, 1 / 2, false) });
       };
       // The application may miss this result, and a long reply is cut, so it stays pending.
@@ -159,7 +163,8 @@ export class McpAsk {
       try {
         const reply = await (children && 'to' in request
           ? children.ask(agent, { ...request, id: memory.step ?? id }, wait)
-          : agent.ask({ ...request, ...found }, { ...options, ...wait }));
+          : agent.ask({ ...request, ...found }, { ...options, ...wait })
+        ).finally(() => heard.abort());
         // The kept reply of a child comes without a question.
         if (children && !isAsked && !keepChildId(reply.replyTo ?? id)) unsent = unsentNote(text, before?.text);
         return { outcome: 'answered', reply: await show(reply, 2 / 3, true) };
