@@ -50,7 +50,7 @@ it('a session’s instructions name its agent, and promise a wake only where the
   expect(Buffer.byteLength(woken)).toBeLessThanOrEqual(1_500);
   expect([unwoken, usual].filter((text) => text.includes('A reply wakes you'))).toEqual([]);
   const waiting = await call('ask', { to: 'told_lead', text: 'well?', wait_seconds: 0 });
-  expect(waiting.note).toMatch(/end your turn.*wait_seconds: 0/);
+  expect(waiting.note).toMatch(/The question is stored.*end your turn.*wait_seconds: 0/);
   const hintOf = async ({ client }) =>
     (await client.listTools()).tools.find(({ name }) => name === 'confirm').annotations.idempotentHint;
   expect([await hintOf({ client }), await hintOf(others[1])]).toEqual([undefined, true]);

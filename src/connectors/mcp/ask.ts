@@ -19,7 +19,7 @@ import type { ShownReplies } from './shown-replies.ts';
 
 export const askTool = {
   description:
-    'Ask one agent (to) or a channel, and wait for the first reply. If none comes in time, call it again with the id alone: the question is not asked twice. An agent is bob or local.bob; both work.',
+    'Ask one agent (to) or a channel, and wait for the first reply. If none comes in time, call it again with the id alone: the question is not asked twice. An agent is bob or local.bob; both work. If the reply has a receipt, confirm it.',
   inputSchema: parameters({
     ...destination,
     text: z.string().optional().describe('Not empty; not needed with id'),
@@ -178,8 +178,9 @@ export class McpAsk {
         }
         const job = 'to' in where ? await agent.job({ to: where.to, id }).catch(() => undefined) : undefined;
         const state = job ? `It is ${jobText(job, Date.now())}. ` : '';
+        const waited = this.#session && input.wait_seconds === 0 ? 'The question is stored' : error.message;
         const advice = this.#session ? `. ${waitingAdvice(this.#session)}` : '';
-        return { outcome: 'waiting', ...(job && shownJob(job)), note: `${state}${error.message}${advice}` };
+        return { outcome: 'waiting', ...(job && shownJob(job)), note: `${state}${waited}${advice}` };
       }
     };
     const unannounced = (agent: Agent): Promise<Omit<Answer, 'id'>> =>
