@@ -145,6 +145,7 @@ it('inbox names a cancelled job once, and a late reply is stored with a warning'
     await fetch();
   }
   for (const id of ['named', 'late']) await lead.cancel({ to: 'stopped', id });
+  expect(await call('confirm', { receipts: ['open'] })).toMatchObject({ unconfirmed: 3 });
   const warned = { warnings: [expect.stringContaining('cancelled')] };
   expect(await call('post', { reply_to: 'late', text: 'done' })).toMatchObject(warned);
   expect(await lead.job({ to: 'stopped', id: 'late' })).toMatchObject({ state: 'answered' });

@@ -57,6 +57,11 @@ it.each([
   expect(await run(`cotal session ${words}`)).toEqual({ code, stdout: '', stderr: expect.stringMatching(message) });
 });
 
+it.each(['claude -p', 'codex exec'])('%s ends after one turn, so its model is promised no wake', async (command) => {
+  install(ws, command.split(' ')[0], 'cat "$COTAL_SESSION/session.json"');
+  expect(JSON.parse((await run(`cotal session --as ann -- ${command} hello`)).stdout).wakesWhenIdle).toBe(false);
+});
+
 it('signals reach the application, which decides whether they end the session', async () => {
   install(ws, 'claude', `for s in INT HUP; do trap "echo got $s" $s; done; ${READY}; while :; do sleep 0.1; done`);
   const session = await open('cotal session --as ann -- claude');

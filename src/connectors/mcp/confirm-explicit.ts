@@ -203,8 +203,10 @@ export class ConfirmExplicit implements Keeper {
     for (const post of this.#open) if (receipts.includes(post.item.receipt)) this.#end(post);
   }
 
-  async withdrawEnded(agent: Agent): Promise<Checked> {
-    const ended = await endedAmong(agent, this.#open);
+  /** @param only The posts to ask about. Default: all. */
+  async withdrawEnded(agent: Agent, only?: readonly Item[]): Promise<Checked> {
+    const posts = this.#open.filter(({ item }) => only?.includes(item) ?? true);
+    const ended = await endedAmong(agent, posts);
     if (ended === undefined) return 'unanswered';
     if (ended.length === 0) return 'checked';
     for (const { post, isCancelled } of ended) this.#end(post, isCancelled ? 'post.cancelled' : 'post.ended');

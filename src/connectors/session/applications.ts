@@ -24,6 +24,8 @@ export interface Application {
   /** When it gets a post, and when not. */
   readonly limits: string;
   readonly wakes: SessionInput['wakes'];
+  /** The arguments with which it ends after one turn, so that nothing can wake it. */
+  readonly oneTurn?: readonly string[];
   /** Variables that it needs in a session. */
   readonly variables?: Readonly<Record<string, string>>;
   /** The events at which it runs our hook. */
@@ -40,6 +42,7 @@ export interface Application {
 const claude: Application = {
   limits: 'Claude Code is woken when it is idle; in a turn, it is told after the running tool',
   wakes: 'monitor',
+  oneTurn: ['-p', '--print'],
   // The agent view runs all conversations in one background service, which keeps the variables of the first session.
   variables: { CLAUDE_CODE_DISABLE_AGENT_VIEW: '1' },
   events: ['SessionStart', 'UserPromptSubmit', 'PreToolUse', 'Stop', 'StopFailure'],
@@ -57,6 +60,7 @@ const codex: Application = {
   limits: `Codex asks once to trust our hooks, and gets no notice without them. In a turn, it is told after the running tool.
   It is woken once you have sent a prompt in the conversation; after Esc, only when you type`,
   wakes: 'queue',
+  oneTurn: ['exec'],
   events: ['UserPromptSubmit', 'PostToolUse', 'Stop'],
   words: (mcp) => {
     const server = {

@@ -68,7 +68,8 @@ export async function runSession(setting: SessionOptions): Promise<number> {
     const options = Object.entries(place);
     const mcp = ['mcp', '--confirm', 'explicit', ...options.map(([name, value]) => `--${name}=${value}`)];
     const variables = Object.fromEntries(options.map(([name, value]) => [`COTAL_${name.toUpperCase()}`, value]));
-    writeSessionFile(folder, { as: place.as, wakesWhenIdle: application.wakes !== 'never' });
+    const isOneTurn = words.some((word) => application.oneTurn?.includes(word));
+    writeSessionFile(folder, { as: place.as, wakesWhenIdle: application.wakes !== 'never' && !isOneTurn });
     say(`• ${application.limits}.`);
     const exitCode = await runApplication(
       [program, ...application.words(mcp), ...words],
