@@ -308,7 +308,7 @@ const alone = { env: { ...root.env, WRAPPER: 'unshare -pf --mount-proc --kill-ch
 it('as a container’s only process, a command reads stdin, keeps its exit code and ends at TERM', LONG, async () => {
   const piped = `echo piped | WRAPPER='${alone.env.WRAPPER}' cotal post jobs - --as alice`;
   expect(await ws.shell(piped)).toMatchObject({ code: 0 });
-  expect((await ran(0, alone, 'inbox', '--as', 'bob')).stdout).toContain('piped');
+  expect((await ran(0, alone, 'inbox', '--as', 'bob', '--wait', '1m')).stdout).toContain('piped');
   expect((await ran(64, alone, 'up', '--detach', '--root', at('other'))).stderr).toContain('without --detach');
 
   // It waits for its stdin, and has no handler of its own.
