@@ -1,0 +1,13 @@
+/** The config of Stryker's runner: no projects, no broker, and only the test files that `stryker.ts` names. */
+import { defineConfig } from 'vitest/config';
+
+export default defineConfig({
+  test: {
+    include: JSON.parse(process.env.MUTATION_TESTS ?? '[]'),
+    setupFiles: ['test/support/seed.ts'],
+    globalSetup: ['test/support/home.ts'],
+    isolate: false,
+    execArgv: ['--conditions=plane3-source', '--disable-warning=ExperimentalWarning'],
+    experimental: { viteModuleRunner: false, nodeLoader: false },
+  },
+});
