@@ -111,8 +111,8 @@ export const groups: readonly Group[] = [
       'integration/{reader/access,nats/kept-rows}',
       // "Where it runs".
       'integration/{daemon/daemon,daemon/expired-lease,manager/rail-wait,manager/both-accounts}',
-      // The RFC: its acceptance list on workerd, the link, and the repair.
-      'provider/{acceptance-workerd,link-alone}',
+      // The RFC: its acceptance list on workerd and on Node.js, the link, and the repair.
+      'provider/{acceptance-workerd,acceptance-in-process,link-alone}',
       'integration/provider/repair',
       // The three uses: as a daemon, embedded by a manager, and reviewed in the inspector.
       'cli/story',
