@@ -1,5 +1,11 @@
 import { describe, expect, it } from 'vitest';
-import { AccountScan, evictionResults, livenessIn, type ScanResult } from '../../../src/domain/daemon/sweep.ts';
+import {
+  AccountScan,
+  evictionResults,
+  livenessIn,
+  mergeScans,
+  type ScanResult,
+} from '../../../src/domain/daemon/sweep.ts';
 
 const NOBODY = { urls: undefined, expected: [] };
 const numbers = { pageSize: 4, overlap: 1, mostPages: 3 };
@@ -102,12 +108,60 @@ describe('a connection scan', () => {
       [[{ server: { id: 's1' }, data: { offset: 0, total: 1, connections: [{ cid: 7 }] } }]],
       'connection 7 of server s1 does not say whose it is',
     ],
+    ...[{ jwt: undefined }, { jwt: 'unreadable' }, { authorized_user: undefined }].map((lack) => [
+      `a listed connection has only a part of its credential (${Object.entries(lack)})`,
+      [[{ server: { id: 's1' }, data: { offset: 0, total: 1, connections: [{ ...connection(7), ...lack }] } }]],
+      'connection 7 of server s1 does not say whose it is',
+    ]),
   ])('a scan of the broker’s client connections is incomplete, with its reason, when %s', (_, pages, reason) => {
     expect(why(scanned(...pages))).toBe(reason);
   });
 
   it('a scan of the broker’s client connections is complete and empty when nobody is connected', () => {
     expect(scanned([answer('s1', [])])).toEqual({ kind: 'complete', connections: [] });
+    const unlisted = { server: { id: 's1' }, data: { offset: 0, total: 0, connections: null } };
+    expect(scanned([unlisted])).toEqual({ kind: 'complete', connections: [] });
+  });
+
+  it('a scan ignores a second answer for a page, and the empty pages of a server that has listed everything', () => {
+    const first = answer('s1', [1, 2, 3, 4], { total: 5 });
+    const result = scanned(
+      [first, answer('s1', [9]), answer('s2', [1])],
+      [answer('s2', [], { offset: 3, total: 1 }), answer('s1', [4, 5], { offset: 3, total: 5 })],
+    );
+    expect([why(result), result.connections.map(({ cid }) => cid)]).toEqual(['complete', [1, 2, 3, 4, 1, 5]]);
+  });
+
+  it('a scan is incomplete while a known server is silent, and knows a restarted one by its name', () => {
+    const from = (server: object, awaited: object) => {
+      const scan = AccountScan.ofPrincipals(numbers, { ...NOBODY, ...awaited });
+      scan.take({ ...answer('', [1]), server });
+      scan.turn();
+      return why(scan.result());
+    };
+    const expected = [{ id: 'old', name: 'east' }];
+    expect(from({ id: 'new', name: 'west' }, { expected })).toBe('server old did not answer');
+    expect(from({ id: 'new', name: 'east' }, { expected })).toBe('complete');
+    expect(from({ id: 's1', host: '127.0.0.1' }, { urls: ['a', 'b'] })).toBe('only 1 of 2 servers answered');
+  });
+
+  it('a scan waits out its first page for unknown servers, and a later one only for those that owe it', () => {
+    const scan = AccountScan.ofPrincipals(numbers, NOBODY);
+    for (const id of ['s1', 's2']) scan.take(answer(id, [1, 2, 3, 4], { total: 5 }));
+    scan.take(answer('s3', [1]));
+    expect(scan.isSettled).toBe(false);
+    scan.turn();
+    scan.take(answer('s1', [4, 5], { offset: 3, total: 5 }));
+    expect(scan.isSettled).toBe(false);
+    scan.take(answer('s2', [4, 5], { offset: 3, total: 5 }));
+    expect(scan.isSettled).toBe(true);
+  });
+
+  it('a scan that has failed waits for nothing, and asks for no further page', () => {
+    const scan = AccountScan.ofPrincipals(numbers, NOBODY);
+    scan.take(answer('s1', [1, 2, 3, 4], { total: 5 }));
+    scan.fail('the connection was lost');
+    expect([scan.isSettled, scan.turn()]).toEqual([true, false]);
   });
 });
 
@@ -120,6 +174,17 @@ describe('what the daemon concludes from a connection scan', () => {
     expect(livenessIn(complete, 'local.c9')).toEqual({ liveness: 'gone' });
     expect(livenessIn(incomplete, 'local.c1')).toEqual({ liveness: 'live' });
     expect(livenessIn(incomplete, 'local.c9')).toEqual({ liveness: 'unknown', note: 'server s1 still owes a page' });
+  });
+
+  it('the scans of two accounts show the connections of both, and prove nobody gone unless both are complete', () => {
+    const both = mergeScans([complete, scanned([answer('s2', [7])])]);
+    const told = ['local.c1', 'local.c7', 'local.c9'].map((principal) => livenessIn(both, principal).liveness);
+    expect(told).toEqual(['live', 'live', 'gone']);
+    for (const scans of [
+      [complete, incomplete],
+      [incomplete, complete],
+    ])
+      expect(livenessIn(mergeScans(scans), 'local.c9').liveness).toBe('unknown');
   });
 
   it('an eviction reports a principal as verified gone only if a complete scan finds none of its connections', () => {

@@ -141,6 +141,8 @@ describe('liveness', () => {
     expect(isProjectionDue(last, { ...last, at: 29_999, active: 4 }, limits)).toBe(false);
     expect(isProjectionDue(last, { ...last, at: 30_000 }, limits)).toBe(true);
     expect(isProjectionDue(last, { ...last, at: 10_001, load: null }, limits)).toBe(true);
+    expect(isProjectionDue(last, { ...last, at: 10_001, handlers: 0 }, limits)).toBe(true);
+    expect(isProjectionDue(last, last, limits)).toBe(false);
     expect(isProjectionDue(last, { ...last, at: 9_000 }, limits)).toBe(true);
     expect(isProjectionDue(null, last, limits)).toBe(true);
   });
