@@ -66,6 +66,37 @@ it('members that read at different speeds each have their own batches', async ()
   expect([writes(), entries(), entries(cyd)]).toEqual([3, range(2 * BATCH + 1, 60), range(BATCH + 1, 60)]);
 });
 
+it('the purges of several members go one after the other, so that other requests get between them', async () => {
+  const { serving, read, remove } = await deep({ to: [ann, cyd] });
+  await read(12).then(() => read(12, cyd));
+  const purge = vi.mocked(serving.ports.entries.purge);
+  const answers = [];
+  purge.mockImplementation(() => new Promise((answer) => answers.push(answer)));
+  const removal = remove(numbers.laneRestMs);
+  for (const sent of [1, 2]) {
+    await turn();
+    expect(answers).toHaveLength(sent);
+    answers.at(-1)({ kind: 'removed', count: 12 });
+  }
+  await removal;
+});
+
+it('a member whose entries wait gets half a window of copies at a time', async () => {
+  const { read, handed } = await deep({ window: 16 });
+  await read(2 + 7);
+  expect(handed()).toHaveLength(16 + 2);
+  await read(1);
+  expect(handed()).toHaveLength(16 + 2 + 8);
+});
+
+it('behind a pending post, the window is filled after each usual batch', async () => {
+  const { broker, read, handed } = await deep({ window: 16 });
+  await read(2);
+  broker.deliveries.take(ann, 1);
+  await read(2);
+  expect(handed()).toHaveLength(16 + 2 + 2);
+});
+
 it('waiting entries are removed once their member has stopped reading', async () => {
   const { read, goOn, entries, writes } = await deep();
   await read(12);

@@ -31,6 +31,14 @@ export async function removeDue(ports: RemovalPorts): Promise<{ type: 'entries.r
   for (const state of [...collecting]) state.deferRemoval();
   const due = [...collecting].filter(({ removal }) => removal === 'due');
   if (due.length >= MANY_MEMBERS) await removeShared(ports);
+  // The broker serves nothing else of the connection during a purge, and that of a deep backlog takes long.
+  const deep = due.filter(({ settled }) => settled.waitingTo > 0);
+  const others = due.filter(({ settled }) => settled.waitingTo === 0);
+  await Promise.all([removeEach(ports, deep, 1), removeEach(ports, others, CONCURRENCY)]);
+  return { type: 'entries.removed', collecting: collecting.size };
+}
+
+async function removeEach(ports: RemovalPorts, due: readonly MemberState[], atOnce: number): Promise<void> {
   const waiting = due.values();
   const removeInTurn = async (): Promise<void> => {
     for (const state of waiting) {
@@ -38,8 +46,7 @@ export async function removeDue(ports: RemovalPorts): Promise<{ type: 'entries.r
       if (state.isKnown && state.settled.isGivenUp) ports.journal.tell('lane.removal-given-up', { member: state.key });
     }
   };
-  await Promise.all(Array.from({ length: Math.min(due.length, CONCURRENCY) }, removeInTurn));
-  return { type: 'entries.removed', collecting: collecting.size };
+  await Promise.all(Array.from({ length: Math.min(due.length, atOnce) }, removeInTurn));
 }
 
 /**

@@ -104,15 +104,27 @@ export class SettledEntries {
   }
 
   /**
+   * How many entries are enough for a removal. Entries that will only join the waiting ones free half a window at a time:
+   * each refill is a hand-off step, behind which the posts of other members wait.
+   * @param settledTo The sequence up to which every entry of the member is settled.
+   */
+  batchOf(window: number, settledTo: () => number): number {
+    const usual = Math.min(this.#numbers.removalBatch, window);
+    const count = this.#seqs.length;
+    const willWait = this.#waiting.length > 0 && count >= usual && this.countUpTo(settledTo()) === count;
+    return willWait ? Math.max(usual, window / 2) : usual;
+  }
+
+  /**
    * Whether to remove the settled entries now.
    * @param hasCopies The member has further copies that it has not confirmed.
    * @param mayYield A post to many members is being delivered, and no hand-off waits for this removal.
    */
-  isDue(now: number, window: number, hasCopies: boolean, mayYield: boolean): boolean {
-    const { removalBatch, removalDelayMs, giveUpSpacingMs } = this.#numbers;
+  isDue(now: number, batch: number, hasCopies: boolean, mayYield: boolean): boolean {
+    const { removalDelayMs, giveUpSpacingMs } = this.#numbers;
     if (this.#refusals > 0) return now - this.#removedAt >= giveUpSpacingMs;
     if (this.#seqs.length === 0) return false;
-    if (this.#seqs.length >= Math.min(removalBatch, window)) return true;
+    if (this.#seqs.length >= batch) return true;
     if (mayYield && now < (this.#yieldsUntil ?? now)) return false;
     const quietMs = now - this.#confirmedAt;
     if (hasCopies) return quietMs >= removalDelayMs;
