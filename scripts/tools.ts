@@ -29,7 +29,6 @@ const TOOLS: Readonly<Record<string, Readonly<Record<string, Tool>>>> = {
   },
   probe: {
     mutants: { about: 'the mutants of the machines (--machine NAME, --list, --quick)' },
-    'member-mutants': { about: "that the member's chart catches faults planted in member-state.ts" },
     promises: { about: 'that the cited tests catch a fault planted in each guarantee (--list, NAME…)' },
     mutation: { about: 'that the quick tests notice the changes that StrykerJS makes to the code (--list, PART…)' },
     paths: { about: 'how much the path tests cover' },

@@ -90,7 +90,7 @@ export const groups: readonly Group[] = [
   { name: 'applications', long: true, needs: [registry, namespaces, programs('tmux')], files: ['applications/**/*'] },
   { name: 'charts', long: true, pure: true, files: ['paths/live-and-drawn'] },
   { name: 'generated', long: true, pure: true, files: ['scripts/{diagrams,libraries}'] },
-  { name: 'mutants', long: true, commands: [script('member-mutants.ts')] },
+  { name: 'mutants', long: true, pure: true, files: ['unit/reader/member-mutants'] },
   { name: 'audit', long: true, advisory: true, commands: [script('audit.ts')] },
 
   { name: 'lint', commands: ['biome check --error-on-warnings .', script('arrows.ts'), script('plots.ts --check')] },

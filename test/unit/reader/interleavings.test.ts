@@ -210,7 +210,7 @@ it('in any interleaving, every post is handed off once and in order, no member i
     most: fc.constantFrom({}, { bytes: 300 }, { entries: 3 }, { copies: 1 }),
     numbers: fc.record({ restingLimit: fc.nat(1), removalBatch: fc.constantFrom(2, 64) }),
   });
-  // scripts/member-mutants.ts expects a failure, and has no use for a shorter one.
+  // member-mutants.test.ts expects a failure, and has no use for a shorter one.
   const endOnFailure = 'PLANTED_EDIT' in process.env;
   await fc.assert(fc.asyncProperty(setting, acts, play), { numRuns: 100, endOnFailure });
   for (const story of RARE) {
