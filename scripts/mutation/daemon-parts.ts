@@ -17,8 +17,8 @@ export const DAEMON_PARTS: Readonly<Record<string, Part>> = {
   fence: {
     about: 'that a daemon without the lease does nothing',
     files: ['services/fence.ts', 'domain/daemon/lease.ts'],
-    tests: ['unit/daemon/{abandoned-lease,release}'],
-    simulations: ['paths/daemon/lease'],
+    tests: ['unit/daemon/{fence,abandoned-lease,release}'],
+    simulations: ['unit/daemon/world'],
   },
   eviction: {
     about: 'when a revoked agent counts as disconnected',

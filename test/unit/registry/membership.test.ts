@@ -30,6 +30,7 @@ describe('joins and leaves', () => {
       reading({ row: row('active'), covered: 'no' }),
       { kind: 'refuse' },
     ],
+    ['refuses a first join that has no room for its row', join, reading({ isOverBudget: true }), { kind: 'refuse' }],
     ['refuses a join by an agent that has no ACL row', join, reading({ covered: 'unknown' }), { kind: 'refuse' }],
     [
       'refuses a join by a retired agent',

@@ -1,5 +1,7 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { type Member, principalOf } from '../../../src/domain/names.ts';
+import { EVERYBODY } from '../../../src/domain/client/addressed.ts';
+import { type Member, memberKey, principalOf } from '../../../src/domain/names.ts';
+import { ANY_GENERATION } from '../../../src/domain/wire/entry.ts';
 import type { Message } from '../../../src/domain/wire/message.ts';
 import { type AclState, CHANNEL_DEFAULTS, type MemberRow } from '../../../src/domain/wire/rows.ts';
 import { RoutingIndex } from '../../../src/domain/writer/routing.ts';
@@ -52,6 +54,8 @@ const names = (message: Message, seq = 5, sender = 'local.zoe') =>
     .targets.map(({ member: to }) => to.actor)
     .sort();
 
+const channelsOf = (memberships) => [...memberships].map(({ channel }) => channel);
+
 describe('a post on a durable channel', () => {
   it('a durable post is routed to every member whose interval contains it, even one that has left since', () => {
     join(ann, { joinCursor: 4 });
@@ -79,6 +83,67 @@ describe('a post on a durable channel', () => {
     may(bob, grant('bob'));
     expect(names(post('ops.night'))).toEqual([]);
     expect(names(post('dev', { mentions: ['bob'] }))).toEqual([]);
+  });
+});
+
+describe('a membership whose row cannot be read', () => {
+  it('gets an entry for every post, of any generation, if the row was never read', () => {
+    index.applyUnreadable('ops', ann);
+    expect(route(post('ops'), 1).targets).toMatchObject([{ member: ann, generation: ANY_GENERATION }]);
+    expect([index.unreadableOf(memberKey(ann)), [...index.membershipsOf(memberKey(ann))]]).toEqual([['ops'], []]);
+    expect([...index.memberships()]).toEqual([]);
+  });
+
+  it('keeps its last readable interval, while another member of the channel has none', () => {
+    join(ann, { joinCursor: 5 });
+    for (const each of [ann, bob]) index.applyUnreadable('ops', each);
+    expect([names(post('ops'), 5), names(post('ops'), 6)]).toEqual([['bob'], ['ann', 'bob']]);
+    expect(index.unreadableOf(memberKey(ann))).toEqual([]);
+  });
+});
+
+describe('a member whose grant does not cover its channel', () => {
+  const barred = () => [
+    route(post('ops')).targets.map(({ isBarred }) => isBarred),
+    index.hasBarredMembership(memberKey(ann)),
+  ];
+
+  it('is marked whether the grant or the membership is heard of first, and only until the grant is widened', () => {
+    may(ann, grant('ann', ['dev']));
+    join(ann);
+    index.applyMember('dev', ann, row(ann, { channel: 'dev' }), ++revision);
+    expect(barred()).toEqual([[true], true]);
+    may(ann, grant('ann'));
+    expect(barred()).toEqual([[undefined], false]);
+    may(ann, grant('ann', ['dev']));
+    expect(barred()).toEqual([[true], true]);
+  });
+
+  it('needs a review if its row cannot be read, and none once it has left', () => {
+    may(ann, grant('ann', ['dev']));
+    expect(index.hasBarredMembership(memberKey(ann))).toBe(false);
+    index.applyUnreadable('ops', ann);
+    expect(index.hasBarredMembership(memberKey(ann))).toBe(true);
+    join(ann, { state: 'left', leaveCursor: 3 });
+    expect(index.hasBarredMembership(memberKey(ann))).toBe(false);
+  });
+});
+
+describe('what a sender is told of the recipients', () => {
+  const told = (message: Message) => index.recipients(message, 'local.zoe', 5);
+
+  it('on a durable channel, a member without the grant is neither counted nor reached, like a name that nobody has', () => {
+    for (const each of [ann, bob]) join(each);
+    may(bob, grant('bob', ['dev']));
+    const message = post('ops', { mentions: ['ann', 'bob', 'zoe', 'local', EVERYBODY], question: { to: 'cid' } });
+    expect(told(message)).toEqual({ count: 1, class: 'durable', unreached: ['bob', 'local', 'cid'] });
+  });
+
+  it('on a live channel, a mention of everybody reaches nobody', () => {
+    live('lobby');
+    may(ann, grant('ann'));
+    const message = post('lobby', { mentions: ['ann', EVERYBODY] });
+    expect(told(message)).toEqual({ count: 1, class: 'live', unreached: [EVERYBODY] });
   });
 });
 
@@ -122,6 +187,27 @@ describe('a mention on a live channel', () => {
     expect(names(post('lobby', { mentions: ['bob'] }), 5, 'local.bob')).toEqual([]);
   });
 
+  it('a live mention from before an agent was added is for its namesake of that time, or for nobody', () => {
+    may(ann, { ...grant('twin'), addedAfter: 5 });
+    const message = post('lobby', { mentions: ['twin'] });
+    expect([names(message, 5), names(message, 6)]).toEqual([[], ['ann']]);
+    may(bob, grant('twin'));
+    expect(names(message, 5)).toEqual(['bob']);
+  });
+
+  it('a post on an agent’s direct channel from before that channel was given to it is not for it', () => {
+    live('to.ann');
+    may(ann, { ...grant('ann'), addedAfter: 2, directAfter: 5 });
+    const direct = post('to.ann', { mentions: ['ann'] });
+    expect([names(direct, 5), names(direct, 6)]).toEqual([[], ['ann']]);
+    expect(names(post('lobby', { mentions: ['ann'] }), 5)).toEqual(['ann']);
+  });
+
+  it('only a live post that names somebody has to wait for the newest grants', () => {
+    const posts = [post('lobby', { mentions: ['ann'] }), post('lobby'), post('ops', { mentions: ['ann'] })];
+    expect(posts.map((each) => route(each).isByName)).toEqual([true, false, false]);
+  });
+
   it('a live mention is routed to an agent that never joined, and to no unmentioned member', () => {
     index.applyMember('lobby', bob, row(bob, { channel: 'lobby' }), ++revision);
     may(ann, grant('ann'));
@@ -161,6 +247,37 @@ describe('the routing index', () => {
     join(ann);
     index.applyMember('ops', ann, undefined, ++revision);
     expect([index.membership('ops', ann), [...index.memberships()], names(post('ops'))]).toEqual([undefined, [], []]);
+  });
+
+  it('a removed row takes neither the channel’s other members nor the member’s other channels with it', () => {
+    for (const each of [ann, bob]) join(each);
+    index.applyMember('dev', ann, row(ann, { channel: 'dev' }), ++revision);
+    index.applyMember('ops', ann, undefined, ++revision);
+    index.applyMember('unknown', cid, undefined, ++revision);
+    expect([names(post('ops')), channelsOf(index.membershipsOf(memberKey(ann)))]).toEqual([['bob'], ['dev']]);
+  });
+
+  it('the revision of one membership does not hold back an older row of another', () => {
+    index.applyMember('ops', ann, row(ann), 9);
+    index.applyMember('ops', bob, row(bob), 8);
+    expect(names(post('ops'))).toEqual(['ann', 'bob']);
+  });
+
+  it('memberships are listed for all, or for one lifecycle and the channels asked for, each once', () => {
+    for (const each of [ann, bob]) join(each);
+    index.applyMember('dev', ann, row(ann, { channel: 'dev' }), ++revision);
+    expect(channelsOf(index.memberships())).toEqual(['ops', 'ops', 'dev']);
+    expect(channelsOf(index.membershipsOf(memberKey(ann), ['dev', 'dev', 'other']))).toEqual(['dev']);
+    expect([...index.membershipsOf(memberKey(cid)), ...index.membersOf('other')]).toEqual([]);
+    expect(index.membership('ops', cid)).toBeUndefined();
+  });
+
+  it('a name finds every lifecycle that has had it, also a retired one, and no other', () => {
+    const earlier = member('ann', 'earlier');
+    may(earlier, { kind: 'retired' });
+    for (const each of [ann, bob]) may(each, grant(each.actor));
+    expect(index.named('ann')).toMatchObject([{ member: earlier, acl: { kind: 'retired' } }, { member: ann }]);
+    expect(index.named('cid')).toEqual([]);
   });
 
   it('the writer’s routing index reports revision 0 for the settings of a channel that it has never seen', () => {
