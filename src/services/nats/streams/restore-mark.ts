@@ -5,7 +5,8 @@ import { EPOCH_METADATA, lastSeqIn } from '../../../domain/wire/epoch.ts';
 import { RESTORE_METADATA } from '../../../domain/wire/saved-streams.ts';
 import { streams } from '../../../domain/wire/subjects.ts';
 import type { Silent } from '../../ports.ts';
-import type { GatedBroker } from '../connection/gated-broker.ts';
+import { STREAM_NOT_FOUND } from '../connection/driver-errors.ts';
+import { type GatedBroker, silence } from '../connection/gated-broker.ts';
 
 const infoSchema = z.object({ config: z.object({ metadata: z.record(z.string(), z.string()).optional() }) });
 
@@ -20,6 +21,8 @@ export class RestoreMark {
   async read(broker: GatedBroker, space: string): Promise<{ kind: 'read' } | Silent> {
     const info = await broker.api(`STREAM.INFO.${streams(space).inbox}`, {}, infoSchema);
     if (info.kind === 'silent') return info;
+    // A cluster also refuses while it has no leader, and INBOX may well have a mark then.
+    if (info.kind === 'refused' && info.code !== String(STREAM_NOT_FOUND)) return silence(info);
     const metadata = info.kind === 'reply' ? info.value.config.metadata : undefined;
     const { [RESTORE_METADATA]: restore, [EPOCH_METADATA]: mark = '' } = metadata ?? {};
     this.value = restore?.split('-')[0];
