@@ -11,8 +11,8 @@ export const CLIENT_PARTS: Readonly<Record<string, Part>> = {
       'client/epochs.ts',
       'client/asking/taken-replies.ts',
     ],
-    tests: ['unit/nats/restore-mark', 'unit/daemon/sessions', 'unit/client/{history-*,question-looks,daemon}'],
-    simulations: ['unit/daemon/job-rules'],
+    tests: ['unit/nats/restore-mark', 'unit/daemon/epoch-keys', 'unit/client/{epochs,taken-replies}'],
+    simulations: ['unit/client/lookups'],
   },
   'held-posts': {
     about: 'which posts the MCP server holds, shows again and confirms',
@@ -22,7 +22,7 @@ export const CLIENT_PARTS: Readonly<Record<string, Part>> = {
       'connectors/mcp/confirm-explicit.ts',
       'connectors/mcp/hold-reports.ts',
     ],
-    tests: ['unit/mcp/*'],
+    tests: ['unit/mcp/{confirm-explicit,held-check,hold-reports,holds,orphans,slow-holder}'],
     simulations: [],
   },
 };
