@@ -104,7 +104,8 @@ export class Mailbox {
       askDaemon: (op, args) => asking(op, () => this[op](deliveryOps[op].args.parse(args))),
       findAddressed: (query) => asking('peekAddressed', () => this.#peek(query)),
       confirmAddressed: async (posts) => {
-        if (posts.length > 0) await asking('confirmPosts', () => this.#confirm(posts));
+        const named = posts.map(({ key, seq, msg }) => ({ key, seq, channel: msg.channel }));
+        if (named.length > 0) await asking('confirmPosts', () => this.#confirm(named));
       },
       isOrphan: async ({ seq }) => {
         const { isOrphan } = this.#posts.find((post) => post.seq === seq);
@@ -161,6 +162,7 @@ export class Mailbox {
       durable: true,
       entry: () => entry,
       isPending: async () => {
+        this.requests.push('checkCopy');
         if (this.daemon === 'silent') throw new Plane3Error('rail.silent', {});
         return this.#pending.includes(post) && !post.isOrphan;
       },

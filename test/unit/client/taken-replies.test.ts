@@ -229,6 +229,41 @@ it('replies that come shortly after each other share a request', async () => {
   expect([pending(), daemon.asked]).toEqual([[], ['settlePosts']]);
 });
 
+it('no request is sent while the reader confirms each reply in time, and one is sent for the first that it misses', async () => {
+  const { daemon, taken, store, consume, pending, pass } = scene();
+  for (const id of ['first', 'second', 'third']) {
+    consume(reply(id));
+    await pass(150);
+    taken.has(reply(id), true);
+  }
+  consume(reply('missed'), store(reply('missed')));
+  await pass(150);
+  expect(daemon.asked).toEqual([]);
+  await pass(100);
+  expect([pending(), daemon.asked]).toEqual([[], ['settlePosts']]);
+});
+
+it('a new reply is confirmed at once after a failure, and the failed one when its pause is over', async () => {
+  const { daemon, store, consume, pending, pass } = scene();
+  daemon.failure = refusal('rail.too-many-reads');
+  consume(reply('failed'), store(reply('failed')));
+  await pass(300);
+  daemon.failure = undefined;
+  consume(reply('new'), store(reply('new')));
+  await pass(300);
+  expect(pending()).toEqual([reply('failed')]);
+  await pass(3_000);
+  expect([pending(), vi.getTimerCount()]).toEqual([[], 0]);
+});
+
+it('a reply that was heard live is confirmed without a read of the history', async () => {
+  const { daemon, store, consume, pending, close } = scene();
+  store(reply('re'));
+  consume(reply('re'));
+  await close();
+  expect([pending(), daemon.asked]).toEqual([[], ['settlePosts']]);
+});
+
 it('the replies of an agent that was retired are dropped without a warning', async () => {
   const { daemon, told, consume, close } = scene();
   daemon.failure = refusal('rail.no-lifecycle');
@@ -238,11 +273,13 @@ it('the replies of an agent that was retired are dropped without a warning', asy
 });
 
 it('a client that closes says why a reply is unconfirmed, and asks no more', async () => {
-  const { daemon, taken, told, consume, close } = scene();
+  const { daemon, taken, told, consume, pass, close } = scene();
   daemon.failure = new Error('no daemon');
-  consume(reply('re'));
+  consume(reply('first'));
+  await pass(300);
+  consume(reply('second'));
   await close();
-  expect([told, vi.getTimerCount()]).toEqual([[{ count: 1, reason: 'no daemon' }], 0]);
+  expect([told, vi.getTimerCount()]).toEqual([[{ count: 2, reason: 'no daemon' }], 0]);
   await inFakeTime(taken.confirm());
-  expect(daemon.asked).toHaveLength(1);
+  expect(daemon.asked).toHaveLength(2);
 });

@@ -151,6 +151,17 @@ describe('a confirmation', () => {
     await expect(keeper.confirm(['post'])).resolves.toBeUndefined();
   });
 
+  it('of a copy from before a restore does not keep a newer post from being confirmed', async () => {
+    const { mailbox, keeper, show } = confirmer();
+    await show('copy', 'old');
+    mailbox.backUp()();
+    mailbox.send('new');
+    const { items } = await keeper.addressed(mailbox.agent(), {});
+    await keeper.settle(keeper.keepAhead(mailbox.agent(), items), 'seen');
+    await expect(keeper.confirm(['old', 'new'])).rejects.toMatchObject(pendingAgain(1));
+    expect(mailbox.pending).toEqual(['old']);
+  });
+
   it('waits for a broker that is back soon, and no longer', async () => {
     const { mailbox, keeper, show } = confirmer();
     await show('copy', 'post');
@@ -177,6 +188,12 @@ describe('a confirmation', () => {
 });
 
 describe('a copy that arrives', () => {
+  it('for a new post is shown without a request to the daemon', async () => {
+    const { mailbox, take } = confirmer();
+    mailbox.send('new');
+    expect([idsOf(await take()), mailbox.requests]).toEqual([['new'], []]);
+  });
+
   it('after its post was shown ahead of it is held, is not shown again, and is confirmed without a daemon', async () => {
     const { mailbox, keeper, take, show } = confirmer();
     await show('ahead', 'early');

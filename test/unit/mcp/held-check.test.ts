@@ -67,10 +67,11 @@ describe.each(WAYS)('of the posts that are held as %s', (way) => {
   });
 });
 
-it('a daemon that cannot check posts is asked about each copy, and posts ahead of their copies stay', async () => {
+it('a daemon that cannot check posts is asked about each copy, and of the posts ahead of their copies only orphans end', async () => {
   const { mailbox, keeper, agent, show } = confirmer();
   await show('copy', 'confirmed', 'open');
-  await show('ahead', 'ahead');
+  await show('ahead', 'ahead', 'orphan');
+  mailbox.change('orphan', { isOrphan: true });
   mailbox.change('confirmed', { state: 'absent' });
   mailbox.daemon = 'old';
   expect(await keeper.withdrawEnded(agent)).toBe('checked');
@@ -101,4 +102,23 @@ it('a copy that has come during the check of its post goes back with that post',
   await checking;
   await idle();
   expect(mailbox.pulled).toEqual(['open']);
+});
+
+it('the id of a cancelled job names the next post that has it', async () => {
+  const { mailbox, keeper, agent, show } = confirmer();
+  const cancelled = await show('copy', 'job');
+  mailbox.change('job', { state: 'cancelled' });
+  await keeper.withdrawEnded(agent);
+  keeper.cancelsNamed(cancelled);
+  await show('copy', 'job');
+  await keeper.confirm(['job']);
+  expect(mailbox.pending).toEqual([]);
+});
+
+it('a check whose answer comes after the server has closed changes nothing', async () => {
+  const { mailbox, keeper, agent, show } = confirmer();
+  await show('copy', 'post');
+  mailbox.change('post', { state: 'cancelled' });
+  const [checked] = await Promise.all([keeper.withdrawEnded(agent), keeper.close()]);
+  expect([checked, keeper.cancelled]).toEqual(['checked', []]);
 });

@@ -30,7 +30,7 @@ it('copies name a restore by the first part of its id, and a rebuild names none'
 });
 
 it('a store keeps the epoch that 0.11.0 has given it, so that the keys of running clients outlast an upgrade', async () => {
-  const stores = [{ [RESTORE_METADATA]: 'a-1' }, { [EPOCH_METADATA]: '1.7' }];
+  const stores = [{ [RESTORE_METADATA]: 'a-1' }, { 'plane3-epoch': '1.7' }];
   expect((await Promise.all(stores.map(markOf))).map(({ epoch }) => epoch)).toEqual([0xaa94b4088b06d, 0x800199d4b02c5]);
 });
 
