@@ -2,10 +2,14 @@
  * Random lives on workerd and in-process: a handful here, as many as one likes by `npm run probe -- worker-seeds`.
  * `MODEL_SEED=N` runs one seed; `MODEL_SEEDS=N` so many, from `MODEL_FROM` on, on the kinds that `MODEL_ON` names.
  */
+import { setTimeout as pause } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { until } from '../support/until.ts';
 import { liveAll } from './suite/model.ts';
+import type { World } from './suite/model-life.ts';
 import { divided } from './support/bounds.ts';
 import { openInProcess } from './support/in-process-stage.ts';
+import { Site } from './support/site.ts';
 import type { Stage } from './support/stage.ts';
 import { openWorkerd } from './support/workerd-stage.ts';
 
@@ -25,6 +29,25 @@ const parts = Array.from({ length: Math.ceil(seeds.length / AT_ONCE) }, (_, part
   seeds.slice(part * AT_ONCE, (part + 1) * AT_ONCE),
 );
 
+async function worldOn(stage: Stage): Promise<World> {
+  const site = await Site.make(stage);
+  return {
+    ...site.at,
+    strayShare: 0.15,
+    async connect() {
+      const { peer, proxy } = await site.openThroughProxy();
+      return { peer, freeze: () => proxy.hold('toBroker', 'toClient') };
+    },
+    post: (text) => site.post(text),
+    rows: (text, ...params) => site.rows(text, ...params),
+    hibernate: () => stage.hibernate(site.at),
+    reset: () => stage.reset(site.at),
+    until,
+    pause,
+    leave: () => site.leave(),
+  };
+}
+
 // A crash of the in-process server takes all its nodes with it: one life at a time.
 const stages = [
   ['workerd', openWorkerd, 6],
@@ -43,7 +66,7 @@ for (const [kind, open, together] of stages.filter(([name]) => name.includes(on)
       'no post is lost, reordered or resent after its ack under random disconnects and crashes (seeds %i to %i)',
       { timeout: 600_000 },
       async (_first, _last, part) => {
-        expect((await liveAll(stage, part, together)).join('\n\n')).toBe('');
+        expect((await liveAll(() => worldOn(stage), part, together)).join('\n\n')).toBe('');
       },
     );
   });

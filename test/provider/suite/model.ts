@@ -1,17 +1,17 @@
 /**
- * Random lives of a node, checked against a model: connect, half-open, conflict, register, inventory, ack, post,
- * hibernation, crash. Whatever the order: nothing is delivered before it is ready, what is delivered on a connection
- * begins right above the cursor it was given and goes up by one, what was acknowledged never comes again, nothing is lost,
- * no gap is left for ever, and nobody is stamped default. A run is repeated by its seed.
+ * Random lives of a node with two providers, checked against a model: connect, half-open, conflict, register, inventory,
+ * ack, post, hibernation, crash. Whatever the order: nothing is delivered before it is ready, what is delivered on a
+ * connection begins right above the cursor it was given and goes up by one, an ack counts only for what was sent to its
+ * provider, what was acknowledged never comes again, nothing is lost, no gap is left for ever, and nobody is stamped
+ * default. A run is repeated by its seed.
  */
-import { until } from '../../support/until.ts';
-import type { Heard, Peer } from '../support/peer.ts';
-import { Site } from '../support/site.ts';
-import type { Stage } from '../support/stage.ts';
-import { retried } from './acceptance.ts';
+import { CURSOR, GUIDANCE, type Heard } from '../support/peer.ts';
+import { strayAck } from './model-acks.ts';
+import { type Agent, Connection, Life, type Provider, type World } from './model-life.ts';
 
-const NAMES = ['Ann', 'Bob'] as const;
 const STEPS = 30;
+/** After a post with one of these reasons, its row stays queued until its agent is declared. */
+const UNDECLARED = ['no_provider', 'unbound', 'not_ready'];
 
 /** Small, fast, and the same everywhere: mulberry32. */
 export function randomOf(seed: number): () => number {
@@ -24,278 +24,256 @@ export function randomOf(seed: number): () => number {
   };
 }
 
-interface Connection {
-  readonly peer: Peer;
-  readonly freeze: () => void;
-  isFrozen: boolean;
+async function perhapsStrayAck(life: Life, connection: Connection | undefined): Promise<void> {
+  if (life.random() < life.world.strayShare) await strayAck(life, connection);
 }
 
-class Life {
-  readonly site: Site;
-  readonly ids = new Map<string, string>();
-  readonly log: string[] = [];
-  readonly all: Connection[] = [];
-  current: Connection | undefined;
-  /** Sequences given out, and the highest that the database took as acknowledged, by agent. */
-  readonly posted = new Map<string, number>(NAMES.map((name) => [name, 0]));
-  readonly acked = new Map<string, number>(NAMES.map((name) => [name, 0]));
-
-  constructor(site: Site) {
-    this.site = site;
-  }
-
-  get members() {
-    return NAMES.map((name) => ({ agent_id: this.ids.get(name) ?? '', name }));
-  }
-}
-
-/** Asks, and gives up when the connection is gone or frozen. */
-async function asked(connection: Connection, frame: { readonly type: string; readonly [key: string]: unknown }) {
-  if (connection.isFrozen || connection.peer.closed !== undefined) return undefined;
-  const id = `m${connection.peer.frames.length}_${Math.round(performance.now() * 1000)}`;
-  connection.peer.send({ id, ...frame });
-  return until(
-    () => connection.peer.frames.find((each) => each.id === id) ?? (connection.peer.isOpen ? undefined : GONE),
-    () => ({ frame, closed: connection.peer.closed }),
-  );
-}
-
-const GONE: Heard = { type: 'gone' };
-
-async function connect(life: Life, random: () => number): Promise<string> {
-  const { peer, proxy } = await life.site.openThroughProxy();
-  const connection: Connection = { peer, freeze: () => proxy.hold('toBroker', 'toClient'), isFrozen: false };
+async function open(life: Life, provider: Provider): Promise<Connection> {
+  const connection = new Connection(await life.world.connect(), provider);
   life.all.push(connection);
-  const instance = `i${Math.floor(random() * 3)}`;
-  const answer = await asked(connection, life.site.registerFrame({ instance }));
-  if (answer?.type !== 'reply') {
-    connection.peer.close();
-    return `register ${instance}: ${String(answer?.code ?? answer?.type)}`;
-  }
-  peer.beat();
-  life.current = connection;
-  return `register ${instance}: bound`;
+  return connection;
 }
 
+const registerFrame = (node: string, provider: Provider, instance: string) => ({
+  type: 'node.register',
+  name: node,
+  node_id: node,
+  provider: { name: provider, instance_id: instance },
+  capabilities: provider === 'old' ? [] : [{ name: CURSOR }, { name: GUIDANCE }],
+  max_agents: 10,
+  tags: [],
+  version: '1.0.0',
+});
+
+async function register(life: Life, connection: Connection, instance: string): Promise<Heard | undefined> {
+  const { provider } = connection;
+  for (const agent of provider === 'old' ? life.agentsOf(provider) : []) {
+    connection.declare(agent);
+    connection.next.set(agent, agent.cursor + 1);
+  }
+  const answer = await life.ask(connection, registerFrame(life.world.node, provider, instance));
+  connection.registration = answer?.type === 'reply' ? 'bound' : 'refused';
+  if (connection.registration === 'refused') return answer;
+  for (const other of life.all) if (other !== connection && other.provider === provider) other.declared.clear();
+  connection.instance = instance;
+  connection.peer.beat();
+  life.current[provider] = connection;
+  return answer;
+}
+
+/** Registers on one new connection after the other, and waits as long as each conflict asks. */
+async function bound(life: Life, provider: Provider, instance: string): Promise<Connection> {
+  for (let tries = 0; tries < 30; tries += 1) {
+    const connection = await open(life, provider);
+    const answer = await register(life, connection, instance);
+    if (answer?.type === 'reply') return connection;
+    connection.peer.close();
+    if (answer === undefined) continue;
+    if (answer.code !== 'provider_instance_conflict') throw new Error(`not registered: ${JSON.stringify(answer)}`);
+    await life.world.pause(Number(answer.retry_after_ms));
+  }
+  throw new Error('thirty conflicts in a row');
+}
+
+async function declare(life: Life, connection: Connection, agents: readonly Agent[]): Promise<Heard | undefined> {
+  for (const agent of agents) connection.declare(agent);
+  const listed = agents.map(({ id, name }) => ({ agent_id: id, name }));
+  const answer = await life.ask(connection, { type: 'inventory.sync', agents: listed });
+  if (answer?.type === 'reply')
+    for (const agent of connection.declared.keys()) if (!agents.includes(agent)) connection.declared.delete(agent);
+  return answer;
+}
+
+async function connect(life: Life): Promise<string> {
+  const connection = await open(life, 'broker');
+  await perhapsStrayAck(life, connection);
+  const instance = life.oneOf(['i0', 'i1', 'i2']);
+  const answer = await register(life, connection, instance);
+  await perhapsStrayAck(life, connection);
+  if (answer?.type !== 'reply') connection.peer.close();
+  return `register ${instance}: ${String(answer?.code ?? answer?.type)}`;
+}
+
+/** The ack follows the inventory at once, so it may be handled before the replay's first page. */
 async function inventory(life: Life): Promise<string> {
-  if (life.current === undefined) return 'nobody';
-  const answer = await asked(life.current, { type: 'inventory.sync', agents: life.members });
+  const { broker } = life.current;
+  if (broker?.isUsable !== true) return 'nobody';
+  const [answer] = await Promise.all([declare(life, broker, life.agentsOf('broker')), perhapsStrayAck(life, broker)]);
   return `inventory: ${answer?.type}`;
 }
 
+async function withdraw(life: Life): Promise<string> {
+  const { broker } = life.current;
+  if (broker?.isUsable !== true) return 'nobody';
+  const kept = life.oneOf(life.agentsOf('broker'));
+  const answer = await declare(life, broker, [kept]);
+  await strayAck(life, broker);
+  return `inventory of ${kept.name} alone: ${answer?.type}`;
+}
+
+/** The connection still holds its provider after that, but speaks for nobody. */
+async function failRegister(life: Life): Promise<string> {
+  const { broker } = life.current;
+  if (broker?.isUsable !== true) return 'nobody';
+  await life.ask(broker, registerFrame('another', 'broker', 'i0'));
+  broker.registration = 'refused';
+  await strayAck(life, broker);
+  broker.peer.close();
+  return 'register for another node';
+}
+
 async function post(life: Life): Promise<string> {
-  const recipients = await life.site.post('x');
-  for (const { agent, seq } of recipients) {
-    const last = life.posted.get(agent) ?? 0;
-    if (seq !== last + 1) throw new Error(`${agent} got number ${seq} after ${last}`);
-    life.posted.set(agent, seq);
+  const recipients = await life.world.post('x');
+  for (const agent of life.agents) {
+    const { seq, reason = '' } = recipients.find((each) => each.agent === agent.name) ?? {};
+    if (seq !== agent.posted + 1) throw new Error(`${agent.name} got number ${seq} after ${agent.posted}`);
+    agent.posted = seq;
+    if (UNDECLARED.includes(reason)) continue;
+    for (const connection of life.all) if (connection.declared.has(agent)) connection.declare(agent);
   }
   return `post: ${recipients.map(({ agent, seq, state, reason }) => `${agent} ${seq} ${reason ?? state}`).join(', ')}`;
 }
 
-async function ack(life: Life, random: () => number): Promise<string> {
-  const { current } = life;
-  const name = NAMES[Math.floor(random() * NAMES.length)] ?? 'Ann';
-  const seqs = current?.peer.seqs(name) ?? [];
-  const upTo = seqs[Math.floor(random() * seqs.length)];
-  if (current === undefined || upTo === undefined) return 'nothing to ack';
-  current.peer.send({ type: 'delivery.ack', agent: name, up_to_seq: upTo });
-  // Taken for sure once a later frame of the same connection is answered.
-  const answer = await asked(current, { type: 'agent.recover', name: 'nobody', expected_agent_id: 'x' });
-  if (answer === undefined || answer.type === 'gone') return `ack ${name} ${upTo}: not known`;
-  const known = life.acked.get(name) ?? 0;
-  const cursor = await life.site.cursor(life.ids.get(name) ?? '');
-  if (cursor < Math.max(known, upTo) && answer.code === 'agent_not_found')
-    throw new Error(`the ack of ${name} up to ${upTo} was not taken: the cursor is ${cursor}`);
-  life.acked.set(name, Math.max(known, cursor));
-  return `ack ${name} ${upTo}`;
+async function ack(life: Life): Promise<string> {
+  const agent = life.oneOf(life.agents);
+  const connection = life.current[agent.provider];
+  const upTo = life.oneOf(connection?.peer.seqs(agent.name) ?? []);
+  if (connection === undefined || upTo === undefined) return 'nothing to ack';
+  return `ack ${agent.name} ${upTo}${(await life.acknowledge(connection, agent, upTo)) ? '' : ': not known'}`;
 }
 
-async function ackBeyond(life: Life): Promise<string> {
-  const { current } = life;
-  current?.peer.send({ type: 'delivery.ack', agent: 'Ann', up_to_seq: (life.posted.get('Ann') ?? 0) + 5 });
-  return 'ack beyond';
+/** Leads through the stages that single steps seldom reach: a short replay, and then more posts than a small window holds. */
+async function reconnect(life: Life): Promise<string> {
+  const { broker } = life.current;
+  if (broker?.isUsable !== true || !(await drain(life, broker))) return 'nobody';
+  for (let count = 0; count < 2; count += 1) life.log.push(await post(life));
+  const next = await bound(life, 'broker', broker.instance);
+  life.log.push(await inventory(life));
+  for (let count = 0; count < 2; count += 1) {
+    await strayAck(life, next);
+    life.log.push(await post(life));
+  }
+  await strayAck(life, next);
+  return 'reconnected';
 }
 
-const steps: readonly (readonly [weight: number, step: (life: Life, random: () => number) => Promise<string>])[] = [
+type Step = (life: Life) => Promise<string>;
+
+const named =
+  (title: string, act: (life: Life) => unknown): Step =>
+  async (life) => {
+    await act(life);
+    return title;
+  };
+
+const weighted: readonly (readonly [weight: number, step: Step])[] = [
   [6, post],
+  [1, reconnect],
   [5, ack],
   [4, connect],
   [4, inventory],
-  [1, ackBeyond],
-  [
-    1,
-    async ({ current }) => {
-      current?.peer.quiet();
-      current?.freeze();
-      if (current !== undefined) current.isFrozen = true;
-      return 'half-open';
-    },
-  ],
-  [
-    1,
-    async ({ current }) => {
-      current?.peer.close();
-      return 'close';
-    },
-  ],
-  [
-    1,
-    async ({ current }) => {
-      current?.peer.cut();
-      return 'cut';
-    },
-  ],
-  [
-    2,
-    async ({ site }) => {
-      await site.stage.hibernate(site.at);
-      return 'hibernate';
-    },
-  ],
-  [
-    1,
-    async ({ site }) => {
-      await site.stage.reset(site.at);
-      return 'crash';
-    },
-  ],
+  [1, withdraw],
+  [1, failRegister],
+  [1, named('register old', (life) => bound(life, 'old', 'i0'))],
+  [1, named('half-open', ({ current }) => current.broker?.freeze())],
+  [1, named('close', ({ current }) => current.broker?.peer.close())],
+  [1, named('cut', ({ current }) => current.broker?.peer.cut())],
+  [2, named('hibernate', ({ world }) => world.hibernate())],
+  [1, named('crash', ({ world }) => world.reset())],
 ];
-
-const heaviest = steps.reduce((sum, [weight]) => sum + weight, 0);
-
-function drawn(random: () => number) {
-  let left = random() * heaviest;
-  for (const [weight, step] of steps) {
-    left -= weight;
-    if (left < 0) return step;
-  }
-  return post;
-}
+const steps = weighted.flatMap(([weight, step]) => Array.from({ length: weight }, () => step));
 
 /** The agents are registered by whoever lives long enough for it. */
-async function born(life: Life): Promise<void> {
-  const { site } = life;
-  while (life.ids.size < NAMES.length) {
-    const { peer } = await retried(site, 'i0');
-    const connection: Connection = { peer, freeze: () => peer.quiet(), isFrozen: false };
-    life.all.push(connection);
-    life.current = connection;
-    for (const name of NAMES) await asked(connection, { type: 'agent.register', name });
-    for (const row of await site.rows('SELECT id, name FROM agents WHERE workspace_id = ?', site.workspace))
-      life.ids.set(String(row.name), String(row.id));
+async function born(life: Life, provider: Provider): Promise<void> {
+  const { world } = life;
+  const agents = life.agentsOf(provider);
+  while (agents.some(({ id }) => id === '')) {
+    const connection = await bound(life, provider, 'i0');
+    for (const agent of agents) {
+      connection.declare(agent);
+      await life.ask(connection, { type: 'agent.register', name: agent.name });
+    }
+    const rows = await world.rows('SELECT id, name FROM agents WHERE workspace_id = ?', world.workspace);
+    for (const agent of agents) agent.id = String(rows.find(({ name }) => name === agent.name)?.id ?? '');
   }
 }
 
-/** One life by its seed. Rejects with the seed, what was done, and what was broken. */
-export async function liveOnce(stage: Stage, seed: number): Promise<void> {
-  const random = randomOf(seed);
-  const site = await Site.make(stage);
-  const life = new Life(site);
+/**
+ * One life by its seed. Returns which stray acks it has tried. Rejects with the seed, what was done, and what was broken.
+ * @param goesOn asked before each step, with the number of steps and the stray acks so far
+ */
+export async function liveOnce(
+  world: World,
+  seed: number,
+  goesOn = (count: number, _tried: ReadonlySet<string>) => count < STEPS,
+): Promise<ReadonlySet<string>> {
+  const life = new Life(world, randomOf(seed));
   try {
-    await born(life);
-    for (let count = 0; count < STEPS; count += 1) {
-      const step = drawn(random);
-      life.log.push(await step(life, random));
+    await born(life, 'broker');
+    await born(life, 'old');
+    for (let count = 0; goesOn(count, life.tried); count += 1) {
+      life.log.push(await life.oneOf(steps)(life));
+      await perhapsStrayAck(life, life.current[life.oneOf(life.agents).provider]);
+      await world.tick?.();
     }
     await settle(life);
-    for (const { peer } of life.all) checkConnection(peer, life);
+    for (const connection of life.all) life.checkFrames(connection);
+    return life.tried;
   } catch (error) {
     throw new Error(`seed ${seed}: ${error instanceof Error ? error.message : String(error)}\n${life.log.join('\n')}`);
   } finally {
-    await site.leave();
+    await world.leave();
   }
 }
 
-/** However it ended: a new instance gets everything that is owed, once, and then nothing is owed. */
+/** However it ended: a new connection gets everything that is owed, once, and then nothing is owed. */
 async function settle(life: Life): Promise<void> {
-  const { site } = life;
-  for (let tries = 0; !(await settledBy(life)); tries += 1)
+  const { world } = life;
+  for (let tries = 0; !(await settledOnce(life)); tries += 1)
     if (tries === 5) throw new Error('five last connections in a row were lost');
-  for (const name of NAMES) {
-    const end = life.posted.get(name) ?? 0;
-    const statuses = await site.statuses(life.ids.get(name) ?? '');
-    if (statuses.length !== end || statuses.some((status) => status !== 'acked'))
-      throw new Error(`${name} of ${end}: ${statuses.join()}`);
-  }
-  const stamped = await site.rows(
+  const stamped = await world.rows(
     "SELECT id FROM agents WHERE workspace_id = ? AND provider_name = 'default'",
-    site.workspace,
+    world.workspace,
   );
   if (stamped.length > 0) throw new Error('an agent was stamped default');
 }
 
-/** One last connection; false when it was lost on the way, as on a machine that is busy with other things. */
-async function settledBy(life: Life): Promise<boolean> {
-  const { site } = life;
-  for (const { peer, freeze } of life.all) {
-    peer.quiet();
-    freeze();
-  }
-  const { peer } = await retried(site, 'last');
-  const last: Connection = { peer, freeze: () => undefined, isFrozen: false };
-  life.all.push(last);
-  await asked(last, { type: 'inventory.sync', agents: life.members });
-  for (const name of NAMES) {
-    const id = life.ids.get(name) ?? '';
-    const end = life.posted.get(name) ?? 0;
-    const from = await site.cursor(id);
-    if (from < (life.acked.get(name) ?? 0)) throw new Error(`the cursor of ${name} moved back to ${from}`);
-    const heard = () => peer.seqs(name).length >= end - from;
-    const told = async () => ({
-      name,
-      end,
-      from,
-      got: peer.seqs(name),
-      cursor: await site.cursor(id),
-      statuses: await site.statuses(id),
-    });
-    await until(() => heard() || peer.closed !== undefined, told);
-    if (!heard()) return false;
-    if (end > 0) peer.send({ type: 'delivery.ack', agent: name, up_to_seq: end });
-    const isTaken = async () => (await site.cursor(id)) === end;
-    await until(async () => (await isTaken()) || peer.closed !== undefined, told);
-    if (!(await isTaken())) return false;
+/** False when a connection was lost on the way, as on a machine that is busy with other things. */
+async function settledOnce(life: Life): Promise<boolean> {
+  for (const connection of life.all) connection.freeze();
+  if (!(await drain(life, await bound(life, 'old', 'i0')))) return false;
+  return drain(life, await bound(life, 'broker', 'last'));
+}
+
+/** Declares the provider's agents, and acknowledges what they hear until nothing is owed. */
+async function drain(life: Life, connection: Connection): Promise<boolean> {
+  const { peer, provider } = connection;
+  if (provider === 'broker') await declare(life, connection, life.agentsOf(provider));
+  for (const agent of life.agentsOf(provider)) {
+    const heard = () => peer.seqs(agent.name).at(-1) ?? 0;
+    await life.readRows(agent);
+    while (agent.cursor < agent.posted) {
+      await life.world.until(
+        () => heard() > agent.cursor || !peer.isOpen,
+        () => ({ agent, got: peer.seqs(agent.name) }),
+      );
+      if (!(await life.acknowledge(connection, agent, heard()))) return false;
+    }
   }
   return true;
 }
 
-/** What one connection heard, in its order. */
-function checkConnection(peer: Peer, life: Life): void {
-  const next = new Map<string, number>();
-  for (const frame of peer.frames) {
-    const data = (frame.data ?? {}) as Readonly<Record<string, unknown>>;
-    for (const { agent_id: id, delivery_ack_seq: cursor } of cursorsOf(data)) {
-      const expected = next.get(id);
-      if (expected === undefined) next.set(id, cursor + 1);
-      else if (cursor + 1 > expected)
-        throw new Error(`the cursor ${cursor} passed over ${expected}, which was not sent`);
-    }
-    if (frame.type !== 'deliver') continue;
-    const id = String(frame.agent_id);
-    const expected = next.get(id);
-    if (expected === undefined) throw new Error(`${frame.agent} ${frame.seq} was delivered before it was ready`);
-    if (frame.seq !== expected) throw new Error(`${frame.agent} got ${frame.seq}, expected ${expected}`);
-    if (life.ids.get(String(frame.agent)) !== id) throw new Error(`${frame.agent} has another id`);
-    next.set(id, expected + 1);
-  }
-}
-
-/** The cursors that a reply certifies. */
-function cursorsOf(data: Readonly<Record<string, unknown>>): readonly { agent_id: string; delivery_ack_seq: number }[] {
-  if (Array.isArray(data.cursors)) return data.cursors as { agent_id: string; delivery_ack_seq: number }[];
-  return typeof data.delivery_ack_seq === 'number'
-    ? [{ agent_id: String(data.agent_id), delivery_ack_seq: data.delivery_ack_seq }]
-    : [];
-}
-
-/** Runs the seeds, some at a time. */
-export async function liveAll(stage: Stage, seeds: readonly number[], atATime: number): Promise<readonly string[]> {
+/** Runs the seeds, some at a time, each in a world of its own. */
+export async function liveAll(
+  make: () => Promise<World>,
+  seeds: readonly number[],
+  atATime: number,
+): Promise<readonly string[]> {
   const failures: string[] = [];
   const waiting = [...seeds];
   const work = async (): Promise<void> => {
     for (let seed = waiting.shift(); seed !== undefined; seed = waiting.shift())
-      await liveOnce(stage, seed).catch((error: unknown) => failures.push(String(error)));
+      await liveOnce(await make(), seed).catch((error: unknown) => failures.push(String(error)));
   };
   await Promise.all(Array.from({ length: atATime }, work));
   return failures;
