@@ -1,4 +1,7 @@
-/** Plausible faults for `promises.ts`: at least one for each bold guarantee, one at each way out of the daemon, and several in jobs and reading. */
+/**
+ * Plausible faults for `promises.ts`: at least one for each bold guarantee, one at each way out of the daemon, and several in
+ * jobs and reading. A fault that `mutation.ts` makes by itself does not belong here.
+ */
 import type { Edit } from './plant.ts';
 
 export interface Fault extends Edit {
@@ -39,22 +42,6 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
     file: 'src/domain/writer/routing.ts',
     original: 'this.classOf(message.channel, seq)',
     mutated: 'this.classOf(message.channel)',
-  },
-  'late-member': {
-    what: 'the members at the time of the fan-out get the post',
-    guarantee: 'Who gets a post is decided when it is made',
-    row: 'stores an entry for each member',
-    file: 'src/domain/writer/routing.ts',
-    original: '!inInterval(row, seq)',
-    mutated: "row.state === 'left'",
-  },
-  'own-copy': {
-    what: 'a sender gets a copy of its own post',
-    guarantee: 'Who gets a post is decided when it is made',
-    row: 'Senders get no copy',
-    file: 'src/domain/writer/routing.ts',
-    original: 'principal === sender || ',
-    mutated: '',
   },
   order: {
     what: 'a step stores the newest copy first',
@@ -196,13 +183,6 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
     original: '{ channel, floor, sender: principal }',
     mutated: '{ channel, floor }',
   },
-  mention: {
-    what: 'a mention is released whatever the grant covers',
-    ...WAY_OUT,
-    file: 'src/domain/reader/disposition.ts',
-    original: '!mayRead(acl, entry.channel)',
-    mutated: '!isMention(entry) && !mayRead(acl, entry.channel)',
-  },
   'old-access': {
     what: 'a step judges by the rows that an earlier step has read',
     ...WAY_OUT,
@@ -299,14 +279,6 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
     file: 'src/services/daemon/rails/confirm-posts.ts',
     original: 'settleNamed(ports, member, unread)',
     mutated: 'settleNamed(ports, member, named)',
-  },
-  'still-ready': {
-    what: 'after hibernation, an agent that the inventory left out is ready again',
-    guarantee: 'Nobody reads what they may not',
-    row: 'The server stores for which agents',
-    file: 'src/provider/registry/ready-set.ts',
-    original: 'this.#records.forgetReady(this.#connection, agent)',
-    mutated: 'undefined',
   },
   'slow-job': {
     what: 'a worker gives its prefetched post back after a job of over half a second',

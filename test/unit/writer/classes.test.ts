@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { type ChannelRow, type DeliveryClass, effectiveClass } from '../../../src/domain/wire/rows.ts';
+import { type ChannelRow, channelRowSchema, type DeliveryClass, effectiveClass } from '../../../src/domain/wire/rows.ts';
 import { classAt, endingAt, KEPT_CHANGES, withClass } from '../../../src/domain/writer/classes.ts';
 
 const step = fc.oneof(
@@ -25,11 +25,28 @@ it('a post stays durable or live as its channel was when it was posted, even if 
   fc.assert(keepsClasses, { seed: 1, numRuns: 300 });
 });
 
-it('after very many switches of a channel between durable and live, posts older than the remembered switches count as durable', () => {
-  const posts = Array.from({ length: 10 * KEPT_CHANGES }, (_, at): DeliveryClass => (at % 2 ? 'durable' : 'live'));
-  const row = posts.reduce<ChannelRow>((before, to, end) => withClass(before, to, end), { description: 'kept' });
-  const classes = posts.map((_, at) => classAt(row, { deliveryClass: 'live' }, at + 1));
-  expect(row).toMatchObject({ description: 'kept', earlier: { length: KEPT_CHANGES + 1 } });
-  expect(classes.slice(-KEPT_CHANGES - 1)).toEqual(posts.slice(-KEPT_CHANGES - 1));
-  expect(new Set(classes.slice(0, -KEPT_CHANGES - 1))).toEqual(new Set(['durable']));
+it.each([0, 1])(
+  'after very many switches of a channel between durable and live, posts older than the remembered switches count as durable (%i)',
+  (first) => {
+    const classOf = (at: number): DeliveryClass => ((at + first) % 2 ? 'durable' : 'live');
+    const posts = Array.from({ length: 10 * KEPT_CHANGES }, (_, at) => classOf(at));
+    const row = posts.reduce<ChannelRow>((before, to, end) => withClass(before, to, end), { description: 'kept' });
+    const classes = posts.map((_, at) => classAt(row, { deliveryClass: 'live' }, at + 1));
+    expect(row).toMatchObject({ description: 'kept', earlier: { length: KEPT_CHANGES + 1 } });
+    expect(classes.slice(-KEPT_CHANGES - 1)).toEqual(posts.slice(-KEPT_CHANGES - 1));
+    expect(new Set(classes.slice(0, -KEPT_CHANGES - 1))).toEqual(new Set(['durable']));
+  },
+);
+
+it.each([
+  ['setting the class that the channel has', (row: ChannelRow, n: number) => withClass(row, 'durable', 2 + n)],
+  ['a switch without a post since the last one', (row: ChannelRow, n: number) => withClass(row, n % 2 ? 'durable' : 'live', 1)],
+])('%s uses up none of the remembered switches', (_, change) => {
+  let row = withClass({ deliveryClass: 'live' }, 'durable', 1);
+  for (let n = 0; n < 2 * KEPT_CHANGES; n++) row = change(row, n);
+  expect(classAt(row, undefined, 1)).toBe('live');
+});
+
+it('a switched channel has a row that can be read again', () => {
+  expect(channelRowSchema.parse(withClass({}, 'live', 3))).toEqual({ deliveryClass: 'live', earlier: [{ upTo: 3 }] });
 });

@@ -216,6 +216,12 @@ describe('a mention on a live channel', () => {
 });
 
 describe('durable and live channels', () => {
+  it('a post that is routed after its channel became live still goes to the members', () => {
+    join(ann);
+    index.applyChannel('ops', { deliveryClass: 'live', earlier: [{ upTo: 5 }] }, ++revision);
+    expect([names(post('ops'), 5), names(post('ops'), 6)]).toEqual([['ann'], []]);
+  });
+
   it('whether a channel is durable or live follows its own setting, then the space’s default, and is otherwise durable', () => {
     expect(index.classOf('ops')).toBe('durable');
     index.applyChannel(CHANNEL_DEFAULTS, { deliveryClass: 'live' }, ++revision);
