@@ -66,19 +66,37 @@ it('members that read at different speeds each have their own batches', async ()
   expect([writes(), entries(), entries(cyd)]).toEqual([3, range(2 * BATCH + 1, 60), range(BATCH + 1, 60)]);
 });
 
-it('the purges of several members go one after the other, so that other requests get between them', async () => {
-  const { serving, read, remove } = await deep({ to: [ann, cyd] });
-  await read(12).then(() => read(12, cyd));
-  const purge = vi.mocked(serving.ports.entries.purge);
-  const answers = [];
-  purge.mockImplementation(() => new Promise((answer) => answers.push(answer)));
-  const removal = remove(numbers.laneRestMs);
-  for (const sent of [1, 2]) {
-    await turn();
-    expect(answers).toHaveLength(sent);
-    answers.at(-1)({ kind: 'removed', count: 12 });
+it('a round of removals has one purge of waiting entries, the oldest, and also serves the members that need none', async () => {
+  const { serving, read, confirm, remove, entries, purges } = await deep({ to: [ann, cyd] });
+  await read(14).then(() => read(12, cyd));
+  confirm(1, bob);
+  const rounds = vi.fn();
+  serving.members.forRemoval.listen(rounds);
+  await turn().then(() => rounds.mockClear());
+  await remove(numbers.laneRestMs);
+  expect([purges.length, entries().length, entries(cyd).length, entries(bob)[0]]).toEqual([1, 60, 48, 2]);
+  expect(rounds).toHaveBeenCalled();
+  await remove(0);
+  expect([purges.length, entries().length]).toEqual([2, 46]);
+});
+
+it('a reader that holds more than half a window before it confirms waits for a refill only once', async () => {
+  const { broker, hear, read, goOn } = await deep({ window: 16, posts: 200 });
+  await read(2);
+  const held = [];
+  let [confirmed, idleMs] = [0, 0];
+  while (confirmed < 60) {
+    held.push(...broker.deliveries.take(ann, 13 - held.length));
+    for (const { seq } of held.splice(0, held.length - 12)) {
+      broker.deliveries.confirm(ann, seq);
+      hear(seq);
+      confirmed++;
+      idleMs -= 100;
+    }
+    await goOn(100);
+    idleMs += 100;
   }
-  await removal;
+  expect(idleMs).toBeLessThanOrEqual(numbers.removalDelayMs);
 });
 
 it('a member whose entries wait gets half a window of copies at a time', async () => {
@@ -202,6 +220,29 @@ it.each([
   const admission = new Admission({ ...quota, settled: () => state().settled });
   admission.check({ ...entry(ann, { channel: 'ops', seq: 61, id: 'p61' }), sender: 'local.sender' });
   expect(admission.uncounted.has(memberKey(ann))).toBe(false);
+});
+
+it.each(['a new daemon', 'a daemon that doubts its state'])(
+  'confirmed posts do not count as pending for %s, before it has recovered the member',
+  async (who) => {
+    const reader = await deep();
+    await reader.read(BATCH - 2);
+    const { serving, clock, state } = who === 'a new daemon' ? await reader.start() : reader;
+    state().doubt();
+    const ports = { ...reader.ports, ...serving.ports, ...serving, clock };
+    expect(await owedTo(ports, ann)).toMatchObject({ pending: 42 });
+    expect((await pendingByChannel(ports, ann)).channels).toEqual([{ channel: 'ops', pending: 42 }]);
+    expect(await owedTo(ports, bob)).toMatchObject({ pending: 4_100 });
+  },
+);
+
+it('a count by channel finds all confirmed entries, although the broker reads only some at a time', async () => {
+  const { store, run, read, ports } = await deep();
+  for (const post of range(61, 70)) await store(post, { channel: `spray.${post}` });
+  await run().then(() => read(6));
+  const { at } = ports.entries;
+  vi.spyOn(ports.entries, 'at').mockImplementation(({ member, seqs }) => at({ member, seqs: seqs.slice(0, 4) }));
+  expect((await pendingByChannel(ports, ann)).channels[0]).toEqual({ channel: 'ops', pending: 54 });
 });
 
 it('a count of pending posts reads none of the waiting entries', async () => {

@@ -2,15 +2,41 @@
  * Counts a member's pending posts in a deep backlog (`deep-backlog.ts`). A purge there may change the member's number of
  * entries by thousands at any moment, so a count begins behind the entries that wait for it, and reads none of them.
  */
+import { type Member, memberKey } from '../../../domain/names.ts';
 import type { Entries, HeldEntry } from '../../ports.ts';
-import { answered } from '../../silence.ts';
+import { allAnswered, answered } from '../../silence.ts';
 import type { MemberState } from '../members/member-state.ts';
+import type { OwedPorts } from './owed-answers.ts';
+import { stillPending } from './peek.ts';
 
 type Pages = Pick<Entries, 'page'>;
 
+/**
+ * The sequence of the last confirmed entry before the member's first pending one, for a member whose state the reader has
+ * not recovered yet, as after a restart. 0 if there is none, or if the state is known.
+ */
+export async function waitingToInStore(ports: OwedPorts, member: Member): Promise<number> {
+  const { entries, copies, members, window } = ports;
+  const { isKnown, isInDeepBacklog } = members.of(memberKey(member));
+  if (isKnown || !isInDeepBacklog) return 0;
+  const oldest = { member, after: 0, limit: 1 };
+  const [first, copied] = await allAnswered([entries.page(oldest), copies.page(oldest)]);
+  // Most such members are only away, and their copies need not be read.
+  if (first.entries[0]?.seq === copied.copies[0]?.entrySeq) return 0;
+  let waitingTo = 0;
+  for (let page = first; ; page = answered(await entries.page({ member, after: waitingTo, limit: window }))) {
+    const pending = await stillPending(ports, member, page.entries);
+    for (const { seq } of page.entries) {
+      if (pending.has(seq)) return waitingTo;
+      waitingTo = seq;
+    }
+    if (!page.more) return waitingTo;
+  }
+}
+
 export async function pendingBehindWaiting(
   entries: Pages,
-  { member, settled }: MemberState,
+  { member, settled }: { member: Member; settled: Pick<MemberState['settled'], 'waitingTo' | 'all'> },
 ): Promise<{ count: number; oldest: HeldEntry | undefined }> {
   const after = settled.waitingTo;
   const confirmed = new Set(settled.all.filter((seq) => seq > after));
@@ -25,7 +51,7 @@ export async function pendingBehindWaiting(
 /** For each of these channels, how many entries the member has above the sequence `after`. */
 export async function countBehind(
   entries: Pages,
-  { member, channels, after }: { member: MemberState['member']; channels: Iterable<string>; after: number },
+  { member, channels, after }: { member: Member; channels: Iterable<string>; after: number },
 ): Promise<Map<string, number>> {
   const counts = new Map<string, number>();
   for (const channel of channels) {

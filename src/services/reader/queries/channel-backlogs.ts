@@ -4,15 +4,16 @@ import { type Member, memberKey } from '../../../domain/names.ts';
 import type { DataOf } from '../../../domain/wire/rail.ts';
 import type { HeldEntry, Posts } from '../../ports.ts';
 import { allAnswered, answered } from '../../silence.ts';
-import { countBehind } from './behind-waiting.ts';
+import { countBehind, waitingToInStore } from './behind-waiting.ts';
+import { collectedOf, waitingToOf } from './collected.ts';
 import { mainSender } from './main-sender.ts';
-import { collectedOf, type OwedPorts, waitingToOf } from './owed-answers.ts';
+import type { OwedPorts } from './owed-answers.ts';
 import { firstThatFit } from './page-filler.ts';
 
 type Ports = OwedPorts & { readonly posts: Posts; maxPayload(): number };
 
-export function pendingByChannel(ports: Ports, member: Member): Promise<DataOf<'pendingByChannel'>> {
-  return countByChannel(ports, member, waitingToOf(ports, member));
+export async function pendingByChannel(ports: Ports, member: Member): Promise<DataOf<'pendingByChannel'>> {
+  return countByChannel(ports, member, (await waitingToInStore(ports, member)) || waitingToOf(ports, member));
 }
 
 /** @param after The member has no pending entry up to this sequence. */
@@ -45,10 +46,15 @@ export async function backlogOf(ports: Ports, member: Member): Promise<DataOf<'b
   return { ...counts, ...(sender && { sender }) };
 }
 
-/** A page of the entries above the sequence `after` that only wait for their removal. */
+/** The entries above the sequence `after` that only wait for their removal. */
 async function confirmedEntries(ports: Ports, member: Member, after: number): Promise<HeldEntry[]> {
   const seqs = new Set([...collectedOf(ports, memberKey(member))].filter((seq) => seq > after));
-  if (seqs.size === 0) return [];
-  const read = answered(await ports.entries.at({ member, seqs: [...seqs].sort((a, b) => a - b) }));
-  return read.kind === 'read' ? read.entries.filter(({ seq }) => seqs.has(seq)) : [];
+  const found: HeldEntry[] = [];
+  for (let left = [...seqs].sort((a, b) => a - b); left.length > 0; ) {
+    const read = answered(await ports.entries.at({ member, seqs: left }));
+    if (read.kind !== 'read') return [];
+    found.push(...read.entries.filter(({ seq }) => seqs.has(seq)));
+    left = left.filter((seq) => seq > read.readTo);
+  }
+  return found;
 }

@@ -13,7 +13,8 @@ import type { Clock, Copies, Counts, Entries, HeldEntry, Rows } from '../../port
 import { allAnswered, answered } from '../../silence.ts';
 import { mergeShortfalls } from '../../writer/shortfalls.ts';
 import type { Members } from '../members/members.ts';
-import { pendingBehindWaiting } from './behind-waiting.ts';
+import { pendingBehindWaiting, waitingToInStore } from './behind-waiting.ts';
+import { collectedOf } from './collected.ts';
 import type { ReaderReports } from './reader-reports.ts';
 
 export interface OwedPorts {
@@ -24,19 +25,11 @@ export interface OwedPorts {
   readonly clock: Clock;
   /** The copies that a member may have at a time. */
   readonly window: number;
-  readonly members: Pick<Members, 'find' | 'known'>;
+  readonly members: Pick<Members, 'find' | 'known' | 'of'>;
   readonly reports: ReaderReports;
 }
 
 type Owed = DataOf<'pendingCount'>;
-
-/** Entries that are no longer pending, but still in the store. */
-export const collectedOf = ({ members }: Pick<OwedPorts, 'members'>, key: string): ReadonlySet<number> =>
-  new Set(members.known(key)?.collected);
-
-/** The member has no pending entry up to this sequence, and those that it has there wait for a purge. 0 if none waits. */
-export const waitingToOf = ({ members }: Pick<OwedPorts, 'members'>, member: Member): number =>
-  members.known(memberKey(member))?.settled.waitingTo ?? 0;
 
 /** A report may be older than the confirmation of its run. */
 export function attendanceOf({ reports }: OwedPorts, member: Member, { pending }: Owed): Attendance {
@@ -137,6 +130,8 @@ async function pendingOf(
   const key = memberKey(member);
   const state = givenUp === undefined ? ports.members.known(key) : undefined;
   if (state?.isInDeepBacklog) return pendingBehindWaiting(ports.entries, state);
+  const waitingTo = givenUp === undefined ? await waitingToInStore(ports, member) : 0;
+  if (waitingTo > 0) return pendingBehindWaiting(ports.entries, { member, settled: { waitingTo, all: [] } });
   const settled = collectedOf(ports, key);
   const first = answered(await ports.entries.page({ member, after: givenUp?.upTo ?? 0, limit: settled.size + 1 }));
   // A removal may have overtaken the counts, or be on its way.

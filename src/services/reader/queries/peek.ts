@@ -9,8 +9,9 @@ import { allAnswered, answered } from '../../silence.ts';
 import { Access } from '../access/access.ts';
 import { type Answer, toMessage } from '../access/released.ts';
 import { type BodyPorts, postBytes, withPosts } from '../hand-off/bodies.ts';
+import { collectedOf, waitingToOf } from './collected.ts';
 import { heldCopies } from './known-copies.ts';
-import { collectedOf, type OwedPorts, waitingToOf } from './owed-answers.ts';
+import type { OwedPorts } from './owed-answers.ts';
 import { PageFiller } from './page-filler.ts';
 
 type Page = Answer<'peekPending'>;

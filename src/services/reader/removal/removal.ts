@@ -31,22 +31,26 @@ export async function removeDue(ports: RemovalPorts): Promise<{ type: 'entries.r
   for (const state of [...collecting]) state.deferRemoval();
   const due = [...collecting].filter(({ removal }) => removal === 'due');
   if (due.length >= MANY_MEMBERS) await removeShared(ports);
-  // The broker serves nothing else of the connection during a purge, and that of a deep backlog takes long.
-  const deep = due.filter(({ settled }) => settled.waitingTo > 0);
-  const others = due.filter(({ settled }) => settled.waitingTo === 0);
-  await Promise.all([removeEach(ports, deep, 1), removeEach(ports, others, CONCURRENCY)]);
-  return { type: 'entries.removed', collecting: collecting.size };
-}
-
-async function removeEach(ports: RemovalPorts, due: readonly MemberState[], atOnce: number): Promise<void> {
-  const waiting = due.values();
+  const later = laterPurges(ports, due);
+  if (later.size > 0) ports.members.forRemoval.announce();
+  const waiting = due.filter((state) => !later.has(state)).values();
   const removeInTurn = async (): Promise<void> => {
     for (const state of waiting) {
       if (state.removal === 'due') await remove(ports, state, state.beginDueRemoval());
       if (state.isKnown && state.settled.isGivenUp) ports.journal.tell('lane.removal-given-up', { member: state.key });
     }
   };
-  await Promise.all(Array.from({ length: Math.min(due.length, atOnce) }, removeInTurn));
+  await Promise.all(Array.from({ length: Math.min(due.length, CONCURRENCY) }, removeInTurn));
+  return { type: 'entries.removed', collecting: collecting.size };
+}
+
+/**
+ * The members whose purge of waiting entries is left to a later round: all but the one with the oldest entries. Such a
+ * purge takes long, and the broker serves no other request of the connection meanwhile.
+ */
+function laterPurges({ owed }: RemovalPorts, due: readonly MemberState[]): Set<MemberState> {
+  const purging = due.filter((state) => state.endsWaiting && isWorthPurge(owed.total, state.settled.count));
+  return new Set(purging.sort((a, b) => a.settled.waitingTo - b.settled.waitingTo).slice(1));
 }
 
 /**

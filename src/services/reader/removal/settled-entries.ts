@@ -27,11 +27,14 @@ const NO_REMOVAL = { seqs: [], slots: 0 };
 /** All times in this class are monotonic milliseconds. */
 export class SettledEntries {
   readonly #numbers: RemovalNumbers;
+  readonly #window: number;
   /** The entries that take up slots of the member's window. */
   #seqs: number[] = [];
   /** The entries that wait outside of the window for a purge (`deep-backlog.ts`). They precede all others. */
   #waiting: number[] = [];
   #waitingTo = 0;
+  /** Whether the member has once stopped short of half a window. It may need further copies before it confirms more. */
+  #holdsOverHalf = false;
   /** The entries of the removal in flight, and how many of them take up slots. */
   #removing: { readonly seqs: readonly number[]; readonly slots: number } = NO_REMOVAL;
   #confirmedAt = Number.NEGATIVE_INFINITY;
@@ -45,8 +48,9 @@ export class SettledEntries {
    */
   #yieldsUntil: number | undefined;
 
-  constructor(numbers: RemovalNumbers) {
+  constructor(numbers: RemovalNumbers, window: number) {
     this.#numbers = numbers;
+    this.#window = window;
   }
 
   /** The sequences of the settled entries, except those of the removal in flight. */
@@ -104,27 +108,16 @@ export class SettledEntries {
   }
 
   /**
-   * How many entries are enough for a removal. Entries that will only join the waiting ones free half a window at a time:
-   * each refill is a hand-off step, behind which the posts of other members wait.
-   * @param settledTo The sequence up to which every entry of the member is settled.
-   */
-  batchOf(window: number, settledTo: () => number): number {
-    const usual = Math.min(this.#numbers.removalBatch, window);
-    const count = this.#seqs.length;
-    const willWait = this.#waiting.length > 0 && count >= usual && this.countUpTo(settledTo()) === count;
-    return willWait ? Math.max(usual, window / 2) : usual;
-  }
-
-  /**
    * Whether to remove the settled entries now.
+   * @param settledTo The sequence up to which every entry of the member is settled.
    * @param hasCopies The member has further copies that it has not confirmed.
    * @param mayYield A post to many members is being delivered, and no hand-off waits for this removal.
    */
-  isDue(now: number, batch: number, hasCopies: boolean, mayYield: boolean): boolean {
+  isDue(now: number, settledTo: () => number, hasCopies: boolean, mayYield: boolean): boolean {
     const { removalDelayMs, giveUpSpacingMs } = this.#numbers;
     if (this.#refusals > 0) return now - this.#removedAt >= giveUpSpacingMs;
     if (this.#seqs.length === 0) return false;
-    if (this.#seqs.length >= batch) return true;
+    if (this.#isBatchFull(settledTo)) return true;
     if (mayYield && now < (this.#yieldsUntil ?? now)) return false;
     const quietMs = now - this.#confirmedAt;
     if (hasCopies) return quietMs >= removalDelayMs;
@@ -148,6 +141,8 @@ export class SettledEntries {
   defer(upTo: number, mayWait: (count: number) => boolean): boolean {
     const front = this.#seqs.filter((seq) => seq <= upTo);
     if (front.length === 0 || !mayWait(this.#waiting.length + front.length)) return false;
+    const isShort = front.length >= this.#usualBatch && 2 * front.length < this.#window;
+    this.#holdsOverHalf ||= isShort && this.#waiting.length > 0;
     this.#seqs = this.#seqs.filter((seq) => seq > upTo);
     for (const seq of front) {
       this.#waiting.push(seq);
@@ -186,5 +181,20 @@ export class SettledEntries {
     this.#waiting = [...left.filter((seq) => seq <= this.#waitingTo), ...this.#waiting];
     if (this.#waiting.length === 0) this.#waitingTo = 0;
     this.#removing = NO_REMOVAL;
+  }
+
+  get #usualBatch(): number {
+    return Math.min(this.#numbers.removalBatch, this.#window);
+  }
+
+  /**
+   * Whether there are enough entries for a removal. Entries that will only join the waiting ones free half a window at a
+   * time: each refill is a hand-off step, behind which the posts of other members wait.
+   */
+  #isBatchFull(settledTo: () => number): boolean {
+    const count = this.#seqs.length;
+    if (count < this.#usualBatch) return false;
+    if (this.#waiting.length === 0 || this.#holdsOverHalf || 2 * count >= this.#window) return true;
+    return this.countUpTo(settledTo()) < count;
   }
 }
