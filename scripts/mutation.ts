@@ -1,11 +1,4 @@
-/**
- * Lets StrykerJS change the code of a part in one place at a time, and lists the changes that no test notices.
- *
- *   npm run probe -- mutation [PART…] [--list] [--own] [--incremental] [--concurrency N]
- *
- * `--list` names the parts, and runs no test. `--own` leaves out the simulations. `--incremental` tries only the mutants
- * whose code or test files have changed since the last run. Exits 1 unless each part reaches the least score.
- */
+/** Lets StrykerJS change the code of a part in one place at a time, and lists the changes that no test notices. */
 import { existsSync, globSync, readFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { parseArgs } from 'node:util';
@@ -14,7 +7,7 @@ import { DAEMON_PARTS } from './mutation/daemon-parts.ts';
 import type { Part } from './mutation/part.ts';
 import { PRESENCE_PARTS } from './mutation/presence-parts.ts';
 import { PROVIDER_PARTS } from './mutation/provider-parts.ts';
-import { type Mutant, rangeOf, runStryker } from './mutation/stryker.ts';
+import { type Mutant, type Run, rangeOf, withStryker } from './mutation/stryker.ts';
 
 const PARTS: Readonly<Record<string, Part>> = {
   ...PROVIDER_PARTS,
@@ -24,6 +17,15 @@ const PARTS: Readonly<Record<string, Part>> = {
 };
 const LEAST_PERCENT = 90;
 const REPORTS = 'test-artifacts/mutation';
+const HELP = `npm run probe -- mutation [PART…]
+
+  --list           names the parts, and runs no test
+  --own            leaves out the simulations
+  --incremental    tries only the mutants whose code or test files have changed since the last run.
+                   It notices no change of a file that those import
+  --concurrency N  how many mutants are tried at a time; default: one for each core
+
+Exits 1 unless the tests kill ${LEAST_PERCENT} % of each part's mutants.`;
 
 const say = (line: string) => process.stdout.write(`${line}\n`);
 const sourcesOf = ({ files }: Part): string[] => files.map((file) => `src/${file}`);
@@ -40,9 +42,12 @@ function readArguments() {
   const flag = { type: 'boolean', default: false } as const;
   const concurrency = { type: 'string', default: String(availableParallelism()) } as const;
   try {
-    return parseArgs({ allowPositionals: true, options: { list: flag, own: flag, incremental: flag, concurrency } });
+    return parseArgs({
+      allowPositionals: true,
+      options: { help: flag, list: flag, own: flag, incremental: flag, concurrency },
+    });
   } catch (error) {
-    return refuse((error as Error).message);
+    return refuse(`${(error as Error).message.split('. ')[0]}\n\n${HELP}`);
   }
 }
 
@@ -60,16 +65,18 @@ function list(name: string, part: Part): boolean {
   return missing.length === 0;
 }
 
-async function mutantsOf(name: string, part: Part): Promise<Mutant[]> {
+async function mutantsOf(name: string, part: Part, stryker: (run: Run) => Promise<Mutant[]>): Promise<Mutant[]> {
   const run = (stage: string, mutate: string[], tests: readonly string[]) =>
-    runStryker({
+    stryker({
       mutate,
       tests: testsOf(tests),
       report: `${REPORTS}/${name}.${stage}.json`,
       isIncremental: options.incremental,
       concurrency: Number(options.concurrency),
     });
-  const mutants = await run('own', sourcesOf(part), part.tests);
+  const sources = sourcesOf(part);
+  // An incremental report also keeps the mutants of files that have left the part.
+  const mutants = (await run('own', sources, part.tests)).filter(({ file }) => sources.includes(file));
   const survivors = mutants.filter(survives);
   if (options.own || part.simulations.length === 0 || survivors.length === 0) return mutants;
   // A range also selects the mutants inside it, some of which are dead already.
@@ -98,13 +105,25 @@ function report(name: string, mutants: readonly Mutant[]): boolean {
 }
 
 const { values: options, positionals: asked } = readArguments();
+if (options.help) {
+  say(HELP);
+  process.exit(0);
+}
 const unknown = asked.find((name) => !Object.hasOwn(PARTS, name));
 if (unknown !== undefined) refuse(`there is no part "${unknown}"; choose from ${Object.keys(PARTS).join(', ')}`);
 if (!/^[1-9]\d*$/.test(options.concurrency))
   refuse(`--concurrency needs a whole number from 1, not "${options.concurrency}"`);
 
-for (const [name, part] of Object.entries(PARTS)) {
-  if (asked.length > 0 && !asked.includes(name)) continue;
-  const isGood = list(name, part) && (options.list || report(name, await mutantsOf(name, part)));
-  if (!isGood) process.exitCode = 1;
+const stopping = new AbortController();
+for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => stopping.abort());
+try {
+  for (const [name, part] of Object.entries(PARTS)) {
+    if (asked.length > 0 && !asked.includes(name)) continue;
+    const measure = () => withStryker((stryker) => mutantsOf(name, part, stryker), stopping.signal);
+    const isGood = list(name, part) && (options.list || report(name, await measure()));
+    if (!isGood) process.exitCode = 1;
+  }
+} catch (error) {
+  if (!stopping.signal.aborted) process.stderr.write(`✗ ${(error as Error).message}\n`);
+  process.exitCode = 1;
 }

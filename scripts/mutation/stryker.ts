@@ -87,30 +87,41 @@ function mutantsOf(report: string): Mutant[] {
   );
 }
 
-export async function runStryker(run: Run): Promise<Mutant[]> {
-  install();
-  // Stryker would carry over the mutants of files that are no longer asked for.
+async function runIn(copy: string, run: Run, signal: AbortSignal): Promise<Mutant[]> {
   if (!run.isIncremental) rmSync(run.report, { force: true });
+  writeFileSync(join(copy, 'stryker.config.json'), JSON.stringify(configOf(run)));
+  signal.throwIfAborted();
+  const child = spawn(process.execPath, [join(PACKAGES, 'core/bin/stryker.js'), 'run'], {
+    cwd: copy,
+    // A terminal's Ctrl-C must not reach Stryker too: after a second signal, it neither restores nor saves anything.
+    detached: true,
+    stdio: ['ignore', process.stderr, 'inherit'],
+    env: {
+      ...process.env,
+      NODE_COMPILE_CACHE: resolve('node_modules/.cache/plane3'),
+      // With its own option `testFiles`, Stryker activates a mutant only after the modules are loaded.
+      MUTATION_TESTS: JSON.stringify(run.tests),
+    },
+  });
+  const stop = () => child.kill();
+  signal.addEventListener('abort', stop);
+  const [code, endedBy] = await once(child, 'exit');
+  signal.removeEventListener('abort', stop);
+  signal.throwIfAborted();
+  if (code !== 0) throw new Error(`Stryker has ended with ${endedBy ?? `exit code ${code}`}`);
+  return mutantsOf(run.report);
+}
+
+/** Gives `work` a function that runs Stryker. All its runs see the checkout as it is now. */
+export async function withStryker<T>(
+  work: (run: (run: Run) => Promise<Mutant[]>) => Promise<T>,
+  signal: AbortSignal,
+): Promise<T> {
+  install();
   const copy = mkdtempSync(join(tmpdir(), 'plane3-mutation-'));
   try {
     copyCheckout(copy);
-    writeFileSync(join(copy, 'stryker.config.json'), JSON.stringify(configOf(run)));
-    const child = spawn(process.execPath, [join(PACKAGES, 'core/bin/stryker.js'), 'run'], {
-      cwd: copy,
-      stdio: ['ignore', process.stderr, 'inherit'],
-      env: {
-        ...process.env,
-        NODE_COMPILE_CACHE: resolve('node_modules/.cache/plane3'),
-        // With its own option `testFiles`, Stryker activates a mutant only after the modules are loaded.
-        MUTATION_TESTS: JSON.stringify(run.tests),
-      },
-    });
-    const stop = () => child.kill();
-    process.once('SIGINT', stop).once('SIGTERM', stop);
-    const [code, signal] = await once(child, 'exit');
-    process.off('SIGINT', stop).off('SIGTERM', stop);
-    if (code !== 0) throw new Error(`Stryker has ended with ${signal ?? `exit code ${code}`}`);
-    return mutantsOf(run.report);
+    return await work((run) => runIn(copy, run, signal));
   } finally {
     rmSync(copy, { recursive: true, force: true });
   }

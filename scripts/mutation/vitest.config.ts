@@ -7,6 +7,9 @@ export default defineConfig({
     setupFiles: ['test/support/seed.ts'],
     globalSetup: ['test/support/home.ts'],
     isolate: false,
+    // Stryker would take a test that Vitest ends for a failure. It has a limit of its own, which it reports apart.
+    testTimeout: 0,
+    hookTimeout: 0,
     execArgv: ['--conditions=plane3-source', '--disable-warning=ExperimentalWarning'],
     experimental: { viteModuleRunner: false, nodeLoader: false },
   },
