@@ -11,7 +11,7 @@ export const PROVIDER_PARTS: Readonly<Record<string, Part>> = {
   replay: {
     about: 'what is sent again after a reconnect',
     files: ['provider/registry/replay.ts', 'provider/engine/deliveries.ts'],
-    tests: ['unit/provider/{replay,readiness,reaper}'],
+    tests: ['unit/provider/{replay,pages,readiness,reaper}'],
     simulations: ['unit/provider/model'],
   },
 };

@@ -8,7 +8,7 @@ import type { Engine } from '../../../src/provider/engine/engine.ts';
 import { postMessage } from '../../../src/provider/engine/messages.ts';
 import { bindAgent } from '../../../src/provider/engine/nodes.ts';
 import { policy } from '../../../src/provider/registry/policy.ts';
-import { type NodeSocket, noSteps } from '../../../src/provider/registry/ports.ts';
+import type { NodeSocket, StepName } from '../../../src/provider/registry/ports.ts';
 import { NodeRecords } from '../../../src/provider/registry/records.ts';
 import { NodeRegistry } from '../../../src/provider/registry/registry.ts';
 import { sqliteObjectStore } from '../../../src/provider/server/object-store.ts';
@@ -31,6 +31,7 @@ export class SimulatedNode {
   now = Date.UTC(2030, 0, 1);
   alarmAt: number | null = null;
   alarms = 0;
+  onStep: ((step: StepName) => void) | undefined;
   #ids = 0;
   #intercepts = [];
 
@@ -69,7 +70,7 @@ export class SimulatedNode {
       records: new NodeRecords(sqliteObjectStore(this.database), AT.workspace, AT.node),
       limits: this.engine.limits,
       journal: { tell: (event, facts) => void this.logged.push({ event, ...facts }) },
-      steps: noSteps,
+      steps: { at: (step) => void this.onStep?.(step) },
       policy,
     });
   }
