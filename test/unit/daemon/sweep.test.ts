@@ -76,6 +76,7 @@ describe('a connection scan', () => {
       'server s2 answered too late',
     ],
     ['an answer cannot be read', [[{ server: { id: 's1' } }]], 'an answer of the broker cannot be read'],
+    ['an answer names no server', [[{ ...answer('s1', []), server: {} }]], 'an answer of the broker cannot be read'],
     ['an answer is no JSON', [[undefined]], 'an answer of the broker cannot be read'],
     ['a page is cut short', [[answer('s1', [], { total: 3 })]], 'server s1 left a page empty'],
     ['the wrong page arrives', [[answer('s1', [4], { offset: 3, total: 4 })]], 'server s1 answered for another page'],

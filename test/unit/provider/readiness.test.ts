@@ -2,6 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import { skipDeliveries } from '../../../src/provider/engine/stuck.ts';
 import { PATIENT, SimulatedNode } from '../../provider/support/simulated-node.ts';
+import { slowOnce } from '../../provider/support/slow-database.ts';
 
 /** One agent may have two frames unacknowledged. */
 const NARROW = { HOSTED_WINDOW_FRAMES: '4' };
@@ -315,5 +316,88 @@ describe('a message for a ready agent', () => {
     await node.hibernate();
     await node.offer([late]);
     expect(peer.seqs('Ann')).toEqual([1, 2, 3, 4, 5]);
+  });
+});
+
+describe('another instance takes a provider over', () => {
+  it('after 35 s of silence, and then it alone is sent the messages', async () => {
+    const node = new SimulatedNode();
+    const old = await node.bound({}, 'Ann');
+    await node.pass(34_999);
+    const next = node.open();
+    expect(await next.register({ instance: 'i2' })).toMatchObject({ code: 'provider_instance_conflict' });
+    await node.pass(1);
+    await next.register({ instance: 'i2' });
+    await next.declare('Ann');
+    await node.post('Ann');
+    expect([old.seqs('Ann'), next.seqs('Ann')]).toEqual([[], [1]]);
+  });
+
+  it('from a connection that goes on sending heartbeats after its registration was refused', async () => {
+    const node = new SimulatedNode();
+    const old = await node.bound({}, 'Ann');
+    await node.bound({ provider: 'taken' });
+    await old.register({ provider: 'taken', instance: 'i2' });
+    await node.pass(35_000);
+    await old.beat();
+    expect(await node.open().register({ instance: 'i2' })).toMatchObject({ type: 'reply' });
+  });
+});
+
+describe('an offer', () => {
+  it('that is repeated is answered as the first was, and its message is sent once', async () => {
+    const { node, peer } = await withAnn();
+    const [first, second] = await node.store('Ann', 2);
+    node.calls.length = 0;
+    for (const frame of [first, first, second, second]) expect(await node.offer([frame])).toEqual(['delivered']);
+    expect([peer.seqs('Ann'), node.calls]).toEqual([[1, 2], []]);
+  });
+
+  it('of a message below the cursor costs no call to the database', async () => {
+    const { node, peer } = await withAnn();
+    const frames = await node.store('Ann');
+    await node.offer(frames);
+    await peer.ack('Ann', 1);
+    await (await node.bound()).declare('Ann');
+    node.calls.length = 0;
+    await node.offer(frames);
+    expect(node.calls).toEqual([]);
+  });
+
+  it('to a stale connection costs no call to the database, even if older messages wait', async () => {
+    const node = new SimulatedNode();
+    await node.bound({}, 'Ann');
+    await node.pass(35_000);
+    const [, second] = await node.store('Ann', 2);
+    node.calls.length = 0;
+    expect([await node.offer([second]), node.calls]).toEqual([['stale'], []]);
+  });
+
+  it('is refused if the provider goes away while older messages are read', async () => {
+    const { node, peer } = await withAnn();
+    const [, second] = await node.store('Ann', 2);
+    node.intercept('', (run) => {
+      peer.leave();
+      return run();
+    });
+    expect([await node.offer([second]), peer.seqs('Ann')]).toEqual([['unbound'], []]);
+  });
+
+  it('that has to catch up does not count the unacknowledged messages against the window twice', async () => {
+    const { node, peer } = await withAnn({ HOSTED_WINDOW_FRAMES: '8' });
+    await node.post('Ann');
+    await node.post('Ann');
+    await node.store('Ann');
+    expect(await node.post('Ann')).toBe('delivered');
+    expect(peer.seqs('Ann')).toEqual([1, 2, 3, 4]);
+  });
+
+  it('has the whole time limit of the database, whatever the job before it has used', async () => {
+    const { node, peer } = await withAnn();
+    const [, second] = await node.store('Ann', 2);
+    slowOnce(node, 5_000);
+    await peer.beat();
+    slowOnce(node, 5_000);
+    expect(await node.offer([second])).toEqual(['delivered']);
   });
 });

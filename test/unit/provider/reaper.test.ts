@@ -4,6 +4,7 @@ import { releaseAgent } from '../../../src/provider/engine/directory.ts';
 import { invoke } from '../../../src/provider/engine/invocations.ts';
 import { skipDeliveries } from '../../../src/provider/engine/stuck.ts';
 import { AT, PATIENT, SimulatedNode } from '../../provider/support/simulated-node.ts';
+import { slowOnce } from '../../provider/support/slow-database.ts';
 
 const HOUR_MS = 3_600_000;
 /** One agent may have two frames unacknowledged. */
@@ -333,4 +334,57 @@ describe('the sweep', () => {
     await peer.ack('Ann', 2);
     expect(peer.seqs('Ann')).toEqual(count === 2 ? [1, 2, 3] : [1, 2, 3, 4]);
   });
+});
+
+describe('the database', () => {
+  it('is written once for a departure, and after a failure not again within 5 s', async () => {
+    const { node, peer } = await withAnn();
+    node.failOnce(DEPARTURE);
+    await peer.leave();
+    expect(await callsDuring(node, () => node.pass(4_999))).toEqual([]);
+    expect(await callsDuring(node, () => node.pass(1))).toHaveLength(1);
+  });
+
+  it('is not written by the sweep of an idle provider', async () => {
+    const { node } = await withAnn(PATIENT);
+    const calls = await callsDuring(node, () => node.pass(30_000));
+    expect(new Set(calls.map((text) => text.split(' ')[0]))).toEqual(new Set(['SELECT']));
+  });
+
+  it('may take its whole time limit for a sweep or a departure, whatever the job before has used', async () => {
+    const { node, peer } = await withAnn(PATIENT);
+    for (const job of [() => peer.beat(), () => node.pass(30_000), () => peer.leave()]) {
+      slowOnce(node, 5_000);
+      await job();
+    }
+    expect([node.log('sweep.failed'), node.log('provider.owed')]).toEqual([[], []]);
+  });
+
+  it.each([
+    ['closes its socket', (peer) => peer.leave()],
+    ['deregisters', (peer) => peer.ask({ type: 'node.deregister' })],
+  ])('learns from the next sweep of a provider that %s while the node cannot write its tables', async (_, depart) => {
+    const { node, peer } = await withAnn();
+    node.database.exec("CREATE TRIGGER full BEFORE DELETE ON ready BEGIN SELECT raise(FAIL, 'disk full'); END");
+    await depart(peer).catch(() => {});
+    node.database.exec('DROP TRIGGER full');
+    expect(presence(node)).toBe('i1 online online');
+    await node.pass(15_000);
+    expect([presence(node), node.values('SELECT agent_id FROM ready')]).toEqual(['i1 offline offline', []]);
+  });
+});
+
+it('a socket that does not register wakes its node only at its deadline, also after hibernation', async () => {
+  const node = new SimulatedNode();
+  node.open();
+  await node.hibernate();
+  await node.pass(15_000);
+  expect(node.alarms).toBe(1);
+});
+
+it('a sweep takes nothing from the window of an agent that has not acknowledged', async () => {
+  const { node } = await withAnn({ ...PATIENT, HOSTED_WINDOW_FRAMES: '4' });
+  await node.post('Ann');
+  await node.pass(30_000);
+  expect(await node.post('Ann')).toBe('delivered');
 });
