@@ -2,19 +2,9 @@
 import { existsSync, globSync, readFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { parseArgs } from 'node:util';
-import { CLIENT_PARTS } from './mutation/client-parts.ts';
-import { DAEMON_PARTS } from './mutation/daemon-parts.ts';
-import type { Part } from './mutation/part.ts';
-import { PRESENCE_PARTS } from './mutation/presence-parts.ts';
-import { PROVIDER_PARTS } from './mutation/provider-parts.ts';
+import { PARTS, type Part } from './mutation/parts.ts';
 import { type Mutant, type Run, rangeOf, withStryker } from './mutation/stryker.ts';
 
-const PARTS: Readonly<Record<string, Part>> = {
-  ...PROVIDER_PARTS,
-  ...PRESENCE_PARTS,
-  ...CLIENT_PARTS,
-  ...DAEMON_PARTS,
-};
 const LEAST_PERCENT = 90;
 const REPORTS = 'test-artifacts/mutation';
 const HELP = `npm run probe -- mutation [PART…]

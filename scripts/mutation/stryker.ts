@@ -87,8 +87,19 @@ function mutantsOf(report: string): Mutant[] {
   );
 }
 
+/** Stryker does not know which tests reach a mutant that acts while its module loads, so no new test would retry one. */
+function forgetStaticSurvivors(report: string): void {
+  const earlier: { files: Record<string, { mutants: (Mutant & { static?: boolean })[] }> } = JSON.parse(
+    readFileSync(report, 'utf8'),
+  );
+  for (const file of Object.values(earlier.files))
+    file.mutants = file.mutants.filter((mutant) => mutant.static !== true || mutant.status !== 'Survived');
+  writeFileSync(report, JSON.stringify(earlier));
+}
+
 async function runIn(copy: string, run: Run, signal: AbortSignal): Promise<Mutant[]> {
   if (!run.isIncremental) rmSync(run.report, { force: true });
+  else if (existsSync(run.report)) forgetStaticSurvivors(run.report);
   writeFileSync(join(copy, 'stryker.config.json'), JSON.stringify(configOf(run)));
   signal.throwIfAborted();
   const child = spawn(process.execPath, [join(PACKAGES, 'core/bin/stryker.js'), 'run'], {
