@@ -1,6 +1,6 @@
 /**
  * Plausible faults for `promises.ts`: at least one for each bold guarantee, one at each way out of the daemon, and several in
- * jobs and reading. A fault that `mutation.ts` makes by itself does not belong here.
+ * jobs and reading. A wrong condition in a part of `mutation.ts` does not belong here.
  */
 import type { Edit } from './plant.ts';
 

@@ -1,4 +1,4 @@
-/** The code that `mutation.ts` changes, in parts that each run in a quarter of an hour at most. */
+/** The code that `mutation.ts` changes. A part should run in about a quarter of an hour. */
 
 /** Source files in which a wrong decision loses, leaks or repeats a post, and the tests that have to notice one. */
 export interface Part {

@@ -230,11 +230,21 @@ it.each(['a new daemon', 'a daemon that doubts its state'])(
     const { serving, clock, state } = who === 'a new daemon' ? await reader.start() : reader;
     state().doubt();
     const ports = { ...reader.ports, ...serving.ports, ...serving, clock };
+    const reads = vi.spyOn(ports.copies, 'held');
     expect(await owedTo(ports, ann)).toMatchObject({ pending: 42 });
+    expect(reads).toHaveBeenCalledOnce();
     expect((await pendingByChannel(ports, ann)).channels).toEqual([{ channel: 'ops', pending: 42 }]);
     expect(await owedTo(ports, bob)).toMatchObject({ pending: 4_100 });
   },
 );
+
+it('a count by channel is not too low if the purge lands in the middle of it', async () => {
+  const { read, remove, ports } = await deep();
+  await read(13);
+  const { page } = ports.entries;
+  vi.spyOn(ports.entries, 'page').mockImplementationOnce((of) => remove(numbers.laneRestMs).then(() => page(of)));
+  expect((await pendingByChannel(ports, ann)).channels).toEqual([{ channel: 'ops', pending: 47 }]);
+});
 
 it('a count by channel finds all confirmed entries, although the broker reads only some at a time', async () => {
   const { store, run, read, ports } = await deep();

@@ -11,7 +11,7 @@ import type { ChildIndex, ParentJob } from '../../children/child-index.ts';
 import type { KeptOutcomes } from '../../children/outcomes.ts';
 import type { WriterPosition } from '../../ports.ts';
 import { collectedOf } from '../../reader/queries/collected.ts';
-import type { OwedPorts } from '../../reader/queries/owed-answers.ts';
+import type { OwedPorts } from '../../reader/queries/owed-ports.ts';
 import { firstThatFit } from '../../reader/queries/page-filler.ts';
 import { stillPending } from '../../reader/queries/peek.ts';
 import { allAnswered } from '../../silence.ts';

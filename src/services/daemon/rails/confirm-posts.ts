@@ -8,7 +8,7 @@ import type { Entry } from '../../../domain/wire/entry.ts';
 import type { ArgsOf, DataOf } from '../../../domain/wire/rail.ts';
 import { readChatSubject } from '../../../domain/wire/subjects.ts';
 import type { Entries, HeldEntry } from '../../ports.ts';
-import type { OwedPorts } from '../../reader/queries/owed-answers.ts';
+import type { OwedPorts } from '../../reader/queries/owed-ports.ts';
 import { stillPending } from '../../reader/queries/peek.ts';
 import type { Found, PostRecord } from '../../reader/queries/record.ts';
 import { entriesAt } from '../../reader/queries/sorted-entries.ts';

@@ -8,7 +8,7 @@ import type { CancelledJob, WakingPost } from '../../../domain/wire/sessions.ts'
 import type { Pause } from '../../ports.ts';
 import { Access } from '../../reader/access/access.ts';
 import type { AddressedLists } from '../../reader/queries/addressed-lists.ts';
-import type { OwedPorts } from '../../reader/queries/owed-answers.ts';
+import type { OwedPorts } from '../../reader/queries/owed-ports.ts';
 import { firstThatFit } from '../../reader/queries/page-filler.ts';
 import { isGivenBack } from '../../reader/queries/peek-addressed.ts';
 import { STALLED_MAX } from '../../reader/queries/reader-reports.ts';

@@ -12,7 +12,7 @@
 import type { Member } from '../../../domain/names.ts';
 import type { ArgsOf, DataOf } from '../../../domain/wire/rail.ts';
 import { Access } from '../../reader/access/access.ts';
-import type { OwedPorts } from '../../reader/queries/owed-answers.ts';
+import type { OwedPorts } from '../../reader/queries/owed-ports.ts';
 import { stillPending } from '../../reader/queries/peek.ts';
 import { readSorted, type SortedEntry, type SortingPorts } from '../../reader/queries/sorted-entries.ts';
 import { answered } from '../../silence.ts';

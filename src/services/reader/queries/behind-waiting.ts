@@ -6,7 +6,7 @@ import { type Member, memberKey } from '../../../domain/names.ts';
 import type { Entries, HeldEntry } from '../../ports.ts';
 import { allAnswered, answered } from '../../silence.ts';
 import type { MemberState } from '../members/member-state.ts';
-import type { OwedPorts } from './owed-answers.ts';
+import type { OwedPorts } from './owed-ports.ts';
 import { stillPending } from './peek.ts';
 
 type Pages = Pick<Entries, 'page'>;
@@ -16,22 +16,27 @@ type Pages = Pick<Entries, 'page'>;
  * not recovered yet, as after a restart. 0 if there is none, or if the state is known.
  */
 export async function waitingToInStore(ports: OwedPorts, member: Member): Promise<number> {
-  const { entries, copies, members, window } = ports;
+  const { entries, copies, rows, members, window } = ports;
   const { isKnown, isInDeepBacklog } = members.of(memberKey(member));
   if (isKnown || !isInDeepBacklog) return 0;
   const oldest = { member, after: 0, limit: 1 };
   const [first, copied] = await allAnswered([entries.page(oldest), copies.page(oldest)]);
-  // Most such members are only away, and their copies need not be read.
-  if (first.entries[0]?.seq === copied.copies[0]?.entrySeq) return 0;
-  let waitingTo = 0;
-  for (let page = first; ; page = answered(await entries.page({ member, after: waitingTo, limit: window }))) {
-    const pending = await stillPending(ports, member, page.entries);
-    for (const { seq } of page.entries) {
-      if (pending.has(seq)) return waitingTo;
-      waitingTo = seq;
-    }
-    if (!page.more) return waitingTo;
+  const firstCopied = copied.copies[0]?.entrySeq ?? Number.POSITIVE_INFINITY;
+  // Most such members are only away.
+  if ((first.entries[0]?.seq ?? firstCopied) >= firstCopied) return 0;
+  const { handedTo, withheld = [] } = answered(await rows.mark({ member })).mark;
+  const end = Math.min(firstCopied, handedTo + 1, ...withheld.map(([, from]) => from));
+  const front: Pick<HeldEntry, 'seq' | 'storedAt' | 'entry'>[] = [];
+  for (let page = first; ; ) {
+    for (const { seq, storedAt, entry } of page.entries) if (seq < end) front.push({ seq, storedAt, entry });
+    const after = page.entries.at(-1)?.seq ?? end;
+    if (!page.more || after >= end) break;
+    page = answered(await entries.page({ member, after, limit: window }));
   }
+  if (front.length === 0) return 0;
+  const pending = await stillPending(ports, member, front);
+  const firstPending = front.find(({ seq }) => pending.has(seq))?.seq ?? end;
+  return front.findLast(({ seq }) => seq < firstPending)?.seq ?? 0;
 }
 
 export async function pendingBehindWaiting(

@@ -7,7 +7,7 @@ import { allAnswered, answered } from '../../silence.ts';
 import { countBehind, waitingToInStore } from './behind-waiting.ts';
 import { collectedOf, waitingToOf } from './collected.ts';
 import { mainSender } from './main-sender.ts';
-import type { OwedPorts } from './owed-answers.ts';
+import type { OwedPorts } from './owed-ports.ts';
 import { firstThatFit } from './page-filler.ts';
 
 type Ports = OwedPorts & { readonly posts: Posts; maxPayload(): number };
@@ -18,13 +18,7 @@ export async function pendingByChannel(ports: Ports, member: Member): Promise<Da
 
 /** @param after The member has no pending entry up to this sequence. */
 async function countByChannel(ports: Ports, member: Member, after: number): Promise<DataOf<'pendingByChannel'>> {
-  const [confirmed, { channels: stored = new Map<string, number>() }] = await allAnswered([
-    confirmedEntries(ports, member, after),
-    ports.entries.counts({ member }),
-  ]);
-  // Counting behind the waiting entries takes a request for each channel, and senders choose how many channels there are.
-  if (after > 0 && stored.size > ports.window) return countByChannel(ports, member, 0);
-  const counts = after === 0 ? stored : await countBehind(ports.entries, { member, channels: stored.keys(), after });
+  const [confirmed, counts] = await (after === 0 ? readAll(ports, member) : readBehind(ports, member, after));
   const lastSeq = answered(await ports.posts.frontier()).seq;
   const stale = groupedBy(confirmed, ({ entry }) => entry?.channel);
   const all = [...counts]
@@ -33,6 +27,26 @@ async function countByChannel(ports: Ports, member: Member, after: number): Prom
     .sort((a, b) => b.pending - a.pending || a.channel.localeCompare(b.channel));
   const channels = firstThatFit(all, ports.maxPayload());
   return { channels, omitted: all.length - channels.length, lastSeq };
+}
+
+/** The entries that only wait for their removal, and the number of entries on each channel, which includes them. */
+type Counted = [confirmed: HeldEntry[], counts: ReadonlyMap<string, number>];
+
+async function readAll(ports: Ports, member: Member): Promise<Counted> {
+  const [confirmed, { channels }] = await allAnswered([
+    confirmedEntries(ports, member, 0),
+    ports.entries.counts({ member }),
+  ]);
+  return [confirmed, channels ?? new Map()];
+}
+
+async function readBehind(ports: Ports, member: Member, after: number): Promise<Counted> {
+  const { channels = new Map<string, number>() } = answered(await ports.entries.counts({ member }));
+  // Counting behind the waiting entries takes a request for each channel, and senders choose how many channels there are.
+  if (channels.size > ports.window) return readAll(ports, member);
+  const counts = await countBehind(ports.entries, { member, channels: channels.keys(), after });
+  // Last, so that entries which a purge removes meanwhile are not subtracted from counts that lack them.
+  return [await confirmedEntries(ports, member, after), counts];
 }
 
 /** The same for the operator, with the sender of most posts on the fullest channel. */

@@ -8,7 +8,7 @@ import type { HeldEntry, Posts } from '../../ports.ts';
 import { answered } from '../../silence.ts';
 import { type CancelledPosts, printOf } from '../../writer/cancelled-posts.ts';
 import { Access } from '../access/access.ts';
-import type { OwedPorts } from './owed-answers.ts';
+import type { OwedPorts } from './owed-ports.ts';
 import { stillPending } from './peek.ts';
 import { pageOf, readAt } from './read-at.ts';
 

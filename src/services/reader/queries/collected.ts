@@ -1,8 +1,8 @@
 /** What the reader's memory says of a member's entries that are confirmed, but not yet removed. */
 import { type Member, memberKey } from '../../../domain/names.ts';
-import type { Members } from '../members/members.ts';
+import type { OwedPorts } from './owed-ports.ts';
 
-type Ports = { readonly members: Pick<Members, 'known'> };
+type Ports = Pick<OwedPorts, 'members'>;
 
 /** Entries that are no longer pending, but still in the store. */
 export const collectedOf = ({ members }: Ports, key: string): ReadonlySet<number> =>

@@ -8,26 +8,12 @@ import { isOpen } from '../../../domain/registry/interval.ts';
 import type { DataOf } from '../../../domain/wire/rail.ts';
 import type { Attendance } from '../../../domain/wire/reports.ts';
 import type { LaneMark, Shortfall } from '../../../domain/wire/rows.ts';
-import type { RoutingIndex } from '../../../domain/writer/routing.ts';
-import type { Clock, Copies, Counts, Entries, HeldEntry, Rows } from '../../ports.ts';
+import type { Counts, HeldEntry } from '../../ports.ts';
 import { allAnswered, answered } from '../../silence.ts';
 import { mergeShortfalls } from '../../writer/shortfalls.ts';
-import type { Members } from '../members/members.ts';
 import { pendingBehindWaiting, waitingToInStore } from './behind-waiting.ts';
 import { collectedOf } from './collected.ts';
-import type { ReaderReports } from './reader-reports.ts';
-
-export interface OwedPorts {
-  readonly rows: Rows;
-  readonly entries: Entries;
-  readonly copies: Copies;
-  readonly index: RoutingIndex;
-  readonly clock: Clock;
-  /** The copies that a member may have at a time. */
-  readonly window: number;
-  readonly members: Pick<Members, 'find' | 'known' | 'of'>;
-  readonly reports: ReaderReports;
-}
+import type { OwedPorts } from './owed-ports.ts';
 
 type Owed = DataOf<'pendingCount'>;
 

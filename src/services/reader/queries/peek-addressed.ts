@@ -8,7 +8,7 @@ import { Access } from '../access/access.ts';
 import { type Answer, toMessage } from '../access/released.ts';
 import { type BodyPorts, withPosts } from '../hand-off/bodies.ts';
 import type { AddressedLists } from './addressed-lists.ts';
-import type { OwedPorts } from './owed-answers.ts';
+import type { OwedPorts } from './owed-ports.ts';
 import { PageFiller } from './page-filler.ts';
 import { stillPending } from './peek.ts';
 import { entriesAt, type SortedEntry } from './sorted-entries.ts';

@@ -11,7 +11,7 @@ import { type Answer, toMessage } from '../access/released.ts';
 import { type BodyPorts, postBytes, withPosts } from '../hand-off/bodies.ts';
 import { collectedOf, waitingToOf } from './collected.ts';
 import { heldCopies } from './known-copies.ts';
-import type { OwedPorts } from './owed-answers.ts';
+import type { OwedPorts } from './owed-ports.ts';
 import { PageFiller } from './page-filler.ts';
 
 type Page = Answer<'peekPending'>;

@@ -9,7 +9,7 @@ import { answered } from '../../silence.ts';
 import { withPosts } from '../hand-off/bodies.ts';
 import { KnownPosts } from './known-posts.ts';
 import { type Listed, type ListingPorts, listed, readListed, type Scope } from './listed-posts.ts';
-import type { OwedPorts } from './owed-answers.ts';
+import type { OwedPorts } from './owed-ports.ts';
 import { stillPending } from './peek.ts';
 import type { Hint, PostKeys } from './post-list.ts';
 import { type ListsPorts, PostLists } from './post-lists.ts';

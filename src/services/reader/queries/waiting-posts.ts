@@ -8,7 +8,7 @@ import { type Member, principalOf, readMember } from '../../../domain/names.ts';
 import { messageSchema, readJson, shaped } from '../../../domain/wire/message.ts';
 import { type BodyPorts, withPosts } from '../hand-off/bodies.ts';
 import { collectedOf, waitingToOf } from './collected.ts';
-import type { OwedPorts } from './owed-answers.ts';
+import type { OwedPorts } from './owed-ports.ts';
 
 type Ages = readonly { readonly agent: string; readonly ageMs: number }[];
 

@@ -7,7 +7,7 @@ import { HISTORY_MAX, NAMED_MAX } from '../../../domain/wire/ops/limits.ts';
 import { REPORT_MS } from '../../../domain/wire/reports.ts';
 import { WAKING_HOPS } from '../../../domain/wire/sessions.ts';
 import { allAnswered } from '../../silence.ts';
-import type { OwedPorts } from './owed-answers.ts';
+import type { OwedPorts } from './owed-ports.ts';
 import { stillPending } from './peek.ts';
 import { readSorted, type SortedEntry, type SortingPorts } from './sorted-entries.ts';
 
