@@ -1,6 +1,11 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { type ChannelRow, channelRowSchema, type DeliveryClass, effectiveClass } from '../../../src/domain/wire/rows.ts';
+import {
+  type ChannelRow,
+  channelRowSchema,
+  type DeliveryClass,
+  effectiveClass,
+} from '../../../src/domain/wire/rows.ts';
 import { classAt, endingAt, KEPT_CHANGES, withClass } from '../../../src/domain/writer/classes.ts';
 
 const step = fc.oneof(
@@ -40,7 +45,10 @@ it.each([0, 1])(
 
 it.each([
   ['setting the class that the channel has', (row: ChannelRow, n: number) => withClass(row, 'durable', 2 + n)],
-  ['a switch without a post since the last one', (row: ChannelRow, n: number) => withClass(row, n % 2 ? 'durable' : 'live', 1)],
+  [
+    'a switch without a post since the last one',
+    (row: ChannelRow, n: number) => withClass(row, n % 2 ? 'durable' : 'live', 1),
+  ],
 ])('%s uses up none of the remembered switches', (_, change) => {
   let row = withClass({ deliveryClass: 'live' }, 'durable', 1);
   for (let n = 0; n < 2 * KEPT_CHANGES; n++) row = change(row, n);
