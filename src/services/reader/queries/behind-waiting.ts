@@ -1,6 +1,7 @@
 /**
  * Counts a member's pending posts in a deep backlog (`deep-backlog.ts`). A purge there may change the member's number of
- * entries by thousands at any moment, so a count begins behind the entries that wait for it, and reads none of them.
+ * entries by thousands at any moment, so a count begins behind the entries that wait for it. They are read only
+ * to find their end, while the member's state is unknown.
  */
 import { type Member, memberKey } from '../../../domain/names.ts';
 import type { Entries, HeldEntry } from '../../ports.ts';
