@@ -52,8 +52,8 @@ describe('a simulated mesh in which every backlog counts as deep', () => {
 
   it('a daemon that lets every settled entry wait is convicted', async () => {
     const { defer } = SettledEntries.prototype;
-    const planted = vi.spyOn(SettledEntries.prototype, 'defer').mockImplementation(function (_upTo, mayWait) {
-      return defer.call(this, Number.POSITIVE_INFINITY, mayWait);
+    const planted = vi.spyOn(SettledEntries.prototype, 'defer').mockImplementation(function (_upTo, now) {
+      return defer.call(this, Number.POSITIVE_INFINITY, now);
     });
     onTestFinished(() => planted.mockRestore());
     let wrong = [];

@@ -9,7 +9,7 @@ import { owedTo } from '../../../src/services/reader/queries/owed-answers.ts';
 import { peekPending } from '../../../src/services/reader/queries/peek.ts';
 import { DeepBacklog } from '../../../src/services/reader/removal/deep-backlog.ts';
 import { Admission } from '../../../src/services/writer/admission.ts';
-import { SPACE } from '../../support/period.ts';
+import { memberNamed, SPACE } from '../../support/period.ts';
 import { ann, bob, cyd, range, startReader, turn } from '../../support/reader.ts';
 
 const WINDOW = 4;
@@ -18,6 +18,7 @@ const BATCH = 20;
 
 async function deep({ posts = 60, to = [ann], ...of } = {}) {
   const reader = await startReader({ window: WINDOW, numbers: { removalBatch: 2 }, ...of });
+  for (const member of to) reader.grant(member);
   await reader.store(range(1, 4_100), { to: [bob] });
   await reader.store(range(1, posts), { to });
   await reader.run();
@@ -35,6 +36,8 @@ async function deep({ posts = 60, to = [ann], ...of } = {}) {
   const ports = { ...serving.ports, ...serving, clock, space: SPACE, window: WINDOW, maxPayload: () => 1e6 };
   return { ...reader, purges, removals, goOn, read, writes, ports };
 }
+
+const team = (size: number) => range(1, size).map((n) => memberNamed(`m${n}`));
 
 it('a batch is twice the fewest entries for which a purge pays', () => {
   for (const total of [0, 500, 501, 31_500, 650_000]) {
@@ -80,7 +83,7 @@ it('a round of removals has one purge of waiting entries, the oldest, and also s
   expect([purges.length, entries().length]).toEqual([2, 46]);
 });
 
-it('a reader that holds more than half a window before it confirms waits for a refill only once', async () => {
+it('a reader that holds most of its window before it confirms waits for a refill only once', async () => {
   const { broker, hear, read, goOn } = await deep({ window: 16, posts: 200 });
   await read(2);
   const held = [];
@@ -99,20 +102,73 @@ it('a reader that holds more than half a window before it confirms waits for a r
   expect(idleMs).toBeLessThanOrEqual(numbers.removalDelayMs);
 });
 
-it('a member whose entries wait gets half a window of copies at a time', async () => {
+it('a member whose entries wait gets further copies when it has only a usual batch left', async () => {
   const { read, handed } = await deep({ window: 16 });
-  await read(2 + 7);
-  expect(handed()).toHaveLength(16 + 2);
+  await read(13);
+  expect(handed()).toHaveLength(16);
   await read(1);
-  expect(handed()).toHaveLength(16 + 2 + 8);
+  expect(handed()).toHaveLength(16 + 14);
+});
+
+it('a reader that pauses once keeps refills as large as it had confirmed by then', async () => {
+  const { read, goOn, handed } = await deep({ window: 8 });
+  await read(5).then(() => goOn(numbers.removalDelayMs));
+  await read(4);
+  expect(handed()).toHaveLength(8 + 5);
+  await read(1);
+  expect(handed()).toHaveLength(8 + 5 + 5);
+});
+
+it('members that have confirmed a usual batch are refilled along with one that needs it, and keep their large refills', async () => {
+  const [few] = team(1);
+  const { read, handed } = await deep({ window: 8, to: [ann, cyd, few] });
+  await read(3, cyd).then(() => read(1, few));
+  await read(6);
+  expect([ann, cyd, few].map((member) => handed(member).length)).toEqual([8 + 6, 8 + 3, 8]);
+  await read(5, cyd);
+  expect(handed(cyd)).toHaveLength(8 + 3);
+});
+
+it('of many members, a refill takes only the 16 that have confirmed most', async () => {
+  const to = team(18);
+  const { confirm, goOn, handed } = await deep({ window: 8, posts: 20, to });
+  for (const [i, member] of to.entries()) confirm([2, 2, 6][i] ?? 3, member);
+  await goOn();
+  expect(to.map((member) => handed(member).length - 8)).toEqual([0, 0, 6, ...Array(15).fill(3)]);
+});
+
+it('members that share a purge of waiting entries let their further entries wait', async () => {
+  const [slow, ...quick] = team(9);
+  const reader = await startReader({ window: WINDOW, numbers: { removalBatch: 2 } });
+  for (const member of [slow, ...quick]) reader.grant(member);
+  await reader.store(range(1, 470), { to: [slow, ...quick] }).then(reader.run);
+  const removals = vi.spyOn(reader.serving.ports.entries, 'remove');
+  for (let read = 0; read < BATCH; read += 2) {
+    for (const member of read < 6 ? [slow, ...quick] : quick) reader.confirm(2, member);
+    await reader.remove(10).then(reader.run);
+  }
+  expect([reader.entries(slow)[0], reader.entries(quick[0])[0], removals.mock.calls]).toEqual([7, 7, []]);
+});
+
+it('waiting entries of many members and several channels are not removed one by one', async () => {
+  const to = team(8);
+  const { store, run, confirm, goOn, entries, removals } = await deep({ posts: 0, to });
+  for (const post of range(1, 12)) await store(post, { to, channel: `work.${post % 2}` });
+  await run();
+  for (let read = 0; read < 12; read += 2) {
+    for (const member of to) confirm(2, member);
+    await goOn();
+  }
+  for (const _ of to) await goOn(numbers.laneRestMs);
+  expect([to.flatMap((member) => entries(member)), removals]).toEqual([[], []]);
 });
 
 it('behind a pending post, the window is filled after each usual batch', async () => {
   const { broker, read, handed } = await deep({ window: 16 });
-  await read(2);
+  await read(14);
   broker.deliveries.take(ann, 1);
   await read(2);
-  expect(handed()).toHaveLength(16 + 2 + 2);
+  expect(handed()).toHaveLength(16 + 14 + 2);
 });
 
 it('waiting entries are removed once their member has stopped reading', async () => {

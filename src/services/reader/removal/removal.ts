@@ -14,8 +14,8 @@ import { MANY_MEMBERS } from './broadcast.ts';
 import { type PurgePorts, removeShared } from './shared-removal.ts';
 
 /**
- * How many members have their entries removed concurrently. With more, a hand-off's requests would queue behind the
- * removals.
+ * How many members have their entries removed concurrently, or their windows refilled together. With more, the hand-offs
+ * of others would queue behind them.
  */
 const CONCURRENCY = 16;
 
@@ -28,9 +28,12 @@ export interface RemovalPorts extends PurgePorts {
  */
 export async function removeDue(ports: RemovalPorts): Promise<{ type: 'entries.removed'; collecting: number }> {
   const collecting = ports.members.forRemoval.take();
-  for (const state of [...collecting]) state.deferRemoval();
+  deferRemovals(collecting);
   const due = [...collecting].filter(({ removal }) => removal === 'due');
-  if (due.length >= MANY_MEMBERS) await removeShared(ports);
+  if (due.length >= MANY_MEMBERS) {
+    await removeShared(ports);
+    deferRemovals(collecting);
+  }
   const later = laterPurges(ports, due);
   if (later.size > 0) ports.members.forRemoval.announce();
   const waiting = due.filter((state) => !later.has(state)).values();
@@ -45,8 +48,21 @@ export async function removeDue(ports: RemovalPorts): Promise<{ type: 'entries.r
 }
 
 /**
+ * In a deep backlog, lets the entries that are due wait for a purge. A member that needs a refill takes others along, those
+ * with the most settled entries first: their copies then share steps, and other posts meet fewer of those.
+ */
+function deferRemovals(collecting: ReadonlySet<MemberState>): void {
+  const deep = [...collecting].filter(({ isInDeepBacklog }) => isInDeepBacklog);
+  const due = deep.filter(({ removal }) => removal === 'due');
+  const isRefilling = due.some(({ settled, endsWaiting }) => settled.needsRefill && !endsWaiting);
+  const along = isRefilling ? deep.filter(({ settled }) => settled.canShareRefill) : [];
+  along.sort((a, b) => b.settled.slots - a.settled.slots);
+  for (const state of new Set([...due, ...along.slice(0, CONCURRENCY)])) state.deferRemoval();
+}
+
+/**
  * The members whose purge of waiting entries is left to a later round: all but the one with the oldest entries. Such a
- * purge takes long, and the broker serves no other request of the connection meanwhile.
+ * purge takes long, and every other request for INBOX waits meanwhile.
  */
 function laterPurges({ owed }: RemovalPorts, due: readonly MemberState[]): Set<MemberState> {
   const purging = due.filter((state) => state.endsWaiting && isWorthPurge(owed.total, state.settled.count));

@@ -3,8 +3,23 @@
  * INBOX. One write can remove many entries, so they are collected for as long as more are likely to follow.
  */
 import type { Numbers } from '../../../domain/daemon/numbers.ts';
+import type { DeepBacklog } from './deep-backlog.ts';
 
 export type RemovalNumbers = Pick<Numbers, 'removalBatch' | 'removalDelayMs' | 'giveUpRetries' | 'giveUpSpacingMs'>;
+
+export interface SettledPorts {
+  readonly numbers: RemovalNumbers;
+  readonly window: number;
+  readonly backlog: Pick<DeepBacklog, 'mayWait'>;
+}
+
+/** What other parts may read of a member's settled entries. */
+export type SettledView = Readonly<
+  Pick<
+    SettledEntries,
+    'seqs' | 'all' | 'count' | 'slots' | 'waitingTo' | 'needsRefill' | 'canShareRefill' | 'isGivenUp' | 'isYielding'
+  >
+>;
 
 /** A member counts as paused once it has confirmed nothing for this long. */
 const PAUSE_MS = 500;
@@ -28,13 +43,17 @@ const NO_REMOVAL = { seqs: [], slots: 0 };
 export class SettledEntries {
   readonly #numbers: RemovalNumbers;
   readonly #window: number;
+  readonly #backlog: SettledPorts['backlog'];
   /** The entries that take up slots of the member's window. */
   #seqs: number[] = [];
   /** The entries that wait outside of the window for a purge (`deep-backlog.ts`). They precede all others. */
   #waiting: number[] = [];
   #waitingTo = 0;
-  /** Whether the member has once stopped short of half a window. It may need further copies before it confirms more. */
-  #holdsOverHalf = false;
+  /**
+   * How many slots are freed at a time in a deep backlog. It falls if the member pauses short of that, since it may need
+   * further copies before it confirms more.
+   */
+  #refill: number;
   /** The entries of the removal in flight, and how many of them take up slots. */
   #removing: { readonly seqs: readonly number[]; readonly slots: number } = NO_REMOVAL;
   #confirmedAt = Number.NEGATIVE_INFINITY;
@@ -48,9 +67,11 @@ export class SettledEntries {
    */
   #yieldsUntil: number | undefined;
 
-  constructor(numbers: RemovalNumbers, window: number) {
+  constructor({ numbers, window, backlog }: SettledPorts) {
     this.#numbers = numbers;
     this.#window = window;
+    this.#backlog = backlog;
+    this.#refill = this.#fullRefill;
   }
 
   /** The sequences of the settled entries, except those of the removal in flight. */
@@ -79,9 +100,13 @@ export class SettledEntries {
   get isRemoving(): boolean {
     return this.#removing.seqs.length > 0;
   }
-  /** Whether the last removal has left entries. */
-  get isRefused(): boolean {
-    return this.#refusals > 0;
+  /** Whether the entries leave no more than a usual batch of the window for copies. */
+  get needsRefill(): boolean {
+    return this.#seqs.length >= this.#fullRefill;
+  }
+  /** Whether the entries take up enough slots to share the refill of another member. */
+  get canShareRefill(): boolean {
+    return this.#seqs.length >= this.#usualBatch;
   }
   /** Whether the broker has refused the removal too often. It is tried again after the member's next confirmation. */
   get isGivenUp(): boolean {
@@ -98,11 +123,6 @@ export class SettledEntries {
     return this.#confirmedAt;
   }
 
-  /** How many of the entries that take up slots have sequences up to this one. */
-  countUpTo(upTo: number): number {
-    return this.#seqs.filter((seq) => seq <= upTo).length;
-  }
-
   isBusy(now: number): boolean {
     return this.#streak >= BUSY_STREAK && now - this.#confirmedAt < BUSY_MS;
   }
@@ -116,12 +136,18 @@ export class SettledEntries {
   isDue(now: number, settledTo: () => number, hasCopies: boolean, mayYield: boolean): boolean {
     const { removalDelayMs, giveUpSpacingMs } = this.#numbers;
     if (this.#refusals > 0) return now - this.#removedAt >= giveUpSpacingMs;
+    if (this.#waiting.length > 0 && !this.#mayWait(0, now)) return true;
     if (this.#seqs.length === 0) return false;
-    if (this.#isBatchFull(settledTo)) return true;
+    if (this.#isBatchFull(now, settledTo)) return true;
     if (mayYield && now < (this.#yieldsUntil ?? now)) return false;
     const quietMs = now - this.#confirmedAt;
     if (hasCopies) return quietMs >= removalDelayMs;
     return !this.isBusy(now) || quietMs >= PAUSE_MS || now - this.#removedAt >= removalDelayMs;
+  }
+
+  /** Whether the next removal takes the entries that wait for a purge, because those up to `settledTo` cannot join them. */
+  endsWaiting(now: number, settledTo: () => number): boolean {
+    return this.#waiting.length > 0 && !this.#mayWait(this.#countUpTo(settledTo()), now);
   }
 
   add(seqs: readonly number[]): void {
@@ -134,15 +160,12 @@ export class SettledEntries {
     this.#waitingTo = 0;
   }
 
-  /**
-   * Lets the entries up to this sequence wait for a purge, and returns whether there were any.
-   * @param mayWait Whether so many may wait in all.
-   */
-  defer(upTo: number, mayWait: (count: number) => boolean): boolean {
+  /** Lets the entries up to this sequence wait for a purge, if they may. Returns whether any do. */
+  defer(upTo: number, now: number): boolean {
     const front = this.#seqs.filter((seq) => seq <= upTo);
-    if (front.length === 0 || !mayWait(this.#waiting.length + front.length)) return false;
-    const isShort = front.length >= this.#usualBatch && 2 * front.length < this.#window;
-    this.#holdsOverHalf ||= isShort && this.#waiting.length > 0;
+    if (front.length === 0 || !this.#mayWait(front.length, now)) return false;
+    const hasPaused = now - this.#confirmedAt >= this.#numbers.removalDelayMs;
+    if (hasPaused && this.canShareRefill) this.#refill = Math.min(this.#refill, this.#seqs.length);
     this.#seqs = this.#seqs.filter((seq) => seq > upTo);
     for (const seq of front) {
       this.#waiting.push(seq);
@@ -187,14 +210,29 @@ export class SettledEntries {
     return Math.min(this.#numbers.removalBatch, this.#window);
   }
 
+  /** The usual batch that is left keeps the member at work during its refill. */
+  get #fullRefill(): number {
+    return Math.max(this.#usualBatch, this.#window - this.#usualBatch);
+  }
+
+  /** How many of the entries that take up slots have sequences up to this one. */
+  #countUpTo(upTo: number): number {
+    return this.#seqs.filter((seq) => seq <= upTo).length;
+  }
+
+  /** Whether the waiting entries may go on waiting, with so many more. */
+  #mayWait(more: number, now: number): boolean {
+    return this.#refusals === 0 && this.#backlog.mayWait(this.#waiting.length + more, now - this.#confirmedAt);
+  }
+
   /**
-   * Whether there are enough entries for a removal. Entries that will only join the waiting ones free half a window at a
-   * time: each refill is a hand-off step, behind which the posts of other members wait.
+   * Whether there are enough entries for a removal. Entries that will only wait for a purge are collected for longer:
+   * each *refill* of the window takes a page and a hand-off step, behind which the posts of other members wait.
    */
-  #isBatchFull(settledTo: () => number): boolean {
+  #isBatchFull(now: number, settledTo: () => number): boolean {
     const count = this.#seqs.length;
     if (count < this.#usualBatch) return false;
-    if (this.#waiting.length === 0 || this.#holdsOverHalf || 2 * count >= this.#window) return true;
-    return this.countUpTo(settledTo()) < count;
+    if (count >= this.#refill || (this.#waiting.length === 0 && !this.#mayWait(count, now))) return true;
+    return this.#countUpTo(settledTo()) < count;
   }
 }

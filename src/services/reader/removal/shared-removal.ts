@@ -33,11 +33,17 @@ export async function removeShared(ports: PurgePorts): Promise<void> {
     if (count < MANY_MEMBERS || !isWorthPurge(ports.owed.total, count)) continue;
     const oldest = await ports.entries.oldest({ seq: first });
     if (oldest.kind !== 'oldest') return;
+    // What a purge of one channel leaves is removed one by one, which costs more than a member's own purge.
+    if (oldest.channel !== undefined && [...collecting].some((state) => hasOwnPurge(ports, state))) return;
     // Meanwhile, a lane may have taken a member over.
     const range = rangesOf(collecting).find((each) => each.first === first);
     if (range === undefined || !(await purgeRange(ports, range, oldest.channel))) return;
   }
 }
+
+/** Whether the member has waiting entries, and enough for a purge of its own. */
+const hasOwnPurge = ({ owed }: PurgePorts, { settled }: MemberState): boolean =>
+  settled.waitingTo > 0 && isWorthPurge(owed.total, settled.count);
 
 /** The settled entries of these members, as ascending ranges without a gap. */
 function rangesOf(states: Iterable<MemberState>): Range[] {
