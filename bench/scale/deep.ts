@@ -20,7 +20,7 @@ const QUIET_MS = 4_000;
 
 interface Asked {
   readonly entries: readonly number[];
-  /** Each member reads at least so many posts, and enough for two purges. */
+  /** In a stretch, each member reads at least so many posts, and enough for two purges. */
   readonly posts: number;
   readonly checkout: string;
   say(line: string): void;
@@ -33,9 +33,8 @@ export async function deepCurve(asked: Asked) {
     const point = await withEnds((ends) => measure(ends, entries, asked));
     const [smallest = point] = curve;
     const cpuRatio = rounded((point.brokerUs + point.daemonUs) / (smallest.brokerUs + smallest.daemonUs));
-    asked.say(
-      `${entries} entries: a copy takes ${cpuRatio} times the processor time, an answer ${point.answerRatio} times`,
-    );
+    const answers = `an answer ${point.answerRatio} times${point.later ? `, later ${point.later.answerRatio}` : ''}`;
+    asked.say(`${entries} entries: a copy takes ${cpuRatio} times the processor time, ${answers}`);
     asked.at(curve.push({ ...point, cpuRatio }) / asked.entries.length);
   }
   return curve;
@@ -75,9 +74,13 @@ async function measure(ends: Ends, entries: number, { posts, checkout, say }: As
   };
   // The copies of each member's first window were ready.
   const before = await usedAt(numbers.windowSize);
-  const reading = usedAt(numbers.windowSize + Math.max(posts, 2 * purgeBatch(entries)));
+  const stretch = Math.max(posts, 2 * purgeBatch(entries));
+  const reading = usedAt(numbers.windowSize + stretch);
   const loaded = await during(reading);
   const after = await reading;
+  // The first stretch includes the warm-up of the daemon and the members, which have just started.
+  const laterEnd = numbers.windowSize + 2 * stretch;
+  const later = laterEnd * MEMBERS.length < entries ? await during(usedAt(laterEnd)) : undefined;
   const copies = after.copies - before.copies;
   const us = (of: 'broker' | 'daemon') => Math.round(((after[of].cpuMs - before[of].cpuMs) * 1_000) / copies);
   return {
@@ -88,5 +91,6 @@ async function measure(ends: Ends, entries: number, { posts, checkout, say }: As
     daemonUs: us('daemon'),
     brokerPeakMiB: mib(after.broker.peakRss),
     ...slowdown(quiet, loaded),
+    later: later && slowdown(quiet, later),
   };
 }
