@@ -52,8 +52,8 @@ describe('a simulated mesh in which every backlog counts as deep', () => {
 
   it('a daemon that lets every settled entry wait is convicted', async () => {
     const { defer } = SettledEntries.prototype;
-    const planted = vi.spyOn(SettledEntries.prototype, 'defer').mockImplementation(function (_upTo, now) {
-      return defer.call(this, Number.POSITIVE_INFINITY, now);
+    const planted = vi.spyOn(SettledEntries.prototype, 'defer').mockImplementation(function (_upTo, ...rest) {
+      return defer.call(this, Number.POSITIVE_INFINITY, ...rest);
     });
     onTestFinished(() => planted.mockRestore());
     let wrong = [];

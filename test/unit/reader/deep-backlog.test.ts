@@ -119,6 +119,23 @@ it('a reader that pauses once keeps refills as large as it had confirmed by then
   expect(handed()).toHaveLength(8 + 5 + 5);
 });
 
+it('a reader keeps its large refills if it pauses after a few posts', async () => {
+  const { read, goOn, handed } = await deep({ window: 8 });
+  await read(1).then(() => goOn(numbers.removalDelayMs));
+  await read(5);
+  expect(handed()).toHaveLength(8 + 1);
+});
+
+it('a reader keeps its large refills if it pauses because the daemon is late with one', async () => {
+  const { read, confirm, remove, lane, goOn, handed } = await deep({ window: 8 });
+  confirm(6);
+  await remove(0);
+  confirm(2);
+  await remove(numbers.removalDelayMs).then(() => lane());
+  await goOn().then(() => read(5));
+  expect(handed()).toHaveLength(8 + 8);
+});
+
 it('members that have confirmed a usual batch are refilled along with one that needs it, and keep their large refills', async () => {
   const [few] = team(1);
   const { read, handed } = await deep({ window: 8, to: [ann, cyd, few] });
@@ -129,12 +146,19 @@ it('members that have confirmed a usual batch are refilled along with one that n
   expect(handed(cyd)).toHaveLength(8 + 3);
 });
 
-it('of many members, a refill takes only the 16 that have confirmed most', async () => {
-  const to = team(18);
+it('of many members, a refill takes along the 16 that have confirmed most', async () => {
+  const to = team(19);
   const { confirm, goOn, handed } = await deep({ window: 8, posts: 20, to });
   for (const [i, member] of to.entries()) confirm([2, 2, 6][i] ?? 3, member);
   await goOn();
-  expect(to.map((member) => handed(member).length - 8)).toEqual([0, 0, 6, ...Array(15).fill(3)]);
+  expect(to.map((member) => handed(member).length - 8)).toEqual([0, 0, 6, ...Array(16).fill(3)]);
+});
+
+it('a member whose purge is due takes nobody along', async () => {
+  const { read, handed, writes } = await deep({ window: 8, to: [ann, cyd] });
+  await read(23).then(() => read(3, cyd));
+  await read(1);
+  expect([writes(), handed(cyd).length]).toEqual([1, 8]);
 });
 
 it('members that share a purge of waiting entries let their further entries wait', async () => {
@@ -150,17 +174,37 @@ it('members that share a purge of waiting entries let their further entries wait
   expect([reader.entries(slow)[0], reader.entries(quick[0])[0], removals.mock.calls]).toEqual([7, 7, []]);
 });
 
-it('waiting entries of many members and several channels are not removed one by one', async () => {
+/** Eight members confirm 12 posts together, and then stop. Bob's entries are older, and on another channel. */
+async function confirmTogether(channelOf: (post: number) => string, before = async (_reader) => {}) {
   const to = team(8);
-  const { store, run, confirm, goOn, entries, removals } = await deep({ posts: 0, to });
-  for (const post of range(1, 12)) await store(post, { to, channel: `work.${post % 2}` });
-  await run();
+  const reader = await deep({ posts: 0, to });
+  const shared = vi.spyOn(reader.serving.ports.entries, 'purgeOfAll').mock.calls;
+  await before(reader);
+  for (const post of range(1, 12)) await reader.store(post, { to, channel: channelOf(post) });
+  await reader.run();
   for (let read = 0; read < 12; read += 2) {
-    for (const member of to) confirm(2, member);
-    await goOn();
+    for (const member of to) reader.confirm(2, member);
+    await reader.goOn();
   }
-  for (const _ of to) await goOn(numbers.laneRestMs);
-  expect([to.flatMap((member) => entries(member)), removals]).toEqual([[], []]);
+  await reader.goOn(numbers.laneRestMs);
+  expect(to.flatMap((member) => reader.entries(member))).toEqual([]);
+  return { ...reader, shared };
+}
+
+it.each([1, 2, 3])('waiting entries of many members on %i channels take one purge for each channel', async (count) => {
+  const { shared, writes, entries } = await confirmTogether((post) => `work.${post % count}`);
+  expect([shared.length, writes(), entries(bob).length]).toEqual([count, 0, 4_100]);
+});
+
+it('the purge of a further channel is not made past an older pending post', async () => {
+  const older = ({ store }) => store(99, { to: [cyd], channel: 'work.0' });
+  const { shared, entries } = await confirmTogether((post) => `work.${post % 2}`, older);
+  expect([shared.map(([{ channel }]) => channel), entries(cyd)]).toEqual([['work.1'], [99]]);
+});
+
+it('a sender that uses many channels does not cause a purge for each', async () => {
+  const { shared } = await confirmTogether((post) => `spray.${post}`);
+  expect(shared.length).toBeLessThanOrEqual(12 / 2);
 });
 
 it('behind a pending post, the window is filled after each usual batch', async () => {

@@ -14,8 +14,8 @@ import { MANY_MEMBERS } from './broadcast.ts';
 import { type PurgePorts, removeShared } from './shared-removal.ts';
 
 /**
- * How many members have their entries removed concurrently, or their windows refilled together. With more, the hand-offs
- * of others would queue behind them.
+ * How many members have their entries removed concurrently, or are taken along by a refill. With more, the hand-offs of
+ * others would queue behind them.
  */
 const CONCURRENCY = 16;
 
@@ -55,9 +55,9 @@ function deferRemovals(collecting: ReadonlySet<MemberState>): void {
   const deep = [...collecting].filter(({ isInDeepBacklog }) => isInDeepBacklog);
   const due = deep.filter(({ removal }) => removal === 'due');
   const isRefilling = due.some(({ settled, endsWaiting }) => settled.needsRefill && !endsWaiting);
-  const along = isRefilling ? deep.filter(({ settled }) => settled.canShareRefill) : [];
+  const along = isRefilling ? deep.filter(({ settled, removal }) => removal === 'later' && settled.canShareRefill) : [];
   along.sort((a, b) => b.settled.slots - a.settled.slots);
-  for (const state of new Set([...due, ...along.slice(0, CONCURRENCY)])) state.deferRemoval();
+  for (const state of [...due, ...along.slice(0, CONCURRENCY)]) state.deferRemoval();
 }
 
 /**

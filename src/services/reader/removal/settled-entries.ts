@@ -50,8 +50,8 @@ export class SettledEntries {
   #waiting: number[] = [];
   #waitingTo = 0;
   /**
-   * How many slots are freed at a time in a deep backlog. It falls if the member pauses short of that, since it may need
-   * further copies before it confirms more.
+   * How many slots are freed at a time in a deep backlog. It falls if the member pauses short of that with a full window,
+   * since it may need further copies before it confirms more.
    */
   #refill: number;
   /** The entries of the removal in flight, and how many of them take up slots. */
@@ -160,12 +160,16 @@ export class SettledEntries {
     this.#waitingTo = 0;
   }
 
-  /** Lets the entries up to this sequence wait for a purge, if they may. Returns whether any do. */
-  defer(upTo: number, now: number): boolean {
+  /**
+   * Lets the entries up to this sequence wait for a purge, if they may. Returns whether any do.
+   * @param copies How many unconfirmed copies the member has.
+   */
+  defer(upTo: number, now: number, copies: number): boolean {
     const front = this.#seqs.filter((seq) => seq <= upTo);
     if (front.length === 0 || !this.#mayWait(front.length, now)) return false;
     const hasPaused = now - this.#confirmedAt >= this.#numbers.removalDelayMs;
-    if (hasPaused && this.canShareRefill) this.#refill = Math.min(this.#refill, this.#seqs.length);
+    const isWindowFull = copies + this.#seqs.length >= this.#window;
+    if (hasPaused && isWindowFull && this.canShareRefill) this.#refill = Math.min(this.#refill, this.#seqs.length);
     this.#seqs = this.#seqs.filter((seq) => seq > upTo);
     for (const seq of front) {
       this.#waiting.push(seq);

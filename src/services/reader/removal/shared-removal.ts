@@ -25,25 +25,21 @@ interface Range {
   last: number;
 }
 
+const isWorthSharing = ({ owed }: PurgePorts, count: number): boolean =>
+  count >= MANY_MEMBERS && isWorthPurge(owed.total, count);
+
 /** Purges the long ranges of settled entries, from the oldest on, until a pending entry is in the way. */
 export async function removeShared(ports: PurgePorts): Promise<void> {
   const collecting = ports.members.forRemoval.members;
   for (const { first, last } of rangesOf(collecting)) {
-    const count = last - first + 1;
-    if (count < MANY_MEMBERS || !isWorthPurge(ports.owed.total, count)) continue;
+    if (!isWorthSharing(ports, last - first + 1)) continue;
     const oldest = await ports.entries.oldest({ seq: first });
     if (oldest.kind !== 'oldest') return;
-    // What a purge of one channel leaves is removed one by one, which costs more than a member's own purge.
-    if (oldest.channel !== undefined && [...collecting].some((state) => hasOwnPurge(ports, state))) return;
     // Meanwhile, a lane may have taken a member over.
     const range = rangesOf(collecting).find((each) => each.first === first);
     if (range === undefined || !(await purgeRange(ports, range, oldest.channel))) return;
   }
 }
-
-/** Whether the member has waiting entries, and enough for a purge of its own. */
-const hasOwnPurge = ({ owed }: PurgePorts, { settled }: MemberState): boolean =>
-  settled.waitingTo > 0 && isWorthPurge(owed.total, settled.count);
 
 /** The settled entries of these members, as ascending ranges without a gap. */
 function rangesOf(states: Iterable<MemberState>): Range[] {
@@ -65,10 +61,8 @@ async function purgeRange(ports: PurgePorts, { first, last }: Range, channel: st
     .filter(({ settled }) => settled.seqs.some(isInRange))
     .map((state) => ({ state, seqs: state.beginPartialRemoval(isInRange) }));
   const all = shares.flatMap(({ seqs }) => seqs);
-  const purged = await entries.purgeOfAll({ channel, upTo: last, seqs: all });
-  // The range may also have entries of other channels, and a broker that refuses a purge may still remove each entry.
-  const isDecided = purged.kind === 'silent' || (purged.kind === 'removed' && purged.count === all.length);
-  const outcome = isDecided ? purged : await entries.remove({ seqs: all });
+  const purged = await purgeByChannel(ports, { first, last, seqs: all }, channel);
+  const outcome = purged === 'left' ? await entries.remove({ seqs: all }) : { kind: purged };
   for (const { state, seqs } of shares) ports.mayBeRemoved(state, seqs);
   if (outcome.kind !== 'removed') {
     for (const { state, seqs } of shares) state.endRemoval(seqs, outcome.kind !== 'silent');
@@ -80,4 +74,29 @@ async function purgeRange(ports: PurgePorts, { first, last }: Range, channel: st
     state.endRemoval([]);
   }
   return true;
+}
+
+/**
+ * Purges a range, beginning with this channel, and goes on with its other channels while that pays for all purges so far.
+ * `left`: entries may be left. A broker that refuses a purge may still remove each of them.
+ */
+async function purgeByChannel(
+  ports: PurgePorts,
+  { first, last, seqs }: Range & { readonly seqs: readonly number[] },
+  firstChannel: string | undefined,
+): Promise<'removed' | 'left' | 'silent'> {
+  const { entries } = ports;
+  let [channel, left] = [firstChannel, seqs.length];
+  for (let purges = 1; ; purges++) {
+    const purged = await entries.purgeOfAll({ channel, upTo: last, seqs });
+    if (purged.kind !== 'removed') return purged.kind === 'silent' ? 'silent' : 'left';
+    left -= purged.count;
+    if (left === 0) return 'removed';
+    if (!isWorthSharing(ports, left / purges)) return 'left';
+    const next = await entries.pageOfAll({ after: first - 1, limit: 1 });
+    if (next.kind === 'silent' || next.upTo < first || next.upTo > last) return 'left';
+    const oldest = await entries.oldest({ seq: next.upTo });
+    if (oldest.kind !== 'oldest') return 'left';
+    channel = oldest.channel;
+  }
 }
