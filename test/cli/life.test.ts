@@ -38,7 +38,7 @@ describe('one mesh, of which one part after the other fails', () => {
     const daemon = ws.recorded('delivery');
     const path = ws.file('../../home/meshes/space.KEY.json');
     writeFileSync(path, readFileSync(path, 'utf8').slice(0, 40));
-    const doctor = await doctorWhen(({ stdout }) => stdout.match(/^[^✓]/gm)?.length === 1);
+    const doctor = await doctorWhen(({ stdout }) => stdout.match(/^[✗?]/gm)?.length === 1);
     expect(doctor.code).toBe(1);
     expect(doctor.stdout).toMatch(/^✗ mesh\.record +cannot read \S+space\.6d61696e\.json: it is not JSON/m);
     expect(doctor.stderr).toContain('if a file under meshes/ is damaged, move it away');

@@ -5,6 +5,7 @@
 import { adviceFor } from '../../launcher/doctor/advice.ts';
 import { factsOf } from '../../launcher/doctor/facts.ts';
 import { repair } from '../../launcher/doctor/repair.ts';
+import { syncFacts } from '../../launcher/doctor/sync-fact.ts';
 import { finishAdds } from '../agents/finish-adds.ts';
 import { finishRotations } from '../agents/finish-rotations.ts';
 import { type Define, examples } from '../shared/frame.ts';
@@ -24,7 +25,9 @@ export const define: Define = (command, frame) => {
       }
       const asked = factOptionsOf(workspace);
       const facts = await factsOf(asked);
-      printFacts(call.out, facts, (process.stdout.isTTY ? problemsText : checksText)(call.out, facts));
+      // The disk's speed is only shown: it changes neither the advice nor the exit code.
+      const shown = [...facts, ...syncFacts(workspace.root)];
+      printFacts(call.out, shown, (process.stdout.isTTY ? problemsText : checksText)(call.out, shown));
       for (const advice of adviceFor(facts, asked)) call.out.remark(`→ ${advice}`);
       return facts.every(({ ok }) => ok === true) ? 0 : 1;
     }),

@@ -14,8 +14,6 @@ interface Advice {
   readonly say: string;
   /** Hide this advice while one of these checks fails too, because fixing that one comes first. */
   readonly after?: RegExp;
-  /** Said instead if the check's result is unknown. */
-  readonly ifUnknown?: string;
 }
 
 const FIX = 'issue the credentials again with "cotal doctor --fix"';
@@ -39,6 +37,9 @@ const CLOCK = 'set the clock that is wrong, and check again: the machines of a m
 
 const WAIT =
   'let it finish, and check again; that takes longer if it has to load a backup, rebuild a part of the store, or wait for a lease';
+
+const UNKNOWN =
+  'the checks with "?" could not be made, for the reason beside each; that shows no fault, and the mesh may only be busy: check again';
 
 const FOR_STANDBY: readonly Advice[] = [
   { about: /^certificate\.nodes$/, after: /^credential\./, say: RENEW_NODES },
@@ -128,7 +129,6 @@ const adviceAt = ({ root, space }: FactOptions, facts: readonly Fact[]): readonl
       about: /^agents\.connections$/,
       after: /^(broker|cluster)\./,
       say: `at the limit, no further agent can connect: restart the program that leaks connections, or shut it out with "cotal agent retire NAME"; if all are needed, ${MORE_FILES}, and restart the mesh with "cotal down" and "cotal up"`,
-      ifUnknown: 'it is unknown how many connections the agents have: check again',
     },
     {
       about: /^agents\.added$/,
@@ -149,8 +149,6 @@ const adviceAt = ({ root, space }: FactOptions, facts: readonly Fact[]): readonl
     {
       about: /^store\.writes$/,
       say: `${lacksFiles ? `${MORE_FILES} or close connections, then` : 'once there is free space on the disk,'} restart the mesh with "cotal down" and "cotal up --detach" (in a cluster, that node): a stopped stream accepts writes again only after that`,
-      ifUnknown:
-        'it is unknown whether the streams accept writes: check again, or look for write errors in the log of the broker',
     },
     {
       about: /^store\.(layout|content)$/,
@@ -213,7 +211,6 @@ const adviceAt = ({ root, space }: FactOptions, facts: readonly Fact[]): readonl
       about: /^delivery\.outcomes$/,
       after: /^(broker\.|cluster\.|delivery\.(process|lease|responder|rail))/,
       say: 'these requests go on, and this is reported until they end; to have later outcomes kept, give the store more room, or split the work into several jobs',
-      ifUnknown: 'it is unknown whether the outcomes of child jobs are kept: check again',
     },
     {
       about: /^delivery\.parked$/,
@@ -235,15 +232,15 @@ const adviceAt = ({ root, space }: FactOptions, facts: readonly Fact[]): readonl
 };
 
 /**
- * If any check failed, only failed checks get advice, because they usually explain the unknown ones. Otherwise the
- * unknown ones do. A flood fails no check, and gets advice all the same.
+ * Only failed checks get advice. They usually explain the unknown ones, which otherwise get one common line.
+ * A flood fails no check, and gets advice all the same.
  */
 export function adviceFor(facts: readonly Fact[], workspace: FactOptions): string[] {
-  const isFalse = facts.some(({ ok }) => ok === false);
-  const wrong = facts.filter(({ ok }) => (isFalse ? ok === false : ok === null));
+  const wrong = facts.filter(({ ok }) => ok === false);
+  const isUnknown = wrong.length === 0 && facts.some(({ ok }) => ok === null);
   if (wrong.some(({ name }) => name === 'broker.clock')) return [CLOCK];
   const underWay = facts.find(({ name }) => name === UNDER_WAY_FACT);
-  if (underWay && wrong.length > 0) return [`${underWay.words}: ${WAIT}`];
+  if (underWay && (isUnknown || wrong.length > 0)) return [`${underWay.words}: ${WAIT}`];
   if (facts.some(({ name, ok }) => name === 'cluster.disks' && ok === false)) return [NODES_OVER];
   const host = hostIn(facts);
   if (host !== undefined && wrong.some(({ name }) => name === 'broker.answers')) {
@@ -257,8 +254,8 @@ export function adviceFor(facts: readonly Fact[], workspace: FactOptions): strin
   const concerns = (about: RegExp | undefined) => about !== undefined && wrong.some(({ name }) => about.test(name));
   const others = (isStandby(workspace.root) ? FOR_STANDBY : adviceAt(workspace, facts))
     .filter((each) => concerns(each.about) && !concerns(each.after) && (each !== NODES || first.length === 0))
-    .map(({ say, ifUnknown = say }) => (isFalse ? say : ifUnknown));
+    .map(({ say }) => say);
   const up = upIn(facts);
-  const advice = [...new Set([...first, ...others, ...floodAdvice(facts)])];
+  const advice = [...new Set([...first, ...(isUnknown ? [UNKNOWN] : others), ...floodAdvice(facts)])];
   return up !== undefined && isContainerCommand(up.pid) ? advice.map(forContainer) : advice;
 }

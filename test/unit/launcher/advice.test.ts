@@ -61,3 +61,9 @@ it('beside the "cotal up" of a container, doctor advises neither a second one no
     expect(line).not.toMatch(/cotal (up|down)/);
   }
 });
+
+it('checks that could not be made get one common line, and never the advice for their failure', () => {
+  const names = ['delivery.discarded', 'delivery.shortfall', 'store.space', 'store.layout', 'broker.clock'];
+  const facts = names.map((name) => fact(name, null, null, 'unknown: timeout'));
+  expect(adviceFor(facts, place)).toEqual([expect.stringMatching(/^the checks with "\?" could not be made/)]);
+});
