@@ -124,7 +124,7 @@ export const groups: readonly Group[] = [
       // The README's examples.
       'cli/readme',
       // What the last release stored.
-      'released/{epoch,recordings}',
+      'released/{delegation,recordings}',
     ],
   },
 

@@ -13,6 +13,7 @@ export const RELEASES = [
   'edc5776',
   '0ad03b1',
   '6d980b7',
+  'a377027',
 ] as const;
 
 export const samplePath = (name: string): string => join(import.meta.dirname, name);
