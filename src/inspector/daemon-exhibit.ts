@@ -3,6 +3,7 @@ import { asObserver, expiriesOf } from '../services/daemon/expiries.ts';
 import type { DaemonParts } from '../services/daemon/system-services.ts';
 import { readOwed } from '../services/nats/streams/entries.ts';
 import { countNodes } from '../services/nats/system/expiry.ts';
+import { settledOfAll } from '../services/reader/queries/collected.ts';
 import { readIntake, readStoreSize } from '../services/storage/store-size.ts';
 import type { Exhibit } from './metrics.ts';
 
@@ -14,7 +15,10 @@ export function daemonExhibit(parts: DaemonParts, alive: () => boolean): Exhibit
     why: readiness.why,
     alive,
     stalledMs: () => stalls.totalMs,
-    owed: async () => periods.current && readOwed({ broker: periods.broker(), space }),
+    owed: async () => {
+      const reader = periods.current?.reader;
+      return reader && readOwed({ broker: periods.broker(), space }, () => settledOfAll(reader));
+    },
     waiting: () => periods.current?.waiting(),
     store: () => periods.current && readStoreSize(periods.broker(), space),
     intake: () => periods.current && readIntake(periods.broker(), space),

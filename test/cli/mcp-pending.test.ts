@@ -1,8 +1,5 @@
-/** `cotal mcp --confirm explicit` while others change what is pending: it shows and confirms what the daemon has. */
-import { renameSync } from 'node:fs';
-import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { addAgent, openWorkstation } from '../../src/manager/embed.ts';
+import { addAgent } from '../../src/manager/embed.ts';
 import { Random } from '../../src/torture/random.ts';
 import { applicationsOf, texts, untilConfirmed } from '../support/mcp.ts';
 import { reuseProcess } from '../support/reused-process.ts';
@@ -36,21 +33,11 @@ async function scene(name: string) {
   return { channel, other, peer, call, pending, confirmElsewhere, send };
 }
 
-let backups = 0;
-
 /** Returns what restores the backup. The mesh is then at its old address, or with `isMoved` at another. */
 async function backUp(...clients) {
-  const file = join(ws.folder, `backup${++backups}`);
-  expect((await ws.run(['backup', file])).code).toBe(0);
+  const { restore } = await mesh.backUp();
   return async ({ isMoved = false } = {}) => {
-    await mesh.station.close();
-    await ws.run(['down']);
-    renameSync(join(ws.root, '.cotal'), `${file}.lost`);
-    await ws.run(['restore', file, '--root', ws.root]);
-    const port = isMoved ? 0 : new URL(mesh.url).port;
-    const up = await ws.run(['up', '--detach', '--port', port, '--durability', 'relaxed', '--json']);
-    mesh.url = up.json().broker.url;
-    mesh.station = await openWorkstation({ root: ws.root, space: 'main', url: mesh.url });
+    await restore({ isMoved });
     for (const client of isMoved ? [] : clients) await until(() => client.pendingCount(), 'a client is back');
   };
 }

@@ -1,8 +1,8 @@
 /** A mesh from `cotal up` for all tests of a file. Agents are added with the library, which is faster than the command. */
 import { execFile } from 'node:child_process';
-import { readFileSync } from 'node:fs';
-import { dirname } from 'node:path';
-import { afterAll, beforeAll, onTestFinished } from 'vitest';
+import { readFileSync, renameSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { afterAll, beforeAll, expect, onTestFinished } from 'vitest';
 import { type Agent, type AgentOptions, connectAgent } from '../../src/client/client.ts';
 import { addAgent, type IssuedAgent, openWorkstation, type Workstation as Station } from '../../src/manager/embed.ts';
 import { joinDurably } from './agents.ts';
@@ -13,6 +13,7 @@ export class RunningMesh {
   readonly ws: Workstation;
   url = '';
   station!: Station;
+  #backups = 0;
 
   constructor(upOptions: readonly string[] = [], env: Record<string, string> = {}, { manager = false } = {}) {
     this.ws = new Workstation(env, { manager });
@@ -48,6 +49,25 @@ export class RunningMesh {
     const agent = await this.connect(await this.add(name));
     for (const channel of channels) await joinDurably(agent, channel);
     return agent;
+  }
+
+  /** After `restore`, the mesh is at its old address, or with `isMoved` at another. */
+  async backUp() {
+    const { ws } = this;
+    const file = join(ws.folder, `backup${++this.#backups}`);
+    const { code, stderr } = await ws.run(['backup', file]);
+    expect(code, stderr).toBe(0);
+    const restore = async ({ isMoved = false } = {}) => {
+      await this.station.close();
+      await ws.run(['down']);
+      renameSync(join(ws.root, '.cotal'), `${file}.lost`);
+      await ws.run(['restore', file, '--root', ws.root]);
+      const port = isMoved ? 0 : new URL(this.url).port;
+      const up = await ws.run(['up', '--detach', '--port', port, '--durability', 'relaxed', '--json']);
+      this.url = up.json().broker.url;
+      this.station = await openWorkstation({ root: ws.root, space: 'main', url: this.url });
+    };
+    return { stderr, restore };
   }
 
   /** Runs a line of shell in the workspace; `output` has stdout and stderr. */

@@ -17,6 +17,7 @@ import { nonEmpty } from '../shared/flags.ts';
 import { type Call, type Define, examples } from '../shared/frame.ts';
 import { isOpen } from '../shared/open-mesh.ts';
 import { Progress } from '../shared/progress.ts';
+import { removeConfirmed } from '../shared/remove-confirmed.ts';
 import { brokerOf } from '../shared/workspace.ts';
 import { STANDARD_STREAM } from './backup-file.ts';
 
@@ -70,11 +71,17 @@ async function save(call: Call, path: string): Promise<Manifest> {
   const [workspace, bar, stopped] = [call.workspace(), new Progress(), call.stopped()];
   const address = brokerOf(workspace);
   if (isOpen(address)) throw new Plane3Error('mesh.open', { space: workspace.space });
-  return backUp({
+  const timeoutMs = 30_000;
+  const progress = (step: string, done = 0): void => {
+    if (stopped.aborted) throw new Error(`received ${stopped.reason}`);
+    bar.say(step, done);
+  };
+  let whyLeft: string | undefined;
+  const manifest = await backUp({
     path,
     root: workspace.root,
     keys: await meshKeys({ ...workspace, create: false }),
-    timeoutMs: 30_000,
+    timeoutMs,
     dial: (credential) =>
       connectOnce({ ...address, name: 'backup', credential }).then(
         (connection) => forCommand(workspace, connection),
@@ -82,9 +89,12 @@ async function save(call: Call, path: string): Promise<Manifest> {
           throw dialError(address.url, error);
         },
       ),
-    progress: (step, done) => {
-      if (stopped.aborted) throw new Error(`received ${stopped.reason}`);
-      bar.say(step, done);
+    progress,
+    removeConfirmed: async () => {
+      whyLeft = await removeConfirmed(workspace, progress, timeoutMs);
     },
   }).finally(bar.stop);
+  if (whyLeft !== undefined)
+    call.out.remark(`! posts that are already confirmed may come again after a restore: ${whyLeft}`);
+  return manifest;
 }

@@ -16,6 +16,7 @@ import { nonEmpty, postNumber } from '../shared/flags.ts';
 import { type Define, examples } from '../shared/frame.ts';
 import { type Opened, principalNamed, withConnection } from '../shared/open-mesh.ts';
 import type { Progress } from '../shared/progress.ts';
+import { removeConfirmed } from '../shared/remove-confirmed.ts';
 import { plural } from '../shared/table.ts';
 import type { Workspace } from '../shared/workspace.ts';
 import { usageText } from './usage-text.ts';
@@ -49,9 +50,10 @@ export const define: Define = (command, frame) => {
           ...(channel === undefined ? {} : { channel }),
           ...(post === undefined ? {} : { post }),
         };
-        const { total, rows } = await out.waiting('reading the store', (progress) =>
-          (yes ? remove : preview)(workspace, selection, progress),
-        );
+        const { total, rows } = await out.waiting('reading the store', async (progress) => {
+          await removeConfirmed(workspace, progress);
+          return (yes ? remove : preview)(workspace, selection, progress);
+        });
         const isErased = yes && post !== undefined;
         const record = { removed: yes, ...total, rows, ...(isErased && { mayStillHold: MAY_HOLD_IT }) };
         if (rows.length === 0) {

@@ -8,6 +8,7 @@ import { gatedBroker } from '../shared/admin-rail.ts';
 import { integerIn, oneOf } from '../shared/flags.ts';
 import { type Define, examples } from '../shared/frame.ts';
 import { type Opened, withConnection } from '../shared/open-mesh.ts';
+import { removeConfirmed } from '../shared/remove-confirmed.ts';
 import { usageText } from './usage-text.ts';
 
 interface Options {
@@ -26,9 +27,10 @@ export const define: Define = (command, frame) => {
         const table = new UsageTable(by);
         const read = async (opened: Opened) => {
           const broker = gatedBroker(opened);
-          await out.waiting('reading the store', (progress) =>
-            scanStore({ broker, space: workspace.space, progress }, (holding) => table.add(holding)),
-          );
+          await out.waiting('reading the store', async (progress) => {
+            await removeConfirmed(workspace, progress);
+            await scanStore({ broker, space: workspace.space, progress }, (holding) => table.add(holding));
+          });
           return new StoreLimit(workspace).measure(broker);
         };
         const measured = await withConnection(workspace, 'storage', read, LIFE_S.storage);

@@ -128,6 +128,12 @@ export const deliveryEvents = defineEvents({
     meaning:
       'Somebody wrote something into the row that is no membership, or the bucket was restored. Other channels of the member are not affected.',
   },
+  'entries.over-purged': {
+    level: 'error',
+    line: '✗ delivery: a purge removed {count} entries of {member}, but only {expected} were expected',
+    meaning:
+      'Pending posts may be lost; the history of their channel may still have them. This is a fault of plane3 or of the broker: report it.',
+  },
   'lane.removal-given-up': {
     level: 'warn',
     line: '! delivery: cannot remove the entries of {member}; the next start tries again',

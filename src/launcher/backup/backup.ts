@@ -26,6 +26,8 @@ export interface BackupOptions extends StoreAccess {
   readonly path: string;
   /** If it throws, the backup ends. */
   readonly progress: ShowProgress;
+  /** Called just before INBOX is saved. A confirmed entry that it leaves there is handed off again after a restore. */
+  removeConfirmed?(): Promise<void>;
 }
 
 /** A writer that has not moved for this long is not waited for. */
@@ -95,6 +97,7 @@ async function save(
     const later = name === inbox ? await withStore(options, (store) => readMoved(store, snapshot)) : [];
     streams.push({ ...snapshot, from, to: writer.offset, later });
   };
+  await options.removeConfirmed?.();
   for (const name of [...queues, ...keyed]) await take(name);
   let files = filesOf({ root, space });
   for (let round = 0; round < ROUNDS && (await readLater(link, streams.slice(queues.length))); round++) {

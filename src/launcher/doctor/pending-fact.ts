@@ -9,9 +9,11 @@ export function pendingFact(entries: number, oldestAgeMs: number | null): Fact {
 
 /** The store also counts the entries of confirmed posts until they are removed. Only the daemon knows those. */
 export function withoutConfirmed(stored: Fact, members: Fact['members']): Fact {
-  if (stored.ok !== true || members === undefined) return stored;
+  if (stored.ok !== true) return stored;
+  const inStore = (stored.value as { entries: number }).entries;
+  if (members === undefined) return inStore === 0 ? stored : { ...stored, words: `at most ${stored.words}` };
   const entries = members.reduce((sum, { pending, givenUp }) => sum + pending + givenUp, 0);
-  if (entries >= (stored.value as { entries: number }).entries) return stored;
+  if (entries >= inStore) return stored;
   const ages = members.flatMap(({ oldestAgeMs }) => oldestAgeMs ?? []);
   return pendingFact(entries, ages.length === 0 ? null : ages.reduce((oldest, age) => Math.max(oldest, age)));
 }

@@ -20,8 +20,8 @@
  *       stores, start writer and reader, bind the rails, mark the lease as ready, and watch it
  *   D2  a start that is refused before the lease leaves no trace on the broker
  *   D3  after a fault, the daemon releases the lease and says why it ended
- *   D4  a stop has a fixed order: log it, end all work, mark the pid file, release the lease, close the rest. Each step
- *       has a time limit. `cotal down` can find the process until it ends
+ *   D4  a stop has a fixed order: log it, end all work, mark the pid file, purge the confirmed entries that wait, release
+ *       the lease, close the rest. Each step has a time limit. `cotal down` can find the process until it ends
  *   D6  if the broker's host name does not resolve, the daemon retries with back-off and logs each attempt. The total
  *       time for this is bounded over the whole start; then the start is refused, naming the host
  *   D7  while the daemon does not serve, or its writer cannot open CHAT, the context has the latest reason for health
@@ -142,6 +142,7 @@ const daemon = setup({
     armSignals: promiseEffect<StepFact, undefined>('armSignals'),
     writeRecord: promiseEffect<StepFact, undefined>('writeRecord'),
     openStores: promiseEffect<StepFact | UnopenedFact, undefined>('openStores'),
+    purgeWaiting: promiseEffect<{ type: 'step.done' }, undefined>('purgeWaiting'),
     closeAll: promiseEffect<{ type: 'all.closed' }, undefined>('closeAll'),
     lease: leaseMachine,
     registry: registryMachine,
@@ -185,12 +186,13 @@ const daemon = setup({
       at - (namelessSince ?? at) < nameWaitMs,
     isNewReason: ({ context }, { why }: { why: string }) => why !== context.why,
     hasLeaseMachineFailed: (_, { effect }: { effect: string }) => effect === 'lease',
+    hasPurgeFailed: (_, { effect }: { effect: string }) => effect === 'purgeWaiting',
     isStopped: ({ context }) => context.end === 'stopped',
     isBrokerGone: ({ context }) => context.end === 'broker-gone',
     isCredentialLapsed: ({ context }) => context.end === 'credential-lapsed',
     isFaulted: ({ context }) => context.end === 'faulted',
   },
-  delays: { releaseLimit: 11_000, drainLimit: 2_000, askAgain: 500, dialAgain: providedDelay },
+  delays: { purgeLimit: 2_000, releaseLimit: 11_000, drainLimit: 2_000, askAgain: 500, dialAgain: providedDelay },
 });
 
 const begins = (phase: Phase) => ({ id: phase, tags: phase });
@@ -206,6 +208,7 @@ const faultedBy = {
   type: 'keepEnd',
   params: ({ event }: { event: EffectFailed }) => ({ end: 'faulted' as const, message: event.message }),
 } as const;
+const askedToStop = [{ type: 'tellStopping', params: fact }, ended('stopped', 'asked to stop')] as const;
 const keepsWhy = { type: 'keepWhy', params: fact } as const;
 const keepsAndLogsWhy = [keepsWhy, { type: 'tellUnopened', params: fact }] as const;
 const doubted = (why: string) => ({ actions: { type: 'doubtLease', params: { why } } }) as const;
@@ -370,6 +373,7 @@ export const daemonMachine = daemon.createMachine({
           },
           on: {
             'stores.unopened': { guard: { type: 'isNewReason', params: fact }, actions: keepsAndLogsWhy },
+            'stop.requested': { target: 'Draining.Purging', actions: askedToStop },
           },
         },
         Quiesced: {
@@ -380,7 +384,22 @@ export const daemonMachine = daemon.createMachine({
         },
         Draining: {
           description: 'Serves no more, and releases the lease.',
-          entry: ['leaveRecord', 'stopLease'],
+          entry: 'leaveRecord',
+          initial: 'Releasing',
+          states: {
+            Purging: {
+              description: 'Removes the confirmed entries that wait for a purge, while the lease is certain.',
+              invoke: effect('purgeWaiting'),
+              after: { purgeLimit: 'Releasing' },
+              on: {
+                'step.done': 'Releasing',
+                'effect.failed': { guard: { type: 'hasPurgeFailed', params: fact }, target: 'Releasing' },
+                'lease.doubted': 'Releasing',
+                'broker.disconnected': 'Releasing',
+              },
+            },
+            Releasing: { entry: 'stopLease' },
+          },
           after: { releaseLimit: '#daemon.Closing' },
           on: {
             'lease.released': '#daemon.Closing',
@@ -429,10 +448,7 @@ export const daemonMachine = daemon.createMachine({
             params: ({ event }) => ({ end: 'lease-taken', message: `the lease was taken by ${event.holder}` }),
           },
         },
-        'stop.requested': {
-          target: '.Draining',
-          actions: [{ type: 'tellStopping', params: fact }, ended('stopped', 'asked to stop')],
-        },
+        'stop.requested': { target: '.Draining', actions: askedToStop },
         'broker.gone': drained('broker-gone', 'the broker is gone'),
         'credential.lapsed': drained('credential-lapsed', 'the credential expired without renewal'),
         'start.refused': { target: '.Draining', actions: refusedBy },

@@ -46,6 +46,8 @@ export interface DaemonServices extends DeliveryServices {
    */
   openStores(): Promise<{ kind: 'open' } | Silent>;
   closeStores(): void;
+  /** Purges the confirmed entries that were waiting when the stores were closed. It sends nothing once it is aborted. */
+  purgeWaiting(signal: AbortSignal): Promise<void>;
   leaveRecord(): void;
   closeAll(): Promise<void>;
   /** Called with the error of a failed start step. The state machine keeps only the message, not the error object. */
@@ -124,6 +126,10 @@ function bindDaemon(services: DaemonServices & { space: string }) {
         const opened = await services.openStores();
         return opened.kind === 'open' ? { type: 'step.done' } : { type: 'stores.unopened', why: opened.why };
       }),
+      purgeWaiting: ask(async (_, signal) => {
+        await services.purgeWaiting(signal);
+        return { type: 'step.done' };
+      }),
       closeAll: ask(async () => {
         await services.closeAll();
         return { type: 'all.closed' };
@@ -146,6 +152,8 @@ function bindDaemon(services: DaemonServices & { space: string }) {
       tellWaiting: (_, facts) => journal.tell('lease.waiting', facts),
     },
     delays: {
+      // The purges are part of the time for the release, and must leave enough of it.
+      purgeLimit: Math.min(numbers.drainMs, releaseLimit(numbers) / 2),
       releaseLimit: releaseLimit(numbers),
       drainLimit: numbers.drainMs,
       dialAgain: ({ context }) => pauseMs(context.nameless),

@@ -7,8 +7,10 @@ import { systemPause } from '../local/clock.ts';
 import { GatedBroker } from '../nats/connection/gated-broker.ts';
 import { natsDeliveryPorts } from '../nats/delivery-ports.ts';
 import type { KnownFormat } from '../nats/rows/lease-rows.ts';
+import { natsEntries } from '../nats/streams/entries.ts';
 import { RestoreMark } from '../nats/streams/restore-mark.ts';
 import type { Silent } from '../ports.ts';
+import { type LastPurge, makeLastPurges, planLastPurges } from '../reader/removal/last-purges.ts';
 import { isShortOfRoom, readerShare, recentSize } from '../storage/recent-size.ts';
 import { readStoreSize } from '../storage/store-size.ts';
 import type { Unsettled } from '../writer/fanout-work.ts';
@@ -35,6 +37,7 @@ export class ServingPeriods {
   readonly #of: PeriodParts;
   #open: { serving: ServingPeriod; gate: PeriodGate } | undefined;
   #unsettled: Unsettled | undefined;
+  #lastPurges: readonly LastPurge[] = [];
   /** The store's epoch when the last period opened. */
   #epoch: number | undefined;
 
@@ -113,6 +116,17 @@ export class ServingPeriods {
     if (this.#open === undefined) return;
     this.#open.gate.close('this serving period has ended');
     this.#unsettled = this.#open.serving.close();
+    this.#lastPurges = planLastPurges(this.#open.serving.members);
     this.#open = undefined;
+  }
+
+  /** Makes the purges that the period which has just closed would have made. */
+  async purgeWaiting(signal: AbortSignal): Promise<void> {
+    const { space, incarnation, journal, start, fence } = this.#of;
+    const resident = start.connections.current;
+    const gate = new PeriodGate({ fence, isConnected: () => resident.isUp() });
+    signal.addEventListener('abort', () => gate.close('the lease is being released'));
+    const entries = natsEntries({ broker: this.broker(gate.why), space, incarnation });
+    await makeLastPurges({ entries, journal }, this.#lastPurges);
   }
 }

@@ -66,6 +66,7 @@ export function systemServices(parts: DaemonParts): SystemServices {
     },
     openStores: () => periods.open(handlers),
     closeStores: () => periods.close(),
+    purgeWaiting: (signal) => periods.purgeWaiting(signal),
     leaveRecord: record.leave,
     closeAll: async () => {
       stalls.stop();

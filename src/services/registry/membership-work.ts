@@ -137,7 +137,6 @@ export class MembershipWork {
       recalled ??= await before.readMember(this.#ports.entries, { member, channel }, joinCursor);
       if (recalled.kind === 'silent') return false;
       const entries = await fanout.entriesFor(page, only, before);
-      if ('kind' in entries) return false;
       copies += entries.length;
       return (await entryWriter.store(entryWriter.missing(entries, before))).kind === 'stored';
     });

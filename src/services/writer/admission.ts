@@ -4,7 +4,7 @@
  * The broker cannot enforce the quota: a limit that refuses one message would refuse its whole batch.
  */
 import type { EntryToStore } from '../ports.ts';
-import type { OwedCounts } from './owed.ts';
+import type { QuotaCounts } from './quota-counts.ts';
 
 export type SentEntry = EntryToStore & { readonly sender: string };
 
@@ -16,12 +16,17 @@ export interface Excess {
 }
 
 export interface AdmissionPorts {
-  readonly owed: OwedCounts;
+  readonly counts: Pick<QuotaCounts, 'atMost' | 'bySender'>;
   quotaAt(seq: number): number;
-  /** The member's entries that only wait for their removal. */
-  settled(member: string): { readonly count: number; readonly all: readonly number[] } | undefined;
   /** Whether the store has the entry already. */
   isStored(entry: EntryToStore): boolean;
+}
+
+interface Counted {
+  /** The member's pending entries in the store. */
+  readonly stored: number;
+  /** The same for each sender, including the admitted ones. */
+  readonly bySender: Map<string, number>;
 }
 
 const allowanceOf = (quota: number): number => Math.max(1, Math.floor(quota / 100));
@@ -32,8 +37,8 @@ export class Admission {
   readonly #ports: AdmissionPorts;
   /** By member: the senders of the entries that were admitted. */
   readonly #admitted = new Map<string, string[]>();
-  /** By member, once it is at its quota: the entries of each sender, including the admitted ones. */
-  readonly #counts = new Map<string, Map<string, number>>();
+  /** By member, once it may be at its quota. */
+  readonly #counts = new Map<string, Counted>();
   readonly #excess = new Map<string, Excess>();
 
   /** @param storing Entries that are being stored, and are not counted yet. */
@@ -44,14 +49,16 @@ export class Admission {
 
   /** Admits the entry, or says why not. */
   check(entry: SentEntry): Excess | undefined {
-    const { owed, quotaAt, settled, isStored } = this.#ports;
+    const { quotaAt, isStored } = this.#ports;
     if (isStored(entry)) return undefined;
     const { key, sender } = entry;
     const quota = quotaAt(entry.entry.seq);
-    const pending = owed.of(key) + (this.#admitted.get(key)?.length ?? 0) - (settled(key)?.count ?? 0);
-    const counts = pending < quota ? undefined : this.#countsOf(key);
-    if (counts === undefined || (counts.get(sender) ?? 0) < allowanceOf(quota)) return void this.#admit(entry);
-    const excess = this.#excess.get(key) ?? { quota, ...largestOf(counts) };
+    const admitted = this.#admitted.get(key)?.length ?? 0;
+    const counted =
+      this.#ports.counts.atMost(key) + admitted < quota ? undefined : this.#countsOf(key, entry.entry.seq);
+    if (counted === undefined || counted.stored + admitted < quota) return void this.#admit(entry);
+    if ((counted.bySender.get(sender) ?? 0) < allowanceOf(quota)) return void this.#admit(entry);
+    const excess = this.#excess.get(key) ?? { quota, ...largestOf(counted.bySender) };
     this.#excess.set(key, excess);
     return excess;
   }
@@ -60,17 +67,19 @@ export class Admission {
     const admitted = this.#admitted.get(key);
     if (admitted === undefined) this.#admitted.set(key, [sender]);
     else admitted.push(sender);
-    const counts = this.#counts.get(key);
+    const counts = this.#counts.get(key)?.bySender;
     counts?.set(sender, (counts.get(sender) ?? 0) + 1);
   }
 
-  #countsOf(key: string): Map<string, number> | undefined {
+  #countsOf(key: string, seq: number): Counted | undefined {
     if (this.#counts.has(key)) return this.#counts.get(key);
-    const counts = this.#ports.owed.bySender(key, this.#ports.settled(key)?.all ?? []);
-    if (counts === undefined) return void this.uncounted.add(key);
-    for (const sender of this.#admitted.get(key) ?? []) counts.set(sender, (counts.get(sender) ?? 0) + 1);
-    this.#counts.set(key, counts);
-    return counts;
+    const bySender = this.#ports.counts.bySender(key, seq);
+    if (bySender === 'unread') return void this.uncounted.add(key);
+    if (bySender === 'unknown') return undefined;
+    const counted = { bySender, stored: [...bySender.values()].reduce((sum, count) => sum + count, 0) };
+    for (const sender of this.#admitted.get(key) ?? []) bySender.set(sender, (bySender.get(sender) ?? 0) + 1);
+    this.#counts.set(key, counted);
+    return counted;
   }
 }
 

@@ -16,12 +16,13 @@ import type {
   Stoppable,
   StoredPost,
 } from '../ports.ts';
-import { Admission, type AdmissionPorts, type SentEntry } from './admission.ts';
+import { Admission, type SentEntry } from './admission.ts';
 import type { PostPrint } from './cancelled-posts.ts';
 import { EarlyPosts } from './early-posts.ts';
 import type { EntryWriter } from './entry-writer.ts';
 import type { OwedCounts } from './owed.ts';
 import type { Quota } from './quota.ts';
+import type { QuotaCounts } from './quota-counts.ts';
 import { type Gap, RetentionLosses } from './retention-losses.ts';
 import { type DeferredReport, type Routed, type RoutingPorts, routePost } from './route-post.ts';
 import { StoredBefore } from './stored-before.ts';
@@ -35,7 +36,7 @@ export interface FanoutPorts extends RoutingPorts, KeepPorts, OutcomeRoomPorts {
   readonly entryWriter: EntryWriter;
   readonly owed: OwedCounts;
   readonly quota: Quota;
-  readonly settled: AdmissionPorts['settled'];
+  readonly counts: QuotaCounts;
   /** Resolves once the writer's in-memory index of grants has every grant that was stored before the call. */
   readonly grantsIndexed: () => Promise<{ kind: 'told' } | Silent>;
 }
@@ -275,6 +276,7 @@ export class FanoutWork {
     this.#wakeWaiters();
     if (this.#attempts > 1 || this.#readFailure !== undefined) await this.readStoredEntries();
     if (this.#readFailure !== undefined) return this.#readFailure;
+    this.#ports.counts.retry(this.#position);
     let ready = this.#next?.posts[0] === this.#buffer[0] ? this.#next : undefined;
     this.#next = undefined;
     while (ready === undefined && this.#buffer.length > 0) {
@@ -283,9 +285,11 @@ export class FanoutWork {
       const admission = this.#admission(this.#storedBefore);
       ready = this.#buildRound(0, admission);
       if (ready !== undefined) break;
-      const { owed, entries } = this.#ports;
-      const { uncounted } = admission;
-      const read = await (uncounted.size > 0 ? owed.countSenders(entries, uncounted) : this.#learnGrants());
+      if (admission.uncounted.size > 0) {
+        await this.#ports.counts.read(admission.uncounted, lastOf(this.#buffer));
+        continue;
+      }
+      const read = await this.#learnGrants();
       if (read.kind === 'silent') return read;
     }
     if (ready === undefined) return undefined;
@@ -297,7 +301,7 @@ export class FanoutWork {
   }
 
   async #learnGrants(): Promise<{ kind: 'told' } | Silent> {
-    const upTo = this.#buffer.reduce((last, { seq }) => Math.max(last, seq), 0);
+    const upTo = lastOf(this.#buffer);
     const told = await this.#ports.grantsIndexed();
     if (told.kind === 'told') this.#grantsKnownTo = Math.max(this.#grantsKnownTo, upTo);
     return told;
@@ -352,11 +356,8 @@ export class FanoutWork {
   }
 
   #admission(before: StoredBefore, storing?: readonly SentEntry[]): Admission {
-    const { owed, quota, settled } = this.#ports;
-    return new Admission(
-      { owed, settled, quotaAt: (seq) => quota.at(seq), isStored: (entry) => before.has(entry) },
-      storing,
-    );
+    const { counts, quota } = this.#ports;
+    return new Admission({ counts, quotaAt: (seq) => quota.at(seq), isStored: (entry) => before.has(entry) }, storing);
   }
 
   /**
@@ -381,7 +382,7 @@ export class FanoutWork {
    * bytes and ids as the entries that a round would build.
    * @param before The entries that the member already has.
    */
-  async entriesFor(posts: readonly StoredPost[], only: string, before: StoredBefore): Promise<EntryToStore[] | Silent> {
+  async entriesFor(posts: readonly StoredPost[], only: string, before: StoredBefore): Promise<EntryToStore[]> {
     for (;;) {
       const admission = this.#admission(before);
       const check = (entry: SentEntry) => (entry.key === only ? admission.check(entry) : undefined);
@@ -390,8 +391,7 @@ export class FanoutWork {
         for (const report of routed.flatMap(({ reports }) => reports)) if (report.key === only) report.emit();
         return routed.flatMap(({ entries }) => entries.filter(({ key }) => key === only));
       }
-      const read = await this.#ports.owed.countSenders(this.#ports.entries, admission.uncounted);
-      if (read.kind === 'silent') return read;
+      await this.#ports.counts.read(admission.uncounted, lastOf(posts));
     }
   }
 
@@ -498,6 +498,8 @@ export class FanoutWork {
     }
   }
 }
+
+const lastOf = (posts: readonly StoredPost[]): number => posts.reduce((last, { seq }) => Math.max(last, seq), 0);
 
 /**
  * Whether two posts are the same. It compares their bytes too, because a broker that has lost the latest posts of CHAT

@@ -18,6 +18,11 @@ export class OwedCounts {
     return this.#total;
   }
 
+  /** The keys of the members that have entries. */
+  get members(): Iterable<string> {
+    return this.#counts.keys();
+  }
+
   restart(counts: ReadonlyMap<string, number>): void {
     this.#counts = new Map(counts);
     this.#senders.clear();
@@ -46,15 +51,12 @@ export class OwedCounts {
     return this.#senders.get(member)?.senders.counts(settled);
   }
 
-  async countSenders(entries: Entries, members: Iterable<string>): Promise<{ kind: 'read' } | Silent> {
-    const reads = [...members].map((key) => {
-      const counted = this.#senders.get(key) ?? {
-        senders: new PendingSenders(entries, memberOf(key)),
-        keptFrom: this.of(key) / 2,
-      };
-      this.#senders.set(key, counted);
-      return counted.senders.read();
-    });
-    return (await Promise.all(reads)).find(({ kind }) => kind === 'silent') ?? { kind: 'read' };
+  countSenders(entries: Entries, member: string): Promise<{ kind: 'read' } | Silent> {
+    const counted = this.#senders.get(member) ?? {
+      senders: new PendingSenders(entries, memberOf(member)),
+      keptFrom: this.of(member) / 2,
+    };
+    this.#senders.set(member, counted);
+    return counted.senders.read();
   }
 }

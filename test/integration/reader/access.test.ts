@@ -193,6 +193,7 @@ const WITHOUT_CONTENT = {
   backlogOf: ({ principal }) => ({ principal }),
   pendingFor: ({ copy }) => ({ seq: copy.seq }),
   listRequests: () => ({ limit: 1_000 }),
+  removeConfirmed: () => ({}),
   readersOf: ({ principal }) => ({ principals: [principal] }),
   parkPost: ({ copy }) => ({ ...copy, reason: 'it failed' }),
   silentChildren: ({ parkedKey }) => ({ key: parkedKey }),

@@ -28,6 +28,7 @@ const ends: Readonly<Record<string, string>> = {
 const stands = (step: DaemonStep) =>
   (step.before.is('Leased.Serving.Looping.Deaf') && step.received('confirmations.bound')) ||
   (step.before.is('Leased.Serving.Looping.Hearing') && step.received('fanout.opened'));
+const isCleanStop = (step: DaemonStep) => step.before.is('Leased.Serving') && step.received('stop.requested');
 const isPreparing = ({ before }: DaemonStep) => before.is('Leased.Preparing');
 const ranAction = ({ effects }: DaemonStep, action: string) =>
   effects.some((effect) => effect.kind === 'act' && effect.action === action);
@@ -260,7 +261,7 @@ export const invariants: readonly Invariant<ContextFrom<typeof daemonMachine>>[]
       const isTold = !step.received('effect.failed') || ranAction(step, 'tellFault');
       const left = step.effects.findIndex((effect) => effect.kind === 'act' && effect.action === 'leaveRecord');
       const asked = step.effects.findIndex(
-        (effect) => effect.kind === 'send' && effect.event.type === 'stop.requested',
+        (effect) => (effect.kind === 'send' && effect.event.type === 'stop.requested') || effect.kind === 'start',
       );
       const isOrdered = left !== -1 && left < asked;
       return (isTold && isOrdered && step.armed('releaseLimit')) || 'something stays behind';
@@ -281,6 +282,26 @@ export const invariants: readonly Invariant<ContextFrom<typeof daemonMachine>>[]
       const next = step.effects.findIndex(({ kind }) => kind === 'start');
       return (line !== -1 && (next === -1 || line < next)) || 'it ends without a line';
     },
+  },
+  {
+    clause: 'D4',
+    says: 'only a serving daemon that is asked to stop purges waiting entries, with a time limit and before it releases the lease',
+    when: (step) => step.started('purgeWaiting') !== undefined || isCleanStop(step),
+    holds: (step) => {
+      const purges = step.started('purgeWaiting') !== undefined && step.armed('purgeLimit');
+      return (purges && isCleanStop(step) && !sent(step, 'lease', 'stop.requested')) || 'it does otherwise';
+    },
+  },
+  {
+    clause: 'D4',
+    says: 'the lease is released once those purges have ended or timed out, or the lease or the connection is in doubt',
+    when: (step) =>
+      step.before.is('Leased.Draining.Purging') &&
+      (step.from === 'purgeWaiting' ||
+        step.elapsed === 'purgeLimit' ||
+        step.received('lease.doubted', 'broker.disconnected')),
+    holds: (step) =>
+      (sent(step, 'lease', 'stop.requested') !== undefined && !step.after.running('purgeWaiting')) || 'it goes on',
   },
   {
     clause: 'D4',

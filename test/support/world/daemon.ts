@@ -10,6 +10,7 @@ import type { TimerWriterFact } from '../../../src/machines/timers/timer-writer.
 import { bindSystem, systemInput } from '../../../src/services/daemon/bind-daemon.ts';
 import { ServingPeriod } from '../../../src/services/daemon/period.ts';
 import { Fence, PeriodGate } from '../../../src/services/fence.ts';
+import { makeLastPurges, planLastPurges } from '../../../src/services/reader/removal/last-purges.ts';
 import { Tally } from '../../../src/services/tally.ts';
 import type { Unsettled } from '../../../src/services/writer/fanout-work.ts';
 import type { MemoryBroker } from '../memory/broker.ts';
@@ -45,6 +46,7 @@ export class MemoryDaemon {
   readonly #numbers: Numbers;
   #period: { serving: ServingPeriod; gate: PeriodGate } | undefined;
   #unsettled: Unsettled | undefined;
+  #lastPurges = [];
   #dead = false;
 
   constructor(options: MemoryDaemonOptions) {
@@ -85,6 +87,7 @@ export class MemoryDaemon {
         },
         openStores: () => this.#openStores(),
         closeStores: () => this.#closeStores(),
+        purgeWaiting: (signal) => this.#purgeWaiting(signal),
         leaveRecord: () => {},
         closeAll: nothing,
         credential: {
@@ -191,7 +194,17 @@ export class MemoryDaemon {
     if (this.#period === undefined) return;
     this.#period.gate.close('this serving period has ended');
     this.#unsettled = this.#period.serving.close();
+    this.#lastPurges = planLastPurges(this.#period.serving.members);
     this.#period = undefined;
+  }
+
+  #purgeWaiting(signal: AbortSignal) {
+    const { broker, incarnation } = this.#options;
+    const { journal, tally } = this;
+    const fenced = new PeriodGate({ fence: this.#fence, isConnected: () => broker.isUp && !signal.aborted });
+    const gate = () => this.#why() ?? fenced.why();
+    const { entries } = memoryDeliveryPorts({ broker, incarnation, journal, tally, gate, ...this.#shared() });
+    return makeLastPurges({ entries, journal }, this.#lastPurges);
   }
 
   #hearConnection(tell: (news: ConnectionFact) => void) {

@@ -15,5 +15,5 @@ it('status counts no confirmed post whose entry is still in the store', () => {
 });
 
 it('status counts all entries while no daemon says which are confirmed', () => {
-  expect(withoutConfirmed(stored, undefined)).toBe(stored);
+  expect(withoutConfirmed(stored, undefined)).toEqual({ ...stored, words: `at most ${stored.words}` });
 });

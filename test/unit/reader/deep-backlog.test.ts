@@ -3,39 +3,14 @@ import { expect, it, vi } from 'vitest';
 import { numbers } from '../../../src/domain/daemon/numbers.ts';
 import { memberKey } from '../../../src/domain/names.ts';
 import { isWorthPurge, purgeBatch } from '../../../src/domain/reader/purge-cost.ts';
-import { chatSubject } from '../../../src/domain/wire/subjects.ts';
 import { pendingByChannel } from '../../../src/services/reader/queries/channel-backlogs.ts';
 import { owedTo } from '../../../src/services/reader/queries/owed-answers.ts';
 import { peekPending } from '../../../src/services/reader/queries/peek.ts';
 import { DeepBacklog } from '../../../src/services/reader/removal/deep-backlog.ts';
-import { Admission } from '../../../src/services/writer/admission.ts';
-import { memberNamed, SPACE } from '../../support/period.ts';
+import { QuotaCounts } from '../../../src/services/writer/quota-counts.ts';
+import { BATCH, deep, WINDOW } from '../../support/deep-backlog.ts';
+import { memberNamed } from '../../support/period.ts';
 import { ann, bob, cyd, range, startReader, turn } from '../../support/reader.ts';
-
-const WINDOW = 4;
-/** Bob is absent with 4,100 entries. A purge then pays from 10 entries on, and its batch is 20. */
-const BATCH = 20;
-
-async function deep({ posts = 60, to = [ann], ...of } = {}) {
-  const reader = await startReader({ window: WINDOW, numbers: { removalBatch: 2 }, ...of });
-  for (const member of to) reader.grant(member);
-  await reader.store(range(1, 4_100), { to: [bob] });
-  await reader.store(range(1, posts), { to });
-  await reader.run();
-  const { serving, clock } = reader;
-  const { entries } = serving.ports;
-  const [purges, removals] = [vi.spyOn(entries, 'purge').mock.calls, vi.spyOn(entries, 'remove').mock.calls];
-  const goOn = (ms = 10) => reader.remove(ms).then(reader.run);
-  const read = async (count: number, member = ann) => {
-    for (let done = 0; done < count; done++) {
-      reader.confirm(1, member);
-      await goOn();
-    }
-  };
-  const writes = () => purges.length + removals.flatMap(([{ seqs }]) => seqs).length;
-  const ports = { ...serving.ports, ...serving, clock, space: SPACE, window: WINDOW, maxPayload: () => 1e6 };
-  return { ...reader, purges, removals, goOn, read, writes, ports };
-}
 
 const team = (size: number) => range(1, size).map((n) => memberNamed(`m${n}`));
 
@@ -56,11 +31,12 @@ it('confirmed entries leave the window, and wait until one purge removes a whole
 
 it('a member that keeps up, beside one that is absent, also has its entries purged in batches', async () => {
   const { store, run, read, entries, writes } = await deep({ posts: 0 });
-  for (const post of range(1, BATCH))
+  for (const post of range(1, BATCH + 1))
     await store(post)
       .then(run)
       .then(() => read(1));
-  expect([writes(), entries()]).toEqual([1, []]);
+  // Its first entry goes singly: one confirmation does not show that it is fast.
+  expect([writes(), entries()]).toEqual([2, []]);
 });
 
 it('members that read at different speeds each have their own batches', async () => {
@@ -303,7 +279,7 @@ it.each([
   ['while their purge is on its way', BATCH, 'sent'],
   ['while the answer to their purge is on its way', BATCH, 'done'],
 ])('confirmed posts do not count as pending %s', async (_, confirmed, purge) => {
-  const { serving, broker, read, confirm, remove, ports, state, entry } = await deep();
+  const { serving, broker, read, confirm, remove, ports } = await deep();
   await read(confirmed - 1);
   confirm(1);
   vi.mocked(serving.ports.entries.purge).mockImplementation(({ seqs }) => {
@@ -316,10 +292,7 @@ it.each([
   expect((await pendingByChannel(ports, ann)).channels).toEqual([{ channel: 'ops', pending }]);
   const { items } = await peekPending(ports, ann, { after: 0, limit: 1, maxPayload: 1e6 });
   expect(items).toMatchObject([{ seq: confirmed + 1 }]);
-  const quota = { owed: serving.reader.owed, quotaAt: () => pending + 1, isStored: () => false };
-  const admission = new Admission({ ...quota, settled: () => state().settled });
-  admission.check({ ...entry(ann, { channel: 'ops', seq: 61, id: 'p61' }), sender: 'local.sender' });
-  expect(admission.uncounted.has(memberKey(ann))).toBe(false);
+  expect(new QuotaCounts(serving.reader).atMost(memberKey(ann))).toBe(pending);
 });
 
 it.each(['a new daemon', 'a daemon that doubts its state'])(
@@ -372,21 +345,6 @@ it('a sender that uses many channels does not make a count by channel ask for ea
   const { channels } = await pendingByChannel(ports, ann);
   expect([channels.length, channels[0]]).toEqual([41, { channel: 'ops', pending: 54 }]);
   expect(pages.mock.calls.length).toBeLessThanOrEqual(WINDOW);
-});
-
-it("waiting entries do not count for the quota while their member's state is recovered again", async () => {
-  const { serving, read, recover, writeRow, broker, post } = await deep({ quota: 49 });
-  const { fanout, ports } = serving;
-  await read(12);
-  vi.spyOn(ports.copies, 'barrier').mockReturnValue(new Promise(() => {}));
-  void recover();
-  writeRow('ops');
-  await turn();
-  await fanout.open();
-  const heard = new Promise((resolve) => fanout.subscribe({ waiting: resolve, lost: () => {} }));
-  broker.chat.publish({ subject: chatSubject(SPACE, 'local.sender', 'ops'), data: post('local.sender', 'ops', 'x') });
-  await heard;
-  expect(await fanout.route()).toMatchObject({ posts: 1, entries: 1 });
 });
 
 it('the survey leaves a member alone whose entries all wait', async () => {

@@ -100,17 +100,17 @@ it('the posts that a join catches up with keep to the quota and the allowances, 
   expect(pending()).toEqual(['loop', 'loop', 'bob']);
 });
 
-it('a post waits, and is not refused, while the senders of a member at its quota cannot be counted', async () => {
-  const { join, restart, post, send, fanOut, pending, period, faults } = await writing({ quota: 2 });
+it('a post is admitted while the senders of a member at its quota cannot be counted', async () => {
+  const { join, restart, post, pending, faults } = await writing({ quota: 2 });
   join();
   await restart();
   await post(['loop', 'loop']);
   const lift = faults.silent('entries.page');
-  await send(['bob', 'loop']);
-  expect(await period().fanout.route()).toMatchObject({ kind: 'silent' });
+  await post(['loop']);
   lift();
-  await fanOut();
-  expect(pending()).toEqual(['loop', 'loop', 'bob']);
+  await post(['bob']);
+  await post(['loop']);
+  expect(pending()).toEqual(['loop', 'loop', 'loop', 'bob']);
 });
 
 it('an entry no longer counts for its sender once it is confirmed or removed, also while the senders are read', async () => {
@@ -120,7 +120,7 @@ it('an entry no longer counts for its sender once it is confirmed or removed, al
   await post([...times(6, 'loop'), 'bob', 'bob', 'carol']);
   const owed = new OwedCounts();
   owed.add(key, 9);
-  const counting = owed.countSenders(period().ports.entries, [key]);
+  const counting = owed.countSenders(period().ports.entries, key);
   owed.add(key, -1, [7]);
   await counting;
   owed.add(key, -1, [9]);

@@ -82,6 +82,14 @@ export const adminOps = {
     }),
     data: z.object({ dropped: z.literal(true) }),
   },
+  /**
+   * Has the entries of all posts removed that are confirmed by now. While there is `more` to do, ask again with `begun`.
+   * `failed`: the members whose entries cannot be removed. Added by plane3.
+   */
+  removeConfirmed: {
+    args: z.strictObject({ begun: z.boolean().optional() }),
+    data: z.object({ more: z.boolean(), failed: z.int().min(0) }),
+  },
   /** Answers once the writer uses this revision of the channel row. Added by plane3. */
   channelSeen: {
     args: z.strictObject({ channel: z.string(), revision: sequenceSchema }),

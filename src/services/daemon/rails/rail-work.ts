@@ -71,7 +71,10 @@ export type ProcessHandlers = Pick<
 >;
 export type ReaderHandlers = Pick<Handlers, 'reading' | 'reportReader' | 'servedFor' | 'readersOf'>;
 /** All other operations, so a new one has to be answered by `deliveryHandlers`. */
-type DeliveryHandlers = Omit<Handlers, keyof ProcessHandlers | keyof ReaderHandlers | 'dropEntries' | 'writerFloor'>;
+type DeliveryHandlers = Omit<
+  Handlers,
+  keyof ProcessHandlers | keyof ReaderHandlers | 'dropEntries' | 'removeConfirmed' | 'writerFloor'
+>;
 
 export interface RailPorts extends OwedPorts, ParkingPorts, StatePorts, Omit<AdmissionPorts, 'members' | 'cancelled'> {
   readonly cancelled: CancelledPosts;

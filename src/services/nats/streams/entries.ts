@@ -283,19 +283,26 @@ export interface Owed {
   readonly parked: number;
 }
 
-/** How many entries are pending for all members together, whatever the backlog. Undefined if the broker does not answer. */
-export async function readOwed(of: { broker: GatedBroker; space: string }): Promise<Owed | undefined> {
+/**
+ * How many entries are pending for all members together, whatever the backlog. Undefined if the broker does not answer.
+ * @param settled How many entries only wait for their removal, and a sequence up to which all do.
+ */
+export async function readOwed(
+  of: { broker: GatedBroker; space: string },
+  settled: () => { count: number; upTo: number } = () => ({ count: 0, upTo: 0 }),
+): Promise<Owed | undefined> {
   const info = await of.broker.api(`STREAM.INFO.${streams(of.space).inbox}`, owedQuery(of.space), owedSchema);
   if (info.kind !== 'reply') return undefined;
+  const { count, upTo } = settled();
   const store = new StreamStore(of.broker, streams(of.space).inbox);
   const counted = await store.subjects(keptSubject(of.space, {}));
   if (counted.kind !== 'read') return undefined;
   const parked = totalOf(parkedIn(counted.subjects));
   const apart = parked + keptIn(counted.subjects);
-  const entries = Math.max(0, info.value.messages - apart);
-  // The oldest message may be a parked post, one that is kept for a child job, or a link's witness.
-  const hasOthers = apart > 0 || info.value.hasWitnesses;
-  const first = hasOthers ? await store.page({ filter: allEntries(of.space), after: 0, limit: 1 }) : undefined;
+  const entries = Math.max(0, info.value.messages - apart - count);
+  // The oldest message may be a settled entry, a parked post, one that is kept for a child job, or a link's witness.
+  const hasOthers = upTo > 0 || apart > 0 || info.value.hasWitnesses;
+  const first = hasOthers ? await store.page({ filter: allEntries(of.space), after: upTo, limit: 1 }) : undefined;
   if (first?.kind === 'silent') return undefined;
   const since = first === undefined ? Date.parse(info.value.first_ts) : (first.messages[0]?.storedAt ?? info.value.ts);
   return { entries, oldestAgeMs: entries === 0 ? 0 : Math.max(0, info.value.ts - since), parked };

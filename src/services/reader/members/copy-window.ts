@@ -37,12 +37,12 @@ export class CopyWindow {
     this.#bytes += Math.max(copy.bytes, SMALL_BYTES);
   }
 
-  /** Returns the sequence of the copy's entry; undefined if the copy is not in the window. */
-  remove(seq: number): number | undefined {
+  /** Returns the copy; undefined if it is not in the window. */
+  remove(seq: number): HeldCopy | undefined {
     const copy = this.#copies.get(seq);
     if (copy === undefined) return undefined;
     this.#copies.delete(seq);
     this.#bytes -= Math.max(copy.bytes, SMALL_BYTES);
-    return copy.entrySeq;
+    return copy;
   }
 }

@@ -119,6 +119,15 @@ export class Members {
     return state?.isKnown ? state : undefined;
   }
 
+  get states(): MemberState[] {
+    return [...this.#states.values()].map(({ state }) => state);
+  }
+
+  /** How many entries of all members are settled, and not yet known to be removed. */
+  get settledCount(): number {
+    return this.#backlog.settled;
+  }
+
   stored({ entries = [], unlisted = [], uncertain = [], gapBelow }: Stored): void {
     const [usage, most] = [this.#usage, this.#most];
     if (gapBelow !== undefined) {

@@ -11,13 +11,14 @@ import type { OwedPorts } from './owed-ports.ts';
 import { stillPending } from './peek.ts';
 
 type Pages = Pick<Entries, 'page'>;
+type Outline = Pick<HeldEntry, 'seq' | 'storedAt' | 'entry'>;
 
 /**
  * The sequence of the last confirmed entry before the member's first pending one, for a member whose state the reader has
  * not recovered yet, as after a restart. 0 if there is none, or if the state is known.
  */
 export async function waitingToInStore(ports: OwedPorts, member: Member): Promise<number> {
-  const { entries, copies, rows, members, window } = ports;
+  const { entries, copies, rows, members } = ports;
   const { isKnown, isInDeepBacklog } = members.of(memberKey(member));
   if (isKnown || !isInDeepBacklog) return 0;
   const oldest = { member, after: 0, limit: 1 };
@@ -27,17 +28,32 @@ export async function waitingToInStore(ports: OwedPorts, member: Member): Promis
   if ((first.entries[0]?.seq ?? firstCopied) >= firstCopied) return 0;
   const { handedTo, withheld = [] } = answered(await rows.mark({ member })).mark;
   const end = Math.min(firstCopied, handedTo + 1, ...withheld.map(([, from]) => from));
-  const front: Pick<HeldEntry, 'seq' | 'storedAt' | 'entry'>[] = [];
-  for (let page = first; ; ) {
-    for (const { seq, storedAt, entry } of page.entries) if (seq < end) front.push({ seq, storedAt, entry });
-    const after = page.entries.at(-1)?.seq ?? end;
-    if (!page.more || after >= end) break;
-    page = answered(await entries.page({ member, after, limit: window }));
-  }
+  const front = await entriesBelow(ports, member, end);
   if (front.length === 0) return 0;
   const pending = await stillPending(ports, member, front);
   const firstPending = front.find(({ seq }) => pending.has(seq))?.seq ?? end;
   return front.findLast(({ seq }) => seq < firstPending)?.seq ?? 0;
+}
+
+/** The sequences of all the member's entries that are confirmed, by its mark and its copies in the store. */
+export async function confirmedInStore(ports: OwedPorts, member: Member): Promise<number[]> {
+  const { handedTo } = answered(await ports.rows.mark({ member })).mark;
+  const handed = await entriesBelow(ports, member, handedTo + 1);
+  if (handed.length === 0) return [];
+  const pending = await stillPending(ports, member, handed);
+  return handed.flatMap(({ seq }) => (pending.has(seq) ? [] : seq));
+}
+
+/** The member's entries below a sequence, without their posts. */
+async function entriesBelow({ entries, window }: OwedPorts, member: Member, end: number): Promise<Outline[]> {
+  const below: Outline[] = [];
+  for (let after = 0; after + 1 < end; ) {
+    const page = answered(await entries.page({ member, after, limit: window }));
+    for (const { seq, storedAt, entry } of page.entries) if (seq < end) below.push({ seq, storedAt, entry });
+    if (!page.more) break;
+    after = page.entries.at(-1)?.seq ?? end;
+  }
+  return below;
 }
 
 export async function pendingBehindWaiting(

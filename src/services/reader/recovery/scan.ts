@@ -42,6 +42,11 @@ export class Scan {
     this.#ports = ports;
   }
 
+  /** Whether members may be waiting for a slice. They have no state meanwhile. */
+  get isUnderWay(): boolean {
+    return (this.#round?.slices.size ?? 0) > 0;
+  }
+
   /**
    * Reads for the members that are not active, and discards the previous round. `signal`: nobody needs the result now.
    */

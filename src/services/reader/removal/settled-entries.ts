@@ -2,7 +2,9 @@
  * One member's *settled* entries, whose copies were confirmed, refused or withdrawn, and when to remove them from
  * INBOX. One write can remove many entries, so they are collected for as long as more are likely to follow.
  */
+import { isHostedChannel } from '../../../domain/client/addressed.ts';
 import type { Numbers } from '../../../domain/daemon/numbers.ts';
+import type { HeldCopy } from '../../ports.ts';
 import type { DeepBacklog } from './deep-backlog.ts';
 
 export type RemovalNumbers = Pick<Numbers, 'removalBatch' | 'removalDelayMs' | 'giveUpRetries' | 'giveUpSpacingMs'>;
@@ -17,7 +19,17 @@ export interface SettledPorts {
 export type SettledView = Readonly<
   Pick<
     SettledEntries,
-    'seqs' | 'all' | 'count' | 'slots' | 'waitingTo' | 'needsRefill' | 'canShareRefill' | 'isGivenUp' | 'isYielding'
+    | 'seqs'
+    | 'all'
+    | 'count'
+    | 'slots'
+    | 'waitingTo'
+    | 'needsRefill'
+    | 'canShareRefill'
+    | 'isGivenUp'
+    | 'isYielding'
+    | 'isFlushing'
+    | 'isRefused'
   >
 >;
 
@@ -56,7 +68,12 @@ export class SettledEntries {
   #refill: number;
   /** The entries of the removal in flight, and how many of them take up slots. */
   #removing: { readonly seqs: readonly number[]; readonly slots: number } = NO_REMOVAL;
-  #confirmedAt = Number.NEGATIVE_INFINITY;
+  /** The entries that are, or may be, of hosted messages. While there are any, no entry waits. */
+  readonly #hosted = new Set<number>();
+  /** The entries that a flush wants removed (`flush.ts`). While there are any, a removal of all is due. */
+  #flushed = new Set<number>();
+  /** The times of the latest confirmations, at most a usual batch of them. */
+  readonly #confirmations: number[] = [];
   #removedAt = 0;
   #streak = 0;
   /** How many removals in a row the broker has refused. */
@@ -108,6 +125,13 @@ export class SettledEntries {
   get canShareRefill(): boolean {
     return this.#seqs.length >= this.#usualBatch;
   }
+  get isFlushing(): boolean {
+    return this.#flushed.size > 0;
+  }
+  /** Whether the last removal has failed. */
+  get isRefused(): boolean {
+    return this.#refusals > 0;
+  }
   /** Whether the broker has refused the removal too often. It is tried again after the member's next confirmation. */
   get isGivenUp(): boolean {
     return this.#refusals > this.#numbers.giveUpRetries;
@@ -120,11 +144,11 @@ export class SettledEntries {
     return this.#yieldsUntil !== undefined;
   }
   get confirmedAt(): number {
-    return this.#confirmedAt;
+    return this.#confirmations.at(-1) ?? Number.NEGATIVE_INFINITY;
   }
 
   isBusy(now: number): boolean {
-    return this.#streak >= BUSY_STREAK && now - this.#confirmedAt < BUSY_MS;
+    return this.#streak >= BUSY_STREAK && now - this.confirmedAt < BUSY_MS;
   }
 
   /**
@@ -136,11 +160,12 @@ export class SettledEntries {
   isDue(now: number, settledTo: () => number, hasCopies: boolean, mayYield: boolean): boolean {
     const { removalDelayMs, giveUpSpacingMs } = this.#numbers;
     if (this.#refusals > 0) return now - this.#removedAt >= giveUpSpacingMs;
+    if (this.isFlushing) return true;
     if (this.#waiting.length > 0 && !this.#mayWait(0, now)) return true;
     if (this.#seqs.length === 0) return false;
     if (this.#isBatchFull(now, settledTo)) return true;
     if (mayYield && now < (this.#yieldsUntil ?? now)) return false;
-    const quietMs = now - this.#confirmedAt;
+    const quietMs = now - this.confirmedAt;
     if (hasCopies) return quietMs >= removalDelayMs;
     return !this.isBusy(now) || quietMs >= PAUSE_MS || now - this.#removedAt >= removalDelayMs;
   }
@@ -150,14 +175,23 @@ export class SettledEntries {
     return this.#waiting.length > 0 && !this.#mayWait(this.#countUpTo(settledTo()), now);
   }
 
+  /** Adds entries that were refused, or that a recovery has found. Their channels are not known here. */
   add(seqs: readonly number[]): void {
-    for (const seq of seqs) this.#seqs.push(seq);
+    for (const seq of seqs) {
+      this.#seqs.push(seq);
+      this.#hosted.add(seq);
+    }
+  }
+
+  flush(): void {
+    this.#flushed = new Set(this.all);
   }
 
   replace(seqs: readonly number[]): void {
     this.#seqs = [...seqs];
     this.#waiting = [];
     this.#waitingTo = 0;
+    this.#forgetRemoved();
   }
 
   /**
@@ -167,7 +201,7 @@ export class SettledEntries {
   defer(upTo: number, now: number, copies: number): boolean {
     const front = this.#seqs.filter((seq) => seq <= upTo);
     if (front.length === 0 || !this.#mayWait(front.length, now)) return false;
-    const hasPaused = now - this.#confirmedAt >= this.#numbers.removalDelayMs;
+    const hasPaused = now - this.confirmedAt >= this.#numbers.removalDelayMs;
     const isWindowFull = copies + this.#seqs.length >= this.#window;
     if (hasPaused && isWindowFull && this.canShareRefill) this.#refill = Math.min(this.#refill, this.#seqs.length);
     this.#seqs = this.#seqs.filter((seq) => seq > upTo);
@@ -179,12 +213,18 @@ export class SettledEntries {
     return true;
   }
 
-  confirm(seq: number, now: number, isDuringBroadcast: boolean): void {
-    this.#seqs.push(seq);
+  confirm(
+    { entrySeq, channel }: Pick<HeldCopy, 'entrySeq' | 'channel'>,
+    now: number,
+    isDuringBroadcast: boolean,
+  ): void {
+    this.#seqs.push(entrySeq);
+    if (isHostedChannel(channel)) this.#hosted.add(entrySeq);
     if (isDuringBroadcast) this.#yieldsUntil ??= now + YIELD_MS;
-    if (now - this.#confirmedAt >= PAUSE_MS) this.#streak = 0;
+    if (now - this.confirmedAt >= PAUSE_MS) this.#streak = 0;
     if (this.isGivenUp) this.#refusals = 0;
-    this.#confirmedAt = now;
+    this.#confirmations.push(now);
+    if (this.#confirmations.length > this.#usualBatch) this.#confirmations.shift();
   }
 
   beginRemoval(now: number, isTaken: (seq: number) => boolean = () => true): number[] {
@@ -208,6 +248,15 @@ export class SettledEntries {
     this.#waiting = [...left.filter((seq) => seq <= this.#waitingTo), ...this.#waiting];
     if (this.#waiting.length === 0) this.#waitingTo = 0;
     this.#removing = NO_REMOVAL;
+    this.#forgetRemoved();
+  }
+
+  #forgetRemoved(): void {
+    if (this.#hosted.size + this.#flushed.size === 0) return;
+    const left = new Set(this.all);
+    for (const seqs of [this.#hosted, this.#flushed]) {
+      for (const seq of seqs) if (!left.has(seq)) seqs.delete(seq);
+    }
   }
 
   get #usualBatch(): number {
@@ -226,7 +275,9 @@ export class SettledEntries {
 
   /** Whether the waiting entries may go on waiting, with so many more. */
   #mayWait(more: number, now: number): boolean {
-    return this.#refusals === 0 && this.#backlog.mayWait(this.#waiting.length + more, now - this.#confirmedAt);
+    if (this.isRefused || this.isFlushing || this.#hosted.size > 0) return false;
+    const batchBeganAt = this.#confirmations.at(-this.#usualBatch) ?? Number.NEGATIVE_INFINITY;
+    return this.#backlog.mayWait(this.#waiting.length + more, now - batchBeganAt);
   }
 
   /**

@@ -1,0 +1,41 @@
+/**
+ * A *flush* has all entries removed that are settled when it begins. It is for those who read INBOX without the daemon, and
+ * take each entry for a pending post, as a backup does. They ask until nothing is left, so no request waits.
+ */
+import type { ArgsOf, DataOf } from '../../../domain/wire/rail.ts';
+import type { MemberState } from '../members/member-state.ts';
+import type { Members } from '../members/members.ts';
+import type { Scan } from '../recovery/scan.ts';
+import type { SettledView } from './settled-entries.ts';
+
+export interface FlushPorts {
+  readonly members: Members;
+  readonly scan: Pick<Scan, 'isUnderWay'>;
+}
+
+const isFailing = ({ failures, settled }: MemberState): boolean => failures > 0 || settled.isRefused;
+
+export class Flush {
+  readonly #ports: FlushPorts;
+  /** Each recovery makes a member's settled entries anew, so those are flushed again. */
+  #flushed = new WeakSet<SettledView>();
+
+  constructor(ports: FlushPorts) {
+    this.#ports = ports;
+  }
+
+  advance({ begun }: ArgsOf<'removeConfirmed'>): DataOf<'removeConfirmed'> {
+    const { members, scan } = this.#ports;
+    const { states } = members;
+    if (!begun) this.#flushed = new WeakSet();
+    for (const state of states) {
+      if (!state.isKnown || this.#flushed.has(state.settled)) continue;
+      this.#flushed.add(state.settled);
+      state.flush();
+    }
+    members.forRemoval.announce();
+    const left = states.filter(({ isKnown, settled }) => !isKnown || settled.isFlushing);
+    const failed = left.filter(isFailing).length;
+    return { more: scan.isUnderWay || left.length > failed, failed };
+  }
+}
