@@ -48,6 +48,14 @@ it('a timer that cotal timer arm requests without a daemon is listed as waiting,
     deadline: Date.UTC(2200, 0, 31, 11),
   });
   expect(listed.at(-1)).toMatchObject({ waiting: 0 });
+
+  // A request that changes nothing is answered with what is stored.
+  const unmoved = await cotal.run(...ARM, '--in', '1h');
+  expect([unmoved.code, unmoved.last()]).toEqual([0, { ...asked.last(), state: 'armed' }]);
+  expect(unmoved.stderr).toContain('add --generation 2');
+  const moved = await cotal.run(...ARM, '--in', '1h', '--generation', '2', '--wait', '60000');
+  expect(moved.stderr).not.toContain('--generation');
+  expect((await cotal.run(...ARM, '--in', '2h')).last()).toEqual(moved.last());
 });
 
 it('cotal timer wait reports that a timer fired, but not an earlier firing of a timer that was set again', async () => {

@@ -3,13 +3,21 @@ import { setTimeout as pause } from 'node:timers/promises';
 import type { Command } from 'commander';
 import { inboxPrefix } from '../../domain/auth/permissions.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
-import { isTimerToken, LATEST_DEADLINE_MS, type Timer, type TimerName } from '../../domain/timers/timers.ts';
+import {
+  isTimerToken,
+  LATEST_DEADLINE_MS,
+  type PrevailingTimer,
+  prevailingTimer,
+  type Timer,
+  type TimerName,
+} from '../../domain/timers/timers.ts';
 import { readTime } from '../../domain/times.ts';
 import { describeFailure } from '../../services/nats/connection/driver-errors.ts';
 import { Timers } from '../../services/timers/timers.ts';
 import { duration, integerIn } from '../shared/flags.ts';
 import { type Define, examples } from '../shared/frame.ts';
 import { withConnection } from '../shared/open-mesh.ts';
+import type { Output } from '../shared/output.ts';
 
 export interface NameOptions {
   readonly endpoint: string;
@@ -71,7 +79,7 @@ export const define: Define = (command, frame) => {
         if ((options.at === undefined) === (options.in === undefined)) throw new Plane3Error('timer.when', {});
         const name: TimerName = { endpoint, instance, epoch, timerId };
         const workspace = call.workspace();
-        const { deadline, state } = await withConnection(workspace, 'scheduler', async ({ connection, credential }) => {
+        const { timer, stored } = await withConnection(workspace, 'scheduler', async ({ connection, credential }) => {
           const timers = new Timers({
             connection,
             inboxPrefix: inboxPrefix(credential.publicKey),
@@ -81,16 +89,10 @@ export const define: Define = (command, frame) => {
           const timer: Timer = { v: 1, timerId, generation, deadline };
           const asked = await timers.ask(name, timer);
           if (asked.kind !== 'asked') throw new Plane3Error('timer.ask', { timerId, reason: describeFailure(asked) });
-          const state = await out.waiting('waiting for the delivery daemon', seen(timers, name, timer, options.wait));
-          return { deadline, state };
+          const stored = await out.waiting('waiting for the delivery daemon', seen(timers, name, timer, options.wait));
+          return { timer, stored };
         });
-        const at = new Date(deadline).toISOString();
-        out.answer(
-          { timerId, generation, deadline, state: state ?? 'asked' },
-          state === undefined
-            ? `${out.paint('yellow', '!')} ${timerId} is requested, but not set yet: this happens once a delivery daemon is running`
-            : `${out.paint('green', '✓')} ${timerId} (generation ${generation}) ${state === 'armed' ? `is set for ${at}` : 'has fired'}`,
-        );
+        report(out, timer, stored);
         return 0;
       }),
     );
@@ -105,11 +107,36 @@ export const define: Define = (command, frame) => {
   );
 };
 
-async function seen(timers: Timers, name: TimerName, timer: Timer, waitMs: number) {
+function report(out: Output, asked: Timer, stored: PrevailingTimer | undefined): void {
+  const { timerId } = asked;
+  const { generation, deadline } = stored?.timer ?? asked;
+  const record = { timerId, generation, deadline, state: stored?.state ?? 'asked' };
+  if (stored === undefined) {
+    const when = 'this happens once a delivery daemon is running';
+    out.answer(record, `${out.paint('yellow', '!')} ${timerId} is requested, but not set yet: ${when}`);
+    return;
+  }
+  const at = new Date(deadline).toISOString();
+  const state = stored.state === 'armed' ? `is set for ${at}` : `has fired; it was set for ${at}`;
+  out.answer(record, `${out.paint('green', '✓')} ${timerId} (generation ${generation}) ${state}`);
+  if (generation !== asked.generation || deadline !== asked.deadline) {
+    out.remark(
+      `! ${timerId} was set before, and only a higher generation moves it: add --generation ${generation + 1}`,
+    );
+  }
+}
+
+async function seen(
+  timers: Timers,
+  name: TimerName,
+  timer: Timer,
+  waitMs: number,
+): Promise<PrevailingTimer | undefined> {
   const end = performance.now() + waitMs;
   for (;;) {
-    const state = await timers.stateOf(name, timer);
-    if (state !== undefined || performance.now() >= end) return state;
+    const standing = await timers.standingOf(name);
+    const stored = standing.kind === 'read' ? prevailingTimer(timer.generation, standing) : undefined;
+    if (stored !== undefined || performance.now() >= end) return stored;
     await pause(POLL_MS);
   }
 }

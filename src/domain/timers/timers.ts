@@ -99,20 +99,35 @@ export type TimerPlan =
   | { readonly kind: 'settled'; readonly why: 'armed' | 'fired' | 'superseded' }
   | { readonly kind: 'refused'; readonly reason: string };
 
+export interface PrevailingTimer {
+  readonly state: 'armed' | 'fired';
+  readonly timer: Timer;
+}
+
+/** The stored timer that a request of this generation leaves as it is. Undefined if the request would be armed. */
+export function prevailingTimer(
+  generation: number,
+  { armed, fired }: Omit<TimerStanding, 'isRequested'>,
+): PrevailingTimer | undefined {
+  const isNewerArmed = armed !== undefined && armed.generation > (fired?.generation ?? 0);
+  const timer = isNewerArmed ? armed : fired;
+  return timer !== undefined && timer.generation >= generation
+    ? { state: isNewerArmed ? 'armed' : 'fired', timer }
+    : undefined;
+}
+
 /** Decides about a request. Each generation is armed once, unless it has fired or a newer one has replaced it. */
 export function planTimer(timer: Timer, { armed, fired }: StoredTimer): TimerPlan {
-  if (fired !== undefined && fired.generation >= timer.generation) return { kind: 'settled', why: 'fired' };
-  const standing = armed?.timer;
-  if (standing !== undefined && standing.generation > timer.generation) return { kind: 'settled', why: 'superseded' };
-  if (standing !== undefined && standing.generation === timer.generation) {
-    return standing.deadline === timer.deadline
-      ? { kind: 'settled', why: 'armed' }
-      : {
-          kind: 'refused',
-          reason: `generation ${timer.generation} is armed for ${new Date(standing.deadline).toISOString()} already`,
-        };
-  }
-  return { kind: 'arm', expect: armed?.seq ?? 0 };
+  const prevailing = prevailingTimer(timer.generation, { armed: armed?.timer, fired });
+  if (prevailing === undefined) return { kind: 'arm', expect: armed?.seq ?? 0 };
+  const { generation, deadline } = prevailing.timer;
+  if (prevailing.state === 'fired') return { kind: 'settled', why: 'fired' };
+  if (generation > timer.generation) return { kind: 'settled', why: 'superseded' };
+  if (deadline === timer.deadline) return { kind: 'settled', why: 'armed' };
+  return {
+    kind: 'refused',
+    reason: `generation ${generation} is armed for ${new Date(deadline).toISOString()} already`,
+  };
 }
 
 /** `isRequested`: a request for the timer waits for a daemon. */

@@ -57,19 +57,6 @@ export class Timers {
       : notStored(outcome);
   }
 
-  /** The state of this generation of a timer. Undefined if it is not armed yet. */
-  async stateOf(name: TimerName, { generation }: Timer): Promise<'armed' | 'fired' | undefined> {
-    const store = new StreamStore(this.#broker, streams(this.#space).timers);
-    for (const [verb, state] of [
-      ['armed', 'armed'],
-      ['fire', 'fired'],
-    ] as const) {
-      const read = await store.last(timerSubject(this.#space, name, verb));
-      if (read.kind === 'found' && (readTimer(read.message.data)?.generation ?? 0) >= generation) return state;
-    }
-    return undefined;
-  }
-
   /** Reads in the order in which a timer passes through the streams, so that it is not missed between them. */
   async standingOf(name: TimerName): Promise<({ kind: 'read' } & TimerStanding) | Refused | Denied | Silent> {
     const { timers, timerRequests } = streams(this.#space);
