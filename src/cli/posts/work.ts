@@ -1,5 +1,6 @@
 /** `cotal work`: runs a command for each post of an agent. */
 
+import { postLabel } from '../../domain/client/addressed.ts';
 import { resolve } from 'node:path';
 import { Option } from 'commander';
 import type { Agent, WorkOutcome } from '../../client/client.ts';
@@ -178,7 +179,7 @@ const detailsOf = ({ id, durationMs }: WorkOutcome): string =>
   durationMs === undefined ? idText(id) : `${idText(id)}, ran ${durationMs / 1_000} s`;
 
 function lineOf({ outcome, channel, seq, from, attempt, reason, replySeq, waitMs = 0 }: WorkOutcome): string {
-  const post = `${channel} #${seq} of ${from}`;
+  const post = `${postLabel({ channel, seq, sender: from })} of ${from}`;
   const again = `next run in ${waitMs / 1_000} s`;
   const reach = from.startsWith('hosted.')
     ? ', for local readers only: the link is one-way, so answer over HTTP (docs/provider-plane.md)'

@@ -1,4 +1,5 @@
 /** Formats a post for a terminal, and as a line of JSON. */
+import { postLabel } from '../../domain/client/addressed.ts';
 import { terminalText } from '../../domain/terminal-text.ts';
 import type { Message, Part } from '../../domain/wire/message.ts';
 import type { Output } from './output.ts';
@@ -23,7 +24,7 @@ export const lineOf = ({ message, channel, seq, durable, redelivered }: ShownPos
 });
 
 export function textOf(out: Output, { message, channel, seq, durable, answers }: ShownPost): string {
-  const workspace = `${channel}${seq === null ? '' : ` #${seq}`}${durable ? '' : ' (live)'}`;
+  const workspace = `${postLabel({ channel, seq, sender: message.from.id })}${durable ? '' : ' (live)'}`;
   const mentions = message.mentions?.length ? ` → ${terminalText(message.mentions.join(', '))}` : '';
   const head = `${out.paint('dim', workspace)} ${out.paint('bold', terminalText(message.from.id))}${mentions}${threadOf(message, answers)}`;
   // Further lines are set off, so that none can pass for a post of somebody else.

@@ -1,4 +1,5 @@
 /** The worker of `cotal work`: the client's pool, with a process for each run. */
+import { postLabel } from '../../domain/client/addressed.ts';
 import type { Agent } from '../../client/client.ts';
 import type { WorkListener } from '../../client/working/outcome.ts';
 import type { Runner } from '../../client/working/runner.ts';
@@ -31,7 +32,8 @@ export async function work(setting: WorkerOptions): Promise<void> {
     ready: () => Promise.all([stdout.write(), stderr.write()]),
     start: (post, attempt) => {
       const { channel, seq, message } = post;
-      say(`• ${channel} #${seq} of ${message.from.id}: attempt ${attempt} starts (${idText(message.id)})`);
+      const post = postLabel({ channel, seq, sender: message.from.id });
+      say(`• ${post} of ${message.from.id}: attempt ${attempt} starts (${idText(message.id)})`);
       return new CommandRun(commandSetting, post, attempt);
     },
   };

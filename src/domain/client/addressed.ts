@@ -28,7 +28,13 @@ export function addresseesOf({ addressees }: Message): Addressees & { readonly n
 /** A provider link stores hosted posts on these channels, with numbers of its own. */
 export const isHostedChannel = (channel: string): boolean => channel.startsWith('hosted.');
 
-const isHosted = ({ channel, from }: Message): boolean => isHostedChannel(channel) && from.id.startsWith('hosted.');
+const isHostedPost = (channel: string, sender: string): boolean =>
+  isHostedChannel(channel) && sender.startsWith('hosted.');
+const isHosted = ({ channel, from }: Message): boolean => isHostedPost(channel, from.id);
+
+/** Names a post as `CHANNEL #N`. A hosted post gets no number, because commands would take it for that of another post. */
+export const postLabel = ({ channel, seq, sender }: { channel: string; seq: number | null; sender: string }): string =>
+  seq === null || isHostedPost(channel, sender) ? channel : `${channel} #${seq}`;
 
 /** The names of the agents that a post is for, each once. The names in the text of a direct post are none of them. */
 export function namesFor(message: Message): string[] {

@@ -11,6 +11,7 @@ import { Tally } from '../../services/tally.ts';
 import { bindLink } from './bind-link.ts';
 import { type LinkHealth, stateOf, type TimedFailure } from './health.ts';
 import type { Deliveries, Dialer, Directory, TokenSource } from './ports.ts';
+import { SurfacedMessages } from './surfaced.ts';
 import { Roster } from './roster.ts';
 import type { Session, SessionPorts } from './session.ts';
 
@@ -62,7 +63,7 @@ export function startLink(options: LinkOptions): ProviderLink {
     ...options,
     roster,
     tally,
-    surfaced: new Map(),
+    surfaced: new SurfacedMessages(),
     current: (current) => {
       session = current;
     },

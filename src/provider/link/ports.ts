@@ -73,7 +73,7 @@ export interface Delivery {
   readonly payload: { readonly type: string; readonly data: unknown };
   /** When it was posted, in Unix seconds by the server's clock. A server before 0.10.0 does not say. */
   readonly createdAt?: number | undefined;
-  /** Whether this process has already surfaced it, on an earlier connection. */
+  /** Whether this process remembers that it has surfaced it, on an earlier connection. */
   readonly isRepeat: boolean;
   /** Aborted when its connection ends. The message will be sent again then, and confirming this one has no effect. */
   readonly ended: AbortSignal;

@@ -18,6 +18,7 @@ import type { SocketFact, WriteFailed } from '../../machines/provider/provider-l
 import type { Journal } from '../../services/ports.ts';
 import type { Tally } from '../../services/tally.ts';
 import type { Deliveries, Dialer, Directory, SkipAnswer, Wire } from './ports.ts';
+import type { SurfacedMessages } from './surfaced.ts';
 
 export interface SessionPorts {
   readonly node: NodeFacts;
@@ -26,8 +27,8 @@ export interface SessionPorts {
   readonly directory: Directory;
   readonly journal: Journal;
   readonly tally: Tally;
-  /** By agent id, the highest sequence that this process has ever surfaced. Kept across connections. */
-  readonly surfaced: Map<string, number>;
+  /** Kept across connections. */
+  readonly surfaced: SurfacedMessages;
 }
 
 type Answered = { readonly ok: true; readonly data: unknown } | ({ readonly ok: false } & ReceivedError);
@@ -166,9 +167,8 @@ export class Session {
       case 'duplicate':
         return this.acknowledge(agent, offered.ack);
       case 'next': {
-        const isRepeat = seq <= (surfaced.get(agentId) ?? 0);
+        const isRepeat = surfaced.note(agentId, frame.msg_id);
         if (isRepeat) tally.add('deliveries', 'repeated');
-        else surfaced.set(agentId, seq);
         deliveries.take({
           agentId,
           agent,
