@@ -49,10 +49,11 @@ function settings<Name extends string>(env: Environment, prefix: string, names: 
  * @throws Plane3Error `config.unknown` or `config.value`, naming the variable.
  */
 export function readNumbers(env: Environment): Numbers {
-  const set = settings(env, PREFIX, Object.keys(numbers) as (keyof Numbers)[]);
+  const set = settings(env, PREFIX, Object.keys(numbers) as (keyof typeof numbers)[]);
   const brokerGoneMs = set.brokerGoneMs ?? numbers.brokerGoneMs;
   const backstop = set.brokerGoneBackstopMs ?? Math.min(LONGEST_MS, 4 * brokerGoneMs);
-  return { ...numbers, ...set, brokerGoneMs, brokerGoneBackstopMs: Math.max(backstop, brokerGoneMs) };
+  const chosen = set.leaseTtlMs !== undefined && { chosenLeaseTtlMs: set.leaseTtlMs };
+  return { ...numbers, ...set, ...chosen, brokerGoneMs, brokerGoneBackstopMs: Math.max(backstop, brokerGoneMs) };
 }
 
 /**

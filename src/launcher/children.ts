@@ -78,6 +78,8 @@ export function childServices(options: ChildrenOptions): ChildServices {
   const nameOf = (what: ChildName): ProcessName => ({ root, what, space });
   /** Also true once a surviving daemon has ended: without its broker, it could not release its lease. */
   let awaitsLease = options.standby === true;
+  /** That of its bucket, once a lease was seen. */
+  let { leaseTtlMs } = numbers;
   let hasLooked = false;
 
   /** Lease and liveness must report this very process, by the id of its `--launched`: another machine's daemon is not it. */
@@ -99,7 +101,7 @@ export function childServices(options: ChildrenOptions): ChildServices {
   return {
     journal,
     patienceMs: (name) =>
-      numbers.launchPatienceMs * (name === 'manager' ? MANAGER_PATIENCE : 1) + (awaitsLease ? numbers.leaseTtlMs : 0),
+      numbers.launchPatienceMs * (name === 'manager' ? MANAGER_PATIENCE : 1) + (awaitsLease ? leaseTtlMs : 0),
 
     running: async (what) => {
       const addresses = { now: options.broker(), before: options.brokerBefore };
@@ -178,12 +180,13 @@ export function childServices(options: ChildrenOptions): ChildServices {
       // A manager waits for its lease by itself.
       const seen = name === 'delivery' ? await plane.look() : undefined;
       await plane.close();
-      const age = seen?.lease.kind === 'held' || seen?.lease.kind === 'unreadable' ? seen.lease.ageMs : undefined;
+      const row = seen?.lease.kind === 'held' || seen?.lease.kind === 'unreadable' ? seen.lease : undefined;
+      leaseTtlMs = row?.ttlMs ?? leaseTtlMs;
       const isPostdated = seen?.lease.kind === 'held' && seen.lease.isPostdated === true;
       // Only a standby replaces a row that the broker keeps.
       awaitsLease ||= isPostdated;
       const expiresInMs =
-        age === undefined || isPostdated ? undefined : Math.max(0, numbers.leaseTtlMs - age) + EXPIRY_MARGIN_MS;
+        row === undefined || isPostdated ? undefined : Math.max(0, leaseTtlMs - row.ageMs) + EXPIRY_MARGIN_MS;
       const cause = causeOf({ code, signal });
       const said = own === undefined ? undefined : shaped(endSchema, readJson(new TextEncoder().encode(own.said)));
       return {

@@ -265,7 +265,7 @@ export class Mesh {
     if (keys !== undefined) {
       progress(`preparing space ${space}`);
       await this.#over(await this.#provisioner(), async (connection) => {
-        const layout = { connection, space, ...this.settings.spaces[space], leaseTtlMs: numbers.leaseTtlMs };
+        const layout = { connection, space, ...this.settings.spaces[space], leaseTtlMs: numbers.chosenLeaseTtlMs };
         const { settings } = this;
         const store = {
           ...this.#access(keys),
@@ -278,7 +278,7 @@ export class Mesh {
         await loadBackup({
           ...store,
           create: async () =>
-            this.#mustBeReady(await provision({ connection, space, ...restored, leaseTtlMs: numbers.leaseTtlMs })),
+            this.#mustBeReady(await provision({ connection, space, ...restored, leaseTtlMs: numbers.chosenLeaseTtlMs })),
           progress,
           replicas: layout.replicas ?? 1,
           save: () => saveSettings(root, { ...settings, spaces: { ...settings.spaces, [space]: restored } }),

@@ -6,8 +6,9 @@ import { fstatSync } from 'node:fs';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Agent, Surfaced } from '../../client/client.ts';
 import { OrphanFilter } from '../../client/reading/orphans.ts';
-import { heldNotice, isAllHeld, WINDOW } from '../../connectors/warnings/held-notice.ts';
+import { heldNotice, isAllHeld } from '../../connectors/warnings/held-notice.ts';
 import { watchMesh } from '../../connectors/work/mesh-watch.ts';
+import { numbers } from '../../domain/daemon/numbers.ts';
 import { messageOf, Plane3Error } from '../../domain/errors/catalogue.ts';
 import { JoinedChannels } from '../../services/local/joined-channels.ts';
 import { asAgent, warningsOf } from '../shared/as-agent.ts';
@@ -251,9 +252,9 @@ class Reader {
   async #owed() {
     if (this.#agent.open) return undefined;
     try {
-      const { pending, handedOff } = await this.#agent.pendingCount();
+      const { pending, handedOff, blocked } = await this.#agent.pendingCount();
       this.#unknown = undefined;
-      return pending === 0 ? undefined : { pending, handedOff };
+      return pending === 0 ? undefined : { pending, handedOff, ...(blocked && { blocked }) };
     } catch (error) {
       this.#unknown = error instanceof Error ? error : new Error(String(error));
       return undefined;
@@ -265,7 +266,8 @@ class Reader {
     const until = performance.now() + HAND_OFF_TIMEOUT_MS;
     while (!this.#stop.aborted && performance.now() < until) {
       const owed = await this.#owed();
-      if (owed === undefined || owed.handedOff >= Math.min(owed.pending, WINDOW, this.#left)) return;
+      if (owed === undefined || owed.blocked) return;
+      if (owed.handedOff >= Math.min(owed.pending, numbers.windowSize, this.#left)) return;
       await new Promise((resolve) => setTimeout(resolve, ASK_EVERY_MS));
     }
   }
@@ -310,7 +312,7 @@ class Reader {
   async #remainder(): Promise<Error | string | undefined> {
     const owed = this.#unknown === undefined ? await this.#owed() : undefined;
     if (owed === undefined) return this.#unknown;
-    const counts = { pending: owed.pending, held: (await this.#agent.deliveredCount()) ?? 0 };
+    const counts = { ...owed, held: (await this.#agent.deliveredCount()) ?? 0 };
     return isAllHeld(counts) ? heldNotice(counts) : new Plane3Error('client.on-the-way', owed);
   }
 }

@@ -1,8 +1,8 @@
 /** Makes the answer of `inbox`: posts that are due again, then as many new ones as fit, and what else is pending. */
 import { z } from 'zod';
-import type { Agent, Message } from '../../client/client.ts';
+import type { Agent, Message, PendingCount } from '../../client/client.ts';
 import { coveredByAny, isSameMember } from '../../domain/names.ts';
-import { heldNotice, isAllHeld, WINDOW } from '../warnings/held-notice.ts';
+import { heldNotice, isAllHeld } from '../warnings/held-notice.ts';
 import { type Checked, type Item, type Keeper, receiptOf } from './keeper.ts';
 import { fitting, mostThatFit, type Shown, shareOf, shownSchema } from './shown.ts';
 
@@ -42,11 +42,7 @@ export interface Asked {
 }
 
 /** Null if it is unknown. */
-export const pendingOf = (agent: Agent): Promise<number | null> =>
-  agent.pendingCount().then(
-    ({ pending }) => pending,
-    () => null,
-  );
+export const pendingOf = (agent: Agent): Promise<PendingCount | null> => agent.pendingCount().catch(() => null);
 
 export async function takeAnswer(
   agent: Agent,
@@ -66,24 +62,24 @@ export async function takeAnswer(
   // Without a look it takes all: posts that went back keep their order only if the next call takes them all.
   const wanted =
     due.length >= limit || share <= 0 ? 0 : fits === undefined ? MAX_POSTS : Math.min(fits, limit - due.length);
-  const awaited = (known ?? 0) - keeper.aheadCount;
-  const isComing = awaited > 0 && !isAllHeld({ pending: awaited, held: delivered });
+  const awaited = (known?.pending ?? 0) - keeper.aheadCount;
+  const isComing = awaited > 0 && !isAllHeld({ ...known, pending: awaited, held: delivered });
   const waitMs = Math.max(isComing ? HAND_OFF_MS : 0, due.length > 0 ? 0 : until - performance.now());
   const taken = wanted === 0 ? [] : await keeper.take(agent, { limit: wanted, waitMs, signal });
   const all = [...due, ...taken];
   const posts = fitting(all.slice(0, limit).map(({ page }) => page));
   const left = all.slice(posts.length);
   // "No posts" must be known, so then a silent daemon is an error.
-  const count = async (): Promise<number | null> => (mayAsk ? pendingOf(agent) : null);
-  const pending = posts.length === 0 ? (await agent.pendingCount()).pending : await count();
+  const count = async (): Promise<PendingCount | null> => (mayAsk ? pendingOf(agent) : null);
+  const owed = posts.length === 0 ? await agent.pendingCount() : await count();
   const own = keeper.isExplicit ? keeper.held.length : taken.length;
   const rest: Pick<Answer, 'more' | 'note'> =
     left.length > 0
       ? { more: true }
-      : await restOf(agent, keeper, { pending, own, isFull: taken.length === wanted, isEmpty: posts.length === 0 });
+      : await restOf(agent, keeper, { owed, own, isFull: taken.length === wanted, isEmpty: posts.length === 0 });
   const unconfirmed = keeper.isExplicit && { unconfirmed: own - left.filter(({ page }) => !page.repeated).length };
   const items = all.slice(0, posts.length);
-  const further = pending !== null && (rest.more || rest.note) && (await furtherAddressed(agent, keeper, items));
+  const further = owed !== null && (rest.more || rest.note) && (await furtherAddressed(agent, keeper, items));
   return { items, answer: { you: agent.principal, posts, ...rest, ...further, ...unconfirmed } };
 }
 
@@ -134,17 +130,18 @@ async function authorizeDue(agent: Agent, keeper: Keeper): Promise<void> {
 async function restOf(
   agent: Agent,
   { aheadCount }: Keeper,
-  { pending, own, isFull, isEmpty }: { pending: number | null; own: number; isFull: boolean; isEmpty: boolean },
+  { owed, own, isFull, isEmpty }: { owed: PendingCount | null; own: number; isFull: boolean; isEmpty: boolean },
 ): Promise<Pick<Answer, 'more' | 'note'>> {
-  if (pending === null) return { more: null };
+  if (owed === null) return { more: null };
+  const { pending, blocked } = owed;
   const delivered = (await agent.deliveredCount()) ?? own;
   // The daemon may have withdrawn some of them.
   const kept = Math.min(own - aheadCount, delivered);
   if (pending <= kept + aheadCount) return { more: false };
-  if (kept >= WINDOW) return { more: false, note: BLOCKED };
+  if (blocked && kept >= owed.handedOff) return { more: false, note: BLOCKED };
   if (isFull) return { more: true };
   const counts = { pending: pending - kept, held: delivered - kept };
-  if (isAllHeld({ pending, held: delivered }) && counts.held > 0) {
+  if (isAllHeld({ pending, blocked, held: delivered }) && counts.held > 0) {
     return { more: false, note: `${heldNotice(counts)}. ${HELD}` };
   }
   return { more: true, ...(isEmpty && { note: ON_THE_WAY }) };

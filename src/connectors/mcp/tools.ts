@@ -33,7 +33,7 @@ export async function channels(agent: Agent): Output<typeof channelsTool> {
     agent.memberships().catch(() => null),
     agent.members().catch(() => null),
     agent.grant(),
-    pendingOf(agent),
+    pendingOf(agent).then((owed) => owed?.pending ?? null),
   ]);
   // The daemon names no members of a channel that the agent may no longer read.
   const readable = others && new Set(others.map(({ channel }) => channel));

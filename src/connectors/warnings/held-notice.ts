@@ -4,9 +4,9 @@ export function heldNotice({ held, pending }: { held: number; pending: number })
   return `${held === 1 ? '1 post is' : `${held} posts are`} put off or held by another reader${behind}`;
 }
 
-/** The number of copies that the daemon hands off to a member at a time. */
-export const WINDOW = 256;
-
-/** Whether no post can come before one of those that are held is confirmed or goes back. */
-export const isAllHeld = ({ held, pending }: { held: number; pending: number }): boolean =>
-  held > 0 && held >= Math.min(pending, WINDOW);
+/**
+ * Whether no post can come before one of those that are held is confirmed or goes back.
+ * `blocked`: the daemon says that they fill the member's window.
+ */
+export const isAllHeld = ({ held, pending, blocked }: { held: number; pending: number; blocked?: true | undefined }): boolean =>
+  held > 0 && (held >= pending || blocked === true);

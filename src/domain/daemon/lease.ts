@@ -1,4 +1,6 @@
+import { variableOf } from '../config.ts';
 import type { LeaseRow } from '../wire/rows.ts';
+import type { Numbers } from './numbers.ts';
 
 /** Rules of the lease: only one daemon serves a space. */
 
@@ -71,12 +73,16 @@ const seconds = (ms: number): string => `${ms / 1000} s`;
  */
 export function unfitForLease(
   maxAgeMs: number,
-  { leaseTtlMs, leaseFenceMs }: { readonly leaseTtlMs: number; readonly leaseFenceMs: number },
+  { chosenLeaseTtlMs = maxAgeMs, leaseFenceMs }: Pick<Numbers, 'chosenLeaseTtlMs' | 'leaseFenceMs'>,
 ): string | undefined {
   if (maxAgeMs === 0) return 'its rows never end';
-  if (maxAgeMs > leaseTtlMs) return `its rows end after ${seconds(maxAgeMs)}, and a lease lives ${seconds(leaseTtlMs)}`;
+  const rows = `its rows end after ${seconds(maxAgeMs)}`;
+  if (maxAgeMs > chosenLeaseTtlMs) {
+    return `${rows}, and a lease lives ${seconds(chosenLeaseTtlMs)}: unset ${variableOf('leaseTtlMs')}`;
+  }
   if (maxAgeMs <= leaseFenceMs) {
-    return `its rows end after ${seconds(maxAgeMs)}, and a holder goes by its lease for ${seconds(leaseFenceMs)}`;
+    const advice = `set ${variableOf('leaseFenceMs')} below ${maxAgeMs}, and ${variableOf('leaseRenewMs')} below that`;
+    return `${rows}, and a holder goes by its lease for ${seconds(leaseFenceMs)}: ${advice}`;
   }
   return undefined;
 }

@@ -78,4 +78,7 @@ export const numbers = {
   restartWaitMs: 30_000,
 } as const;
 
-export type Numbers = { readonly [K in keyof typeof numbers]: number };
+export type Numbers = { readonly [K in keyof typeof numbers]: number } & {
+  /** `leaseTtlMs`, if its variable is set. Otherwise the lease of an existing space lives as long as its bucket says. */
+  readonly chosenLeaseTtlMs?: number;
+};

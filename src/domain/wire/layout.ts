@@ -27,8 +27,8 @@ export interface LayoutOptions {
   readonly history?: number;
   /** Most pending entries of a member. The writer enforces it; the store keeps the value for later daemons. */
   readonly quota?: number;
-  /** After this many milliseconds without a renewal the delivery lease expires. At least 1000. */
-  readonly leaseTtlMs?: number;
+  /** After this many milliseconds without a renewal the delivery lease expires. At least 1000. Default: as in an existing store. */
+  readonly leaseTtlMs?: number | undefined;
 }
 const DEFAULT_HISTORY = 10_000;
 /** After this many milliseconds without a renewal the manager's leases expire. */
@@ -218,7 +218,15 @@ export function describeForOperator(difference: Difference): string {
   if (format > FORMAT) return `its store has format ${format} of a later release, and this one knows only ${FORMAT}`;
   if (field === 'num_replicas') return is('--replicas');
   const limit = limitOf(difference);
-  return limit === undefined ? describeDifference(difference) : is(`--${limit}`);
+  return limit === undefined ? (leaseConflictOf(difference) ?? describeDifference(difference)) : is(`--${limit}`);
+}
+
+/** Names the variable if the delivery lease has another lifetime than that asks for. A bucket without one is faulty instead. */
+export function leaseConflictOf({ of, field, have, wanted }: Difference): string | undefined {
+  const isLease = of.startsWith(`stream ${bucketStream(buckets('').delivery)}`);
+  if (!isLease || field !== 'max_age' || have === 0) return undefined;
+  const [stored, chosen] = [Number(have) / MILLISECOND, Number(wanted) / MILLISECOND];
+  return `its lease lives ${stored} ms, but COTAL_DELIVERY_LEASE_TTL_MS is ${chosen}: unset that variable`;
 }
 
 /** No back-off list: the broker would take its first step as the deadline of the acknowledgement. */

@@ -6,9 +6,9 @@ import { type Fact, fact } from './fact.ts';
 
 /**
  * A row that is older than its lifetime proves nothing, so `ok` is null. A store that accepts no writes keeps expired
- * rows, and a valid row may look expired if settings differ between machines.
+ * rows.
  */
-export function leaseFact(name: string, lease: Plane['lease'], ttlMs: number): Fact {
+export function leaseFact(name: string, lease: Plane['lease'], usualTtlMs: number): Fact {
   if (lease.kind === 'unknown') return fact(name, null, null, `unknown: ${lease.why}`);
   if (lease.kind === 'absent') return fact(name, false, null, 'no lease: nobody is serving');
   if (lease.kind === 'unreadable') return fact(name, false, lease, 'the lease is invalid');
@@ -16,6 +16,7 @@ export function leaseFact(name: string, lease: Plane['lease'], ttlMs: number): F
     return fact(name, null, lease, `unknown: the broker's clock was set back since ${lease.holder} renewed the lease`);
   }
   const age = `renewed ${Math.round(lease.ageMs / 1000)} s ago`;
+  const { ttlMs = usualTtlMs } = lease;
   if (lease.ageMs > ttlMs) {
     const life = `it lasts ${Math.round(ttlMs / 1000)} s`;
     return fact(name, null, lease, `unknown: the lease of ${lease.holder} was ${age}, but ${life}`);

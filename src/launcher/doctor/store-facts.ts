@@ -7,6 +7,7 @@ import { inboxPrefix } from '../../domain/auth/permissions.ts';
 import { describeError } from '../../domain/errors/catalogue.ts';
 import type { MeshSettings } from '../../domain/launcher/mesh-settings.ts';
 import { describeDifference } from '../../domain/wire/differences.ts';
+import { leaseConflictOf } from '../../domain/wire/layout.ts';
 import type { DataOf } from '../../domain/wire/rail.ts';
 import { type Discarded, INVALID_NEWS_MS, type InvalidPost } from '../../domain/wire/rows.ts';
 import { streams } from '../../domain/wire/subjects.ts';
@@ -68,10 +69,10 @@ export async function layoutFact(of: {
   if (typeof opened === 'string') return fact(name, null, null, `unknown: ${opened}`);
   const { connection } = opened;
   try {
-    const { leaseTtlMs } = numbers;
+    const leaseTtlMs = numbers.chosenLeaseTtlMs;
     const seen = await compareStore({ connection, space, ...of.settings.spaces[space], leaseTtlMs });
     if (seen.kind === 'failed') return fact(name, null, null, `unknown: ${seen.what}: ${seen.failure.kind}`);
-    const differences = seen.differences.map(describeDifference);
+    const differences = seen.differences.map((each) => leaseConflictOf(each) ?? describeDifference(each));
     const wrong = [...seen.missing.map((what) => `${what} is missing`), ...differences];
     const fine = seen.outdated.length === 0 ? 'up to date' : 'of an earlier version; "cotal up" updates it';
     return fact(name, wrong.length === 0, wrong, wrong.length === 0 ? fine : wrong.join('; '));

@@ -60,8 +60,8 @@ export function bindLease({ rows, fence, clock, numbers, proof }: LeaseServices)
    * and the new revision ends the wait.
    */
   let overdueRevision: number | undefined;
-  const isOverdue = ({ ageMs, revision }: { ageMs: number; revision: number }): boolean => {
-    if (ageMs < numbers.leaseTtlMs) return false;
+  const isOverdue = ({ expiresInMs, revision }: { expiresInMs: number; revision: number }): boolean => {
+    if (expiresInMs > 0) return false;
     overdueRevision ??= revision;
     return revision === overdueRevision;
   };
@@ -83,8 +83,9 @@ export function bindLease({ rows, fence, clock, numbers, proof }: LeaseServices)
     if (bucket.kind === 'silent') return { fact: { type: 'inquiry.unanswered' } };
     const ageMs = Math.max(0, bucket.nowMs - storedAt);
     const rival = row === undefined ? { holder: UNREADABLE } : { holder: row.holder, incarnation: row.incarnation };
-    const fact = { type: 'row.held', ...rival, expiresInMs: Math.max(0, numbers.leaseTtlMs - ageMs) } as const;
-    if (!isStandingBy(us)) return { fact: isOverdue({ ageMs, revision }) ? { type: 'inquiry.unanswered' } : fact };
+    const expiresInMs = Math.max(0, (bucket.maxAgeMs || numbers.leaseTtlMs) - ageMs);
+    const fact = { type: 'row.held', ...rival, expiresInMs } as const;
+    if (!isStandingBy(us)) return { fact: isOverdue({ expiresInMs, revision }) ? { type: 'inquiry.unanswered' } : fact };
     sighting = sighted(before, [bucket.session, revision, storedAt, row?.incarnation].join(' '), clock.now());
     return isAbandoned(sighting, clock.now(), bucket.maxAgeMs) ? { fact, abandonedAt: revision } : { fact };
   };

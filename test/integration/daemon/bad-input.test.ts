@@ -82,11 +82,11 @@ describe.concurrent('the expiry of the lease', () => {
 
   it.for([
     ['never expire', 0, 'its rows never end'],
-    ['expire too late', 3_600_000, 'its rows end after 3600 s, and a lease lives 10 s'],
+    ['expire too late', 3_600_000, 'its rows end after 3600 s, and a lease lives 10 s: unset COTAL_DELIVERY_LEASE_TTL_MS'],
     [
       'expire while the serving daemon may still write',
       2_500,
-      'its rows end after 2.5 s, and a holder goes by its lease for 2.5 s',
+      'its rows end after 2.5 s, and a holder goes by its lease for 2.5 s: set COTAL_DELIVERY_LEASE_FENCE_MS below 2500, and COTAL_DELIVERY_LEASE_RENEW_MS below that',
     ],
   ] as const)(
     'a daemon refuses to start, and writes no lease, when the lease bucket’s rows %s',

@@ -78,7 +78,7 @@ it.each([
   ['with the lease', 30_000, undefined],
   ['after the lease', 31_000, /31 s.* 30 s/],
 ])('a bucket fits the lease or is refused with its numbers, if its rows end %s', (_, maxAgeMs, problem) => {
-  expect(unfitForLease(maxAgeMs, { leaseTtlMs: 30_000, leaseFenceMs: FENCE_MS })).toEqual(
+  expect(unfitForLease(maxAgeMs, { chosenLeaseTtlMs: 30_000, leaseFenceMs: FENCE_MS })).toEqual(
     problem && expect.stringMatching(problem),
   );
 });

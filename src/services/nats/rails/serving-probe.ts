@@ -18,13 +18,15 @@ export interface Plane {
         readonly incarnation: string;
         readonly ready: boolean;
         readonly ageMs: number;
+        /** How long its bucket keeps it after a renewal; absent if that is unknown. */
+        readonly ttlMs?: number;
         /** Of the holder's package; absent up to 0.7.0. */
         readonly version?: string;
         /** It is dated in the broker's future, so it does not expire in time. */
         readonly isPostdated?: true;
       }
     | { readonly kind: 'absent' }
-    | { readonly kind: 'unreadable'; readonly ageMs: number }
+    | { readonly kind: 'unreadable'; readonly ageMs: number; readonly ttlMs?: number }
     | { readonly kind: 'unknown'; readonly why: string };
   /** The answer of the daemon that holds the lease; absent if it did not answer. */
   readonly responder?: LivenessAnswer['responder'];
@@ -54,17 +56,18 @@ export async function probeLease(asked: LeaseAsked & { whose: 'delivery' | 'mana
   const broker = new GatedBroker({ connection, inboxPrefix: inboxPrefix(publicKey), gate, timeoutMs });
   const rows = natsLeaseRows({ broker, space, whose });
   const read = await rows.read();
-  const ageOf = async ({ storedAt }: { storedAt: number }): Promise<{ ageMs: number; isPostdated?: true }> => {
+  const ageOf = async ({ storedAt }: { storedAt: number }): Promise<{ ageMs: number; ttlMs?: number; isPostdated?: true }> => {
     const bucket = await rows.bucket();
     // During an election, only the row is answered.
     if (bucket.kind === 'silent') return { ageMs: Math.max(0, Date.now() - storedAt) };
-    return storedAt > bucket.nowMs ? { ageMs: 0, isPostdated: true } : { ageMs: bucket.nowMs - storedAt };
+    const ttl = bucket.maxAgeMs > 0 && { ttlMs: bucket.maxAgeMs };
+    return { ageMs: Math.max(0, bucket.nowMs - storedAt), ...ttl, ...(storedAt > bucket.nowMs && { isPostdated: true }) };
   };
   switch (read.kind) {
     case 'absent':
       return { kind: 'absent' };
     case 'unreadable':
-      return { kind: 'unreadable', ageMs: (await ageOf(read)).ageMs };
+      return { kind: 'unreadable', ...(await ageOf(read)) };
     case 'silent':
       return { kind: 'unknown', why: read.why };
     case 'denied':

@@ -12,10 +12,11 @@ import {
   isQuotaStart,
   type LayoutOptions,
   limitOf,
+  type StreamLayout,
   standingConsumers,
   streamLayouts,
 } from '../../../domain/wire/layout.ts';
-import { isPresence } from '../../../domain/wire/subjects.ts';
+import { bucketStream, buckets, isPresence } from '../../../domain/wire/subjects.ts';
 import {
   CONSUMER_NOT_FOUND,
   type DriverFailure,
@@ -104,7 +105,9 @@ async function piecesOf(asked: Asked, timeoutMs: number): Promise<Piece[][]> {
       mayBeSilent: isPresence(wanted.name) && connection.info?.cluster !== undefined,
       look: async () => {
         const config = (await unless([STREAM_NOT_FOUND], () => manager.streams.info(wanted.name)))?.config;
-        return config && { ...config, max_msgs_per_subject: historyIn(config) };
+        const isLease = wanted.name === bucketStream(buckets(options.space).delivery);
+        const lifetime = isLease && config?.max_age ? leaseLifetime(options, config.max_age, wanted) : {};
+        return config && { ...config, max_msgs_per_subject: historyIn(config), ...lifetime };
       },
       make: async () => (await manager.streams.add(wanted)).config,
     }),
@@ -113,6 +116,16 @@ async function piecesOf(asked: Asked, timeoutMs: number): Promise<Piece[][]> {
     consumerPiece(manager, stream, config),
   );
   return [streams, consumers];
+}
+
+/**
+ * The fields of the lease's bucket that count as wanted. If it has another lifetime, that is one difference, however many
+ * fields follow from it, and none unless a lifetime was chosen.
+ */
+function leaseLifetime({ leaseTtlMs }: LayoutOptions, maxAge: number, wanted: StreamLayout): Partial<StreamLayout> {
+  const { max_age, duplicate_window, subject_delete_marker_ttl } = wanted;
+  if (maxAge === max_age) return {};
+  return { duplicate_window, subject_delete_marker_ttl, ...(leaseTtlMs === undefined && { max_age }) };
 }
 
 function consumerPiece(manager: JetStreamManager, stream: string, wanted: ConsumerLayout): Piece {
