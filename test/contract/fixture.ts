@@ -1,6 +1,6 @@
 /**
  * What a contract stands on: ports over some broker, and the world beside the daemon. The suites of this folder run over
- * every fixture there is: memory (`memory.test.ts`) and a real nats-server (`test/integration/nats/contract.test.ts`).
+ * every fixture there is: memory (`memory.test.ts`) and a real nats-server (`test/integration/nats/*contract.test.ts`).
  */
 
 import type { OwnCopies } from '../../src/client/reading/copies.ts';

@@ -43,6 +43,20 @@ describe('the WebSocket client of cotal provider, against a fake server', () => 
     expect(link.healths.some((health) => health.connected)).toBe(false);
   });
 
+  it('a new message is no repeat if a restored server gives it a used number, and a known one is at any number', async () => {
+    peer.answer = obliging();
+    const link = linked({ confirms: false });
+    for (const [i, ids] of [['old'], ['new', 'old']].entries()) {
+      await until(() => peer.connections[i]?.heard.some(({ type }) => type === 'agent.register'), 'its agent');
+      await link.certified('Ann');
+      const before = link.deliveries.length;
+      for (const [at, id] of ids.entries()) peer.connections[i].say({ ...deliverOf('Ann', at + 1), msg_id: id });
+      await until(() => link.deliveries.length === before + ids.length, () => link.health);
+      peer.connections[i].close();
+    }
+    expect(link.deliveries.map(({ isRepeat }) => isRepeat)).toEqual([false, false, true]);
+  });
+
   it('the provider link closes its socket when its registration is refused, and keeps none open while it waits to retry', async () => {
     // Longer than a busy machine takes to look: what is seen of the first link is its wait.
     peer.answer = refusing('provider_instance_conflict', { retry_after_ms: 50_000 });

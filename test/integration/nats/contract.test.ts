@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe } from 'vitest';
-import { keepsEveryContract } from '../../contract/contracts.ts';
+import { keepsOtherContracts } from '../../contract/contracts.ts';
 import { type NatsFixture, natsFixture } from './nats-fixture.ts';
 
 describe('the daemon’s broker adapter, on a real NATS broker', () => {
@@ -8,5 +8,5 @@ describe('the daemon’s broker adapter, on a real NATS broker', () => {
     fixture = await natsFixture();
   });
   afterAll(() => fixture?.dispose());
-  keepsEveryContract(() => fixture);
+  keepsOtherContracts(() => fixture);
 });

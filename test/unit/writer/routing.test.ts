@@ -73,6 +73,14 @@ describe('a post on a durable channel', () => {
     expect(names(post('ops'), 5, 'local.ann')).toEqual(['bob']);
   });
 
+  it('a post reaches an agent that has the name of its sender, but another owner', () => {
+    join(ann);
+    may(ann, grant('ann'));
+    live('chat');
+    expect(names(post('ops'), 5, 'acme.ann')).toEqual(['ann']);
+    expect(names(post('chat', { mentions: ['ann'] }), 5, 'acme.ann')).toEqual(['ann']);
+  });
+
   it('the writer routes a durable post to a member by its membership row alone, and gives the entry that row’s generation', () => {
     join(ann, { generation: 7 });
     expect(route(post('ops')).targets).toMatchObject([{ member: ann, generation: 7, reason: 'durable-channel' }]);
