@@ -278,7 +278,9 @@ export class Mesh {
         await loadBackup({
           ...store,
           create: async () =>
-            this.#mustBeReady(await provision({ connection, space, ...restored, leaseTtlMs: numbers.chosenLeaseTtlMs })),
+            this.#mustBeReady(
+              await provision({ connection, space, ...restored, leaseTtlMs: numbers.chosenLeaseTtlMs }),
+            ),
           progress,
           replicas: layout.replicas ?? 1,
           save: () => saveSettings(root, { ...settings, spaces: { ...settings.spaces, [space]: restored } }),

@@ -15,7 +15,9 @@ it('a space keeps the lifetime of its lease, and inbox goes by the window of the
   await up({ COTAL_DELIVERY_LEASE_TTL_MS: '60000' });
   await ws.run(['down', 'delivery']);
   const refused = await up({ COTAL_DELIVERY_LEASE_TTL_MS: '30000' });
-  expect(refused.json().error.message).toMatch(/: its lease lives 60000 ms, but COTAL_DELIVERY_LEASE_TTL_MS is 30000: unset that variable$/);
+  expect(refused.json().error.message).toMatch(
+    /: its lease lives 60000 ms, but COTAL_DELIVERY_LEASE_TTL_MS is 30000: unset that variable$/,
+  );
   const { broker } = (await up({ COTAL_DELIVERY_WINDOW_SIZE: '2' })).json();
   expect(await ws.run(['doctor'])).toMatchObject({ code: 0 });
 
@@ -27,5 +29,8 @@ it('a space keeps the lifetime of its lease, and inbox goes by the window of the
   for await (const post of bob.read({ limit: 2 })) await post.retryLater({ delayMs: 600_000 });
   await bob.close();
   const { code, stderr } = await ws.run(['inbox', '--as', 'bob']);
-  expect([code, stderr]).toEqual([0, expect.stringContaining('2 posts are put off or held by another reader, and 1 more')]);
+  expect([code, stderr]).toEqual([
+    0,
+    expect.stringContaining('2 posts are put off or held by another reader, and 1 more'),
+  ]);
 });

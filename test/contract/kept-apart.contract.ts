@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { memberKey } from '../../src/domain/names.ts';
 import { directChannel } from '../../src/domain/client/direct.ts';
+import { memberKey } from '../../src/domain/names.ts';
 import { entryOf, type Fixture } from './fixture.ts';
 
 /** Parked posts and the outcomes of child jobs share INBOX with the entries. No removal of one kind takes another. */
@@ -22,7 +22,11 @@ export function keptApartContract(on: () => Fixture): void {
     }
     const postsOf = async (member) => {
       const all = { member, after: 0, limit: 10 };
-      const held = [(await parked.page(all)).posts, (await kept.outcomes(all)).items, (await entries.page(all)).entries];
+      const held = [
+        (await parked.page(all)).posts,
+        (await kept.outcomes(all)).items,
+        (await entries.page(all)).entries,
+      ];
       return held.flatMap((each) => each.map(({ entry }) => entry.seq)).join('');
     };
     const upTo = (await entries.counts({})).lastSeq;

@@ -47,12 +47,15 @@ describe('the WebSocket client of cotal provider, against a fake server', () => 
     peer.answer = obliging();
     const link = linked({ confirms: false });
     for (const [i, ids] of [['old'], ['new', 'old']].entries()) {
-      await until(() => peer.connections[i]?.heard.some(({ type }) => type === 'agent.register'), 'its agent');
+      await until(() => peer.connections[i]?.heard.some(({ type }) => type === 'inventory.sync'), 'its cursor');
       await link.certified('Ann');
       const before = link.deliveries.length;
       for (const [at, id] of ids.entries()) peer.connections[i].say({ ...deliverOf('Ann', at + 1), msg_id: id });
-      await until(() => link.deliveries.length === before + ids.length, () => link.health);
-      peer.connections[i].close();
+      await until(
+        () => link.deliveries.length === before + ids.length,
+        () => link.health,
+      );
+      peer.connections[i].close(1012);
     }
     expect(link.deliveries.map(({ isRepeat }) => isRepeat)).toEqual([false, false, true]);
   });

@@ -1,6 +1,5 @@
 /** `cotal work`: runs a command for each post of an agent. */
 
-import { postLabel } from '../../domain/client/addressed.ts';
 import { resolve } from 'node:path';
 import { Option } from 'commander';
 import type { Agent, WorkOutcome } from '../../client/client.ts';
@@ -8,6 +7,7 @@ import { LONGEST_MS, MAX_CONCURRENCY, type WorkRules, withDefaults } from '../..
 import { INPUTS } from '../../connectors/work/command-input.ts';
 import { EXIT_LATER, EXIT_PARK } from '../../connectors/work/command-run.ts';
 import { work } from '../../connectors/work/worker.ts';
+import { postLabel } from '../../domain/client/addressed.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { coveredByAny } from '../../domain/names.ts';
 import { idText } from '../../domain/terminal-text.ts';

@@ -8,5 +8,12 @@ export function heldNotice({ held, pending }: { held: number; pending: number })
  * Whether no post can come before one of those that are held is confirmed or goes back.
  * `blocked`: the daemon says that they fill the member's window.
  */
-export const isAllHeld = ({ held, pending, blocked }: { held: number; pending: number; blocked?: true | undefined }): boolean =>
-  held > 0 && (held >= pending || blocked === true);
+export const isAllHeld = ({
+  held,
+  pending,
+  blocked,
+}: {
+  held: number;
+  pending: number;
+  blocked?: true | undefined;
+}): boolean => held > 0 && (held >= pending || blocked === true);

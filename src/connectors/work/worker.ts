@@ -1,8 +1,9 @@
 /** The worker of `cotal work`: the client's pool, with a process for each run. */
-import { postLabel } from '../../domain/client/addressed.ts';
+
 import type { Agent } from '../../client/client.ts';
 import type { WorkListener } from '../../client/working/outcome.ts';
 import type { Runner } from '../../client/working/runner.ts';
+import { postLabel } from '../../domain/client/addressed.ts';
 import { idText } from '../../domain/terminal-text.ts';
 import { type CommandOptions, CommandRun } from './command-run.ts';
 import { watchMesh } from './mesh-watch.ts';
@@ -32,8 +33,8 @@ export async function work(setting: WorkerOptions): Promise<void> {
     ready: () => Promise.all([stdout.write(), stderr.write()]),
     start: (post, attempt) => {
       const { channel, seq, message } = post;
-      const post = postLabel({ channel, seq, sender: message.from.id });
-      say(`• ${post} of ${message.from.id}: attempt ${attempt} starts (${idText(message.id)})`);
+      const label = postLabel({ channel, seq, sender: message.from.id });
+      say(`• ${label} of ${message.from.id}: attempt ${attempt} starts (${idText(message.id)})`);
       return new CommandRun(commandSetting, post, attempt);
     },
   };

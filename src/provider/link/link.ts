@@ -11,9 +11,9 @@ import { Tally } from '../../services/tally.ts';
 import { bindLink } from './bind-link.ts';
 import { type LinkHealth, stateOf, type TimedFailure } from './health.ts';
 import type { Deliveries, Dialer, Directory, TokenSource } from './ports.ts';
-import { SurfacedMessages } from './surfaced.ts';
 import { Roster } from './roster.ts';
 import type { Session, SessionPorts } from './session.ts';
+import { SurfacedMessages } from './surfaced.ts';
 
 export interface LinkOptions {
   readonly node: SessionPorts['node'];

@@ -85,7 +85,8 @@ export function bindLease({ rows, fence, clock, numbers, proof }: LeaseServices)
     const rival = row === undefined ? { holder: UNREADABLE } : { holder: row.holder, incarnation: row.incarnation };
     const expiresInMs = Math.max(0, (bucket.maxAgeMs || numbers.leaseTtlMs) - ageMs);
     const fact = { type: 'row.held', ...rival, expiresInMs } as const;
-    if (!isStandingBy(us)) return { fact: isOverdue({ expiresInMs, revision }) ? { type: 'inquiry.unanswered' } : fact };
+    if (!isStandingBy(us))
+      return { fact: isOverdue({ expiresInMs, revision }) ? { type: 'inquiry.unanswered' } : fact };
     sighting = sighted(before, [bucket.session, revision, storedAt, row?.incarnation].join(' '), clock.now());
     return isAbandoned(sighting, clock.now(), bucket.maxAgeMs) ? { fact, abandonedAt: revision } : { fact };
   };

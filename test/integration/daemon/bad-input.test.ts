@@ -82,7 +82,11 @@ describe.concurrent('the expiry of the lease', () => {
 
   it.for([
     ['never expire', 0, 'its rows never end'],
-    ['expire too late', 3_600_000, 'its rows end after 3600 s, and a lease lives 10 s: unset COTAL_DELIVERY_LEASE_TTL_MS'],
+    [
+      'expire too late',
+      3_600_000,
+      'its rows end after 3600 s, and a lease lives 10 s: unset COTAL_DELIVERY_LEASE_TTL_MS',
+    ],
     [
       'expire while the serving daemon may still write',
       2_500,

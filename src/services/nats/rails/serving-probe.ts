@@ -56,12 +56,20 @@ export async function probeLease(asked: LeaseAsked & { whose: 'delivery' | 'mana
   const broker = new GatedBroker({ connection, inboxPrefix: inboxPrefix(publicKey), gate, timeoutMs });
   const rows = natsLeaseRows({ broker, space, whose });
   const read = await rows.read();
-  const ageOf = async ({ storedAt }: { storedAt: number }): Promise<{ ageMs: number; ttlMs?: number; isPostdated?: true }> => {
+  const ageOf = async ({
+    storedAt,
+  }: {
+    storedAt: number;
+  }): Promise<{ ageMs: number; ttlMs?: number; isPostdated?: true }> => {
     const bucket = await rows.bucket();
     // During an election, only the row is answered.
     if (bucket.kind === 'silent') return { ageMs: Math.max(0, Date.now() - storedAt) };
     const ttl = bucket.maxAgeMs > 0 && { ttlMs: bucket.maxAgeMs };
-    return { ageMs: Math.max(0, bucket.nowMs - storedAt), ...ttl, ...(storedAt > bucket.nowMs && { isPostdated: true }) };
+    return {
+      ageMs: Math.max(0, bucket.nowMs - storedAt),
+      ...ttl,
+      ...(storedAt > bucket.nowMs && { isPostdated: true }),
+    };
   };
   switch (read.kind) {
     case 'absent':
