@@ -1,7 +1,8 @@
 /**
  * The provider link against a peer that does what no server of ours would: its own rules, alone.
  */
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
+import { WebSocket } from 'ws';
 import { resolving } from '../support/resolver.ts';
 import { until } from '../support/until.ts';
 import { deliverOf, type FakePeer, obliging, openFakePeer, refusing } from './support/fake-peer.ts';
@@ -59,6 +60,28 @@ describe('the WebSocket client of cotal provider, against a fake server', () => 
     }
     expect(link.deliveries.map(({ isRepeat }) => isRepeat)).toEqual([false, false, true]);
   });
+
+  it.each([
+    ['Ready', obliging()],
+    ['BackingOff', refusing('provider_instance_conflict', { retry_after_ms: 50_000 })],
+  ])(
+    'a reply that overtakes the callback of the register’s write leads through Registering to %s',
+    async (state, answer) => {
+      const { send } = WebSocket.prototype;
+      const spy = vi.spyOn(WebSocket.prototype, 'send').mockImplementation(function (text, written) {
+        if (!text.includes('node.register')) return send.call(this, text, written);
+        this.once('message', () => setImmediate(written));
+        send.call(this, text);
+      });
+      onTestFinished(() => spy.mockRestore());
+      peer.answer = answer;
+      const link = linked();
+      await link.is(state);
+      const moves = link.told.filter(({ event }) => event === 'link.moved').map(({ facts }) => facts.to);
+      expect(moves).toEqual(['TransportConnected', 'Registering', state]);
+      expect(link.told.filter(({ event }) => event === 'link.failed')).toEqual([]);
+    },
+  );
 
   it('the provider link closes its socket when its registration is refused, and keeps none open while it waits to retry', async () => {
     // Longer than a busy machine takes to look: what is seen of the first link is its wait.

@@ -7,7 +7,7 @@
  *
  * The machine keeps these invariants, which its path tests cite by their numbers:
  *
- *   H1   connected means `Ready`: a register was accepted, with cursors, on this connection
+ *   H1   connected means `Ready`: a register was accepted in `Registering`, with cursors, on this connection
  *   H2   before `Ready` only node.register is sent
  *   H3   a deliver before `Ready` ends the attempt and is not acknowledged
  *   H4   every failure closes the socket; in `BackingOff` there is no socket and nothing is dialled
@@ -62,6 +62,8 @@ export type SocketFact =
   | { type: 'dial.unauthorized' }
   /** The node's token cannot be obtained, and a retry would not change that. */
   | ({ type: 'token.refused' } & Failure)
+  /** Precedes every reply to the register: a reply proves the write, and can overtake the write's callback. */
+  | { type: 'register.written' }
   | { type: 'register.accepted' }
   | ({ type: 'register.refused'; guidanceMs: number | null } & Failure)
   /**
@@ -263,17 +265,20 @@ export const providerLinkMachine = link.createMachine({
               invoke: effect('writeRegister'),
               on: { 'register.written': 'Registering' },
             },
-            Registering: {},
+            Registering: {
+              on: {
+                'register.accepted': { target: '#provider-link.Attempt.Ready', actions: 'tellReady' },
+                'register.refused': {
+                  target: '#provider-link.BackingOff',
+                  actions: [
+                    { type: 'keepFailure', params: fact },
+                    { type: 'tellRejected', params: fact },
+                  ],
+                },
+              },
+            },
           },
           on: {
-            'register.accepted': { target: 'Ready', actions: 'tellReady' },
-            'register.refused': {
-              target: '#provider-link.BackingOff',
-              actions: [
-                { type: 'keepFailure', params: fact },
-                { type: 'tellRejected', params: fact },
-              ],
-            },
             'deliver.uncertified': fails(({ event: { agentId, seq } }) =>
               linkFailure('early_deliver', `a deliver of ${agentId}, ${seq}, came before the register was accepted`),
             ),

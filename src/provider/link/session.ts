@@ -77,6 +77,7 @@ export class Session {
   async register(): Promise<{ type: 'register.written' } | WriteFailed> {
     const { node } = this.#setting;
     const written = await this.#request(registerRequest(node), (answer) => {
+      this.#tell({ type: 'register.written' });
       if (!answer.ok) return this.#tell({ type: 'register.refused', ...answered(answer) });
       const verdict = judgeRegisterReply(answer.data, node.provider);
       if (verdict.kind === 'accepted') return this.#tell({ type: 'register.accepted' });

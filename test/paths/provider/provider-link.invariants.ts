@@ -22,16 +22,17 @@ const writesOf = ({ effects }: LinkStep) =>
   );
 const failing = (step: LinkStep) => step.before.is('Attempt') && step.after.is('BackingOff');
 const isUnregistered = ({ before }: LinkStep) => before.is('Attempt.Unregistered');
+const isRegistering = ({ before }: LinkStep) => before.is('Attempt.Unregistered.Registering');
 const isReady = ({ before }: LinkStep) => before.is('Attempt.Ready');
 
 export const invariants: readonly Invariant<ContextFrom<typeof providerLinkMachine>>[] = [
   {
     clause: 'H1',
-    says: 'the link counts as connected only after its registration was accepted on an open socket',
+    says: 'the link counts as connected only after its registration was written and then accepted: every path to Ready leads through Registering',
     when: ({ before, after }) => after.tagged('serving') && !before.tagged('serving'),
     holds: (step) =>
       (step.received('register.accepted') &&
-        isUnregistered(step) &&
+        isRegistering(step) &&
         step.after.is('Attempt.Ready') &&
         step.after.running('holdSocket') &&
         ranAction(step, 'tellReady')) ||
@@ -40,7 +41,7 @@ export const invariants: readonly Invariant<ContextFrom<typeof providerLinkMachi
   {
     clause: 'H1',
     says: 'once the server accepts the registration, the link is ready for deliveries',
-    when: (step) => isUnregistered(step) && step.received('register.accepted'),
+    when: (step) => isRegistering(step) && step.received('register.accepted'),
     holds: ({ after }) => after.is('Attempt.Ready') || 'it is not',
   },
   {
@@ -70,7 +71,7 @@ export const invariants: readonly Invariant<ContextFrom<typeof providerLinkMachi
   {
     clause: 'H2',
     says: 'the time limit for registering also covers the wait for the reply',
-    when: (step) => step.received('register.written'),
+    when: (step) => isUnregistered(step) && step.received('register.written'),
     holds: ({ after, armed }) =>
       (after.is('Attempt.Unregistered.Registering') && !armed('registerWithin')) || 'the wait begins anew',
   },
@@ -158,7 +159,7 @@ export const invariants: readonly Invariant<ContextFrom<typeof providerLinkMachi
   {
     clause: 'H5',
     says: 'a refused registration is retried, and is logged with its code and the pause that the server asked for',
-    when: (step) => isUnregistered(step) && step.received('register.refused'),
+    when: (step) => isRegistering(step) && step.received('register.refused'),
     holds: (step) =>
       (failing(step) &&
         paramsOf(step, 'tellRejected')?.code === step.fact.code &&

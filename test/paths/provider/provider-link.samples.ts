@@ -11,6 +11,7 @@ export const samples = samplesOf(providerLinkMachine, {
     { type: 'dial.failed', code: 'ECONNREFUSED', message: 'nobody listens' },
     { type: 'dial.unauthorized' },
     { type: 'token.refused', code: 'node_id_conflict', message: 'the node belongs to another workspace' },
+    named('register.written, proved by a reply', { type: 'register.written' }),
     { type: 'register.accepted' },
     named('register.refused with guidance', { type: 'register.refused', ...refusal, guidanceMs: 9_000 }),
     named('register.refused without', { type: 'register.refused', ...refusal, guidanceMs: null }),
