@@ -39,6 +39,7 @@ export const RULES: readonly Rule[] = [
     to: ['src/domain/', 'src/services/ports.ts', WORKSPACE_FS],
   },
   { from: 'src/services/bind-effects.ts', to: ['src/domain/', 'src/services/ports.ts'] },
+  { from: 'src/services/invocable.ts', to: [] },
   // These pieces work on ports alone, and only their bindings know the machines.
   ...PIECES.flatMap((piece) => [
     { from: piece, to: ON_PORTS },

@@ -23,6 +23,7 @@
 import { type Actor, type AnyActorRef, createActor } from 'xstate';
 import { KnownServers } from './domain/daemon/known-servers.ts';
 import { plainCopy } from './domain/plain-copy.ts';
+import { bindInvokedDaemon, type DaemonLogic } from './embedding/bind-invoked-daemon.ts';
 import { daemonExhibit } from './inspector/daemon-exhibit.ts';
 import type { Exhibit } from './inspector/metrics.ts';
 import { nestedSystemMachine, systemMachine } from './machines/daemon/system.machine.ts';
@@ -50,7 +51,7 @@ import type { Tally } from './services/tally.ts';
 export { Plane3Error } from './domain/errors/catalogue.ts';
 export type { StoreIdentity } from './domain/manager/store-proof.ts';
 export { type JournalOptions, openJournal } from './services/log.ts';
-export type { Clock, Ended, Inspect, Journal, SecretStore };
+export type { Clock, DaemonLogic, Ended, Inspect, Journal, SecretStore };
 
 export interface DaemonOptions {
   readonly space: string;
@@ -81,10 +82,10 @@ export interface DaemonOptions {
   /** Receives every XState inspection event of the daemon's actors. */
   readonly inspect?: Inspect;
   /**
-   * @internal Set by `openManager`, which supplies the broker's address and runs the daemon as a child of its own
-   * actor.
+   * @internal Set by `openManager` and `bindDaemon`, which run the daemon below an actor of their own. The first also
+   * supplies the broker's address.
    */
-  readonly nesting?: Pick<StartRequest, 'broker'> & { readonly parent: AnyActorRef; onRefusal(error: unknown): void };
+  readonly nesting?: Pick<StartRequest, 'broker'> & { readonly parent: AnyActorRef; onRefusal?(error: unknown): void };
 }
 
 export interface DeliveryDaemon {
@@ -155,4 +156,21 @@ export function createDaemon(options: DaemonOptions): DeliveryDaemon {
   function stop(reason = 'stop'): void {
     if (isAlive()) actor.send({ type: 'stop.requested', signal: reason });
   }
+}
+
+export type BindDaemonOptions = Pick<
+  DaemonOptions,
+  'space' | 'root' | 'server' | 'tls' | 'store' | 'standby' | 'journal' | 'creds' | 'quota' | 'env' | 'clock'
+>;
+
+/**
+ * The daemon as logic to invoke or spawn in your own XState system. Its tags are the daemon's phase, and `serving` while it
+ * is ready. Its output is `Ended`. It stops as `bindManager` does, handles no signal, and does not restart.
+ * @throws Plane3Error if the space or a setting in the environment is invalid.
+ */
+export function bindDaemon(options: BindDaemonOptions): DaemonLogic {
+  readSetting(options);
+  // Two actors with one incarnation would each take the other's lease for their own.
+  const { incarnation: _, ...shared }: DaemonOptions = plainCopy(options);
+  return bindInvokedDaemon((parent) => createDaemon({ ...shared, signals: false, nesting: { parent } }));
 }

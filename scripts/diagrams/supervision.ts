@@ -163,6 +163,17 @@ export const supervision: readonly Program[] = [
       each('rail-wait', 'grant', 'tells the daemon of a changed grant'),
     ],
   },
+  {
+    name: 'bindDaemon',
+    roots: [
+      {
+        name: 'invoked-daemon',
+        restart: 'never',
+        about: 'runs the daemon in a program’s actor system',
+        children: [{ name: 'system', restart: 'never', about: 'starts and ends the daemon' }],
+      },
+    ],
+  },
   { name: 'a command, while no manager answers', roots: [retirement, gateRepair, railWait].map(alone) },
   {
     name: 'cotal up',

@@ -5,7 +5,8 @@ import { keepCredentials } from '../launcher/credentials.ts';
 import { invokerOf } from '../machines/effects.ts';
 import { type HostInput, hostMachine } from '../machines/embedding/host.machine.ts';
 import { type PartName, partMachine, type StopRequested } from '../machines/embedding/part.machine.ts';
-import { ask, type Invocable, withInput } from '../services/bind-effects.ts';
+import { ask } from '../services/bind-effects.ts';
+import { type Invocable, invocable } from '../services/invocable.ts';
 import { meshKeys } from '../services/local/auth-store.ts';
 import { processRecord } from '../services/local/process-record.ts';
 import { type HostOptions, type ResolvedHostOptions, readHostSetting } from './options.ts';
@@ -103,5 +104,9 @@ export const hostInput = ({ daemon, restarts = true }: ResolvedHostOptions): Hos
  */
 export function bindManager(options: HostOptions = {}): Invocable<typeof hostMachine, undefined> {
   const setting = readHostSetting(options);
-  return withInput(bindHost(setting), () => hostInput(setting));
+  return invocable(bindHost(setting), {
+    input: () => hostInput(setting),
+    askedIn: () => undefined,
+    stop: { during: 'Hosting.Stopping', leadsTo: 'Ended' },
+  });
 }

@@ -57,7 +57,8 @@ export interface ResolvedHostOptions extends HostOptions {
 export function readHostSetting(options: HostOptions): ResolvedHostOptions {
   const { standby = true, env = process.env } = options;
   if (options.daemon && options.store) {
-    const reason = 'a daemon in the same process reads the workspace, so it does not go with "daemon"';
+    const reason =
+      'a daemon in the same process reads the workspace, so it does not go with "daemon"; for a daemon with your store, use bindDaemon or createDaemon of "plane3"';
     throw new Plane3Error('manager.option', { option: 'store', reason });
   }
   if (options.url !== undefined) parseServers(options.url);

@@ -16,6 +16,7 @@ import { nameWaitMachine } from './daemon/name-wait.machine.ts';
 import { railsMachine } from './daemon/rails.machine.ts';
 import { systemMachine } from './daemon/system.machine.ts';
 import { hostMachine } from './embedding/host.machine.ts';
+import { invokedDaemonMachine } from './embedding/invoked-daemon.machine.ts';
 import { partMachine } from './embedding/part.machine.ts';
 import { historyFollowMachine } from './history/history-follow.machine.ts';
 import { doorMachine } from './inspector/door.machine.ts';
@@ -106,7 +107,7 @@ const parts: Readonly<Record<string, readonly AnyStateMachine[]>> = {
     storeLimitMachine,
     storeProofMachine,
   ],
-  embedding: [hostMachine, partMachine],
+  embedding: [hostMachine, partMachine, invokedDaemonMachine],
   launcher: [
     launcherMachine,
     childMachine,

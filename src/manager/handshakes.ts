@@ -1,6 +1,6 @@
 /** The manager's handshakes with their effects bound. Each takes what its caller knows; the ports supply the rest. */
 import { randomBytes } from 'node:crypto';
-import { railWaitBounds } from '../domain/manager/manager-numbers.ts';
+import { type RailWaitBounds, railWaitBounds } from '../domain/manager/manager-numbers.ts';
 import { plainCopy } from '../domain/plain-copy.ts';
 import type { EvictionInput, evictionMachine, Freeze } from '../machines/manager/eviction.machine.ts';
 import type { FamilyInput, familyMachine } from '../machines/manager/family.machine.ts';
@@ -8,7 +8,7 @@ import type { gateRepairMachine } from '../machines/manager/gate-repair.machine.
 import type { RailWaitInput, railWaitMachine } from '../machines/manager/rail-wait.machine.ts';
 import type { RegistrationInput, registrationMachine } from '../machines/manager/registration.machine.ts';
 import type { StoreProofInput, storeProofMachine } from '../machines/manager/store-proof.machine.ts';
-import { type Invocable, withInput } from '../services/bind-effects.ts';
+import { type Invocable, invocable } from '../services/invocable.ts';
 import type { SecretStore } from '../services/ports.ts';
 import { bindEviction, bindFamily, type Family } from './bind-family.ts';
 import { bindGateRepair, bindRegistration } from './bind-gate.ts';
@@ -36,14 +36,26 @@ export interface Handshakes {
 /** Takes a workstation, or ports and a store of your own. A machine sends nothing more once its `invoke` is left. */
 export function bindHandshakes({ ports, store }: { ports: EmbeddedPorts; store: SecretStore }): Handshakes {
   return {
-    waitForRail: withInput(bindRailWait(ports), (asked) => railWaitInput(ports, asked)),
-    proveStore: withInput(bindStoreProof({ ...plainCopy(ports), store }), (asked) => proofInput(ports, asked?.waitMs)),
-    repairGate: withInput(bindGateRepair(ports), (asked) => repairInput(ports, asked)),
-    register: withInput(bindRegistration(ports), (asked) => registrationInput(ports, asked)),
-    evictFamily: withInput(bindFamily(ports), (asked) => familyInput(ports, asked)),
-    evictHolders: withInput(bindEviction(ports), (asked) => evictionInput(ports, asked)),
+    waitForRail: invocable(bindRailWait(ports), {
+      input: (asked) => railWaitInput(ports, asked),
+      askedIn: (context) => context,
+    }),
+    proveStore: invocable(bindStoreProof({ ...plainCopy(ports), store }), {
+      input: (asked) => proofInput(ports, asked?.waitMs),
+      askedIn,
+    }),
+    repairGate: invocable(bindGateRepair(ports), { input: (asked) => repairInput(ports, asked), askedIn }),
+    register: invocable(bindRegistration(ports), { input: (asked) => registrationInput(ports, asked), askedIn }),
+    evictFamily: invocable(bindFamily(ports), { input: (asked) => familyInput(ports, asked), askedIn }),
+    evictHolders: invocable(bindEviction(ports), { input: (asked) => evictionInput(ports, asked), askedIn }),
   };
 }
+
+/** A handshake's context keeps what was asked for. The principal and a proof's challenge are those of the new actor. */
+const askedIn = <Context extends { wait: RailWaitBounds }>(context: Context): Context & Patience => ({
+  ...context,
+  waitMs: context.wait.waitMs,
+});
 
 const newChallenge = (): string => randomBytes(24).toString('hex');
 

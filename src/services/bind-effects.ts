@@ -2,19 +2,7 @@
  * Turns promises and listeners of the ports into effects of machines. Inside `machine.provide`, input and facts have the
  * types that the machine declares.
  */
-import {
-  type ActorLogic,
-  type AnyStateMachine,
-  createMachine,
-  type EventFromLogic,
-  type EventObject,
-  fromCallback,
-  fromPromise,
-  type InputFrom,
-  type InspectionEvent,
-  type Observer,
-  type SnapshotFrom,
-} from 'xstate';
+import { type EventObject, fromCallback, fromPromise, type InspectionEvent, type Observer } from 'xstate';
 import { messageOf } from '../domain/errors/catalogue.ts';
 import type { Journal, Stoppable } from './ports.ts';
 
@@ -51,20 +39,3 @@ export const listen = <Fact extends EventObject, Input>(
 
 /** Receives XState's inspection events: a function, or an observer such as the `inspect` of Stately's inspector. */
 export type Inspect = Observer<InspectionEvent> | ((event: InspectionEvent) => void);
-
-/** A machine whose effects are bound, and which takes `Asked` as its input. */
-export type Invocable<Machine extends AnyStateMachine, Asked> = ActorLogic<
-  SnapshotFrom<Machine>,
-  EventFromLogic<Machine>,
-  Asked
->;
-
-/** The same chart with the same effects, whose input is completed for each of its actors. */
-export function withInput<Machine extends AnyStateMachine, Asked>(
-  { config, implementations }: Machine,
-  complete: (asked: Asked) => InputFrom<Machine>,
-): Invocable<Machine, Asked> {
-  const context = ({ input }: { input: Asked }) => config.context({ input: complete(input) });
-  const machine: AnyStateMachine = createMachine({ ...config, context } as never);
-  return machine.provide(implementations) as never;
-}

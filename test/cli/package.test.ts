@@ -223,10 +223,14 @@ const manualExample = (word: string): string =>
 it('a project with a newer XState of its own strictly compiles and runs the example manager and the manual’s machine', async () => {
   expect(existsSync(join(installed, 'node_modules', 'xstate'))).toBe(false);
   cpSync(join(installed, 'examples', 'manager.ts'), join(folder, 'manager.mts'));
+  cpSync(join(installed, 'examples', 'two-spaces.ts'), join(folder, 'two-spaces.mts'));
   writeFileSync(join(folder, 'machine.mts'), manualExample('bindManager'));
   const options = ['--strict', '--exactOptionalPropertyTypes', '--skipLibCheck', '--module', 'nodenext'];
   const types = ['--types', 'node', '--typeRoots', join(home, 'node_modules', '@types')];
-  const tsc = spawnSync('tsc', [...options, ...types, 'manager.mts', 'machine.mts'], { cwd: folder, encoding: 'utf8' });
+  const tsc = spawnSync('tsc', [...options, ...types, 'manager.mts', 'two-spaces.mts', 'machine.mts'], {
+    cwd: folder,
+    encoding: 'utf8',
+  });
   expect([tsc.status, tsc.stdout]).toEqual([0, '']);
 
   const up = await ws.run(['up', '--port', 0, '--detach', '--no-delivery', '--no-manager', '--json']);

@@ -25,6 +25,7 @@ it('the diagram of the actor tree shows every machine that runs, with the child 
   const builtByEffect = [
     'part → manager',
     'part → system',
+    'invoked-daemon → system',
     'client → question',
     'client → work-pool',
     'provider-link → bridge-rounds',
@@ -35,10 +36,10 @@ it('the diagram of the actor tree shows every machine that runs, with the child 
   ).toEqual(['member']);
 });
 
-it('no source file starts an actor from a stored snapshot, which would lose its timers', () => {
+it('only the rule for invoked machines handles a stored snapshot, from which an actor would start without its timers', () => {
   const restoring = filesWith(
     /\b(restoreSnapshot|getPersistedSnapshot)\b|createActor\([^;]*\bsnapshot:/,
     'src/**/*.ts',
   );
-  expect(restoring).toEqual([]);
+  expect(restoring).toEqual(['src/services/invocable.ts']);
 });

@@ -3,6 +3,7 @@
 import { join } from 'node:path';
 import { jetstreamManager } from '@nats-io/jetstream';
 import { expect, it, onTestFinished, vi } from 'vitest';
+import { createActor, toPromise } from 'xstate';
 import { stopsOf } from '../../../src/cli/posts/work-stops.ts';
 import { connectAgent } from '../../../src/client/client.ts';
 import { Listener } from '../../../src/connectors/listen/listener.ts';
@@ -14,6 +15,7 @@ import { endpointGateKey } from '../../../src/domain/manager/auth-rows.ts';
 import { streams } from '../../../src/domain/wire/subjects.ts';
 import { watchProcess } from '../../../src/inspector/watch.ts';
 import { createUp, type UpOptions } from '../../../src/launcher/up.ts';
+import { bindDaemon } from '../../../src/main.ts';
 import { addHostedWorkspace, serveHosted } from '../../../src/provider/server/serve.ts';
 import { credsText } from '../../../src/services/credential.ts';
 import { spaceKeys } from '../../../src/services/local/auth-store.ts';
@@ -227,6 +229,8 @@ it('the state machines that each program starts at run time match those drawn in
   registerMesh(mesh, join(root, 'home'));
 
   const daemon = await tree.during('cotal deliver, createDaemon', () => startInProcess(mesh));
+  // The lease is held, so this one ends by itself.
+  await tree.during('bindDaemon', () => toPromise(createActor(bindDaemon({ root, space, journal })).start()));
   await tree.during('cotal manager, openManager', () => runManager(mesh));
   await tree.during('a command, while no manager answers', async () => {
     for (const words of ['agent grant bob --read >', 'agent retire joe', 'reconcile-gate']) await cotal(root, words);

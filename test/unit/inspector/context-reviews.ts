@@ -40,6 +40,7 @@ export const contextReviews: Readonly<Record<string, ContextReview>> = {
   host: {
     shown: ['running', 'restarts', 'serving', 'standsBy', 'calls', 'failed', 'signal', 'end', 'message', 'help'],
   },
+  'invoked-daemon': { shown: ['end', 'message'] },
   part: { shown: ['name', 'restarts', 'failures', 'unclear', 'end', 'message', 'help'] },
 
   // Launcher and stop.
