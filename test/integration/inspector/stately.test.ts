@@ -48,7 +48,7 @@ it('Stately’s inspector sees the handshakes and a question, but no post’s te
   expect(sent.filter((message) => SECRET.test(message))).toEqual([]);
 });
 
-it('examples/stately.ts sends the handshakes of its manager, with whole definitions, and ends on SIGTERM', async () => {
+it('examples/stately.ts sends the handshakes of its manager, with whole definitions, dials again after a drop, and ends on SIGTERM', async () => {
   await using mesh = await startMesh();
   await mesh.manager.stop();
   const received = [];
@@ -66,6 +66,9 @@ it('examples/stately.ts sends the handshakes of its manager, with whole definiti
   onTestFinished(() => void example.kill('SIGKILL'));
 
   await untilEnded(received, HANDSHAKES);
+  for (const socket of server.clients) socket.terminate();
+  const definitions = () => received.filter((message) => JSON.parse(message).definition?.includes('"id":"host"'));
+  await until(() => definitions().length === 2, 'the next socket gets the running machines', 60_000);
   example.kill('SIGTERM');
   expect(await once(example, 'exit')).toEqual([0, null]);
   expect(received.map((message) => JSON.parse(message).definition).join()).not.toMatch(/\[(Object|Array)\]/);
