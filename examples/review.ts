@@ -38,7 +38,8 @@ await using mesh = await startMesh();
 await mesh.manager.stop();
 process.env.COTAL_HOME = mesh.home;
 const { root, space, url } = mesh;
-const watch = watchProcess({ root, space, what: 'manager', journal, inspect: 0 });
+const scenes = ['daemon', 'rail-wait', 'eviction', 'provider-link@Ready'];
+const watch = watchProcess({ root, space, what: 'manager', journal, inspect: 0, scenes });
 const page = urlOf(await until('the inspector', () => readAddress({ root, space, what: 'manager' })));
 /** The latest snapshot of each actor of a machine, by its session. */
 const snapshots = new Map<string, AnyMachineSnapshot>();

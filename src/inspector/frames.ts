@@ -17,6 +17,7 @@ export interface Hello {
   readonly process: string;
   readonly space: string;
   readonly pid: number;
+  readonly scenes?: readonly string[] | undefined;
   /** Number of the newest record, and how many older ones are no longer kept. */
   readonly last: number;
   readonly dropped: number;

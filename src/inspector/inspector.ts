@@ -31,6 +31,7 @@ export interface InspectorOptions {
   /** Such as delivery, up or manager. */
   readonly process: string;
   readonly space: string;
+  readonly scenes?: readonly string[] | undefined;
   readonly tap: Tap;
   readonly exhibit: () => Exhibit | undefined;
 }
@@ -75,7 +76,7 @@ export class Inspector implements Site {
   });
 
   constructor(options: InspectorOptions) {
-    const { process: name, space, tap } = options;
+    const { process: name, space, scenes, tap } = options;
     const ring = new Ring(tap);
     this.#options = options;
     this.viewers = new Viewers({
@@ -85,6 +86,7 @@ export class Inspector implements Site {
         process: name,
         space,
         pid: process.pid,
+        scenes,
         last: ring.last,
         dropped: ring.dropped,
       }),

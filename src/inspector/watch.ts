@@ -19,6 +19,8 @@ export interface WatchOptions extends AddressName {
   readonly journal: Journal;
   /** The inspector's port: 0 for any free one, undefined for no inspector. */
   readonly inspect: number | undefined;
+  /** The machines that the inspector's page links to, as `<machine>[@<state>]`. It opens on the first. */
+  readonly scenes?: readonly string[];
   /** The port of metrics and health: 0 for any free one, undefined for none. */
   readonly http?: number | undefined;
   /** The address of that port. Default: 127.0.0.1. */
@@ -59,7 +61,8 @@ export function watchProcess(options: WatchOptions): Watch | undefined {
   }
   if (steps) logSteps(tap, journal);
   if (inspect !== undefined) {
-    const inspector = new Inspector({ process: what, space: options.space, tap, exhibit: () => shown });
+    const { space, scenes } = options;
+    const inspector = new Inspector({ process: what, space, scenes, tap, exhibit: () => shown });
     const door = openDoor({
       process: what,
       journal,

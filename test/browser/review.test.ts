@@ -118,17 +118,67 @@ it.each([
   ['eviction', 'Verified'],
   ['provider-link', 'Attempt.Ready'],
   ['daemon', 'BrokerGone'],
-])('the scene %s opens on %s, with its whole chart in view', async (machine, state) => {
+])('the scene %s opens legibly on %s, and its whole chart can be seen', async (machine, state) => {
   await openScene(machine);
   await page.locator('#chart .lit > title', { hasText: state }).first().waitFor({ state: 'attached' });
-  if (machine === 'daemon') await until(() => page.evaluate(isLegible), `${state} cannot be read beside the map`);
+  await until(() => page.evaluate(isLegible), `${state} cannot be read`);
   await page.screenshot({ path: `test-artifacts/review-${machine}.png` });
   expect(await page.textContent('#standing')).toContain(state);
-  expect(await page.isVisible('#phases')).toBe(machine === 'daemon');
+  const phases = { daemon: ['BrokerGone'], 'provider-link': ['Ready'] }[machine] ?? [];
+  expect(await page.locator('#phases [aria-current=true]').allTextContents()).toEqual(phases);
+  if (machine === 'provider-link') await page.click('#zoom-fit');
   await until(
     async () => (await page.evaluate(croppedParts)).length === 0,
     () => page.evaluate(croppedParts),
   );
+});
+
+it('the first address opens the daemon, and the page leads to the scenes that the story has printed', async () => {
+  await page.goto(addressOf('http'));
+  await page.locator('#standing', { hasText: 'BrokerGone' }).waitFor();
+  for (const machine of ['rail-wait', 'eviction', 'provider-link', 'daemon']) {
+    await page.locator('#scenes a', { hasText: machine }).click();
+    await page.locator('#chart svg > title', { hasText: machine }).waitFor({ state: 'attached' });
+    expect(page.url()).toBe(addressOf(`#${machine}/`));
+  }
+});
+
+it('the tree groups the actors by what runs them, and says from when on one has stopped', async () => {
+  await openAtEnd('daemon');
+  expect(await page.locator('#tree > .runner, #tree > li > button .id').allTextContents()).toEqual([
+    ...['Daemon', 'system'],
+    ...['Manager', 'rail-wait', 'name-wait', 'host'],
+    ...['Provider', 'provider-link'],
+    ...['Ports of inspector and metrics', 'door'],
+  ]);
+  const stateOf = (actor) => page.locator(`#tree [data-actor="${actor}"] .state`).first().textContent();
+  expect([await stateOf('daemon'), await stateOf('rails')]).toEqual(['BrokerGone', 'stopped']);
+  await page.locator('#steps tr', { hasText: 'lease.watched' }).last().click();
+  expect(await stateOf('rails')).toBe('Serving.Bound');
+});
+
+it('the panels give way to a large chart, unless the user has asked for them', async () => {
+  const room = () => page.locator('#drawings').boundingBox();
+  await openScene('rail-wait');
+  const small = await room();
+  await openScene('provider-link');
+  const large = await room();
+  expect([large.width > small.width, large.height > small.height]).toEqual([true, true]);
+  await page.uncheck('#show-actors');
+  expect((await room()).width).toBe(1440);
+  await page.check('#show-actors');
+  await page.check('#show-context');
+  await openScene('daemon');
+  expect(await page.isVisible('#context')).toBe(true);
+});
+
+it('without stately.ai, its page says so and leads to ours', async () => {
+  const page = await browser.newPage();
+  await page.route(`${STATELY}/**`, (route) => route.abort());
+  await page.goto(addressOf('/stately'));
+  await page.locator('[role=alert]', { hasText: 'stately.ai has not answered' }).locator('a').click();
+  await page.locator('#standing', { hasText: 'BrokerGone' }).waitFor();
+  await page.close();
 });
 
 it('the eviction shows the size of each batch without scrolling', async () => {
@@ -189,6 +239,7 @@ it('Stately’s receiver finds every state and event in the definition that it g
     await until(async () => (await findings())?.steps.some((step) => /^daemon: .*"BrokerGone"$/.test(step)), findings);
     const { faults, steps } = await findings();
     expect(faults).toEqual([]);
+    expect(await page.isVisible('#unreached')).toBe(false);
     expect(steps).toContain('rail-wait: rail.silent → {"Waiting":"Resting"}');
     expect(steps).toContain('eviction: cursor.recorded → "Verified"');
     expect(steps).toContain('provider-link: register.refused → {"BackingOff":"Planning"}');

@@ -1,6 +1,7 @@
 // @ts-check
 /** Shows the diagram of a machine, as drawn by `npm run generate`, and highlights the current states and the arrows that led there. */
 import { the } from './element.js';
+import { makeRoom } from './panels.js';
 import Panzoom from './panzoom.js';
 
 const viewport = the('viewport', HTMLElement);
@@ -13,11 +14,8 @@ const view = Panzoom(container, { canvas: true, minScale: 1, maxScale: 16, step:
 const charts = new Map();
 /** The machine that was asked for last. @type {string | undefined} */
 let wanted;
-/**
- * The view follows the current state from the user's first step, until the user zooms or pans.
- * @type {'whole' | 'following' | 'manual'}
- */
-let framing = 'whole';
+/** The view follows the current state, until the user zooms or pans. @type {'following' | 'manual'} */
+let framing = 'following';
 
 /** The smallest share of its drawn size at which a chart can be read. */
 const READABLE = 0.75;
@@ -37,7 +35,8 @@ export async function drawChart({ machine, states, taken }) {
   if (machine !== undefined && !charts.has(machine)) charts.set(machine, load(machine));
   const chart = await charts.get(machine);
   if (wanted !== machine) return;
-  if (container.firstChild !== chart) open(chart);
+  const isNew = container.firstChild !== chart;
+  if (isNew) open(chart);
   const lit = states.flatMap(upward);
   for (const group of document.querySelectorAll('#drawings g')) {
     const title = group.querySelector('title')?.textContent ?? '';
@@ -46,12 +45,11 @@ export async function drawChart({ machine, states, taken }) {
   }
   const lines = container.querySelectorAll('.node.lit [font-style="italic"]');
   the('description', HTMLElement).textContent = [...lines].map(({ textContent }) => textContent).join(' ');
-  if (framing === 'following' && !isStateReadable()) showState(READABLE);
+  if (isNew || (framing === 'following' && !isStateReadable())) showState(READABLE);
 }
 
 /**
- * Opens a chart whole. One that is twice as high as wide would be a thin strip that nobody can read, so that strip
- * becomes a map, and the view beside it follows the current state.
+ * Opens a chart with as much room as it needs to be read. One that is twice as high as wide also gets a map beside it.
  * @param {Element | undefined} chart
  */
 function open(chart) {
@@ -59,13 +57,11 @@ function open(chart) {
   container.replaceChildren(chart ?? '');
   map.replaceChildren(isTall ? chart.cloneNode(true) : '');
   map.hidden = !isTall;
-  framing = isTall ? 'following' : 'whole';
-  view.reset({ animate: false });
-}
-
-/** From the next drawing on, the view stays close to the current state, unless the user has zoomed or panned. */
-export function followState() {
-  if (framing === 'whole') framing = 'following';
+  if (chart instanceof SVGSVGElement) {
+    const { width, height } = chart.viewBox.baseVal;
+    makeRoom(viewport, { width: READABLE * width, height: READABLE * height });
+  }
+  framing = 'following';
 }
 
 function isStateReadable() {
@@ -80,17 +76,29 @@ function isStateReadable() {
 /** Goes to the current state, or else to the first one. @param {number} share the least share of the drawn size */
 function showState(share) {
   const chart = container.querySelector('svg');
-  const state = container.querySelector('.node.lit') ?? container.querySelector('.node');
+  const lit = [...container.querySelectorAll('.node.lit')].filter((each) => each instanceof SVGGElement);
+  const state = lit[0] ?? container.querySelector('.node');
   if (chart === null || !(state instanceof SVGGElement) || !viewport.checkVisibility()) return;
   const { width, height } = chart.viewBox.baseVal;
   const { offsetWidth, offsetHeight } = container;
   const fitted = Math.min(1, offsetWidth / width, offsetHeight / height);
   const size = Math.max(fitted, share);
-  const box = state.getBBox();
+  // Parallel states are shown together if they fit.
+  const all = boxAround([state, ...lit]);
+  const box = all.width * size <= offsetWidth && all.height * size <= offsetHeight ? all : state.getBBox();
   const x = shiftTo(box.x + box.width / 2, width, offsetWidth / size);
   const y = shiftTo(box.y + box.height / 2, height, offsetHeight / size);
   view.zoom(size / fitted);
   view.pan(x * fitted, y * fitted);
+}
+
+/** @param {SVGGElement[]} states */
+function boxAround(states) {
+  const boxes = states.map((state) => DOMRect.fromRect(state.getBBox()));
+  const [x, y] = [Math.min(...boxes.map(({ left }) => left)), Math.min(...boxes.map(({ top }) => top))];
+  const width = Math.max(...boxes.map(({ right }) => right)) - x;
+  const height = Math.max(...boxes.map(({ bottom }) => bottom)) - y;
+  return { x, y, width, height };
 }
 
 /**
@@ -102,6 +110,7 @@ function shiftTo(point, length, visible) {
   return Math.max(-most, Math.min(most, length / 2 - point));
 }
 
+new ResizeObserver(() => framing === 'following' && showState(READABLE)).observe(viewport);
 viewport.addEventListener('wheel', (event) => {
   framing = 'manual';
   view.zoomWithWheel(event);

@@ -11,7 +11,8 @@ const KEPT_STEPS = 100;
 /**
  * @typedef {{ states: string[], value?: unknown, context?: unknown, tags?: string[] }} Standing
  * @typedef {{ session: string, id: string, parent: string | undefined, machine: string | undefined, effect: string,
- *   began: number, ended: number, now: Standing | undefined }} Actor `began` and `ended` are moments; Infinity while it lives
+ *   began: number, ended: number, status?: string | undefined, now: Standing | undefined }} Actor `began` and `ended` are
+ *   moments; Infinity while it lives. `status` is XState's word for its end, if the page has seen that
  * @typedef {{ seq: number, at: number, session: string, event: { type: string }, source?: string, facts: { type: string }[],
  *   from: string[], taken?: string[], now: Standing, asked: string[], said: { to: string, event: { type: string } }[], ignored: boolean }} Step
  */
@@ -25,7 +26,7 @@ export class History {
   last = 0;
   /** Records that this page missed, because it was too slow or they were no longer kept. */
   dropped = 0;
-  /** @type {{ process: string, space: string, pid: number } | undefined} */
+  /** @type {{ process: string, space: string, pid: number, scenes?: string[] } | undefined} */
   hello = undefined;
   /** Sessions of actors that may have ended while this page missed records. @type {Set<string>} */
   #doubted = new Set();
@@ -59,7 +60,7 @@ export class History {
         return;
       case '@xstate.snapshot':
         this.last = Math.max(this.last, frame.plane3.seq);
-        if (frame.plane3.kind === 'ended') this.#ended(frame.sessionId, frame.plane3.seq);
+        if (frame.plane3.kind === 'ended') this.#ended(frame.sessionId, frame.plane3.seq, frame.snapshot.status);
         else this.#stepped(frame);
         return;
     }
@@ -93,6 +94,16 @@ export class History {
     return actor.began <= moment && actor.ended > moment;
   }
 
+  /**
+   * A word for an actor that no longer runs although its last state may say otherwise; undefined for any other.
+   * @param {Actor} actor
+   * @param {number} moment
+   */
+  haltOf({ ended, status = 'ended' }, moment) {
+    if (ended > moment || status === 'done') return undefined;
+    return status === 'error' ? 'failed' : status;
+  }
+
   /** @param {any} frame */
   #began({ plane3, snapshot }) {
     const { kind, seq, session, id, parent, machine, effect, states, tags } = plane3;
@@ -123,10 +134,11 @@ export class History {
   /**
    * @param {string} session
    * @param {number} seq
+   * @param {string} [status]
    */
-  #ended(session, seq) {
+  #ended(session, seq, status) {
     const actor = this.actors.get(session);
-    if (actor !== undefined) actor.ended = seq;
+    if (actor !== undefined) Object.assign(actor, { ended: seq, status });
   }
 
   /** @param {number} seq */

@@ -30,7 +30,7 @@ let room;
 let isClosed = false;
 let isDue = false;
 
-const view = () => location.hash.slice(1) || MAIN[history.hello?.process ?? ''] || '';
+const view = () => location.hash.slice(1) || history.hello?.scenes?.[0] || MAIN[history.hello?.process ?? ''] || '';
 
 function listen() {
   const socket = new WebSocket(new URL('socket?batched', location.href.replace(/^http/, 'ws')));

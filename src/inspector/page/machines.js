@@ -1,8 +1,10 @@
 // @ts-check
 /** The view of the machines: their tree, one chart, and the steps, at the selected moment. */
-import { drawChart, followState } from './chart.js';
+import { drawChart } from './chart.js';
 import { make, the, update } from './element.js';
 import { History } from './history.js';
+import { drawPhases } from './phases.js';
+import { drawScenes } from './scenes.js';
 import { drawTimeline } from './timeline.js';
 import { drawTree, staysListed } from './tree.js';
 import { seconds, withoutUids } from './words.js';
@@ -32,14 +34,11 @@ const element = {
   tree: the('tree', HTMLElement),
   title: the('title', HTMLElement),
   standing: the('standing', HTMLElement),
-  phases: the('phases', HTMLElement),
   tags: the('tags', HTMLElement),
   context: the('context', HTMLElement),
   step: the('step', HTMLElement),
   steps: the('steps', HTMLElement),
 };
-
-element.phases.append(...the('life', HTMLElement).cloneNode(true).childNodes);
 
 const moment = () => Math.max(history.oldest, Math.min(shown.moment ?? history.last, history.last));
 
@@ -93,11 +92,14 @@ function draw() {
     : 'Not running.';
   element.title.textContent = withoutUids(actor?.id ?? shown.named);
   element.standing.textContent = actor === undefined ? absent : (standing?.states ?? []).join(' ∥ ');
+  const halt = actor && history.haltOf(actor, now);
   const badges = (standing?.tags ?? []).map((tag) => make('span', 'badge', tag));
-  update(element.tags, badges);
+  update(element.tags, halt ? [make('span', 'badge warn', halt)] : badges);
   element.context.textContent = pretty(standing?.context);
   element.step.textContent = step === undefined ? '' : pretty(wordsOf(step));
-  drawPhases(actor?.machine === 'daemon' ? (standing?.tags ?? []) : undefined);
+  const machine = actor === undefined ? shown.named.split(/[./]/)[0] : actor.machine;
+  drawPhases(machine, halt ? undefined : standing);
+  drawScenes(history, machine);
   drawTimeline(
     history.steps.filter(({ session, ignored }) => session === actor?.session && !ignored),
     now,
@@ -105,16 +107,10 @@ function draw() {
   // If later steps were dropped, the last one that is known did not lead to the present state.
   const isLatest = step?.now.states.join() === standing?.states.join();
   void drawChart({
-    machine: actor === undefined ? shown.named.split(/[./]/)[0] : actor.machine,
+    machine,
     states: standing?.states ?? [],
     taken: isLatest ? (step?.taken ?? []) : [],
   });
-}
-
-/** @param {string[] | undefined} tags of the daemon's state; undefined for another machine */
-function drawPhases(tags) {
-  element.phases.hidden = tags === undefined;
-  for (const phase of element.phases.children) phase.ariaCurrent = String(tags?.includes(phase.textContent) ?? false);
 }
 
 /** @param {number} now @returns {Actor | undefined} */
@@ -234,8 +230,7 @@ function choose({ target }) {
   if (!(item instanceof HTMLElement)) return;
   const { session, seq } = item.dataset;
   shown.chosen = session;
-  if (seq === undefined) goTo(shown.moment);
-  else stepTo(Number(seq));
+  goTo(seq === undefined ? shown.moment : Number(seq));
 }
 
 /** @param {number | undefined} seq undefined to follow the newest record */
@@ -245,12 +240,6 @@ function goTo(seq) {
   draw();
 }
 
-/** @param {number} seq */
-function stepTo(seq) {
-  followState();
-  goTo(seq);
-}
-
 /** Goes to the previous or next step that matches the filter. @param {-1 | 1} way */
 function walk(way) {
   const now = moment();
@@ -258,7 +247,7 @@ function walk(way) {
     way === -1
       ? history.steps.findLast((step) => step.seq < now && wantedStep(step))
       : history.steps.find((step) => step.seq > now && wantedStep(step));
-  if (next !== undefined) stepTo(next.seq);
+  if (next !== undefined) goTo(next.seq);
 }
 
 const togglePause = () => goTo(shown.moment === undefined ? history.last : undefined);
@@ -271,7 +260,7 @@ element.steps.addEventListener('click', choose);
 element.filter.addEventListener('input', draw);
 element.ignored.addEventListener('input', draw);
 element.all.addEventListener('input', draw);
-element.slider.addEventListener('input', () => stepTo(Number(element.slider.value)));
+element.slider.addEventListener('input', () => goTo(Number(element.slider.value)));
 element.pause.addEventListener('click', togglePause);
 the('back', HTMLButtonElement).addEventListener('click', () => walk(-1));
 the('forward', HTMLButtonElement).addEventListener('click', () => walk(1));

@@ -6,15 +6,22 @@
 import { the } from './element.js';
 
 const STATELY = 'https://stately.ai';
+const PATIENCE_MS = 5_000;
 
 const frame = the('inspector', HTMLIFrameElement);
 const link = the('link', HTMLElement);
 link.textContent = 'waiting for stately.ai';
 /** @type {WebSocket | undefined} */
 let socket;
+// A frame of another site reports no failure to load.
+const unreached = the('unreached', HTMLElement);
+setTimeout(() => {
+  unreached.hidden = socket !== undefined;
+}, PATIENCE_MS);
 
 window.addEventListener('message', ({ origin, source, data }) => {
   if (origin !== STATELY || source !== frame.contentWindow || data?.type !== '@statelyai.connected') return;
+  unreached.hidden = true;
   socket?.close();
   socket = new WebSocket(new URL('socket?whole', location.href.replace(/^http/, 'ws')));
   socket.addEventListener('message', (message) => {

@@ -16,6 +16,28 @@ const MOST_ENDED = 10;
 /** Machines that come and go with the traffic. Their ended actors would keep the tree moving. */
 const FLEETING = ['lane', 'membership', 'provider-agent'];
 
+const OWN = 'Ports of inspector and metrics';
+/** What runs a root actor, by its machine. @type {Record<string, string>} */
+const RUNNERS = { system: 'Daemon', 'provider-link': 'Provider', client: 'Agents', door: OWN };
+/** What runs any other, by the process. A daemon's process has such roots only beside a manager. @type {Record<string, string>} */
+const PROCESSES = {
+  delivery: 'Manager and daemon',
+  manager: 'Manager',
+  up: 'Launcher',
+  provider: 'Provider',
+  hosted: 'Hosted server',
+};
+
+/** The roots by what runs them, with the inspector's own last. @param {History} history @param {Actor[]} roots */
+function byRunner(history, roots) {
+  const process = history.hello?.process ?? '';
+  const groups = Map.groupBy(roots, ({ session }) => {
+    const root = history.actors.get(history.ancestry(session).at(-1) ?? session);
+    return RUNNERS[root?.machine ?? ''] ?? PROCESSES[process] ?? process;
+  });
+  return [...groups].sort(([a], [b]) => Number(a === OWN) - Number(b === OWN) || a.localeCompare(b));
+}
+
 /** Whether an actor stays listed after its end: a handshake is over before the page has drawn it. @param {Actor} actor */
 export const staysListed = ({ machine }) => machine !== undefined && !FLEETING.includes(machine);
 
@@ -52,13 +74,14 @@ export function drawTree(list, { history, moment, chosen, wanted }) {
   const children = Map.groupBy(listed, ({ parent = '' }) => (known.has(parent) ? parent : ''));
   /** @param {Actor} actor @returns {boolean} */
   const isWanted = (actor) => wanted(actor) || (children.get(actor.session) ?? []).some(isWanted);
-  /** @param {string} parent @returns {Element[]} */
-  const below = (parent) => {
-    const all = (children.get(parent) ?? []).filter(isWanted);
+  /** @param {string} parent */
+  const below = (parent) => (children.get(parent) ?? []).filter(isWanted);
+  /** @param {Actor[]} all @returns {Element[]} */
+  const itemsOf = (all) => {
     const items = all.slice(0, MOST_CHILDREN).map((actor) => {
       const item = make('li');
       item.append(row(actor));
-      const inner = below(actor.session);
+      const inner = itemsOf(below(actor.session));
       if (inner.length > 0) {
         const group = make('ul');
         group.append(...inner);
@@ -77,12 +100,16 @@ export function drawTree(list, { history, moment, chosen, wanted }) {
     button.dataset.actor = actor.id;
     button.setAttribute('aria-current', String(actor.session === chosen));
     button.append(make('span', isMachine ? 'id' : 'id effect', withoutUids(actor.id)));
-    if (isMachine) button.append(make('span', 'state', standing));
+    if (isMachine) button.append(make('span', 'state', history.haltOf(actor, moment) ?? standing));
     button.title = isMachine
       ? `${actor.id} — machine ${actor.machine}\n${standing}`
       : `${actor.id} — effect ${actor.effect}`;
     button.dataset.session = actor.session;
     return button;
   };
-  update(list, below(''));
+  const groups = byRunner(history, below(''));
+  update(
+    list,
+    groups.flatMap(([runner, roots]) => [make('li', 'runner', runner), ...itemsOf(roots)]),
+  );
 }
