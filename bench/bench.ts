@@ -7,6 +7,7 @@
  * - `--minutes N` sets the length of benchmarks that run for a time.
  * - `--part NAME` selects parts of benchmarks that have them; it may be repeated.
  * - `--checkout DIR` measures another checkout, such as an earlier release, if the benchmark can. Nothing is saved then.
+ * - `--sync-ms N` makes each sync of every system take that much longer. The figures are saved in `<what>-<N>ms.json`.
  *
  * Complete measurements are saved in `bench/results/<what>.json`. A quick or shortened run is saved only with `--keep`.
  * A part that is `savedApart` and measured alone is saved in `<what>-<part>.json`.
@@ -17,6 +18,7 @@ import { parseArgs } from 'node:util';
 import { Bar } from './bar.ts';
 import { CHECKOUT } from './child.ts';
 import { commitNow, machine, record } from './record.ts';
+import { delaySyncs, hasStrace } from './slow-disk.ts';
 
 const here = new URL('.', import.meta.url);
 const known = readdirSync(here)
@@ -64,6 +66,7 @@ const asked = () => {
         keep: { type: 'boolean', default: false },
         minutes: { type: 'string' },
         checkout: { type: 'string' },
+        'sync-ms': { type: 'string' },
         part: { type: 'string', multiple: true, default: [] },
       },
     });
@@ -99,6 +102,12 @@ if (values.checkout !== undefined) {
   if (bench.takesCheckout !== true) refuse(`${what} measures only this checkout: --checkout is not for it`);
   if (!existsSync(join(checkout, 'bin/cotal'))) refuse(`--checkout "${values.checkout}" has no bin/cotal`);
 }
+const syncMs = values['sync-ms'];
+if (syncMs !== undefined) {
+  if (!/^\d+(\.\d+)?$/.test(syncMs) || Number(syncMs) > 100) refuse(`--sync-ms is "${syncMs}", not 0 to 100`);
+  if (!hasStrace()) refuse('--sync-ms needs strace');
+  await delaySyncs(Number(syncMs));
+}
 
 const commit = commitNow();
 const on = await machine();
@@ -117,9 +126,10 @@ if (values.checkout === undefined && (!isTry || values.keep)) {
   const apart = bench.savedApart?.find((part) => part === values.part.join());
   const words = ['npm run -s bench --', what, ...(apart ? ['--part', apart] : []), '--json'];
   if (minutes !== undefined) words.push('--minutes', String(minutes));
+  if (syncMs !== undefined) words.push('--sync-ms', syncMs);
   if (values.quick) words.push('--quick');
   if (isTry) words.push('--keep');
-  const name = apart ? `${what}-${apart}` : what;
+  const name = [what, apart, syncMs && `${syncMs}ms`].filter(Boolean).join('-');
   const kept = record(name, { command: words.join(' '), commit, on, figures, kept: values.part.length > 0 });
   process.stderr.write(`kept: ${kept}\n`);
 }

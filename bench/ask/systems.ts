@@ -10,6 +10,7 @@ import { type Agent, connectAgent, type Surfaced, textOf } from 'plane3/client';
 import { addAgent, openWorkstation } from 'plane3/manager';
 import { readProcess } from '../../src/services/local/process-record.ts';
 import { CHECKOUT } from '../child.ts';
+import { onSameDisk } from '../slow-disk.ts';
 
 export const LANES = 20;
 const BULLMQ = ['bullmq@6.9.0', 'ioredis@5.9.2'];
@@ -110,7 +111,9 @@ export async function startBullmq(place: Place) {
   const bullmq = createRequire(join(cache, 'package.json'))('bullmq');
   const connection = { host: '127.0.0.1', port: await freePort() };
   const words = `--bind ${connection.host} --port ${connection.port} --appendonly yes --appendfsync always`.split(' ');
-  const redis = spawn('redis-server', [...words, '--dir', mkdtempSync(join(place.folder, 'redis-'))], {
+  const { program, env } = onSameDisk('redis-server');
+  const redis = spawn(program, [...words, '--dir', mkdtempSync(join(place.folder, 'redis-'))], {
+    env,
     stdio: ['ignore', 'pipe', 'ignore'],
   });
   endsWith(place, redis);

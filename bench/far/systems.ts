@@ -5,6 +5,7 @@
  *   queued      for each queued job, with one slot
  *   read        for each post of a backlog, confirmed one by one
  *   notRun      for each post that a worker confirms without a run, until it has answered a question behind them
+ *   first100    for the first 100 posts of a new client, started at once; `first2000` likewise
  *   afterWide   a planner's small request right after one with many children, as a multiple of its usual time
  */
 import { createRequire } from 'node:module';
@@ -94,7 +95,15 @@ export async function farPlane3(place: Place, distance: Distance, asked: Asked) 
     await ask('planner', `${children}`);
     return distance.medianOf(1, small);
   });
-  return { answer, queued, read, notRun, afterWide: rounded(afterWide / usual) };
+
+  let posters = 0;
+  const firstPosts = (count: number) =>
+    distance.medianOf(turns, async () => {
+      const poster = await far(`poster${posters++}`);
+      return distance.trips(1, () => times(count, () => poster.post({ channel: 'team.log', text: 'hello' })));
+    });
+  const [first100, first2000] = [await firstPosts(100), await firstPosts(2_000)];
+  return { answer, queued, read, notRun, first100, first2000, afterWide: rounded(afterWide / usual) };
 }
 
 export async function farJetStream({ ends }: Place, distance: Distance, asked: Asked) {
