@@ -69,6 +69,7 @@ export class AgentConnection {
     // The first call of `watchOf` starts to track the connection's status. It is made here so that `isUp` misses no change.
     watchOf(connection);
     this.#traffic = watchTraffic(connection);
+    void this.broker.roundTrip.measure();
   }
 
   /** @throws Plane3Error `broker.unreachable`, `broker.full`, `credential.refused` or `tls.untrusted`, with the URL and the reason. */

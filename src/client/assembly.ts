@@ -224,7 +224,7 @@ function postingParts(shared: Shared, tell: (fact: OutboxFact) => void): Posting
   const { link, broker, daemon, rows, mustBeOpen, isPatient } = shared;
   const { secret, patienceMs } = link;
   const entrance = new Entrance({ mustBeOpen, isOffline: () => !link.isUp() });
-  const outbox = new Outbox({ daemon, tell, isPatient, timeoutMs: broker.timeoutMs });
+  const outbox = new Outbox({ daemon, tell, isPatient, timeoutMs: broker.timeoutMs, roundTrip: broker.roundTrip });
   const tiers = new Tiers(rows);
   const addresses = new Addresses(shared);
   const setting = { ...shared, secret, patienceMs, entrance, outbox, tiers, addresses };

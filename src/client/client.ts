@@ -499,8 +499,8 @@ export class Agent implements AsyncDisposable {
   /**
    * Skips the pending posts of a channel up to the sequence `upTo`: they count as confirmed, and stay in the history. Posts
    * that are addressed to this agent stay pending, and so do those that were already delivered to a reader.
-   * @throws Plane3Error `name.channel…`, `client.option`, and as `peek`. Some posts may already be skipped when it throws; call
-   *   it again to skip the rest.
+   * @throws Plane3Error `name.channel…`, `client.option`, `skip.stalled`, and as `peek`. Some posts may already be skipped when it
+   *   throws; call it again to skip the rest.
    */
   async skip(channel: string, upTo: number, options: Abortable = {}): Promise<Skipped> {
     this.#warnOfOptions('skip', options);
@@ -511,7 +511,7 @@ export class Agent implements AsyncDisposable {
 
   /** @internal Like `skip`, but yields the running totals after each request. */
   skipPages(channel: string, upTo: number, { signal }: Abortable = {}): ReturnType<typeof skipPages> {
-    return skipPages(this.#parts.daemon, channel, upTo, { signal });
+    return skipPages(this.#parts.daemon, channel, upTo, { signal, timeoutMs: this.#parts.broker.timeoutMs });
   }
 
   /** A page of the parked posts, in the order in which they were parked. Arguments and errors are those of `peek`. */

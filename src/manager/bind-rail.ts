@@ -14,9 +14,9 @@ import type { ManagerPorts } from './ports.ts';
 
 type Line = Pick<ManagerPorts, 'line'>;
 
-export const bindRailWait = ({ line }: Line) =>
+export const bindRailWait = ({ line }: Line, onProgress?: () => void) =>
   railWaitMachine.provide({
-    actors: { askRail: ask((attempt, signal) => line.ask(attempt, signal)) },
+    actors: { askRail: ask((attempt, signal) => line.ask(attempt, signal, onProgress)) },
   });
 
 /** An effect that reads the delivery lease, and describes its holder for an error message. */

@@ -19,7 +19,9 @@ import { gateKey, gateSchema, headKey, headSchema, type LedgerRow, ledgerKey } f
 import { AGENT_FAMILY } from '../domain/manager/eviction.ts';
 import { railWaitBounds } from '../domain/manager/manager-numbers.ts';
 import { type Member, memberKey } from '../domain/names.ts';
+import type { ArgsOf } from '../domain/wire/rail.ts';
 import { type AclGrant, aclRowSchema } from '../domain/wire/rows.ts';
+import type { RailWaitOutcome } from '../machines/manager/rail-wait.machine.ts';
 import { type Credential, newPair } from '../services/credential.ts';
 import { admits, type MeshKeys } from '../services/local/auth-store.ts';
 import { mint } from '../services/local/mint.ts';
@@ -197,9 +199,18 @@ export async function grantAgent(of: GrantRequest): Promise<Granted> {
   const granted = { member, read, post, ...(direct && { direct }), revision: first.revision };
   const onlyAdds = !isNarrower && (of.addRead ?? of.addPost) !== undefined;
   if ((rotate || onlyAdds) && of.read === undefined) return { ...granted, effect: 'withdrawn', reason: '' };
-  const wait = railWaitBounds(ports.numbers, ports.numbers.commandWaitMs);
-  const args = { principal, lifecycleUid: uid };
-  const told = await runToEnd(bindRailWait(ports), { ...wait, rail: ADMIN_RAIL, op: 'reauthorize', args }, ports);
+  const told = await reauthorize(ports, { principal, lifecycleUid: uid });
   const effect = told.type === 'wait.answered' ? 'withdrawn' : 'when-the-daemon-is-back';
   return { ...granted, effect, reason: 'message' in told ? told.message : '' };
+}
+
+/** Asks the daemon to withdraw copies, and asks again after each wait in which it has made progress. */
+async function reauthorize(ports: EmbeddedPorts, args: ArgsOf<'reauthorize'>): Promise<RailWaitOutcome> {
+  const bounds = railWaitBounds(ports.numbers, ports.numbers.commandWaitMs);
+  let hasProgressed = false;
+  const wait = bindRailWait(ports, () => {
+    hasProgressed = true;
+  });
+  const told = await runToEnd(wait, { ...bounds, rail: ADMIN_RAIL, op: 'reauthorize', args }, ports);
+  return told.type === 'wait.silent' && hasProgressed ? reauthorize(ports, args) : told;
 }

@@ -42,8 +42,15 @@ export class RailLine {
     this.#options = options;
   }
 
-  /** Sends one request. Ends within `attemptMs` and within what is left of `waitMs`, whatever the broker does. */
-  async ask({ op, args, since, waitMs, attemptMs }: Attempt, signal: AbortSignal): Promise<RailFact> {
+  /**
+   * Sends one request. Ends within `attemptMs` and within what is left of `waitMs`, whatever the broker does, unless the
+   * daemon reports progress.
+   */
+  async ask(
+    { op, args, since, waitMs, attemptMs }: Attempt,
+    signal: AbortSignal,
+    onProgress?: () => void,
+  ): Promise<RailFact> {
     const now = () => this.#options.clock.now().monotonicMs;
     const began = since ?? now();
     const ends = Math.min(began + waitMs, now() + attemptMs);
@@ -63,7 +70,7 @@ export class RailLine {
       const connection = await this.#connected(ends - now(), signal);
       const timeoutMs = Math.floor(ends - now());
       if (signal.aborted || timeoutMs <= 0) return silent('');
-      return await this.#request({ connection, op, args, timeoutMs }, signal);
+      return await this.#request({ connection, op, args, timeoutMs, onProgress }, signal);
     } catch (error) {
       const failure = parseDriverError(error);
       switch (failure.kind) {
@@ -123,7 +130,13 @@ export class RailLine {
   }
 
   async #request(
-    of: { connection: NatsConnection; op: string; args: unknown; timeoutMs: number },
+    of: {
+      connection: NatsConnection;
+      op: string;
+      args: unknown;
+      timeoutMs: number;
+      onProgress: (() => void) | undefined;
+    },
     signal: AbortSignal,
   ): Promise<RailFact> {
     const { space, principal } = this.#options;

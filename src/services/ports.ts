@@ -231,10 +231,18 @@ export interface Counts {
   readonly lastSeq: number;
 }
 
+export interface Deletes {
+  readonly seqs: readonly number[];
+  /** Overwrites the messages too. */
+  readonly erase?: boolean;
+  /** Called whenever the broker has removed one. */
+  readonly onRemoved?: () => void;
+}
+
 /** What INBOX and DLV, the two stores of members' messages, have in common. */
 interface MemberMessages {
-  /** Removes messages by sequence. Messages that no longer exist count as removed. `erase`: overwrites them too. */
-  remove(of: { seqs: readonly number[]; erase?: boolean }): Promise<{ kind: 'removed' } | Refused | Denied | Silent>;
+  /** Removes messages by sequence. Messages that no longer exist count as removed. */
+  remove(of: Deletes): Promise<{ kind: 'removed' } | Refused | Denied | Silent>;
   /** Removes a member's messages up to a sequence, optionally of one channel only, and returns their number. */
   purge(of: {
     member: Member;

@@ -12,6 +12,8 @@
  */
 import type { OutboxFact } from '../../machines/client/posting.machine.ts';
 import type { Room } from '../../machines/client/room-wait.machine.ts';
+import { AnswerOrder } from '../../services/nats/connection/answer-order.ts';
+import { type Line, WRITES, WriteWindow } from '../../services/nats/connection/write-window.ts';
 import type { EachOutcome } from '../../services/nats/streams/batch.ts';
 import { type Abortable, onAbort } from '../abort.ts';
 import type { Daemon } from '../daemon.ts';
@@ -21,8 +23,8 @@ import type { Place } from './lines.ts';
 import { Pacer } from './pacer.ts';
 import { NOT_SENT, type OutgoingPost, PostQueue, type QueuedPost, type Turn } from './post-queue.ts';
 
-/** No further post is sent while this many posts or bytes are in flight: sent, but not yet answered by the broker. */
-export const WINDOW = { posts: 128, bytes: 1024 * 1024 } as const;
+/** The most posts and bytes in flight: sent, but not yet answered. A slow broker gets fewer posts (`write-window.ts`). */
+export const WINDOW = { posts: WRITES.most, bytes: 1024 * 1024 } as const;
 
 const CLOSED = 'the client was closed while the post waited for room';
 const CUT_OFF = { kind: 'unanswered', why: 'disconnected' } as const;
@@ -48,10 +50,13 @@ export interface OutboxPorts {
   /** Whether posts may still be retried. False after a fatal error, and once `close()` has waited long enough. */
   isPatient(): boolean;
   readonly timeoutMs: number;
+  readonly roundTrip: Line;
 }
 
 export class Outbox {
   readonly pacer: Pacer;
+  readonly order = new AnswerOrder();
+  readonly #window: WriteWindow;
   readonly #queue = new PostQueue();
   readonly #underWay = new Set<QueuedPost>();
   readonly #limits = new Map<string, Limit>();
@@ -67,6 +72,7 @@ export class Outbox {
 
   constructor(setting: OutboxPorts) {
     this.#setting = setting;
+    this.#window = new WriteWindow(setting.roundTrip);
     this.pacer = new Pacer(setting.daemon, () => setting.tell({ type: 'lead.used' }));
   }
 
@@ -192,6 +198,10 @@ export class Outbox {
     this.allow(Number.POSITIVE_INFINITY);
   }
 
+  get #isFull(): boolean {
+    return this.#underWay.size >= this.#window.size;
+  }
+
   #isPatient({ mayRepeat, deadline }: QueuedPost): boolean {
     return mayRepeat && this.#setting.isPatient() && performance.now() < deadline;
   }
@@ -216,7 +226,7 @@ export class Outbox {
       holding.line.add(post);
       return true;
     }
-    if (this.#underWay.size >= WINDOW.posts || this.#bytesUnderWay >= WINDOW.bytes) return false;
+    if (this.#isFull || this.#bytesUnderWay >= WINDOW.bytes) return false;
     if (limits.some((limit) => limit.isBusy)) return false;
     if (!post.isUrgent && !this.pacer.take()) return false;
     this.#queue.dropFirst();
@@ -242,9 +252,11 @@ export class Outbox {
       isRecovering: this.#isRecovering,
       isPatient: () => this.#isPatient(post),
     };
+    const sentAt = performance.now();
     const outcome = await post.send(turn).catch(post.fail);
     if (turn.isCutOff()) return;
 
+    if (outcome?.kind === 'stored' || outcome?.kind === 'duplicate') this.#window.answered(sentAt, this.#isFull);
     this.#endTurn(post, { isStored: outcome?.kind === 'stored' });
     if (outcome?.kind === 'unanswered') {
       post.end(outcome);

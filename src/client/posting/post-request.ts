@@ -8,6 +8,7 @@ import { randomUUID } from 'node:crypto';
 import type { Msg } from '@nats-io/nats-core';
 import { z } from 'zod';
 import { readJson, shaped } from '../../domain/wire/message.ts';
+import type { AnswerOrder } from '../../services/nats/connection/answer-order.ts';
 import type { GatedBroker } from '../../services/nats/connection/gated-broker.ts';
 import { requestWithReply } from '../../services/nats/connection/reply-request.ts';
 import type { Request } from '../../services/nats/streams/batch.ts';
@@ -16,9 +17,9 @@ import type { Request } from '../../services/nats/streams/batch.ts';
 const ackSchema = z.object({ stream: z.string() });
 
 export const postRequest =
-  ({ connection, inboxPrefix }: GatedBroker, stream: string): Request =>
+  ({ connection, inboxPrefix }: GatedBroker, stream: string, order: AnswerOrder): Request =>
   (subject, data, { headers, timeout }) => {
     const reply = `${inboxPrefix}.${randomUUID()}`;
     const isAnswer = (message: Msg): boolean => shaped(ackSchema, readJson(message.data))?.stream === stream;
-    return requestWithReply(connection, subject, data, { reply, timeout, headers, isAnswer });
+    return requestWithReply(connection, subject, data, { reply, timeout, headers, isAnswer, place: order.next() });
   };

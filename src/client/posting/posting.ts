@@ -222,9 +222,14 @@ async function mustNeedNoCopy({ broker, tiers }: PostingPorts, message: Message,
   throw new Plane3Error('post.refused', { channel, reason });
 }
 
-function sendOnce({ broker, space }: PostingPorts, message: Outgoing): Promise<EachOutcome> {
+function sendOnce({ broker, space, outbox }: PostingPorts, message: Outgoing): Promise<EachOutcome> {
   const { connection, timeoutMs } = broker;
-  return publishOne({ connection, message, timeoutMs, request: postRequest(broker, streams(space).chat) });
+  return publishOne({
+    connection,
+    message,
+    timeoutMs,
+    request: postRequest(broker, streams(space).chat, outbox.order),
+  });
 }
 
 function errorOf({ broker, principal }: PostingPorts, { id, channel }: Message, outcome: NotStored): Error {

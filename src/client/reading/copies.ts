@@ -12,6 +12,7 @@ import { keyIn } from '../../domain/wire/epoch.ts';
 import type { Message } from '../../domain/wire/message.ts';
 import type { EntryName } from '../../domain/wire/ops/pending.ts';
 import { deliveryConsumer, streams } from '../../domain/wire/subjects.ts';
+import { AnswerOrder } from '../../services/nats/connection/answer-order.ts';
 import { electionsOn, repeated } from '../../services/nats/connection/elections.ts';
 import { failureOf, type GatedBroker, silence } from '../../services/nats/connection/gated-broker.ts';
 import { request } from '../../services/nats/connection/request.ts';
@@ -108,6 +109,7 @@ export class OwnCopies {
   onForgotten: (copySeq: number) => void = () => {};
   #isMissed = false;
   readonly #deliveries = new Deliveries();
+  readonly #order = new AnswerOrder();
   readonly #setting: OwnCopiesPorts;
   readonly #ackHead: string;
 
@@ -277,7 +279,7 @@ export class OwnCopies {
     const shut = broker.shut();
     if (shut !== undefined) return { kind: 'unanswered', why: shut.why };
     try {
-      await request(broker.connection, reply, how, { timeout: broker.timeoutMs });
+      await request(broker.connection, reply, how, { timeout: broker.timeoutMs, place: this.#order.next() });
       return { kind: 'confirmed' };
     } catch (error) {
       const failure = failureOf(error);

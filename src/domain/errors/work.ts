@@ -44,6 +44,11 @@ export const workErrors = defineErrors({
     template: 'cannot park the post: {reason}',
     help: 'Nothing was changed.',
   },
+  'skip.stalled': {
+    kind: 'retry',
+    template: 'skipping {channel} makes no progress (posts skipped so far: {count})',
+    help: 'The rest stay pending. Check with "cotal doctor" that the daemon fans out posts, and skip again.',
+  },
   'park.unanswered': {
     kind: 'retry',
     template: 'the post is parked, but the broker did not confirm that its copy is gone ({reason})',

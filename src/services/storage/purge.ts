@@ -20,8 +20,8 @@ export interface PurgePorts extends ScanPorts {
   ask(args: ArgsOf<'dropEntries'>): Promise<string | undefined>;
 }
 
-/** Members whose lanes are asked at a time. */
-const CONCURRENCY = 4;
+/** Entries of one request. Each takes a sync, and until the last one their member gets no post and no other review. */
+const STEP = 128;
 /** A post can move while it is being removed: it is handed off, parked, or copied for a member that has just joined. */
 const PASSES = 5;
 /** A lane answers between two steps, which can take longer than one request waits. */
@@ -87,10 +87,8 @@ async function remove(ports: PurgePorts, plan: PurgePlan, erase: boolean): Promi
     done += count;
     progress?.('removing the pending posts', done / total);
   };
-  const dropAll = async (): Promise<void> => {
-    for (let next = drops.pop(); next !== undefined; next = drops.pop()) await dropOne(ports, next, erase, dropped);
-  };
-  await Promise.all(Array.from({ length: CONCURRENCY }, dropAll));
+  if (total > 0) dropped(0);
+  for (const each of drops) await dropOne(ports, each, erase, dropped);
   must(await inbox.remove(plan.bodies.flatMap((seq) => [seq, seq + 1])), 'removed');
 }
 
@@ -104,9 +102,9 @@ async function dropOne(
   erase: boolean,
   dropped: (count: number) => void,
 ) {
-  while (entries.length > DROP_MAX) {
-    await drop(ports, { ...target, entries: entries.splice(-DROP_MAX), upTo: 0, copies: [], erase });
-    dropped(DROP_MAX);
+  while (entries.length > STEP) {
+    await drop(ports, { ...target, entries: entries.splice(-STEP), upTo: 0, copies: [], erase });
+    dropped(STEP);
   }
   await drop(ports, { ...target, entries, upTo, copies: copies.slice(0, DROP_MAX), erase });
   dropped(entries.length + 1);

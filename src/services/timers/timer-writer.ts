@@ -205,7 +205,7 @@ class TimerWork {
       if (whole.kind === 'stored') return messages.map(() => ({ kind: 'stored', seq: whole.lastSeq }));
       if (whole.kind === 'silent') throw new Lost(whole.why);
     }
-    const each = await broker.each(messages);
+    const each = await broker.each(messages, { isBulk: true });
     if ('kind' in each) throw new Lost(each.why);
     return each;
   }

@@ -3,8 +3,11 @@
  * ping together. The tests wait side by side.
  */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { AgentConnection } from '../../../src/client/agent-connection.ts';
 import { type Agent, connectAgent } from '../../../src/client/client.ts';
 import { credsText } from '../../../src/services/credential.ts';
+import { TimeLimit } from '../../../src/services/nats/connection/time-limit.ts';
+import { WRITES, WriteWindow } from '../../../src/services/nats/connection/write-window.ts';
 import { TcpProxy } from '../../../src/torture/proxy.ts';
 import { joinDurably, readAll, untilHandedOff } from '../../support/agents.ts';
 import { clog } from '../../support/clog.ts';
@@ -124,5 +127,39 @@ describe.concurrent('what does not move still counts as lost:', () => {
     opened.push(proxy, await connectAgent({ url: proxy.url, creds: await credsOf('idle') }));
     proxy.strand();
     await until(() => proxy.accepted > 1, 'the client does not dial again', 60_000);
+  });
+});
+
+describe.concurrent('a slow broker', () => {
+  async function linkOf(name: string) {
+    const { credential } = await mesh.addAgent({ name, read: ['>'], post: ['>'] });
+    const line = await PoorLine.to(mesh.url);
+    const link = await AgentConnection.open({ url: line.url, name, credential, timeoutMs: 60_000 });
+    opened.push(link, line);
+    return { link, line };
+  }
+
+  it('is told from a line that has become long, which gets the largest first window', async () => {
+    const { link, line } = await linkOf('moved');
+    await link.flush();
+    line.delayMs = 150;
+    const { roundTrip } = link.broker;
+    const size = await until(() => {
+      new WriteWindow(roundTrip).answered(performance.now() - 1_000, true);
+      return roundTrip.distanceMs >= 60 && new WriteWindow(roundTrip).size;
+    }, 'the round trip is not measured again');
+    expect(size).toBe(WRITES.most);
+  });
+
+  it('gets more time for a request while it answers earlier ones', async () => {
+    const { link } = await linkOf('behind');
+    let isOver = false;
+    const began = performance.now();
+    const advancedAt = () => {
+      isOver = performance.now() > began + 3_500;
+      return isOver ? began : performance.now();
+    };
+    await new Promise((late) => new TimeLimit(link.connection, { ms: 3_000, place: { advancedAt } }, late));
+    expect(isOver).toBe(true);
   });
 });

@@ -57,6 +57,7 @@ const table: Record<string, Row> = {
   },
   postRecipients: { args: ({ spoken }) => ({ channel: 'team.talk', seq: spoken }) },
   writerFloor: { args: () => ({}) },
+  reviewProgress: { args: () => ({}) },
   servedFor: { args: () => ({}) },
   pendingCount: { args: () => ({}) },
   readHistory: {

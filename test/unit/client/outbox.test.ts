@@ -21,6 +21,10 @@ class Mesh {
   fullChannel = '';
   daemon: 'serving' | 'missing' | 'hanging' | '0.5.0' = 'serving';
   isSilent = false;
+  /** What the client has measured. From this far, it begins with the largest window. */
+  roundTripMs = 100;
+  /** Posts that the broker stores in 20 ms. */
+  syncs = Number.POSITIVE_INFINITY;
   floor = 0;
   mostBehind = 0;
   attempts = 0;
@@ -30,7 +34,7 @@ class Mesh {
   constructor(settings: Partial<Mesh> = {}) {
     Object.assign(this, settings);
     setInterval(() => {
-      for (const answer of this.underWay.splice(0)) answer();
+      for (const answer of this.underWay.splice(0, this.syncs)) answer();
       this.floor = Math.min(this.stored.length, this.floor + this.rate / 50);
       this.mostBehind = Math.max(this.mostBehind, this.stored.length - this.floor);
     }, 20);
@@ -64,6 +68,7 @@ class Mesh {
       tell: (fact) => actor.send(fact),
       isPatient: () => true,
       timeoutMs: 5_000,
+      roundTrip: { ms: this.roundTripMs, distanceMs: this.roundTripMs, answered() {}, async measure() {} },
     });
     const events = [];
     const actor = createActor(bindPosting(outbox, this, 5_000), { inspect: (event) => events.push(event) }).start();
@@ -98,6 +103,27 @@ describe('the window of posts under way', () => {
     expect(mesh.underWay).toHaveLength(most);
     await pass(7_000);
     expect(mesh.stored).toEqual(numbers(300));
+  });
+
+  it('stays small for clients that share a slow disk, and all posts are stored', async () => {
+    const mesh = new Mesh({ roundTripMs: 0, syncs: 1 });
+    for (const _ of numbers(3)) void mesh.client().burst(300);
+    for (const _ of numbers(200)) {
+      await pass(100);
+      expect(mesh.underWay.length).toBeLessThanOrEqual(16);
+    }
+    expect(mesh.stored).toHaveLength(900);
+  });
+
+  it('grows while answers are quick, and begins small again after a pause', async () => {
+    const mesh = new Mesh({ roundTripMs: 0 });
+    const { burst } = mesh.client();
+    void burst(120);
+    await pass(61);
+    expect(mesh.underWay).toHaveLength(32);
+    await pass(2_000);
+    void burst(120);
+    expect(mesh.underWay).toHaveLength(4);
   });
 
   it('causes no event for posts that need not wait', async () => {

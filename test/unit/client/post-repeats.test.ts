@@ -61,6 +61,7 @@ function senderAfter(silencesMs: number[], patienceMs: number, maxMsgSize = MAX_
     tell: () => {},
     isPatient: () => true,
     timeoutMs: 5_000,
+    roundTrip: { ms: 100, distanceMs: 100, answered() {}, async measure() {} },
   });
   const setting = {
     ...sender,

@@ -135,3 +135,34 @@ it('the cleanup of a retired member is not complete while the broker does not an
   faults.silent('rows.removeMark', 1);
   expect(await removeEverything(serving.reader, state())).toEqual({ type: 'broker.silent' });
 });
+
+it.each([true, false])(
+  'a narrower grant purges the barred entries, and counts each once (asked for: %s)',
+  async (isAsked) => {
+    const reader = await handedOff(1, { window: 4 });
+    const { serving, store, grant, run, entries, copies } = reader;
+    await store([2, 3, 4, 5, 6], { channel: 'dev' });
+    await run();
+    const remove = vi.spyOn(serving.ports.entries, 'remove');
+    grant(ann, ['ops']);
+    const answers = isAsked ? await reauthorize(reader) : [];
+    await turn().then(run).then(turn);
+    expect([entries(), copies(), serving.reader.owed.of(key), remove.mock.calls]).toEqual([[1], [1], 1, []]);
+    expect(answers).toEqual(isAsked ? [{ withdrawn: 3, removed: 5 }] : []);
+  },
+);
+
+it('a review shows its removals as progress until it ends', async () => {
+  const { serving, leave, run } = await handedOff(1);
+  const progress = () => serving.reader.reviews.progressOf('local.ann');
+  const { remove } = serving.ports.copies;
+  const seen = [];
+  vi.spyOn(serving.ports.copies, 'remove').mockImplementation((of) => {
+    of.onRemoved();
+    seen.push(progress());
+    return remove(of);
+  });
+  void leave();
+  await run();
+  expect([...seen, progress()]).toEqual([1, 0]);
+});

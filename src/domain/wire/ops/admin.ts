@@ -90,6 +90,11 @@ export const adminOps = {
     args: z.strictObject({ begun: z.boolean().optional() }),
     data: z.object({ more: z.boolean(), failed: z.int().min(0) }),
   },
+  /** As `reviewProgress`, for any agent. Added by plane3. */
+  reviewProgressOf: {
+    args: z.strictObject({ principal: principalSchema }),
+    data: z.object({ removed: z.int().min(0) }),
+  },
   /** Answers once the writer uses this revision of the channel row. Added by plane3. */
   channelSeen: {
     args: z.strictObject({ channel: z.string(), revision: sequenceSchema }),

@@ -25,6 +25,12 @@ export const readerOps = {
     args: z.strictObject({}),
     data: z.object({ ms: z.number().min(0) }),
   },
+  /** How many messages the running review of the caller has removed one by one; 0 if none runs. It answers from memory. */
+  reviewProgress: {
+    readsStore: false,
+    args: z.strictObject({}),
+    data: z.object({ removed: z.int().min(0) }),
+  },
   /** The newest pending posts that are addressed to the caller and may wake it. */
   listWaking: {
     readsStore: true,

@@ -73,7 +73,13 @@ export type ReaderHandlers = Pick<Handlers, 'reading' | 'reportReader' | 'served
 /** All other operations, so a new one has to be answered by `deliveryHandlers`. */
 type DeliveryHandlers = Omit<
   Handlers,
-  keyof ProcessHandlers | keyof ReaderHandlers | 'dropEntries' | 'removeConfirmed' | 'writerFloor'
+  | keyof ProcessHandlers
+  | keyof ReaderHandlers
+  | 'dropEntries'
+  | 'removeConfirmed'
+  | 'writerFloor'
+  | 'reviewProgress'
+  | 'reviewProgressOf'
 >;
 
 export interface RailPorts extends OwedPorts, ParkingPorts, StatePorts, Omit<AdmissionPorts, 'members' | 'cancelled'> {

@@ -20,6 +20,8 @@ import {
 import { isLeaderless } from '../streams/leaderless.ts';
 import { describeFailure, hasError, parseDriverError } from './driver-errors.ts';
 import { request } from './request.ts';
+import { RoundTrip } from './round-trip.ts';
+import { WriteWindow } from './write-window.ts';
 
 const errorSchema = z.looseObject({ error: z.looseObject({ err_code: z.number(), description: z.string() }) });
 
@@ -38,6 +40,8 @@ export class GatedBroker {
 
   readonly connection: NatsConnection;
   readonly timeoutMs: number;
+  readonly roundTrip: RoundTrip;
+  readonly #bulk: WriteWindow;
   readonly #gate: Gate;
 
   readonly inboxPrefix: string;
@@ -46,6 +50,8 @@ export class GatedBroker {
     const { connection, gate, timeoutMs, inboxPrefix } = of;
     this.connection = connection;
     this.inboxPrefix = inboxPrefix;
+    this.roundTrip = new RoundTrip(connection);
+    this.#bulk = new WriteWindow(this.roundTrip);
     this.#gate = gate;
     this.timeoutMs = timeoutMs;
   }
@@ -71,10 +77,13 @@ export class GatedBroker {
     return this.shut() ?? publishBatch({ connection: this.connection, messages, timeoutMs: this.timeoutMs });
   }
 
-  async each(messages: readonly Outgoing[]): Promise<EachOutcome[] | Silent> {
+  /** @param isBulk The messages may be many, and are sent only as fast as the broker stores them. */
+  async each(messages: readonly Outgoing[], { isBulk = false } = {}): Promise<EachOutcome[] | Silent> {
     const { connection, timeoutMs } = this;
     const isShut = () => this.shut() !== undefined;
-    return this.shut() ?? publishEach({ connection, messages, timeoutMs, isShut });
+    return (
+      this.shut() ?? publishEach({ connection, messages, timeoutMs, isShut, ...(isBulk && { window: this.#bulk }) })
+    );
   }
 
   /**
@@ -129,7 +138,10 @@ export class GatedBroker {
     if (shut !== undefined) return shut;
     try {
       const data = body === undefined ? undefined : JSON.stringify(body);
-      return { kind: 'reply', message: await request(this.connection, subject, data, { timeout: this.timeoutMs }) };
+      const sentAt = performance.now();
+      const message = await request(this.connection, subject, data, { timeout: this.timeoutMs });
+      this.roundTrip.answered(performance.now() - sentAt);
+      return { kind: 'reply', message };
     } catch (error) {
       return failureOf(error);
     }

@@ -9,6 +9,7 @@ import {
   TimeoutError,
 } from '@nats-io/nats-core';
 import { hearDenial } from '../internals/open-requests.ts';
+import type { PlaceInOrder } from './answer-order.ts';
 import { TimeLimit } from './time-limit.ts';
 
 const NO_RESPONDERS = 503;
@@ -19,6 +20,9 @@ export interface ReplyOptions {
   readonly headers?: MsgHdrs;
   /** Other messages on the reply subject are ignored. Default: the first message is the answer. */
   readonly isAnswer?: (message: Msg) => boolean;
+  readonly place?: PlaceInOrder;
+  /** Watches the work until the returned function is called. Each call of `advanced` starts the time limit again. */
+  readonly watch?: ((advanced: () => void) => () => void) | undefined;
 }
 
 export function requestWithReply(
@@ -27,11 +31,12 @@ export function requestWithReply(
   data: Payload,
   options: ReplyOptions,
 ): Promise<Msg> {
-  const { reply, timeout, headers, isAnswer = () => true } = options;
+  const { reply, timeout, headers, place, watch, isAnswer = () => true } = options;
   return new Promise((resolve, reject) => {
     const open = openRequestsOf(connection);
     const end = (): boolean => {
       limit.clear();
+      endWatch?.();
       return open.delete(fail);
     };
     const fail = (error: unknown): void => {
@@ -42,6 +47,7 @@ export function requestWithReply(
     const answer = (message: Msg): void => {
       end();
       subscription.unsubscribe();
+      place?.answered();
       resolve(message);
     };
     const callback = (error: Error | null, message: Msg): void => {
@@ -53,7 +59,8 @@ export function requestWithReply(
 
     const subscription = connection.subscribe(reply, { callback });
     hearDenial(subscription, subject);
-    const limit = new TimeLimit(connection, { ms: timeout, bytes: data.length }, () => fail(new TimeoutError()));
+    const limit = new TimeLimit(connection, { ms: timeout, bytes: data.length, place }, () => fail(new TimeoutError()));
+    const endWatch = watch?.(() => open.has(fail) && limit.restart());
     open.add(fail);
     try {
       connection.publish(subject, data, { reply, ...(headers && { headers }) });

@@ -1,6 +1,7 @@
 /** A request that fails like `connection.request`, but within a `TimeLimit`. */
 import { type Msg, type MsgHdrs, type NatsConnection, type Payload, TimeoutError } from '@nats-io/nats-core';
 import { openRequest } from '../internals/open-requests.ts';
+import type { PlaceInOrder } from './answer-order.ts';
 import { isPatient } from './patient.ts';
 import { TimeLimit } from './time-limit.ts';
 
@@ -8,7 +9,7 @@ export function request(
   connection: NatsConnection,
   subject: string,
   data: Payload | undefined,
-  { timeout, headers }: { timeout: number; headers?: MsgHdrs },
+  { timeout, headers, place }: { timeout: number; headers?: MsgHdrs; place?: PlaceInOrder },
 ): Promise<Msg> {
   if (connection.isClosed() || connection.isDraining()) return connection.request(subject);
   if (isPatient(connection)) return connection.request(subject, data, { timeout, ...(headers && { headers }) });
@@ -16,11 +17,15 @@ export function request(
     const settle = (error: unknown, answer?: Msg): void => {
       limit.clear();
       remove();
-      if (error === null && answer !== undefined) resolve(answer);
-      else reject(error);
+      if (error === null && answer !== undefined) {
+        place?.answered();
+        resolve(answer);
+      } else reject(error);
     };
     const { reply, remove } = openRequest(connection, subject, settle);
-    const limit = new TimeLimit(connection, { ms: timeout, bytes: data?.length }, () => settle(new TimeoutError()));
+    const limit = new TimeLimit(connection, { ms: timeout, bytes: data?.length, place }, () =>
+      settle(new TimeoutError()),
+    );
     try {
       connection.publish(subject, data, headers === undefined ? { reply } : { reply, headers });
     } catch (error) {

@@ -4,12 +4,14 @@
  * begins then. A ping at its end arrives behind the answer, if there is one. An answer in the first half costs no ping.
  */
 import type { NatsConnection } from '@nats-io/nats-core';
+import type { PlaceInOrder } from './answer-order.ts';
 import { type Traffic, trafficOf, type Upload } from './traffic.ts';
 
 export class TimeLimit {
   readonly #traffic: Traffic | undefined;
   readonly #upload: Upload;
   readonly #ms: number;
+  readonly #place: PlaceInOrder | undefined;
   readonly #late: () => void;
   /** Undefined once the wait is over. */
   #timer: NodeJS.Timeout | undefined;
@@ -17,10 +19,15 @@ export class TimeLimit {
   #isEarly = false;
 
   /** @param limit `bytes`: the size of the request. */
-  constructor(connection: NatsConnection, limit: { ms: number; bytes?: number | undefined }, late: () => void) {
+  constructor(
+    connection: NatsConnection,
+    limit: { ms: number; bytes?: number | undefined; place?: PlaceInOrder | undefined },
+    late: () => void,
+  ) {
     this.#traffic = trafficOf(connection);
     this.#upload = { bytes: limit.bytes ?? 0 };
     this.#ms = limit.ms;
+    this.#place = limit.place;
     this.#late = late;
     this.#traffic?.began(this.#upload);
     this.restart();
@@ -42,19 +49,22 @@ export class TimeLimit {
     if (this.#timer !== undefined) this.#end({ isLate: false });
   }
 
-  #waitHalf(traffic: Traffic, half: 'first' | 'second'): void {
+  #waitHalf(traffic: Traffic, half: 'first' | 'second', waitMs = this.#ms / 2): void {
     const timer = setTimeout(async () => {
       this.#isEarly = false;
       const outcome = await traffic.ping(this.#ms / 2, this.#ms);
       if (this.#timer !== timer) return;
       if (outcome === 'stalled') traffic.doubt();
+      const leftMs = this.#place === undefined ? 0 : this.#place.advancedAt() + this.#ms - performance.now();
       if (half === 'first' && outcome !== 'stalled') {
         this.#waitHalf(traffic, 'second');
+      } else if (leftMs > 0 && outcome === 'answered') {
+        this.#waitHalf(traffic, 'second', leftMs);
       } else {
         this.#end({ isLate: true });
         this.#late();
       }
-    }, this.#ms / 2);
+    }, waitMs);
     this.#timer = timer;
   }
 

@@ -17,6 +17,7 @@ import { type RailName, railSubject, replyPrefix } from '../../../domain/wire/su
 import type { Denied, Refused, Silent } from '../../ports.ts';
 import { failureOf, type GatedBroker } from '../connection/gated-broker.ts';
 import { requestWithReply } from '../connection/reply-request.ts';
+import { progressQuestion, watchReview } from './review-watch.ts';
 
 export type RailAnswer<O extends DeliveryOp | AdminOp> =
   | { kind: 'answered'; data: DataOf<O> }
@@ -73,12 +74,20 @@ export function requestOnRail(of: {
   timeoutMs: number;
   announces?: true | undefined;
   epoch?: number | undefined;
+  onProgress?: (() => void) | undefined;
 }): Promise<Msg> {
   const { connection, subject, principal, op, args, announces, epoch, timeoutMs: timeout } = of;
   const from = { id: principal, name: principal.slice(principal.indexOf('.') + 1) };
   const body = JSON.stringify({ op, args, from, announces, waitsMs: announces && timeout, epoch });
   const reply = `${replyPrefix(subject)}${nuid.next()}`;
-  return requestWithReply(connection, subject, body, { reply, timeout });
+  const question = progressQuestion(of);
+  const askProgress = (): Promise<Msg> => requestOnRail({ ...of, ...question });
+  const watch = (advanced: () => void): (() => void) =>
+    watchReview(askProgress, timeout, () => {
+      advanced();
+      of.onProgress?.();
+    });
+  return requestWithReply(connection, subject, body, { reply, timeout, watch: question && watch });
 }
 
 function readAnswer<O extends DeliveryOp | AdminOp>({ op, heard }: RailQuestion<O>, message: Msg): RailAnswer<O> {

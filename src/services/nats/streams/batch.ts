@@ -20,6 +20,7 @@ import {
   parseDriverError,
 } from '../connection/driver-errors.ts';
 import { request } from '../connection/request.ts';
+import type { WriteWindow } from '../connection/write-window.ts';
 import { asHeaders } from '../internals/raw-headers.ts';
 
 /** The broker's limit for messages in one batch. */
@@ -131,15 +132,22 @@ export async function publishEach(asked: {
   messages: readonly Outgoing[];
   timeoutMs: number;
   isShut?: () => boolean;
+  window?: WriteWindow;
 }): Promise<EachOutcome[]> {
-  const { connection, messages, timeoutMs, isShut = () => false } = asked;
+  const { connection, messages, timeoutMs, window, isShut = () => false } = asked;
   const ask = request.bind(undefined, connection);
   const outcomes: EachOutcome[] = [];
   for (const part of inBatches(messages, PIPELINE, ({ data }) => data.length)) {
-    const isOver = isShut() || outcomes.some(({ kind }) => kind === 'unanswered');
-    const send = (message: Outgoing) =>
-      isOver ? NOT_SENT : publishOne({ connection, message, timeoutMs, request: ask });
-    outcomes.push(...(await Promise.all(part.map(send))));
+    const isOver = outcomes.some(({ kind }) => kind === 'unanswered');
+    const ofPart = part.map((): EachOutcome => NOT_SENT);
+    const send = async (message: Outgoing, index: number): Promise<boolean> => {
+      if (isOver || isShut()) return false;
+      const outcome = await publishOne({ connection, message, timeoutMs, request: ask });
+      ofPart[index] = outcome;
+      return outcome.kind !== 'unanswered';
+    };
+    await (window?.sendAll(part, send) ?? Promise.all(part.map(send)));
+    outcomes.push(...ofPart);
   }
   return outcomes;
 }

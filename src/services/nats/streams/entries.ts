@@ -68,7 +68,7 @@ export function natsEntries({
         : notStored(outcome);
     },
     async storeEach({ entries }) {
-      const outcomes = await broker.each(entries.map(message));
+      const outcomes = await broker.each(entries.map(message), { isBulk: true });
       if (!Array.isArray(outcomes)) return outcomes;
       const known: number[] = [];
       const refused: { index: number; code: string }[] = [];

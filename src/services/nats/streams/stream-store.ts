@@ -7,8 +7,9 @@ import { z } from 'zod';
 import { historyIn } from '../../../domain/storage/history-limit.ts';
 import type { StoredMessage } from '../../../domain/wire/stored.ts';
 import { isChat, isLiteralSubject } from '../../../domain/wire/subjects.ts';
-import type { Denied, Refused, Silent } from '../../ports.ts';
+import type { Deletes, Denied, Refused, Silent } from '../../ports.ts';
 import { type GatedBroker, silence } from '../connection/gated-broker.ts';
+import { WriteWindow } from '../connection/write-window.ts';
 import { brokerTimeSchema } from './broker-time.ts';
 import { collect, type Page, type Single, single } from './direct-get.ts';
 import { KeptLasts } from './kept-lasts.ts';
@@ -24,8 +25,6 @@ const PAGE_BYTES = 4 * 1024 * 1024;
 const SPARSE = 100;
 /** Single messages requested at a time. A result may exceed the page size by this many. */
 const CONCURRENCY = 8;
-/** Deletes in flight at a time. */
-const PIPELINE = 128;
 
 /**
  * Whether a refused delete proves that the sequence has no message. 10057 wraps every error of the store, a full disk
@@ -92,12 +91,14 @@ export class StreamStore {
   /** Subjects whose last message was requested in this turn of the event loop, with the callers that wait for it. */
   #asked = new Map<string, Waiting[]>();
 
+  readonly #deletes: WriteWindow;
   readonly #kept: KeptLasts | undefined;
 
   /** @param keepsLasts `last` does not fetch messages again while the leader says that the stream is unchanged. */
   constructor(broker: GatedBroker, stream: string, { keepsLasts = false } = {}) {
     this.#broker = broker;
     this.stream = stream;
+    this.#deletes = new WriteWindow(broker.roundTrip);
     this.#kept = keepsLasts
       ? new KeptLasts({ version: () => this.#version(), read: (subjects) => this.#lasts(subjects) })
       : undefined;
@@ -310,23 +311,19 @@ export class StreamStore {
     return damaged(this.stream, subject);
   }
 
-  /** Removes messages by sequence. One that is already gone counts as removed. `erase`: overwrites them too. */
+  /** Removes messages by sequence. One that is already gone counts as removed. */
   async remove(
     seqs: readonly number[],
-    { erase = false } = {},
+    { erase = false, onRemoved }: Omit<Deletes, 'seqs'> = {},
   ): Promise<{ kind: 'removed' } | Refused | Denied | Silent> {
-    for (let from = 0; from < seqs.length; from += PIPELINE) {
-      const outcomes = await Promise.all(
-        seqs
-          .slice(from, from + PIPELINE)
-          .map((seq) => this.#broker.api(`STREAM.MSG.DELETE.${this.stream}`, { seq, no_erase: !erase }, doneSchema)),
-      );
-      for (const outcome of outcomes) {
-        if (outcome.kind === 'reply' || (outcome.kind === 'refused' && provesAbsence(outcome))) continue;
-        return outcome;
-      }
-    }
-    return { kind: 'removed' };
+    let failure: Refused | Denied | Silent | undefined;
+    await this.#deletes.sendAll(seqs, async (seq) => {
+      const outcome = await this.#broker.api(`STREAM.MSG.DELETE.${this.stream}`, { seq, no_erase: !erase }, doneSchema);
+      if (outcome.kind === 'reply') onRemoved?.();
+      else if (outcome.kind !== 'refused' || !provesAbsence(outcome)) failure ??= outcome;
+      return failure === undefined;
+    });
+    return failure ?? { kind: 'removed' };
   }
 
   /** Removes everything that matches a subject filter, up to and including sequence `upTo`. */

@@ -39,6 +39,18 @@ export type OpenRequest = ReviewRequest & {
 
 export class ReviewRequests {
   readonly #requests = new Map<string, OpenRequest[]>();
+  readonly #progress = new Map<string, number>();
+
+  /** How many messages the principal's running review has removed one by one. */
+  progressOf(principal: string): number {
+    return this.#progress.get(principal) ?? 0;
+  }
+
+  /** Runs a review, and counts the removals that it reports. */
+  counting<T>(principal: string, review: (onRemoved: () => void) => Promise<T>): Promise<T> {
+    const onRemoved = (): void => void this.#progress.set(principal, this.progressOf(principal) + 1);
+    return review(onRemoved).finally(() => this.#progress.delete(principal));
+  }
 
   /** Resolves when the member's lane has made the review; rejects if the review is refused. */
   ask(key: string, request: ReviewRequest): Promise<ReviewAnswer> {
