@@ -60,30 +60,35 @@ async function heapOfOpen(asker: Agent, count: number): Promise<number> {
   return rounded(bytes / count / 1_024, 1);
 }
 
-async function speed(place: Place, plane3: Awaited<ReturnType<typeof onPlane3>>, { quick, say, at }: Asked) {
+async function speed(
+  place: Place,
+  plane3: Awaited<ReturnType<typeof onPlane3>>,
+  { quick, isSlowDisk, say, at }: Asked,
+) {
   const bullmq = await onBullmq(place);
   const { ask, floor, work, worker, asker } = plane3;
+  const [many, turnCount] = isSlowDisk ? [100, 3] : [400, TURNS];
   const rows: Record<string, [System, count: number, lanes: number]> = {
     askInTurn: [ask, 60, 1],
     workInTurn: [work, 60, 1],
     floorInTurn: [floor, 60, 1],
     bullmqInTurn: [bullmq, 60, 1],
     workerInTurn: [worker, 30, 1],
-    floor: [floor, 400, LANES],
-    ask: [ask, 400, LANES],
-    work: [work, 400, LANES],
+    floor: [floor, many, LANES],
+    ask: [ask, many, LANES],
+    work: [work, many, LANES],
     askAtOnce: [ask, AT_ONCE, AT_ONCE],
-    bullmq: [bullmq, 400, LANES],
+    bullmq: [bullmq, many, LANES],
     bullmqAtOnce: [bullmq, AT_ONCE, AT_ONCE],
     worker: [worker, 100, LANES],
   };
   for (const system of [ask, work, floor, bullmq, worker]) await load(system, system === worker ? LANES : 200, LANES);
   const turns: Record<string, Figures>[] = [];
-  while (turns.length < (quick ? 1 : TURNS)) {
+  while (turns.length < (quick ? 1 : turnCount)) {
     say(`turn ${turns.length + 1}`);
     const turn: Record<string, Figures> = {};
     for (const [name, row] of Object.entries(rows)) turn[name] = await load(...row);
-    at(turns.push(turn) / TURNS);
+    at(turns.push(turn) / turnCount);
   }
   const ratio = (figure: string, of: string, to: string): number =>
     rounded(median(turns.map((turn) => Number(turn[of]?.[figure]) / Number(turn[to]?.[figure]))));

@@ -34,6 +34,8 @@ export interface Asked {
   readonly parts: readonly string[];
   /** The folder of the checkout to measure. */
   readonly checkout: string;
+  /** Whether syncs are delayed. `versus` and `ask` then make fewer and shorter runs. */
+  readonly isSlowDisk: boolean;
   /** Reports progress in words. */
   say(line: string): void;
   /** Reports the completed part, from 0 to 1. */
@@ -117,6 +119,7 @@ const figures = await bench.run({
   minutes,
   parts: values.part,
   checkout,
+  isSlowDisk: syncMs !== undefined,
   say: bar.say,
   at: bar.at,
 });

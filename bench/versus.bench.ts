@@ -57,16 +57,20 @@ async function contender(open: Open, members: number): Promise<Contender> {
   return { run, close };
 }
 
-async function compare(members: number, runs: number, { quick, say }: Asked): Promise<Record<string, unknown>> {
+async function compare(
+  members: number,
+  runs: number,
+  { quick, isSlowDisk, say }: Asked,
+): Promise<Record<string, unknown>> {
   const contenders = new Map<string, Contender>();
+  const posts = (quick ? 4_000 / members : Number(POSTS[members])) / (isSlowDisk ? 4 : 1);
   const turns: Record<string, Figures>[] = [];
   try {
     for (const [name, open] of Object.entries(SYSTEMS)) contenders.set(name, await contender(open, members));
     while (turns.length < (quick ? 1 : runs)) {
       say(`${members} members, run ${turns.length + 1}`);
       const turn: Record<string, Figures> = {};
-      for (const [name, { run }] of contenders)
-        turn[name] = await run(quick ? 4_000 / members : Number(POSTS[members]));
+      for (const [name, { run }] of contenders) turn[name] = await run(posts);
       turns.push(turn);
     }
   } finally {
@@ -98,7 +102,7 @@ export const bench: Bench = {
   async run(asked) {
     const isWanted = (part: string): boolean => asked.parts.length === 0 || asked.parts.includes(part);
     return {
-      ...(isWanted('10') ? await compare(10, 5, asked) : {}),
+      ...(isWanted('10') ? await compare(10, asked.isSlowDisk ? 3 : 5, asked) : {}),
       ...(isWanted('100') ? { hundredMembers: await compare(100, 3, asked) } : {}),
     };
   },
