@@ -135,7 +135,9 @@ try {
   say(`\n✗ ${error instanceof Error ? error.message : String(error)}`);
 } finally {
   chapter('Stop everything');
-  const down = await cotal('down');
+  let down = await cotal('down');
+  // A signal can still reach a command in the moment of its start.
+  if (down.code === null) down = await quietly('down');
   if (down.code !== 0) code = 1;
   rmSync(folder, { recursive: true, force: true });
 }

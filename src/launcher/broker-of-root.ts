@@ -5,16 +5,17 @@
 
 import type { ChildProcess } from 'node:child_process';
 import { existsSync } from 'node:fs';
+import { basename } from 'node:path';
 import { setImmediate } from 'node:timers';
 import { Plane3Error } from '../domain/errors/catalogue.ts';
-import { isSame, type RecordedIdentity } from '../domain/launcher/process-record.ts';
+import { isSame, optionOf, type RecordedIdentity } from '../domain/launcher/process-record.ts';
 import { causeOf } from '../domain/launcher/restart.ts';
 import type { BrokerExit } from '../machines/launcher/launcher.machine.ts';
 import { otherHost } from '../services/local/mesh-locks.ts';
 import { readProcess, recordedSpaces } from '../services/local/process-record.ts';
 import { searchBrokers } from '../services/local/process-search.ts';
 import { inspectProcess, realFolder, startOf } from '../services/local/processes.ts';
-import { configPath } from '../services/local/workspace.ts';
+import { configPath, loadingConfigPath } from '../services/local/workspace.ts';
 import type { Stoppable } from '../services/ports.ts';
 import { when } from './when.ts';
 
@@ -25,6 +26,15 @@ export function brokerOfRoot(root: string): RecordedIdentity | undefined {
   }
   const found = searchBrokers(root).find(({ isOurs }) => isOurs);
   return found === undefined ? undefined : { pid: found.pid, start: found.start };
+}
+
+/** Whether the workspace's broker is one that only loads a backup. Nothing depends on such a one, and `up` never adopts it. */
+export function hasLoadingBroker(root: string): boolean {
+  const broker = brokerOfRoot(root);
+  const seen = broker && inspectProcess(broker.pid);
+  if (seen?.kind !== 'alive') return false;
+  const path = loadingConfigPath(root);
+  return seen.argv === undefined ? existsSync(path) : basename(optionOf(seen.argv, '-c') ?? '') === basename(path);
 }
 
 /** The host name of another container in which the mesh of this workspace runs; undefined if there is none. */

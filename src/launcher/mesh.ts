@@ -31,7 +31,7 @@ import {
   type SpaceKeys,
   spacesOf,
 } from '../services/local/auth-store.ts';
-import { brokerLog, portsOf, startBroker } from '../services/local/broker.ts';
+import { brokerLog, portsOf, startBroker, startError } from '../services/local/broker.ts';
 import type { BrokerTls } from '../services/local/broker-config.ts';
 import { keepCertificates } from '../services/local/certificates.ts';
 import { isDenied } from '../services/local/files.ts';
@@ -50,7 +50,9 @@ import { compareStore, type ProvisionOutcome, provision } from '../services/nats
 import { askStoreHealth } from '../services/nats/system/store-health.ts';
 import type { Journal } from '../services/ports.ts';
 import { loadBackup, refuseOccupied } from './backup/load.ts';
-import { brokerOfRoot } from './broker-of-root.ts';
+import { endLoadingBroker, preloadBackup } from './backup/preload.ts';
+import { StreamLoader } from './backup/stream-loader.ts';
+import { brokerOfRoot, refuseStrayBroker } from './broker-of-root.ts';
 import { admitServers } from './cluster/admit.ts';
 import { forCommand } from './cluster/command-connection.ts';
 import { confirmLoss, unready } from './cluster/leaders.ts';
@@ -83,6 +85,7 @@ export class Mesh {
   #running: RecordedIdentity | undefined;
   #url = '';
   #process: ChildProcess | undefined;
+  #loader: StreamLoader | undefined;
 
   constructor(options: MeshOptions) {
     this.#options = options;
@@ -112,6 +115,8 @@ export class Mesh {
    */
   async plan(): Promise<void> {
     const { root, asked } = this.#options;
+    await endLoadingBroker({ ...this.#options, space: this.#space });
+    refuseStrayBroker(root);
     const kept = readSettings(root);
     this.#running = brokerOfRoot(root);
     const planned = planSettings(asked, kept, this.#running !== undefined);
@@ -192,6 +197,15 @@ export class Mesh {
     const files: BrokerTls | undefined = tls ? (certificate ?? (await this.#keepCertificates())) : undefined;
     const log = brokerLog(root, this.#space);
     const auth = this.#keys === undefined ? {} : { auth: await this.#accounts(this.#keys) };
+    const onSpawn = (pid: number): void =>
+      recordOther({ root, what: 'broker', space: this.#space }, { pid, start: startOf(pid) });
+    const start = { binary, log, onSpawn, signal };
+    const loader = this.#openBackup();
+    if (loader !== undefined && this.#keys !== undefined)
+      await preloadBackup(
+        { ...this.#options, space: this.#space, keys: this.#keys, timeoutMs: STORE_MS, start },
+        loader,
+      );
     if (signal.aborted) throw new Error('asked to stop');
     progress(`starting nats-server ${binary.version}`);
     const outcome = await startBroker({
@@ -199,16 +213,13 @@ export class Mesh {
       host,
       port: port === FREE_PORT ? -1 : port,
       durability,
-      binary,
-      log,
+      ...start,
       ...auth,
       ...(files === undefined ? {} : { tls: files }),
       dial: async (url) =>
         this.#dial(this.#reachable(url), await this.#provisioner()).catch((error: unknown) => {
           throw dialError(url, error);
         }),
-      onSpawn: (pid) => recordOther({ root, what: 'broker', space: this.#space }, { pid, start: startOf(pid) }),
-      signal,
     });
     switch (outcome.kind) {
       case 'started': {
@@ -223,17 +234,15 @@ export class Mesh {
         const running = await this.findBroker();
         if (running !== undefined) return { type: 'broker.running', ...running };
         if (port !== this.settings.port) return this.startBroker(signal, this.settings.port);
-        throw new Plane3Error('up.port-in-use', { port, host });
       }
-      case 'too-old':
-        throw new Plane3Error('up.broker-too-old', { version: outcome.version, need: outcome.need });
-      case 'exited': {
-        const cause = outcome.signal ?? `exit code ${outcome.code ?? 'unknown'}`;
-        throw new Plane3Error('up.broker-exited', { cause, lines: outcome.lastLines.join(' | '), log });
-      }
-      case 'silent':
-        throw new Plane3Error('up.broker-silent', { why: outcome.why, log });
     }
+    throw startError(outcome, { host, log });
+  }
+
+  /** Undefined if no restore is unfinished. Opening reads the whole backup, so it is done once. */
+  #openBackup(): StreamLoader | undefined {
+    this.#loader ??= StreamLoader.open({ root: this.#options.root, space: this.#space }, this.#options.progress);
+    return this.#loader;
   }
 
   #keepCertificates(): Promise<BrokerTls> {
@@ -275,16 +284,17 @@ export class Mesh {
         // A backup is loaded with its own limits, which the options then change as those of any space.
         const { history: _history, quota: _quota, ...asked } = settings.spaces[space] ?? {};
         const restored = { ...readSettings(root)?.spaces[space], ...asked };
-        await loadBackup({
+        const load = {
           ...store,
           create: async () =>
             this.#mustBeReady(
               await provision({ connection, space, ...restored, leaseTtlMs: numbers.chosenLeaseTtlMs }),
             ),
-          progress,
-          replicas: layout.replicas ?? 1,
+          target: { ...settings, replicas: layout.replicas ?? 1 },
           save: () => saveSettings(root, { ...settings, spaces: { ...settings.spaces, [space]: restored } }),
-        });
+        };
+        const loader = this.#openBackup();
+        if (loader !== undefined) await loadBackup(load, loader);
         const seen = await compareStore(layout);
         if (seen.kind === 'failed' && settings.servers) throw unready(`${seen.what}: ${describeFailure(seen)}`);
         if (seen.kind === 'failed') return this.#mustBeReady({ ...seen, created: [] });

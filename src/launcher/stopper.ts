@@ -25,7 +25,7 @@ import { isStandby } from '../services/local/saved-settings.ts';
 import { rmSync } from '../services/local/workspace-fs.ts';
 import type { Journal } from '../services/ports.ts';
 import { bindStop, type StopServices } from './bind-launcher.ts';
-import { brokerOfRoot } from './broker-of-root.ts';
+import { brokerOfRoot, hasLoadingBroker } from './broker-of-root.ts';
 import { when } from './when.ts';
 
 const POLL_MS = 20;
@@ -63,7 +63,7 @@ export function stopper({ root, space, numbers, journal }: StopperOptions): Stop
     },
     awaitTurn: (target, tell) =>
       when(POLL_MS, () => holderNow(stoppingPath(name(target))) === undefined || held.has(target), tell),
-    dependantsOf: (target) => (target === 'broker' ? dependantsOf(root) : []),
+    dependantsOf: (target) => (target === 'broker' && !hasLoadingBroker(root) ? dependantsOf(root) : []),
     mark: (target) => markStopped(name(target)),
     find: (target) => {
       const {

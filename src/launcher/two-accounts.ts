@@ -11,7 +11,7 @@ import { authorityPath } from '../services/local/certificates.ts';
 import { namesIn, syncFolders } from '../services/local/files.ts';
 import { mint } from '../services/local/mint.ts';
 import { hasProcess } from '../services/local/process-record.ts';
-import { brokerFolder } from '../services/local/workspace.ts';
+import { accountStores, brokerFolder } from '../services/local/workspace.ts';
 import { connectOnce } from '../services/nats/connection/connect.ts';
 import { parseDriverError } from '../services/nats/connection/driver-errors.ts';
 import type { Journal } from '../services/ports.ts';
@@ -32,7 +32,7 @@ interface Move {
 export async function moveToTwoAccounts(move: Move): Promise<SpaceKeys> {
   const { root, space, journal } = move;
   const broker = brokerFolder(root);
-  const stores = join(broker, 'store', 'jetstream');
+  const stores = accountStores(root);
   const before = await meshKeys({ root, space, create: false });
   const { agents } = accountsOf(before.space);
   const from = join(stores, agents);

@@ -14,7 +14,7 @@ import { brokerUrl, readSettings } from '../services/local/saved-settings.ts';
 import { hideFromGit } from '../services/local/workspace.ts';
 import type { Journal } from '../services/ports.ts';
 import { bindLauncher } from './bind-launcher.ts';
-import { refuseStrayBroker, watchBroker } from './broker-of-root.ts';
+import { watchBroker } from './broker-of-root.ts';
 import { childServices } from './children.ts';
 import { Mesh } from './mesh.ts';
 import { planeProbe } from './plane-probe.ts';
@@ -162,7 +162,6 @@ export function createUp(options: UpOptions) {
       unlock: () => lock.release(),
       plan: async () => {
         hideFromGit(root);
-        refuseStrayBroker(root);
         await mesh.plan();
       },
       findBroker: async () => {

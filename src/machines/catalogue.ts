@@ -23,6 +23,7 @@ import { doorMachine } from './inspector/door.machine.ts';
 import { adoptionMachine } from './launcher/adoption.machine.ts';
 import { childMachine } from './launcher/child.machine.ts';
 import { launcherMachine } from './launcher/launcher.machine.ts';
+import { preloadMachine } from './launcher/preload.machine.ts';
 import { rebuildMachine } from './launcher/rebuild.machine.ts';
 import { replacementMachine } from './launcher/replacement.machine.ts';
 import { restoreMachine } from './launcher/restore.machine.ts';
@@ -112,6 +113,7 @@ const parts: Readonly<Record<string, readonly AnyStateMachine[]>> = {
     launcherMachine,
     childMachine,
     stopMachine,
+    preloadMachine,
     restoreMachine,
     rebuildMachine,
     adoptionMachine,

@@ -21,6 +21,18 @@ export const backupErrors = defineErrors({
     template: 'cannot load {stream} from the backup, which nats-server {version} made: {reason}',
     help: 'Correct the cause, then repeat this "cotal up": it continues the restore.',
   },
+  'restore.slow-broker': {
+    kind: 'fatal',
+    template:
+      'cannot load {stream} from the backup: the running broker syncs each post, and gives up when a part takes it 5 s ({reason})',
+    help: 'Stop it with "cotal down --space NAME" for each space. Then repeat this "cotal up" before you start the others: it loads without those syncs, and starts the broker with its former durability.',
+  },
+  'restore.slow-servers': {
+    kind: 'fatal',
+    template:
+      'cannot load {stream} from the backup: strict servers sync each post, and give up when a part takes them 5 s ({reason})',
+    help: 'Repeat your "cotal cluster init" with --durability relaxed, copy the folders, restart one node at a time, and repeat this "cotal up". Then do all that again with --durability strict, and run "sync" on each machine while its node is stopped. Keep the backup until then: a power cut can lose the latest posts of every space on relaxed nodes.',
+  },
   'adopt.absent': {
     kind: 'refuse',
     template: 'the servers at {url} do not have space {space} of this backup',

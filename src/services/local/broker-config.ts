@@ -45,13 +45,15 @@ export interface BrokerSettings {
   readonly tls?: BrokerTls;
   /** For a server whose disk the manager cannot see: it takes 75 % of that as its size, and tells whoever asks. */
   readonly tellsSize?: boolean;
+  /** For a broker that only loads a backup. It knows no account but those of `auth`, and so opens no other space's store. */
+  readonly isLoading?: boolean;
   /** Set if this server is part of a cluster. */
   readonly cluster?: BrokerCluster;
   /** Keys for JWT authentication. Absent in open mode, where everyone may do everything and nothing is stored. */
   readonly auth?: { readonly operator: OperatorKeys; readonly spaces: readonly SpaceKeys[] };
 }
 
-const LOOPBACK = '127.0.0.1';
+export const LOOPBACK = '127.0.0.1';
 /** Of nats-server. */
 const DEFAULT_CONNECTIONS = 65_536;
 /** Longest protocol line in bytes: a subject with a channel name of 4096 characters, or a CONNECT with its JWT. */
@@ -74,6 +76,7 @@ export function renderConfig(settings: BrokerSettings, folder: string = brokerFo
         ...(settings.durability === 'strict' ? { sync_interval: 'always' } : {}),
       },
       ...(settings.auth === undefined ? {} : authOf(folder, settings.auth, settings.cluster !== undefined)),
+      ...(settings.isLoading && { resolver: 'MEMORY' }),
       ...(settings.tls === undefined ? {} : { tls: { ...tlsOf(settings.tls), handshake_first: 'auto' } }),
       ...(settings.cluster === undefined ? {} : { cluster: clusterOf(settings.cluster, settings.host ?? LOOPBACK) }),
     },

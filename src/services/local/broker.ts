@@ -16,7 +16,7 @@ import { isAlive, namesIn, openLog, readIfThere, SECRET_FILE, SECRET_FOLDER, wri
 import { takeLock } from './kernel-lock.ts';
 import { storeLockPath } from './mesh-locks.ts';
 import type { NatsServer } from './nats-binary.ts';
-import { brokerFolder, configPath, cotalFolder } from './workspace.ts';
+import { brokerFolder, configPath, cotalFolder, loadingConfigPath } from './workspace.ts';
 import { makeFolder, openSync, rmSync } from './workspace-fs.ts';
 
 export interface BrokerStart extends BrokerSettings {
@@ -48,7 +48,7 @@ const RETRY_MS = 10;
  * How long the server may read its store. It listens only after that, which takes minutes for a large store, above all
  * after a crash. A server that is killed meanwhile starts over.
  */
-const STORE_MS = 3_600_000;
+export const STORE_MS = 3_600_000;
 const LAST_LINES = 8;
 
 export const brokerLog = (root: string, space: string): string =>
@@ -90,6 +90,24 @@ export async function startBroker(start: BrokerStart): Promise<BrokerOutcome> {
     : { kind: 'exited', code, signal, lastLines: lines };
 }
 
+export function startError(
+  outcome: Exclude<BrokerOutcome, { kind: 'started' }>,
+  { host, log }: { host: string; log: string },
+): Plane3Error {
+  switch (outcome.kind) {
+    case 'port-in-use':
+      return new Plane3Error('up.port-in-use', { port: outcome.port, host });
+    case 'too-old':
+      return new Plane3Error('up.broker-too-old', { version: outcome.version, need: outcome.need });
+    case 'exited': {
+      const cause = outcome.signal ?? `exit code ${outcome.code ?? 'unknown'}`;
+      return new Plane3Error('up.broker-exited', { cause, lines: outcome.lastLines.join(' | '), log });
+    }
+    case 'silent':
+      return new Plane3Error('up.broker-silent', { why: outcome.why, log });
+  }
+}
+
 /** The server inherits the lock, and this process keeps no descriptor of it. So it lasts exactly as long as the server. */
 function spawnWithLock(start: BrokerStart): ChildProcess {
   const { binary, root, log, config } = start;
@@ -97,12 +115,13 @@ function spawnWithLock(start: BrokerStart): ChildProcess {
   const lock = takeLock(storeLockPath(root));
   if (lock.kind === 'held') throw new Plane3Error('up.elsewhere', { host: lock.host });
   const inherited = lock.kind === 'taken' ? [lock.descriptor] : [];
+  const written = start.isLoading ? loadingConfigPath(root) : configPath(root);
   let output: number | undefined;
   try {
-    if (config === undefined) writeAtomic(configPath(root), renderConfig(start), SECRET_FILE, SECRET_FOLDER);
+    if (config === undefined) writeAtomic(written, renderConfig(start), SECRET_FILE, SECRET_FOLDER);
     clearPorts(root);
     output = openLog(log);
-    return spawn(binary.path, ['-c', config ?? configPath(root)], {
+    return spawn(binary.path, ['-c', config ?? written], {
       cwd: config && brokerFolder(root),
       detached: true,
       // By default, Go lets the heap grow to twice of what is in use, which is mostly remembered ids.

@@ -12,7 +12,7 @@ import {
 } from '../../domain/launcher/process-record.ts';
 import { isAlive, namesIn } from './files.ts';
 import { askPs } from './ps.ts';
-import { configPath, cotalFolder, nearestRoot } from './workspace.ts';
+import { configPath, cotalFolder, loadingConfigPath, nearestRoot } from './workspace.ts';
 
 export const PROC = process.env.COTAL_PROC || '/proc';
 export const hasProc = (proc = PROC): boolean => existsSync(`${proc}/self/stat`);
@@ -73,7 +73,8 @@ export const isCommandOf =
     const logsHere = output?.startsWith('/') === true && isOurs(dirname(output), cotalFolder(root));
     if (what === 'broker') {
       const config = optionOf(argv, '-c');
-      return config !== undefined && (logsHere || isOurs(from(config), configPath(root)));
+      const own = [configPath(root), loadingConfigPath(root)];
+      return config !== undefined && (logsHere || own.some((path) => isOurs(from(config), path)));
     }
     const command = readCommand(what, argv);
     if (command === undefined) return false;

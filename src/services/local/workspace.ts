@@ -16,6 +16,10 @@ export const brokerFolder = (root: string): string => join(cotalFolder(root), 'b
 export const spaceFile = ({ root, space }: { root: string; space: string }, name: string): string =>
   join(cotalFolder(root), `space.${spaceKey(space)}`, name);
 export const configPath = (root: string): string => join(brokerFolder(root), 'nats-server.conf');
+/** The configuration of a broker that only loads a backup. */
+export const loadingConfigPath = (root: string): string => join(brokerFolder(root), 'loading.conf');
+/** Has a folder for each account with streams, named by its public key. */
+export const accountStores = (root: string): string => join(brokerFolder(root), 'store', 'jetstream');
 
 /** Whether this process may only read the workspace, as when a standby's folder is mounted as a secret. */
 export const isReadOnly = (root: string): boolean => !mayUse(cotalFolder(root));

@@ -58,6 +58,9 @@ export async function takeSnapshot(
   }
 }
 
+/** Whether the broker has ended a load after 5 s without a new chunk. It counts the time in which it stores the last one. */
+export const isGivenUp = (error: unknown): boolean => /closed pipe|is stalled/.test(String(error));
+
 /** Creates the stream. After a failure, a part of it may exist. */
 export async function loadSnapshot(
   connection: NatsConnection,
