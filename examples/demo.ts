@@ -2,10 +2,11 @@
  * A guided example on a temporary mesh with real processes. A member joins a durable channel and goes offline, others
  * post while the daemon and the broker are killed, and the member comes back and reads each post once. An agent without
  * permission reads nothing. Every step is a `cotal` command. Exits with 0 if everything worked, otherwise 1.
+ * Ctrl-C ends the story after the current command, and stops the mesh.
  */
 import { spawn } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { constants, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { styleText } from 'node:util';
@@ -14,6 +15,15 @@ import { findNatsServer } from '../src/services/local/nats-binary.ts';
 const COTAL = fileURLToPath(new URL('../bin/cotal', import.meta.url));
 // Looked for in the user's home, so that a download outlasts the demo's temporary one.
 const server = await findNatsServer({ progress: (line) => process.stderr.write(`• ${line}\n`) });
+let interruption: NodeJS.Signals | undefined;
+for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const)
+  process.on(signal, () => {
+    interruption = signal;
+  });
+// The mesh has to be stopped even if the terminal or the pipe is gone.
+process.stdout.on('error', () => {
+  interruption ??= 'SIGPIPE';
+});
 const folder = mkdtempSync(join(tmpdir(), 'plane3-demo-'));
 const root = join(folder, 'workspace');
 mkdirSync(root);
@@ -43,6 +53,7 @@ const chapter = (text: string) => say(`\n${styleText('bold', text, { stream: pro
 
 /** Runs a command, and shows it with its output. */
 async function cotal(...words: string[]): Promise<Ran> {
+  if (interruption && words[0] !== 'down') throw new Error('interrupted');
   say(dim(`  $ cotal ${words.map((word) => (/[\s>*]/.test(word) ? `"${word}"` : word)).join(' ')}`));
   const ran = await quietly(...words);
   for (const line of `${ran.stdout}${ran.stderr}`.split('\n')) if (line.trim() !== '') say(`    ${line}`);
@@ -51,7 +62,8 @@ async function cotal(...words: string[]): Promise<Ran> {
 
 function quietly(...words: string[]): Promise<Ran> {
   return new Promise((resolve, reject) => {
-    const child = spawn(COTAL, [...words, '--root', root], { env, stdio: ['ignore', 'pipe', 'pipe'] });
+    // Detached, so that a second Ctrl-C does not reach `cotal down`.
+    const child = spawn(COTAL, [...words, '--root', root], { env, detached: true, stdio: ['ignore', 'pipe', 'pipe'] });
     let stdout = '';
     let stderr = '';
     child.stdout.on('data', (bytes: Buffer) => {
@@ -141,5 +153,6 @@ try {
   if (down.code !== 0) code = 1;
   rmSync(folder, { recursive: true, force: true });
 }
-say(code === 0 ? '\n✓ everything worked as expected' : '\n✗ something went wrong');
+if (interruption) code = 128 + constants.signals[interruption];
+else say(code === 0 ? '\n✓ everything worked as expected' : '\n✗ something went wrong');
 process.exitCode = code;

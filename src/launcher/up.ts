@@ -9,6 +9,7 @@ import type { AskedSettings } from '../domain/launcher/mesh-settings.ts';
 import type { ChildName } from '../machines/launcher/child.machine.ts';
 import type { ChildStatus, LauncherEnd } from '../machines/launcher/launcher.machine.ts';
 import { type HttpAddresses, whyTaken } from '../services/local/http-addresses.ts';
+import { refuseLostFiles } from '../services/local/lost-files.ts';
 import { hostOf, isStopped, knownProcesses, logPath, readProcess } from '../services/local/process-record.ts';
 import { brokerUrl, readSettings } from '../services/local/saved-settings.ts';
 import { hideFromGit } from '../services/local/workspace.ts';
@@ -85,13 +86,14 @@ function embeddedParts(root: string, space: string): Partial<Record<ChildName, n
   return embedded;
 }
 
-/** @throws Plane3Error if an option or a setting in the environment is invalid; nothing was started then. */
+/** @throws Plane3Error if an option or a setting in the environment is invalid, or keys or settings are lost; nothing was started then. */
 export function createUp(options: UpOptions) {
   const { root, asked, isForeground, journal, progress } = options;
   const { space } = asked;
   const numbers = readNumbers(process.env);
   // Only the manager uses its numbers, but it starts last: a wrong one would stop everything again.
   readManagerNumbers(process.env);
+  refuseLostFiles({ ...options, space });
   // A mesh that was started as an open one stays open without the option.
   const before = readSettings(root);
   const isOpen = asked.open || before?.mode === 'open';

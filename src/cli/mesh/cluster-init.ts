@@ -2,6 +2,7 @@
 import { resolve } from 'node:path';
 import { type HostPort, parseAddress, splitServers } from '../../domain/servers.ts';
 import type { Durability } from '../../services/local/broker-config.ts';
+import { refuseLostFiles } from '../../services/local/lost-files.ts';
 import { initCluster, NODE_CONFIG, ROUTE_OFFSET } from '../../services/local/node-folders.ts';
 import { readSettings } from '../../services/local/saved-settings.ts';
 import { nonEmpty, oneOf } from '../shared/flags.ts';
@@ -34,6 +35,7 @@ export const define: Define = (command, frame) => {
   command.action(
     frame.action(async (call, flags: InitFlags) => {
       const workspace = call.workspaceToCreate();
+      refuseLostFiles(workspace);
       // Writing the folders of a cluster again must not silently end its TLS.
       const saved = readSettings(workspace.root);
       const kept = saved?.servers === undefined ? undefined : saved;

@@ -81,13 +81,13 @@ export const define: Define = (command, frame) => {
     .option('--tls', 'require TLS, with a certificate authority created for this mesh')
     .option(
       '--tls-cert <file>',
-      'require TLS, with your own certificate, which must name --host',
+      'require TLS, with your own certificate, which must name --host; off returns to that of --tls',
       nonEmpty('--tls-cert'),
     )
     .option('--tls-key <file>', 'the key of that certificate', nonEmpty('--tls-key'))
     .option(
       '--tls-ca <file>',
-      "the authority of the broker's certificate, if the system does not know it",
+      "the authority of the broker's certificate, if the system does not know it; off forgets it",
       nonEmpty('--tls-ca'),
     )
     .option(
@@ -204,8 +204,13 @@ export const define: Define = (command, frame) => {
   );
 };
 
+const isOff = (text: string | undefined): boolean => text?.trim().toLowerCase() === 'off';
+
 const settingsFromFlags = (space: string, flags: UpFlags): AskedSettings => {
-  const { host, port, durability, replicas, history, quota, tlsCert, tlsKey, tlsCa } = flags;
+  const { host, port, durability, replicas, history, quota } = flags;
+  const [tlsCert, tlsKey, tlsCa] = [flags.tlsCert, flags.tlsKey, flags.tlsCa].map((file) =>
+    isOff(file) ? undefined : file,
+  );
   if ((tlsCert === undefined) !== (tlsKey === undefined)) {
     throw new Plane3Error('tls.unusable', { path: tlsCert ?? tlsKey, reason: '--tls-cert and --tls-key go together' });
   }
@@ -214,6 +219,8 @@ const settingsFromFlags = (space: string, flags: UpFlags): AskedSettings => {
     open: flags.open === true,
     ...(tlsCert && tlsKey && { certificate: { certFile: resolve(tlsCert), keyFile: resolve(tlsKey) } }),
     ...(tlsCa && { caFile: resolve(tlsCa) }),
+    ...((isOff(flags.tlsCert) || isOff(flags.tlsKey)) && { certificate: null }),
+    ...(isOff(flags.tlsCa) && { caFile: null }),
     tls: flags.tls === true || (tlsCert ?? tlsCa) !== undefined || /tls:\/\//i.test(flags.server ?? ''),
     ...(flags.server === undefined ? {} : { servers: parseServers(flags.server) }),
     manager: flags.manager,

@@ -22,6 +22,16 @@ export const brokerErrors = defineErrors({
     template: 'space {space} has streams both in {from} and in {to}',
     help: 'No stream was changed. The first folder belongs to the account that the space was moved from. Move the one that you do not want out of the store, then run "cotal up".',
   },
+  'up.keys-lost': {
+    kind: 'refuse',
+    template: 'this workspace has a mesh, but its keys are missing: {path}',
+    help: 'Nothing was changed. Only these keys open its store, so put the folder .cotal/auth back. A backup of any age has them too: run "cotal restore FILE --root NEW" for each space, and copy what is missing from NEW/.cotal/auth. For a new mesh, use another workspace (--root).',
+  },
+  'up.settings-lost': {
+    kind: 'refuse',
+    template: 'this workspace has a mesh, but its settings are missing: {path}',
+    help: 'Nothing was changed. Put that file back. Or run "cotal down", write the following into it, and give the next "cotal up" all its former options, such as --server, --replicas, --tls-cert, --quota and --retain: {known}',
+  },
   'auth.missing': {
     kind: 'refuse',
     template: 'there are no keys for {what} in {path}',
@@ -30,7 +40,7 @@ export const brokerErrors = defineErrors({
   'file.unreadable': {
     kind: 'refuse',
     template: 'cannot read {path}: {reason}',
-    help: 'The file was not changed. Correct the cause, or restore the file from a backup. Keep all of .cotal/auth: without its keys, "cotal up" starts an empty mesh.',
+    help: 'The file was not changed. Correct the cause, or restore the file from a backup. Keep all of .cotal/auth: only its keys open the store.',
   },
   'file.unwritable': {
     kind: 'fatal',

@@ -89,6 +89,6 @@ export const clusterErrors = defineErrors({
   'tls.unusable': {
     kind: 'refuse',
     template: 'cannot use {path} for TLS: {reason}',
-    help: 'Nothing was started. --tls-cert and --tls-key take a certificate and its key, --tls-ca its authority, all as PEM files.',
+    help: 'Nothing was started. --tls-cert and --tls-key take a certificate and its key, --tls-ca its authority, all as PEM files. "cotal up" forgets a remembered one with --tls-cert off or --tls-ca off.',
   },
 });

@@ -7,7 +7,7 @@ import { z } from 'zod';
 import { Plane3Error } from '../errors/catalogue.ts';
 import type { AdvertisedAddress } from '../servers.ts';
 
-const DEFAULT_PORT = 4222;
+export const DEFAULT_PORT = 4222;
 const DEFAULT_HOST = '127.0.0.1';
 /** `--port 0`: the broker chooses a free port. */
 export const FREE_PORT = 0;
@@ -43,7 +43,11 @@ export type MeshSettings = z.infer<typeof settingsSchema>;
 export type SpaceLayout = z.infer<typeof layoutSchema>;
 
 /** Options given to `up`. Omitted ones keep their values. */
-export interface AskedSettings extends Pick<MeshSettings, 'servers' | 'certificate' | 'caFile'> {
+export interface AskedSettings extends Pick<MeshSettings, 'servers'> {
+  /** Null forgets it. TLS stays on, with the workspace's own authority. */
+  readonly certificate?: NonNullable<MeshSettings['certificate']> | null;
+  /** Null forgets it. */
+  readonly caFile?: string | null;
   readonly space: string;
   readonly open: boolean;
   readonly host?: string;
@@ -71,7 +75,7 @@ export function planSettings(asked: AskedSettings, kept: MeshSettings | undefine
   if (kept !== undefined && kept.mode !== mode) return { kind: 'mode', have: NAMES[kept.mode], wanted: NAMES[mode] };
   const { servers, certificate } = { ...kept, ...asked };
   // Another certificate may be of another authority.
-  const caFile = asked.caFile ?? (certificate?.certFile === kept?.certificate?.certFile ? kept?.caFile : undefined);
+  const { caFile = certificate?.certFile === kept?.certificate?.certFile ? kept?.caFile : undefined } = asked;
   const settings: MeshSettings = {
     version: servers === undefined ? 1 : 2,
     ...(servers && { servers }),
@@ -106,7 +110,7 @@ export function refuseUnfitOptions(asked: AskedSettings, { servers, certificate,
   if (servers === undefined) {
     const { replicas = 1 } = asked.layout;
     if (replicas > 1) throw new Plane3Error('cluster.too-small', { replicas, found: '"cotal up" starts only one' });
-    if (asked.caFile === undefined || certificate !== undefined) return;
+    if (!asked.caFile || certificate !== undefined) return;
     throw new Plane3Error('tls.unusable', { path: asked.caFile, reason: 'it needs --tls-cert or --server' });
   }
   const { host, port, durability } = asked;
@@ -118,7 +122,7 @@ export function refuseUnfitOptions(asked: AskedSettings, { servers, certificate,
     advertise,
     durability,
     reserve,
-    'tls-cert': asked.certificate,
+    'tls-cert': asked.certificate ?? undefined,
     open: mode === 'open' || undefined,
   };
   const [option] = Object.entries(local).find(([, value]) => value !== undefined) ?? [];

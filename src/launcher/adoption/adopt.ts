@@ -10,6 +10,7 @@ import type { Servers } from '../../services/keys/system.ts';
 import { spaceKeys } from '../../services/local/auth-store.ts';
 import { SECRET_FOLDER } from '../../services/local/files.ts';
 import { recordMeshLocked } from '../../services/local/mesh-registry.ts';
+import { checkOwnCertificate } from '../../services/local/own-certificate.ts';
 import { readSettings, saveSettings } from '../../services/local/saved-settings.ts';
 import { cotalFolder, hideFromGit } from '../../services/local/workspace.ts';
 import type { Manifest } from '../backup/archive.ts';
@@ -40,6 +41,7 @@ export async function adopt(options: AdoptOptions): Promise<void> {
   const { caFile = kept?.caFile } = options;
   const tls = options.tls || manifest.settings.tls;
   let settings: MeshSettings = { ...manifest.settings, version: 2, servers, tls, ...(caFile && { caFile }) };
+  checkOwnCertificate(settings);
   const living = (): Servers => ({ ...workspace, settings });
   const steps = new Steps();
   const writing = (step: string, work: () => unknown) =>

@@ -84,8 +84,9 @@ export interface MeshKeys {
   readonly space: SpaceKeys;
 }
 
-const operatorPath = (root: string): string => join(authFolder(root), 'operator.json');
-const spacePath = (root: string, space: string): string => join(authFolder(root), `space.${spaceKey(space)}.json`);
+export const operatorPath = (root: string): string => join(authFolder(root), 'operator.json');
+export const spacePath = (root: string, space: string): string =>
+  join(authFolder(root), `space.${spaceKey(space)}.json`);
 
 const keep = (path: string, value: object): void =>
   writeAtomic(path, `${JSON.stringify(value, undefined, 2)}\n`, SECRET_FILE, SECRET_FOLDER);

@@ -1,14 +1,15 @@
 /** Checks the operator's own TLS files before a broker starts with them. */
+import { isUtf8 } from 'node:buffer';
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { isIP } from 'node:net';
 import { messageOf, Plane3Error } from '../../domain/errors/catalogue.ts';
 import { type MeshSettings, reachableHost } from '../../domain/launcher/mesh-settings.ts';
 import { parseAddress } from '../../domain/servers.ts';
-import { readUpTo } from './bounded-reads.ts';
+import { encodingOf, readUpTo } from './bounded-reads.ts';
 
 /** @throws Plane3Error `tls.unusable` naming the file. */
 export function checkOwnCertificate({ certificate, caFile, host, servers }: MeshSettings): void {
-  if (caFile !== undefined) read(caFile, 'certificate', (pem) => new X509Certificate(pem));
+  if (caFile !== undefined) read(caFile, 'authority', (pem) => new X509Certificate(pem));
   if (certificate === undefined || servers !== undefined) return;
   const { certFile, keyFile } = certificate;
   const served = read(certFile, 'certificate', (pem) => new X509Certificate(pem));
@@ -24,14 +25,35 @@ export function checkOwnCertificate({ certificate, caFile, host, servers }: Mesh
   }
 }
 
-function read<T>(path: string, what: string, parse: (pem: Buffer) => T): T {
+type Content = 'authority' | 'certificate' | 'private key';
+
+function read<T>(path: string, what: Content, parse: (pem: Buffer) => T): T {
+  let reason: string | undefined;
   try {
-    return parse(readUpTo(path, 16));
+    const bytes = readUpTo(path, 16);
+    reason = whyNotPlainPem(bytes, what);
+    if (reason === undefined) return parse(bytes);
   } catch (error) {
-    const reason =
+    reason =
       error instanceof RangeError || (error instanceof Error && 'syscall' in error)
         ? messageOf(error)
-        : `it has no ${what}`;
+        : `it has no ${what === 'authority' ? 'certificate' : what}`;
     throw new Plane3Error('tls.unusable', { path, reason }, { cause: error });
   }
+  throw new Plane3Error('tls.unusable', { path, reason });
+}
+
+/** The broker and the clients open these files themselves, and accept fewer forms than `node:crypto` does. */
+function whyNotPlainPem(bytes: Buffer, what: Content): string | undefined {
+  const text = bytes.toString();
+  const isKey = what === 'private key';
+  // Only clients read the authority, and they skip the mark of UTF-8.
+  if (encodingOf(bytes) !== 'utf-8' || (what !== 'authority' && text.startsWith('\uFEFF-----BEGIN')))
+    return 'it begins with a byte order mark; save it as UTF-8 without one';
+  if (isKey && /BEGIN ENCRYPTED|Proc-Type: 4,ENCRYPTED/.test(text))
+    return 'the key is encrypted, and the broker cannot ask for a passphrase; decrypt it with "openssl pkey -in FILE -out NEW.pem"';
+  // DER begins with the tag of a sequence, which is also the digit 0.
+  if (text.startsWith('0') && !isUtf8(bytes) && !text.includes('-----BEGIN'))
+    return `it is in DER, not PEM; convert it with "openssl ${isKey ? 'pkey' : 'x509'} -inform der -in FILE -out NEW.pem"`;
+  return undefined;
 }

@@ -7,7 +7,7 @@ import { authorityPath } from './certificates.ts';
 import { readJsonFile, writeAtomic } from './files.ts';
 import { authFolder, brokerFolder } from './workspace.ts';
 
-const settingsPath = (root: string): string => join(brokerFolder(root), 'mesh.json');
+export const settingsPath = (root: string): string => join(brokerFolder(root), 'mesh.json');
 export const readSettings = (root: string): MeshSettings | undefined =>
   readJsonFile(settingsPath(root), settingsSchema);
 export const saveSettings = (root: string, settings: MeshSettings): void =>
