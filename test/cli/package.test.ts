@@ -49,7 +49,15 @@ beforeAll(() => {
   writeFileSync(join(folder, 'package.json'), '{}');
   execFileSync(
     'npm',
-    ['install', '--prefer-offline', '--no-audit', `git+file://${repository}`, `xstate@${NEWER_XSTATE}`, ...TRACING],
+    [
+      'install',
+      '--prefer-offline',
+      '--no-audit',
+      '--allow-git=all',
+      `git+file://${repository}`,
+      `xstate@${NEWER_XSTATE}`,
+      ...TRACING,
+    ],
     {
       cwd: folder,
       // At Go's default, tsc spends a third of its time collecting garbage.

@@ -60,7 +60,7 @@ it('the dependencies count as installed after npm install, but not after a run t
 it('where the pinned Node.js cannot start, an install from git builds the package', () => {
   project('exit 127');
   writeFileSync(join(folder, 'package.json'), '{}');
-  npmIn(folder, 'install', `git+file://${commitWorkingTree(folder, root)}`);
+  npmIn(folder, 'install', '--allow-git=all', `git+file://${commitWorkingTree(folder, root)}`);
   expect(readFileSync(join(folder, 'node_modules/small/built'), 'utf8')).toBe('once');
 });
 
