@@ -18,6 +18,13 @@ export function readDuration(text: string): number {
   return Math.round([...text.matchAll(AMOUNT)].reduce((sum, [, amount, unit]) => sum + Number(amount) * msOf(unit), 0));
 }
 
+/** `40 s`, `3 min`. */
+export function ageText(ms: number): string {
+  const units = { d: 86_400_000, h: 3_600_000, min: 60_000 };
+  const [unit, size] = Object.entries(units).find(([, each]) => ms >= 2 * each) ?? ['s', 1_000];
+  return `${Math.floor(ms / size)} ${unit}`;
+}
+
 const MONTHS = ['jan', 'feb', 'mar', 'apr', 'may', 'jun', 'jul', 'aug', 'sep', 'oct', 'nov', 'dec'];
 const MONTH = `(?<month>${MONTHS.join('|')})[a-z]*`;
 /** The forms in which day and month cannot be mistaken for each other. */

@@ -6,7 +6,7 @@
  *   /<token>/chart/<name>    the diagram of a machine
  *   /<token>/overview        the state and the counters of the daemon
  *   /<token>/room            how much room the store has
- *   /<token>/members?search= the members that are furthest behind
+ *   /<token>/members?search= the members that stand worst
  *   /<token>/socket          everything that happens, one message each; with ?batched in arrays, for the page
  *   /<token>/socket?whole    the same with definitions and events, for Stately's inspector
  *   /<token>/stately         a page that embeds Stately's inspector and passes the messages on to it

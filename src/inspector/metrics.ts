@@ -35,7 +35,7 @@ export interface Exhibit {
   waiting?(): Promise<Waiting | undefined> | undefined;
   store?(): Promise<StoreSize> | undefined;
   intake?(): Promise<Intake | undefined> | undefined;
-  /** The members that are furthest behind, among those with this text in their name or channels; undefined unless it serves. */
+  /** The members that stand worst, among those with this text in their name or channels; undefined unless it serves. */
   ranking?(search: string): Promise<RankingAnswer> | undefined;
   /** Milliseconds since the epoch. */
   credentialExpiresAt?(): number | undefined;

@@ -33,6 +33,8 @@ export async function membersOf(exhibit: Exhibit | undefined, search: string): P
   const members = ranking.members.map((row) => ({
     ...row,
     member: shownName(row.member),
+    // The command repeats the name.
+    ...(shownName(row.member) !== row.member && { verdict: { ...row.verdict, command: 'cotal status' } }),
     channels: row.channels.map(shownName),
   }));
   return { ...ranking, members };

@@ -2,15 +2,17 @@
  * `cotal doctor`: runs the checks of `cotal status` and gives advice. Exits with 1 if a check failed or is unknown.
  * `--fix` repairs what can be repaired on this machine.
  */
+
 import { adviceFor } from '../../launcher/doctor/advice.ts';
 import { factsOf } from '../../launcher/doctor/facts.ts';
 import { repair } from '../../launcher/doctor/repair.ts';
 import { syncFacts } from '../../launcher/doctor/sync-fact.ts';
+import { underWayFact } from '../../launcher/doctor/under-way.ts';
 import { finishAdds } from '../agents/finish-adds.ts';
 import { finishRotations } from '../agents/finish-rotations.ts';
 import { type Define, examples } from '../shared/frame.ts';
 import { factOptionsOf, printFacts } from './status.ts';
-import { checksText, problemsText } from './status-text.ts';
+import { agentsText, checksText, problemsText } from './status-text.ts';
 
 export const define: Define = (command, frame) => {
   command.option(
@@ -20,14 +22,17 @@ export const define: Define = (command, frame) => {
   command.action(
     frame.action(async (call, { fix }: { fix?: boolean }) => {
       const workspace = call.workspace();
-      for (const mend of fix === true ? [repair, finishAdds, finishRotations] : []) {
+      const asked = factOptionsOf(workspace);
+      const underWay = fix && underWayFact(asked);
+      if (underWay) call.out.remark(`! nothing was repaired, because ${underWay.words}`);
+      for (const mend of fix && !underWay ? [repair, finishAdds, finishRotations] : []) {
         for (const done of await mend(workspace)) call.out.remark(`• ${done}`);
       }
-      const asked = factOptionsOf(workspace);
       const facts = await factsOf(asked);
       // The disk's speed is only shown: it changes neither the advice nor the exit code.
       const shown = [...facts, ...syncFacts(workspace.root)];
-      printFacts(call.out, shown, (process.stdout.isTTY ? problemsText : checksText)(call.out, shown));
+      const checks = (process.stdout.isTTY ? problemsText : checksText)(call.out, shown);
+      printFacts(call.out, shown, checks + agentsText(call.out, facts, call.shared));
       for (const advice of adviceFor(facts, asked)) call.out.remark(`→ ${advice}`);
       return facts.every(({ ok }) => ok === true) ? 0 : 1;
     }),

@@ -1,23 +1,30 @@
 /** The checks of a mesh as text: each of them or only the problems for `cotal doctor`, and summed up for `cotal status`. */
-import { sizeText } from '../../domain/sizes.ts';
-import { attendanceText } from '../../domain/wire/reports.ts';
-import { type Fact, hostIn } from '../../launcher/doctor/fact.ts';
-import type { Output } from '../shared/output.ts';
-import { ageText, plural } from '../shared/table.ts';
 
-type Line = Pick<Fact, 'name' | 'ok' | 'words'>;
+import { sizeText } from '../../domain/sizes.ts';
+import { agentOf, judged, needsLook, worstFirst } from '../../domain/verdict.ts';
+import { AGENTS_FACT } from '../../launcher/doctor/agents-fact.ts';
+import { type Fact, hostIn } from '../../launcher/doctor/fact.ts';
+import { inWorkspace } from '../shared/command-text.ts';
+import type { Output } from '../shared/output.ts';
+import { aligned, plural } from '../shared/table.ts';
+import { verdictCells } from '../shared/verdict-text.ts';
+import type { SharedOptions } from '../shared/workspace.ts';
+
+type Line = Pick<Fact, 'name' | 'ok' | 'words'> & { readonly isWarning?: boolean };
 type Painter = Pick<Output, 'paint'>;
 
-/** Members that are named; `cotal pending` has them all. */
-const NAMED = 3;
+/** Agents that are named, of those that need a look and of the others; `cotal pending` has them all. */
+const NAMED = { needLook: 20, others: 3 } as const;
 /** So many posts wait for a daemon that is merely busy. */
 const UNDER_WAY = 100;
 
 export function checksText(out: Painter, lines: readonly Line[]): string {
   const width = Math.max(...lines.map(({ name }) => name.length));
-  const mark = (ok: boolean | null) =>
-    ok === null ? out.paint('yellow', '?') : ok ? out.paint('green', '✓') : out.paint('red', '✗');
-  return lines.map(({ name, ok, words }) => `${mark(ok)} ${name.padEnd(width)}  ${words}`).join('\n');
+  const mark = ({ name, ok, isWarning = name === AGENTS_FACT }: Line): string => {
+    if (ok === null || isWarning) return out.paint('yellow', isWarning ? '!' : '?');
+    return ok ? out.paint('green', '✓') : out.paint('red', '✗');
+  };
+  return lines.map((line) => `${mark(line)} ${line.name.padEnd(width)}  ${line.words}`).join('\n');
 }
 
 /** A check that has passed may have a warning on a further line. */
@@ -25,14 +32,14 @@ const warns = ({ words }: Line): boolean => words.includes('\n!');
 
 /** The checks that fail, warn or could not be made, and one line for the others. */
 export function problemsText(out: Painter, facts: readonly Fact[]): string {
-  const problems = facts.filter((fact) => fact.ok !== true || warns(fact));
+  const problems = facts.filter((fact) => fact.ok !== true || warns(fact) || fact.name === AGENTS_FACT);
   const count = plural(facts.length - problems.length, problems.length === 0 ? 'check' : 'other check');
   const passed = `${out.paint('green', '✓')} ${count} passed; "cotal doctor | cat" lists them`;
   return problems.length === 0 ? passed : `${checksText(out, problems)}\n${passed}`;
 }
 
 /** What people ask first, then every other check that fails or warns. Failures explain what is unknown, so it is only counted then. */
-export function statusText(out: Painter, facts: readonly Fact[]): string {
+export function statusText(out: Painter, facts: readonly Fact[], shared: SharedOptions = {}): string {
   const of = (name: string) => facts.find((each) => each.name === name);
   const summed = new Map<string, Line>();
   const sumUp = (check: string, name: string, brief?: (fact: Fact) => string | undefined): void => {
@@ -42,7 +49,9 @@ export function statusText(out: Painter, facts: readonly Fact[]): string {
     }
   };
   if (of('mode')?.value === 'standby') sumUp('delivery.process', 'standby');
-  sumUp('delivery.owed', 'behind', () => behindText(facts.find(({ members }) => members)?.members));
+  sumUp('delivery.owed', 'behind', () => behindText(membersIn(facts)));
+  const agents = of(AGENTS_FACT);
+  if (agents) summed.set(AGENTS_FACT, { ...agents, name: 'agents', isWarning: true });
   sumUp('delivery.listening', 'listening');
   const delivery = deliveryLine(of, hostIn(facts));
   const { posts: waiting = 0 } = (of('delivery.waiting')?.value ?? {}) as { posts?: number };
@@ -55,7 +64,7 @@ export function statusText(out: Painter, facts: readonly Fact[]): string {
   const rest = facts.filter(({ name }) => !summed.has(name));
   const unknown = rest.filter(({ ok }) => ok === null);
   const shown = rest.filter((fact) => fact.ok === false || (fact.ok === null ? !isFailing : warns(fact)));
-  const text = checksText(out, [delivery, ...summed.values(), ...shown]);
+  const text = checksText(out, [delivery, ...summed.values(), ...shown]) + agentsText(out, facts, shared, NAMED.others);
   if (!isFailing && unknown.length === 0) return text;
   const more = isFailing && unknown.length > 0 ? `${plural(unknown.length, 'check')} could not be made. ` : '';
   return `${text}\n${more}"cotal doctor" says what to do.`;
@@ -77,17 +86,34 @@ function deliveryLine(of: (name: string) => Fact | undefined, host: string | und
   return line(true, isOwn ? 'delivering' : 'delivering, through another daemon');
 }
 
+const membersIn = (facts: readonly Fact[]): Fact['members'] => facts.find(({ members }) => members)?.members;
+
 function behindText(members: Fact['members']): string | undefined {
   if (members === undefined) return undefined;
-  const behind = members.filter(({ pending }) => pending > 0).sort((a, b) => b.pending - a.pending);
-  const named = behind.slice(0, NAMED).map(({ member, pending, oldestAgeMs, ...attendance }) => {
-    const age = oldestAgeMs === null ? '' : `, for ${ageText(oldestAgeMs)}`;
-    const who =
-      attendance.readers === undefined && !attendance.listening ? '' : `; ${attendanceText(attendance, pending)}`;
-    return `${member.slice(0, member.lastIndexOf('.'))} (${plural(pending, 'post')}${age}${who})`;
-  });
-  const more = behind.length > NAMED ? ` and ${behind.length - NAMED} more: "cotal pending"` : '';
-  return behind.length === 0 ? 'nobody' : named.join(', ') + more;
+  const behind = members.filter(({ pending }) => pending > 0);
+  const posts = behind.reduce((sum, { pending }) => sum + pending, 0);
+  return behind.length === 0 ? 'nobody' : `${plural(behind.length, 'agent')}, by ${plural(posts, 'post')}`;
+}
+
+/**
+ * A paragraph to follow the checks, with a line for each agent that needs a look; empty if nobody is named.
+ * @param others How many of the other agents with pending posts are named too.
+ */
+export function agentsText(out: Painter, facts: readonly Fact[], shared: SharedOptions, others = 0): string {
+  const all = (membersIn(facts) ?? []).map(judged).sort(worstFirst);
+  const troubled = all.filter(needsLook);
+  const behind = others === 0 ? [] : all.filter((agent) => !needsLook(agent) && agent.pending > 0);
+  const named =
+    troubled.length > NAMED.needLook ? troubled.slice(0, NAMED.needLook) : [...troubled, ...behind.slice(0, others)];
+  const lines = aligned(
+    named.map((agent) => {
+      const [mark, ...cells] = verdictCells(out, agent.verdict, shared);
+      return [`${mark} ${agentOf(agent)}`, ...cells];
+    }),
+  );
+  const more = troubled.length + behind.length - named.length;
+  if (more > 0) lines.push(`  and ${more} more: ${inWorkspace('cotal pending', shared)}`);
+  return lines.length === 0 ? '' : `\n\n${lines.join('\n')}`;
 }
 
 function roomText({ ok, value }: Fact): string | undefined {

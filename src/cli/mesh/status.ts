@@ -31,7 +31,7 @@ export const define: Define = (command: Command, frame) => {
   command.action(
     frame.action(async (call, { watch }: { watch?: number | true }) => {
       const workspace = call.workspace();
-      const print = (facts: readonly Fact[]) => printFacts(call.out, facts, statusText(call.out, facts));
+      const print = (facts: readonly Fact[]) => printFacts(call.out, facts, statusText(call.out, facts, call.shared));
       if (watch === undefined) {
         print(await factsOf(factOptionsOf(workspace)));
         return 0;

@@ -1,24 +1,35 @@
-/** `cotal job` without an id: the requests that are pending or parked, oldest first. */
+/** `cotal job` without an id: the requests that are pending or parked, or the open jobs of one agent, oldest first. */
+
 import { recipientOf } from '../../domain/client/direct.ts';
 import { judgeJob, takerText, untilText } from '../../domain/client/job.ts';
 import { nameOf } from '../../domain/client/thread.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { idText } from '../../domain/terminal-text.ts';
+import { ageText } from '../../domain/times.ts';
 import type { DataOf } from '../../domain/wire/rail.ts';
+import { agentCredsPath } from '../../services/local/mint.ts';
 import { askAdmin, whyNot } from '../shared/admin-rail.ts';
+import { unknownAgent } from '../shared/agent-names.ts';
 import type { Call } from '../shared/frame.ts';
-import { withConnection } from '../shared/open-mesh.ts';
-import { ageText, plural, printRows, type Row } from '../shared/table.ts';
+import { principalNamed, withConnection } from '../shared/open-mesh.ts';
+import { plural, printRows, type Row } from '../shared/table.ts';
 
 type List = NonNullable<DataOf<'listRequests'>['list']>;
 
 export const LISTED_DEFAULT = 50;
 
-function readList(call: Call, limit: number): Promise<List> {
+function readList(call: Call, limit: number, name?: string): Promise<List> {
   const workspace = call.workspace();
+  const to = name === undefined ? undefined : principalNamed(name, workspace);
   return withConnection(workspace, 'manager', async (opened) => {
     for (;;) {
-      const answer = await askAdmin({ ...opened, space: workspace.space }, 'listRequests', { limit });
+      const answer = await askAdmin({ ...opened, space: workspace.space }, 'listRequests', { limit, to });
+      if (to !== undefined && answer.kind === 'refused') {
+        if (answer.code === 'rail.no-lifecycle')
+          throw unknownAgent('listRequests', answer, agentCredsPath(workspace, to));
+        if (answer.code === 'rail.bad-args')
+          throw new Plane3Error('job.no-list', { reason: '--to needs a delivery daemon of 0.13.0 or later' });
+      }
       if (answer.kind !== 'answered') {
         const isOld = answer.kind === 'refused' && answer.code === 'rail.unknown-op';
         const reason = isOld ? 'that needs a delivery daemon of 0.9.0 or later' : whyNot(answer);
@@ -29,7 +40,7 @@ function readList(call: Call, limit: number): Promise<List> {
   });
 }
 
-function rowOf({ record, ts, channel, ...request }: List['requests'][number], now: number): Row {
+function rowOf({ record, ts, channel, ...request }: List['requests'][number], now: number, withNumber: boolean): Row {
   const { id, from, to, open } = request;
   const job = judgeJob({ record, replies: [], isCancelled: false, isCut: false }, now);
   const ageMs = Math.max(0, now - ts);
@@ -43,6 +54,7 @@ function rowOf({ record, ts, channel, ...request }: List['requests'][number], no
   return {
     record: { ...request, ...(!isDirect && { channel }), ...job, ageMs },
     cells: [
+      ...(withNumber ? [`#${request.seq}`] : []),
       idText(id),
       `of ${from}`,
       `to ${nameOf(to)}`,
@@ -53,16 +65,17 @@ function rowOf({ record, ts, channel, ...request }: List['requests'][number], no
   };
 }
 
-export async function listRequests(call: Call, limit = LISTED_DEFAULT): Promise<0> {
+export async function listRequests(call: Call, limit = LISTED_DEFAULT, to?: string): Promise<0> {
   const { out } = call;
-  const { requests, omitted, others } = await out.waiting('reading the pending posts', () => readList(call, limit));
+  const { requests, omitted, others } = await out.waiting('reading the pending posts', () => readList(call, limit, to));
   const now = Date.now();
   printRows(
     out,
-    requests.map((request) => rowOf(request, now)),
+    requests.map((request) => rowOf(request, now, to !== undefined)),
   );
   if (omitted > 0) out.remark(`• ${plural(omitted, 'newer request')} left out; --limit says how many are shown`);
-  else if (requests.length === 0) out.text('no request is pending or parked');
+  else if (requests.length === 0)
+    out.text(to === undefined ? 'no request is pending or parked' : `no job is pending or parked for ${to}`);
   if (others > 0) {
     out.remark(
       `• not listed: ${plural(others, 'post')} for agents without --direct; see "cotal pending" and "cotal parked"`,

@@ -5,7 +5,7 @@ import { optionWords } from '../shared/command-text.ts';
 import type { Call } from '../shared/frame.ts';
 
 /** Each space numbers its own posts, as does the hosted server, so the command names more than the sequence. */
-function purgeOf({ channel, from, seq }: TreeJob, { root, space }: Call['shared']): string {
+export function purgeOf({ channel, from, seq }: TreeJob, { root, space }: Call['shared']): string {
   const post = optionWords({ channel, sender: from, post: String(seq) });
   return ['cotal purge', ...post, '--yes', ...optionWords({ root, space })].join(' ');
 }

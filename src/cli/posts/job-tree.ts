@@ -16,12 +16,17 @@ import { type Opened, withConnection } from '../shared/open-mesh.ts';
 import type { Output } from '../shared/output.ts';
 import { plural } from '../shared/table.ts';
 
-async function readAll(daemon: Opened & { space: string }, search: ArgsOf<'findJobs'>): Promise<FoundPost[]> {
+type Daemon = Opened & { space: string };
+
+async function readAll(daemon: Daemon, search: ArgsOf<'findJobs'>): Promise<FoundPost[]> {
   const posts: FoundPost[] = [];
   for (let page = { after: 0, more: true }; page.more; ) {
     const answer = await askAdmin(daemon, 'findJobs', { ...search, after: page.after });
     if (answer.kind !== 'answered') {
       const isOld = answer.kind === 'refused' && answer.code === 'rail.unknown-op';
+      const lacksNumbers = search.seq !== undefined && answer.kind === 'refused' && answer.code === 'rail.bad-args';
+      if (lacksNumbers)
+        throw new Plane3Error('job.no-tree', { reason: 'a number needs a delivery daemon of 0.13.0 or later' });
       const reason = isOld ? 'that needs a delivery daemon of 0.8.0 or later' : whyNot(answer);
       throw new Plane3Error('job.no-tree', { reason });
     }
@@ -32,26 +37,44 @@ async function readAll(daemon: Opened & { space: string }, search: ArgsOf<'findJ
 }
 
 /** Searches for the id, then for the ids of the children that this has found, and so on. */
+async function treesOf(daemon: Daemon, id: string, found = new JobTrees()): Promise<TreeJob[]> {
+  const top = shortId(id);
+  const searched = new Set<string>();
+  let trees: TreeJob[] = [];
+  for (let [depth, left] = [0, [top]]; depth <= DEPTH_MAX && left.length > 0; depth++) {
+    while (left.length > 0) {
+      const ids = left.splice(0, fittingCount(left));
+      found.add({
+        record: await readAll(daemon, { ids, pending: true }),
+        history: await readAll(daemon, { ids, pending: false }),
+      });
+      for (const each of ids) searched.add(each);
+    }
+    trees = found.of(top, Date.now());
+    left = [...new Set(bottomUp(trees).map((job) => job.id))].filter((each) => !searched.has(each));
+  }
+  return trees.map((job) => (job.id === top ? { ...job, id } : job));
+}
+
 export function findTrees(call: Call, id: string): Promise<TreeJob[]> {
+  const workspace = call.workspace();
+  return withConnection(workspace, 'manager', (opened) => treesOf({ ...opened, space: workspace.space }, id));
+}
+
+/** The jobs whose post has this number, the running ones first. A hosted post may have the number of another post. */
+export function findNumbered(call: Call, seq: number): Promise<TreeJob[]> {
   const workspace = call.workspace();
   return withConnection(workspace, 'manager', async (opened) => {
     const daemon = { ...opened, space: workspace.space };
-    const [found, top] = [new JobTrees(), shortId(id)];
-    const searched = new Set<string>();
-    let trees: TreeJob[] = [];
-    for (let [depth, left] = [0, [top]]; depth <= DEPTH_MAX && left.length > 0; depth++) {
-      while (left.length > 0) {
-        const ids = left.splice(0, fittingCount(left));
-        found.add({
-          record: await readAll(daemon, { ids, pending: true }),
-          history: await readAll(daemon, { ids, pending: false }),
-        });
-        for (const each of ids) searched.add(each);
-      }
-      trees = found.of(top, Date.now());
-      left = [...new Set(bottomUp(trees).map((job) => job.id))].filter((each) => !searched.has(each));
+    const history = await readAll(daemon, { seq });
+    const record = await readAll(daemon, { seq, pending: true, others: history.length === 0 });
+    const trees: TreeJob[] = [];
+    for (const id of new Set([...record, ...history].flatMap((post) => post.id ?? []))) {
+      const found = new JobTrees(seq);
+      found.add({ record, history });
+      trees.push(...(await treesOf(daemon, id, found)).filter((job) => job.seq === seq));
     }
-    return trees.map((job) => (job.id === top ? { ...job, id } : job));
+    return trees.sort((a, b) => Number(b.state === 'running') - Number(a.state === 'running'));
   });
 }
 

@@ -1,8 +1,9 @@
 /** `cotal job`: lists the open requests, or says what has become of a direct post and its child jobs, takes it back, or retries it. */
+
 import { Option } from 'commander';
 import type { Agent, Cancelled, Job } from '../../client/client.ts';
 import { jobTextWithNote } from '../../domain/client/job.ts';
-import { bottomUp, toRetry } from '../../domain/client/job-tree.ts';
+import { bottomUp, type TreeJob, toRetry } from '../../domain/client/job-tree.ts';
 import { idInRun } from '../../domain/client/reply.ts';
 import { agentNamed, isNamed, nameOf } from '../../domain/client/thread.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
@@ -14,9 +15,10 @@ import { integerIn, names, nonEmpty } from '../shared/flags.ts';
 import { forAgent } from '../shared/for-agent.ts';
 import { type Call, type Define, examples } from '../shared/frame.ts';
 import { LISTED_DEFAULT, listRequests } from './job-list.ts';
+import { isPostNumber, numberIn, pointToNumber, printWithCancel } from './job-number.ts';
 import { advisePurge } from './job-purge.ts';
 import { retryTrees } from './job-retry.ts';
-import { findOnChannels, findTrees, printTree } from './job-tree.ts';
+import { findNumbered, findOnChannels, findTrees, printTree } from './job-tree.ts';
 
 interface Options {
   readonly to?: string;
@@ -48,8 +50,16 @@ function jobId(typed: string, sender: string | undefined): string {
 
 export const define: Define = (command, frame) => {
   command
-    .argument('[id]', 'the id of the post; without it, the pending and parked requests are listed', nonEmpty('the id'))
-    .option('--to <name>', 'the agent that it was sent to; shows this job alone', agentNamed)
+    .argument(
+      '[id]',
+      "the id of the post, or its number as '#313'; without it, the pending and parked requests are listed",
+      nonEmpty('the id'),
+    )
+    .option(
+      '--to <name>',
+      'the agent that it was sent to; shows this job alone, or without an id lists its open jobs',
+      agentNamed,
+    )
     .option('--as <name>', 'the agent that sent it (default: any of this workspace)')
     .option('--cancel', 'take it back, if it is queued, running or parked')
     .addOption(new Option('--retry', 'retry its parked jobs, from the bottom up').conflicts('cancel'))
@@ -65,9 +75,8 @@ export const define: Define = (command, frame) => {
         if (anew !== undefined && !retry) throw refuse('--anew needs --retry');
         if (anew?.length === 0) throw new Plane3Error('flag.empty', { name: '--anew' });
         if (typed === undefined) {
-          if ((to ?? as ?? cancel ?? retry) !== undefined)
-            throw refuse('--to, --as, --cancel and --retry need the id of a job');
-          return listRequests(call, limit);
+          if ((as ?? cancel ?? retry) !== undefined) throw refuse('--as, --cancel and --retry need the id of a job');
+          return listRequests(call, limit, to);
         }
         if (limit !== undefined) throw refuse('--limit is for the list of requests, which takes no id');
         const id = jobId(typed, as);
@@ -78,6 +87,8 @@ export const define: Define = (command, frame) => {
   examples(
     command,
     'cotal job',
+    'cotal job --to bob',
+    "cotal job '#313'",
     'cotal job review-17',
     'cotal job review-17 --retry',
     'cotal job review-17 --retry --anew writer',
@@ -98,25 +109,46 @@ async function hasAdvisedPurge(call: Call, id: string, options: Options): Promis
   );
 }
 
+/** Whether a job is one that `--to` and `--as` name. */
+function meantBy({ to, as }: Options): (job: TreeJob) => boolean {
+  const sender = as === undefined ? undefined : agentNamed(as);
+  return (job) => isNamed(job.from, sender ?? job.from) && nameOf(job.to) === nameOf(to ?? job.to);
+}
+
+/** For an id that no job has. Shows the jobs of `#313`; for `313`, a cancel or a retry, it only points to them. */
+async function hasShownNumbered(call: Call, id: string, options: Options): Promise<boolean> {
+  const seq = numberIn(id);
+  if (seq === undefined || isAgentFile(options.as ?? '')) return false;
+  const isAsked = isPostNumber(id) && !options.cancel && !options.retry;
+  // With --to, the command needs neither the keys of the workspace nor a daemon of this release.
+  const mayFail = isAsked && options.to === undefined;
+  const found = await findNumbered(call, seq).catch((error: unknown) => (mayFail ? Promise.reject(error) : []));
+  const trees = found.filter(meantBy(options));
+  if (trees[0] === undefined) return false;
+  if (isAsked) printWithCancel(call, trees);
+  else pointToNumber(call, trees[0]);
+  return isAsked;
+}
+
 /** Searches all jobs of the workspace. */
 async function asOperator(call: Call, id: string, options: Options): Promise<ExitCode> {
-  const { to, as, cancel, retry } = options;
+  const { as, cancel, retry } = options;
   const { out } = call;
   if (as !== undefined && isAgentFile(as)) {
     throw refuse("an agent's file shows only its own job: give --to, and no --retry");
   }
-  const sender = as === undefined ? undefined : agentNamed(as);
-  const trees = (await findTrees(call, id)).filter(
-    (job) => isNamed(job.from, sender ?? job.from) && nameOf(job.to) === nameOf(to ?? job.to),
-  );
+  const isMeant = meantBy(options);
+  const trees = (await findTrees(call, id)).filter(isMeant);
   const [first] = trees;
   if (first === undefined) {
     if (await hasAdvisedPurge(call, id, options)) return 1;
+    if (await hasShownNumbered(call, id, options)) return 0;
     out.remark(`! no job with ${idText(id)} is pending, parked or in the history of direct posts`);
     return 1;
   }
   if (!cancel && !retry) {
-    for (const tree of trees) printTree(out, tree);
+    if (isPostNumber(id)) printWithCancel(call, trees);
+    else for (const tree of trees) printTree(out, tree);
     return trees.some(({ state }) => state === 'unknown') ? 1 : 0;
   }
   if (cancel && trees.every(({ channel }) => channel !== undefined) && advisePurge(call, trees)) return 1;
@@ -154,6 +186,7 @@ async function asSender(call: Call, id: string, options: Options & { to: string 
     as === undefined ? await forAgent(call, to, search, { journal }).catch(orUnknown) : [{ principal: as }];
   if (!Array.isArray(senders) || senders.length === 0) {
     const job: Job = Array.isArray(senders) ? { id, to, seq: null, state: 'gone', why: 'removed' } : senders;
+    if (job.why !== 'daemon' && (await hasShownNumbered(call, id, options))) return 0;
     if (!(await hasAdvisedPurge(call, id, options))) print(call, null, job, cancel);
     return cancel || job.state === 'unknown' ? 1 : 0;
   }
@@ -176,6 +209,7 @@ async function asSender(call: Call, id: string, options: Options & { to: string 
     );
     if (!isFound && (await hasAdvisedPurge(call, id, options))) return 1;
     const [from, job] = await looking.catch((error: unknown): [string, Shown] => [principal, orUnknown(error)]);
+    if (!isFound && job.state === 'gone' && (await hasShownNumbered(call, id, options))) return 0;
     print(call, from, job, cancel);
     isWell &&= cancel ? job.cancelled === true || job.why === 'cancelled' : job.state !== 'unknown';
   }

@@ -1,9 +1,11 @@
 /** `cotal parked`: lists the posts that agents have parked, and retries or drops them. */
+
 import type { Agent, ParkedPost } from '../../client/client.ts';
 import { linkOf } from '../../domain/client/child.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { idText, terminalText } from '../../domain/terminal-text.ts';
 import { textOf } from '../../domain/wire/message.ts';
+import { namedOnce } from '../shared/agent-names.ts';
 import { integerIn, names } from '../shared/flags.ts';
 import { forAgent } from '../shared/for-agent.ts';
 import { type Call, type Define, examples } from '../shared/frame.ts';
@@ -28,11 +30,14 @@ const STDERR_LINES = 5;
 
 export const define: Define = (command, frame) => {
   command
-    .option('--as <name>', 'only the posts of this agent; needed to retry or drop')
+    .argument('[name]', 'only the posts of this agent; needed to retry or drop')
+    .option('--as <name>', 'the same as the argument')
     .option('--retry <posts>', 'make these posts pending again: their numbers, separated by commas, or all', names)
     .option('--drop <posts>', 'remove these posts for good: their numbers, or all', names)
     .action(
-      frame.action<[options: Options]>(async (call, { as, retry, drop }) => {
+      frame.action<[name: string | undefined, options: Options]>(async (call, name, options) => {
+        const { retry, drop } = options;
+        const as = namedOnce('cotal parked', name, options.as);
         const refuse = (reason: string) => new Plane3Error('cli.usage', { reason, command: 'cotal parked' });
         if (retry !== undefined && drop !== undefined) throw refuse('give --retry or --drop, not both');
         const chosen = retry ?? drop;
@@ -47,7 +52,7 @@ export const define: Define = (command, frame) => {
         return forAgent(call, as, (agent) => unpark(call.out, agent, action, choices));
       }),
     );
-  examples(command, 'cotal parked', 'cotal parked --as bob --retry all', 'cotal parked --as bob --drop 17,18');
+  examples(command, 'cotal parked', 'cotal parked bob --retry all', 'cotal parked --as bob --drop 17,18');
 };
 
 async function* parkedOf(agent: Agent): AsyncGenerator<ParkedPost> {
@@ -74,7 +79,7 @@ async function list(call: Call, as: string | undefined): Promise<0> {
 
 async function whoHasParked(call: Call): Promise<string[]> {
   const workspace = call.workspace();
-  const read = await withConnection(workspace, 'manager', (opened) => readOwed(opened, workspace.space));
+  const read = await withConnection(workspace, 'manager', (opened) => readOwed(opened, workspace));
   if (read.kind === 'unknown') throw new Plane3Error('park.unknown', { reason: read.reason });
   return read.members.flatMap(({ member, parked }) => (parked ? [member.slice(0, member.lastIndexOf('.'))] : []));
 }

@@ -6,3 +6,7 @@ export { word };
 /** Each option that has a value, such as `--as bob`. */
 export const optionWords = (options: Record<string, string | undefined>): string[] =>
   Object.entries(options).flatMap(([name, value]) => (value === undefined ? [] : [`--${name} ${word(value)}`]));
+
+/** The command with the `--root` and `--space` that the user has given. */
+export const inWorkspace = (command: string, { root, space }: { root?: string; space?: string }): string =>
+  [command, ...optionWords({ root, space })].join(' ');

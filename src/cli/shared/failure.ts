@@ -1,4 +1,5 @@
 /** Reports a failed command: an error on stderr, with `--json` also an object on stdout, and an exit code. */
+
 import { CommanderError } from 'commander';
 import { messageOf, Plane3Error } from '../../domain/errors/catalogue.ts';
 import { validSpelling } from '../../domain/names.ts';
@@ -6,6 +7,7 @@ import { terminalText } from '../../domain/terminal-text.ts';
 import { defaultSpace } from '../../services/local/default-space.ts';
 import { withOwnerAdvice } from '../../services/local/ownership.ts';
 import { runningMeshes } from '../../services/local/running-meshes.ts';
+import { similarAgent } from './agent-names.ts';
 import { DASH_HINT } from './ambiguous-arguments.ts';
 import { optionWords, word } from './command-text.ts';
 import type { Output } from './output.ts';
@@ -62,7 +64,9 @@ function helpOf(error: Plane3Error): string {
     return new Plane3Error('rail.not-readable', { principal, channel: word(channel) }).help;
   }
   if (error.code === 'start.root' || error.code === 'place.root') return withRunningMeshes(error.help);
-  const spelling = validSpelling(error);
+  if (error.is('rail.refused') && error.cause instanceof Plane3Error && error.cause.is('agent.no-credential'))
+    return helpOf(error.cause);
+  const spelling = error.is('agent.no-credential') ? similarAgent(error.facts.path) : validSpelling(error);
   return spelling === undefined ? error.help : `Did you mean ${spelling}? ${error.help}`;
 }
 

@@ -28,13 +28,6 @@ export function aligned(rows: readonly (readonly string[])[]): string[] {
 /** `1 post`, `2 posts`. */
 export const plural = (count: number, what: string): string => `${count} ${what}${count === 1 ? '' : 's'}`;
 
-/** `40 s`, `3 min`. */
-export function ageText(ms: number): string {
-  const units = { d: 86_400_000, h: 3_600_000, min: 60_000 };
-  const [unit, size] = Object.entries(units).find(([, each]) => ms >= 2 * each) ?? ['s', 1_000];
-  return `${Math.floor(ms / size)} ${unit}`;
-}
-
 /** `2026-12-30 14:00:05`, in this machine's zone. A sender may claim a time that no calendar has. */
 export function timeText(ms: number): string {
   const local = new Date(ms - new Date(ms).getTimezoneOffset() * 60_000);

@@ -46,6 +46,12 @@ export function isJob({ to, msg }: Pick<FoundPost, 'to' | 'msg'>): boolean {
 
 export class JobTrees {
   readonly #posts = new Map<string, FoundPost>();
+  readonly #seq: number | undefined;
+
+  /** @param seq A post on a channel with this sequence counts as a job even if it is a reply, since a worker may run it. */
+  constructor(seq?: number) {
+    this.#seq = seq;
+  }
 
   /**
    * Adds the results of one search. A reader replies before it confirms, so the record has to be read before the history.
@@ -63,7 +69,7 @@ export class JobTrees {
    */
   of(id: string, now: number): TreeJob[] {
     const posts = [...this.#posts.values()].sort((a, b) => a.seq - b.seq);
-    const jobs = posts.filter(isJob);
+    const jobs = posts.filter((post) => isJob(post) || (post.seq === this.#seq && !recipientOf(post.msg.channel)));
     const children = groupedBy(jobs, parentKeyOf);
     const replies = groupedBy(posts, ({ msg }) => msg.replyTo);
     // Forged links may form a circle.

@@ -1,5 +1,5 @@
 /** What the overview page of the inspector is told. */
-import type { DataOf } from '../wire/rail.ts';
+import type { Judged } from '../verdict.ts';
 
 export interface Overview {
   /** Milliseconds since the epoch, as is `credentialExpiresAt`. */
@@ -17,17 +17,20 @@ export interface Overview {
 /** Whose turn it is to work for a member (`member-state.ts`). */
 export type MemberPhase = 'unknown' | 'idle' | 'held' | 'due' | 'step' | 'queued' | 'lane';
 
-export type MemberBacklog = DataOf<'owed'>['members'][number] & {
+export type MemberBacklog = Judged & {
   readonly channels: readonly string[];
   readonly phase: MemberPhase;
 };
 
-/** The members that are furthest behind. Only `matching` and `members` depend on the search. */
+/** The members that stand worst. Only `matching` and `members` depend on the search. */
 export interface Ranking {
   readonly kind: 'read';
   readonly entries: number;
   readonly total: number;
   readonly behind: number;
+  readonly needLook: number;
+  /** Some members that were not read may need a look too. */
+  readonly mayBeMore: boolean;
   readonly matching: number;
   readonly members: readonly MemberBacklog[];
 }

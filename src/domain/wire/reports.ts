@@ -98,6 +98,26 @@ export const attendanceSchema = z.object({
 });
 export type Attendance = z.infer<typeof attendanceSchema>;
 
+/** A post that a reader has had for `ms`. With `nextRunMs`, the reader has put it off for so much longer. */
+export const runSchema = z.object({
+  seq: sequenceSchema,
+  ms: z.int(),
+  nextRunMs: z.int().optional(),
+  note: z.string().optional(),
+});
+export type Run = z.infer<typeof runSchema>;
+
+/** What an agent's readers are doing. A daemon before 0.13.0 does not say. */
+export const activitySchema = z.object({
+  /** The longest first. */
+  runs: z.array(runSchema).optional(),
+  /** For how long the daemon has seen a reader connected, and no post settled. */
+  quietMs: z.number().optional(),
+  pausedMs: z.int().optional(),
+  stall: stallSchema.pick({ seq: true, ms: true }).optional(),
+});
+export type Activity = z.infer<typeof activitySchema>;
+
 /** For people, of an agent that has a listener. */
 export const listeningText = ({ unwakeable }: Pick<Attendance, 'unwakeable'>): string =>
   unwakeable ? 'listening, but cannot be woken' : 'listening';

@@ -2,7 +2,7 @@
 /** The page of `cotal inspect`: keeps in touch with the process, and draws the view that the address names. */
 import { the } from './element.js';
 import { drawMachines, history } from './machines.js';
-import { drawMembers } from './members.js';
+import { drawMembers, openOnClick } from './members.js';
 import { drawOverview } from './overview.js';
 import { plotBacklog, plotRates } from './plots.js';
 
@@ -103,10 +103,11 @@ function draw() {
   if (!isOverview) return drawMachines(view());
   const daemon = [...history.actors.values()].findLast(({ machine }) => machine === 'daemon');
   drawOverview(isLive ? overview : undefined, daemon?.ended === Infinity ? undefined : daemon?.now, room);
-  drawMembers(isLive ? ranking : { kind: 'unknown', why: 'the daemon does not answer' });
+  drawMembers(isLive ? ranking : { kind: 'unknown', why: 'the daemon does not answer' }, hello.space);
 }
 
 window.addEventListener('hashchange', draw);
+openOnClick(draw);
 await repeat(readOverview);
 listen();
 setTimeout(repeat, PICTURE_MS, readMembers);

@@ -1,33 +1,52 @@
 // @ts-check
-/** Answers "who is behind?": the table of members, each with a link to its lane. */
+/** Answers "who needs a look?": the table of members. A click on one shows its verdict, the command and a link to its lane. */
 import { make, the, update } from './element.js';
 import { duration, number, withoutUids } from './words.js';
 
 /** @typedef {import('../../domain/inspector/overview.ts').MemberBacklog} MemberBacklog */
 
-/** Whose turn it is, for an operator. The reader's phase only says what the daemon has to do. @param {MemberBacklog} row */
-function statusOf({ phase, pending, blocked, givenUp, readers, running, listening }) {
-  if (pending === 0) return 'up to date';
-  if (blocked || givenUp > 0) return 'stuck';
-  if (running) return 'working';
-  if (phase === 'queued' || phase === 'lane') return 'being checked';
-  if (phase === 'due' || phase === 'step') return 'delivering';
-  return readers === 0 && !listening ? 'needs a reader' : 'unconfirmed';
+const TONES = { failing: 'bad', warning: 'warn', fine: '' };
+
+/** The key of the member whose verdict is shown. @type {string | undefined} */
+let opened;
+
+/** @param {() => void} draw */
+export function openOnClick(draw) {
+  the('members', HTMLElement).addEventListener('click', ({ target }) => {
+    if (!(target instanceof HTMLButtonElement)) return;
+    opened = opened === target.value ? undefined : target.value;
+    draw();
+  });
+}
+
+/** @param {MemberBacklog} row @param {string} space */
+function verdictRow({ member, verdict: { level, text, command } }, space) {
+  const cell = make(
+    'td',
+    '',
+    make('span', `status ${TONES[level]}`, text),
+    command ? make('code', '', space === 'main' ? command : `${command} --space ${space}`) : '',
+    Object.assign(make('a', '', 'its lane'), { href: `#lane.${member}` }),
+  );
+  return make('tr', 'opened', Object.assign(cell, { colSpan: 9 }));
 }
 
 /** @param {MemberBacklog} row @param {number} most the largest backlog in the table */
 function rowOf(row, most) {
-  const { member, channels, pending, oldestAgeMs, blocked, givenUp, shortfall, parked, phase, readers, running } = row;
+  const { member, channels, pending, oldestAgeMs, shortfall, parked, phase, readers, running, verdict } = row;
+  const tone = TONES[verdict.level];
+  const name = Object.assign(make('button', '', withoutUids(member)), {
+    value: member,
+    ariaExpanded: String(member === opened),
+  });
   const notes = [
-    blocked ? 'blocked: reads without confirming' : [],
-    givenUp > 0 ? `${number(givenUp)} kept until its permissions are found` : [],
     shortfall ? `${number(shortfall.count)} missed: quota reached` : [],
     parked ? `${number(parked)} parked` : [],
   ].flat();
   return make(
     'tr',
     '',
-    make('td', '', Object.assign(make('a', '', withoutUids(member)), { href: `#lane.${member}` })),
+    make('td', '', name),
     make('td', '', ...channels.map((channel) => make('span', 'badge', channel))),
     make('td', pending === 0 ? 'figure faint' : 'figure', number(pending)),
     make('td', '', Object.assign(make('progress'), { max: most, value: pending, ariaHidden: 'true' })),
@@ -39,7 +58,9 @@ function rowOf(row, most) {
     ),
     make('td', 'figure', oldestAgeMs === null ? '' : duration(oldestAgeMs)),
     make('td', '', ...notes.map((note) => make('span', 'badge warn', note))),
-    Object.assign(make('td', 'faint', statusOf(row)), { title: `phase in the reader: ${phase}` }),
+    Object.assign(make('td', '', make('span', tone ? `badge ${tone}` : 'faint', verdict.state.replaceAll('-', ' '))), {
+      title: `phase in the reader: ${phase}`,
+    }),
   );
 }
 
@@ -52,12 +73,21 @@ function summaryOf({ total, behind, matching, members }) {
 }
 
 /** @param {import('../../domain/inspector/overview.ts').RankingAnswer} ranking */
-export function drawMembers(ranking) {
+function attentionOf(ranking) {
+  if (ranking.kind !== 'read' || !ranking.needLook) return '';
+  const { needLook, mayBeMore } = ranking;
+  return `${mayBeMore ? 'At least ' : ''}${number(needLook)} ${needLook === 1 ? 'agent needs' : 'agents need'} a look`;
+}
+
+/** @param {import('../../domain/inspector/overview.ts').RankingAnswer} ranking @param {string} space */
+export function drawMembers(ranking, space) {
+  const attention = attentionOf(ranking);
+  update(the('attention', HTMLElement), attention ? [make('strong', 'status warn', attention)] : []);
   const members = ranking.kind === 'read' ? ranking.members : [];
   const most = Math.max(1, ...members.map(({ pending }) => pending));
   the('summary', HTMLElement).textContent = ranking.kind === 'read' ? summaryOf(ranking) : `unknown: ${ranking.why}`;
   update(
     the('members', HTMLElement),
-    members.map((row) => rowOf(row, most)),
+    members.flatMap((row) => [rowOf(row, most), ...(row.member === opened ? [verdictRow(row, space)] : [])]),
   );
 }

@@ -2,6 +2,7 @@
  * Checks of a space's store: whether it accepts writes and has the expected layout, and which posts were not
  * copied.
  */
+
 import type { NatsConnection } from '@nats-io/nats-core';
 import { inboxPrefix } from '../../domain/auth/permissions.ts';
 import { describeError } from '../../domain/errors/catalogue.ts';
@@ -15,6 +16,7 @@ import { GatedBroker } from '../../services/nats/connection/gated-broker.ts';
 import { askRail } from '../../services/nats/rails/rail-client.ts';
 import { compareStore } from '../../services/nats/streams/provision.ts';
 import { askStoreHealth, type StoppedStore } from '../../services/nats/system/store-health.ts';
+import { agentsFacts } from './agents-fact.ts';
 import { type Fact, type FactOptions, fact, type Opened } from './fact.ts';
 import { floodFacts } from './flood-fact.ts';
 import { hopsFact } from './hops-fact.ts';
@@ -165,6 +167,7 @@ export async function shortfallFacts(of: {
     ...(invalid === undefined ? [] : [invalidFact(names[3], invalid)]),
     ...(stalled === undefined ? [] : [stalledFact(names[4], stalled)]),
     ...(paused === undefined ? [] : [pausedFact(names[5], paused)]),
+    ...agentsFacts(all),
     ...(listeners?.count ? [listeningFact(listeners)] : []),
     ...(beyondHops?.length ? [hopsFact(beyondHops)] : []),
     ...(await floodFacts(all, (args) => askRail({ broker, space, principal, op: 'backlogOf', args }))),

@@ -3,7 +3,7 @@
  * decisions.
  */
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
-import { memberKey } from '../../domain/names.ts';
+import { memberKey, principalOf } from '../../domain/names.ts';
 import { handOffMachine } from '../../machines/reader/hand-off.machine.ts';
 import { laneMachine } from '../../machines/reader/lane.machine.ts';
 import { readerMachine } from '../../machines/reader/reader.machine.ts';
@@ -86,12 +86,13 @@ export function bindReader(services: DeliveryServices) {
       scan: bindScan(services),
       survey: ask((of) => period().survey.make(of)),
       hearMembers: listen((tell) => {
-        const { members, ports } = period();
+        const { members, ports, reports } = period();
         const confirmations = ports.copies.hearSettled({
           bound: () => tell({ type: 'confirmations.bound' }),
           lost: (why) => tell({ type: 'confirmations.lost', why }),
           settled: ({ member, seq, how }) => {
             members.settled({ key: memberKey(member), copySeq: seq, how });
+            reports.noteSettled(principalOf(member));
             tally.add('copies.settled', how);
           },
         });

@@ -1,5 +1,6 @@
 /** What the in-memory ports `Entries` and `Copies` share: storing, paging, counting and removing. */
 
+import { directChannel } from '../../../src/domain/client/direct.ts';
 import { type Member, memberKey } from '../../../src/domain/names.ts';
 import { parkedByMember } from '../../../src/domain/wire/parked.ts';
 import { heldByAll } from '../../../src/domain/wire/stored.ts';
@@ -73,6 +74,7 @@ export const counts = (
     const filter = member === undefined ? `${head}>` : `${head}${memberKey(member)}.>`;
     const found = new Map<string, number>();
     const channels = new Map<string, number>();
+    const direct = new Set<string>();
     const foreign: string[] = [];
     for (const [subject, count] of stream.subjects(filter)) {
       const place = readMemberSubject(space, family, subject);
@@ -82,6 +84,7 @@ export const counts = (
       }
       const key = memberKey(place.member);
       found.set(key, (found.get(key) ?? 0) + count);
+      if (place.channel === directChannel(place.member.actor)) direct.add(key);
       channels.set(place.channel, count);
     }
     const hasBodies = member === undefined && new Map(stream.subjects(partSubject(space, 'span'))).size > 0;
@@ -89,6 +92,7 @@ export const counts = (
       kind: 'read',
       counts: found,
       ...(member && { channels }),
+      ...(direct.size > 0 && { direct }),
       foreign,
       lastSeq: stream.lastSeq,
       ...(hasBodies && { hasBodies }),

@@ -5,7 +5,13 @@ import { channelSchema, principalSchema, readMember, sequenceSchema, uidSchema }
 import { unkeptSchema } from '../kept.ts';
 import { messageSchema } from '../message.ts';
 import { noteSchema } from '../parked.ts';
-import { attendanceSchema, listeningAgentSchema, pausedWorkerSchema, stalledWorkerSchema } from '../reports.ts';
+import {
+  activitySchema,
+  attendanceSchema,
+  listeningAgentSchema,
+  pausedWorkerSchema,
+  stalledWorkerSchema,
+} from '../reports.ts';
 import { floorRowSchema } from '../rows.ts';
 import { postStateSchema } from './jobs.ts';
 import { NAMED_MAX, several } from './limits.ts';
@@ -114,7 +120,14 @@ export const adminOps = {
     }),
     data: z.object({
       members: z.array(
-        owedSchema.extend({ member: z.string(), parked: z.int().min(1).optional(), ...attendanceSchema.shape }),
+        owedSchema.extend({
+          member: z.string(),
+          parked: z.int().min(1).optional(),
+          ...attendanceSchema.shape,
+          ...activitySchema.shape,
+          /** Of an agent without a reader: the age of its oldest direct post that is no reply. Only sure from five minutes on. */
+          directAgeMs: z.number().optional(),
+        }),
       ),
       more: z.boolean(),
       /** Posts of the whole space that retention removed before they were copied. */
@@ -139,6 +152,8 @@ export const adminOps = {
     args: z.strictObject({ principal: principalSchema }),
     data: byChannelSchema.extend({
       sender: z.object({ principal: z.string(), posts: z.int(), of: z.int(), sampled: z.int().optional() }).optional(),
+      /** The oldest pending post that no reader reports as running. */
+      firstWaiting: z.object({ channel: channelSchema, seq: sequenceSchema, ageMs: z.number() }).optional(),
     }),
   },
   /** A page of the members for whom a post is pending or parked. `channel`: of that post in the history. Added by plane3. */
@@ -163,19 +178,24 @@ export const adminOps = {
    * take direct posts have pending or parked, in place of the history. All ids are as `shortId` makes them. Added by plane3.
    */
   findJobs: {
-    args: z.strictObject({
-      ids: several(z.string()),
-      after: sequenceSchema.optional(),
-      pending: z.boolean().optional(),
-      /** With `pending`: if those agents have nothing, the others are searched until one has something. */
-      others: z.boolean().optional(),
-    }),
+    args: z
+      .strictObject({
+        ids: several(z.string()).optional(),
+        /** In place of `ids`: the posts with this sequence, each with its whole `id`. */
+        seq: z.int().min(1).optional(),
+        after: sequenceSchema.optional(),
+        pending: z.boolean().optional(),
+        /** With `pending`: if those agents have nothing, the others are searched until one has something. */
+        others: z.boolean().optional(),
+      })
+      .refine(({ ids, seq }) => (ids === undefined) !== (seq === undefined), 'needs either ids or seq'),
     data: z.object({
       items: z.array(
         z.object({
           /** The principal that has the post pending or parked; in the history, the name of its recipient. */
           to: z.string(),
           seq: sequenceSchema,
+          id: z.string().optional(),
           /** Without its parts. */
           msg: messageSchema,
           record: postStateSchema,
@@ -197,10 +217,15 @@ export const adminOps = {
   },
   /**
    * The oldest pending or parked jobs that are nobody's children. With `kept`, those whose outcomes take most room: of `all`,
-   * or of those that have `unkept` ones. Without a `list`: ask again. Added by plane3.
+   * or of those that have `unkept` ones. With `to`, all jobs of that agent, children too. Without a `list`: ask again.
+   * Added by plane3.
    */
   listRequests: {
-    args: z.strictObject({ limit: z.int().min(1).max(NAMED_MAX), kept: z.enum(['all', 'unkept']).optional() }),
+    args: z.strictObject({
+      limit: z.int().min(1).max(NAMED_MAX),
+      kept: z.enum(['all', 'unkept']).optional(),
+      to: principalSchema.optional(),
+    }),
     data: z.object({
       /** `omitted`: further requests. `others`: the posts of agents that take no direct posts, which are not looked at. */
       list: z.object({ requests: z.array(openRequestSchema), omitted: z.int(), others: z.int() }).optional(),

@@ -1,12 +1,13 @@
 /**
- * Answers `findJobs`: finds the posts that have one of the given ids, reply to such a post, or are its child jobs. It
+ * Answers `findJobs`: finds the posts that have a given sequence or id, reply to such a post, or are its child jobs. It
  * searches either all direct posts in the history, or the pending and parked posts of the agents that accept direct posts. The
  * answer never includes a post's content.
  */
+
 import { linkOf } from '../../../domain/client/child.ts';
 import { DIRECT_CHANNELS, directChannel, markOf, recipientOf } from '../../../domain/client/direct.ts';
 import { type Member, memberKey, memberOf, principalOf } from '../../../domain/names.ts';
-import { type Message, messageSchema, readJson, shaped } from '../../../domain/wire/message.ts';
+import { type Message, messageSchema, readJson, readPost, shaped } from '../../../domain/wire/message.ts';
 import type { PostState } from '../../../domain/wire/ops/jobs.ts';
 import type { ArgsOf, DataOf } from '../../../domain/wire/rail.ts';
 import type { ChildIndex } from '../../children/child-index.ts';
@@ -14,8 +15,10 @@ import type { StoredPost } from '../../ports.ts';
 import { owedTo } from '../../reader/queries/owed-answers.ts';
 import type { OwedPorts } from '../../reader/queries/owed-ports.ts';
 import { firstThatFit } from '../../reader/queries/page-filler.ts';
+import type { PostKeys } from '../../reader/queries/post-list.ts';
 import type { Found, Query } from '../../reader/queries/record.ts';
 import { shortId } from '../../short-id.ts';
+import { answered } from '../../silence.ts';
 import { printOf } from '../../writer/cancelled-posts.ts';
 import type { HistoryIndex } from '../history/history-index.ts';
 import { briefly } from '../rails/short-waits.ts';
@@ -64,8 +67,37 @@ function pageOf(ports: Ports, items: readonly [at: number, Item][], end: Omit<Pa
   return { items: page, after: items[page.length - 1]?.[0] ?? 0, more: true };
 }
 
-export function findJobs(ports: Ports, { ids, after = 0, pending, others = false }: ArgsOf<'findJobs'>): Promise<Page> {
-  return pending ? findInRecord(ports, new Set(ids), after, others) : findInHistory(ports, new Set(ids), after);
+/** Which pending or parked posts are searched for. */
+interface Wanted {
+  readonly keys: PostKeys;
+  has(post: { seq: number; id: string; replyTo?: string | undefined; parent?: { id: string } | undefined }): boolean;
+}
+
+export function findJobs(
+  ports: Ports,
+  { ids = [], seq, after = 0, pending, others = false }: ArgsOf<'findJobs'>,
+): Promise<Page> {
+  const named = new Set(ids);
+  if (!pending) return seq === undefined ? findInHistory(ports, named, after) : findAt(ports, seq);
+  const wanted: Wanted =
+    seq === undefined
+      ? { keys: { ids }, has: ({ id, replyTo, parent }) => namesAny(named, id, replyTo, parent?.id) }
+      : { keys: { seqs: [seq] }, has: (post) => post.seq === seq };
+  return findInRecord(ports, wanted, after, others);
+}
+
+/** The direct post with this sequence in the history. */
+async function findAt(ports: Ports, seq: number): Promise<Page> {
+  const { posts } = answered(await ports.posts.between({ after: seq - 1, upTo: seq }));
+  const items = posts.flatMap((stored): Item[] => {
+    const read = readPost(ports.space, stored.subject, stored.data);
+    if (read.kind !== 'post') return [];
+    const { message } = read;
+    const to = recipientOf(message.channel);
+    if (to === undefined) return [];
+    return [{ to, seq, id: message.id, msg: outlineOf(message), record: stateInHistory(ports, stored, message) }];
+  });
+  return { items, after: seq, more: false };
 }
 
 async function findInHistory(ports: Ports, ids: ReadonlySet<string>, after: number): Promise<Page> {
@@ -90,13 +122,13 @@ function stateInHistory(ports: Ports, stored: StoredPost, message: Message): Pos
   return ports.writer.isSettled(stored.seq) ? withoutEntry(ports, recipient, stored.seq) : { state: 'pending' };
 }
 
-/** The members and channels whose pending or parked posts may refer to one of the ids, and so have to be searched. */
-function scopesOf(inventory: Inventory, ids: ReadonlySet<string>): Pick<Query, 'member' | 'channel'>[] {
+/** The members and channels whose pending or parked posts may be wanted, and so have to be searched. */
+function scopesOf(inventory: Inventory, wanted: Wanted): Pick<Query, 'member' | 'channel'>[] {
   if (inventory.kind === 'too-many') return inventory.members.map((member) => ({ member, channel: undefined }));
   const scopes = new Map<string, Pick<Query, 'member' | 'channel'>>();
   for (const { member, posts } of inventory.shelves) {
     for (const post of posts.values()) {
-      if (post === undefined || !namesAny(ids, post.id, post.replyTo, post.parent?.id)) continue;
+      if (post === undefined || !wanted.has(post)) continue;
       const known = scopes.get(memberKey(member)) ?? post;
       scopes.set(memberKey(member), { member, channel: known.channel === post.channel ? post.channel : undefined });
     }
@@ -104,23 +136,28 @@ function scopesOf(inventory: Inventory, ids: ReadonlySet<string>): Pick<Query, '
   return [...scopes.values()];
 }
 
-async function findInRecord(ports: Ports, ids: ReadonlySet<string>, after: number, withOthers: boolean): Promise<Page> {
+async function findInRecord(ports: Ports, wanted: Wanted, after: number, withOthers: boolean): Promise<Page> {
   const inventory = await ports.openPosts.inventory('tolerated');
   if (inventory === 'unknown') return { items: [], after, more: true };
   const found: { member: Member; post: Found }[] = [];
-  const scopes = scopesOf(inventory, ids);
-  const others = withOthers ? inventory.others.keys.map((key) => ({ member: memberOf(key), channel: undefined })) : [];
+  const seqs = 'seqs' in wanted.keys ? wanted.keys.seqs : [];
+  const runsIt = ({ member }: { member: Member }): boolean =>
+    seqs.some((seq) => ports.reports.runOf(principalOf(member), seq) !== undefined);
+  const unlisted = inventory.others.keys.map((key) => ({ member: memberOf(key), channel: undefined }));
+  const scopes = [...scopesOf(inventory, wanted), ...unlisted.filter(runsIt)];
+  const others = withOthers ? unlisted : [];
   for (const [position, { member, channel }] of [...scopes, ...others].entries()) {
     if (position >= scopes.length && found.length > 0) break;
-    const isWanted = ({ id, replyTo, parent, at }: Omit<Found, 'state'>): boolean =>
-      at > after && namesAny(ids, id, replyTo, parent?.id);
-    const posts = await ports.record.find({ member, channel, ids: [...ids] }, isWanted);
+    const posts = await ports.record.find(
+      { member, channel, ...wanted.keys },
+      (post) => post.at > after && wanted.has(post),
+    );
     if (posts === 'unknown')
       return briefly(ports, ports.record.listed()).then(() => ({ items: [], after, more: true }));
     found.push(...posts.map((post) => ({ member, post })));
   }
   const first = found.sort((a, b) => a.post.at - b.post.at).slice(0, PENDING_PAGE);
-  const items = await describe(ports, first);
+  const items = await describe(ports, first, seqs.length > 0);
   return pageOf(ports, items, { after: first.at(-1)?.post.at ?? after, more: first.length < found.length });
 }
 
@@ -135,7 +172,11 @@ function childrenOf({ children }: Ports, member: Member, job: Found): Pick<Item,
   return { asked: asked.length, unkept: parent.unkept };
 }
 
-async function describe(ports: Ports, found: readonly { member: Member; post: Found }[]): Promise<[number, Item][]> {
+async function describe(
+  ports: Ports,
+  found: readonly { member: Member; post: Found }[],
+  withIds: boolean,
+): Promise<[number, Item][]> {
   const orphans = await areOrphans(
     ports,
     found.map(({ member, post: { channel, seq, id } }) => ({ member, channel, seq, id })),
@@ -153,6 +194,7 @@ async function describe(ports: Ports, found: readonly { member: Member; post: Fo
     const item = {
       to,
       seq,
+      ...(withIds && { id: message.id }),
       msg: outlineOf(message),
       ...childrenOf(ports, member, post),
       ...(orphans[position] && { orphan: true as const }),

@@ -1,31 +1,36 @@
 /**
- * Answers `listRequests`: lists the pending or parked jobs that have no parent job. The answer never includes a post's
- * content.
+ * Answers `listRequests`: lists the pending or parked jobs that have no parent job, or all those of one agent. The answer
+ * never includes a post's content.
  */
+
 import { Plane3Error } from '../../../domain/errors/catalogue.ts';
 import { groupedBy } from '../../../domain/grouped.ts';
-import { memberKey, memberOf, principalOf } from '../../../domain/names.ts';
+import { type Member, memberKey, memberOf, principalOf } from '../../../domain/names.ts';
 import type { PostState } from '../../../domain/wire/ops/jobs.ts';
+import { totalOf } from '../../../domain/wire/parked.ts';
 import type { ArgsOf, DataOf } from '../../../domain/wire/rail.ts';
 import type { ChildIndex, ParentJob } from '../../children/child-index.ts';
 import type { KeptOutcomes } from '../../children/outcomes.ts';
 import type { WriterPosition } from '../../ports.ts';
-import { collectedOf } from '../../reader/queries/collected.ts';
+import { collectedOf, waitingToOf } from '../../reader/queries/collected.ts';
+import type { ListingPorts } from '../../reader/queries/listed-posts.ts';
+import { owedTo } from '../../reader/queries/owed-answers.ts';
 import type { OwedPorts } from '../../reader/queries/owed-ports.ts';
 import { firstThatFit } from '../../reader/queries/page-filler.ts';
 import { stillPending } from '../../reader/queries/peek.ts';
 import { allAnswered } from '../../silence.ts';
-import type { OpenPost, Place } from './open-post.ts';
+import { type OpenPost, openPostsOf, type Place, readPage } from './open-post.ts';
 import type { OpenPosts, Shelf } from './open-posts.ts';
 import { reportedRun } from './reported-runs.ts';
 
-type Ports = OwedPorts & {
-  readonly openPosts: OpenPosts;
-  readonly children: ChildIndex;
-  readonly outcomes: KeptOutcomes;
-  readonly writer: WriterPosition;
-  maxPayload(): number;
-};
+type Ports = OwedPorts &
+  ListingPorts & {
+    readonly openPosts: OpenPosts;
+    readonly children: ChildIndex;
+    readonly outcomes: KeptOutcomes;
+    readonly writer: WriterPosition;
+    maxPayload(): number;
+  };
 type List = DataOf<'listRequests'>;
 type Held = Pick<NonNullable<List['list']>['requests'][number], 'keptBytes' | 'unkept'>;
 
@@ -36,22 +41,53 @@ type ByParent = ReadonlyMap<string | undefined, OpenJob[]>;
 const nameOf = (key: string, { seq, id }: { seq: number; id: string }): string => `${key} ${seq} ${id}`;
 const parentNameOf = ({ post: { from, parent } }: OpenJob): string | undefined =>
   parent && nameOf(`${from}.${parent.uid}`, parent);
+const oldestFirst = ({ post: a }: OpenJob, { post: b }: OpenJob): number => a.ts - b.ts || a.seq - b.seq;
 
-export async function listRequests(ports: Ports, { limit, kept }: ArgsOf<'listRequests'>): Promise<List> {
+export async function listRequests(ports: Ports, { limit, kept }: ArgsOf<'listRequests'>, to?: Member): Promise<List> {
   const holders = kept && ports.children.parents.flat().filter(({ unkept }) => kept === 'all' || unkept);
   if (holders?.length === 0) return { list: { requests: [], omitted: 0, others: 0 } };
   if (holders && (await ports.outcomes.measure(holders, ports.writer)) === 'unknown') return {};
   const inventory = await ports.openPosts.inventory('dropped');
   if (inventory === 'unknown') return {};
+  if (to && (inventory.kind === 'too-many' || inventory.others.keys.includes(memberKey(to))))
+    return listUnlisted(ports, to, limit);
   if (inventory.kind === 'too-many') throw new Plane3Error('job.too-many', {});
 
-  const byParent = groupedBy(
-    inventory.shelves.flatMap((shelf) => jobsOn(ports, shelf)),
-    parentNameOf,
+  const jobs = inventory.shelves.flatMap((shelf) => jobsOn(ports, shelf));
+  const byParent = groupedBy(jobs, parentNameOf);
+  const tops = (to ? jobs.filter(({ key }) => key === memberKey(to)) : (byParent.get(undefined) ?? [])).sort(
+    oldestFirst,
   );
-  const tops = (byParent.get(undefined) ?? []).sort((a, b) => a.post.ts - b.post.ts || a.post.seq - b.post.seq);
   const held = holders && heldBy(ports, tops, byParent, holders);
-  const all = held === undefined ? tops : [...held.keys()];
+  const page = await pageOf(ports, held === undefined ? tops : [...held.keys()], limit, byParent, held);
+  const confirmed = inventory.others.keys.reduce((sum, key) => sum + collectedOf(ports, key).size, 0);
+  return { list: { ...page, others: to ? 0 : Math.max(0, inventory.others.posts - confirmed) } };
+}
+
+/** Lists the jobs among the first posts of an agent that `OpenPosts` does not have. All its later posts count as omitted. */
+async function listUnlisted(ports: Ports, member: Member, limit: number): Promise<List> {
+  const key = memberKey(member);
+  const [owed, parked] = await allAnswered([owedTo(ports, member), ports.parked.counts({ member })]);
+  let unread = owed.pending + totalOf(parked.groups);
+  const jobs: OpenJob[] = [];
+  for (const place of ['pending', 'parked'] as const) {
+    const { stored } = await readPage(ports, place, place === 'pending' ? waitingToOf(ports, member) : 0, member);
+    const confirmed = collectedOf(ports, key);
+    const first = stored.filter(({ held }) => !confirmed.has(held.seq)).slice(0, limit);
+    jobs.push(...jobsOn(ports, { member, place, posts: await openPostsOf(ports, key, first) }));
+    unread -= first.length;
+  }
+  const { requests, omitted } = await pageOf(ports, jobs.sort(oldestFirst), limit, new Map());
+  return { list: { requests, omitted: omitted + Math.max(0, unread), others: 0 } };
+}
+
+async function pageOf(
+  ports: Ports,
+  all: readonly OpenJob[],
+  limit: number,
+  byParent: ByParent,
+  held?: Map<OpenJob, Held>,
+): Promise<Omit<NonNullable<List['list']>, 'others'>> {
   // Remove duplicates: a post that is being parked or retried at this moment is listed both as pending and as parked.
   const first = [...new Map(all.slice(0, limit).map((job) => [nameOf(job.key, job.post), job])).values()];
   const states = await statesOf(ports, first);
@@ -63,9 +99,7 @@ export async function listRequests(ports: Ports, { limit, kept }: ArgsOf<'listRe
   });
 
   const requests = firstThatFit(items, ports.maxPayload());
-  const omitted = Math.max(0, all.length - limit) + items.length - requests.length;
-  const confirmed = inventory.others.keys.reduce((sum, key) => sum + collectedOf(ports, key).size, 0);
-  return { list: { requests, omitted, others: Math.max(0, inventory.others.posts - confirmed) } };
+  return { requests, omitted: Math.max(0, all.length - limit) + items.length - requests.length };
 }
 
 function jobsOn(ports: Ports, { member, place, posts }: Shelf): OpenJob[] {

@@ -23,8 +23,7 @@ import type { AddressedLists } from '../../reader/queries/addressed-lists.ts';
 import { backlogOf, pendingByChannel } from '../../reader/queries/channel-backlogs.ts';
 import { checkCopies, checkCopy } from '../../reader/queries/check-copy.ts';
 import { checkPosts } from '../../reader/queries/check-posts.ts';
-import { attendanceOf, owedTo, owedToAll } from '../../reader/queries/owed-answers.ts';
-import type { OwedPorts } from '../../reader/queries/owed-ports.ts';
+import { type EvidencePorts, evidenceOf, owedTo, owedToAll, readTotals } from '../../reader/queries/owed-answers.ts';
 import { firstThatFit } from '../../reader/queries/page-filler.ts';
 import { peekPending } from '../../reader/queries/peek.ts';
 import { peekAddressed } from '../../reader/queries/peek-addressed.ts';
@@ -82,7 +81,11 @@ type DeliveryHandlers = Omit<
   | 'reviewProgressOf'
 >;
 
-export interface RailPorts extends OwedPorts, ParkingPorts, StatePorts, Omit<AdmissionPorts, 'members' | 'cancelled'> {
+export interface RailPorts
+  extends EvidencePorts,
+    ParkingPorts,
+    StatePorts,
+    Omit<AdmissionPorts, 'members' | 'cancelled'> {
   readonly cancelled: CancelledPosts;
   readonly outcomes: KeptOutcomes;
   readonly space: string;
@@ -347,8 +350,7 @@ export function deliveryHandlers(ports: RailPorts): DeliveryHandlers {
           rows.floor(),
           listBeyondHops(ports),
         ]);
-        return {
-          ...owed,
+        const ofSpace = {
           discarded: kept.row?.discarded,
           invalid: ports.invalid(),
           stalled: ports.reports.stalled(),
@@ -356,18 +358,25 @@ export function deliveryHandlers(ports: RailPorts): DeliveryHandlers {
           listeners: ports.reports.listenerList(),
           ...(beyondHops.length > 0 && { beyondHops }),
         };
+        const members = firstThatFit(owed.members, ports.maxPayload(), ofSpace);
+        return { members, more: owed.more || members.length < owed.members.length, ...ofSpace };
       }
       const lifecycle = await lifecycleOf(principal);
       const { member } = lifecycle;
-      const [owed, counts] = await allAnswered([owedTo(ports, member), ports.parked.counts({ member })]);
+      const [totals, counts] = await allAnswered([readTotals(ports, { member }), ports.parked.counts({ member })]);
       const parked = totalOf(counts.groups);
-      const row = { member: memberKey(member), ...owed, ...attendanceOf(ports, member, owed) };
-      return { members: [{ ...row, ...(parked > 0 && { parked }) }], more: false };
+      const members = (await evidenceOf(ports, totals, [memberKey(member)])).map((row) => ({
+        ...row,
+        ...(parked > 0 && { parked }),
+        ...(row.runs && { runs: firstThatFit(ports.reports.runsOf(principal), ports.maxPayload(), row) }),
+      }));
+      return { members, more: false };
     },
 
     backlogOf: whileCopying(async ({ args }) => backlogOf(ports, (await lifecycleOf(args.principal)).member)),
     pendingFor: whileCopying(({ args, aside }) => pendingFor(ports, args, aside)),
-    listRequests: ({ args }) => listRequests(ports, args),
+    listRequests: async ({ args }) =>
+      listRequests(ports, args, args.to === undefined ? undefined : (await lifecycleOf(args.to)).member),
     findJobs: ({ args }) => findJobs(ports, args),
 
     handOff: async ({ args: { principal } }) => {

@@ -1,6 +1,7 @@
 /** The port `Entries` on the stream INBOX, and what it shares with the port `Copies`. */
 
 import { z } from 'zod';
+import { directChannel } from '../../../domain/client/direct.ts';
 import { covers, type Member, memberKey } from '../../../domain/names.ts';
 import { type BodyPart, heldSpan, partHeaders } from '../../../domain/wire/body.ts';
 import { MEMBER_HEADER, WRITER_HEADER } from '../../../domain/wire/entry.ts';
@@ -228,6 +229,7 @@ export async function countsOf(
   if (read.kind !== 'read') return silence(read);
   const counts = new Map<string, number>();
   const channels = new Map<string, number>();
+  const direct = new Set<string>();
   const foreign: string[] = [];
   for (const [subject, count] of read.subjects) {
     const address = readMemberSubject(space, family, subject);
@@ -237,12 +239,14 @@ export async function countsOf(
     }
     const key = memberKey(address.member);
     counts.set(key, (counts.get(key) ?? 0) + count);
+    if (address.channel === directChannel(address.member.actor)) direct.add(key);
     if (member !== undefined) channels.set(address.channel, count);
   }
   return {
     kind: 'read',
     counts,
     ...(member && { channels }),
+    ...(direct.size > 0 && { direct }),
     foreign,
     lastSeq: read.lastSeq,
     ...parkedByMember(read.subjects),

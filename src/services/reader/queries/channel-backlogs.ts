@@ -1,6 +1,6 @@
 /** Counts a member's pending posts by channel, from the subjects of INBOX. Never any content. */
 import { groupedBy } from '../../../domain/grouped.ts';
-import { type Member, memberKey } from '../../../domain/names.ts';
+import { type Member, memberKey, principalOf } from '../../../domain/names.ts';
 import type { DataOf } from '../../../domain/wire/rail.ts';
 import type { HeldEntry, Posts } from '../../ports.ts';
 import { allAnswered, answered } from '../../silence.ts';
@@ -57,7 +57,19 @@ export async function backlogOf(ports: Ports, member: Member): Promise<DataOf<'b
   const { lastSeq } = answered(await ports.entries.counts({ member }));
   const backlog = { member, channel: fullest.channel, count: fullest.pending };
   const sender = await mainSender(ports.entries, { ...backlog, firstAfter: waitingToOf(ports, member), lastSeq });
-  return { ...counts, ...(sender && { sender }) };
+  return { ...counts, ...(sender && { sender }), firstWaiting: await firstWaiting(ports, member) };
+}
+
+/** Undefined also if large posts that are running fill the page. */
+async function firstWaiting(ports: Ports, member: Member): Promise<DataOf<'backlogOf'>['firstWaiting']> {
+  const after = (await waitingToInStore(ports, member)) || waitingToOf(ports, member);
+  const confirmed = new Set([...collectedOf(ports, memberKey(member))].filter((seq) => seq > after));
+  const running = new Set(ports.reports.runsOf(principalOf(member)).map(({ seq }) => seq));
+  const page = answered(await ports.entries.page({ member, after, limit: confirmed.size + running.size + 1 }));
+  const first = page.entries.find(({ seq, entry }) => entry && !confirmed.has(seq) && !running.has(entry.seq));
+  if (first?.entry === undefined) return undefined;
+  const { channel, seq } = first.entry;
+  return { channel, seq, ageMs: Math.max(0, ports.clock.now().wallMs - first.storedAt) };
 }
 
 /** The entries above the sequence `after` that only wait for their removal. */

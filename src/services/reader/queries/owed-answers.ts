@@ -1,12 +1,12 @@
 /**
- * Answers what is pending for members, in numbers: entries, copies, and entries that were given up. Never any content.
+ * Answers what is pending for members, in numbers: entries, copies, and entries that were given up. Never a post's content.
  */
 
-import type { MemberBacklog, Ranking } from '../../../domain/inspector/overview.ts';
-import { type Member, memberKey, principalOf, readMember } from '../../../domain/names.ts';
+import { type Member, memberKey, memberOf, principalOf, readMember } from '../../../domain/names.ts';
 import { isOpen } from '../../../domain/registry/interval.ts';
+import { type Evidence, WARN_AFTER_MS } from '../../../domain/verdict.ts';
 import type { DataOf } from '../../../domain/wire/rail.ts';
-import type { Attendance } from '../../../domain/wire/reports.ts';
+import type { Activity, Attendance } from '../../../domain/wire/reports.ts';
 import type { LaneMark, Shortfall } from '../../../domain/wire/rows.ts';
 import type { Counts, HeldEntry } from '../../ports.ts';
 import { allAnswered, answered } from '../../silence.ts';
@@ -14,85 +14,72 @@ import { mergeShortfalls } from '../../writer/shortfalls.ts';
 import { pendingBehindWaiting, waitingToInStore } from './behind-waiting.ts';
 import { collectedOf } from './collected.ts';
 import type { OwedPorts } from './owed-ports.ts';
+import type { WaitingPosts } from './waiting-posts.ts';
 
 type Owed = DataOf<'pendingCount'>;
 
-/** A report may be older than the confirmation of its run. */
-export function attendanceOf({ reports }: OwedPorts, member: Member, { pending }: Owed): Attendance {
+export type EvidencePorts = OwedPorts & { readonly waiting: WaitingPosts };
+
+/** The counts of entries and of copies, and the shortfalls. */
+export interface Totals {
+  readonly owed: Counts;
+  readonly held: Counts;
+  readonly short: ReadonlyMap<string, Shortfall>;
+}
+
+/** Members that are read side by side. Each read may bring a post of the largest size. */
+const AT_ONCE = 16;
+
+/** Of all members, or of one. */
+export async function readTotals(ports: OwedPorts, of: { member?: Member } = {}): Promise<Totals> {
+  const [owed, held] = await allAnswered([ports.entries.counts(of), ports.copies.counts(of)]);
+  return { owed, held, short: shortfalls(ports, of.member && memberKey(of.member)) };
+}
+
+/** What the member's readers have reported, with their longest run. A report may be older than the confirmation of its run. */
+export function reportedOf({ reports }: OwedPorts, member: Member, pending: number): Attendance & Activity {
   const { running, ...presence } = reports.attendance(principalOf(member));
-  return running === undefined ? presence : { ...presence, running: Math.min(running, pending) };
+  const { runs, quietMs, ...trouble } = reports.activity(principalOf(member));
+  return {
+    ...presence,
+    ...trouble,
+    ...(running !== undefined && { running: Math.min(running, pending) }),
+    ...(pending > 0 && { runs: runs?.slice(0, 1), quietMs }),
+  };
+}
+
+/** All that the verdicts on these members need. */
+export async function evidenceOf(ports: EvidencePorts, totals: Totals, keys: readonly string[]): Promise<Evidence[]> {
+  const rowOf = async (key: string): Promise<Evidence> => {
+    const owed = await owedOf(ports, memberOf(key), totals);
+    return { member: key, ...owed, ...reportedOf(ports, memberOf(key), owed.pending) };
+  };
+  const rows: Evidence[] = [];
+  while (rows.length < keys.length) {
+    rows.push(...(await allAnswered(keys.slice(rows.length, rows.length + AT_ONCE).map(rowOf))));
+  }
+  const late = rows.flatMap(({ member, oldestAgeMs }) =>
+    totals.owed.direct?.has(member) && (oldestAgeMs ?? 0) >= WARN_AFTER_MS ? member : [],
+  );
+  const ages = await ports.waiting.directAges(late, 'checked');
+  return rows.map((row) => (ages.has(row.member) ? { ...row, directAgeMs: ages.get(row.member) } : row));
 }
 
 /** What is pending for one member. */
 export async function owedTo(ports: OwedPorts, member: Member): Promise<Owed> {
-  const [owed, held] = await allAnswered([ports.entries.counts({ member }), ports.copies.counts({ member })]);
-  const key = memberKey(member);
-  return owedOf(ports, { member, owed, held, shortfall: shortfalls(ports, key).get(key) });
+  return owedOf(ports, member, await readTotals(ports, { member }));
 }
 
 /** A page of all members, by key, that have something pending or parked, or did not get some posts because of their quota. */
 export async function owedToAll(
-  ports: OwedPorts,
+  ports: EvidencePorts,
   { after, limit }: { after: string; limit: number },
 ): Promise<DataOf<'owed'>> {
-  const [owed, held] = await allAnswered([ports.entries.counts({}), ports.copies.counts({})]);
-  const short = shortfalls(ports);
+  const totals = await readTotals(ports);
+  const { owed, held, short } = totals;
   const keys = new Set([...owed.counts.keys(), ...held.counts.keys(), ...short.keys(), ...(owed.parked?.keys() ?? [])]);
-  const all = [...keys].sort().filter((key) => key > after);
-  const members: DataOf<'owed'>['members'] = [];
-  for (const key of all.slice(0, limit)) {
-    const member = readMember(key);
-    if (member === undefined) continue;
-    const answer = await owedOf(ports, { member, owed, held, shortfall: short.get(key) });
-    members.push({ member: key, ...answer, ...attendanceOf(ports, member, answer) });
-  }
-  return { members, more: all.length > limit };
-}
-
-/** Each listed member costs up to three requests to the broker. */
-const MAX_RANKED = 50;
-
-/** The members with the most entries, among those with `search` in their principal or in one of their channels. */
-export async function rankMembers(ports: OwedPorts, search: string): Promise<Ranking> {
-  const [owed, held] = await allAnswered([ports.entries.counts({}), ports.copies.counts({})]);
-  const short = shortfalls(ports);
-  const joined = channelsByMember(ports);
-  const all = [...new Set([...joined.keys(), ...owed.counts.keys(), ...(owed.parked?.keys() ?? [])])]
-    .sort()
-    .flatMap((key) => {
-      const member = readMember(key);
-      const channels = (joined.get(key) ?? []).sort();
-      const count = Math.max(0, (owed.counts.get(key) ?? 0) - collectedOf(ports, key).size);
-      return member === undefined ? [] : [{ key, member, channels, count }];
-    });
-  const fits = (text: string) => text.toLowerCase().includes(search.toLowerCase());
-  const matching = all.filter(({ member, channels }) => fits(`${member.owner}.${member.actor}`) || channels.some(fits));
-  const parkedOf = ({ key }: { key: string }) => owed.parked?.get(key) ?? 0;
-  const listed = matching.sort((a, b) => b.count + parkedOf(b) - a.count - parkedOf(a)).slice(0, MAX_RANKED);
-  const members = await allAnswered(
-    listed.map(async ({ key, member, channels }): Promise<MemberBacklog> => {
-      const answer = await owedOf(ports, { member, owed, held, shortfall: short.get(key) });
-      const phase = ports.members.find(key)?.phase ?? 'unknown';
-      return { member: key, channels, phase, ...answer, ...attendanceOf(ports, member, answer) };
-    }),
-  );
-  return {
-    kind: 'read',
-    entries: all.reduce((sum, { count }) => sum + count, 0),
-    total: all.length,
-    behind: all.filter(({ count }) => count > 0).length,
-    matching: matching.length,
-    members,
-  };
-}
-
-function channelsByMember({ index }: OwedPorts): Map<string, string[]> {
-  const all = new Map<string, string[]>();
-  for (const { channel, member, row } of index.memberships()) {
-    const key = memberKey(member);
-    if (isOpen(row)) all.set(key, [...(all.get(key) ?? []), channel]);
-  }
-  return all;
+  const all = [...keys].sort().filter((key) => key > after && readMember(key) !== undefined);
+  return { members: await evidenceOf(ports, totals, all.slice(0, limit)), more: all.length > limit };
 }
 
 /** What members did not get because of their quota, summed over their open memberships. `only`: one member's key. */
@@ -128,11 +115,9 @@ async function pendingOf(
   return { count: known ?? Math.max(0, stored - (givenUp?.count ?? 0) - settled.size), oldest };
 }
 
-async function owedOf(
-  ports: OwedPorts,
-  { member, owed, held, shortfall }: { member: Member; owed: Counts; held: Counts; shortfall: Shortfall | undefined },
-): Promise<Owed> {
+async function owedOf(ports: OwedPorts, member: Member, { owed, held, short }: Totals): Promise<Owed> {
   const key = memberKey(member);
+  const shortfall = short.get(key);
   const mark = answered(await ports.rows.mark({ member }));
   const { givenUp } = mark.mark;
   const { count, oldest } = await pendingOf(ports, member, owed.counts.get(key) ?? 0, givenUp);

@@ -4,18 +4,20 @@
  * has had the time to report, and while there is no other sign of one.
  */
 import {
+  type Activity,
   type Attendance,
   type ListeningAgent,
   type PausedWorker,
   REPORT_MS,
   REPORTED_MAX,
   type Report,
+  type Run,
   type StalledWorker,
 } from '../../../domain/wire/reports.ts';
 import type { Clock } from '../../ports.ts';
 import { Holds } from './holds.ts';
 import { Listeners } from './listeners.ts';
-import { ReportedNotes } from './reported-notes.ts';
+import { type KeptNote, ReportedNotes } from './reported-notes.ts';
 
 /**
  * How many readers of one agent are tracked. An agent has at most 256 unconfirmed copies, so no more readers can be at
@@ -28,6 +30,8 @@ const FIRST_REPORTS_MS = 1.5 * REPORT_MS.idle.every;
 /** What a reader did last may be heard so long after its last report. */
 const TRAILING_MS = 2_000;
 const NEVER = Number.NEGATIVE_INFINITY;
+
+const longestFirst = (a: { ms: number }, b: { ms: number }): number => b.ms - a.ms;
 
 /** All times are monotonic. */
 interface Reader {
@@ -44,6 +48,8 @@ interface Agent {
   readonly returned: Set<number>;
   readonly notes: ReportedNotes;
   reportedAt: number;
+  /** When its first reader came, or a post was last settled. By the wall clock, as the ages of posts are. */
+  quietSince: number;
   /** Until when it may have a reader that has not reported. */
   unknownUntil: number;
   /** It was added in this period, so it has no reader from before. */
@@ -86,6 +92,7 @@ export class ReaderReports {
   report(principal: string, { reader, runs, returned = [], ended, stalled, pausedMs = 0, notes = [] }: Report): void {
     const [agent, now] = [this.#of(principal), this.#now()];
     Object.assign(agent, { reportedAt: now, unknownUntil: NEVER });
+    if (agent.readers.size === 0) this.noteSettled(principal);
     for (const seq of returned) agent.returned.add(seq);
     for (const [seq] of runs) agent.returned.delete(seq);
     for (const seq of agent.returned) if (agent.returned.size > REPORTED_MAX) agent.returned.delete(seq);
@@ -104,6 +111,12 @@ export class ReaderReports {
     if (agent.readers.size > 0 || now - agent.reportedAt < TRAILING_MS) return;
     agent.unknownUntil = now + REPORT_MS.idle.lasts;
     agent.returned.clear();
+  }
+
+  /** A post of the agent was confirmed, parked or cancelled. */
+  noteSettled(principal: string): void {
+    const agent = this.#agents.get(principal);
+    if (agent !== undefined) agent.quietSince = this.#clock.now().wallMs;
   }
 
   /** Undefined if it is not known whether the agent has a connected reader. An MCP server that holds a post is one. */
@@ -146,6 +159,29 @@ export class ReaderReports {
     return { ...presence, running: new Set(this.#runs(principal).flatMap((runs) => [...runs.keys()])).size };
   }
 
+  activity(principal: string): Activity {
+    const agent = this.#find(principal);
+    const [runs, pausedMs, stall] = [this.runsOf(principal), this.pausedMs(principal), this.#stallOf(principal)];
+    return {
+      ...(runs.length > 0 && { runs }),
+      ...(agent?.readers.size && { quietMs: Math.max(0, this.#clock.now().wallMs - agent.quietSince) }),
+      ...(pausedMs !== undefined && { pausedMs }),
+      ...(stall && { stall: { seq: stall.seq, ms: stall.ms } }),
+    };
+  }
+
+  /** The longest first. */
+  runsOf(principal: string): Run[] {
+    const [notes, now] = [this.#find(principal)?.notes.bySeq(), this.#now()];
+    const reported = this.#runs(principal).flatMap((runs) => [...runs]);
+    const runs = new Map<number, Run>();
+    for (const [seq, since] of reported.sort(([, a], [, b]) => a - b)) {
+      const { text, ...wait } = this.#shown(notes?.get(seq));
+      if (!runs.has(seq)) runs.set(seq, { seq, ms: Math.round(now - since), ...wait, ...(text && { note: text }) });
+    }
+    return [...runs.values()];
+  }
+
   #runs(principal: string): ReadonlyMap<number, number>[] {
     const readers = [...(this.#find(principal)?.readers.values() ?? []), ...this.holds.working(principal)];
     return readers.map(({ runs }) => runs);
@@ -160,7 +196,10 @@ export class ReaderReports {
 
   /** What the reader that works on the post has noted last. */
   noteOf(principal: string, channel: string, seq: number): { text?: string; nextRunMs?: number } {
-    const { text, nextRunAt } = this.#find(principal)?.notes.get(channel, seq) ?? {};
+    return this.#shown(this.#find(principal)?.notes.get(channel, seq));
+  }
+
+  #shown({ text, nextRunAt }: Partial<KeptNote> = {}): { text?: string; nextRunMs?: number } {
     return {
       ...(text && { text }),
       ...(nextRunAt !== undefined && { nextRunMs: Math.max(0, Math.round(nextRunAt - this.#now())) }),
@@ -169,13 +208,16 @@ export class ReaderReports {
 
   /** Of each agent the worker that has stood still for longest, so that no agent crowds out the others. The longest first. */
   stalled(): StalledWorker[] {
-    const longestFirst = (a: { ms: number }, b: { ms: number }): number => b.ms - a.ms;
     const workers = [...this.#agents.keys()].flatMap((agent) => {
-      const readers = [...(this.#find(agent)?.readers.values() ?? [])];
-      const [longest] = readers.flatMap(({ stalled }) => stalled ?? []).sort(longestFirst);
+      const longest = this.#stallOf(agent);
       return longest === undefined ? [] : [{ agent, ...longest }];
     });
     return workers.sort(longestFirst).slice(0, STALLED_MAX);
+  }
+
+  #stallOf(principal: string): Report['stalled'] {
+    const readers = [...(this.#find(principal)?.readers.values() ?? [])];
+    return readers.flatMap(({ stalled }) => stalled ?? []).sort(longestFirst)[0];
   }
 
   /** The time until the first of the agent's paused workers goes on; undefined if none pauses. */
@@ -212,7 +254,15 @@ export class ReaderReports {
     if (agent === undefined) {
       const readers = new Map<string, Reader>();
       const notes = new ReportedNotes(({ reader, seq }) => readers.get(reader)?.runs.has(seq) === true);
-      agent = { readers, notes, returned: new Set(), reportedAt: NEVER, unknownUntil: NEVER, isNew: false };
+      agent = {
+        readers,
+        notes,
+        returned: new Set(),
+        reportedAt: NEVER,
+        quietSince: NEVER,
+        unknownUntil: NEVER,
+        isNew: false,
+      };
       this.#agents.set(principal, agent);
     }
     return agent;

@@ -33,6 +33,11 @@ export class ReportedNotes {
     }
   }
 
+  /** By the sequence alone, as a report names its runs. */
+  bySeq(): Map<number, KeptNote> {
+    return new Map([...this.#notes.values()].filter(this.#isRunning).map((note) => [note.seq, note]));
+  }
+
   get(channel: string, seq: number): KeptNote | undefined {
     const note = this.#notes.get(keyOf(channel, seq));
     return note && this.#isRunning(note) ? note : undefined;

@@ -1,0 +1,39 @@
+/** `cotal job '#313'`: a job by the number that `status` shows. `#313` is a legal id too, so a number never changes a job. */
+import type { TreeJob } from '../../domain/client/job-tree.ts';
+import { nameOf } from '../../domain/client/thread.ts';
+import { inWorkspace, optionWords, word } from '../shared/command-text.ts';
+import type { Call } from '../shared/frame.ts';
+import { purgeOf } from './job-purge.ts';
+import { printTree } from './job-tree.ts';
+
+/** The number in `#313` or `313`. */
+export const numberIn = (id: string): number | undefined =>
+  /^#?[1-9]\d{0,14}$/.test(id) ? Number(id.replace('#', '')) : undefined;
+
+export const isPostNumber = (id: string): boolean => id.startsWith('#') && numberIn(id) !== undefined;
+
+const isOpen = ({ state, why }: TreeJob): boolean =>
+  ['queued', 'running', 'parked'].includes(state) || why === 'unreported';
+
+function cancelOf({ id, to, from }: TreeJob, shared: Call['shared']): string {
+  const options = inWorkspace([...optionWords({ to: nameOf(to), as: from }), '--cancel'].join(' '), shared);
+  return id.startsWith('-') ? `cotal job ${options} -- ${word(id)}` : `cotal job ${word(id)} ${options}`;
+}
+
+/** Prints the jobs, and the command that ends each one that is open. */
+export function printWithCancel({ out, shared }: Call, trees: readonly TreeJob[]): void {
+  const purges = new Set<string>();
+  for (const tree of trees) {
+    const cancel = isOpen(tree) && tree.channel === undefined ? cancelOf(tree, shared) : undefined;
+    printTree(out, { ...tree, ...(cancel && { cancel }) });
+    if (cancel !== undefined) out.text(`  to cancel it: ${cancel}`);
+    else if (isOpen(tree)) purges.add(purgeOf(tree, shared));
+  }
+  for (const purge of purges)
+    out.text(`  only a direct post can be cancelled; this erases it for every member: ${purge}`);
+}
+
+export function pointToNumber({ out, shared }: Call, { seq, to, state }: TreeJob): void {
+  const command = inWorkspace(`cotal job '#${seq}'`, shared);
+  out.remark(`! #${seq} is the number of a job of ${nameOf(to)} (${state}), not its id; this shows the id: ${command}`);
+}

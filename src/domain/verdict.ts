@@ -1,0 +1,138 @@
+/**
+ * How an agent stands, for `status`, `doctor`, `pending` and the inspector's page. Being away, or working through a backlog,
+ * is no fault. A verdict says what was seen and guesses no cause, and evidence that is unknown is left out.
+ */
+import { memberOf, principalOf } from './names.ts';
+import { terminalLine } from './terminal-text.ts';
+import { ageText } from './times.ts';
+import type { DataOf } from './wire/rail.ts';
+import { listeningText, type Run } from './wire/reports.ts';
+
+/** The same age as in the alert `Plane3JobsUnattended`. */
+export const WARN_AFTER_MS: number = 5 * 60_000;
+
+export type Evidence = DataOf<'owed'>['members'][number];
+
+/** The level of each state, the worst first. `failing`: a check of `doctor` fails for the same reason. */
+const LEVELS = {
+  stalled: 'failing',
+  blocked: 'failing',
+  parked: 'failing',
+  paused: 'failing',
+  'missed-posts': 'failing',
+  'no-grant': 'warning',
+  'long-run': 'warning',
+  'put-off': 'warning',
+  unconfirmed: 'warning',
+  unattended: 'warning',
+  working: 'fine',
+  connected: 'fine',
+  listening: 'fine',
+  away: 'fine',
+  pending: 'fine',
+  'up-to-date': 'fine',
+} as const;
+type State = keyof typeof LEVELS;
+const STATES = Object.keys(LEVELS);
+
+export interface Verdict {
+  readonly level: (typeof LEVELS)[State];
+  readonly state: State;
+  /** For people. */
+  readonly text: string;
+  /** What to run next; it changes nothing. Only an agent that needs a look has one. */
+  readonly command?: string;
+}
+export type Judged = Evidence & { readonly verdict: Verdict };
+type Finding = Omit<Verdict, 'level'>;
+
+/** The member's agent as commands take it. */
+export const agentOf = ({ member }: Pick<Evidence, 'member'>): string =>
+  principalOf(memberOf(member)).replace(/^local\./, '');
+
+export const needsLook = ({ verdict }: Pick<Judged, 'verdict'>): boolean => verdict.level !== 'fine';
+
+const rankOf = (agent: Judged): number => (needsLook(agent) ? STATES.indexOf(agent.verdict.state) : STATES.length);
+
+export const worstFirst = (a: Judged, b: Judged): number =>
+  rankOf(a) - rankOf(b) || (b.parked ?? 0) - (a.parked ?? 0) || b.pending - a.pending;
+
+/** The worst finding gives the state and the command. The text has them all. */
+export function judgeAgent(evidence: Evidence): Verdict {
+  const [worst = usualState(evidence), ...others] = [...faults(evidence), ...delays(evidence)];
+  return { level: LEVELS[worst.state], ...worst, text: [worst, ...others].map(({ text }) => text).join('; ') };
+}
+
+export const judged = <Row extends Evidence>(row: Row): Row & Judged => ({ ...row, verdict: judgeAgent(row) });
+
+const peekOf = (evidence: Evidence): string => `cotal inbox --as ${agentOf(evidence)} --no-confirm`;
+
+function* faults(evidence: Evidence): Generator<Finding> {
+  const { stall, blocked, handedOff, parked, pausedMs, behind, shortfall, givenUp } = evidence;
+  const name = agentOf(evidence);
+  if (stall) {
+    const text = `has been unable to settle #${stall.seq} for ${ageText(stall.ms)}`;
+    yield { state: 'stalled', text, command: 'cotal doctor' };
+  }
+  if (blocked) {
+    const text = `blocked: it has read ${handedOff} without confirming them, and gets no later post`;
+    yield { state: 'blocked', text, command: peekOf(evidence) };
+  }
+  if (parked) yield { state: 'parked', text: `${parked} parked`, command: `cotal parked ${name}` };
+  if (pausedMs) {
+    const text = `its posts keep failing, so it pauses for ${ageText(pausedMs)} more`;
+    yield { state: 'paused', text, command: `cotal parked ${name}` };
+  }
+  if (behind && shortfall) {
+    const text = `${shortfall.count} missed, because its quota was reached`;
+    yield { state: 'missed-posts', text, command: `cotal pending ${name}` };
+  }
+  if (givenUp > 0) {
+    yield { state: 'no-grant', text: `${givenUp} kept until its permissions can be found`, command: 'cotal doctor' };
+  }
+}
+
+function* delays(evidence: Evidence): Generator<Finding> {
+  const { pending, oldestAgeMs, runs: [run] = [], quietMs = 0, directAgeMs = 0, listening, blocked } = evidence;
+  if (pending === 0) return;
+  // While nothing was pending, there was nothing to confirm.
+  const unconfirmedMs = Math.min(quietMs, oldestAgeMs ?? 0);
+  const isQuiet = unconfirmedMs >= WARN_AFTER_MS;
+  const isPutOff = run?.nextRunMs !== undefined;
+  if (run && (run.ms >= WARN_AFTER_MS || (isPutOff && isQuiet))) {
+    yield {
+      state: isPutOff ? 'put-off' : 'long-run',
+      text: workText(evidence, run),
+      command: `cotal job '#${run.seq}'`,
+    };
+  } else if (isQuiet && !listening && !blocked && !evidence.pausedMs) {
+    const text = `connected, but has confirmed nothing for ${ageText(unconfirmedMs)}`;
+    yield { state: 'unconfirmed', text, command: peekOf(evidence) };
+  } else if (directAgeMs >= WARN_AFTER_MS) {
+    const text = `${listening ? listeningText(evidence) : 'no reader'}; a direct post has waited for ${ageText(directAgeMs)}`;
+    yield { state: 'unattended', text, command: `cotal job --to ${agentOf(evidence)}` };
+  }
+}
+
+function usualState(evidence: Evidence): Finding {
+  const { pending, runs: [run] = [], running, readers, listening } = evidence;
+  const count = `${pending} pending`;
+  if (pending === 0) return { state: 'up-to-date', text: 'up to date' };
+  if (running) return { state: 'working', text: run ? workText(evidence, run) : `${running} running; ${count}` };
+  if (listening) return { state: 'listening', text: `${listeningText(evidence)}; ${count}` };
+  if (readers === undefined) return { state: 'pending', text: count };
+  const state = readers === 0 ? 'away' : 'connected';
+  return { state, text: `${state}; ${count}` };
+}
+
+export function runText({ seq, ms, nextRunMs, note }: Run): string {
+  const progress = note === undefined ? '' : ` (${terminalLine(JSON.stringify(note))})`;
+  if (nextRunMs === undefined) return `running #${seq} for ${ageText(ms)}${progress}`;
+  return `#${seq} is put off for ${ageText(nextRunMs)} more${progress}; first tried ${ageText(ms)} ago`;
+}
+
+function workText({ pending, running = 1 }: Evidence, longest: Run): string {
+  const others = running > 1 ? `; ${running - 1} more running` : '';
+  const waiting = pending > running ? `; ${pending - running} waiting` : '';
+  return runText(longest) + others + waiting;
+}
