@@ -78,7 +78,7 @@ export const groups: readonly Group[] = [
   { name: 'users', long: true, bundled: true, needs: [otherUsers, containers, disks], files: ['cli/other-users'] },
   { name: 'torture', long: true, bundled: true, needs: [disks], files: ['torture/{plants,random,scripts}'] },
   { name: 'clocks', long: true, bundled: true, needs: [programs('cc')], files: ['clocks/**/*'] },
-  { name: 'browser', long: true, bundled: true, needs: [chromium], files: ['browser/**/*'] },
+  { name: 'browser', long: true, bundled: true, needs: [chromium, programs('cc')], files: ['browser/**/*'] },
   { name: 'relay', long: true, bundled: true, needs: [relayBrokers], files: ['provider/relay/**/*'] },
   { name: 'portable', long: true, bundled: true, needs: [programs('ps', 'lsof')], files: ['cli/portable'] },
   {

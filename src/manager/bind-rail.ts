@@ -13,10 +13,18 @@ import type { SecretStore } from '../services/ports.ts';
 import type { ManagerPorts } from './ports.ts';
 
 type Line = Pick<ManagerPorts, 'line'>;
+/** `onWait` is called if the first attempt of a wait gets no answer. */
+type Waits = { onWait?(waitMs: number): void };
 
-export const bindRailWait = ({ line }: Line, onProgress?: () => void) =>
+export const bindRailWait = ({ line, onWait }: Line & Waits, onProgress?: () => void) =>
   railWaitMachine.provide({
-    actors: { askRail: ask((attempt, signal) => line.ask(attempt, signal, onProgress)) },
+    actors: {
+      askRail: ask(async (attempt, signal) => {
+        const fact = await line.ask(attempt, signal, onProgress);
+        if (fact.type === 'rail.silent' && attempt.since === null) onWait?.(attempt.waitMs);
+        return fact;
+      }),
+    },
   });
 
 /** An effect that reads the delivery lease, and describes its holder for an error message. */
@@ -40,7 +48,7 @@ export const lookForHolder = ({ rows }: Pick<ManagerPorts, 'rows'>) =>
   });
 
 /** Binds the check that the daemon reads its credential from `store`, the secret store to which the manager writes. */
-export function bindStoreProof(of: Pick<ManagerPorts, 'line' | 'rows' | 'space'> & { store: SecretStore }) {
+export function bindStoreProof(of: Pick<ManagerPorts, 'line' | 'rows' | 'space'> & Waits & { store: SecretStore }) {
   const { rows, space, store } = of;
   return storeProofMachine.provide({
     actors: {

@@ -178,7 +178,11 @@ export async function openManagerProcess(options: ManagerOptions): Promise<Manag
           return natsLeaseRows({ broker, space, whose: 'manager' });
         },
       }),
-      storeProof: bindStoreProof({ ...ports, store }),
+      storeProof: bindStoreProof({
+        ...ports,
+        store,
+        onWait: (ms) => journal.tell('manager.awaiting-daemon', { seconds: ms / 1_000 }),
+      }),
       gateRepair: bindGateRepair(ports),
       registration: bindRegistration(ports),
       renewal: bindRenewal({

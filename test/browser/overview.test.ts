@@ -71,7 +71,7 @@ it('the inspector’s overview shows the backlog of an absent member rise and dr
   const bob = await agent('bob', 'plan');
   await shows('#members', /^alice.*bob\s+plan\s+0/s);
   for (let n = 0; n < 3; n++) await alice.post({ channel: 'plan', text: BODY });
-  await shows('#members', /^bob\s+plan\s+3\s+0\s+offline\s+\d+ s\s+needs a reader\s+alice.*up to date/s);
+  await shows('#members', /^bob\s+plan\s+3\s+0\s+offline\s+\d+ s\s+away\s+alice.*up to date/s);
   await shows('#backlog strong', /^3$/);
   expect((await cotal.run('pending', '--json')).json()).toMatchObject([{ member: 'local.bob', pending: 3 }]);
   expect(await (await fetch(`${url}members`)).text()).not.toContain(BODY);
@@ -84,7 +84,8 @@ it('the inspector’s overview shows the backlog of an absent member rise and dr
 });
 
 it('clicking a member in the inspector’s overview opens the state chart of its lane, which fits the view, zooms and pans', async () => {
-  await page.getByRole('link', { name: 'bob' }).click();
+  await page.getByRole('button', { name: 'bob' }).click();
+  await page.getByRole('link', { name: 'its lane' }).click();
   await shows('#title', /^lane\.bob$/);
   await page.locator('#steps tr', { hasText: '→ Preparing.Loading' }).first().click();
   await shows('#description', /^Reads the next entries and their bodies/);
@@ -103,6 +104,7 @@ it('clicking a member in the inspector’s overview opens the state chart of its
   await page.dragAndDrop('#viewport', '#viewport', { targetPosition: { x: 10, y: 10 } });
   await until(async () => (await box()).x < zoomed.x - 100, box);
   await page.click('#overview-tab');
+  await page.getByRole('button', { name: 'bob' }).click();
 });
 
 it('the inspector keeps up with 10 posts a second to 10 members, and reports none of the daemon’s events as dropped', async () => {
@@ -128,13 +130,29 @@ it('the inspector’s overview lists the largest backlog of 1,000 members first,
   expect(await page.locator('#members tr').count()).toBe(50);
   await page.fill('#search', crowd.at(-1)?.actor.toUpperCase() ?? '');
   await shows('#members', /^bench\.\w+999\s+crowd\s+1\s/);
+  await page.click('#members button');
   await page.click('#members a');
   await shows('#title', /^lane\.bench\.\w+999$/);
   await page.goBack();
 });
 
+it('among 1,000 members, the inspector’s overview lists one that needs a look before the largest backlog', async () => {
+  const zoe = await agent('zoe', 'rare');
+  await alice.post({ channel: 'rare', text: BODY });
+  for await (const post of zoe.read({ limit: 1 })) await post.park({ reason: BODY });
+  await page.fill('#search', '');
+  await shows('#members', /^zoe\s.*?parked\s+bob\s/s);
+  await shows('#attention', /^1 agent needs a look$/);
+});
+
 it('the inspector’s overview shows member and channel names as text, never as markup', async () => {
-  const row = { member: '<b>eve</b>', channels: ['<i>all</i>'], pending: 1, oldestAgeMs: 0 };
+  const row = {
+    member: '<b>eve</b>',
+    channels: ['<i>all</i>'],
+    pending: 1,
+    oldestAgeMs: 0,
+    verdict: { state: 'away' },
+  };
   await page.route('**/members?*', (route) => route.fulfill({ json: { kind: 'read', members: [row] } }));
   await shows('#members', /^<b>eve<\/b>\s+<i>all<\/i>/);
   await page.unrouteAll();
@@ -145,6 +163,7 @@ it('at 1280 × 800, the inspector’s overview breaks no heading, usual name or 
   const members = ['researcher', 'customer_support'].map((member) => ({
     member,
     channels: [],
+    verdict: { level: 'failing', state: 'missed-posts' },
     ...figures,
   }));
   await page.route('**/members?*', (route) => route.fulfill({ json: { kind: 'read', members } }));

@@ -97,6 +97,7 @@ it('cotal inbox --addressed, cotal pending and cotal skip bring an agent up to d
     '  team.cid  301  local.to_cid sent about 300 of them',
     '  to.cid    1',
     `  the newest post of the space is #${seq}`,
+    expect.stringContaining(`post is #${seq - 301} on team.cid`),
     '',
   ]);
   expect(printed((await inbox('--addressed', '--no-confirm')).stdout)).toEqual(['first', 'second']);

@@ -58,6 +58,19 @@ describe('cotal down delivery', () => {
     await staysStopped(up);
   });
 
+  it('under a foreground cotal up, the advised command starts a stopped daemon, which logs its phases', async () => {
+    await foreground();
+    await ws.run(['down', 'delivery']);
+    const { stdout, stderr } = await ws.run(['doctor']);
+    expect(stdout).toContain('"cotal deliver" starts it');
+    expect(stderr).toContain('→ run "cotal deliver"');
+    const daemon = ws.start(['deliver']);
+    await ws.said(daemon, '✓ delivery: serving');
+    expect(daemon.stderr()).toMatch(
+      /^• delivery: starting.*\n• delivery: in charge.*\n✓ delivery: serving space main\n/,
+    );
+  });
+
   it('cotal down delivery waits for the exit of a daemon that is releasing its lease to a frozen broker', async () => {
     const patient = { COTAL_DELIVERY_STOP_GRACE_MS: '60000', COTAL_DELIVERY_EFFECT_TIMEOUT_MS: '60000' };
     const unheard = { COTAL_DELIVERY_PING_INTERVAL_MS: '60000' };

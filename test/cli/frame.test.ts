@@ -1,10 +1,11 @@
+import { spawnSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, rmdirSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { readMember } from '../../src/domain/names.ts';
 import { spaceKeys } from '../../src/services/local/auth-store.ts';
-import { type Cotal, cotalOf } from '../support/cli.ts';
+import { COTAL, type Cotal, cotalOf } from '../support/cli.ts';
 import { type Mesh, startMesh } from '../support/mesh.ts';
 import { reuseProcess } from '../support/reused-process.ts';
 
@@ -40,6 +41,15 @@ describe('what all commands share: help, usage errors and exit codes', () => {
   });
 
   it.each([
+    ...Object.entries({
+      start: 'up',
+      stop: 'down',
+      restart: 'down',
+      logs: 'history',
+      send: 'post',
+      version: '--version',
+      'agent rm': 'agent retire NAME',
+    }).map(([typed, meant]) => [`cotal ${typed}`, typed.split(' '), `"cotal ${meant}"`, '--help"']),
     ['a misspelled command', ['pst'], "✗ cotal: unknown command 'pst' (Did you mean post?)", '"cotal --help"'],
     [
       'a misspelled command after --space agent',
@@ -65,6 +75,12 @@ describe('what all commands share: help, usage errors and exit codes', () => {
     expect([ran.code, ran.stdout]).toEqual([64, '']);
     expect(ran.stderr).toContain(said);
     expect(ran.stderr).toContain(help);
+  });
+
+  it('a bare number of milliseconds above 999 gets a warning only at a terminal', async () => {
+    const atTerminal = spawnSync('script', ['-qec', `${COTAL} ask --wait 1800`, '/dev/null'], { encoding: 'utf8' });
+    expect(atTerminal.stdout).toContain('--wait 1800 means 1800 ms');
+    expect((await cotal.run('ask', '--wait', '1800')).stderr).not.toContain('1800 ms');
   });
 
   it('cotal exits 64 for an unknown command or option, and names it', async () => {

@@ -73,7 +73,7 @@ describe('a full disk', () => {
     const up = await ws.run(['up', '--detach']);
     expect([up.code, up.stdout]).toEqual([1, '']);
     expect(up.stderr).toMatch(
-      /no longer accepts writes to CHAT_main \(no space left on device\)[\s\S]*"cotal down" and "cotal up"/,
+      /no longer accepts writes to CHAT_main \(no space left on device\)[\s\S]*"cotal down[^"]*" and "cotal up[^"]*"/,
     );
 
     expect((await ws.run(['down'])).code).toBe(0);

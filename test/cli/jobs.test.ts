@@ -166,7 +166,7 @@ it('members, pending, status and the gauges tell connected from away, and runnin
 
   const workers = [worker('pool'), worker('pool')];
   await says('pending pool', /3 pending, .*; 2 readers connected, 2 running, 1 waiting\n/);
-  await says('status', /local.pool \(3 posts, for \d+ s; 2 readers connected, 2 running, 1 waiting\)/);
+  await says('status', /pool +running #\d+ for \d+ s; 1 more running; 1 waiting/);
   await says('members to.pool', /members +local.pool\n +reading +local.pool: 2 readers connected, 2 running\n/);
   expect(JSON.parse((await cotal('members to.pool --json')).output)).toMatchObject({
     away: ['local.pool'],

@@ -1,6 +1,7 @@
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { accountsOf, operatorKeys, spaceKeys } from '../../src/services/local/auth-store.ts';
+import { markStart } from '../../src/services/local/mesh-locks.ts';
 import { credsPath, keepCreds, mint } from '../../src/services/local/mint.ts';
 import { connectOnce } from '../../src/services/nats/connection/connect.ts';
 import { reuseProcess } from '../support/reused-process.ts';
@@ -96,6 +97,9 @@ describe('one mesh, of which one part after the other fails', () => {
     expect((await ws.run(['up', '--detach'])).code).toBe(0);
     expect(existsSync(evictor)).toBe(false);
     expect((await ws.run(['doctor'])).code).toBe(1);
+    const endStart = markStart({ root: ws.root, space: 'main' });
+    const early = await ws.run(['doctor', '--fix']).finally(endStart);
+    expect([existsSync(evictor), early.stderr]).toEqual([false, expect.stringContaining('nothing was repaired')]);
     const fixed = await ws.run(['doctor', '--fix']);
     expect(fixed.stderr).toContain('issued evictor.creds again');
     await healthy('--fix');

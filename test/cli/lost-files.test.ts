@@ -94,7 +94,7 @@ it('cotal down can still stop a running mesh whose .cotal folder was deleted', a
   expect(git('add', '-A', '--dry-run')).toBe('');
   rmSync(ws.file(''), { recursive: true });
   await ran(1, 'down');
-  expect((await ran(1, ...UP)).stderr).toContain('Stop that broker with "cotal down"');
+  expect((await ran(1, ...UP)).stderr).toContain('Stop that broker with "cotal down --root ');
   await ran(0, 'down');
   expect(pids()).toEqual([]);
 });

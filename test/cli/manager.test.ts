@@ -33,8 +33,8 @@ it('the manager that cotal up starts adds, changes and retires agents, and the n
   const first = up.json<{ healthy: boolean; manager: { pid: number } }>();
   expect(first).toMatchObject({ healthy: true, manager: { pid: expect.any(Number) } });
   const log = () => ws.read('manager.KEY.log') ?? '';
-  expect(log()).toContain('• manager: store proof matched');
-  expect(log()).toContain('• manager: registered, epoch 1 (old credentials verified gone: 0, in 0 requests)');
+  expect(log()).not.toContain('does not renew');
+  expect(log()).toContain('• manager: start number 1 in this space; no earlier manager is connected');
 
   const added = await ws.run(['agent', 'add', 'alice', '--read', 'team.>', '--post', 'team.>', '--json']);
   expect(added.json()).toMatchObject({ principal: 'local.alice', lifecycleUid: expect.any(String) });
@@ -63,7 +63,7 @@ it('the manager that cotal up starts adds, changes and retires agents, and the n
   expect(again.json(), again.stderr).toMatchObject({ healthy: true });
   expect(again.json<{ manager: { pid: number } }>().manager.pid).not.toBe(first.manager.pid);
   // Its three kept identities are the family: verified gone with one request, and no holder is added.
-  expect(log()).toContain('• manager: registered, epoch 2 (old credentials verified gone: 3, in 1 requests)');
+  expect(log()).toContain('• manager: start number 2 in this space');
   expect((await ws.run(['down'])).code).toBe(0);
   expect(ws.recorded('manager')).toBeUndefined();
   expect(ws.read('space.KEY/manager.serve.creds')).toBeUndefined();
@@ -220,6 +220,7 @@ describe('one mesh without a manager, whose daemon is stopped in the end', () =>
     const env = { COTAL_MANAGER_RAIL_WAIT_MS: '1500' };
     const alone = await ws.run(['manager'], { env });
     expect(alone.code).toBe(1);
+    expect(alone.stderr.match(/waiting up to 1.5 s for a delivery daemon/g)).toHaveLength(1);
     expect(alone.stderr).toContain('nobody answered reloadStoreIdentity on ctl.delivery-admin within 1.5 s');
     expect(ws.read('manager.KEY.log')).toContain('ctl.delivery-admin');
 

@@ -14,6 +14,7 @@ import { type AskedHttp, httpAddresses } from '../../services/local/http-address
 import { logPath } from '../../services/local/process-record.ts';
 import { settingsIfReadable } from '../../services/local/saved-settings.ts';
 import type { Journal } from '../../services/ports.ts';
+import { adviceInWorkspace } from '../shared/command-text.ts';
 import type { ExitCode } from '../shared/failure.ts';
 import { integerIn, list, nonEmpty, oneOf, portOf, urls } from '../shared/flags.ts';
 import { type Define, examples } from '../shared/frame.ts';
@@ -171,7 +172,8 @@ export const define: Define = (command, frame) => {
         },
         onUp: (report) => {
           progress.stop();
-          call.out.answer(report, textOf(report, space, flags.detach !== true), 'up.ready');
+          const text = textOf(report, space, flags.detach !== true);
+          call.out.answer(report, adviceInWorkspace(text, call.shared), 'up.ready');
         },
       });
       const stopped = call.stopped();
@@ -182,7 +184,7 @@ export const define: Define = (command, frame) => {
       progress.stop();
       if (ended.code !== 0 && ended.end !== 'unbound') {
         const help = (ended.end === 'refused' && containerHelp(root)) || ended.help;
-        if (help !== '') call.out.remark(`  ${help}`);
+        if (help !== '') call.out.remark(`  ${adviceInWorkspace(help, call.shared)}`);
         if (call.out.json) call.out.answer({ healthy: false, end: ended.end, reason: ended.message }, '');
       }
       return ended.code;

@@ -1,8 +1,10 @@
 /** The posts that `cotal inbox --addressed` prints. The daemon shows them, and the other posts stay as they are. */
+
 import { setTimeout as pause } from 'node:timers/promises';
 import type { AddressedPost } from '../../client/client.ts';
 import { isDaemonAway } from '../../client/patience.ts';
 import { ASK_EVERY_MS } from '../../client/reading/addressed.ts';
+import { BEHIND_NOTICE } from '../../connectors/warnings/behind-notice.ts';
 import type { LookOptions } from './inbox-look.ts';
 
 /**
@@ -29,7 +31,7 @@ export async function* addressedPages(
     after = page.more || isLeftPending ? page.after : 0;
     if (page.more) continue;
     const leftMs = follow ? ASK_EVERY_MS : hasFound ? 0 : until - performance.now();
-    if (leftMs <= 0) return;
+    if (leftMs <= 0) return 'daemonBehind' in page ? remark(`! ${BEHIND_NOTICE}`) : undefined;
     // Rejects on Ctrl-C; the loop ends then.
     await pause(Math.min(leftMs, ASK_EVERY_MS), undefined, { signal: stop }).catch(() => {});
   }

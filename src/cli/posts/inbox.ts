@@ -2,10 +2,12 @@
  * `cotal inbox`: prints the pending posts of an agent, and confirms each one after printing it. Posts that were pulled
  * but not printed go back to the broker, however the command ends.
  */
+
 import { fstatSync } from 'node:fs';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Agent, Surfaced } from '../../client/client.ts';
 import { OrphanFilter } from '../../client/reading/orphans.ts';
+import { BEHIND_NOTICE } from '../../connectors/warnings/behind-notice.ts';
 import { heldNotice, isAllHeld } from '../../connectors/warnings/held-notice.ts';
 import { watchMesh } from '../../connectors/work/mesh-watch.ts';
 import { numbers } from '../../domain/daemon/numbers.ts';
@@ -114,6 +116,7 @@ class Reader {
   /** Why the last of them failed. */
   #why = '';
   #lost = false;
+  #isDaemonBehind = false;
   /** Why the last request for the number of pending posts failed. */
   #unknown: Error | undefined;
 
@@ -252,7 +255,8 @@ class Reader {
   async #owed() {
     if (this.#agent.open) return undefined;
     try {
-      const { pending, handedOff, blocked } = await this.#agent.pendingCount();
+      const { pending, handedOff, blocked, daemonBehind = false } = await this.#agent.pendingCount();
+      this.#isDaemonBehind = daemonBehind;
       this.#unknown = undefined;
       return pending === 0 ? undefined : { pending, handedOff, ...(blocked && { blocked }) };
     } catch (error) {
@@ -289,6 +293,7 @@ class Reader {
     if (this.#options.follow === true || this.#over) return 0;
     if (this.#printed > 0 && !this.#options.confirm) return 0;
     const left = await (this.#options.addressed ? this.#addressedRemainder() : this.#remainder());
+    if (this.#isDaemonBehind) out.remark(`! ${BEHIND_NOTICE}`);
     if (typeof left === 'string') {
       if (this.#printed === 0) out.text('no new posts');
       out.remark(`• ${left}`);

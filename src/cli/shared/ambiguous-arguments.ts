@@ -17,6 +17,10 @@ export function checkVersionFlag(program: Command, argv: readonly string[], isPo
   if (word !== undefined) program.error(`unknown option '${word}'`, { code: 'commander.unknownOption' });
 }
 
+/** Scripts write `5000` on purpose, so a larger bare number is doubted only at a terminal. */
+const mayMeanSeconds = (value: string): boolean =>
+  /^\s*0*[1-9]\d*\s*$/.test(value) && (Number(value) < 1_000 || process.stderr.isTTY === true);
+
 /** Checks the value of each option as it is read. Lists add up, so they may be repeated. */
 export function checkValues(command: Command, warn: (line: string) => void): void {
   for (const option of command.options.filter(({ required }) => required)) {
@@ -25,7 +29,7 @@ export function checkValues(command: Command, warn: (line: string) => void): voi
     command.on(`option:${option.name()}`, (value: string) => {
       if (command.options.some(({ long }) => long === value)) command.error(`${name} needs a value before ${value}`);
       if (/<(file|dir)>/.test(option.flags)) nonEmpty(name)(value);
-      if (Object(option.parseArg).unit === 'ms' && /^\s*0*[1-9]\d{0,2}\s*$/.test(value)) {
+      if (Object(option.parseArg).unit === 'ms' && mayMeanSeconds(value)) {
         const number = Number(value);
         warn(`! ${name} ${number} means ${number} ms; for seconds write ${number}s`);
       }

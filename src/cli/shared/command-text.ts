@@ -10,3 +10,9 @@ export const optionWords = (options: Record<string, string | undefined>): string
 /** The command with the `--root` and `--space` that the user has given. */
 export const inWorkspace = (command: string, { root, space }: { root?: string; space?: string }): string =>
   [command, ...optionWords({ root, space })].join(' ');
+
+/** The same for each command that a text has in double quotes. */
+export const adviceInWorkspace = (text: string, shared: { root?: string; space?: string }): string =>
+  text.replace(/"(cotal [^"]+)"/g, (quoted, command: string) =>
+    /--root|--space/.test(command) ? quoted : `"${inWorkspace(command, shared)}"`,
+  );

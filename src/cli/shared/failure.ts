@@ -10,6 +10,7 @@ import { runningMeshes } from '../../services/local/running-meshes.ts';
 import { similarAgent } from './agent-names.ts';
 import { DASH_HINT } from './ambiguous-arguments.ts';
 import { optionWords, word } from './command-text.ts';
+import { withMeantCommand } from './other-words.ts';
 import type { Output } from './output.ts';
 
 /** 0: done, or asked to stop. 1: refused or failed. 2: a repair was refused. 64: wrong usage. */
@@ -22,7 +23,11 @@ export function printFailure(error: unknown, out: Output, command: string): numb
     const hint =
       error.code === 'commander.unknownOption' && ['cotal post', 'cotal ask'].includes(command) ? `; ${DASH_HINT}` : '';
     return printFailure(
-      new Plane3Error('cli.usage', { reason: usageOf(error) + hint, command }, { cause: error }),
+      new Plane3Error(
+        'cli.usage',
+        { reason: withMeantCommand(usageOf(error), command) + hint, command },
+        { cause: error },
+      ),
       out,
       command,
     );

@@ -2,7 +2,7 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import type { AddressedPost, Agent } from '../../client/client.ts';
 import { ASK_EVERY_MS } from '../../client/reading/addressed.ts';
-import { type Answer, type Asked, furtherAddressed } from './inbox-answer.ts';
+import { type Answer, type Asked, BEHIND, furtherAddressed } from './inbox-answer.ts';
 import { type Item, type Keeper, receiptOf } from './keeper.ts';
 import { WORK_MS } from './parameters.ts';
 import { fitting } from './shown.ts';
@@ -22,15 +22,16 @@ export async function takeAddressed(
   const room = (found: readonly AddressedPost[]): number =>
     fittingCount(found) < due.length + found.length ? -1 : limit - due.length - found.length;
 
-  let { found, end } = await search(agent, keeper, room, signal);
+  let { found, end, daemonBehind } = await search(agent, keeper, room, signal);
   while (due.length + found.length === 0 && end === 'complete' && performance.now() < until) {
     await pause(Math.min(ASK_EVERY_MS, Math.max(0, until - performance.now())), undefined, { signal });
-    ({ found, end } = await search(agent, keeper, room, signal));
+    ({ found, end, daemonBehind } = await search(agent, keeper, room, signal));
   }
   const count = fittingCount(found);
   const items = [...due.slice(0, count), ...keeper.keepAhead(agent, found.slice(0, Math.max(0, count - due.length)))];
   const further = await furtherAddressed(agent, keeper, items);
-  const note = end === 'late' ? SEARCHING : end === 'complete' && further.addressed ? HELD : undefined;
+  const behind = daemonBehind && BEHIND;
+  const note = end === 'late' ? SEARCHING : end === 'complete' && further.addressed ? HELD : behind;
   const unconfirmed = new Set([...keeper.shown, ...items].map(({ receipt }) => receipt)).size;
   const answer = { you: agent.principal, posts: items.map(({ page }) => page), more: end !== 'complete', ...further };
   return { items, answer: { ...answer, ...(keeper.isExplicit && { unconfirmed }), ...(note && { note }) } };
@@ -46,7 +47,7 @@ async function search(
   keeper: Keeper,
   room: (found: readonly AddressedPost[]) => number,
   cancelled: AbortSignal,
-): Promise<{ found: AddressedPost[]; end: 'complete' | 'enough' | 'late' }> {
+): Promise<{ found: AddressedPost[]; end: 'complete' | 'enough' | 'late'; daemonBehind?: true | undefined }> {
   const late = AbortSignal.timeout(WORK_MS);
   const signal = AbortSignal.any([cancelled, late]);
   const own = new Set(keeper.held);
@@ -58,7 +59,7 @@ async function search(
         ? keeper.addressed(agent, { after, limit: room(found), signal })
         : agent.addressed({ after, limit: 1, signal }));
       found.push(...page.items.filter(({ msg, seq }) => !own.has(receiptOf(msg, seq))));
-      if (!page.more && room(found) >= 0) return { found, end: 'complete' };
+      if (!page.more && room(found) >= 0) return { found, end: 'complete', daemonBehind: page.daemonBehind };
       after = page.after;
     }
     return { found, end: 'enough' };

@@ -1,7 +1,9 @@
 /** Makes the answer of `inbox`: posts that are due again, then as many new ones as fit, and what else is pending. */
+
 import { z } from 'zod';
 import type { Agent, Message, PendingCount } from '../../client/client.ts';
 import { coveredByAny, isSameMember } from '../../domain/names.ts';
+import { BEHIND_NOTICE } from '../warnings/behind-notice.ts';
 import { heldNotice, isAllHeld } from '../warnings/held-notice.ts';
 import { type Checked, type Item, type Keeper, receiptOf } from './keeper.ts';
 import { fitting, mostThatFit, type Shown, shareOf, shownSchema } from './shown.ts';
@@ -10,6 +12,7 @@ export const MAX_POSTS = 20;
 /** How long to wait for posts that are pending but not handed off yet. */
 const HAND_OFF_MS = 2_000;
 const ON_THE_WAY = 'Posts are pending, but still on their way.';
+export const BEHIND: string = `Call again soon: ${BEHIND_NOTICE}.`;
 const HELD = 'If that reader has crashed, they come within a minute.';
 const BLOCKED = 'Further posts wait until you confirm some.';
 /** How many pending posts are looked at, to know how many fit into an answer. */
@@ -80,7 +83,8 @@ export async function takeAnswer(
   const unconfirmed = keeper.isExplicit && { unconfirmed: own - left.filter(({ page }) => !page.repeated).length };
   const items = all.slice(0, posts.length);
   const further = owed !== null && (rest.more || rest.note) && (await furtherAddressed(agent, keeper, items));
-  return { items, answer: { you: agent.principal, posts, ...rest, ...further, ...unconfirmed } };
+  const behind = owed?.daemonBehind && { note: BEHIND };
+  return { items, answer: { you: agent.principal, posts, ...behind, ...rest, ...further, ...unconfirmed } };
 }
 
 /** Counts the addressed posts besides those that the model has seen, or sees now. Nothing if the daemon does not say. */

@@ -187,8 +187,34 @@ export const deliveryEvents = defineEvents({
     meaning: 'Why the daemon does not serve. Its lease, if it had it, was released.',
   },
   'daemon.ended': { level: 'info', meaning: 'The daemon has ended, and why.' },
+  'daemon.starting': {
+    level: 'info',
+    line: '• delivery: starting (space {space})',
+    meaning: 'The daemon connects to the broker, and claims the lease.',
+  },
+  'daemon.leased': {
+    level: 'info',
+    line: '• delivery: in charge of space {space}; reading what is pending',
+    meaning: 'The daemon holds the lease.',
+  },
+  'daemon.serving': {
+    level: 'info',
+    line: '✓ delivery: serving space {space}',
+    meaning: 'The daemon has started, taken over, or resumed.',
+  },
+  'daemon.broker-lost': {
+    level: 'warn',
+    line: '! delivery: lost the broker; reconnecting',
+    meaning: 'Nothing is delivered meanwhile, and nothing pending is lost.',
+  },
+  'daemon.broker-back': {
+    level: 'info',
+    line: '• delivery: the broker is back',
+    meaning: 'The daemon serves again once it is sure of its lease.',
+  },
   'daemon.quiesced': {
     level: 'warn',
+    line: '• delivery: not serving at the moment: {why}',
     meaning: 'The daemon may have lost its lease. It serves nobody until this is settled.',
   },
   'daemon.started': { level: 'info', meaning: 'The daemon has finished starting.' },

@@ -65,7 +65,7 @@ export const launcherEvents = defineEvents({
   },
   'up.child-stopped': {
     level: 'info',
-    line: '• up: {name} ended ({cause}) and stays stopped; "cotal up" starts it again',
+    line: '• up: {name} ended ({cause}) and stays stopped; to have it back, stop this command and run it again',
     meaning: 'It ended without an error, on a signal, or because somebody stopped it.',
   },
   'up.failed': {

@@ -12,6 +12,11 @@ export const managerEvents = defineEvents({
     line: '• manager: standing by, while {holder} holds the lease',
     meaning: 'Another manager serves, or a crashed one has left its lease. This one takes over when the lease ends.',
   },
+  'manager.awaiting-daemon': {
+    level: 'info',
+    line: '• manager: waiting up to {seconds} s for a delivery daemon to answer',
+    meaning: 'A manager starts only beside a daemon that serves. "cotal deliver" runs one.',
+  },
   'part.restarting': {
     level: 'warn',
     line: '! {name}: starting again in {seconds} s: {message}',
@@ -24,7 +29,6 @@ export const managerEvents = defineEvents({
   },
   'manager.proof': {
     level: 'info',
-    line: '• manager: store proof {end}: {message}',
     meaning:
       'Whether the daemon reads the credentials that this manager writes. The manager renews them only if it does.',
   },
@@ -40,7 +44,7 @@ export const managerEvents = defineEvents({
   },
   'manager.registered': {
     level: 'info',
-    line: '• manager: registered, epoch {processEpoch} (old credentials verified gone: {holders}, in {requests} requests)',
+    line: '• manager: start number {processEpoch} in this space; no earlier manager is connected',
     meaning: 'The credentials of earlier managers are revoked and their connections closed.',
   },
   'manager.serving': {

@@ -1,4 +1,5 @@
 /** What to do about failed checks: one line for each, the first step first. */
+
 import { brokerLog } from '../../services/local/broker.ts';
 import { isStopped, logPath } from '../../services/local/process-record.ts';
 import { isStandby } from '../../services/local/saved-settings.ts';
@@ -6,6 +7,7 @@ import { forContainer, isContainerCommand } from '../container.ts';
 import { lossesPath } from '../rebuild/losses.ts';
 import { type Fact, type FactOptions, hostIn } from './fact.ts';
 import { floodAdvice } from './flood-fact.ts';
+import { commandOf, forForeground } from './foreground.ts';
 import { roomAdvice } from './room-fact.ts';
 import { UNDER_WAY_FACT } from './under-way.ts';
 
@@ -62,7 +64,11 @@ const adviceAt = ({ root, space }: FactOptions, facts: readonly Fact[]): readonl
     if (starting.length > 0)
       return `${what} is starting (pid ${starting.join(', ')}), and may have to wait for a lease: check again; if that lasts, the reason is in ${log(what)}`;
     const up = upIn(facts);
-    if (up === undefined || record === undefined || isStopped({ root, what, space })) return say;
+    if (up === undefined || record === undefined) return say;
+    if (isStopped({ root, what, space }))
+      return isContainerCommand(up.pid)
+        ? say
+        : `run "${commandOf(what)}" in another terminal, or restart the mesh with "cotal down" and "cotal up"`;
     return `if the mesh in the foreground (pid ${up.pid}) ran ${what}, it starts it again once the old lease has expired: check again; otherwise ${say}`;
   };
   const lacksFiles = facts.some(({ name, words }) => name === 'store.writes' && words.includes('too many open files'));
@@ -152,7 +158,7 @@ const adviceAt = ({ root, space }: FactOptions, facts: readonly Fact[]): readonl
     },
     {
       about: /^store\.(layout|content)$/,
-      say: 'run "cotal up" to create what is missing and rebuild its content (if one runs in the foreground, restart it); settings that differ are never changed automatically: use the original options, or a new workspace',
+      say: 'run "cotal up" to create what is missing and rebuild its content; settings that differ are never changed automatically: use the original options, or a new workspace',
     },
     {
       about: /^store\.lost$/,
@@ -257,5 +263,6 @@ export function adviceFor(facts: readonly Fact[], workspace: FactOptions): strin
     .map(({ say }) => say);
   const up = upIn(facts);
   const advice = [...new Set([...first, ...(isUnknown ? [UNKNOWN] : others), ...floodAdvice(facts)])];
-  return up !== undefined && isContainerCommand(up.pid) ? advice.map(forContainer) : advice;
+  if (up === undefined) return advice;
+  return isContainerCommand(up.pid) ? advice.map(forContainer) : advice.map((line) => forForeground(line, up.pid));
 }

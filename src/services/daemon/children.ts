@@ -5,7 +5,7 @@
 import type { AnyActorRef } from 'xstate';
 
 /** Returns the child actor with this id, or undefined if it is not running. */
-export function childOf(root: AnyActorRef, id: 'daemon' | 'credential'): AnyActorRef | undefined {
+export function childOf(root: AnyActorRef, id: 'daemon' | 'credential' | 'brokerWatch'): AnyActorRef | undefined {
   const child: AnyActorRef | undefined = root.getSnapshot().children?.[id];
   return child?.getSnapshot().status === 'active' ? child : undefined;
 }

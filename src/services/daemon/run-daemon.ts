@@ -1,7 +1,9 @@
 /** Runs the daemon's root actor to its end, and determines the exit code. */
+
 import type { Actor } from 'xstate';
 import type { DaemonEnd } from '../../machines/daemon/daemon.machine.ts';
 import type { systemMachine } from '../../machines/daemon/system.machine.ts';
+import { logPhases } from './phase-log.ts';
 import type { DaemonParts } from './system-services.ts';
 
 export interface Ended {
@@ -16,7 +18,7 @@ const REFUSALS: ReadonlySet<DaemonEnd> = new Set(['refused', 'lease-refused', 'l
 
 export function runDaemon(
   actor: Actor<typeof systemMachine>,
-  { signals, record, journal }: Pick<DaemonParts, 'signals' | 'record' | 'journal'>,
+  { signals, record, journal, space }: Pick<DaemonParts, 'signals' | 'record' | 'journal' | 'space'>,
 ): Promise<Ended> {
   return new Promise((resolve, reject) => {
     actor.subscribe({
@@ -30,6 +32,7 @@ export function runDaemon(
         resolve({ end, message, code: end === 'stopped' ? 0 : 1 });
       },
     });
+    logPhases(actor, journal, space);
     actor.start();
   });
 }

@@ -55,6 +55,9 @@ describe.concurrent('a daemon whose broker fails', () => {
     await fixture.mesh.startBroker();
     await running.started();
     context.expect((await bob.asked('pendingCount', {})).pending).toBe(0);
+    context
+      .expect(running.journal.lines().join('\n'))
+      .toMatch(/lost the broker.*the broker is back.*✓ delivery: serving/s);
     context.expect(running.journal.lines().filter((line) => line.startsWith('✗'))).toEqual([]);
   });
 

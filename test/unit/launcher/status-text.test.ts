@@ -30,15 +30,22 @@ it('the status of a healthy mesh has four lines', () => {
   ]);
 });
 
-it('status names the members with the most pending posts, and counts the others', () => {
-  const members = [0, 1, 900, 2, 30].map((pending) => ({
-    member: `local.m${pending}.uid`,
+it('status names the members that need a look, then those with the most pending posts, and counts the others', () => {
+  const members = [0, 1, 900, 2, 30, 3].map((pending) => ({
+    member: `local.m${pending}.${'a'.repeat(26)}`,
     pending,
     oldestAgeMs: pending * 10_000,
   }));
-  expect(status({ ...fact('delivery.discarded', true, null, ''), members })[1]).toBe(
-    '✓ behind | local.m900 (900 posts, for 2 h), local.m30 (30 posts, for 5 min), local.m2 (2 posts, for 20 s) and 1 more: "cotal pending"',
-  );
+  members[1].parked = 1;
+  const lines = status({ ...fact('delivery.discarded', true, null, ''), members });
+  expect([lines[1], ...lines.slice(5)]).toEqual([
+    '✓ behind | 5 agents, by 936 posts',
+    '✗ m1 | 1 parked | cotal parked m1',
+    ' | m900 | 900 pending',
+    ' | m30 | 30 pending',
+    ' | m3 | 3 pending',
+    ' | and 1 more: cotal pending',
+  ]);
 });
 
 it('without a daemon, status has the count of the store and every failing check, and counts the unknown ones', () => {

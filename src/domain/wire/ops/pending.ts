@@ -40,12 +40,15 @@ export type EntryName = z.infer<typeof entryNameSchema>;
 const entryStateSchema = z.enum(['pending', 'absent', 'cancelled', 'other-epoch']);
 export type EntryState = z.infer<typeof entryStateSchema>;
 
+/** The daemon has not yet fanned out all posts that were stored before the request. It checks that only if it finds none. */
+const daemonBehind = z.literal(true).optional();
+
 export const pendingOps = {
   pendingCount: {
     readsStore: true,
     args: z.strictObject({}),
     /** `nearQuota`: three quarters of the caller's quota are pending. */
-    data: owedSchema.extend({ nearQuota: z.literal(true).optional() }),
+    data: owedSchema.extend({ nearQuota: z.literal(true).optional(), daemonBehind }),
   },
   /** A page of the caller's pending posts, oldest first. Nothing is delivered. `keys`: each has a `key` for `confirmPosts`. */
   peekPending: {
@@ -65,6 +68,7 @@ export const pendingOps = {
       more: z.boolean(),
       /** A post that fits into no reply. */
       omitted: z.array(z.object({ seq: sequenceSchema, bytes: z.int() })).optional(),
+      daemonBehind,
     }),
   },
   pendingByChannel: {
@@ -93,6 +97,7 @@ export const pendingOps = {
       count: z.int().min(0),
       /** There are no others. */
       counted: z.boolean(),
+      daemonBehind,
     }),
   },
   /** Whether the caller's copy is still there, and it may still read the post. */

@@ -47,6 +47,7 @@ export async function awaitWriter(ports: WriterPorts, aside: Aside, seq: number)
 /**
  * Calls `read`, which looks for a member's pending posts. A post that was just stored is pending only once the writer has fanned
  * it out. So if `read` finds none while the writer is behind, this waits briefly for the writer and calls `read` once more.
+ * If that wait was not enough, the answer says so.
  */
 export async function onceRouted<T>(
   ports: WriterPorts,
@@ -60,6 +61,7 @@ export async function onceRouted<T>(
   // Pending posts can be read without CHAT, so the answer stands if that stream is silent.
   const frontier = await briefly(ports, ports.posts.frontier());
   if (frontier?.kind !== 'frontier' || frontier.seq <= floor) return first;
-  await awaitWriter(ports, aside, frontier.seq);
-  return read();
+  const isRouted = await awaitWriter(ports, aside, frontier.seq);
+  const second = await read();
+  return isRouted ? second : { ...second, daemonBehind: true };
 }

@@ -1,0 +1,164 @@
+/** An operator finds stuck work. The tests share one mesh, whose clock is set 16 minutes ahead once the work is stuck. */
+
+import { spawn } from 'node:child_process';
+import { readFileSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import { readAddress, urlOf } from '../../src/inspector/address.ts';
+import { agentCredsPath } from '../../src/services/local/mint.ts';
+import { CHROMIUM_MS, openChromium } from '../support/chromium.ts';
+import { shiftedClock } from '../support/clock/shifted.ts';
+import { until } from '../support/until.ts';
+import { Workstation } from '../support/workstation.ts';
+
+const WAIT_MS = 60_000;
+const clock = shiftedClock(0, afterAll);
+// The lease has to outlast the step of the clock.
+const ws = new Workstation({
+  ...clock.env,
+  COTAL_DELIVERY_LEASE_TTL_MS: '3600000',
+  COTAL_DELIVERY_LEASE_FENCE_MS: '3000000',
+});
+const place = { root: ws.root, space: 'main' };
+const cotal = (line: string) => ws.run(line.split(' '), { cwd: ws.root });
+const rows = async (line: string) =>
+  (await cotal(`${line} --json`)).stdout.match(/.+/g)?.map((row) => JSON.parse(row)) ?? [];
+const states = async () =>
+  Object.fromEntries((await rows('pending')).map(({ member, verdict }) => [member.slice(6), verdict.state]));
+const reaches = (wanted: object) => expect.poll(states, { timeout: WAIT_MS, interval: 1_000 }).toMatchObject(wanted);
+
+const STUCK = [
+  ['✗', 'poison', /^1 parked$/, 'cotal parked poison'],
+  ['!', 'hung', /^running #1 for 1\d min( \("secret \\u001b\[31mnote"\))?; 2 waiting$/, "cotal job '#1'"],
+  ['!', 'builder', /^running #10 for 1\d min$/, "cotal job '#10'"],
+  ['!', 'parent', /^running #9 for 1\d min$/, "cotal job '#9'"],
+  ['!', 'ratelim', /^#5 is put off for 4\d min more; first tried 1\d min ago$/, "cotal job '#5'"],
+  ['!', 'deaf', /^connected, but has confirmed nothing for 1\d min$/, 'cotal inbox --as deaf --no-confirm'],
+  ['!', 'frozen', /^no reader; a direct post has waited for 1\d min$/, 'cotal job --to frozen'],
+].map(([mark, name, text, command]) => [mark, name, expect.stringMatching(text), command]);
+
+let agents: ReturnType<typeof spawn>;
+let early: string;
+
+beforeAll(async () => {
+  const up = await ws.run('up --detach --port 0 --durability relaxed --inspect --json'.split(' '));
+  const added = await ws.shell(`
+    for name in boss hung poison ratelim deaf frozen quick parent busy intern; do
+      cotal agent add $name --direct --read 'team.>' --post 'team.>'
+    done
+    cotal agent add builder --read 'team.>'
+    cotal join team.build --as builder
+    for name in busy intern; do cotal join team.news --as $name; done`);
+  expect(added.code, up.stderr + added.stderr).toBe(0);
+  const program = join(import.meta.dirname, '../support/stuck-agents.ts');
+  const args = [
+    '--conditions=plane3-source',
+    program,
+    up.json().broker.url,
+    dirname(agentCredsPath(place, 'local.boss')),
+  ];
+  agents = spawn(process.execPath, args, { env: { ...process.env, ...clock.env }, stdio: 'ignore' });
+  await reaches({ poison: 'parked', deaf: 'connected', ratelim: 'working', busy: 'working', boss: 'away' });
+  const frozen = ws.start(['work', '--as', 'frozen', '--', 'sh', '-c', 'sleep 1; kill -STOP $(cat pid)'], {
+    cwd: ws.root,
+  });
+  writeFileSync(join(ws.root, 'pid'), String(frozen.pid));
+  await until(() => /State:\s+T/.test(readFileSync(`/proc/${frozen.pid}/status`, 'utf8')), frozen.stderr, WAIT_MS);
+  early = (await cotal('status')).stdout;
+  clock.step(16 * 60);
+  const long = { hung: 'long-run', builder: 'long-run', parent: 'long-run' };
+  await reaches({ ...long, ratelim: 'put-off', frozen: 'unattended', busy: 'working' });
+}, 4 * WAIT_MS);
+
+afterAll(async () => {
+  agents?.kill('SIGKILL');
+  await ws.dispose();
+});
+
+const verdictsIn = (text: string) =>
+  [...text.matchAll(/^([✗!]) (\w+) +(.*?) {2,}(cotal .*)$/gm)].map((match) => match.slice(1));
+
+it('status, doctor and pending name the same stuck agents, the worst first, and none that is away or busy', async () => {
+  expect(verdictsIn(early)).toEqual(STUCK.slice(0, 1));
+  const { code, stdout } = await cotal('status');
+  expect([code, verdictsIn(stdout)]).toEqual([0, STUCK]);
+  expect(stdout).toMatch(/^! agents +7 agents need a look$.*secret .*^ {2}intern +away; 600 pending$/ms);
+  expect(verdictsIn((await cotal('doctor')).stdout)).toEqual(STUCK);
+  const pending = (await cotal('pending')).stdout.replace(/^local\.(\w+).*\n {2}(.)/gm, '$2 $1');
+  expect(verdictsIn(pending)).toEqual(STUCK);
+});
+
+it(
+  'the page counts the same agents, and a click shows the verdict and the command, but no text of a user',
+  async ({ onTestFinished }) => {
+    const browser = await openChromium();
+    onTestFinished(() => browser.close());
+    const page = await browser.newPage();
+    const url = urlOf(readAddress({ ...place, what: 'delivery' }));
+    await page.goto(url);
+    expect(await page.textContent('#attention strong')).toBe('7 agents need a look');
+    const shown = [];
+    for (const name of (await page.locator('#members button').allInnerTexts()).slice(0, STUCK.length)) {
+      await page.getByRole('button', { name }).click();
+      const mark = (await page.locator('.opened .bad').count()) > 0 ? '✗' : '!';
+      shown.push([mark, name, ...(await page.locator('.opened :is(.status, code)').allInnerTexts())]);
+    }
+    expect(shown).toEqual(STUCK);
+    expect(await (await fetch(`${url}members`)).text()).not.toContain('secret');
+    expect(await (await fetch(`${url}members?search=intern`)).json()).toMatchObject({ needLook: 7, matching: 1 });
+  },
+  CHROMIUM_MS,
+);
+
+it('warnings fail no check of doctor, and a parked post still does', async () => {
+  const failing = async () => (await rows('doctor'))[0].facts.flatMap(({ name, ok }) => (ok === false ? name : []));
+  expect(await failing()).toEqual(['delivery.parked']);
+  expect((await cotal('parked poison')).stdout).toContain('secret error');
+  expect((await cotal('parked poison --drop all')).code).toBe(0);
+  expect(await failing()).toEqual([]);
+});
+
+it('pending names an agent’s running posts and the first waiting one, and job --to lists its jobs, children too', async () => {
+  expect((await cotal('pending --as hung')).stdout).toMatch(
+    /^ {2}running #1 .*\n.*first waiting post is #2 on to.hung/m,
+  );
+  expect(await rows('job --to frozen')).toMatchObject([{ from: 'local.boss', seq: 7 }, { from: 'local.parent' }]);
+  expect((await cotal('job --to builder')).stdout).toMatch(/^#10 +id build .* running /);
+  expect((await cotal('job #10')).stdout).toContain('cotal purge --channel team.build --sender local.boss --post 10');
+  expect(await rows('job #8')).toMatchObject([{ to: 'quick', state: 'answered' }]);
+  expect((await cotal('job #99999')).code).toBe(1);
+});
+
+it.each([
+  ['pending hnug', 'rail.refused', 'Did you mean hung?'],
+  ['job --to froze', 'rail.refused', 'Did you mean frozen?'],
+  ['parked poisen', 'agent.no-credential', 'Did you mean poison?'],
+  ['pending hung --as deaf', 'cli.usage', '--help'],
+])('cotal %s is refused as %s', async (line, code, help) => {
+  const error = { code, message: expect.not.stringContaining('rail.'), help: expect.stringContaining(help) };
+  expect(await rows(line)).toEqual([{ error }]);
+});
+
+it('a number cancels nothing, and an id counts before a number', async () => {
+  for (const line of ['1 --to hung --cancel', '#1 --to hung --as boss --cancel', '#1 --cancel', '#1 --retry']) {
+    expect(await cotal(`job ${line}`)).toMatchObject({ code: 1, stderr: expect.stringContaining("cotal job '#1'") });
+  }
+  expect(await rows('job #1 --to hung')).toMatchObject([{ seq: 1, state: 'running' }]);
+  await cotal('post --to intern hello --id #2 --as boss');
+  expect(await rows('job #2')).toMatchObject([{ id: '#2', to: expect.stringContaining('intern') }]);
+});
+
+it.each(['hung', 'parent'])(
+  'from another folder, the third command after status cancels the job of %s',
+  async (name) => {
+    const [, , , look] = verdictsIn((await ws.run(['status'])).stdout).find((cells) => cells[1] === name);
+    const [, cancel] = /to cancel it: (.*)/.exec((await ws.shell(look, ws.folder)).stdout);
+    expect(await ws.shell(cancel, ws.folder)).toMatchObject({
+      code: 0,
+      stdout: expect.stringContaining('was cancelled'),
+    });
+    await expect
+      .poll(async () => (await states())[name], { timeout: WAIT_MS })
+      .toBe(name === 'hung' ? 'working' : undefined);
+  },
+);

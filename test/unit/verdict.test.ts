@@ -1,0 +1,27 @@
+import { expect, it } from 'vitest';
+import { judgeAgent, WARN_AFTER_MS as LONG } from '../../src/domain/verdict.ts';
+
+const bob = { member: `local.bob.${'a'.repeat(26)}`, pending: 3, handedOff: 3, oldestAgeMs: 9 * LONG, givenUp: 0 };
+const running = (run: object) => ({ readers: 1, running: 1, runs: [{ seq: 7, ...run }] });
+
+it.each([
+  [{}, 'fine', '3 pending'],
+  [{ readers: 1, running: 1 }, 'fine', '1 running; 3 pending'],
+  [{ readers: 0, directAgeMs: LONG - 1 }, 'fine', 'away; 3 pending'],
+  [{ readers: 1, listening: true, quietMs: LONG }, 'fine', 'listening; 3 pending'],
+  [{ readers: 1, quietMs: LONG, oldestAgeMs: 10 }, 'fine', 'connected; 3 pending'],
+  [running({ ms: LONG - 1 }), 'fine', 'running #7 for 4 min; 2 waiting'],
+  [{ ...running({ ms: LONG }), pending: 0 }, 'fine', 'up to date'],
+  [{ readers: 0, shortfall: { count: 2 } }, 'fine', 'away; 3 pending'],
+  [running({ ms: LONG, note: 'a\nb' }), 'warning', 'running #7 for 5 min ("a\\nb"); 2 waiting'],
+  [{ readers: 0, listening: true, directAgeMs: LONG }, 'warning', 'listening; a direct post has waited for 5 min'],
+  [{ pending: 0, givenUp: 2 }, 'warning', '2 kept until its permissions can be found'],
+  [{ ...running({ ms: LONG }), parked: 4 }, 'failing', '4 parked; running #7 for 5 min; 2 waiting'],
+  [{ pausedMs: 9_000, quietMs: LONG }, 'failing', 'its posts keep failing, so it pauses for 9 s more'],
+  [{ stall: { seq: 7, ms: 61_000 } }, 'failing', 'has been unable to settle #7 for 61 s'],
+  [{ behind: true, shortfall: { count: 2 } }, 'failing', '2 missed, because its quota was reached'],
+])('an agent with %j is %s: %s', (evidence, level, text) => {
+  const verdict = judgeAgent({ ...bob, ...evidence });
+  expect(verdict).toMatchObject({ level, text });
+  expect(verdict.command === undefined).toBe(level === 'fine');
+});
