@@ -93,19 +93,21 @@ function* faults(evidence: Evidence): Generator<Finding> {
 }
 
 function* delays(evidence: Evidence): Generator<Finding> {
-  const { pending, oldestAgeMs, runs: [run] = [], quietMs = 0, directAgeMs = 0, listening, blocked } = evidence;
+  const { pending, oldestAgeMs, runs: [run] = [], quietMs = 0, directAgeMs = 0, listening, blocked, pausedMs } = evidence;
   if (pending === 0) return;
   // While nothing was pending, there was nothing to confirm.
   const unconfirmedMs = Math.min(quietMs, oldestAgeMs ?? 0);
   const isQuiet = unconfirmedMs >= WARN_AFTER_MS;
   const isPutOff = run?.nextRunMs !== undefined;
+  // A worker that pauses puts its post off for that time.
+  if (isPutOff && pausedMs) return;
   if (run && (run.ms >= WARN_AFTER_MS || (isPutOff && isQuiet))) {
     yield {
       state: isPutOff ? 'put-off' : 'long-run',
       text: workText(evidence, run),
       command: `cotal job '#${run.seq}'`,
     };
-  } else if (isQuiet && !listening && !blocked && !evidence.pausedMs) {
+  } else if (isQuiet && !listening && !blocked && !pausedMs) {
     const text = `connected, but has confirmed nothing for ${ageText(unconfirmedMs)}`;
     yield { state: 'unconfirmed', text, command: peekOf(evidence) };
   } else if (directAgeMs >= WARN_AFTER_MS) {

@@ -139,7 +139,7 @@ it('the inspector’s overview lists the largest backlog of 1,000 members first,
 it('among 1,000 members, the inspector’s overview lists one that needs a look before the largest backlog', async () => {
   const zoe = await agent('zoe', 'rare');
   await alice.post({ channel: 'rare', text: BODY });
-  for await (const post of zoe.read({ limit: 1 })) await post.park({ reason: BODY });
+  for await (const post of zoe.read({ limit: 1, idleMs: WAIT_MS })) await post.park(BODY);
   await page.fill('#search', '');
   await shows('#members', /^zoe\s.*?parked\s+bob\s/s);
   await shows('#attention', /^1 agent needs a look$/);

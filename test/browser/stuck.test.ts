@@ -3,7 +3,7 @@
 import { spawn } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, beforeAll, expect, it, vi } from 'vitest';
 import { readAddress, urlOf } from '../../src/inspector/address.ts';
 import { agentCredsPath } from '../../src/services/local/mint.ts';
 import { CHROMIUM_MS, openChromium } from '../support/chromium.ts';
@@ -25,7 +25,8 @@ const rows = async (line: string) =>
   (await cotal(`${line} --json`)).stdout.match(/.+/g)?.map((row) => JSON.parse(row)) ?? [];
 const states = async () =>
   Object.fromEntries((await rows('pending')).map(({ member, verdict }) => [member.slice(6), verdict.state]));
-const reaches = (wanted: object) => expect.poll(states, { timeout: WAIT_MS, interval: 1_000 }).toMatchObject(wanted);
+const reaches = (wanted: object) =>
+  vi.waitFor(async () => expect(await states()).toMatchObject(wanted), { timeout: WAIT_MS, interval: 1_000 });
 
 const STUCK = [
   ['✗', 'poison', /^1 parked$/, 'cotal parked poison'],

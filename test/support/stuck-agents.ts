@@ -33,4 +33,4 @@ const handlers = {
 for (const [name, handler] of Object.entries(handlers)) {
   void (await as(name)).work(handler, { attempts: 1 });
 }
-for await (const post of (await as('deaf')).read()) await post.retryLater({ delayMs: 3_600_000 });
+for await (const post of (await as('deaf')).read({ follow: true })) await post.retryLater({ delayMs: 3_600_000 });

@@ -15,6 +15,8 @@ type Painter = Pick<Output, 'paint'>;
 
 /** Agents that are named, of those that need a look and of the others; `cotal pending` has them all. */
 const NAMED = { needLook: 20, others: 3 } as const;
+/** A longer verdict, as with a progress note, does not push the commands of the others aside. */
+const ALIGNED_CHARS = 72;
 /** So many posts wait for a daemon that is merely busy. */
 const UNDER_WAY = 100;
 
@@ -105,12 +107,10 @@ export function agentsText(out: Painter, facts: readonly Fact[], shared: SharedO
   const behind = others === 0 ? [] : all.filter((agent) => !needsLook(agent) && agent.pending > 0);
   const named =
     troubled.length > NAMED.needLook ? troubled.slice(0, NAMED.needLook) : [...troubled, ...behind.slice(0, others)];
-  const lines = aligned(
-    named.map((agent) => {
-      const [mark, ...cells] = verdictCells(out, agent.verdict, shared);
-      return [`${mark} ${agentOf(agent)}`, ...cells];
-    }),
-  );
+  const cells = named.map(({ verdict }) => verdictCells(out, verdict, shared));
+  const width = Math.max(0, ...cells.map(([, text]) => text.length).filter((length) => length <= ALIGNED_CHARS));
+  const names = named.map(agentOf);
+  const lines = aligned(cells.map(([mark, text, command], n) => [`${mark} ${names[n]}`, `${text.padEnd(width)}  ${command}`]));
   const more = troubled.length + behind.length - named.length;
   if (more > 0) lines.push(`  and ${more} more: ${inWorkspace('cotal pending', shared)}`);
   return lines.length === 0 ? '' : `\n\n${lines.join('\n')}`;
