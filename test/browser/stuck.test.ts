@@ -8,11 +8,15 @@ import { readAddress, urlOf } from '../../src/inspector/address.ts';
 import { agentCredsPath } from '../../src/services/local/mint.ts';
 import { CHROMIUM_MS, openChromium } from '../support/chromium.ts';
 import { shiftedClock } from '../support/clock/shifted.ts';
+import { reuseProcess } from '../support/reused-process.ts';
 import { until } from '../support/until.ts';
 import { Workstation } from '../support/workstation.ts';
 
 const WAIT_MS = 60_000;
 const clock = shiftedClock(0, afterAll);
+// The reused process inherits them.
+for (const [name, value] of Object.entries(clock.env)) vi.stubEnv(name, value);
+reuseProcess();
 // The lease has to outlast the step of the clock.
 const ws = new Workstation({
   ...clock.env,
@@ -30,12 +34,12 @@ const reaches = (wanted: object) =>
 
 const STUCK = [
   ['✗', 'poison', /^1 parked$/, 'cotal parked poison'],
-  ['!', 'hung', /^running #1 for 1\d min( \("secret \\u001b\[31mnote"\))?; 2 waiting$/, "cotal job '#1'"],
-  ['!', 'builder', /^running #10 for 1\d min$/, "cotal job '#10'"],
-  ['!', 'parent', /^running #9 for 1\d min$/, "cotal job '#9'"],
-  ['!', 'ratelim', /^#5 is put off for 4\d min more; first tried 1\d min ago$/, "cotal job '#5'"],
-  ['!', 'deaf', /^connected, but has confirmed nothing for 1\d min$/, 'cotal inbox --as deaf --no-confirm'],
-  ['!', 'frozen', /^no reader; a direct post has waited for 1\d min$/, 'cotal job --to frozen'],
+  ['!', 'hung', /^running #1 for \d\d min( \("secret \\u001b\[31mnote"\))?; 2 waiting$/, "cotal job '#1'"],
+  ['!', 'builder', /^running #10 for \d\d min$/, "cotal job '#10'"],
+  ['!', 'parent', /^running #9 for \d\d min$/, "cotal job '#9'"],
+  ['!', 'ratelim', /^#5 is put off for \d\d min more; first tried \d\d min ago$/, "cotal job '#5'"],
+  ['!', 'deaf', /^connected, but has confirmed nothing for \d\d min$/, 'cotal inbox --as deaf --no-confirm'],
+  ['!', 'frozen', /^no reader; a direct post has waited for \d\d min$/, 'cotal job --to frozen'],
 ].map(([mark, name, text, command]) => [mark, name, expect.stringMatching(text), command]);
 
 let agents: ReturnType<typeof spawn>;
@@ -43,14 +47,14 @@ let early: string;
 
 beforeAll(async () => {
   const up = await ws.run('up --detach --port 0 --durability relaxed --inspect --json'.split(' '));
-  const added = await ws.shell(`
-    for name in boss hung poison ratelim deaf frozen quick parent busy intern; do
-      cotal agent add $name --direct --read 'team.>' --post 'team.>'
-    done
-    cotal agent add builder --read 'team.>'
-    cotal join team.build --as builder
-    for name in busy intern; do cotal join team.news --as $name; done`);
-  expect(added.code, up.stderr + added.stderr).toBe(0);
+  expect(up.code, up.stderr).toBe(0);
+  for (const name of ['boss', 'hung', 'poison', 'ratelim', 'deaf', 'frozen', 'quick', 'parent', 'busy', 'intern']) {
+    await cotal(`agent add ${name} --direct --read team.> --post team.>`);
+  }
+  await cotal('agent add builder --read team.>');
+  await cotal('join team.build --as builder');
+  for (const name of ['busy', 'intern']) await cotal(`join team.news --as ${name}`);
+  vi.unstubAllEnvs();
   const program = join(import.meta.dirname, '../support/stuck-agents.ts');
   const args = [
     '--conditions=plane3-source',

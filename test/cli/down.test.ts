@@ -63,7 +63,9 @@ describe('cotal down delivery', () => {
     await ws.run(['down', 'delivery']);
     const { stdout, stderr } = await ws.run(['doctor']);
     expect(stdout).toContain('"cotal deliver" starts it');
-    expect(stderr).toContain('→ run "cotal deliver"');
+    expect(stderr).toContain('→ run "cotal doctor --fix" followed by "cotal deliver"');
+    expect(ws.log()).not.toContain('lost the broker');
+    await ws.run(['doctor', '--fix']);
     const daemon = ws.start(['deliver']);
     await ws.said(daemon, '✓ delivery: serving');
     expect(daemon.stderr()).toMatch(

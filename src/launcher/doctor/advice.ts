@@ -7,7 +7,7 @@ import { forContainer, isContainerCommand } from '../container.ts';
 import { lossesPath } from '../rebuild/losses.ts';
 import { type Fact, type FactOptions, hostIn } from './fact.ts';
 import { floodAdvice } from './flood-fact.ts';
-import { commandOf, forForeground } from './foreground.ts';
+import { forForeground, startAlone } from './foreground.ts';
 import { roomAdvice } from './room-fact.ts';
 import { UNDER_WAY_FACT } from './under-way.ts';
 
@@ -68,7 +68,7 @@ const adviceAt = ({ root, space }: FactOptions, facts: readonly Fact[]): readonl
     if (isStopped({ root, what, space }))
       return isContainerCommand(up.pid)
         ? say
-        : `run "${commandOf(what)}" in another terminal, or restart the mesh with "cotal down" and "cotal up"`;
+        : `run ${startAlone(what)} in another terminal, or restart the mesh with "cotal down" and "cotal up"`;
     return `if the mesh in the foreground (pid ${up.pid}) ran ${what}, it starts it again once the old lease has expired: check again; otherwise ${say}`;
   };
   const lacksFiles = facts.some(({ name, words }) => name === 'store.writes' && words.includes('too many open files'));

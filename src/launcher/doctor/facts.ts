@@ -46,7 +46,7 @@ import { clusterFacts } from './cluster-facts.ts';
 import { embeddedFact } from './embedded-fact.ts';
 import { certificateFacts, credentialFact, LEAST_LEFT } from './expiry-facts.ts';
 import { type Fact, type FactOptions, fact, type Opened } from './fact.ts';
-import { commandOf } from './foreground.ts';
+import { startAlone } from './foreground.ts';
 import { keyFacts } from './key-facts.ts';
 import { leaseFact } from './lease-fact.ts';
 import { linkFacts } from './link-fact.ts';
@@ -255,7 +255,7 @@ function processFacts({ root, space }: FactOptions, what: RecordedProcess): Fact
       : record.kind === 'stale'
         ? `not running; its record is stale: ${record.reason}`
         : isStopped(name)
-          ? `was stopped with "cotal down" or Ctrl-C; "${up === undefined ? 'cotal up' : commandOf(what)}" starts it`
+          ? `was stopped with "cotal down" or Ctrl-C; ${up === undefined ? '"cotal up"' : startAlone(what)} starts it`
           : 'not running';
   return [
     fact(

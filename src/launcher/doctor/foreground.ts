@@ -1,8 +1,9 @@
 /** While `cotal up` runs in the foreground, a second one is refused. So advice differs then. */
 import type { RecordedProcess } from '../../domain/launcher/process-record.ts';
 
-/** The command that runs a daemon or a manager alone. */
-export const commandOf = (what: RecordedProcess): string => (what === 'manager' ? 'cotal manager' : 'cotal deliver');
+/** How to run a stopped daemon or manager alone. `cotal down` removes the daemon's credential. */
+export const startAlone = (what: RecordedProcess): string =>
+  what === 'manager' ? '"cotal manager"' : '"cotal doctor --fix" followed by "cotal deliver"';
 
 /** Adds the step that has to come before an advised `cotal up`, unless the advice stops the whole mesh anyway. */
 export const forForeground = (advice: string, pid: number): string =>

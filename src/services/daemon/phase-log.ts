@@ -15,6 +15,8 @@ export function logPhases(root: AnyActorRef, journal: Journal, space: string): v
     journal.tell(phase === 'serving' ? 'daemon.serving' : 'daemon.leased', { space });
   });
   follow(root, 'brokerWatch', (watch) => {
+    // A daemon that ends closes the connection itself.
+    if (childOf(root, 'daemon')?.getSnapshot().matches('Closing') !== false) return;
     if (!watch.matches(isBrokerLost ? 'Connected' : 'Disconnected')) return;
     isBrokerLost = !isBrokerLost;
     journal.tell(isBrokerLost ? 'daemon.broker-lost' : 'daemon.broker-back');
