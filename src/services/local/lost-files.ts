@@ -5,7 +5,7 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
-import { type MeshSettings, DEFAULT_PORT } from '../../domain/launcher/mesh-settings.ts';
+import { DEFAULT_PORT, type MeshSettings } from '../../domain/launcher/mesh-settings.ts';
 import { parseAddress, splitServers } from '../../domain/servers.ts';
 import { operatorPath, spacePath, spacesOf } from './auth-store.ts';
 import { LOOPBACK } from './broker-config.ts';
