@@ -15,8 +15,8 @@ it('a space keeps the lifetime of its lease, and inbox goes by the window of the
   await up({ COTAL_DELIVERY_LEASE_TTL_MS: '60000' });
   await ws.run(['down', 'delivery']);
   const refused = await up({ COTAL_DELIVERY_LEASE_TTL_MS: '30000' });
-  expect(refused.json().error.message).toMatch(
-    /: its lease lives 60000 ms, but COTAL_DELIVERY_LEASE_TTL_MS is 30000: unset that variable$/,
+  expect(refused.stderr).toMatch(
+    /: its lease lives 60000 ms, but COTAL_DELIVERY_LEASE_TTL_MS is 30000: unset that variable$/m,
   );
   const { broker } = (await up({ COTAL_DELIVERY_WINDOW_SIZE: '2' })).json();
   expect(await ws.run(['doctor'])).toMatchObject({ code: 0 });
