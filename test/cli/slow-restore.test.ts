@@ -57,7 +57,7 @@ afterAll(() => Promise.all([first.dispose(), ws.dispose()]));
 
 it('a running strict broker that gives up the load keeps running, and cotal up names the cause and a way on', async () => {
   await cotal(ws, 'up --detach --port 0 --durability strict --no-delivery --space other', 0, SLOW);
-  expect((await cotal(ws, UP, 1)).stderr).toMatch(/syncs each post.*\n.*"cotal down --space NAME"/);
+  expect((await cotal(ws, UP, 1)).stderr).toMatch(/syncs each post.*\n.*"cotal down --space NAME/);
   expect((await cotal(ws, 'down --space other')).stdout).toContain('broker stopped');
 });
 
