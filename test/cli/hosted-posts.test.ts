@@ -122,20 +122,26 @@ it('cotal parked refuses a number that a local and a hosted post have, and takes
   expect(await parked()).toEqual(['local']);
 });
 
-it('the cancel of a hosted request prints the purge that ends it', async () => {
+it('the cancel of a hosted request prints the purge that ends it, and spares another agent’s message of that number', async () => {
   const hal = await mesh.connect(await mesh.add('hal', ['hosted.hal.dm']));
   await api('agents', { name: 'hal' });
   const { id } = (await api('dm', { to: 'hal', text: 'unwanted' })).data;
   await api('dm', { to: 'hal', text: 'wanted' });
-  const linked = link('hal');
+  const ivy = await mesh.connect(await mesh.add('ivy', ['hosted.hal.dm']));
+  await api('agents', { name: 'ivy' });
+  await api('dm', { to: 'ivy', text: 'for ivy' });
+  const linked = link('hal', 'hal=local.hal,ivy=local.ivy');
+  await soon(async () => (await ivy.pendingCount()).pending === 1, linked.stderr);
   const pending = async () => (await hal.peek()).items.map(({ msg }) => textOf(msg));
   await soon(async () => (await pending()).length === 2, linked.stderr);
   const { purge } = (await ws.run(['job', id, '--cancel', '--json'])).json();
   const named = await ws.run(['job', id, '--cancel', '--to', 'hal', '--as', 'hosted.workspace']);
   expect(named).toMatchObject({ code: 1, stdout: expect.stringContaining(purge) });
-  expect(named.stderr).toContain('another agent of the node');
+  const byNumber = await ws.run(['purge', '--channel', 'hosted.hal.dm', '--post', 1, '--yes']);
+  expect(byNumber).toMatchObject({ code: 1, stderr: expect.stringContaining(`${id} (for local.hal)`) });
   expect(await ws.shell(purge)).toMatchObject({ code: 0 });
   expect(await pending()).toEqual(['wanted']);
+  expect(await ivy.pendingCount()).toMatchObject({ pending: 1 });
 });
 
 it('no way of replying stores a reply to a hosted direct message, and each says so', async () => {

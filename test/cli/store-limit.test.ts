@@ -1,6 +1,7 @@
 /** `--max-store` and `--retain`, with the manager's part in this process. */
-import { expect, it, onTestFinished } from 'vitest';
+import { expect, it, onTestFinished, vi } from 'vitest';
 import { MIB } from '../../src/domain/sizes.ts';
+import { historyIn } from '../../src/domain/storage/history-limit.ts';
 import { keepStoreLimit } from '../../src/manager/embed.ts';
 import { connectOnce } from '../../src/services/nats/connection/connect.ts';
 import { withStorage } from '../../src/services/storage/storage-connection.ts';
@@ -15,15 +16,17 @@ reuseProcess();
 const mesh = new RunningMesh(['--max-store', '16M']);
 const { ws } = mesh;
 
-const measure = (isKept?: boolean) =>
+const asStorage = (work) =>
   withStorage(
     {
       keys: mesh.station.keys,
       timeoutMs: 30_000,
       dial: (credential) => connectOnce({ url: mesh.url, name: 'test', credential }),
     },
-    (broker) => new StoreLimit({ root: ws.root, space: 'main' }).measure(broker, isKept),
+    work,
   );
+const newLimit = () => new StoreLimit({ root: ws.root, space: 'main' });
+const measure = (isKept?: boolean) => asStorage((broker) => newLimit().measure(broker, isKept));
 const up = async (...words: string[]) => expect(await ws.run(['up', '--detach', ...words])).toMatchObject({ code: 0 });
 
 function keep(): string[] {
@@ -127,3 +130,19 @@ it('cotal up refuses a lower --history that would remove posts before they are c
   await up();
   expect(await firstWords(gina, 5)).toEqual(upTo(5));
 });
+
+it('a manager whose update has overwritten up --history sets that value again', () =>
+  asStorage(async (broker) => {
+    const limit = newLimit();
+    const api = broker.api.bind(broker);
+    const racing = vi.spyOn(broker, 'api').mockImplementation(async (subject, ...rest) => {
+      if (subject.startsWith('STREAM.UPDATE')) await up('--history', '20000');
+      return api(subject, ...rest);
+    });
+    await limit.set(broker, { ...(await limit.measure(broker, true)), isDue: true });
+    racing.mockRestore();
+    const next = await limit.measure(broker, true);
+    expect(historyIn(next.chat.config)).not.toBe(20_000);
+    await limit.set(broker, next);
+    expect(historyIn((await measure(true)).chat.config)).toBe(20_000);
+  }));

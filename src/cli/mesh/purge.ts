@@ -36,11 +36,15 @@ export const define: Define = (command, frame) => {
     .option('--sender <name>', 'the posts of this agent, also of a retired one', nonEmpty('--sender'))
     .option('--channel <channel>', 'the posts of this channel', typedChannel)
     .option('--post <seq>', 'the post with this number; its bytes are overwritten', postNumber('--post'))
+    .option('--id <id>', 'with --post: which of the hosted messages with that number', nonEmpty('--id'))
     .option('--yes', 'remove them; without it, they are only shown')
     .action(
       frame.action(async (call, { yes = false, ...given }: Selection & { yes?: boolean }) => {
         const { out } = call;
-        const { sender, channel, post } = given;
+        const { sender, channel, post, id } = given;
+        if (id !== undefined && post === undefined) {
+          throw new Plane3Error('cli.usage', { reason: '--id needs --post', command: 'cotal purge' });
+        }
         if ((sender ?? channel ?? post) === undefined) {
           throw new Plane3Error('cli.usage', { reason: 'give --sender, --channel or --post', command: 'cotal purge' });
         }
@@ -49,6 +53,7 @@ export const define: Define = (command, frame) => {
           ...(sender === undefined ? {} : { sender: principalNamed(sender, workspace) }),
           ...(channel === undefined ? {} : { channel }),
           ...(post === undefined ? {} : { post }),
+          ...(id === undefined ? {} : { id }),
         };
         const { total, rows } = await out.waiting('reading the store', async (progress) => {
           await removeConfirmed(workspace, progress);

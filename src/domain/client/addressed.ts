@@ -28,7 +28,7 @@ export function addresseesOf({ addressees }: Message): Addressees & { readonly n
 /** A provider link stores hosted posts on these channels, with numbers of its own. */
 export const isHostedChannel = (channel: string): boolean => channel.startsWith('hosted.');
 
-const isHostedPost = (channel: string, sender: string): boolean =>
+export const isHostedPost = (channel: string, sender: string): boolean =>
   isHostedChannel(channel) && sender.startsWith('hosted.');
 const isHosted = ({ channel, from }: Message): boolean => isHostedPost(channel, from.id);
 

@@ -17,7 +17,7 @@ export const storageErrors = defineErrors({
   'purge.ambiguous': {
     kind: 'refuse',
     template: 'several posts have the number {post}: of {found}',
-    help: 'Nothing was removed. Add --channel or --sender.',
+    help: 'Nothing was removed. Add --channel or --sender, or --id for a hosted message.',
   },
   'purge.no-daemon': {
     kind: 'retry',

@@ -1,5 +1,6 @@
 /** Tells for each stored message whose post it holds, so that bytes can be counted and removed by sender and channel. */
 import { z } from 'zod';
+import { isHostedPost } from '../client/addressed.ts';
 import { isChannel, memberKey } from '../names.ts';
 import { heldSpan } from '../wire/body.ts';
 import { readJson, shaped } from '../wire/message.ts';
@@ -17,6 +18,8 @@ export interface Holding {
   readonly channel: string;
   /** The sequence of its post in CHAT. */
   readonly post: number;
+  /** Only of a hosted message. Each hosted agent numbers its own, so `post` does not tell them apart. */
+  readonly id?: string | undefined;
   /** `owner.actor.uid`, for an entry or a copy. */
   readonly member?: string;
 }
@@ -29,7 +32,7 @@ const FRAME = { history: 80, other: 200 };
 const carrierSchema = z.object({
   channel: z.string(),
   seq: z.int(),
-  msg: z.object({ from: z.object({ id: z.string() }) }).optional(),
+  msg: z.object({ id: z.string().optional(), from: z.object({ id: z.string() }) }).optional(),
   body: z.object({ sender: z.string() }).optional(),
 });
 
@@ -54,7 +57,8 @@ export function inDelivery(space: string, family: 'dinbox' | 'dlv', message: Sto
   const carrier = shaped(carrierSchema, readJson(data));
   const sender = carrier?.msg?.from.id ?? carrier?.body?.sender;
   if (carrier === undefined || sender === undefined) return undefined;
-  const held = { seq, subject, bytes, sender, channel: carrier.channel, post: carrier.seq };
+  const hosted = isHostedPost(carrier.channel, sender) && { id: carrier.msg?.id };
+  const held = { seq, subject, bytes, sender, channel: carrier.channel, post: carrier.seq, ...hosted };
   if (subject.startsWith(`cotal.${space}.dinbox.=parked.`)) return { kind: 'parked', ...held };
   if (subject.startsWith(`cotal.${space}.dinbox.=outcome.`)) return { kind: 'outcome', ...held };
   const address = readMemberSubject(space, family, subject);

@@ -8,6 +8,8 @@ export interface Selection {
   readonly channel?: string;
   /** A sequence of CHAT. The bytes of this post are overwritten too. */
   readonly post?: number;
+  /** Which of the hosted messages with that number. Set to undefined, it selects none of them. */
+  readonly id?: string | undefined;
 }
 
 /** The last sequences of the streams when the purge began. Those of INBOX and DLV were read before that of CHAT. */
@@ -43,6 +45,8 @@ export class PurgePlan {
   readonly bodies: number[] = [];
   /** Also the kept outcomes of child jobs. */
   readonly parked: number[] = [];
+  /** In a purge by number: the ids of the selected hosted messages, each with a member that has it. */
+  readonly hosted = new Map<string, string | undefined>();
   readonly #drops = new Map<string, MemberDrop>();
   /** Members and channels with an entry that stays. */
   readonly #mixed = new Set<string>();
@@ -71,6 +75,7 @@ export class PurgePlan {
     }
     this.usage.add(holding);
     const isErased = this.#selection.post !== undefined;
+    if (isErased && holding.id !== undefined) this.hosted.set(holding.id, holding.member);
     const isSingle = isErased || holding.bytes >= SINGLY_BYTES;
     if (kind === 'history') {
       // An invalid subject is no filter for its posts. One that ends in a carriage return can even look valid.
@@ -89,9 +94,10 @@ export class PurgePlan {
   }
 
   /** Posts that came after the purge began stay whole. A pending post of a lost CHAT may have any sequence. */
-  #selects({ kind, seq, sender, channel, post }: Holding): boolean {
-    const wanted = { sender, channel, post, ...this.#selection };
-    if (wanted.sender !== sender || wanted.channel !== channel || wanted.post !== post) return false;
+  #selects({ kind, seq, sender, channel, post, id }: Holding): boolean {
+    const wanted = { sender, channel, post, id, ...this.#selection };
+    if (wanted.sender !== sender || wanted.channel !== channel || wanted.post !== post || wanted.id !== id)
+      return false;
     const { chat, inbox, dlv } = this.#frontier;
     return post <= chat || (kind !== 'history' && seq <= (kind === 'copy' ? dlv : inbox));
   }

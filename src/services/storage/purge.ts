@@ -4,8 +4,10 @@
  */
 import { setTimeout as pause } from 'node:timers/promises';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
+import { memberOf, principalOf } from '../../domain/names.ts';
 import type { UsageTable } from '../../domain/storage/holding.ts';
 import { type Frontier, type MemberDrop, PurgePlan, type Selection } from '../../domain/storage/purge-plan.ts';
+import { idText } from '../../domain/terminal-text.ts';
 import { DROP_MAX } from '../../domain/wire/ops/admin.ts';
 import type { ArgsOf } from '../../domain/wire/rail.ts';
 import { streams } from '../../domain/wire/subjects.ts';
@@ -41,6 +43,15 @@ export async function planPurge(
   if (selection.post !== undefined && found.length > 1) {
     throw new Plane3Error('purge.ambiguous', { post: selection.post, found: found.join(', ') });
   }
+  if (selection.post !== undefined && plan.hosted.size > 1) {
+    const ids = [...plan.hosted].map(
+      ([id, key]) => `${idText(id)} (${key ? `for ${principalOf(memberOf(key))}` : 'parked'})`,
+    );
+    throw new Plane3Error('purge.ambiguous', {
+      post: selection.post,
+      found: `${found.join()}, with ${ids.join(' and ')}`,
+    });
+  }
   return plan;
 }
 
@@ -52,10 +63,13 @@ export async function purge(ports: PurgePorts, selection: Selection): Promise<Us
   const frontier = await frontierOf(ports.broker, ports.space);
   await untilCopied(ports, Math.min(frontier.chat, selection.post ?? frontier.chat));
   const first = await planPurge(ports, selection, frontier);
+  // A hosted message that arrives meanwhile may have the same number.
+  const [id] = first.hosted.keys();
+  const same = selection.post === undefined ? selection : { ...selection, id };
   for (let [plan, pass] = [first, 0]; plan.usage.total.bytes > 0; pass++) {
     if (pass === PASSES) throw new Plane3Error('purge.unfinished', { reason: 'some of the posts are still stored' });
     await remove(ports, plan, selection.post !== undefined);
-    plan = await planPurge(ports, selection, frontier, plan);
+    plan = await planPurge(ports, same, frontier, plan);
   }
   return first.usage;
 }

@@ -6,7 +6,7 @@ import { z } from 'zod';
 import { readManagerNumbers } from '../../domain/config.ts';
 import { isAtLeast, KEEPS_ABOVE_MAX_BYTES } from '../../domain/launcher/versions.ts';
 import { type ChatLimit, isCloseEnough, limitIn, limitOf, type StreamRoom } from '../../domain/storage/chat-limit.ts';
-import { type Backlog, type Guarding, withGuard } from '../../domain/storage/history-limit.ts';
+import { type Backlog, type Guarding, historyIn, withGuard, withHistory } from '../../domain/storage/history-limit.ts';
 import { shareOf } from '../../domain/storage/node-room.ts';
 import {
   type Disk,
@@ -37,6 +37,8 @@ export interface Measurement {
   readonly bytes: { readonly history: number; readonly pending: number; readonly copies: number };
   readonly writer: Backlog;
   readonly guarding: Guarding;
+  /** The `--history` that CHAT has lost, and gets again. */
+  readonly lostHistory?: number | undefined;
   /** What exceeds `--history`. The wanted limit counts it as gone already, so that removing it makes no room. */
   readonly cuts: readonly Cut[];
   readonly wanted: ChatLimit;
@@ -47,6 +49,7 @@ export interface Measurement {
 /** `count` posts, up to the sequence `upTo`, were stored before the time `before`. */
 export type Aged = { count: number; upTo: number; before: string };
 
+type SavedHistory = { readonly history?: number | undefined };
 type Workspace = { root: string; space: string };
 
 const purgedSchema = z.object({ purged: z.number().default(0) });
@@ -62,6 +65,8 @@ export class StoreLimit {
   readonly #trimmer: Trimmer;
   readonly #slack: number;
   readonly #members: MemberCounts;
+  /** The saved `--history` at the first measurement, or when CHAT last agreed with it. */
+  #saved: SavedHistory | undefined;
 
   constructor({ root, space }: Workspace, slack = readManagerNumbers(process.env).historySlack) {
     this.#root = root;
@@ -108,7 +113,8 @@ export class StoreLimit {
       room = roomOf({ ...use, removed: of(name.chat, chat) + of(name.inbox, inbox) + of(name.dlv, dlv) }, limits);
     }
     const mayLimitBytes = isAtLeast(broker.connection.info?.version ?? '', KEEPS_ABOVE_MAX_BYTES);
-    const cuts = isKept ? await this.#trimmer.plan(broker, chat, writer.floor) : [];
+    const lostHistory = this.#lostHistory(limits, chat);
+    const cuts = isKept && lostHistory === undefined ? await this.#trimmer.plan(broker, chat, writer.floor) : [];
     const left = { bytes: chat.state.bytes, messages: chat.state.messages, mayLimitBytes };
     let trimmedTo = 0;
     for (const cut of cuts) {
@@ -119,16 +125,28 @@ export class StoreLimit {
     const wanted = limitOf(room, left);
     const guarding = { isTrimmed: isKept, slack: this.#slack, lastSeq, writer, trimmedTo };
     const isDue =
-      !isCloseEnough(limitIn(chat), wanted, left) || !isDeepStrictEqual(withGuard(chat.config, guarding), chat.config);
-    return { limits, use, room, chat, bytes, writer, guarding, cuts, wanted, isDue };
+      lostHistory !== undefined ||
+      !isCloseEnough(limitIn(chat), wanted, left) ||
+      !isDeepStrictEqual(withGuard(chat.config, guarding), chat.config);
+    return { limits, use, room, chat, bytes, writer, guarding, lostHistory, cuts, wanted, isDue };
+  }
+
+  /**
+   * `up --history` updates CHAT, and then saves the value. The broker has no conditional update, so `set` can undo that. Only
+   * a value that was saved meanwhile is set again: a lower one removes posts, and an old file may be outdated.
+   */
+  #lostHistory(saved: SavedHistory, { config }: StreamRoom): number | undefined {
+    if (this.#saved === undefined || saved.history === historyIn(config)) this.#saved = saved;
+    return saved.history === this.#saved.history ? undefined : saved.history;
   }
 
   /** An update replaces the whole configuration, so that is read again just before. */
-  async set(broker: GatedBroker, { wanted, guarding, isDue, bytes }: Measurement): Promise<void> {
+  async set(broker: GatedBroker, { wanted, guarding, lostHistory, isDue, bytes }: Measurement): Promise<void> {
     if (!isDue) return;
     const { notice, ...limit } = wanted;
     const { chat } = streams(this.#space);
-    const config = withGuard((await readStreamRoom(broker, chat)).config, guarding);
+    const guarded = withGuard((await readStreamRoom(broker, chat)).config, guarding);
+    const config = lostHistory === undefined ? guarded : withHistory(guarded, lostHistory);
     const metadata = { ...config.metadata, [ROOM_METADATA]: notice && JSON.stringify(notice) };
     for (let { max_bytes } = limit; ; max_bytes = bytes.history + Math.floor((max_bytes - bytes.history) / 2)) {
       const next = { ...config, ...limit, max_bytes, discard: 'new', metadata };
