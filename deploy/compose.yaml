@@ -7,6 +7,7 @@
 name: plane3
 
 services:
+  # Allow 512 MiB of memory, and 150 MiB more for each 100,000 pending posts of all members together.
   mesh:
     image: plane3
     build:

@@ -21,7 +21,6 @@ const TOOLS: Readonly<Record<string, Readonly<Record<string, Tool>>>> = {
     errors: { about: 'docs/reference/errors.md', always: true },
     'log-events': { about: 'docs/reference/log-events.md', always: true },
     metrics: { about: 'docs/reference/metrics.md and deploy/grafana.json', always: true },
-    plots: { about: 'docs/plots/ and their page, from bench/results/', always: true },
     golden: { about: 'test/golden/, after an intended change of a machine; only by name' },
     longest: { about: 'test/longest.txt, from the recorded times of test runs; only by name' },
     inspector: { about: 'docs/inspector.png, from a minute of posts; needs Chromium; only by name' },

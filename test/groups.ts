@@ -93,7 +93,7 @@ export const groups: readonly Group[] = [
   { name: 'mutants', long: true, pure: true, files: ['unit/reader/member-mutants'] },
   { name: 'audit', long: true, advisory: true, commands: [script('audit.ts')] },
 
-  { name: 'lint', commands: ['biome check --error-on-warnings .', script('arrows.ts'), script('plots.ts --check')] },
+  { name: 'lint', commands: ['biome check --error-on-warnings .', script('arrows.ts')] },
   {
     name: 'types',
     // At Go's default, tsc spends a third of its time collecting garbage.
