@@ -6,7 +6,7 @@ import { addMembers, atHand } from '../../bench/space.ts';
 import { type Agent, connectAgent } from '../../src/client/client.ts';
 import { readAddress, urlOf } from '../../src/inspector/address.ts';
 import { credsText } from '../../src/services/credential.ts';
-import { joinDurably, readAll } from '../support/agents.ts';
+import { joinDurably, readAll, untilHandedOff } from '../support/agents.ts';
 import { CHROMIUM_MS, openChromium } from '../support/chromium.ts';
 import { type Cotal, cotalOf, type Running } from '../support/cli.ts';
 import { type Mesh, startMesh } from '../support/mesh.ts';
@@ -22,6 +22,7 @@ let daemon: Running;
 let page: Page;
 let url: string;
 let alice: Agent;
+let zoe: Agent;
 const agents: Agent[] = [];
 const errors: string[] = [];
 
@@ -122,10 +123,14 @@ it('the inspector keeps up with 10 posts a second to 10 members, and reports non
 });
 
 it('the inspector’s overview lists the largest backlog of 1,000 members first, and finds any other by search', async () => {
+  // Her copy must not wait behind those of the crowd.
+  zoe = await agent('zoe', 'rare');
+  await alice.post({ channel: 'rare', text: BODY });
+  await untilHandedOff(zoe, 1);
   const crowd = await addMembers(await atHand(mesh), { channel: 'crowd', count: 1_000 });
-  await shows('#summary', /of 1,012/);
+  await shows('#summary', /of 1,013/);
   for (const channel of ['crowd', 'plan', 'plan']) await alice.post({ channel, text: BODY });
-  await shows('#summary', /^1,001 of 1,012/);
+  await shows('#summary', /^1,002 of 1,013/);
   await shows('#members', /^bob\s+plan\s+2\s/);
   expect(await page.locator('#members tr').count()).toBe(50);
   await page.fill('#search', crowd.at(-1)?.actor.toUpperCase() ?? '');
@@ -137,8 +142,6 @@ it('the inspector’s overview lists the largest backlog of 1,000 members first,
 });
 
 it('among 1,000 members, the inspector’s overview lists one that needs a look before the largest backlog', async () => {
-  const zoe = await agent('zoe', 'rare');
-  await alice.post({ channel: 'rare', text: BODY });
   for await (const post of zoe.read({ limit: 1, idleMs: WAIT_MS })) await post.park(BODY);
   await page.fill('#search', '');
   await shows('#members', /^zoe\s.*?parked\s+bob\s/s);
