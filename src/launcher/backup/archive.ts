@@ -15,6 +15,8 @@ const FIRST_LINE = Buffer.from('plane3 backup\n');
 const [OFFSET_BYTES, HASH_BYTES] = [8, 32];
 /** Fits into one message to the broker. */
 const CHUNK_BYTES = 128 * 1024;
+/** A stream's name is also that of its folder, which `preload.ts` clears. So it must not be a path. */
+const STREAM_NAME = /^[\w-]+$/;
 
 const streamSchema = snapshotSchema.extend({
   /** Where its snapshot is in the file. */
@@ -121,6 +123,8 @@ export function readArchive(path: string, progress: ShowProgress, name = path): 
     const offset = Number(bytesOf(path, end - OFFSET_BYTES, end).readBigUInt64BE());
     const manifest = shaped(manifestSchema, readJson(bytesOf(path, offset, end - OFFSET_BYTES)));
     if (manifest === undefined) throw new Error('this version of plane3 does not know its format');
+    const odd = manifest.streams.find(({ config }) => !STREAM_NAME.test(config.name));
+    if (odd) throw new Error(`${JSON.stringify(odd.config.name)} is no name of a stream`);
     return manifest;
   } catch (error) {
     throw new Plane3Error('restore.file', { path: name, reason: messageOf(error) }, { cause: error });
