@@ -3,6 +3,7 @@ import { readFileSync } from 'node:fs';
 import { expect, it, onTestFinished } from 'vitest';
 import { connectAgent } from '../../src/client/client.ts';
 import { untilHandedOff } from '../support/agents.ts';
+import { applicationsOf, untilConfirmed } from '../support/mcp.ts';
 import { reuseProcess } from '../support/reused-process.ts';
 import { Workstation } from '../support/workstation.ts';
 
@@ -23,8 +24,14 @@ it('a space keeps the lifetime of its lease, and inbox goes by the window of the
 
   for (const name of ['ann', 'bob']) await ws.run(['agent', 'add', name, '--read', 'team', '--post', 'team']);
   await ws.run(['join', 'team', '--as', 'bob']);
-  for (const text of 'abc') await ws.run(['post', 'team', text, '--as', 'ann']);
+  for (const text of 'abcde') await ws.run(['post', 'team', text, '--as', 'ann']);
   const bob = await connectAgent({ url: broker.url, creds: readFileSync(ws.file('space.KEY/agents/local.bob.creds')) });
+  await untilHandedOff(bob, 2);
+  const { call, client } = await applicationsOf({ ws }).application('bob');
+  const { posts, more, note } = await call('inbox');
+  expect([posts.length, more, note], 'showing them confirms them, and frees the window').toEqual([2, true, undefined]);
+  await untilConfirmed(bob, 3);
+  await client.close();
   await untilHandedOff(bob, 2);
   for await (const post of bob.read({ limit: 2 })) await post.retryLater({ delayMs: 600_000 });
   await bob.close();

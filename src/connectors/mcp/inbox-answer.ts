@@ -133,11 +133,13 @@ async function authorizeDue(agent: Agent, keeper: Keeper): Promise<void> {
 /** What is pending besides the posts that this server has. Unless the take was full, no returned post was waiting. */
 async function restOf(
   agent: Agent,
-  { aheadCount }: Keeper,
+  { aheadCount, isExplicit }: Keeper,
   { owed, own, isFull, isEmpty }: { owed: PendingCount | null; own: number; isFull: boolean; isEmpty: boolean },
 ): Promise<Pick<Answer, 'more' | 'note'>> {
   if (owed === null) return { more: null };
-  const { pending, blocked } = owed;
+  const { pending } = owed;
+  // Posts that are confirmed by being shown are about to leave the window.
+  const blocked = isExplicit || own === 0 ? owed.blocked : undefined;
   const delivered = (await agent.deliveredCount()) ?? own;
   // The daemon may have withdrawn some of them.
   const kept = Math.min(own - aheadCount, delivered);
