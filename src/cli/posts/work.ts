@@ -159,7 +159,8 @@ function workAs(call: Call, agent: Agent, command: string[], options: Options, s
         if (out.json) void stdout.write(out.isLog ? out.remarkText(line, facts) : `${JSON.stringify(outcome)}\n`);
         else say(line, facts);
       },
-      stalled: ({ channel, seq }, why) => say(`! ${channel} #${seq} waits: ${why}`),
+      stalled: ({ channel, seq, message }, why) =>
+        say(`! ${postLabel({ channel, seq, sender: message.from.id })} waits: ${why}`),
       paused: ({ streak, waitMs }) => say(`! ${streak} posts in a row have failed; pausing for ${waitMs / 1_000} s`),
     },
   });
