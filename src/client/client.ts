@@ -28,6 +28,7 @@ import type { AskOptions } from './asking/call.ts';
 import type { Cancelled, Job, JobRequest } from './asking/jobs.ts';
 import { type Assembly, assemble, type Connected, connect, ignoredOf, warnUnlessReady } from './assembly.ts';
 import { type AskDaemon, askWithNewArgs, ifKnown } from './daemon.ts';
+import type { Epoch } from './epochs.ts';
 import { type AskHistory, type AskTrimmed, readHistoryPage } from './history.ts';
 import type { ThreadRead } from './lookups.ts';
 import { type JoinOptions, join } from './membership/join.ts';
@@ -309,6 +310,16 @@ export class Agent implements AsyncDisposable {
     warnOfJob(this.#parts.ignored, 'cancel()', request, options);
     const { signal } = options;
     return abortably(signal, () => this.#parts.jobs.cancel(request, { signal }));
+  }
+
+  /** @internal Whether a direct post of this agent is among its recipient's pending or parked posts. Far cheaper than `job`. */
+  async isJobOpen(request: JobRequest): Promise<boolean> {
+    return (await this.#parts.jobs.openSeq(request, {})) !== undefined;
+  }
+
+  /** @internal The epoch of the sequences that the client learns now. */
+  get epoch(): Epoch {
+    return this.#parts.daemon.epochs.now;
   }
 
   /** @internal Returns the agents that have sent this agent a direct post with the given id. Undefined if that is unknown. */

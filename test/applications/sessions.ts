@@ -111,6 +111,8 @@ export function describeSessions(computer: Computer): void {
       // This takes a reminder, so one would be due for ben too.
       await expectAnswer(ann, 'failed');
       await ben.escape();
+      // This model asks for the unconfirmed posts too, and answers all that it gets.
+      ben.plan((seen) => answerPosts({ ...seen, news: 'plane3: 1 again' }));
       await expectAnswer(ben, 'new');
       await expectAnswer(ben, 'newer');
       expect(ben.seen.slice(before).filter(({ news }) => news.includes('still unconfirmed.'))).toEqual([]);
@@ -143,6 +145,36 @@ export function describeSessions(computer: Computer): void {
       await ann.until(() => told !== '' && !ann.isInTurn);
       expect(told).toContain('plane3: 1 job that you have fetched was cancelled');
       await ann.idle();
+    });
+
+    it('an idle Claude Code is woken when the request above its job is cancelled, and when a job that it has handed out is', async () => {
+      const fetching = { tool: 'inbox', input: { addressed: true } };
+      const answers = [];
+      await succeed('cotal agent add planner --direct; cotal post --to planner whole --id above --as alice');
+      ann.plan(async function* () {
+        answers.push(lastAnswer(yield fetching));
+        yield { tool: 'ask', input: { to: 'alice', id: 'handed-out', text: 'which?', wait_seconds: 0 } };
+      });
+      const worker = computer.shell(
+        'cotal work --as planner --limit 1 -- cotal ask --child --to ann part --as planner',
+      );
+      await ann.until(() => answers[0]);
+      await ann.idle();
+      for (const [id, notice, named] of [
+        ['above', 'you have fetched was cancelled', { cancelled: [{ id: answers[0].posts[0].id }] }],
+        ['handed-out', 'you have handed out will get no reply', { ended: [{ id: 'handed-out' }] }],
+      ]) {
+        let told: object | undefined;
+        // A reminder of the fetched job may come first.
+        ann.plan(async function* awaitNotice({ news }) {
+          if (news.includes(notice)) told = lastAnswer(yield fetching);
+          else ann.plan(awaitNotice);
+        });
+        await succeed(`cotal job ${id} --cancel`);
+        expect(await ann.until(() => told)).toMatchObject(named);
+        await ann.idle();
+      }
+      await worker;
     });
 
     it('a Claude Code that waits for another gets its question back, and is told when no reply will come', async () => {

@@ -1,9 +1,10 @@
 /** `cotal mcp --confirm explicit` as a woken model uses it: holds, `again`, the reply of `ask`, and loops. */
-import { expect, it, onTestFinished } from 'vitest';
+import { expect, it, onTestFinished, vi } from 'vitest';
 import { Listener } from '../../src/connectors/listen/listener.ts';
 import { Conversation } from '../../src/connectors/session/conversation.ts';
 import { openHookSocket } from '../../src/connectors/session/hook-socket.ts';
 import { SessionNotices } from '../../src/connectors/session/notices.ts';
+import { writeSessionFile } from '../../src/connectors/session/session-file.ts';
 import { deliveryOps } from '../../src/domain/wire/rail.ts';
 import { addAgent } from '../../src/manager/embed.ts';
 import { startInProcess } from '../support/delivery/daemon.ts';
@@ -167,8 +168,13 @@ it('a session is reminded only of the posts that its own server holds', async ()
     (setting) => new Listener({ withAgent: (work) => work(agent), pausesMs: Array(100).fill(200), ...setting }),
   );
   const addServer = (holder: string) => notices.addServer(holder);
-  const socket = await openHookSocket(new Conversation({ addServer, tell: () => {} }).answer);
+  vi.stubEnv('COTAL_HOME', mesh.ws.home);
+  onTestFinished(() => void vi.unstubAllEnvs());
+  const socket = await openHookSocket(
+    new Conversation({ addServer, exchange: (news) => notices.exchange(news, true), tell: () => {} }).answer,
+  );
   onTestFinished(socket.close);
+  writeSessionFile(socket.folder, { as: 'own', wakesWhenIdle: true });
   const own = await application('own', { ...EXPLICIT, env: { COTAL_SESSION: socket.folder } });
   await own.client.listTools();
   for (const [text, { call }] of Object.entries({ theirs: await application('own', EXPLICIT), ours: own })) {

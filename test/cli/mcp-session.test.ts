@@ -50,7 +50,8 @@ it('a session’s instructions name its agent, and promise a wake only where the
   expect(Buffer.byteLength(woken)).toBeLessThanOrEqual(1_500);
   expect([unwoken, usual].filter((text) => text.includes('A reply wakes you'))).toEqual([]);
   const waiting = await call('ask', { to: 'told_lead', text: 'well?', wait_seconds: 0 });
-  expect(waiting.note).toMatch(/The question is stored.*end your turn.*wait_seconds: 0/);
+  // No session answers in this folder.
+  expect(waiting.note).toMatch(/The question is stored.*ask with its id.*wait_seconds: 0/);
   const hintOf = async ({ client }) =>
     (await client.listTools()).tools.find(({ name }) => name === 'confirm').annotations.idempotentHint;
   expect([await hintOf({ client }), await hintOf(others[1])]).toEqual([undefined, true]);
@@ -132,7 +133,10 @@ it.each([
     return looked.promise;
   };
   const replies = { whileAsking: (_agent, _id, wait) => wait(), receiptOf };
-  const questions = new McpAsk((work) => work(asker), { replies, session: { name, isWoken: true } });
+  const questions = new McpAsk((work) => work(asker), {
+    replies,
+    session: { name, isWoken: true, exchange: async () => {} },
+  });
   await asked.post({ to: name, text: 'by the way' });
   const answer = await questions.ask({ to, id: 'job', text: 'job', wait_seconds: 40 }, new AbortController().signal);
   expect(answer).toMatchObject({ [field]: { text: 'for the model' } });

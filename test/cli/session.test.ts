@@ -1,12 +1,13 @@
 /** `cotal session` as a command, and its hooks. `test/applications` has the real applications. */
-import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { beforeAll, expect, it } from 'vitest';
+import { beforeAll, expect, it, onTestFinished } from 'vitest';
 import { HOOK_COMMAND, WAKE_PROMPT } from '../../src/connectors/session/applications.ts';
 import { reportTools } from '../../src/connectors/session/hook-socket.ts';
 import { sessionOf } from '../../src/connectors/session/session-file.ts';
 import { addAgent } from '../../src/manager/embed.ts';
 import { COTAL } from '../support/cli.ts';
+import { applicationsOf } from '../support/mcp.ts';
 import { reuseProcess } from '../support/reused-process.ts';
 import { RunningMesh } from '../support/running-mesh.ts';
 import { install, startLine } from '../support/sessions.ts';
@@ -102,7 +103,9 @@ it('a second session of an agent is refused, also by its file; a killed one ends
   await until(() => !runs(first.pid) && !existsSync(first.folder), 'the application or the folder is left');
   const TMPDIR = join(ws.folder, 'long'.repeat(30));
   mkdirSync(TMPDIR);
-  expect(await run('cotal session --as ann.creds -- claude brief', { TMPDIR })).toMatchObject({ code: 0 });
+  expect(await run('cotal session --as ann.creds -- claude brief', { TMPDIR, COTAL_HOME: TMPDIR })).toMatchObject({
+    code: 0,
+  });
 });
 
 it('Codex is woken through its queue, and a wake starts a turn only for a notice, in the conversation that is shown', async () => {
@@ -205,6 +208,28 @@ it('Codex cannot be woken while its queue fails, and the end names the error', a
   expect((await session.ended).stderr).toMatch(/could not be woken: "codex queue".*failed: no rollout found/);
 });
 
+it('Codex can be woken after another agent’s server has started in its shell, but not once a file of its session is gone', async () => {
+  await add('swept');
+  // The path of the usual home of a test may be too long for a socket.
+  const home = mkdtempSync('/tmp/cotal-home-');
+  onTestFinished(() => rmSync(home, { recursive: true, force: true }));
+  const [log, namesake] = [join(ws.folder, 'woken'), join(ws.folder, 'namesake')];
+  mkdirSync(join(namesake, '.cotal'), { recursive: true });
+  install(ws, 'codex', `[ "$1" != queue ] || exec touch ${log}; ${READY}; exec sleep 600`);
+  const { folder } = await open(`env COTAL_HOME=${home} cotal session --as swept -- codex`);
+  await hook(folder, { hook_event_name: 'UserPromptSubmit', session_id: 'one', prompt: 'hello' });
+  for (const [name, root] of Object.entries({ alice: ws.root, swept: namesake })) {
+    const options = { root, confirm: 'explicit', env: { COTAL_SESSION: folder } };
+    await (await applicationsOf(mesh).application(name, options)).client.listTools();
+  }
+  await ws.run(['post', '--to', 'swept', 'one', '--as', 'alice']);
+  await until(() => existsSync(log), 'no wake');
+  await untilWakeable('swept', true);
+  expect(dirname(folder)).toBe(join(home, 'sessions'));
+  rmSync(join(folder, 'hook'));
+  await untilWakeable('swept', false);
+});
+
 it('the hook does nothing, and exits with 0, outside of a session and if its session is gone or broken', async () => {
   const input = { hook_event_name: 'AfterTool', session_id: 'one' };
   const folder = join(ws.folder, 'former');
@@ -295,6 +320,12 @@ it('in a session, an operator’s command that changes something is refused wher
     [empty, 'cotal up --detach', refused],
     [other, 'cotal agent list', /^0 .*alice/s],
     [other, 'cotal parked', passed],
+    [
+      other,
+      'cotal post --to alice hi --as ann',
+      new RegExp(`^0 ! [^!]*workspace ${ws.root}, not ${other},(?!.*--root.*--root)`, 's'),
+    ],
+    [other, 'cotal post --to alice hi', /^0 (?!.*--root)/s],
     [other, `${describe} --root "$COTAL_ROOT"`, passed],
     [empty, `COTAL_ROOT=${other} cotal down`, /^0 .*was not running/s],
     [ws.root, describe, passed],

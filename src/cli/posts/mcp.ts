@@ -1,15 +1,16 @@
 /** `cotal mcp`: serves an agent's tools to an application that speaks MCP. */
 import type { WithAgent } from '../../connectors/connection.ts';
 import type { Session } from '../../connectors/mcp/session.ts';
-import { reportTools } from '../../connectors/session/hook-socket.ts';
-import { sessionOf } from '../../connectors/session/session-file.ts';
+import { exchangeWith, reportTools } from '../../connectors/session/hook-socket.ts';
+import { type SessionFile, sessionOf } from '../../connectors/session/session-file.ts';
 import { jobInRun } from '../../connectors/work/job-variable.ts';
 import { readIdentity } from '../../domain/client/agent-identity.ts';
 import { JoinedChannels } from '../../services/local/joined-channels.ts';
+import { realFolder } from '../../services/local/processes.ts';
 import { version } from '../../services/local/version.ts';
 import { asAgent, exported, isAgentFile } from '../shared/as-agent.ts';
 import { oneOf } from '../shared/flags.ts';
-import { type Define, examples } from '../shared/frame.ts';
+import { type Call, type Define, examples } from '../shared/frame.ts';
 import { establish } from './rejoin.ts';
 
 /** Applications end a call after a minute, of which `inbox` may wait 50 s. */
@@ -45,15 +46,16 @@ export const define: Define = (command, frame) => {
             more,
           );
         if (process.stdin.isTTY) call.out.remark('• waiting for MCP on stdin; see "cotal mcp --help". Ctrl-C stops it');
+        const session = confirm === 'explicit' ? servedSession(call, as) : undefined;
         await serveMcp(
           {
             withAgent,
             version: version(),
             isExplicit: confirm === 'explicit',
             parent: child && jobInRun(process.env),
-            session: confirm === 'explicit' ? servedSession(as) : undefined,
+            session,
             warn: frame.warn,
-            onToolsListed: (holder) => reportTools(process.env, holder),
+            onToolsListed: (holder) => session && reportTools(process.env, holder),
           },
           call.stopped(),
         );
@@ -68,9 +70,25 @@ export const define: Define = (command, frame) => {
 };
 
 /** `cotal session` has just read the agent's file, so that is known to be whole. */
-function servedSession(as: string): Session | undefined {
+function servedSession(call: Call, as: string): Session | undefined {
   const session = sessionOf(process.env, as);
-  if (session === undefined) return undefined;
+  if (session === undefined || !isInMeshOf(call, session)) return undefined;
   const identity = isAgentFile(as) ? readIdentity(exported(as).credential.claims) : undefined;
-  return { name: identity?.member.actor ?? as, isWoken: session.wakesWhenIdle };
+  return {
+    name: identity?.member.actor ?? as,
+    isWoken: session.wakesWhenIdle,
+    exchange: (news) => exchangeWith(process.env, news),
+  };
+}
+
+/** Another mesh may have an agent of the same name. */
+function isInMeshOf(call: Call, { root, space }: SessionFile): boolean {
+  if (root === undefined) return true;
+  try {
+    const own = call.workspace();
+    return own.space === space && realFolder(own.root) === realFolder(root);
+  } catch {
+    // The session's own server is given its root as the session has it, also while a restore has removed the workspace.
+    return call.shared.root === root;
+  }
 }

@@ -49,7 +49,7 @@ export class Frame {
   readonly #out: Output;
   readonly #shared: () => SharedOptions;
   #stop: AbortController | undefined;
-  #hasWarnedOfSpace = false;
+  readonly #warnings = new Set<string>();
   code: ExitCode = 0;
   /** All commands, for those that need the whole list. */
   readonly commands: readonly CommandEntry[];
@@ -68,7 +68,8 @@ export class Frame {
       const shared = this.#shared();
       const find = (workspaceBy: (shared: SharedOptions) => Workspace) => (): Workspace => {
         // Commander passes the command last.
-        checkSessionRoot(given.at(-1) as Command);
+        const warning = checkSessionRoot(given.at(-1) as Command);
+        if (warning !== undefined) this.#warnOnce(warning);
         return this.#checked(workspaceBy(shared), shared);
       };
       const call: Call = {
@@ -90,13 +91,17 @@ export class Frame {
   #checked(workspace: Workspace, shared: SharedOptions): Workspace {
     const workersSpace = spaceInRun(process.env);
     const isOther = workersSpace !== undefined && workersSpace !== workspace.space;
-    if (isOther && shared.space === undefined && !this.#hasWarnedOfSpace) {
-      this.#hasWarnedOfSpace = true;
-      this.warn(
+    if (isOther && shared.space === undefined) {
+      this.#warnOnce(
         `! this command uses the space ${workspace.space}, but its ${process.env.COTAL_SEQ ? 'worker' : 'session'} is in ${workersSpace}; add --space "$COTAL_SPACE" to stay there`,
       );
     }
     return workspace;
+  }
+
+  #warnOnce(line: string): void {
+    if (!this.#warnings.has(line)) this.warn(line);
+    this.#warnings.add(line);
   }
 
   /** Whether the error only says that the command was asked to stop, which is no failure. */

@@ -1,10 +1,11 @@
 /**
  * `cotal session` sets COTAL_ROOT, so that its agent can post from any folder. An operator's command in another project
- * does not mean that workspace, so it is refused if it would change something.
+ * does not mean that workspace, so it is refused if it would change something. Other commands warn.
  */
 import { join, sep } from 'node:path';
 import type { Command, OptionValues } from 'commander';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
+import { terminalLine } from '../../domain/terminal-text.ts';
 import { realFolder } from '../../services/local/processes.ts';
 import { nearestRoot } from '../../services/local/workspace.ts';
 
@@ -47,16 +48,24 @@ export function sessionRootVariables(root: string | undefined): Record<string, s
   return { COTAL_SESSION_ROOT: root, COTAL_SESSION_CWD: process.cwd() };
 }
 
-/** @throws Plane3Error `session.elsewhere`. */
-export function checkSessionRoot(command: Command): void {
+/** Returns a warning if the command may mean another workspace. @throws Plane3Error `session.elsewhere`. */
+export function checkSessionRoot(command: Command): string | undefined {
   const { COTAL_ROOT: root, COTAL_SESSION_ROOT: ours, COTAL_SESSION_CWD: began, COTAL_ROOT_ADDED } = process.env;
   // bin/cotal adds the flag to some commands, from the variable.
   const isNamed = command.optsWithGlobals().root !== undefined && !COTAL_ROOT_ADDED;
-  if (!root || root !== ours || isNamed || !CHANGES[wordsOf(command).join(' ')]?.(command.opts())) return;
+  if (!root || root !== ours || isNamed) return undefined;
   const nearest = nearestRoot(process.cwd());
   const isMeant =
     nearest === undefined
       ? began !== undefined && join(process.cwd(), sep).startsWith(join(began, sep))
       : realFolder(nearest) === realFolder(root);
-  if (!isMeant) throw new Plane3Error('session.elsewhere', { root, directory: nearest ?? process.cwd() });
+  if (isMeant) return undefined;
+  if (CHANGES[wordsOf(command).join(' ')]?.(command.opts())) {
+    throw new Plane3Error('session.elsewhere', { root, directory: nearest ?? process.cwd() });
+  }
+  // A command that takes its agent from the session also means the session's mesh.
+  if (nearest === undefined || command.getOptionValueSource('as') === 'env') return undefined;
+  return terminalLine(
+    `! this command uses the session's workspace ${root}, not ${nearest}, in which it runs; choose one with --root`,
+  );
 }

@@ -19,6 +19,7 @@ import {
 } from '../../machines/listen/listener.machine.ts';
 import { ask } from '../../services/bind-effects.ts';
 import { type Connection, connect, type WithAgent } from '../connection.ts';
+import { SentJobs } from './sent-jobs.ts';
 
 export type { Notice };
 
@@ -43,11 +44,17 @@ export interface ListenerOptions extends WakeScheduleOptions {
 }
 
 export class Listener {
+  /** The end of each of these is announced once. */
+  readonly sentJobs: SentJobs = new SentJobs(() => {
+    this.#reschedule();
+    this.sessionChanged();
+  });
   readonly #setting: ListenerOptions;
   readonly #id = randomUUID();
   readonly #schedule: Schedule;
   #actor: Actor<typeof listenerMachine> | undefined;
   #connection: Connection | undefined;
+  #listed: Listed[] = [];
   #digest = '';
   #takesUnwakeable = false;
   #lastRemark = '';
@@ -104,6 +111,10 @@ export class Listener {
     return notice;
   }
 
+  get isAtLimit(): boolean {
+    return this.#schedule.limitedMs(performance.now()) > 0;
+  }
+
   /** The answer of `canWake` or of `isInTurn` may be another now. */
   sessionChanged(): void {
     this.#tell({ type: 'session.changed' });
@@ -150,8 +161,13 @@ export class Listener {
       if (list === undefined) continue;
       this.#digest = list.digest;
       this.#takesUnwakeable = takesUnwakeable;
-      return this.#schedule.update(this.#seenBySession(list), performance.now());
+      this.#listed = this.#seenBySession(list);
+      return this.#reschedule();
     }
+  }
+
+  #reschedule(): void {
+    this.#schedule.update([...this.#listed, ...this.sentJobs.listed], performance.now());
   }
 
   #seenBySession({ posts, cancelled = [] }: WakingList): Listed[] {
@@ -178,6 +194,7 @@ export class Listener {
 
   async #awaitChange(isOffered: boolean): Promise<WaitFact> {
     const agent = this.#agent;
+    void this.sentJobs.check(agent);
     const noticeInMs = (): number => (isOffered ? Number.POSITIVE_INFINITY : this.#noticeInMs());
     const limitedMs = Math.ceil(this.#schedule.limitedMs(performance.now()));
     // The answer has to come before the connection doubts the line, or each wait would also cost pings.

@@ -13,7 +13,7 @@ import { CrossedPosts } from './crossed-posts.ts';
 import { waitingAdvice } from './instructions.ts';
 import { parameters, WRITES, within } from './parameters.ts';
 import { destination, destinationOf } from './post.ts';
-import type { Session } from './session.ts';
+import { type Session, sentJob } from './session.ts';
 import { fitting, LONGEST_ID, pageOf, type Shown, shownSchema, shownTo } from './shown.ts';
 import type { ShownReplies } from './shown-replies.ts';
 
@@ -179,23 +179,29 @@ export class McpAsk {
         const job = 'to' in where ? await agent.job({ to: where.to, id }).catch(() => undefined) : undefined;
         const state = job ? `It is ${jobText(job, Date.now())}. ` : '';
         const waited = this.#session && input.wait_seconds === 0 ? 'The question is stored' : error.message;
-        const advice = this.#session ? `. ${waitingAdvice(this.#session)}` : '';
+        const advice = this.#session ? `. ${waitingAdvice(await isWokenBy(agent, this.#session, where))}` : '';
         return { outcome: 'waiting', ...(job && shownJob(job)), note: `${state}${waited}${advice}` };
       }
     };
     const unannounced = (agent: Agent): Promise<Omit<Answer, 'id'>> =>
       this.#replies?.whileAsking(agent, id, () => asking(agent)) ?? asking(agent);
+    // This call shows the end of the job by itself, so meanwhile the session does not watch it.
+    const sent = this.#session && 'to' in where ? sentJob(where.to, id) : undefined;
+    const session = await this.#session?.exchange({ forget: sent && [sent] });
+    let isOpen = true;
     const late = setTimeout(() => {
       const what = isAsked ? 'no reply has come yet' : 'the question may not have been sent yet';
       endEarly({ outcome: 'waiting', note: `The mesh is slow to answer, and ${what}. Call ask again with this id.` });
     }, this.#callMs);
     try {
       const { note = '', ...answer } = await Promise.race([this.#withAgent(unannounced), early]);
+      isOpen = answer.outcome === 'waiting';
       const [said, told] = [`${unsent} ${note}`.trim().slice(0, 1_000), answer.reply ? [] : fitting(warnings, 1 / 4)];
       return { ...(said && { note: said }), id, ...answer, ...(told.length > 0 && { warnings: told }) };
     } finally {
       clearTimeout(late);
       ended.abort();
+      if (sent && isOpen && (isAsked || session?.wasWatched)) await this.#session?.exchange({ watch: { ...sent, id } });
     }
   }
 
@@ -204,6 +210,18 @@ export class McpAsk {
     if (this.#asked.size > REMEMBERED) this.#asked.delete(oldest);
     return memory;
   }
+}
+
+/** Whether a reply there is known to wake the session. On a channel, that takes a membership. */
+async function isWokenBy(
+  agent: Agent,
+  session: Session,
+  where: { channel: string } | { to: string },
+): Promise<boolean> {
+  if (!session.isWoken || !(await session.exchange({}))?.canWake) return false;
+  if ('to' in where) return true;
+  const rows = await agent.memberships().catch(() => []);
+  return rows.some(({ channel, state }) => channel === where.channel && state !== 'left');
 }
 
 const crossedNote = (name: string): string =>

@@ -1,8 +1,9 @@
 /** The tool `cancel`, and the state of a job as the tools show it. */
 import { z } from 'zod';
-import type { Agent, Job } from '../../client/client.ts';
+import type { Agent, Cancelled, Job } from '../../client/client.ts';
 import { JOB_STATES, jobText } from '../../domain/client/job.ts';
 import { parameters, WRITES } from './parameters.ts';
+import { type Session, sentJob } from './session.ts';
 import { LONGEST_ID } from './shown.ts';
 
 export const jobFields = {
@@ -37,8 +38,17 @@ export const cancelTool = {
 export async function cancel(
   agent: Agent,
   input: z.infer<typeof cancelTool.inputSchema>,
+  session: Session | undefined,
 ): Promise<z.infer<typeof cancelTool.outputSchema>> {
-  const job = await agent.cancel(input);
+  // The model is not woken for a cancel of its own.
+  const sent = sentJob(input.to, input.id);
+  const before = await session?.exchange({ forget: [sent] });
+  let job: Cancelled | undefined;
+  try {
+    job = await agent.cancel(input);
+  } finally {
+    if (before?.wasWatched && job?.state !== 'gone') await session?.exchange({ watch: sent });
+  }
   const next = job.state === 'answered' ? '; ask with this id has the reply' : '';
   return { id: job.id, cancelled: job.cancelled, ...shownJob(job), note: `${jobText(job, Date.now())}${next}` };
 }

@@ -22,8 +22,17 @@ import { isSameMember } from '../../domain/names.ts';
 import type { EntryName } from '../../domain/wire/ops/pending.ts';
 import type { Outcome } from '../../machines/mcp/inbox-call.machine.ts';
 import { type Connection, connect, type WithAgent } from '../connection.ts';
-import { endedAmong, statesOf } from './held-check.ts';
-import { type Change, type Claim, changed, entryOf, type HeldPost, isOpen, type OpenPost } from './held-post.ts';
+import { endedAmong, isOrphan, statesOf } from './held-check.ts';
+import {
+  type Change,
+  type Claim,
+  changed,
+  type Ending,
+  entryOf,
+  type HeldPost,
+  isOpen,
+  type OpenPost,
+} from './held-post.ts';
 import { HoldReports } from './hold-reports.ts';
 import {
   type Checked,
@@ -50,6 +59,7 @@ export class ConfirmExplicit implements Keeper {
   readonly #posts = new Map<string, HeldPost>();
   #holder: (Connection & { readonly read: OpenRead }) | undefined;
   #isTaking = false;
+  #stoppedTurn: number | undefined;
 
   constructor(withAgent: WithAgent, itemOf: ItemOf) {
     this.#withAgent = withAgent;
@@ -73,7 +83,7 @@ export class ConfirmExplicit implements Keeper {
   }
 
   get due(): Item[] {
-    const due = this.#open.filter(({ state }) => state !== 'shown');
+    const due = this.#open.filter(({ state, isShelved }) => state !== 'shown' && !isShelved);
     return due.map(({ state, item }) => (state === 'repeating' ? repeatOf(item) : item));
   }
 
@@ -82,12 +92,44 @@ export class ConfirmExplicit implements Keeper {
     return this.#open.filter(({ state }) => state !== 'unseen').map(({ item }) => item);
   }
 
-  /** The jobs that were cancelled after the model had seen them, until `cancelsNamed`. */
+  /** Those of `shown` whose turn a person has stopped. */
+  get shelved(): Item[] {
+    return this.#open.filter(({ isShelved }) => isShelved).map(({ item }) => item);
+  }
+
+  /** Takes the session's `stoppedTurn`, before a tool shows further posts. */
+  followTurns(stoppedTurn: number | undefined): void {
+    if (stoppedTurn === this.#stoppedTurn) return;
+    this.#stoppedTurn = stoppedTurn;
+    const type = stoppedTurn === undefined ? 'person.returned' : 'turn.stopped';
+    for (const receipt of this.held) this.#change(receipt, { type });
+  }
+
+  wasKept({ receipt }: Item): boolean {
+    const post = this.#posts.get(receipt);
+    return isOpen(post) && post.wasKept === true;
+  }
+
+  noteKept(items: readonly Item[]): void {
+    for (const { receipt } of items) this.#change(receipt, { type: 'confirm.refused' });
+  }
+
+  /** From now on, the daemon is made to cancel the held orphans. Their holds last, because the session's notice rests on them. */
+  watchChildren(): void {
+    this.reports.onReported = (agent) => void Promise.allSettled(this.#open.map((post) => isOrphan(agent, post)));
+  }
+
+  /** The jobs that were cancelled after the model had seen them, until `endsNamed`. */
   get cancelled(): Item[] {
     return [...this.#posts.values()].filter(({ state }) => state === 'cancelled').map(({ item }) => item);
   }
 
-  cancelsNamed(items: readonly Item[]): void {
+  /** As `cancelled`, for the jobs that have ceased to be pending in another way. */
+  get withdrawn(): Item[] {
+    return [...this.#posts.values()].filter(({ state }) => state === 'withdrawn').map(({ item }) => item);
+  }
+
+  endsNamed(items: readonly Item[]): void {
     for (const { receipt } of items) this.#change(receipt, { type: 'inbox.answered' });
   }
 
@@ -200,7 +242,7 @@ export class ConfirmExplicit implements Keeper {
   }
 
   withdraw(receipts: readonly string[]): void {
-    for (const post of this.#open) if (receipts.includes(post.item.receipt)) this.#end(post);
+    for (const post of this.#open) if (receipts.includes(post.item.receipt)) this.#end(post, 'post.withdrawn');
   }
 
   /** @param only The posts to ask about. Default: all. */
@@ -209,7 +251,7 @@ export class ConfirmExplicit implements Keeper {
     const ended = await endedAmong(agent, posts);
     if (ended === undefined) return 'unanswered';
     if (ended.length === 0) return 'checked';
-    for (const { post, isCancelled } of ended) this.#end(post, isCancelled ? 'post.cancelled' : 'post.ended');
+    for (const { post, ending } of ended) this.#end(post, ending);
     // A restore makes a post pending again, and the daemon would hide it while this server reports a hold.
     await this.reports.report(agent);
     await this.#closeIfIdle();
@@ -230,6 +272,8 @@ export class ConfirmExplicit implements Keeper {
       void this.reports.report();
       return this.#closeIfIdle();
     });
+    // A check that has crossed this call takes its posts for withdrawn.
+    this.endsNamed(this.withdrawn.filter((item) => chosen.some((post) => post.item === item)));
     const failed = outcomes.find((outcome) => outcome?.kind === 'unanswered');
     if (failed !== undefined) throw new Plane3Error('mcp.unconfirmed', { reason: failed.why });
     if (pendingAgain > 0) throw new Plane3Error('mcp.pending-again', { count: pendingAgain });
@@ -278,11 +322,7 @@ export class ConfirmExplicit implements Keeper {
   }
 
   /** A copy that is not confirmed goes back, in case its post is pending after all. */
-  #end(
-    post: OpenPost,
-    type: 'post.ended' | 'post.cancelled' = 'post.ended',
-    entry: EntryName | undefined = entryOf(post),
-  ): void {
+  #end(post: OpenPost, type: Ending = 'post.ended', entry: EntryName | undefined = entryOf(post)): void {
     const { receipt } = post.item;
     const current = this.#posts.get(receipt);
     if (!isOpen(current)) return;

@@ -7,7 +7,7 @@ import type { Agent } from '../../client/client.ts';
 import { messageOf } from '../../domain/errors/catalogue.ts';
 import type { WithAgent } from '../connection.ts';
 import type { ConfirmExplicit } from './confirm-explicit.ts';
-import { type Item, Recent } from './keeper.ts';
+import type { Item } from './keeper.ts';
 import { parameters, WRITES } from './parameters.ts';
 import { fitting } from './shown.ts';
 
@@ -36,8 +36,6 @@ const KEPT =
 export class McpConfirm {
   readonly #keeper: ConfirmExplicit;
   readonly #withAgent: WithAgent;
-  /** The receipts of the questions that a call has kept. */
-  readonly #kept = new Recent<true>();
 
   constructor(keeper: ConfirmExplicit, withAgent: WithAgent) {
     this.#keeper = keeper;
@@ -47,7 +45,7 @@ export class McpConfirm {
   async confirm(names: readonly string[]): Promise<Answer> {
     const items = [...new Set(this.#keeper.named(names))];
     const awaited = await this.#awaited(items.filter(({ page }) => page.sender_waits));
-    const kept = awaited.filter(({ receipt }) => !this.#kept.has(receipt));
+    const kept = awaited.filter((item) => !this.#keeper.wasKept(item));
     const notes = kept.length > 0 ? [KEPT] : [];
     const declined = awaited.filter((item) => !kept.includes(item));
     try {
@@ -58,8 +56,8 @@ export class McpConfirm {
     }
     await this.#keeper.confirm(items.filter((item) => !kept.includes(item)).map(({ receipt }) => receipt));
     const receipts = kept.map(({ receipt }) => receipt);
-    for (const receipt of receipts) this.#kept.set(receipt, true);
-    const unconfirmed = this.#keeper.shown.length;
+    this.#keeper.noteKept(kept);
+    const unconfirmed = this.#keeper.shown.length - this.#keeper.shelved.length;
     return kept.length === 0 ? { unconfirmed } : { unconfirmed, kept: fitting(receipts, 1 / 2), note: notes.join(' ') };
   }
 

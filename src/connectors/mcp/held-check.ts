@@ -3,7 +3,7 @@ import type { Agent } from '../../client/client.ts';
 import { ifKnown } from '../../client/daemon.ts';
 import { batchesOf } from '../../client/reading/addressed.ts';
 import type { EntryState } from '../../domain/wire/ops/pending.ts';
-import { entryOf, type HeldPost, type OpenPost } from './held-post.ts';
+import { type Ending, entryOf, type HeldPost, type OpenPost } from './held-post.ts';
 
 /**
  * The state of each post, by its receipt. A post is left out if its entry is unknown, or the daemon is older than 0.12.0.
@@ -27,20 +27,26 @@ export async function statesOf(agent: Agent, posts: readonly HeldPost[]): Promis
 export async function endedAmong(
   agent: Agent,
   posts: readonly OpenPost[],
-): Promise<{ post: OpenPost; isCancelled: boolean }[] | undefined> {
+): Promise<{ post: OpenPost; ending: Ending }[] | undefined> {
   const states = await statesOf(agent, posts).catch(() => undefined);
   if (states === undefined) return undefined;
-  const hasEnded = async ({ item, claim }: OpenPost): Promise<boolean> => {
+  const endingOf = async (post: OpenPost): Promise<Ending | undefined> => {
+    const { item, claim } = post;
     const state = states.get(item.receipt);
-    if (state !== undefined && state !== 'pending') return true;
-    if (claim.kind === 'ahead') return agent.isOrphan(claim.post);
-    const { message, seq } = claim.post;
-    return state === undefined || seq === null
-      ? !(await claim.post.isPending())
-      : agent.isOrphan({ msg: message, seq });
+    if (state === 'cancelled') return 'post.cancelled';
+    if (state !== undefined && state !== 'pending') return 'post.withdrawn';
+    if (claim.kind === 'copy' && (state === undefined || claim.post.seq === null)) {
+      return (await claim.post.isPending()) ? undefined : 'post.withdrawn';
+    }
+    return (await isOrphan(agent, post)) ? 'post.cancelled' : undefined;
   };
-  const ended = await Promise.all(posts.map((post) => hasEnded(post).catch(() => false)));
-  return posts
-    .filter((_, at) => ended[at])
-    .map((post) => ({ post, isCancelled: states.get(post.item.receipt) === 'cancelled' }));
+  const endings = await Promise.all(posts.map((post) => endingOf(post).catch(() => undefined)));
+  return posts.flatMap((post, at) => (endings[at] ? { post, ending: endings[at] } : []));
+}
+
+/** Only a child job costs a request. The daemon cancels an orphan when it is asked about it, and not before. */
+export async function isOrphan(agent: Agent, { claim }: OpenPost): Promise<boolean> {
+  if (claim.kind === 'ahead') return agent.isOrphan(claim.post);
+  const { message, seq } = claim.post;
+  return seq !== null && agent.isOrphan({ msg: message, seq });
 }

@@ -21,26 +21,33 @@ export interface OpenPost {
   readonly since: number;
   /** It is the outcome of the model's own question, so it wakes nobody. */
   readonly isHeard: boolean;
+  /** `confirm` has left it pending once, because its sender waits for a reply. */
+  readonly wasKept?: boolean;
+  /** A person has stopped a turn since it was shown, and has not prompted again. No answer shows or counts it. */
+  readonly isShelved?: boolean;
 }
 
 /**
  * It was confirmed or withdrawn. That proves nothing later, because a restore can make it pending again.
  * `cancelled`: its sender took it back after the model had seen it, and `inbox` has not said so.
+ * `withdrawn`: the same, for a post that has ceased to be pending for another or an unknown reason.
  */
 export interface EndedPost {
-  readonly state: 'ended' | 'cancelled';
+  readonly state: 'ended' | 'cancelled' | 'withdrawn';
   readonly item: Item;
   readonly entry: EntryName | undefined;
 }
 
 export type HeldPost = OpenPost | EndedPost;
 
+export type Ending = 'post.ended' | 'post.cancelled' | 'post.withdrawn';
+
 export type Change =
   | { readonly type: 'inbox.answered' }
   | { readonly type: 'ask.answered'; readonly isHeard: boolean }
-  | { readonly type: 'repeat.wanted' }
+  | { readonly type: 'repeat.wanted' | 'confirm.refused' | 'turn.stopped' | 'person.returned' }
   | { readonly type: 'copy.came'; readonly copy: Surfaced }
-  | { readonly type: 'post.ended' | 'post.cancelled'; readonly entry: EntryName | undefined };
+  | { readonly type: Ending; readonly entry: EntryName | undefined };
 
 export function changed(post: HeldPost, change: Change): HeldPost {
   if (!isOpen(post)) return change.type === 'inbox.answered' ? { ...post, state: 'ended' } : post;
@@ -52,14 +59,28 @@ export function changed(post: HeldPost, change: Change): HeldPost {
       return { ...post, state: post.state === 'unseen' ? 'repeating' : post.state, isHeard: change.isHeard };
     case 'repeat.wanted':
       return post.state === 'shown' ? { ...post, state: 'repeating' } : post;
+    case 'confirm.refused':
+      return { ...post, wasKept: true };
+    case 'turn.stopped':
+      return { ...post, isShelved: post.state !== 'unseen' && !post.isHeard };
+    case 'person.returned':
+      return { ...post, isShelved: false };
     case 'copy.came':
       return { ...post, claim: { kind: 'copy', post: change.copy } };
     case 'post.ended':
       return { state: 'ended', item: post.item, entry: change.entry };
+    case 'post.withdrawn':
+      return {
+        state: post.state !== 'unseen' && isJob(post.item) ? 'withdrawn' : 'ended',
+        item: post.item,
+        entry: change.entry,
+      };
     case 'post.cancelled':
       return { state: post.state === 'unseen' ? 'ended' : 'cancelled', item: post.item, entry: change.entry };
   }
 }
+
+const isJob = ({ isAddressed, page }: Item): boolean => isAddressed && (!page.reply_to || page.sender_waits === true);
 
 export const isOpen = (post: HeldPost | undefined): post is OpenPost => post !== undefined && 'claim' in post;
 

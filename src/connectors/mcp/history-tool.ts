@@ -16,7 +16,8 @@ import { noPostsNotice } from '../warnings/history-notices.ts';
 import type { LongPosts } from './long-posts.ts';
 import { asPostNumber, integer, parameters, READS, unlessAnyZero, unlessZero, within } from './parameters.ts';
 import { fitting, LONGEST_ID, pageOf, type Shown, shareOf, shownSchema, shownTo } from './shown.ts';
-import type { ShownTimes } from './shown-times.ts';
+import type { ShownPosts } from './shown-posts.ts';
+import { rangeOf } from './shown-times.ts';
 
 /** A search answers with what it has by then, well before an application gives up on the call. */
 const SEARCH_MS = 20_000;
@@ -77,7 +78,7 @@ type Output = z.infer<typeof historyTool.outputSchema>;
 /** Models fill in "" and 0 for what they do not mean. */
 export async function history(
   agent: Agent,
-  { kept, times }: { kept: LongPosts; times: ShownTimes },
+  { kept, shown }: { kept: LongPosts; shown: ShownPosts },
   input: Input,
   signal: AbortSignal,
 ): Promise<Output> {
@@ -87,11 +88,12 @@ export async function history(
     const name = HISTORY_FILTERS.find((filter) => input[filter]);
     if (name && (id || seq)) throw new Plane3Error('mcp.unused', { name, other: id ? 'id' : 'seq' });
     const page = pageOf(await findPost(agent, kept, { channel: typedChannel(input.channel), id, seq }), offset);
-    return { posts: [page], complete: page.truncated !== true };
+    // A saved text may be from before a restore, so the epoch of its number is unknown.
+    return shown.note({ posts: [page], complete: page.truncated !== true });
   }
   const meant = Object.fromEntries(HISTORY_FILTERS.map((name) => [name, input[name] || undefined]));
   const [query, began] = [
-    readFilters({ ...meant, ...(await times.rangeOf(agent, input)) }, Date.now()),
+    readFilters({ ...meant, ...(await rangeOf(agent, shown, input)) }, Date.now()),
     performance.now(),
   ];
   const [source, channel] = [agent.historySource({ signal }), typedPattern(input.channel)];
@@ -111,6 +113,7 @@ export async function history(
   const next = cutAt ? continuedAt(page.next ?? query, cutAt) : page.next;
   const none = all.length === 0 && !page.more && (await noPostsNotice(source.ask, channel));
   const note = [...filterWarnings(input), none].filter(Boolean).join('. ');
+  shown.note({ posts: inOrder(posts) }, agent.epoch);
   return {
     posts: inOrder(posts),
     ...(note && { note }),

@@ -22,6 +22,8 @@ export interface Hold {
 
 export class HoldReports {
   readonly holder: string = randomUUID();
+  /** Runs after each report on the server's own connection, and so every few seconds while it holds a post. */
+  onReported: ((agent: Agent) => void) | undefined;
   readonly #withAgent: WithAgent;
   readonly #held: () => { holds: readonly Hold[]; reads: boolean };
   /** What the daemon has given to the call of `inbox` that is under way. */
@@ -100,6 +102,7 @@ export class HoldReports {
     if (this.#connection?.agent.whyCutOff !== undefined) await this.#disconnect();
     if (agent === undefined) this.#connection ??= await connect(this.#withAgent);
     await (agent ?? this.#connection?.agent)?.askDaemon('reportHolds', report);
+    if (this.#connection !== undefined) this.onReported?.(this.#connection.agent);
   }
 
   async #disconnect(): Promise<void> {

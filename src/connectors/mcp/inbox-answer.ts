@@ -2,6 +2,7 @@
 
 import { z } from 'zod';
 import type { Agent, Message, PendingCount } from '../../client/client.ts';
+import { endedJobSchema } from '../../domain/listen/exchange.ts';
 import { coveredByAny, isSameMember } from '../../domain/names.ts';
 import { BEHIND_NOTICE } from '../warnings/behind-notice.ts';
 import { heldNotice, isAllHeld } from '../warnings/held-notice.ts';
@@ -19,16 +20,17 @@ const BLOCKED = 'Further posts wait until you confirm some.';
 const PEEK_POSTS = 3 * MAX_POSTS;
 const MAX_PEEK = 200;
 
+const fetchedJobs = z.array(z.object({ id: z.string(), from: z.string() })).optional();
+
 export const answerSchema = z.object({
   you: z.string(),
   posts: z.array(shownSchema),
   more: z.boolean().nullable().describe('null: unknown'),
   addressed: z.number().optional().describe('At least so many further posts are for you'),
   unconfirmed: z.number().optional().describe('Posts that you were shown and have to confirm, including these'),
-  cancelled: z
-    .array(z.object({ id: z.string(), from: z.string() }))
-    .optional()
-    .describe('Jobs that you were shown, and that their senders took back'),
+  cancelled: fetchedJobs.describe('Jobs that you were shown, and that their senders took back'),
+  withdrawn: fetchedJobs.describe('Jobs that you were shown, and that are no longer pending'),
+  ended: z.array(endedJobSchema).optional().describe('Jobs that you have handed out, and that get no reply'),
   note: z.string().optional(),
 });
 export type Answer = z.infer<typeof answerSchema>;

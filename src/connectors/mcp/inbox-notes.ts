@@ -1,10 +1,15 @@
 /** What an answer of `inbox` says besides its posts. An addition that does not fit comes with a later answer. */
 import type { Agent } from '../../client/client.ts';
 import type { Answer } from './inbox-answer.ts';
-import type { Item } from './keeper.ts';
 import { fitsAnswer } from './shown.ts';
 
-const CANCELLED = 'Stop working on the jobs in cancelled: their senders took them back. They need no reply or confirm.';
+const JOB_NOTES = {
+  cancelled: 'Stop working on the jobs in cancelled: their senders took them back. They need no reply or confirm.',
+  withdrawn:
+    'Stop working on the jobs in withdrawn, unless inbox shows them anew: they were cancelled, removed or done elsewhere. They need no reply or confirm.',
+  ended:
+    'Stop waiting for the jobs in ended, and tell whoever needs their results. Do not repeat one that was cancelled.',
+} as const;
 
 const noting = (answer: Answer, note: string): Answer => ({
   ...answer,
@@ -21,10 +26,14 @@ export function namingAgain(answer: Answer, hidden: number): Answer {
 }
 
 /** Names the first of these jobs, as many as fit. */
-export function namingCancelled(answer: Answer, jobs: readonly Item[]): Answer {
+export function namingJobs<Field extends keyof typeof JOB_NOTES>(
+  answer: Answer,
+  field: Field,
+  jobs: NonNullable<Answer[Field]>,
+): Answer {
   for (let count = jobs.length; count > 0; count--) {
-    const cancelled = jobs.slice(0, count).map(({ page: { id, from } }) => ({ id, from }));
-    const named = noting({ ...answer, cancelled, more: count < jobs.length || answer.more }, CANCELLED);
+    const more = count < jobs.length || answer.more;
+    const named = noting({ ...answer, [field]: jobs.slice(0, count), more }, JOB_NOTES[field]);
     if (fitsAnswer(named)) return named;
   }
   return jobs.length === 0 ? answer : { ...answer, more: true };

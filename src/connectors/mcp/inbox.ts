@@ -6,6 +6,7 @@ import { type Agent, type Message, Plane3Error, type Surfaced } from '../../clie
 import { isAddressed } from '../../domain/client/addressed.ts';
 import { markOf } from '../../domain/client/direct.ts';
 import { hopsOf } from '../../domain/client/reply.ts';
+import type { EndedJob } from '../../domain/listen/exchange.ts';
 import { inboxCallMachine } from '../../machines/mcp/inbox-call.machine.ts';
 import { ask } from '../../services/bind-effects.ts';
 import { printOf } from '../../services/post-print.ts';
@@ -14,11 +15,13 @@ import { takeAddressed } from './addressed-answer.ts';
 import { ConfirmExplicit } from './confirm-explicit.ts';
 import { ConfirmShown } from './confirm-shown.ts';
 import { type Answer, answerSchema, checkKept, MAX_POSTS, takeAnswer } from './inbox-answer.ts';
-import { namingAgain, namingCancelled, namingQuota } from './inbox-notes.ts';
-import { type Item, type ItemOf, type Keeper, Recent, receiptOf } from './keeper.ts';
+import { namingAgain, namingJobs, namingQuota } from './inbox-notes.ts';
+import { type Item, type ItemOf, type Keeper, receiptOf } from './keeper.ts';
 import type { LongPosts } from './long-posts.ts';
 import { integer, parameters, WRITES, within } from './parameters.ts';
+import type { Session } from './session.ts';
 import { pageOf, type Shown, shownTo } from './shown.ts';
+import { ShownPosts } from './shown-posts.ts';
 import type { WatchedStdio } from './transport.ts';
 
 const reading = {
@@ -59,24 +62,25 @@ export interface McpInboxOptions {
   readonly transport: WatchedStdio;
   readonly longPosts: LongPosts;
   readonly isExplicit: boolean;
-  readonly isSession?: boolean;
+  readonly session?: Session | undefined;
 }
 
 export class McpInbox {
   /** Undefined if showing confirms. */
   readonly explicit: ConfirmExplicit | undefined;
+  readonly shown: ShownPosts = new ShownPosts(() => this.#keeper.shown);
   /** Resolves when the last call that has answered has settled its posts. */
   lastAnswered: Promise<unknown> = Promise.resolve();
   #lastCall: Promise<unknown> = Promise.resolve();
   readonly #setting: McpInboxOptions;
   readonly #keeper: Keeper;
-  readonly #recent = new Recent<Item>();
 
   constructor(setting: McpInboxOptions) {
     this.#setting = setting;
     const itemOf: ItemOf = (agent, post) => this.#itemOf(agent, post);
     this.explicit = setting.isExplicit ? new ConfirmExplicit(setting.withAgent, itemOf) : undefined;
     this.#keeper = this.explicit ?? new ConfirmShown(itemOf);
+    if (setting.session !== undefined) this.explicit?.watchChildren();
   }
 
   /** Resolves with the answer. The connection stays until it is known what became of that. */
@@ -91,19 +95,24 @@ export class McpInbox {
         connection = await connect(this.#setting.withAgent);
         const { agent } = connection;
         if (agent.open) throw new Plane3Error('mesh.open', { space: agent.space });
-        const unconfirmed = (): Item[] => keeper.shown.filter((item) => item.isAddressed || !input.addressed);
+        const { ended = [] } = (await this.#setting.session?.exchange({})) ?? {};
+        const unconfirmed = (): Item[] => {
+          const shelved = new Set(this.explicit?.shelved);
+          return keeper.shown.filter((item) => (item.isAddressed || !input.addressed) && !shelved.has(item));
+        };
         if (input.again === true) keeper.repeat(unconfirmed());
         const checked = await checkKept(agent, keeper);
         const pageOf = (message: Message, seq: number): Shown => this.#pageOf(agent, message, seq);
         const answerOf = input.addressed === true ? takeAddressed : takeAnswer;
-        const cancelled = (this.#setting.isSession && this.explicit?.cancelled) || [];
-        const asked = { limit: input.limit, until: cancelled.length > 0 ? 0 : until, signal, checked, pageOf };
+        const hasEnds = [ended, ...Object.values(this.#unnamed)].flat().length > 0;
+        const asked = { limit: input.limit, until: hasEnds ? 0 : until, signal, checked, pageOf };
         const { items, answer } = await answerOf(agent, keeper, asked);
         const coming = new Set([...items, ...keeper.due].map(({ receipt }) => receipt));
         const hidden = unconfirmed().filter(({ receipt }) => !coming.has(receipt));
-        const noted = namingCancelled(namingAgain(answer, hidden.length), cancelled);
+        if (answer.unconfirmed) answer.unconfirmed -= this.explicit?.shelved.length ?? 0;
+        const { noted, markNamed } = this.#namingEnds(namingAgain(answer, hidden.length), ended);
         taken = { items, answer: input.addressed === true ? await namingQuota(noted, agent) : noted };
-        if (!signal.aborted) this.explicit?.cancelsNamed(cancelled.slice(0, noted.cancelled?.length ?? 0));
+        if (!signal.aborted) await markNamed();
         return items;
       };
       const machine = inboxCallMachine.provide({
@@ -128,7 +137,7 @@ export class McpInbox {
           answer: ({ self }) => {
             if (taken === undefined) return reject(failure);
             this.lastAnswered = settled;
-            for (const item of taken.items) this.#recent.set(item.receipt, item);
+            this.shown.noteTaken(taken.items);
             if (taken.items.length > 0)
               this.#setting.transport.watch(id, (type) => isActive(self) && self.send({ type }));
             resolve(taken.answer);
@@ -145,11 +154,28 @@ export class McpInbox {
     });
   }
 
-  /** The posts of this channel that the model was shown under this id or receipt; unconfirmed ones if there are any. */
-  shownAs(channel: string, name: string): Item[] {
-    const isNamed = ({ receipt, page }: Item): boolean => page.channel === channel && [receipt, page.id].includes(name);
-    const held = this.explicit?.shown.filter(isNamed) ?? [];
-    return held.length > 0 ? held : [...this.#recent.values()].filter(isNamed);
+  /** The fetched jobs whose end a session has yet to learn. */
+  get #unnamed(): Record<'cancelled' | 'withdrawn', Item[]> {
+    const { cancelled = [], withdrawn = [] } = (this.#setting.session && this.explicit) ?? {};
+    return { cancelled, withdrawn };
+  }
+
+  /** Adds the jobs that are over. After `markNamed`, no later answer has those that have fitted. */
+  #namingEnds(answer: Answer, ended: EndedJob[]): { noted: Answer; markNamed(): Promise<void> } {
+    let noted = answer;
+    const named: Item[] = [];
+    for (const field of ['cancelled', 'withdrawn'] as const) {
+      const items = this.#unnamed[field];
+      const jobs = items.map(({ page: { id, from } }) => ({ id, from }));
+      noted = namingJobs(noted, field, jobs);
+      named.push(...items.slice(0, noted[field]?.length ?? 0));
+    }
+    noted = namingJobs(noted, 'ended', ended);
+    const markNamed = async (): Promise<void> => {
+      this.explicit?.endsNamed(named);
+      if (noted.ended !== undefined) await this.#setting.session?.exchange({ forget: noted.ended });
+    };
+    return { noted, markNamed };
   }
 
   /** Waits for the calls, which the end of the transport has aborted. Posts that are still held go back. */
@@ -163,7 +189,7 @@ export class McpInbox {
   #pageOf(agent: Agent, message: Message, seq: number | null): Shown {
     const receipt = this.explicit && { receipt: receiptOf(message, seq) };
     const shown = shownTo(agent, message, seq);
-    const waits = this.#setting.isSession && shown.direct && markOf(message)?.asks && { sender_waits: true };
+    const waits = this.#setting.session && shown.direct && markOf(message)?.asks && { sender_waits: true };
     const { repeated: _, ...page } = pageOf({ ...shown, ...waits, ...receipt, repeated: true });
     return page;
   }
@@ -173,9 +199,9 @@ export class McpInbox {
     if (page.truncated) this.#setting.longPosts.keep(agent.member, shownTo(agent, message, seq));
     const { id, ts, space, from, channel, contextId } = message;
     const head = { id, ts, space, from, channel, contextId, parts: [], hops: hopsOf(message), direct: markOf(message) };
-    const { member } = agent;
+    const { member, epoch } = agent;
     const names = { receipt: receiptOf(message, seq), print: printOf(message) };
-    return { ...names, member, isAddressed: isAddressed(message, member.actor), page, head };
+    return { ...names, member, epoch, isAddressed: isAddressed(message, member.actor), page, head };
   }
 }
 

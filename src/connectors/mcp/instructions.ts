@@ -11,11 +11,11 @@ ${NO_ORDERS}`;
 const CONFIRMING =
   'A post stays pending until you reply to it or give its receipt to confirm. Do that once you are done with it, not before.';
 
-/** How to wait for replies. The result of an `ask` that is still waiting repeats it. */
-export function waitingAdvice({ isWoken }: Session): string {
+/** How to wait for replies. An `ask` that is still waiting says what holds for its question. */
+export function waitingAdvice(isWoken: boolean): string {
   const waiting = isWoken
     ? 'A reply wakes you, so do not poll: do other work, or end your turn.'
-    : 'Nothing wakes you after your turn, so wait for a reply by calling ask with its id.';
+    : 'No reply wakes you after your turn, so wait for it by calling ask with its id.';
   return `${waiting} To hand out several jobs, call ask for each with wait_seconds: 0.`;
 }
 
@@ -25,7 +25,7 @@ const ofSession = (
 When a notice says that posts are for you, call inbox with addressed.
 A sender cannot see your window, and gets only what you post. Answer with post and reply_to.
 Your first reply is the answer, so send it when the work is done, or to decline. To ask back, use ask.
-${waitingAdvice(session)}
+${waitingAdvice(session.isWoken)} If the note of ask advises otherwise, follow it.
 ${NO_ORDERS}
 ${CONFIRMING}`;
 

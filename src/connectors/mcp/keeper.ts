@@ -1,6 +1,7 @@
 /** What keeps the posts that `inbox` takes. There is one for each rule of confirmation. */
 import { createHash } from 'node:crypto';
 import type { AddressedPage, AddressedPost, Agent, Message, Surfaced, TakeOptions } from '../../client/client.ts';
+import type { Epoch } from '../../client/epochs.ts';
 import type { AddressedQuery } from '../../client/reading/addressed.ts';
 import { OrphanFilter } from '../../client/reading/orphans.ts';
 import type { Member } from '../../domain/names.ts';
@@ -13,6 +14,8 @@ export interface Item {
   /** The post's `printOf`. */
   readonly print: string;
   readonly member: Member;
+  /** In which it had its number. */
+  readonly epoch: Epoch;
   readonly isAddressed: boolean;
   /** The first part of it, which fits into an answer. */
   readonly page: Shown;

@@ -13,8 +13,8 @@ import { type ReplyTarget, replyTarget } from '../warnings/reply-target.ts';
 import type { McpInbox } from './inbox.ts';
 import type { Item } from './keeper.ts';
 import { asPostName, parameters, WRITES } from './parameters.ts';
+import { type Session, sentJob } from './session.ts';
 import { fitting, LONGEST_ID } from './shown.ts';
-import type { ShownPosts } from './shown-posts.ts';
 
 export const destination = {
   channel: z.string().optional().describe('The full name, such as team.plan'),
@@ -70,17 +70,19 @@ export const postTool = {
 
 export async function post(
   agent: Agent,
-  { inbox, shown, isSession }: { inbox: McpInbox; shown: ShownPosts; isSession: boolean },
+  { inbox, session }: { inbox: McpInbox; session: Session | undefined },
   given: z.infer<typeof postTool.inputSchema>,
 ): Promise<z.infer<typeof postTool.outputSchema>> {
   const { text, mention = [], id } = given;
-  const [named, contextId] = [given.reply_to, given.context_id].map(
+  const [typedName, contextId] = [given.reply_to, given.context_id].map(
     (typed) => typed && (idInRun(process.env, typed) ?? typed),
   );
-  const input = named && !given.channel && !given.to ? { ...given, to: shown.senderOf(named) } : given;
+  const shown = typedName && !given.channel && !given.to ? await inbox.shown.directPost(agent, typedName) : undefined;
+  const named = shown?.name ?? typedName;
+  const input = shown ? { ...given, to: shown.to } : given;
   const where = destinationOf(input);
   const channel = 'to' in where ? directChannel(agent.principal) : where.channel;
-  const isShown = !named || inbox.shownAs(channel, named).length === 1;
+  const isShown = !named || inbox.shown.takenAs(channel, named).length === 1;
   const target = isShown ? undefined : await replyTarget(agent, channel, named);
   const replyTo = target?.replyTo ?? named;
   const question = replyTo ? questionOf(inbox, channel, replyTo, { to: input.to, author: target?.author }) : undefined;
@@ -104,10 +106,11 @@ export async function post(
     ...(answered ? [] : (target?.warnings ?? [])),
   ];
   const to = posted.direct && (posted.direct.to ?? recipientOf(posted.direct.channel));
+  if (to && !replyTo && !posted.duplicate) await session?.exchange({ watch: sentJob(to, posted.id) });
   if (to && replyTo && (await isFollowUp(agent, replyTo, answered)) && !(await isListening(agent, to, posted.id))) {
     warnings.push('a worker confirms a reply without a run; for a follow-up, give context_id in place of reply_to');
   }
-  if (isSession && question?.page.direct && (await inbox.explicit?.isCancelled(agent, question))) {
+  if (session && question?.page.direct && (await inbox.explicit?.isCancelled(agent, question))) {
     warnings.unshift('the reply is stored, but its job was cancelled: the sender no longer wants that work');
   }
   const mayConfirm = inbox.explicit !== undefined && Boolean(replyTo);
@@ -161,8 +164,8 @@ function questionOf(
   name: string,
   { to, author }: { to: string | undefined; author: string | undefined },
 ): Item | undefined {
-  const [only, ...others] = inbox
-    .shownAs(channel, name)
+  const [only, ...others] = inbox.shown
+    .takenAs(channel, name)
     .filter(({ page }) => (!to || (page.direct && isNamed(page.from, to))) && (!author || page.from === author));
   if (others.length === 0) return only;
   if (inbox.explicit === undefined) return undefined;

@@ -17,9 +17,7 @@ import { instructionsOf } from './instructions.ts';
 import { LongPosts } from './long-posts.ts';
 import { post, postTool } from './post.ts';
 import type { Session } from './session.ts';
-import { ShownPosts } from './shown-posts.ts';
 import { ShownReplies } from './shown-replies.ts';
-import { type Showing, ShownTimes } from './shown-times.ts';
 import { skip, skipTool } from './skip.ts';
 import { channels, channelsTool } from './tools.ts';
 import { WatchedStdio } from './transport.ts';
@@ -40,40 +38,46 @@ export interface McpOptions {
 
 /** Serves until the application closes stdin, or `stopped` is aborted. */
 export async function serveMcp(
-  { withAgent, version, isExplicit, parent, session, warn, onToolsListed }: McpOptions,
+  { withAgent, version, isExplicit, parent, session: served, warn, onToolsListed }: McpOptions,
   stopped: AbortSignal,
 ): Promise<void> {
   const [transport, longPosts] = [new WatchedStdio(warn), new LongPosts(warn)];
-  const isSession = session !== undefined;
-  const inbox = new McpInbox({ withAgent, transport, longPosts, isExplicit, isSession });
-  const { explicit } = inbox;
+  // `inbox` and `ask` begin with an exchange, so a stopped turn is known before they show a post of the next one.
+  const session: Session | undefined = served && {
+    ...served,
+    exchange: async (news) => {
+      const state = await served.exchange(news);
+      explicit?.followTurns(state?.stoppedTurn);
+      return state;
+    },
+  };
+  const inbox = new McpInbox({ withAgent, transport, longPosts, isExplicit, session });
+  const { explicit, shown } = inbox;
   const questions = new McpAsk(withAgent, {
     children: parent && new ChildQuestions(parent),
     replies: explicit && new ShownReplies(explicit),
     session,
   });
   const confirming = explicit && new McpConfirm(explicit, withAgent);
-  const [times, shown] = [new ShownTimes(), new ShownPosts()];
-  const note = <T extends Showing>(answer: T): T => shown.note(times.note(answer));
   const create = (): McpServer => {
     const instructions = instructionsOf(isExplicit, session);
     const server = new McpServer({ name: 'plane3', version }, { instructions });
     const reading = (explicit ? explicitInboxTool : inboxTool) as typeof explicitInboxTool;
-    server.registerTool('inbox', reading, (input, { mcpReq }) => resultOf(inbox.read(input, mcpReq).then(note)));
+    server.registerTool('inbox', reading, (input, { mcpReq }) => resultOf(inbox.read(input, mcpReq)));
     if (confirming !== undefined) {
-      const tool = (isSession ? sessionConfirmTool : confirmTool) as typeof sessionConfirmTool;
+      const tool = (session ? sessionConfirmTool : confirmTool) as typeof sessionConfirmTool;
       server.registerTool('confirm', tool, ({ receipts }) => resultOf(confirming.confirm(receipts)));
     }
     server.registerTool('post', postTool, (input) =>
-      resultOf(withAgent((agent) => post(agent, { inbox, shown, isSession }, input))),
+      resultOf(withAgent((agent) => post(agent, { inbox, session }, input))),
     );
     server.registerTool('ask', askTool, (input, { mcpReq }) =>
-      resultOf(questions.ask(input, mcpReq.signal).then(note)),
+      resultOf(questions.ask(input, mcpReq.signal).then((answer) => shown.note(answer))),
     );
-    server.registerTool('cancel', cancelTool, (input) => resultOf(withAgent((agent) => cancel(agent, input))));
+    server.registerTool('cancel', cancelTool, (input) => resultOf(withAgent((agent) => cancel(agent, input, session))));
     server.registerTool('channels', channelsTool, () => resultOf(inbox.lastAnswered.then(() => withAgent(channels))));
     server.registerTool('history', historyTool, (input, { mcpReq }) =>
-      resultOf(withAgent((agent) => history(agent, { kept: longPosts, times }, input, mcpReq.signal)).then(note)),
+      resultOf(withAgent((agent) => history(agent, { kept: longPosts, shown }, input, mcpReq.signal))),
     );
     server.registerTool('skip', skipTool, (input, { mcpReq }) =>
       resultOf(inbox.lastAnswered.then(() => withAgent((agent) => skip(agent, input, mcpReq.signal)))),

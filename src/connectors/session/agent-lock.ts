@@ -1,16 +1,22 @@
 /** An agent has one session at a time: <COTAL_HOME>/sessions/<key of its account>.<principal>.lock is a kernel lock. */
-import { join } from 'node:path';
+import { join, resolve } from 'node:path';
 import { messageOf } from '../../domain/errors/catalogue.ts';
 import { SECRET_FOLDER } from '../../services/local/files.ts';
 import { type KernelLock, takeLock } from '../../services/local/kernel-lock.ts';
 import { cotalHome } from '../../services/local/nats-binary.ts';
 import { makeFolder } from '../../services/local/workspace-fs.ts';
 
+export function makeSessionsFolder(): string {
+  const folder = resolve(cotalHome(), 'sessions');
+  makeFolder(folder, SECRET_FOLDER);
+  return folder;
+}
+
 /** An agent is the same by its name and by its exported file. */
 export function lockAgent({ account, principal }: { account: string; principal: string }): KernelLock {
-  const folder = join(cotalHome(), 'sessions');
+  let folder: string;
   try {
-    makeFolder(folder, SECRET_FOLDER);
+    folder = makeSessionsFolder();
   } catch (error) {
     return { kind: 'unavailable', reason: messageOf(error) };
   }

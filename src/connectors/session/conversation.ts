@@ -1,6 +1,7 @@
 /** Brings notices into the conversation that the user sees: through Claude Code's monitor, or as the answer of a hook. */
 import type { Socket } from 'node:net';
 import { messageOf } from '../../domain/errors/catalogue.ts';
+import type { ServerNews, SessionState } from '../../domain/listen/exchange.ts';
 import type { ApplicationFact, SessionSnapshot, WakeFact } from '../../machines/session/session.machine.ts';
 import { WAKE_PROMPT } from './applications.ts';
 import type { Call, HookCall } from './hook-socket.ts';
@@ -20,6 +21,7 @@ export interface ConversationPorts {
   readonly events: readonly string[];
   /** Gets the id under which an MCP server of the application holds posts. */
   addServer(holder: string): void;
+  exchange(news: ServerNews): SessionState;
   /** The notice that is due, if any. Each is given out once. */
   takeNotice(): Promise<string | undefined>;
   /** Undefined if the application has no queue of prompts. */
@@ -43,6 +45,8 @@ export class Conversation {
       void this.#answerHook(call).then((answer) => caller.end(JSON.stringify(answer)));
     } else if (call.kind === 'monitor') {
       this.#keepMonitor(caller);
+    } else if (call.kind === 'exchange') {
+      caller.end(JSON.stringify(this.#setting.exchange(call)));
     } else {
       if (call.holder !== undefined) this.#setting.addServer(call.holder);
       this.#setting.tell({ type: 'tools.listed' });

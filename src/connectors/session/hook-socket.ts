@@ -3,19 +3,28 @@
  * beside the script `hook` that calls it. COTAL_SESSION names that folder, so the hooks' commands are always the same.
  */
 import { once } from 'node:events';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdtempSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { connect, createServer, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { createInterface } from 'node:readline';
+import { json } from 'node:stream/consumers';
 import { fileURLToPath } from 'node:url';
 import { z } from 'zod';
+import {
+  type ServerNews,
+  type SessionState,
+  serverNewsSchema,
+  sessionStateSchema,
+} from '../../domain/listen/exchange.ts';
 import { quoted } from '../../domain/terminal-text.ts';
 import { readJson, shaped } from '../../domain/wire/message.ts';
+import { REPORT_MS } from '../../domain/wire/reports.ts';
+import { makeSessionsFolder } from './agent-lock.ts';
 
 const CLIENT = fileURLToPath(new URL('hook.cjs', import.meta.url));
 /** The path of a socket has at most 103 bytes on macOS, and our part of it takes 28. */
-const LONGEST_TMPDIR = 75;
+const fitsSocket = (parent: string): boolean => Buffer.byteLength(parent) <= 75;
 
 const hookSchema = z.object({
   kind: z.literal('hook'),
@@ -31,19 +40,36 @@ export type HookCall = z.infer<typeof hookSchema>;
 /** `monitor`: Claude Code's, which stays connected. `tools`: our MCP server has given the application its tools. */
 const callSchema = z.union([
   hookSchema,
+  serverNewsSchema.extend({ kind: z.literal('exchange') }),
   z.object({ kind: z.enum(['monitor', 'tools']), holder: z.string().optional() }),
 ]);
 export type Call = z.infer<typeof callSchema>;
 
 export interface HookSocket {
   readonly folder: string;
+  /** False once a file that the hooks need is gone. */
+  isWhole(): boolean;
   close(): void;
 }
 
-/** @param answer Has to end the caller's connection, or keep it. */
-export async function openHookSocket(answer: (call: Call, caller: Socket) => void): Promise<HookSocket> {
-  const usual = resolve(tmpdir());
-  const folder = mkdtempSync(join(Buffer.byteLength(usual) > LONGEST_TMPDIR ? '/tmp' : usual, 'cotal-session-'));
+/** Has to end the caller's connection, or keep it. */
+type Answer = (call: Call, caller: Socket) => void;
+
+/** Prefers plane3's home, because systems sweep old temporary files: macOS after three days. */
+export async function openHookSocket(answer: Answer): Promise<HookSocket> {
+  try {
+    const home = makeSessionsFolder();
+    // The owner of that folder could replace our script.
+    if (fitsSocket(home) && statSync(home).uid === process.getuid?.()) return await openBelow(home, answer);
+  } catch {
+    // The home is read-only, or its file system has no sockets.
+  }
+  const temporary = resolve(tmpdir());
+  return openBelow(fitsSocket(temporary) ? temporary : '/tmp', answer);
+}
+
+async function openBelow(parent: string, answer: Answer): Promise<HookSocket> {
+  const folder = mkdtempSync(join(parent, 'cotal-session-'));
   const [path, script] = [join(folder, 'socket'), join(folder, 'hook')];
   const callers = new Set<Socket>();
   const server = createServer((caller) => {
@@ -69,7 +95,18 @@ export async function openHookSocket(answer: (call: Call, caller: Socket) => voi
     close();
     throw error;
   }
-  return { folder, close };
+  return { folder, isWhole: () => existsSync(path) && existsSync(script), close };
+}
+
+/** For the `cotal mcp` of a session. Undefined if the session does not answer. */
+export async function exchangeWith(
+  { COTAL_SESSION: folder = '' }: NodeJS.ProcessEnv,
+  news: ServerNews,
+): Promise<SessionState | undefined> {
+  const call: Call = { kind: 'exchange', ...news };
+  const socket = connect({ path: join(folder, 'socket'), timeout: REPORT_MS.busy.lasts });
+  socket.on('timeout', () => socket.destroy()).write(`${JSON.stringify(call)}\n`);
+  return shaped(sessionStateSchema, await json(socket).catch(() => undefined));
 }
 
 /** For `cotal mcp`: tells its session, if it has one, that the application has asked for the tools and got them. */

@@ -1,6 +1,7 @@
 /** The listener of a session. A notice is made, and counted, only when the application fetches it. */
 import { setTimeout as pause } from 'node:timers/promises';
 import { messageOf } from '../../domain/errors/catalogue.ts';
+import type { ServerNews, SessionState } from '../../domain/listen/exchange.ts';
 import type { Listener, ListenerOptions } from '../listen/listener.ts';
 
 /** The application waits for us after a tool call, and at its end. A daemon that answers later is not waited for. */
@@ -19,6 +20,8 @@ export class SessionNotices {
   /** The MCP servers that the application has started. Codex has one for each conversation. */
   readonly #servers = new Set<string>();
   #lastRemark = '';
+  #stoppedTurns = 0;
+  #isShelving = false;
 
   constructor(create: CreateListener) {
     this.#create = create;
@@ -42,9 +45,33 @@ export class SessionNotices {
     });
   }
 
-  /** Undefined before `start`. */
-  get listener(): Pick<Listener, 'sessionChanged' | 'shelve' | 'unshelve'> | undefined {
-    return this.#listener;
+  sessionChanged(): void {
+    this.#listener?.sessionChanged();
+  }
+
+  /** A person has stopped a turn. Until `unshelve`, neither a notice nor `inbox` brings up the posts that were fetched so far. */
+  shelve(): void {
+    this.#stoppedTurns++;
+    this.#isShelving = true;
+    this.#listener?.shelve();
+  }
+
+  unshelve(): void {
+    this.#isShelving = false;
+    this.#listener?.unshelve();
+  }
+
+  /** Answers an MCP server. @param isReachable Whether a notice would start a turn. */
+  exchange({ watch, forget = [] }: ServerNews, isReachable: boolean): SessionState {
+    const jobs = this.#listener?.sentJobs;
+    const forgotten = forget.filter((job) => jobs?.forget(job));
+    if (watch !== undefined) jobs?.watch(watch);
+    return {
+      canWake: isReachable && !this.#listener?.isAtLimit,
+      ...(this.#isShelving && { stoppedTurn: this.#stoppedTurns }),
+      ended: jobs?.ended ?? [],
+      wasWatched: forgotten.length > 0,
+    };
   }
 
   addServer(holder: string): void {

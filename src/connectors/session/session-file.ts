@@ -8,6 +8,9 @@ const FILE = 'session.json';
 const sessionSchema = z.object({
   /** The agent, as the session gives it to `cotal mcp --as`. */
   as: z.string(),
+  /** Its workspace and space, unless it is given by its file. */
+  root: z.string().optional(),
+  space: z.string().optional(),
   /** Whether a post starts a turn of the idle application. */
   wakesWhenIdle: z.boolean(),
 });

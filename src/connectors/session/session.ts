@@ -1,5 +1,5 @@
 /** Runs an application as a session of an agent: binds the effects of the machine `session`. */
-import { closeSync, existsSync } from 'node:fs';
+import { closeSync } from 'node:fs';
 import { type Actor, createActor, toPromise } from 'xstate';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { sessionMachine } from '../../machines/session/session.machine.ts';
@@ -39,9 +39,11 @@ export async function runSession(setting: SessionOptions): Promise<number> {
   let socket: HookSocket | undefined;
   let failure: unknown;
 
+  const isReachable = (): boolean => canWake(actor.getSnapshot()) && socket?.isWhole() === true;
   const conversation = new Conversation({
     events: application.events,
     addServer: (holder) => notices.addServer(holder),
+    exchange: (news) => notices.exchange(news, isReachable()),
     takeNotice: () => {
       actor.send({ type: 'notice.taken' });
       return notices.take();
@@ -69,7 +71,7 @@ export async function runSession(setting: SessionOptions): Promise<number> {
     const mcp = ['mcp', '--confirm', 'explicit', ...options.map(([name, value]) => `--${name}=${value}`)];
     const variables = Object.fromEntries(options.map(([name, value]) => [`COTAL_${name.toUpperCase()}`, value]));
     const isOneTurn = words.some((word) => application.oneTurn?.includes(word));
-    writeSessionFile(folder, { as: place.as, wakesWhenIdle: application.wakes !== 'never' && !isOneTurn });
+    writeSessionFile(folder, { ...place, wakesWhenIdle: application.wakes !== 'never' && !isOneTurn });
     say(`• ${application.limits}.`);
     const exitCode = await runApplication(
       [program, ...application.words(mcp), ...words],
@@ -95,7 +97,7 @@ export async function runSession(setting: SessionOptions): Promise<number> {
       startListener: ask(async () => {
         const started = notices.start({
           onDue: () => actor.send({ type: 'notice.due' }),
-          canWake: () => canWake(actor.getSnapshot()),
+          canWake: isReachable,
           isInTurn: () => actor.getSnapshot().hasTag('in-turn'),
         });
         say(await started.catch(keepFailure));
@@ -108,7 +110,8 @@ export async function runSession(setting: SessionOptions): Promise<number> {
       runApplication: ask(async () => ({ type: 'application.exited', exitCode: await run().catch(keepFailure) })),
       wake: ask((_input, signal) => conversation.wake(signal)),
       close: ask(async () => {
-        if (socket && !existsSync(socket.folder)) say(`! ${socket.folder} was removed, so no hook could give a notice`);
+        if (socket?.isWhole() === false)
+          say(`! a file of ${socket.folder} was removed, so no hook could give a notice`);
         socket?.close();
         if (descriptor !== undefined) closeSync(descriptor);
         const trouble = await notices.stop();
@@ -117,15 +120,15 @@ export async function runSession(setting: SessionOptions): Promise<number> {
       }),
     },
     actions: {
-      shelvePosts: () => notices.listener?.shelve(),
-      unshelvePosts: () => notices.listener?.unshelve(),
+      shelvePosts: () => notices.shelve(),
+      unshelvePosts: () => notices.unshelve(),
     },
   });
   const actor: Actor<typeof sessionMachine> = createActor(machine, { input: { wakes: application.wakes } });
   let told = '';
   actor.subscribe((session) => {
     const now = String([canWake(session), session.hasTag('in-turn')]);
-    if (now !== told) notices.listener?.sessionChanged();
+    if (now !== told) notices.sessionChanged();
     told = now;
   });
   const { end, exitCode } = await toPromise(actor.start());

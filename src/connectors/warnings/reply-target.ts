@@ -8,7 +8,7 @@ import { idText } from '../../domain/terminal-text.ts';
 import { DAEMON_WAIT_MS } from './post-warnings.ts';
 
 /** A post's number as `cotal inbox` prints it. */
-const NUMBER = /^#([1-9]\d{0,14})$/;
+export const NUMBER = /^#([1-9]\d{0,14})$/;
 
 export interface ReplyTarget {
   readonly replyTo: string;

@@ -32,6 +32,11 @@ export const mcpErrors = defineErrors({
     template: 'a reply to {id} needs its destination: {places}',
     help: 'Nothing was sent. Call post again with that argument.',
   },
+  'mcp.which-number': {
+    kind: 'refuse',
+    template: 'the number {name} may mean more than one post, as after a restore of the mesh',
+    help: 'Nothing was sent. Give the id of the post as reply_to.',
+  },
   'mcp.destination': {
     kind: 'refuse',
     template: 'give either channel or to',

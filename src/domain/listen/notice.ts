@@ -16,12 +16,16 @@ const counted = (count: number): string => (count === 1 ? '1 post is' : `${count
 const cancelledText = (count: number): string =>
   count === 1 ? '1 job that you have fetched was cancelled' : `${count} jobs that you have fetched were cancelled`;
 
-/** @param listed Posts that are free, held or cancelled. */
+const endedText = (count: number): string =>
+  `${count} ${count === 1 ? 'job' : 'jobs'} that you have handed out will get no reply`;
+
+/** @param listed Posts that are free, held, cancelled or ended. */
 export function noticeOf(listed: readonly Listed[]): Notice {
   const countOf = (wanted: Listed['state']): number => listed.filter(({ state }) => state === wanted).length;
   const [posts, unconfirmed, cancelled] = [countOf('free'), countOf('held'), countOf('cancelled')];
   const facts = [
     ...(cancelled > 0 ? [cancelledText(cancelled)] : []),
+    ...(countOf('ended') > 0 ? [endedText(countOf('ended'))] : []),
     ...(posts > 0 ? [`${counted(posts)} for you`] : []),
     ...(unconfirmed > 0 ? [`${counted(unconfirmed)} still unconfirmed`] : []),
   ];

@@ -7,7 +7,7 @@
  *   N4  no hour has more than `maxWakes` notices; the posts beyond that are announced later
  *   N5  a post whose holder has gone is announced like a new one, but only the first time
  *   N6  no notice counts a post that the session has fetched while the session is in a turn, or while that post is shelved
- *   N7  a cancelled job is announced once
+ *   N7  a job that was cancelled or has ended is announced once
  */
 import type { WakingPost } from '../wire/sessions.ts';
 
@@ -28,9 +28,14 @@ export interface WakeScheduleOptions {
 
 export interface Listed {
   readonly name: string;
-  /** `elsewhere`: the MCP server of another application holds it. `cancelled`: it is a job that the session had fetched. */
-  readonly state: WakingPost['state'] | 'elsewhere' | 'cancelled';
+  /**
+   * `elsewhere`: the MCP server of another application holds it. `cancelled`: it is a job that the session had fetched.
+   * `ended`: it is a job that the session has handed out, and that gets no reply.
+   */
+  readonly state: WakingPost['state'] | 'elsewhere' | 'cancelled' | 'ended';
 }
+
+const TOLD_ONCE: readonly Listed['state'][] = ['cancelled', 'ended'];
 
 interface Known extends Listed {
   state: Listed['state'];
@@ -79,7 +84,7 @@ export class Schedule {
   }
 
   #updated({ name, state }: Listed, now: number): Known {
-    if (state === 'cancelled') return this.#posts.get(name) ?? { name, state, told: 0, dueAt: now };
+    if (TOLD_ONCE.includes(state)) return this.#posts.get(name) ?? { name, state, told: 0, dueAt: now };
     const post = this.#posts.get(name) ?? { name, state, told: 0, dueAt: now, follows: this.#joinBurst(now) };
     const isShown = state === 'held' || state === 'heard';
     // The pause of a heard reply begins when its hold ends.
@@ -130,12 +135,12 @@ export class Schedule {
   }
 
   #tell(post: Known, told: number, now: number): void {
-    const pauseMs = post.state === 'cancelled' ? undefined : this.#pausesMs[told - 1];
+    const pauseMs = TOLD_ONCE.includes(post.state) ? undefined : this.#pausesMs[told - 1];
     Object.assign(post, { told, dueAt: now + (pauseMs ?? Infinity), follows: undefined });
   }
 
   #announceable(): Known[] {
-    const states: Listed['state'][] = this.#isInTurn() ? ['free', 'cancelled'] : ['free', 'cancelled', 'held'];
+    const states: Listed['state'][] = this.#isInTurn() ? ['free', ...TOLD_ONCE] : ['free', ...TOLD_ONCE, 'held'];
     return [...this.#posts.values()].filter(
       ({ state, dueAt, isShelved }) => states.includes(state) && dueAt < Infinity && !isShelved,
     );

@@ -11,7 +11,10 @@ describe.each(WAYS)('of the posts that are held as %s', (way) => {
     mailbox.change('orphan', { isOrphan: true });
     mailbox.change('unknown', { isOrphan: 'unknown' });
     expect(await keeper.withdrawEnded(agent)).toBe('checked');
-    expect([idsOf(keeper.due), idsOf(keeper.cancelled)]).toEqual([['open', 'unknown'], ['cancelled']]);
+    expect([idsOf(keeper.due), idsOf(keeper.cancelled)]).toEqual([
+      ['open', 'unknown'],
+      ['cancelled', 'orphan'],
+    ]);
     expect(mailbox.reported).toEqual(['open', 'unknown']);
   });
 
@@ -59,7 +62,7 @@ describe.each(WAYS)('of the posts that are held as %s', (way) => {
     keeper.repeat([seen]);
     await keeper.confirm(['seen']);
     expect([keeper.cancelled, keeper.due]).toEqual([[seen], []]);
-    keeper.cancelsNamed([seen]);
+    keeper.endsNamed([seen]);
     expect([keeper.cancelled, keeper.shown]).toEqual([[], [open]]);
     expect(keeper.named(['seen'])).toEqual([seen]);
     const areCancelled = [seen, open, { receipt: 'unknown' }].map((item) => keeper.isCancelled(agent, item));
@@ -109,7 +112,7 @@ it('the id of a cancelled job names the next post that has it', async () => {
   const cancelled = await show('copy', 'job');
   mailbox.change('job', { state: 'cancelled' });
   await keeper.withdrawEnded(agent);
-  keeper.cancelsNamed(cancelled);
+  keeper.endsNamed(cancelled);
   await show('copy', 'job');
   await keeper.confirm(['job']);
   expect(mailbox.pending).toEqual([]);
