@@ -13,8 +13,9 @@ export interface Fitted {
 /** A program that names an agent only in the text of a post may expect that agent's worker to run it. */
 export function warnOfNames(ignored: Ignored, message: Message): void {
   if (addresseesOf(message).names.every((name) => name === EVERYBODY)) return;
-  const advice = 'pass mentions to start their workers, or mentions: [] if the post is not for them';
-  ignored.tell('post()', `the @names in its text as far as workers with addressed or onlyMine go; ${advice}`);
+  const effect = 'They wake sessions, but start no worker on a live channel, nor one with the option addressed';
+  const advice = 'To start one, pass mentions; if the post is not for those agents, pass mentions: []';
+  ignored.tell('post()', `@names as mentions. ${effect}. ${advice}`);
 }
 
 export const omittedNamesText = (count: number): string =>
