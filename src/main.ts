@@ -23,6 +23,7 @@
 import { type Actor, type AnyActorRef, createActor } from 'xstate';
 import { KnownServers } from './domain/daemon/known-servers.ts';
 import { plainCopy } from './domain/plain-copy.ts';
+import { parseServers } from './domain/servers.ts';
 import { bindInvokedDaemon, type DaemonLogic } from './embedding/bind-invoked-daemon.ts';
 import { daemonExhibit } from './inspector/daemon-exhibit.ts';
 import type { Exhibit } from './inspector/metrics.ts';
@@ -166,10 +167,11 @@ export type BindDaemonOptions = Pick<
 /**
  * The daemon as logic to invoke or spawn in your own XState system. Its tags are the daemon's phase, and `serving` while it
  * is ready. Its output is `Ended`. It stops as `bindManager` does, handles no signal, and does not restart.
- * @throws Plane3Error if the space or a setting in the environment is invalid.
+ * @throws Plane3Error if the space, `server` or a setting in the environment is invalid.
  */
 export function bindDaemon(options: BindDaemonOptions): DaemonLogic {
   readSetting(options);
+  if (options.server !== undefined) parseServers(options.server);
   // Two actors with one incarnation would each take the other's lease for their own.
   const { incarnation: _, ...shared }: DaemonOptions = plainCopy(options);
   return bindInvokedDaemon((parent) => createDaemon({ ...shared, signals: false, nesting: { parent } }));

@@ -87,6 +87,10 @@ export class Start {
 
   async findRoot(): Promise<void> {
     const { root, store, space, creds } = this.#asked;
+    // Errors quote the path, and go into logs and snapshots. A client's option of the same name does take the text.
+    if (creds?.includes('-----BEGIN')) {
+      throw new Plane3Error('start.credential', { reason: '"creds" takes the path of its file, not its text' });
+    }
     if (store === undefined) this.#root = workspaceRoot(root);
     const own = store ?? readOnly(fsStore({ root: known(this.#root), space }));
     this.#store = creds === undefined ? own : withCreds(own, creds);

@@ -85,6 +85,20 @@ it('bad options are refused at once, and a store beside the manager’s daemon l
   expect(() => daemon({ space: 'no space' })).toThrow('no space');
 });
 
+it('a secret in place of a path is refused, and reaches neither snapshot nor log', async () => {
+  const journal = new TestJournal();
+  const { app, child } = program(daemon({ journal, creds: await fsStore(place).read('delivery') }));
+  const ended = await toPromise(child);
+  expect(JSON.stringify([persisted(app), journal.told])).not.toMatch(SECRET);
+  expect(ended).toMatchObject({ end: 'refused', message: expect.stringContaining('"creds" takes the path') });
+});
+
+it('a secret in the broker’s address is refused before an actor could keep it', () => {
+  const url = mesh.url.replace('//', '//user:password@');
+  expect(() => manager({ url })).toThrow('not the address');
+  expect(() => daemon({ server: url })).toThrow('not the address');
+});
+
 it('an invoked daemon shows its phases as tags, handles no signal, and can be stopped after its program has thrown', async () => {
   const listeners = process.listenerCount('SIGTERM');
   const { app, child } = program(daemon());
