@@ -51,15 +51,19 @@ export function reportedOf({ reports }: OwedPorts, member: Member, pending: numb
 /** All that the verdicts on these members need. */
 export async function evidenceOf(ports: EvidencePorts, totals: Totals, keys: readonly string[]): Promise<Evidence[]> {
   const rowOf = async (key: string): Promise<Evidence> => {
-    const owed = await owedOf(ports, memberOf(key), totals);
-    return { member: key, ...owed, ...reportedOf(ports, memberOf(key), owed.pending) };
+    const member = memberOf(key);
+    const { oldest, ...owed } = await owedOf(ports, member, totals);
+    const row = { member: key, ...owed, ...reportedOf(ports, member, owed.pending) };
+    const isPending = oldest !== undefined && !collectedOf(ports, key).has(oldest.seq);
+    const isUnattended = isPending && ports.waiting.isUnattended(member, oldest);
+    return isUnattended ? { ...row, directAgeMs: owed.oldestAgeMs ?? 0 } : row;
   };
   const rows: Evidence[] = [];
   while (rows.length < keys.length) {
     rows.push(...(await allAnswered(keys.slice(rows.length, rows.length + AT_ONCE).map(rowOf))));
   }
-  const late = rows.flatMap(({ member, oldestAgeMs }) =>
-    totals.owed.direct?.has(member) && (oldestAgeMs ?? 0) >= WARN_AFTER_MS ? member : [],
+  const late = rows.flatMap(({ member, oldestAgeMs, directAgeMs }) =>
+    directAgeMs === undefined && totals.owed.direct?.has(member) && (oldestAgeMs ?? 0) >= WARN_AFTER_MS ? member : [],
   );
   const ages = await ports.waiting.directAges(late, 'checked');
   return rows.map((row) => (ages.has(row.member) ? { ...row, directAgeMs: ages.get(row.member) } : row));
@@ -67,7 +71,8 @@ export async function evidenceOf(ports: EvidencePorts, totals: Totals, keys: rea
 
 /** What is pending for one member. */
 export async function owedTo(ports: OwedPorts, member: Member): Promise<Owed> {
-  return owedOf(ports, member, await readTotals(ports, { member }));
+  const { oldest: _, ...owed } = await owedOf(ports, member, await readTotals(ports, { member }));
+  return owed;
 }
 
 /** A page of all members, by key, that have something pending or parked, or did not get some posts because of their quota. */
@@ -115,7 +120,11 @@ async function pendingOf(
   return { count: known ?? Math.max(0, stored - (givenUp?.count ?? 0) - settled.size), oldest };
 }
 
-async function owedOf(ports: OwedPorts, member: Member, { owed, held, short }: Totals): Promise<Owed> {
+async function owedOf(
+  ports: OwedPorts,
+  member: Member,
+  { owed, held, short }: Totals,
+): Promise<Owed & { oldest: HeldEntry | undefined }> {
   const key = memberKey(member);
   const shortfall = short.get(key);
   const mark = answered(await ports.rows.mark({ member }));
@@ -127,6 +136,7 @@ async function owedOf(ports: OwedPorts, member: Member, { owed, held, short }: T
   const isBlocked = consumer?.kind === 'read' && consumer.unconfirmed >= ports.window;
   const isBehind = shortfall !== undefined && (oldest?.entry?.seq ?? shortfall.lastSeq) < shortfall.lastSeq;
   return {
+    oldest,
     pending: count,
     handedOff,
     oldestAgeMs: oldest === undefined ? null : Math.max(0, ports.clock.now().wallMs - oldest.storedAt),

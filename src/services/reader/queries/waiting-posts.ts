@@ -8,6 +8,7 @@ import { directChannel, markOf } from '../../../domain/client/direct.ts';
 import { type Member, memberOf, principalOf, readMember } from '../../../domain/names.ts';
 import { WARN_AFTER_MS } from '../../../domain/verdict.ts';
 import { messageSchema, readJson, shaped } from '../../../domain/wire/message.ts';
+import type { HeldEntry } from '../../ports.ts';
 import { answered } from '../../silence.ts';
 import { type BodyPorts, withPosts } from '../hand-off/bodies.ts';
 import { collectedOf, waitingToOf } from './collected.ts';
@@ -89,6 +90,12 @@ export class WaitingPosts {
     return ages;
   }
 
+  /** Whether a pending entry shows by itself that it is a post which `directAges` looks for. */
+  isUnattended(member: Member, { entry, body, post }: HeldEntry): boolean {
+    const isWholeDirect = body === undefined && entry?.channel === directChannel(member.actor);
+    return isWholeDirect && this.#isAway(member) && isNoReply(post);
+  }
+
   /** Whether the member takes direct posts, and is known to have no reader. */
   #isAway(member: Member): boolean {
     const acl = this.#ports.index.acl(member);
@@ -133,6 +140,11 @@ export class WaitingPosts {
 
 const isSpent = ({ reads, bytes }: Budget): boolean => reads <= 0 || bytes <= 0;
 
+function isNoReply(post: Uint8Array): boolean {
+  const message = shaped(messageSchema, readJson(post));
+  return message === undefined || markOf(message)?.reply !== true;
+}
+
 /** Moves the place on to the member's oldest post that counts, as far as the budget goes. */
 async function findOldest(ports: Ports, place: Place, budget: Budget): Promise<'silent' | undefined> {
   const { key, member, channel } = place;
@@ -157,8 +169,7 @@ async function findOldest(ports: Ports, place: Place, budget: Budget): Promise<'
         }
         const whole = await withPosts(ports, [held]);
         if (whole.kind === 'silent') return 'silent';
-        const message = shaped(messageSchema, readJson(whole.entries[0]?.post ?? held.post));
-        counts = message === undefined || markOf(message)?.reply !== true;
+        counts = isNoReply(whole.entries[0]?.post ?? held.post);
       }
       if (counts) {
         Object.assign(place, { oldest: { seq: held.seq, storedAt: held.storedAt }, knownAt: wallMs });
