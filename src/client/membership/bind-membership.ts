@@ -37,6 +37,8 @@ export interface MembershipServices {
   readonly open: boolean;
   /** Receives each live post of a joined channel. `copied` is false if the post is too large for a durable copy. */
   live(message: Message, copied: boolean): void;
+  /** Called when the daemon has answered the leave that a rejoin owed, before the new membership is requested. */
+  owedLeaveAnswered(channel: string): void;
 }
 
 const OPEN_MODE = 'open mode is live-only: there is no delivery daemon';
@@ -100,6 +102,7 @@ export function bindMembership(services: MembershipServices) {
     if (owedLeave !== null) {
       const left = await leave({ channel, generation: owedLeave }, signal);
       if (left.type === 'leave.unanswered') return no('durable.unanswered', left.reason, left.isOwnFault);
+      if (!signal.aborted) services.owedLeaveAnswered(channel);
     }
     if ((await rows.classOf(channel)) === 'live') return no('durable.withheld', LIVE_CHANNEL);
     if (generation > 0) {

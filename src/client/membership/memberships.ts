@@ -50,7 +50,7 @@ export interface Left {
 type Membership = ActorRefFrom<typeof durableMembershipMachine>;
 type Snapshot = ReturnType<Membership['getSnapshot']>;
 
-export interface MembershipsPorts extends Omit<MembershipServices, 'live'> {
+export interface MembershipsPorts extends Omit<MembershipServices, 'live' | 'owedLeaveAnswered'> {
   readonly receiver: Receiver;
   readonly queue: LiveQueue;
   readonly preferDurableMs: number;
@@ -64,13 +64,19 @@ export class Memberships {
   #client!: ActorRefFrom<typeof clientMachine>;
   /** The actor of each channel's membership. They are kept after the client has closed, so that their last state can be read. */
   readonly #actors = new Map<string, Membership>();
+  /** The channels that were left, until a rejoin has repeated that leave. Before then, no copy is of its new membership. */
+  readonly #beforeRejoin = new Set<string>();
 
   constructor(setting: MembershipsPorts) {
     this.#setting = setting;
   }
 
   machine(): typeof durableMembershipMachine {
-    return bindMembership({ ...this.#setting, live: (message, copied) => this.#live(message, copied) });
+    return bindMembership({
+      ...this.#setting,
+      live: (message, copied) => this.#live(message, copied),
+      owedLeaveAnswered: (channel) => this.#beforeRejoin.delete(channel),
+    });
   }
 
   /** @param client The client's root actor, which spawns one child actor for each membership. */
@@ -131,6 +137,7 @@ export class Memberships {
     const snapshot = this.#actors.get(channel)?.getSnapshot();
     if (snapshot === undefined || generation === 0) return false;
     const { owedLeave } = snapshot.context.backstop;
+    if (owedLeave === 0 && this.#beforeRejoin.has(channel)) return true;
     return snapshot.matches('Closing') || (owedLeave !== null && generation <= owedLeave);
   }
 
@@ -156,6 +163,7 @@ export class Memberships {
     let told = lasting({ channel, state: 'left' });
     const changed = (snapshot: Snapshot): void => {
       if (isLeft(snapshot)) this.#setting.queue.drop(channel);
+      if (snapshot.matches('Closing')) this.#beforeRejoin.add(channel);
       if (snapshot.matches('Left')) this.#setting.withdrawn();
       const standing = standingOf(snapshot);
       if (!snapshot.hasTag('settled') || lasting(standing) === told) return;

@@ -1,6 +1,7 @@
 import { nuid } from '@nats-io/nats-core';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import type { Standing } from '../../../src/client/client.ts';
+import { Daemon } from '../../../src/client/daemon.ts';
 import { railSubject, replyPrefix } from '../../../src/domain/wire/subjects.ts';
 import { TcpProxy } from '../../../src/torture/proxy.ts';
 import { DEFAULTS, fixtureOfEachTest, joinDurably, readAll, textOf, untilHandedOff } from '../../support/agents.ts';
@@ -29,6 +30,41 @@ describe('a membership', () => {
     expect(agent.standings()).toMatchObject([{ state: 'durable', generation: 2 }]);
     await agent.close();
     await proxy.close();
+  });
+
+  it('a rejoin holds back the posts of an unanswered leave of unknown generation, and none of the new one', async () => {
+    await fixture.serve();
+    const [alice, added] = [await fixture.connect(await fixture.add('alice')), await fixture.add('bob')];
+    const earlier = await fixture.connect(added);
+    await joinDurably(earlier, CHANNEL);
+    await alice.post({ channel: CHANNEL, text: 'old' });
+    await untilHandedOff(earlier, 1);
+    await earlier.close();
+
+    const { request } = Daemon.prototype;
+    const [joined, heard] = [Promise.withResolvers(), Promise.withResolvers()];
+    let isSilent = true;
+    const spy = vi.spyOn(Daemon.prototype, 'request').mockImplementation(async function (this: Daemon, op, ...rest) {
+      if (op === 'durableLeave' && isSilent) return { kind: 'silent', why: 'timeout' };
+      const answer = await request.call(this, op, ...rest);
+      if (op !== 'durableJoin') return answer;
+      joined.resolve();
+      return heard.promise.then(() => answer);
+    });
+    onTestFinished(() => spy.mockRestore());
+    const bob = await fixture.connect(added);
+    expect(await bob.leave(CHANNEL)).toMatchObject({ left: false });
+    expect(await bob.join(CHANNEL)).toMatchObject({ state: 'live' });
+    expect((await readAll(bob)).map(textOf)).toEqual([]);
+
+    isSilent = false;
+    const joining = bob.join(CHANNEL);
+    await joined.promise;
+    await alice.post({ channel: CHANNEL, text: 'new' });
+    await untilHandedOff(bob, 1);
+    expect((await readAll(bob, { limit: 1 })).map((post) => [textOf(post), post.source])).toEqual([['new', 'durable']]);
+    heard.resolve();
+    expect(await joining).toMatchObject({ state: 'durable', generation: 2 });
   });
 
   it('a join without a daemon is only a live subscription, says why, and becomes durable once a daemon starts', async () => {
