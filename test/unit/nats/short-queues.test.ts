@@ -4,6 +4,7 @@ import { skipPages } from '../../../src/client/reading/skip.ts';
 import { AnswerOrder } from '../../../src/services/nats/connection/answer-order.ts';
 import { RoundTrip } from '../../../src/services/nats/connection/round-trip.ts';
 import { requestOnRail } from '../../../src/services/nats/rails/rail-client.ts';
+import { watchReview } from '../../../src/services/nats/rails/review-watch.ts';
 import { StreamStore } from '../../../src/services/nats/streams/stream-store.ts';
 
 beforeEach(() => {
@@ -85,6 +86,15 @@ it.each(['durableLeave', 'skipPosts', 'reauthorize', 'dropEntries'])(
     expect([ended, vi.getTimerCount()]).toEqual(['TimeoutError', 0]);
   },
 );
+
+it('what a review had removed before a repeated request is no progress', async () => {
+  const advanced = vi.fn();
+  const data = Buffer.from(JSON.stringify({ ok: true, data: { removed: 7 } }));
+  const end = watchReview(async () => ({ data }), 1_000, advanced);
+  await pass(1_000);
+  end();
+  expect(advanced).not.toHaveBeenCalled();
+});
 
 it('skip waits for a writer that catches up, and fails once nothing advances', async () => {
   let pages = 0;

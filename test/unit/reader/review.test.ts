@@ -166,3 +166,18 @@ it('a review shows its removals as progress until it ends', async () => {
   await run();
   expect([...seen, progress()]).toEqual([1, 0]);
 });
+
+it('a review shows the purge of each barred channel as progress', async () => {
+  const { serving, store, grant, run } = await handedOff(1);
+  await store([2], { channel: 'dev' });
+  await run();
+  const { purge } = serving.ports.entries;
+  const seen = [];
+  vi.spyOn(serving.ports.entries, 'purge').mockImplementation((of) => {
+    seen.push(serving.reader.reviews.progressOf('local.ann'));
+    return purge(of);
+  });
+  grant(ann, ['other']);
+  await turn().then(run);
+  expect(seen).toEqual([2, 3]);
+});

@@ -25,7 +25,7 @@ export const readerOps = {
     args: z.strictObject({}),
     data: z.object({ ms: z.number().min(0) }),
   },
-  /** How many messages the running review of the caller has removed one by one; 0 if none runs. It answers from memory. */
+  /** How many messages the running review of the caller has removed; 0 if none runs. It answers from memory. */
   reviewProgress: {
     readsStore: false,
     args: z.strictObject({}),

@@ -26,10 +26,11 @@ export function progressQuestion({ op, args }: Question): Question | undefined {
 
 /** Calls `advanced` whenever the daemon names a new number of removals. Returns a function that ends the watch. */
 export function watchReview(ask: () => Promise<Msg>, timeoutMs: number, advanced: () => void): () => void {
-  let seen = 0;
+  // The first number may be that of a review that stood still before this request.
+  let seen: number | undefined;
   const hear = ({ data }: Msg): void => {
     const { removed = 0 } = shaped(deliveryOps.reviewProgress.data, shaped(replySchema, readJson(data))?.data) ?? {};
-    if (removed > 0 && removed !== seen) advanced();
+    if (seen !== undefined && removed > 0 && removed !== seen) advanced();
     seen = removed;
   };
   // Silence shows no progress, and neither does an earlier daemon's refusal.

@@ -41,14 +41,14 @@ export class ReviewRequests {
   readonly #requests = new Map<string, OpenRequest[]>();
   readonly #progress = new Map<string, number>();
 
-  /** How many messages the principal's running review has removed one by one. */
+  /** How many messages the principal's running review has removed. */
   progressOf(principal: string): number {
     return this.#progress.get(principal) ?? 0;
   }
 
   /** Runs a review, and counts the removals that it reports. */
-  counting<T>(principal: string, review: (onRemoved: () => void) => Promise<T>): Promise<T> {
-    const onRemoved = (): void => void this.#progress.set(principal, this.progressOf(principal) + 1);
+  counting<T>(principal: string, review: (onRemoved: (count?: number) => void) => Promise<T>): Promise<T> {
+    const onRemoved = (count = 1): void => void this.#progress.set(principal, this.progressOf(principal) + count);
     return review(onRemoved).finally(() => this.#progress.delete(principal));
   }
 
