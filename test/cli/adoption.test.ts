@@ -110,7 +110,7 @@ it(
     expect((await cotal(fresh, adopt, 1)).stderr).toContain('cannot');
     expect(existsSync(fresh.file(''))).toBe(false);
     await cotal(fresh, 'restore root/main.backup');
-    expect((await cotal(fresh, `up --detach --server ${servers()}`, 1)).stderr).toContain('"cotal adopt"');
+    expect((await cotal(fresh, `up --detach --server ${servers()}`, 1)).stderr).toContain('"cotal adopt');
   },
 );
 

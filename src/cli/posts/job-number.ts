@@ -1,7 +1,7 @@
 /** `cotal job '#313'`: a job by the number that `status` shows. `#313` is a legal id too, so a number never changes a job. */
 import type { TreeJob } from '../../domain/client/job-tree.ts';
 import { nameOf } from '../../domain/client/thread.ts';
-import { inWorkspace, optionWords, word } from '../shared/command-text.ts';
+import { exactWord, inWorkspace, optionWords } from '../shared/command-text.ts';
 import type { Call } from '../shared/frame.ts';
 import { purgeOf } from './job-purge.ts';
 import { printTree } from './job-tree.ts';
@@ -15,18 +15,22 @@ export const isPostNumber = (id: string): boolean => id.startsWith('#') && numbe
 const isOpen = ({ state, why }: TreeJob): boolean =>
   ['queued', 'running', 'parked'].includes(state) || why === 'unreported';
 
-function cancelOf({ id, to, from }: TreeJob, shared: Call['shared']): string {
+function cancelOf({ id, to, from }: TreeJob, shared: Call['shared']): string | undefined {
+  const typed = exactWord(id);
+  if (typed === undefined) return undefined;
   const options = inWorkspace([...optionWords({ to: nameOf(to), as: from }), '--cancel'].join(' '), shared);
-  return id.startsWith('-') ? `cotal job ${options} -- ${word(id)}` : `cotal job ${word(id)} ${options}`;
+  return id.startsWith('-') ? `cotal job ${options} -- ${typed}` : `cotal job ${typed} ${options}`;
 }
 
 /** Prints the jobs, and the command that ends each one that is open. */
 export function printWithCancel({ out, shared }: Call, trees: readonly TreeJob[]): void {
   const purges = new Set<string>();
   for (const tree of trees) {
-    const cancel = isOpen(tree) && tree.channel === undefined ? cancelOf(tree, shared) : undefined;
+    const canCancel = isOpen(tree) && tree.channel === undefined;
+    const cancel = canCancel ? cancelOf(tree, shared) : undefined;
     printTree(out, { ...tree, ...(cancel && { cancel }) });
     if (cancel !== undefined) out.text(`  to cancel it: ${cancel}`);
+    else if (canCancel) out.text('  its id cannot be typed, so this command cannot cancel it');
     else if (isOpen(tree)) purges.add(purgeOf(tree, shared));
   }
   for (const purge of purges)

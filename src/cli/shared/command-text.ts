@@ -1,7 +1,14 @@
 /** The parts of a command that is printed for the user to run. */
-import { word } from '../../domain/terminal-text.ts';
+import { terminalLine, word } from '../../domain/terminal-text.ts';
 
 export { word };
+
+/** As `word`, but it escapes what a terminal would act on, so the shell gets the same text. Undefined if no argument can hold it. */
+export function exactWord(text: string): string | undefined {
+  if (text === '' || text.includes('\0') || /\p{Cs}/u.test(text)) return undefined;
+  if (terminalLine(text) === text && !text.includes('\t')) return word(text);
+  return `$'${text.replace(/[^\w .:@-]+/g, (part) => Buffer.from(part).toString('hex').replace(/../g, '\\x$&'))}'`;
+}
 
 /** Each option that has a value, such as `--as bob`. */
 export const optionWords = (options: Record<string, string | undefined>): string[] =>
@@ -13,6 +20,8 @@ export const inWorkspace = (command: string, { root, space }: { root?: string; s
 
 /** The same for each command that a text has in double quotes. */
 export const adviceInWorkspace = (text: string, shared: { root?: string; space?: string }): string =>
-  text.replace(/"(cotal [^"]+)"/g, (quoted, command: string) =>
-    /--root|--space/.test(command) ? quoted : `"${inWorkspace(command, shared)}"`,
-  );
+  text.replace(/"(cotal [^"]+)"/g, (quoted, command: string) => {
+    if (command.includes('--root')) return quoted;
+    const { space: _, ...rootOnly } = shared;
+    return `"${inWorkspace(command, command.includes('--space') ? rootOnly : shared)}"`;
+  });
