@@ -93,7 +93,16 @@ function* faults(evidence: Evidence): Generator<Finding> {
 }
 
 function* delays(evidence: Evidence): Generator<Finding> {
-  const { pending, oldestAgeMs, runs: [run] = [], quietMs = 0, directAgeMs = 0, listening, blocked, pausedMs } = evidence;
+  const {
+    pending,
+    oldestAgeMs,
+    runs: [run] = [],
+    quietMs = 0,
+    directAgeMs = 0,
+    listening,
+    blocked,
+    pausedMs,
+  } = evidence;
   if (pending === 0) return;
   // While nothing was pending, there was nothing to confirm.
   const unconfirmedMs = Math.min(quietMs, oldestAgeMs ?? 0);

@@ -148,7 +148,7 @@ it('a number cancels nothing, and an id counts before a number', async () => {
   for (const line of ['1 --to hung --cancel', '#1 --to hung --as boss --cancel', '#1 --cancel', '#1 --retry']) {
     expect(await cotal(`job ${line}`)).toMatchObject({ code: 1, stderr: expect.stringContaining("cotal job '#1'") });
   }
-  expect(await rows('job #1 --to hung')).toMatchObject([{ seq: 1, state: 'running' }]);
+  expect(await rows('job #1 --to hung')).toMatchObject([{ id: '#1', seq: null, state: 'gone' }]);
   await cotal('post --to intern hello --id #2 --as boss');
   expect(await rows('job #2')).toMatchObject([{ id: '#2', to: expect.stringContaining('intern') }]);
 });

@@ -110,7 +110,9 @@ export function agentsText(out: Painter, facts: readonly Fact[], shared: SharedO
   const cells = named.map(({ verdict }) => verdictCells(out, verdict, shared));
   const width = Math.max(0, ...cells.map(([, text]) => text.length).filter((length) => length <= ALIGNED_CHARS));
   const names = named.map(agentOf);
-  const lines = aligned(cells.map(([mark, text, command], n) => [`${mark} ${names[n]}`, `${text.padEnd(width)}  ${command}`]));
+  const lines = aligned(
+    cells.map(([mark, text, command], n) => [`${mark} ${names[n]}`, `${text.padEnd(width)}  ${command}`]),
+  );
   const more = troubled.length + behind.length - named.length;
   if (more > 0) lines.push(`  and ${more} more: ${inWorkspace('cotal pending', shared)}`);
   return lines.length === 0 ? '' : `\n\n${lines.join('\n')}`;

@@ -115,14 +115,13 @@ function meantBy({ to, as }: Options): (job: TreeJob) => boolean {
   return (job) => isNamed(job.from, sender ?? job.from) && nameOf(job.to) === nameOf(to ?? job.to);
 }
 
-/** For an id that no job has. Shows the jobs of `#313`; for `313`, a cancel or a retry, it only points to them. */
-async function hasShownNumbered(call: Call, id: string, options: Options): Promise<boolean> {
+/** For an id that no job has. Shows the jobs of `#313`; for `313`, `--to`, a cancel or a retry, it only points to them and returns false. */
+async function showNumbered(call: Call, id: string, options: Options): Promise<boolean> {
   const seq = numberIn(id);
   if (seq === undefined || isAgentFile(options.as ?? '')) return false;
-  const isAsked = isPostNumber(id) && !options.cancel && !options.retry;
-  // With --to, the command needs neither the keys of the workspace nor a daemon of this release.
-  const mayFail = isAsked && options.to === undefined;
-  const found = await findNumbered(call, seq).catch((error: unknown) => (mayFail ? Promise.reject(error) : []));
+  // With --to, a script asks about its own id, and must not get the state of another job.
+  const isAsked = isPostNumber(id) && !options.cancel && !options.retry && options.to === undefined;
+  const found = await findNumbered(call, seq).catch((error: unknown) => (isAsked ? Promise.reject(error) : []));
   const trees = found.filter(meantBy(options));
   if (trees[0] === undefined) return false;
   if (isAsked) printWithCancel(call, trees);
@@ -142,7 +141,7 @@ async function asOperator(call: Call, id: string, options: Options): Promise<Exi
   const [first] = trees;
   if (first === undefined) {
     if (await hasAdvisedPurge(call, id, options)) return 1;
-    if (await hasShownNumbered(call, id, options)) return 0;
+    if (await showNumbered(call, id, options)) return 0;
     out.remark(`! no job with ${idText(id)} is pending, parked or in the history of direct posts`);
     return 1;
   }
@@ -186,7 +185,7 @@ async function asSender(call: Call, id: string, options: Options & { to: string 
     as === undefined ? await forAgent(call, to, search, { journal }).catch(orUnknown) : [{ principal: as }];
   if (!Array.isArray(senders) || senders.length === 0) {
     const job: Job = Array.isArray(senders) ? { id, to, seq: null, state: 'gone', why: 'removed' } : senders;
-    if (job.why !== 'daemon' && (await hasShownNumbered(call, id, options))) return 0;
+    if (job.why !== 'daemon') await showNumbered(call, id, options);
     if (!(await hasAdvisedPurge(call, id, options))) print(call, null, job, cancel);
     return cancel || job.state === 'unknown' ? 1 : 0;
   }
@@ -209,7 +208,7 @@ async function asSender(call: Call, id: string, options: Options & { to: string 
     );
     if (!isFound && (await hasAdvisedPurge(call, id, options))) return 1;
     const [from, job] = await looking.catch((error: unknown): [string, Shown] => [principal, orUnknown(error)]);
-    if (!isFound && job.state === 'gone' && (await hasShownNumbered(call, id, options))) return 0;
+    if (!isFound && job.state === 'gone') await showNumbered(call, id, options);
     print(call, from, job, cancel);
     isWell &&= cancel ? job.cancelled === true || job.why === 'cancelled' : job.state !== 'unknown';
   }
