@@ -60,6 +60,15 @@ it('a session is woken once when a job that it has handed out is gone, and is pr
   expect(await ask({ to: 'lead_peer' }), 'at --max-wakes').toMatch(WAIT);
 });
 
+it('a session is also told of a job whose post it has repeated, as after a timeout', async () => {
+  const { call, inbox, nextNotice } = await open('twice');
+  await cotal('post --to twice_peer --id job work --as twice');
+  expect(await call('post', { to: 'twice_peer', id: 'job', text: 'work' })).toMatchObject({ duplicate: true });
+  await cotal('job job --cancel');
+  await nextNotice();
+  expect(await inbox()).toMatchObject({ ended: [{ id: 'job' }] });
+});
+
 it('a session is told that the request above its job was cancelled', async () => {
   const { inbox, nextNotice, peer } = await open('expert');
   const planner = await mesh.connect(await add('planner'));

@@ -10,6 +10,8 @@ const keyOf = ({ to, id }: SentJob): string => `${to} ${id}`;
 export class SentJobs {
   readonly #open = new Map<string, SentJob>();
   readonly #ended = new Map<string, EndedJob>();
+  /** The open jobs that a check has found neither pending nor gone. */
+  readonly #absent = new WeakSet<SentJob>();
   readonly #onChange: () => void;
   #nextCheckAt = 0;
 
@@ -53,6 +55,11 @@ export class SentJobs {
   async #look(agent: Agent, sent: SentJob): Promise<boolean> {
     if (await agent.isJobOpen(sent)) return false;
     const job = await agent.job(sent);
+    // A cancel is noted only after its job is removed, so one absence does not show that the job was confirmed.
+    if (job.why === 'no-notice' && !this.#absent.has(sent)) {
+      this.#absent.add(sent);
+      return false;
+    }
     // Nothing can take back a job that its recipient has confirmed, and a later reply wakes the session by itself.
     const isOver = ['gone', 'answered', 'done'].includes(job.state) || job.why === 'no-notice';
     if (!isOver || !this.#open.delete(keyOf(sent)) || job.state !== 'gone') return false;

@@ -106,7 +106,7 @@ export async function post(
     ...(answered ? [] : (target?.warnings ?? [])),
   ];
   const to = posted.direct && (posted.direct.to ?? recipientOf(posted.direct.channel));
-  if (to && !replyTo && !posted.duplicate) await session?.exchange({ watch: sentJob(to, posted.id) });
+  if (to && !replyTo) await session?.exchange({ watch: sentJob(to, posted.id) });
   if (to && replyTo && (await isFollowUp(agent, replyTo, answered)) && !(await isListening(agent, to, posted.id))) {
     warnings.push('a worker confirms a reply without a run; for a follow-up, give context_id in place of reply_to');
   }

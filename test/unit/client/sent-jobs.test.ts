@@ -8,7 +8,7 @@ it.each([
   [{ state: 'gone', why: 'cancelled' }, 1, 1],
   [{ state: 'answered' }, 0, 1],
   [{ state: 'done' }, 0, 1],
-  [{ state: 'unknown', why: 'no-notice' }, 0, 1],
+  [{ state: 'unknown', why: 'no-notice' }, 0, 2],
   [{ state: 'unknown', why: 'daemon' }, 0, 3],
   [{ state: 'queued' }, 0, 3],
   ['a failure', 0, 3],
@@ -26,4 +26,18 @@ it.each([
   schedule.update(jobs.listed, 0);
   expect([schedule.announce(0).length, schedule.dueInMs(0)]).toEqual([notices, Infinity]);
   expect(agent.isJobOpen).toHaveBeenCalledTimes(looks);
+});
+
+it('a job that is looked at in the middle of its removal is not taken for confirmed', async () => {
+  useFakeTime();
+  const jobs = new SentJobs(() => {});
+  jobs.watch({ to: 'bob', id: 'job' });
+  for (const job of [
+    { state: 'unknown', why: 'no-notice' },
+    { state: 'gone', why: 'cancelled' },
+  ]) {
+    await jobs.check({ isJobOpen: async () => false, job: async () => job });
+    await vi.advanceTimersByTimeAsync(60_000);
+  }
+  expect(jobs.ended).toMatchObject([{ id: 'job' }]);
 });
