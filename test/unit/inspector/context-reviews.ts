@@ -53,6 +53,7 @@ export const contextReviews: Readonly<Record<string, ContextReview>> = {
   child: { shown: ['name', 'pid', 'isOwn', 'code', 'signal', 'waitMs'] },
   stop: { shown: ['target', 'pid', 'start', 'end', 'message'] },
   restore: { shown: ['streams', 'reason'] },
+  preload: { shown: ['reason'] },
   adoption: { shown: ['state', 'reason'] },
   replacement: { shown: ['isDue', 'reason'] },
   rebuild: { shown: ['lost', 'reason'] },
