@@ -115,7 +115,7 @@ async function runAgents(mesh: Mesh): Promise<void> {
       application: gemini,
       command: ['true'],
       place: { as: 'ann' },
-      notices: { start: async () => '', stop: async () => undefined },
+      notices: { start: async () => '', stop: async () => undefined, sessionChanged: () => {} },
       say: () => {},
     }),
   );
