@@ -65,6 +65,12 @@ it('the entries of a member that confirms slowly do not wait', async () => {
   expect(entries()).toEqual(range(13, 60));
 });
 
+it('the entries of a member that a slow disk holds at two posts a second still wait', async () => {
+  const { read, goOn, writes } = await deep({ window: 16, numbers: { removalBatch: 16 } });
+  for (const _ of range(1, 18)) await read(1).then(() => goOn(500));
+  expect(writes()).toBe(0);
+});
+
 it('waiting entries are removed once their member slows down', async () => {
   const { read, goOn, entries } = await deep({ window: 8, numbers: { removalBatch: 8 } });
   await read(8);

@@ -4,7 +4,7 @@
  *
  *   D1  only entries at or below the member's stored mark wait, so after a crash they count as confirmed (`lane-plan.ts`)
  *   D2  only entries below the member's first pending one wait, so one purge removes them all
- *   D3  they wait only while their member confirms *fast*, a usual batch within `laneRestMs`, and the store has room
+ *   D3  they wait only while their member confirms *fast*, eight posts within `laneRestMs`, and the store has room
  *   D4  settled entries wait only while they are fewer than the pending ones. The batch grows with INBOX, so hundreds of
  *       members would otherwise fill INBOX faster than any of them reaches its batch
  *   D5  the entry of a hosted message never waits: the link acknowledges the message once its entry is gone
@@ -41,10 +41,10 @@ export class DeepBacklog {
     this.#settled += count;
   }
 
-  /** Whether so many entries may wait, if their member began its latest usual batch of confirmations `batchMs` ago. */
-  mayWait(count: number, batchMs: number): boolean {
+  /** Whether so many entries may wait, if their member began its latest eight confirmations `paceMs` ago. */
+  mayWait(count: number, paceMs: number): boolean {
     const { owed, numbers, isShortOfRoom } = this.#ports;
-    if (!this.isDeep || count >= purgeBatch(owed.total) || batchMs >= numbers.laneRestMs) return false;
+    if (!this.isDeep || count >= purgeBatch(owed.total) || paceMs >= numbers.laneRestMs) return false;
     return 2 * this.#settled < owed.total && isShortOfRoom?.() !== true;
   }
 }

@@ -72,7 +72,7 @@ export class SettledEntries {
   readonly #hosted = new Set<number>();
   /** The entries that a flush wants removed (`flush.ts`). While there are any, a removal of all is due. */
   #flushed = new Set<number>();
-  /** The times of the latest confirmations, at most a usual batch of them. */
+  /** The times of the latest confirmations, as many as show the member's pace. */
   readonly #confirmations: number[] = [];
   #removedAt = 0;
   #streak = 0;
@@ -224,7 +224,7 @@ export class SettledEntries {
     if (now - this.confirmedAt >= PAUSE_MS) this.#streak = 0;
     if (this.isGivenUp) this.#refusals = 0;
     this.#confirmations.push(now);
-    if (this.#confirmations.length > this.#usualBatch) this.#confirmations.shift();
+    if (this.#confirmations.length > this.#paceCount) this.#confirmations.shift();
   }
 
   beginRemoval(now: number, isTaken: (seq: number) => boolean = () => true): number[] {
@@ -263,6 +263,11 @@ export class SettledEntries {
     return Math.min(this.#numbers.removalBatch, this.#window);
   }
 
+  /** Few enough that a member which a slow disk or a busy host holds back still counts as fast. */
+  get #paceCount(): number {
+    return Math.min(BUSY_STREAK, this.#usualBatch);
+  }
+
   /** The usual batch that is left keeps the member at work during its refill. */
   get #fullRefill(): number {
     return Math.max(this.#usualBatch, this.#window - this.#usualBatch);
@@ -276,8 +281,8 @@ export class SettledEntries {
   /** Whether the waiting entries may go on waiting, with so many more. */
   #mayWait(more: number, now: number): boolean {
     if (this.isRefused || this.isFlushing || this.#hosted.size > 0) return false;
-    const batchBeganAt = this.#confirmations.at(-this.#usualBatch) ?? Number.NEGATIVE_INFINITY;
-    return this.#backlog.mayWait(this.#waiting.length + more, now - batchBeganAt);
+    const since = this.#confirmations.at(-this.#paceCount) ?? Number.NEGATIVE_INFINITY;
+    return this.#backlog.mayWait(this.#waiting.length + more, now - since);
   }
 
   /**
