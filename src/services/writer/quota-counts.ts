@@ -1,6 +1,6 @@
 /**
  * The counts by which a quota refuses a post. They leave out confirmed entries, which can stay in INBOX for long
- * (`deep-backlog.ts`). The reader knows those. Until it has recovered a member's state, they are read from the store.
+ * (`removal/schedule.ts`). The reader knows those. Until it has recovered a member's state, they are read from the store.
  * A member whose count cannot be had soon takes the post, so that it does not hold up the writer.
  */
 import { type Member, memberOf } from '../../domain/names.ts';

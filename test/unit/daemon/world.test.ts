@@ -52,10 +52,13 @@ describe('a simulated mesh in which every backlog counts as deep', () => {
 
   it('a daemon that lets every settled entry wait is convicted', async () => {
     const { defer } = SettledEntries.prototype;
-    const planted = vi.spyOn(SettledEntries.prototype, 'defer').mockImplementation(function (_upTo, ...rest) {
-      return defer.call(this, Number.POSITIVE_INFINITY, ...rest);
+    const planted = vi.spyOn(SettledEntries.prototype, 'defer').mockImplementation(function () {
+      return defer.call(this, Number.POSITIVE_INFINITY);
     });
-    onTestFinished(() => planted.mockRestore());
+    const counted = vi.spyOn(SettledEntries.prototype, 'inWindowUpTo').mockImplementation(function () {
+      return this.inWindow;
+    });
+    for (const spy of [planted, counted]) onTestFinished(() => spy.mockRestore());
     let wrong = [];
     for (let seed = 1; seed <= 30 && wrong.length === 0; seed++) ({ wrong } = await live(seed, { schedule: 'deep' }));
     expect(wrong[0]).toMatch(/waits (above the stored mark|behind the pending entry)/);

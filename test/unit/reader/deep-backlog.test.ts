@@ -6,7 +6,6 @@ import { isWorthPurge, purgeBatch } from '../../../src/domain/reader/purge-cost.
 import { pendingByChannel } from '../../../src/services/reader/queries/channel-backlogs.ts';
 import { owedTo } from '../../../src/services/reader/queries/owed-answers.ts';
 import { peekPending } from '../../../src/services/reader/queries/peek.ts';
-import { DeepBacklog } from '../../../src/services/reader/removal/deep-backlog.ts';
 import { QuotaCounts } from '../../../src/services/writer/quota-counts.ts';
 import { BATCH, deep, WINDOW } from '../../support/deep-backlog.ts';
 import { memberNamed } from '../../support/period.ts';
@@ -354,10 +353,13 @@ it('the survey leaves a member alone whose entries all wait', async () => {
   expect([state().phase, state().settled.count]).toEqual(['idle', 6]);
 });
 
-it('no further entries wait once half of INBOX is settled, as it would be with hundreds of members', () => {
-  const backlog = new DeepBacklog({ owed: { total: 100_000 }, numbers });
-  backlog.addSettled(49_999);
-  expect(backlog.mayWait(64, 0)).toBe(true);
-  backlog.addSettled(1);
-  expect(backlog.mayWait(64, 0)).toBe(false);
+it('no further entries wait once half of INBOX is settled, as it would be with hundreds of members', async () => {
+  const { serving, read, goOn, entries } = await deep();
+  const half = serving.reader.owed.total / 2;
+  const settled = vi.spyOn(serving.members, 'settledCount', 'get').mockReturnValue(half - 1);
+  await read(6);
+  expect(entries()).toEqual(range(1, 60));
+  settled.mockReturnValue(half);
+  await goOn();
+  expect(entries()).toEqual(range(7, 60));
 });

@@ -6,13 +6,11 @@
  * An idle member's state stays in memory. Otherwise each post to an offline member would read that member's whole
  * backlog.
  */
-import type { Numbers } from '../../../domain/daemon/numbers.ts';
 import type { MemberPhase } from '../../../domain/inspector/overview.ts';
 import type { HeldEntry, Stoppable } from '../../ports.ts';
 import { Newcomers } from '../recovery/newcomers.ts';
 import type { Scan } from '../recovery/scan.ts';
 import { Broadcast } from '../removal/broadcast.ts';
-import { DeepBacklog, type DeepBacklogPorts } from '../removal/deep-backlog.ts';
 import type { HowSettled } from './copy-window.ts';
 import { type MemberPorts, MemberState } from './member-state.ts';
 import type { ReaderDemand } from './reader-demand.ts';
@@ -40,8 +38,7 @@ export interface Stored {
   readonly gapBelow?: number | undefined;
 }
 
-export interface MembersPorts extends Omit<MemberPorts, 'changed' | 'broadcast' | 'backlog'>, DeepBacklogPorts {
-  readonly numbers: MemberPorts['numbers'] & Pick<Numbers, 'restingLimit'>;
+export interface MembersPorts extends Omit<MemberPorts, 'changed' | 'broadcast' | 'members'> {
   readonly demand: Pick<ReaderDemand, 'allows' | 'confirmed'>;
   readonly scan: Pick<Scan, 'noteSettled' | 'noteAssigned'>;
   readonly most?: Partial<Usage>;
@@ -88,7 +85,7 @@ export class Members {
   readonly #ports: MembersPorts & MemberPorts;
   readonly #most: Usage;
   readonly #broadcast = new Broadcast();
-  readonly #backlog: DeepBacklog;
+  #settledCount = 0;
   readonly #states = new Map<string, Usage & { readonly state: MemberState; readonly settled: number }>();
   readonly #usage: Usage = { copies: 0, entries: 0, bytes: 0 };
   /** The members that most recently became idle while the states held more copies than their limit. */
@@ -100,8 +97,7 @@ export class Members {
       this.watch?.(state, before, cause);
       this.#changed(state, before);
     };
-    this.#backlog = new DeepBacklog(ports);
-    this.#ports = { ...ports, changed, broadcast: this.#broadcast, backlog: this.#backlog };
+    this.#ports = { ...ports, changed, broadcast: this.#broadcast, members: this };
     this.#most = { ...MEMORY_LIMITS, ...ports.most };
   }
 
@@ -125,7 +121,7 @@ export class Members {
 
   /** How many entries of all members are settled, and not yet known to be removed. */
   get settledCount(): number {
-    return this.#backlog.settled;
+    return this.#settledCount;
   }
 
   stored({ entries = [], unlisted = [], uncertain = [], gapBelow }: Stored): void {
@@ -190,7 +186,7 @@ export class Members {
   #changed(state: MemberState, before: MemberPhase): void {
     const { phase } = state;
     this.#count(state, phase !== 'unknown');
-    const { removal } = state;
+    const { removal } = state.schedule;
     if (phase !== before) {
       this.forStep.members.delete(state);
       const queue = phase === 'due' ? this.forStep : phase === 'queued' ? this.forLane : undefined;
@@ -228,7 +224,7 @@ export class Members {
     this.#usage.copies += (isKept ? now.copies : 0) - (before?.copies ?? 0);
     this.#usage.entries += (isKept ? now.entries : 0) - (before?.entries ?? 0);
     this.#usage.bytes += (isKept ? now.bytes : 0) - (before?.bytes ?? 0);
-    this.#backlog.addSettled((isKept ? settled : 0) - (before?.settled ?? 0));
+    this.#settledCount += (isKept ? settled : 0) - (before?.settled ?? 0);
     if (isKept) this.#states.set(key, now);
     else this.#states.delete(key);
   }

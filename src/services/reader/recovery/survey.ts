@@ -82,9 +82,7 @@ export class Survey {
       const state = members.known(key);
       const isAtBound = state?.isHeldBack === true && copiesNow === state.copies.size;
       const isFull = (copiesNow >= window || isAtBound) && entriesNow > copiesNow;
-      const isCollecting =
-        state !== undefined && (state.isBusy || state.settled.isYielding || state.settled.waitingTo > 0);
-      const collected = isCollecting ? state.settled.count : 0;
+      const collected = state?.schedule.isCollecting ? state.settled.count : 0;
       const isBehind = entriesNow - collected !== copiesNow && !isFull;
       if (isBehind) behind.add(key);
       const isKnown = this.#reportedCounts.get(key) === counts;

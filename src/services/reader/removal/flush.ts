@@ -13,7 +13,7 @@ export interface FlushPorts {
   readonly scan: Pick<Scan, 'isUnderWay'>;
 }
 
-const isFailing = ({ failures, settled }: MemberState): boolean => failures > 0 || settled.isRefused;
+const isFailing = ({ failures, schedule }: MemberState): boolean => failures > 0 || schedule.isRefused;
 
 export class Flush {
   readonly #ports: FlushPorts;
@@ -31,7 +31,7 @@ export class Flush {
     for (const state of states) {
       if (!state.isKnown || this.#flushed.has(state.settled)) continue;
       this.#flushed.add(state.settled);
-      state.flush();
+      state.settled.flush();
     }
     members.forRemoval.announce();
     const left = states.filter(({ isKnown, settled }) => !isKnown || settled.isFlushing);

@@ -1,0 +1,230 @@
+/**
+ * Decides when a member's settled entries are removed from INBOX. One write can remove many entries, so they are
+ * *collected* for as long as more are likely to follow.
+ *
+ * A backlog is *deep* if INBOX is so large that a purge of the usual batch of settled entries hardly pays. A member that
+ * goes on reading then lets its settled entries *wait*, outside of its window, until it has enough for a purge.
+ *
+ *   D1  only entries at or below the member's stored mark wait, so after a crash they count as confirmed (`lane-plan.ts`)
+ *   D2  only entries below the member's first pending one wait, so one purge removes them all
+ *   D3  they wait only while their member confirms *fast*, eight posts within `laneRestMs`, and the store has room
+ *   D4  settled entries wait only while they are fewer than the pending ones. The batch grows with INBOX, so hundreds of
+ *       members would otherwise fill INBOX faster than any of them reaches its batch
+ *   D5  the entry of a hosted message never waits: the link acknowledges the message once its entry is gone
+ */
+import type { Numbers } from '../../../domain/daemon/numbers.ts';
+import type { MemberPhase } from '../../../domain/inspector/overview.ts';
+import { purgeBatch } from '../../../domain/reader/purge-cost.ts';
+import type { Clock } from '../../ports.ts';
+import type { OwedCounts } from '../../writer/owed.ts';
+import type { Broadcast } from './broadcast.ts';
+import type { SettledView } from './settled-entries.ts';
+
+/** What the schedule needs of a `MemberState`. */
+interface ScheduledMember {
+  readonly phase: MemberPhase;
+  readonly isLanesTurn: boolean;
+  readonly copies: { readonly size: number };
+  readonly settled: SettledView;
+  readonly settledTo: number;
+  readonly markedTo: number;
+  removalDeferred(upTo: number): void;
+}
+
+export interface SchedulePorts {
+  readonly numbers: Numbers;
+  readonly window: number;
+  readonly clock: Clock;
+  readonly owed: Pick<OwedCounts, 'total'>;
+  readonly broadcast: Pick<Broadcast, 'isUnderWay'>;
+  readonly members: { readonly settledCount: number };
+  /** Default: the store has no limit. */
+  readonly isShortOfRoom?: () => boolean;
+}
+
+/** A member counts as paused once it has confirmed nothing for this long. */
+const PAUSE_MS = 500;
+/**
+ * A member counts as *busy* after this many removals without a pause. A busy member's entries are collected even when
+ * it has no unconfirmed copy. Otherwise the broker would still be removing one post's entries when the next post
+ * arrives.
+ */
+const BUSY_STREAK = 8;
+/**
+ * How long after its last confirmation a member still counts as confirming in quick succession. That is long enough for
+ * its collected entries to be removed.
+ */
+const BUSY_MS = 4 * PAUSE_MS;
+/** The longest that a removal is put off for *broadcasts*: posts to many members, whose delivery it would slow down. */
+const YIELD_MS = 10_000;
+
+/** All times in this class are monotonic milliseconds. */
+export class RemovalSchedule {
+  readonly #state: ScheduledMember;
+  readonly #ports: SchedulePorts;
+  /**
+   * How many slots are freed at a time in a deep backlog. It falls if the member pauses short of that with a full window,
+   * since it may need further copies before it confirms more.
+   */
+  #refill: number;
+  /** The times of the latest confirmations, as many as show the member's pace. */
+  readonly #confirmations: number[] = [];
+  #removedAt = 0;
+  #streak = 0;
+  /** How many removals in a row the broker has refused. */
+  #refusals = 0;
+  /** Until when the removal may be put off for a broadcast. The member's first confirmation during one sets it. */
+  #yieldsUntil: number | undefined;
+
+  constructor(state: ScheduledMember, ports: SchedulePorts) {
+    this.#state = state;
+    this.#ports = ports;
+    this.#refill = this.#fullRefill;
+  }
+
+  // What has happened to the member.
+
+  confirmed(): void {
+    const now = this.#now();
+    if (this.#ports.broadcast.isUnderWay(now)) this.#yieldsUntil ??= now + YIELD_MS;
+    if (now - this.#confirmedAt >= PAUSE_MS) this.#streak = 0;
+    if (this.isGivenUp) this.#refusals = 0;
+    this.#confirmations.push(now);
+    if (this.#confirmations.length > this.#paceCount) this.#confirmations.shift();
+  }
+
+  removalBegan(): void {
+    if (this.#state.settled.inWindow === 0) this.#yieldsUntil = undefined;
+    this.#removedAt = this.#now();
+    this.#streak++;
+  }
+
+  removalEnded(isComplete: boolean): void {
+    this.#refusals = isComplete ? 0 : this.#refusals + 1;
+  }
+
+  /** For how long the member has confirmed nothing. */
+  get quietMs(): number {
+    return this.#now() - this.#confirmedAt;
+  }
+  get isBusy(): boolean {
+    return this.#streak >= BUSY_STREAK && this.quietMs < BUSY_MS;
+  }
+  /** Whether the last removal has failed. */
+  get isRefused(): boolean {
+    return this.#refusals > 0;
+  }
+  /** Whether the broker has refused the removal too often. It is tried again after the member's next confirmation. */
+  get isGivenUp(): boolean {
+    return this.#refusals > this.#ports.numbers.giveUpRetries;
+  }
+
+  // When a removal is due.
+
+  get removal(): 'none' | 'later' | 'due' {
+    const { settled } = this.#state;
+    if (settled.count === 0 || settled.isRemoving || this.isGivenUp || this.#state.isLanesTurn) return 'none';
+    return this.#isDue(this.#now()) ? 'due' : 'later';
+  }
+  /** Whether settled entries may stay in INBOX although the member has confirmed all its copies. */
+  get isCollecting(): boolean {
+    return this.isBusy || this.#yieldsUntil !== undefined || this.#state.settled.waitingTo > 0;
+  }
+
+  #isDue(now: number): boolean {
+    const { numbers, broadcast } = this.#ports;
+    const { settled, copies, phase } = this.#state;
+    if (this.isRefused) return now - this.#removedAt >= numbers.giveUpSpacingMs;
+    if (settled.isFlushing) return true;
+    if (settled.waiting > 0 && !this.#mayWait(0, now)) return true;
+    if (settled.inWindow === 0) return false;
+    if (this.#isBatchFull(now)) return true;
+    // The next hand-off of a held member waits for this removal.
+    if (now < (this.#yieldsUntil ?? now) && phase !== 'held' && broadcast.isUnderWay(now)) return false;
+    const quietMs = now - this.#confirmedAt;
+    if (copies.size > 0) return quietMs >= numbers.removalDelayMs;
+    return this.#streak < BUSY_STREAK || quietMs >= PAUSE_MS || now - this.#removedAt >= numbers.removalDelayMs;
+  }
+
+  /**
+   * Whether there are enough entries for a removal. Entries that will only wait for a purge are collected for longer:
+   * each *refill* of the window takes a page and a hand-off step, behind which the posts of other members wait.
+   */
+  #isBatchFull(now: number): boolean {
+    const { inWindow, waiting } = this.#state.settled;
+    if (inWindow < this.#usualBatch) return false;
+    if (inWindow >= this.#refill || (waiting === 0 && !this.#mayWait(inWindow, now))) return true;
+    return this.#beforePending < inWindow;
+  }
+
+  // When entries wait for a purge, and who shares a refill.
+
+  get isDeep(): boolean {
+    return purgeBatch(this.#ports.owed.total) > this.#ports.numbers.removalBatch;
+  }
+  /** Whether the next removal takes the entries that wait for a purge, because the later ones cannot join them. */
+  get endsWaiting(): boolean {
+    return this.#state.settled.waiting > 0 && !this.#mayWait(this.#beforePending, this.#now());
+  }
+
+  /**
+   * Lets the entries that are due wait, where they may. A member that needs a refill takes up to `mostAlong` others along,
+   * those with the most settled entries first: their copies then share steps, and other posts meet fewer of those.
+   */
+  static deferDue(collecting: Iterable<{ readonly schedule: RemovalSchedule }>, mostAlong: number): void {
+    const deep = [...collecting].filter(({ schedule }) => schedule.isDeep).map(({ schedule }) => schedule);
+    const due = deep.filter(({ removal }) => removal === 'due');
+    const isRefilling = due.some((each) => each.#state.settled.inWindow >= each.#fullRefill && !each.endsWaiting);
+    const along = isRefilling ? deep.filter((each) => each.removal === 'later' && each.#canShareRefill) : [];
+    along.sort((a, b) => b.#state.settled.slots - a.#state.settled.slots);
+    for (const each of [...due, ...along.slice(0, mostAlong)]) each.#defer();
+  }
+
+  #defer(): void {
+    const { settled, copies, settledTo, markedTo } = this.#state;
+    const upTo = Math.min(settledTo, markedTo);
+    const count = settled.inWindowUpTo(upTo);
+    if (count === 0 || !this.#mayWait(count, this.#now())) return;
+    const hasPaused = this.quietMs >= this.#ports.numbers.removalDelayMs;
+    const isWindowFull = copies.size + settled.inWindow >= this.#ports.window;
+    if (hasPaused && isWindowFull && this.#canShareRefill) this.#refill = Math.min(this.#refill, settled.inWindow);
+    if (count === settled.inWindow) this.#yieldsUntil = undefined;
+    this.#state.removalDeferred(upTo);
+  }
+
+  /** Whether the waiting entries may go on waiting, with so many more. */
+  #mayWait(more: number, now: number): boolean {
+    const { owed, numbers, members, isShortOfRoom } = this.#ports;
+    const { settled } = this.#state;
+    if (this.isRefused || settled.isFlushing || settled.mayHaveHosted || !this.isDeep) return false;
+    const paceMs = now - (this.#confirmations.at(-this.#paceCount) ?? Number.NEGATIVE_INFINITY);
+    if (settled.waiting + more >= purgeBatch(owed.total) || paceMs >= numbers.laneRestMs) return false;
+    return 2 * members.settledCount < owed.total && isShortOfRoom?.() !== true;
+  }
+
+  get #canShareRefill(): boolean {
+    return this.#state.settled.inWindow >= this.#usualBatch;
+  }
+  /** How many settled entries of the window precede the member's first pending one. */
+  get #beforePending(): number {
+    return this.#state.settled.inWindowUpTo(this.#state.settledTo);
+  }
+  get #usualBatch(): number {
+    return Math.min(this.#ports.numbers.removalBatch, this.#ports.window);
+  }
+  /** The usual batch that is left keeps the member at work during its refill. */
+  get #fullRefill(): number {
+    return Math.max(this.#usualBatch, this.#ports.window - this.#usualBatch);
+  }
+  /** Few enough that a member which a slow disk or a busy host holds back still counts as fast. */
+  get #paceCount(): number {
+    return Math.min(BUSY_STREAK, this.#usualBatch);
+  }
+  get #confirmedAt(): number {
+    return this.#confirmations.at(-1) ?? Number.NEGATIVE_INFINITY;
+  }
+
+  #now(): number {
+    return this.#ports.clock.now().monotonicMs;
+  }
+}
