@@ -87,6 +87,21 @@ it('the entry of a hosted message never waits, and later ones do again', async (
   expect(entries()).toEqual(range(7, 20));
 });
 
+it('refused entries between the confirmed ones wait with them', async () => {
+  const { store, run, read, writes, entries } = await deep({ posts: 4 });
+  for (const post of range(5, 30)) await store(post, post % 3 === 0 ? { channel: 'left', generation: 1 } : {});
+  await run().then(() => read(12));
+  expect([writes(), entries()]).toEqual([0, range(1, 30)]);
+});
+
+it('entries wait again after the removal of those that a recovery has found', async () => {
+  const { recover, read, goOn, entries } = await deep();
+  await read(6);
+  await recover().then(() => goOn());
+  await read(8);
+  expect(entries()).toEqual(range(7, 60));
+});
+
 it('a flush removes what is confirmed when it begins, and ends although the members read on', async () => {
   const { serving, read, goOn, entries } = await deep({ to: [ann, cyd] });
   await read(13).then(() => read(1, cyd));

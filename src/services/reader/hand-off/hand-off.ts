@@ -107,18 +107,18 @@ export class HandOff {
   #judge({ key }: MemberState, entries: readonly LoadedEntry[], access: Access): Batch {
     const release: ReleasedEntry[] = [];
     const withheld: HeldEntry[] = [];
-    const refused: number[] = [];
+    const refused: HeldEntry[] = [];
     for (const held of entries.filter(({ isHandled }) => isHandled !== true)) {
       const released = access.release(held);
       if (released !== undefined) {
         if (this.#fits(key, released)) release.push(released);
-        else refused.push(held.seq);
+        else refused.push(held);
       } else if (held.entry === undefined) {
         countForeign(this.#ports, held);
-        refused.push(held.seq);
+        refused.push(held);
       } else if (access.mustTakeBack(held.entry)) {
         this.#ports.tally.add('entries.refused');
-        refused.push(held.seq);
+        refused.push(held);
       } else withheld.push(held);
     }
     return { entries, release, refused, withheld, ...(withheld.length > 0 && { generations: access.generations }) };

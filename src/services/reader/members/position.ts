@@ -13,7 +13,7 @@ export interface Batch {
   /** All that it looked at, ascending. */
   readonly entries: readonly LoadedEntry[];
   readonly release: readonly ReleasedEntry[];
-  readonly refused: readonly number[];
+  readonly refused: readonly HeldEntry[];
   readonly withheld: readonly HeldEntry[];
   /** Of the membership rows that it judged by, by channel. Only if it withheld entries. */
   readonly generations?: ReadonlyMap<string, number>;
