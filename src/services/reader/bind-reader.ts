@@ -86,10 +86,13 @@ export function bindReader(services: DeliveryServices) {
       scan: bindScan(services),
       survey: ask((of) => period().survey.make(of)),
       hearMembers: listen((tell) => {
-        const { members, ports, reports } = period();
+        const { members, ports, reports, survey } = period();
         const confirmations = ports.copies.hearSettled({
           bound: () => tell({ type: 'confirmations.bound' }),
-          lost: (why) => tell({ type: 'confirmations.lost', why }),
+          lost: (why) => {
+            survey.hasFoundAll = false;
+            tell({ type: 'confirmations.lost', why });
+          },
           settled: ({ member, seq, how }) => {
             members.settled({ key: memberKey(member), copySeq: seq, how });
             reports.noteSettled(principalOf(member));

@@ -102,8 +102,24 @@ it('entries wait again after the removal of those that a recovery has found', as
   expect(entries()).toEqual(range(7, 60));
 });
 
+/** A deep store after its daemon's first survey. */
+async function surveyed(of = {}) {
+  const reader = await deep(of);
+  await reader.serving.survey.make({ all: true }).then(reader.run);
+  return reader;
+}
+
+it("a flush does not end before a new daemon's first survey", async () => {
+  const { read, start } = await deep();
+  const { serving, run, removeNow, entries } = await read(12).then(start);
+  const flush = new Flush(serving);
+  expect(flush.advance({}).more).toBe(true);
+  await serving.survey.make({ all: true }).then(run).then(removeNow);
+  expect([flush.advance({ begun: true }).more, entries()]).toEqual([false, range(13, 60)]);
+});
+
 it('a flush removes what is confirmed when it begins, and ends although the members read on', async () => {
-  const { serving, read, goOn, entries } = await deep({ to: [ann, cyd] });
+  const { serving, read, goOn, entries } = await surveyed({ to: [ann, cyd] });
   await read(13).then(() => read(1, cyd));
   const flush = new Flush(serving);
   expect(flush.advance({})).toEqual({ more: true, failed: 0 });
@@ -113,7 +129,7 @@ it('a flush removes what is confirmed when it begins, and ends although the memb
 });
 
 it('a flush waits for a member that is being recovered, and counts one whose removal is refused', async () => {
-  const { serving, state, faults, read, run, goOn } = await deep();
+  const { serving, state, faults, read, run, goOn } = await surveyed();
   await read(12);
   state().doubt();
   const flush = new Flush(serving);

@@ -34,6 +34,8 @@ export interface SurveyPorts extends PostdatedPorts {
 }
 
 export class Survey {
+  /** Whether all members were surveyed since the reader began to hear confirmations. */
+  hasFoundAll = false;
   readonly #ports: SurveyPorts;
   readonly #passedOver: PassedOverDetector;
   /** Members for whom the last survey found something to do. */
@@ -99,6 +101,7 @@ export class Survey {
       unknown.length < this.#ports.scanFrom ? [] : unknown.map(({ key, messages }) => ({ key, messages }));
     for (const { key } of selected) (counted.length > 0 ? members.find(key) : members.of(key))?.doubt();
     if (!all) for (const [key, upTo] of await this.#passedOver.confirm(held.counts)) this.#ports.passedOver(key, upTo);
+    this.hasFoundAll ||= all;
     return { type: 'survey.made', counted } as const;
   }
 

@@ -6,11 +6,13 @@ import type { ArgsOf, DataOf } from '../../../domain/wire/rail.ts';
 import type { MemberState } from '../members/member-state.ts';
 import type { Members } from '../members/members.ts';
 import type { Scan } from '../recovery/scan.ts';
+import type { Survey } from '../recovery/survey.ts';
 import type { SettledView } from './settled-entries.ts';
 
 export interface FlushPorts {
   readonly members: Members;
   readonly scan: Pick<Scan, 'isUnderWay'>;
+  readonly survey: Pick<Survey, 'hasFoundAll'>;
 }
 
 const isFailing = ({ failures, schedule }: MemberState): boolean => failures > 0 || schedule.isRefused;
@@ -25,7 +27,7 @@ export class Flush {
   }
 
   advance({ begun }: ArgsOf<'removeConfirmed'>): DataOf<'removeConfirmed'> {
-    const { members, scan } = this.#ports;
+    const { members, scan, survey } = this.#ports;
     const { states } = members;
     if (!begun) this.#flushed = new WeakSet();
     for (const state of states) {
@@ -36,6 +38,7 @@ export class Flush {
     members.forRemoval.announce();
     const left = states.filter(({ isKnown, settled }) => !isKnown || settled.isFlushing);
     const failed = left.filter(isFailing).length;
-    return { more: scan.isUnderWay || left.length > failed, failed };
+    const isSearching = !survey.hasFoundAll || scan.isUnderWay;
+    return { more: isSearching || left.length > failed, failed };
   }
 }
