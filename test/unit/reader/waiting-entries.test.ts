@@ -3,6 +3,7 @@ import { expect, it, vi } from 'vitest';
 import { numbers } from '../../../src/domain/daemon/numbers.ts';
 import { chatSubject } from '../../../src/domain/wire/subjects.ts';
 import { settledOfAll } from '../../../src/services/reader/queries/collected.ts';
+import { recover } from '../../../src/services/reader/recovery/lane-work.ts';
 import { Flush } from '../../../src/services/reader/removal/flush.ts';
 import { makeLastPurges, planLastPurges } from '../../../src/services/reader/removal/last-purges.ts';
 import { BATCH, deep } from '../../support/deep-backlog.ts';
@@ -116,6 +117,21 @@ it("a flush does not end before a new daemon's first survey", async () => {
   expect(flush.advance({}).more).toBe(true);
   await serving.survey.make({ all: true }).then(run).then(removeNow);
   expect([flush.advance({ begun: true }).more, entries()]).toEqual([false, range(13, 60)]);
+});
+
+it('a flush does not wait for the grant of a member, whose confirmed entries are removed without it', async () => {
+  const { serving, state, read, store, deleteAcl, entries } = await surveyed();
+  await read(12);
+  deleteAcl();
+  await turn();
+  const flush = new Flush(serving);
+  expect(flush.advance({}).more).toBe(true);
+  expect(await recover(serving.reader, state())).toMatchObject({ type: 'row.missing' });
+  await store(61);
+  expect([flush.advance({ begun: true }), entries()]).toEqual([{ more: false, failed: 0 }, range(13, 61)]);
+  const retry = recover(serving.reader, state());
+  expect(flush.advance({ begun: true }).more).toBe(false);
+  await retry;
 });
 
 it('a flush removes what is confirmed when it begins, and ends although the members read on', async () => {

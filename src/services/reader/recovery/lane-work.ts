@@ -78,6 +78,8 @@ export async function recover(ports: LanePorts, state: MemberState) {
   const { isReviewDue } = state;
   if (access.hasGrant || !hasMore) return { type: 'state.recovered', isReviewDue } as const;
   state.abandon();
+  // The removal of settled entries needs no grant, and a flush may wait for it. A review removes them itself.
+  if (!isReviewDue) await removeSettled(ports, state);
   return { type: 'row.missing', isReviewDue, isGivenUp: mark.givenUp !== undefined } as const;
 }
 

@@ -17,10 +17,15 @@ export interface FlushPorts {
 
 const isFailing = ({ failures, schedule }: MemberState): boolean => failures > 0 || schedule.isRefused;
 
+const mayHaveEntries = ({ isKnown, isAbandoned, settled }: MemberState): boolean =>
+  isAbandoned ? settled.count > 0 : !isKnown || settled.isFlushing;
+
 export class Flush {
   readonly #ports: FlushPorts;
   /** Each recovery makes a member's settled entries anew, so those are flushed again. */
   #flushed = new WeakSet<SettledView>();
+  /** The members that were not done at the last request; undefined for all. One that is done may be recovered anew. */
+  #left: ReadonlySet<string> | undefined;
 
   constructor(ports: FlushPorts) {
     this.#ports = ports;
@@ -28,7 +33,7 @@ export class Flush {
 
   advance({ begun }: ArgsOf<'removeConfirmed'>): DataOf<'removeConfirmed'> {
     const { members, scan, survey } = this.#ports;
-    const { states } = members;
+    const states = members.states.filter(({ key }) => !begun || (this.#left?.has(key) ?? true));
     if (!begun) this.#flushed = new WeakSet();
     for (const state of states) {
       if (!state.isKnown || this.#flushed.has(state.settled)) continue;
@@ -36,9 +41,10 @@ export class Flush {
       state.settled.flush();
     }
     members.forRemoval.announce();
-    const left = states.filter(({ isKnown, settled }) => !isKnown || settled.isFlushing);
+    const left = states.filter(mayHaveEntries);
     const failed = left.filter(isFailing).length;
     const isSearching = !survey.hasFoundAll || scan.isUnderWay;
+    this.#left = isSearching ? undefined : new Set(left.map(({ key }) => key));
     return { more: isSearching || left.length > failed, failed };
   }
 }
