@@ -11,7 +11,8 @@ import { listeningText, type Run } from './wire/reports.ts';
 /** The same age as in the alert `Plane3JobsUnattended`. */
 export const WARN_AFTER_MS: number = 5 * 60_000;
 
-export type Evidence = DataOf<'owed'>['members'][number];
+/** `mayBeHosted`: a reported post may be a hosted message, whose number commands would take for that of another post. */
+export type Evidence = DataOf<'owed'>['members'][number] & { readonly mayBeHosted?: boolean };
 
 /** The level of each state, the worst first. `failing`: a check of `doctor` fails for the same reason. */
 const LEVELS = {
@@ -65,13 +66,14 @@ export function judgeAgent(evidence: Evidence): Verdict {
 
 export const judged = <Row extends Evidence>(row: Row): Row & Judged => ({ ...row, verdict: judgeAgent(row) });
 
+const postOf = ({ mayBeHosted }: Evidence, seq: number): string => (mayBeHosted ? 'a post' : `#${seq}`);
 const peekOf = (evidence: Evidence): string => `cotal inbox --as ${agentOf(evidence)} --no-confirm`;
 
 function* faults(evidence: Evidence): Generator<Finding> {
   const { stall, blocked, handedOff, parked, pausedMs, behind, shortfall, givenUp } = evidence;
   const name = agentOf(evidence);
   if (stall) {
-    const text = `has been unable to settle #${stall.seq} for ${ageText(stall.ms)}`;
+    const text = `has been unable to settle ${postOf(evidence, stall.seq)} for ${ageText(stall.ms)}`;
     yield { state: 'stalled', text, command: 'cotal doctor' };
   }
   if (blocked) {
@@ -114,7 +116,7 @@ function* delays(evidence: Evidence): Generator<Finding> {
     yield {
       state: isPutOff ? 'put-off' : 'long-run',
       text: workText(evidence, run),
-      command: `cotal job '#${run.seq}'`,
+      command: evidence.mayBeHosted ? peekOf(evidence) : `cotal job '#${run.seq}'`,
     };
   } else if (isQuiet && !listening && !blocked && !pausedMs) {
     const text = `connected, but has confirmed nothing for ${ageText(unconfirmedMs)}`;
@@ -136,14 +138,15 @@ function usualState(evidence: Evidence): Finding {
   return { state, text: `${state}; ${count}` };
 }
 
-export function runText({ seq, ms, nextRunMs, note }: Run): string {
+export function runText(evidence: Evidence, { seq, ms, nextRunMs, note }: Run): string {
   const progress = note === undefined ? '' : ` (${terminalLine(JSON.stringify(note))})`;
-  if (nextRunMs === undefined) return `running #${seq} for ${ageText(ms)}${progress}`;
-  return `#${seq} is put off for ${ageText(nextRunMs)} more${progress}; first tried ${ageText(ms)} ago`;
+  if (nextRunMs === undefined) return `running ${postOf(evidence, seq)} for ${ageText(ms)}${progress}`;
+  return `${postOf(evidence, seq)} is put off for ${ageText(nextRunMs)} more${progress}; first tried ${ageText(ms)} ago`;
 }
 
-function workText({ pending, running = 1 }: Evidence, longest: Run): string {
+function workText(evidence: Evidence, longest: Run): string {
+  const { pending, running = 1 } = evidence;
   const others = running > 1 ? `; ${running - 1} more running` : '';
   const waiting = pending > running ? `; ${pending - running} waiting` : '';
-  return runText(longest) + others + waiting;
+  return runText(evidence, longest) + others + waiting;
 }

@@ -144,6 +144,20 @@ it('the cancel of a hosted request prints the purge that ends it, and spares ano
   expect(await ivy.pendingCount()).toMatchObject({ pending: 1 });
 });
 
+it('cotal pending gives no number to a hosted message that runs or waits', async () => {
+  const joe = await mesh.connect(await mesh.add('joe', ['hosted.joe.dm']));
+  await api('agents', { name: 'joe' });
+  for (const text of ['runs', 'waits']) await api('dm', { to: 'joe', text });
+  link('joe');
+  const shown = async () => (await ws.run(['pending', 'joe'])).stdout;
+  let text = '';
+  for await (const _ of joe.read({ limit: 1, idleMs: 90_000 })) {
+    await soon(async () => (await shown()).includes('1 running, 1 waiting'), shown);
+    text = await shown();
+  }
+  expect(text).toMatch(/running a post for .*\n.*the first waiting post is on hosted\.joe\.dm/);
+});
+
 it('no way of replying stores a reply to a hosted direct message, and each says so', async () => {
   const cy = await mesh.connect(await mesh.add('cy', ['hosted.>']));
   const [channel, said] = ['hosted.cy.dm', 'the link is one-way'];

@@ -25,3 +25,11 @@ it.each([
   expect(verdict).toMatchObject({ level, text });
   expect(verdict.command === undefined).toBe(level === 'fine');
 });
+
+it('a post that may be a hosted message gets no number, in the text or in the advice', () => {
+  const evidence = { ...bob, ...running({ ms: LONG }), mayBeHosted: true };
+  expect(judgeAgent(evidence).command).toBe('cotal inbox --as bob --no-confirm');
+  expect(judgeAgent({ ...evidence, stall: { seq: 7, ms: 61_000 } }).text).toBe(
+    'has been unable to settle a post for 61 s; running a post for 5 min; 2 waiting',
+  );
+});

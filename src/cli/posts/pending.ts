@@ -3,6 +3,7 @@
  * or while it cannot fan out posts, the number is unknown, which is not the same as zero.
  */
 
+import { isHostedChannel } from '../../domain/client/addressed.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { shareText } from '../../domain/storage/sender-share.ts';
 import { ageText } from '../../domain/times.ts';
@@ -55,7 +56,9 @@ export const define: Define = (command, frame) => {
           return 1;
         }
         // The store still has entries of a busy member that has confirmed them all.
-        const listed = read.members.filter((owed) => principal !== undefined || hasAny(owed)).map(judged);
+        const members = read.members.filter((owed) => principal !== undefined || hasAny(owed));
+        const mayBeHosted = backlog?.channels.some(({ channel }) => isHostedChannel(channel)) === true;
+        const listed = members.map((owed) => judged({ mayBeHosted, ...owed }));
         printAgents(call, out.json ? listed : listed.sort(worstFirst), backlog);
         if (listed.length === 0) out.text('no posts are pending');
         return 0;
@@ -71,7 +74,8 @@ function printAgents({ out, shared }: Call, agents: readonly Judged[], backlog?:
   const lines = aligned(agents.map((agent) => [out.paint('bold', principalIn(agent)), textOf(agent)]));
   for (const [n, agent] of agents.entries()) {
     const lifecycleUid = agent.member.slice(agent.member.lastIndexOf('.') + 1);
-    out.answer({ ...agent, member: principalIn(agent), lifecycleUid, ...backlog }, lines[n] ?? '');
+    const { mayBeHosted: _, ...record } = agent;
+    out.answer({ ...record, member: principalIn(agent), lifecycleUid, ...backlog }, lines[n] ?? '');
     const [mark, text, command] = verdictCells(out, agent.verdict, shared);
     if (needsLook(agent)) out.text(`  ${mark} ${text}  ${command}`);
     if (backlog === undefined) continue;
@@ -80,10 +84,12 @@ function printAgents({ out, shared }: Call, agents: readonly Judged[], backlog?:
   }
 }
 
-function postLines({ runs = [], running }: Owed, { firstWaiting: first }: DataOf<'backlogOf'>): string[] {
-  const which = running === undefined ? 'oldest' : 'first waiting';
-  const waiting = first ? [`the ${which} post is #${first.seq} on ${first.channel}, ${ageText(first.ageMs)} old`] : [];
-  return [...runs.map(runText), ...waiting];
+function postLines(agent: Judged, { firstWaiting: first }: DataOf<'backlogOf'>): string[] {
+  const runs = (agent.runs ?? []).map((run) => runText(agent, run));
+  if (first === undefined) return runs;
+  const which = agent.running === undefined ? 'oldest' : 'first waiting';
+  const number = isHostedChannel(first.channel) ? '' : `#${first.seq} `;
+  return [...runs, `the ${which} post is ${number}on ${first.channel}, ${ageText(first.ageMs)} old`];
 }
 
 function backlogText({ channels, omitted, lastSeq, sender }: DataOf<'backlogOf'>): string {
