@@ -22,6 +22,7 @@ import { TakenReplies } from './asking/taken-replies.ts';
 import { inThisContext } from './call-context.ts';
 import { withDamageNamed } from './creds-file.ts';
 import { Daemon } from './daemon.ts';
+import { FirstUse } from './first-use.ts';
 import { type Ignored, ignoredFor } from './ignored.ts';
 import { Lookups } from './lookups.ts';
 import { Memberships } from './membership/memberships.ts';
@@ -345,11 +346,13 @@ function rootMachine(options: Connected, parts: Parts): typeof clientMachine {
 }
 
 /** Warns if no daemon is ready to deliver through the agent's durable consumer. */
-export async function warnUnlessReady({ copies, rows, space, journal }: Parts): Promise<void> {
+export async function warnUnlessReady({ copies, daemon, rows, space, journal }: Parts): Promise<void> {
   const durable = copies?.durable;
   if (durable === undefined) return;
-  const lease = await rows.lease();
+  const lease = await new FirstUse().send(() => rows.lease());
   if (lease.kind === 'ready') return;
+  // Without a daemon, a second attempt would only delay the error.
+  if (lease.kind !== 'unknown') daemon.firstUse.isOver = true;
   const condition = lease.kind === 'unknown' ? `unknown (${lease.why})` : lease.kind;
   journal.tell('client.plane-not-ready', { durable, space, condition });
 }

@@ -5,6 +5,7 @@ import { askRail, type RailAnswer } from '../services/nats/rails/rail-client.ts'
 import { type Abortable, abortably } from './abort.ts';
 import type { AgentConnection } from './agent-connection.ts';
 import { type Epoch, Epochs } from './epochs.ts';
+import { FirstUse } from './first-use.ts';
 
 export type { RailAnswer };
 export interface RequestOptions extends Abortable {
@@ -27,6 +28,7 @@ const TOO_OLD = 'the daemon is of an earlier release than this client, so upgrad
 
 export class Daemon {
   readonly epochs = new Epochs(() => this.#setting.link.connection);
+  readonly firstUse = new FirstUse();
   readonly #setting: DaemonPorts;
 
   constructor(setting: DaemonPorts) {
@@ -45,7 +47,7 @@ export class Daemon {
     const { link, space, principal } = this.#setting;
     const heard = (value: number): void => this.epochs.heard(value);
     const asked = { broker: link.broker, space, principal, op, args, epoch: epoch?.value, heard };
-    return abortably(signal, () => askRail(asked));
+    return this.firstUse.send(() => abortably(signal, () => askRail(asked)));
   }
 
   /**

@@ -17,6 +17,7 @@ import { type Line, WRITES, WriteWindow } from '../../services/nats/connection/w
 import type { EachOutcome } from '../../services/nats/streams/batch.ts';
 import { type Abortable, onAbort } from '../abort.ts';
 import type { Daemon } from '../daemon.ts';
+import { FirstUse } from '../first-use.ts';
 import { LONGEST_TIMER_MS } from '../options.ts';
 import { historyOf, Limit, limitReached, noRoom, STORE } from './limit.ts';
 import type { Place } from './lines.ts';
@@ -56,6 +57,7 @@ export interface OutboxPorts {
 export class Outbox {
   readonly pacer: Pacer;
   readonly order = new AnswerOrder();
+  readonly firstUse = new FirstUse();
   readonly #window: WriteWindow;
   readonly #queue = new PostQueue();
   readonly #underWay = new Set<QueuedPost>();

@@ -180,7 +180,7 @@ async function store(setting: PostingPorts, message: Message, options: PostOptio
   const send = (turn: Turn): Promise<EachOutcome> =>
     repeated(
       patienceMs || ELECTIONS_MS,
-      () => attempt(turn),
+      () => outbox.firstUse.send(() => attempt(turn)),
       (outcome) => mayTryAgain(turn, outcome),
       broker.timeoutMs,
     );

@@ -21,6 +21,7 @@ import type { Journal } from '../../services/ports.ts';
 import type { Tally } from '../../services/tally.ts';
 import { type Daemon, ifKnown } from '../daemon.ts';
 import type { Epoch } from '../epochs.ts';
+import { isUnheard } from '../first-use.ts';
 import { Deliveries, type Delivery } from './deliveries.ts';
 
 /** The outcome of a confirmation. */
@@ -131,10 +132,10 @@ export class OwnCopies {
    * @throws Plane3Error `client.no-durable` if it does not exist or the broker does not answer.
    */
   async bind(): Promise<void> {
-    const { connection } = this.#setting.broker;
+    const { connection, timeoutMs } = this.#setting.broker;
     const reason = await repeated(
       electionsOn(connection),
-      () => this.#missing(),
+      () => this.#missing(timeoutMs),
       (seen) => seen?.certain === false && !connection.isClosed(),
     );
     if (reason === undefined) return;
@@ -172,8 +173,9 @@ export class OwnCopies {
     return this.#setting.broker.api(`CONSUMER.INFO.${this.stream}.${this.durable}`, {}, infoSchema);
   }
 
-  async #missing(): Promise<{ why: string; certain: boolean } | undefined> {
-    const found = await this.#info();
+  /** @param unheardMs How long to ask again while nobody gets the request. */
+  async #missing(unheardMs = 0): Promise<{ why: string; certain: boolean } | undefined> {
+    const found = await repeated(unheardMs, () => this.#info(), isUnheard);
     switch (found.kind) {
       case 'reply':
         this.ackWaitMs = found.value.config.ack_wait / MILLISECOND;

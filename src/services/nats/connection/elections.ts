@@ -5,7 +5,7 @@ import { errorCatalogue, Plane3Error } from '../../../domain/errors/catalogue.ts
 
 /** An election takes up to 9 s, and may have to be repeated. */
 export const ELECTIONS_MS = 30_000;
-const RETRY_MS = 250;
+export const RETRY_MS = 250;
 
 /** How long to wait for elections: not at all on a single server. */
 export const electionsOn = ({ info }: NatsConnection): number => (info?.cluster === undefined ? 0 : ELECTIONS_MS);
