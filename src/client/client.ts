@@ -27,7 +27,7 @@ import { ask } from './asking/ask.ts';
 import type { AskOptions } from './asking/call.ts';
 import type { Cancelled, Job, JobRequest } from './asking/jobs.ts';
 import { type Assembly, assemble, type Connected, connect, ignoredOf, warnUnlessReady } from './assembly.ts';
-import { type AskDaemon, askWithNewArgs, ifKnown } from './daemon.ts';
+import { type AskDaemon, ifKnown } from './daemon.ts';
 import type { Epoch } from './epochs.ts';
 import { type AskHistory, type AskTrimmed, readHistoryPage } from './history.ts';
 import type { ThreadRead } from './lookups.ts';
@@ -387,7 +387,7 @@ export class Agent implements AsyncDisposable {
   /** @internal Returns a function that sends one `readHistory` request, for callers that do their own paging. */
   historyRequests(options?: Abortable): AskHistory {
     const ask = this.#parts.daemon.inOneEpoch();
-    return (args) => askWithNewArgs(ask, 'readHistory', args, options);
+    return (args) => ask('readHistory', args, options);
   }
 
   /** @internal Sends a request to the daemon. If the connection is lost meanwhile, it fails at once. */

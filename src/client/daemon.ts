@@ -1,6 +1,6 @@
 /** The delivery daemon as a client sees it. All of the client's requests to the daemon go through this file. */
 import { Plane3Error } from '../domain/errors/catalogue.ts';
-import { type ArgsOf, type DataOf, type DeliveryOp, deliveryOps } from '../domain/wire/rail.ts';
+import type { ArgsOf, DataOf, DeliveryOp } from '../domain/wire/rail.ts';
 import { askRail, type RailAnswer } from '../services/nats/rails/rail-client.ts';
 import { type Abortable, abortably } from './abort.ts';
 import type { AgentConnection } from './agent-connection.ts';
@@ -23,8 +23,6 @@ export interface DaemonPorts {
   mustBeOpen(): void;
   isPatient(): boolean;
 }
-
-const TOO_OLD = 'the daemon is of an earlier release than this client, so upgrade it';
 
 export class Daemon {
   readonly epochs = new Epochs(() => this.#setting.link.connection);
@@ -98,35 +96,14 @@ function dataOf<O extends DeliveryOp>(op: O, answer: RailAnswer<O>): DataOf<O> {
   switch (answer.kind) {
     case 'answered':
       return answer.data;
-    case 'refused': {
-      const reason = answer.code === 'rail.unknown-op' ? `${answer.message}; ${TOO_OLD}` : answer.message;
-      throw new Plane3Error('rail.refused', { op, reason, code: answer.code }, { cause: answer });
-    }
+    case 'refused':
+      throw new Plane3Error('rail.refused', { op, reason: answer.message, code: answer.code }, { cause: answer });
     case 'denied':
       throw new Plane3Error('rail.refused', { op, reason: `the broker denied ${answer.subject}`, code: 'denied' });
     case 'silent':
       throw new Plane3Error('rail.silent', { op, rail, reason: answer.why });
     case 'unreadable':
       throw new Plane3Error('rail.unreadable', { op, rail });
-  }
-}
-
-/**
- * Like `ask`, for arguments that an older daemon may not know. If the daemon refuses arguments that this client considers
- * valid, the error advises upgrading the daemon.
- */
-export async function askWithNewArgs<O extends DeliveryOp>(
-  ask: AskDaemon,
-  op: O,
-  args: ArgsOf<O>,
-  options?: Abortable,
-): Promise<DataOf<O>> {
-  try {
-    return await ask(op, args, options);
-  } catch (error) {
-    if (!isRefusal(error, 'rail.bad-args') || !deliveryOps[op].args.safeParse(args).success) throw error;
-    const { facts } = error as Plane3Error<'rail.refused'>;
-    throw new Plane3Error('rail.refused', { ...facts, reason: `${facts.reason}; ${TOO_OLD}` });
   }
 }
 

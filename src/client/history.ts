@@ -7,7 +7,6 @@ import { HISTORY_MAX, NAMED_MAX, REQUEST_MAX } from '../domain/wire/ops/limits.t
 import type { ArgsOf, DataOf } from '../domain/wire/rail.ts';
 import { PostFilter } from '../services/daemon/history/post-filter.ts';
 import { shortId } from '../services/short-id.ts';
-import { isRefusal } from './daemon.ts';
 import type { HistoryPage } from './results.ts';
 
 export const bothSidesOf = (channel: string): { bothSides?: true } =>
@@ -47,13 +46,7 @@ export class HistoryPages {
 
   /** Makes the requests for a thread of direct posts cover both of its sides. A daemon before 0.11.0 gives only one. */
   widened(ask: AskHistory): AskHistory {
-    const { bothSides } = this.#sides;
-    if (!bothSides) return ask;
-    return (args) =>
-      ask({ ...args, bothSides }).catch((error: unknown) => {
-        if (!isRefusal(error, 'rail.bad-args')) throw error;
-        return ask(args);
-      });
+    return (args) => ask({ ...args, ...this.#sides });
   }
 
   get #sides(): { bothSides?: true } {

@@ -5,7 +5,7 @@ import type { Message } from '../domain/wire/message.ts';
 import type { Admission, JobStanding, PostState } from '../domain/wire/ops/jobs.ts';
 import type { ArgsOf, DataOf } from '../domain/wire/rail.ts';
 import { batched, fits } from './batches.ts';
-import { type AskDaemon, ifKnown, isRefusal } from './daemon.ts';
+import { type AskDaemon, ifKnown } from './daemon.ts';
 
 /** The result of reading a thread: the posts that have a given id, and the posts that reply to that id. */
 export interface ThreadRead {
@@ -101,19 +101,13 @@ export class Lookups {
     }
   }
 
-  /**
-   * Returns the full names (`owner.actor`) of the other members of a channel that the agent has joined. A daemon before 0.10.0
-   * cannot filter by channel, so it is asked for the members of all the agent's channels.
-   */
+  /** Returns the full names (`owner.actor`) of the other members of a channel that the agent has joined. */
   members(channel: string): Promise<string[]> {
     return this.#members(channel, undefined);
   }
 
   readonly #members = batched<undefined, string[]>(async (channel, calls) => {
-    const { channels } = await this.#ask('channelMembers', { channel }).catch((error: unknown) => {
-      if (!isRefusal(error, 'rail.bad-args')) throw error;
-      return this.#ask('channelMembers', {});
-    });
+    const { channels } = await this.#ask('channelMembers', { channel });
     const others = channels.find((each) => each.channel === channel)?.others ?? [];
     return calls.map(() => others);
   });

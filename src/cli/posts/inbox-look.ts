@@ -1,5 +1,6 @@
 /** The posts that `cotal inbox --no-confirm` prints. The daemon shows them, so their order and attempts stay as they are. */
-import { type Agent, Plane3Error } from '../../client/client.ts';
+import type { Agent } from '../../client/client.ts';
+import { isRefusal, isSilence } from '../../client/daemon.ts';
 import { ASK_EVERY_MS } from '../../client/reading/addressed.ts';
 import type { ShownPost } from '../shared/message-text.ts';
 
@@ -17,10 +18,8 @@ export interface LookOptions {
 
 /** Why the daemon cannot be asked for a look; undefined for any other error. */
 export function whyNoLook(error: unknown): string | undefined {
-  if (!(error instanceof Plane3Error)) return undefined;
-  if (error.is('rail.silent')) return 'no delivery daemon answers';
-  const isOlder = error.is('rail.refused') && error.facts.code === 'rail.unknown-op';
-  return isOlder ? 'the delivery daemon is of an earlier version' : undefined;
+  if (isSilence(error)) return 'no delivery daemon answers';
+  return isRefusal(error, 'rail.unknown-op') ? 'the delivery daemon is of an earlier version' : undefined;
 }
 
 /** @throws Plane3Error as `Agent.peek`. While it follows, only if the first request fails. */

@@ -24,17 +24,9 @@ function readList(call: Call, limit: number, name?: string): Promise<List> {
   return withConnection(workspace, 'manager', async (opened) => {
     for (;;) {
       const answer = await askAdmin({ ...opened, space: workspace.space }, 'listRequests', { limit, to });
-      if (to !== undefined && answer.kind === 'refused') {
-        if (answer.code === 'rail.no-lifecycle')
-          throw unknownAgent('listRequests', answer, agentCredsPath(workspace, to));
-        if (answer.code === 'rail.bad-args')
-          throw new Plane3Error('job.no-list', { reason: '--to needs a delivery daemon of 0.13.0 or later' });
-      }
-      if (answer.kind !== 'answered') {
-        const isOld = answer.kind === 'refused' && answer.code === 'rail.unknown-op';
-        const reason = isOld ? 'that needs a delivery daemon of 0.9.0 or later' : whyNot(answer);
-        throw new Plane3Error('job.no-list', { reason });
-      }
+      if (to !== undefined && answer.kind === 'refused' && answer.code === 'rail.no-lifecycle')
+        throw unknownAgent('listRequests', answer, agentCredsPath(workspace, to));
+      if (answer.kind !== 'answered') throw new Plane3Error('job.no-list', { reason: whyNot(answer) });
       if (answer.data.list !== undefined) return answer.data.list;
     }
   });

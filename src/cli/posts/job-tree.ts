@@ -22,14 +22,7 @@ async function readAll(daemon: Daemon, search: ArgsOf<'findJobs'>): Promise<Foun
   const posts: FoundPost[] = [];
   for (let page = { after: 0, more: true }; page.more; ) {
     const answer = await askAdmin(daemon, 'findJobs', { ...search, after: page.after });
-    if (answer.kind !== 'answered') {
-      const isOld = answer.kind === 'refused' && answer.code === 'rail.unknown-op';
-      const lacksNumbers = search.seq !== undefined && answer.kind === 'refused' && answer.code === 'rail.bad-args';
-      if (lacksNumbers)
-        throw new Plane3Error('job.no-tree', { reason: 'a number needs a delivery daemon of 0.13.0 or later' });
-      const reason = isOld ? 'that needs a delivery daemon of 0.8.0 or later' : whyNot(answer);
-      throw new Plane3Error('job.no-tree', { reason });
-    }
+    if (answer.kind !== 'answered') throw new Plane3Error('job.no-tree', { reason: whyNot(answer) });
     posts.push(...answer.data.items);
     page = answer.data;
   }

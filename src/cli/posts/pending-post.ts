@@ -37,8 +37,7 @@ async function readAll(asked: Asked, seq: number): Promise<DataOf<'pendingFor'> 
   for (let after = ''; ; ) {
     const answer = await askAdmin(asked, 'pendingFor', { seq, after });
     if (answer.kind === 'refused' && answer.code === 'rail.unknown-op') {
-      const reason = 'the daemon is of an earlier release than this command, so upgrade it';
-      throw new Plane3Error('rail.refused', { op: 'pendingFor', reason, code: answer.code });
+      throw new Plane3Error('rail.refused', { op: 'pendingFor', reason: answer.message, code: answer.code });
     }
     if (answer.kind !== 'answered') return whyNot(answer);
     members.push(...answer.data.members);

@@ -7,6 +7,8 @@ import { GatedBroker } from '../../services/nats/connection/gated-broker.ts';
 import { askRail, type RailAnswer } from '../../services/nats/rails/rail-client.ts';
 import { CLI_PRINCIPAL } from './open-mesh.ts';
 
+export { whyNot } from '../../services/nats/rails/rail-client.ts';
+
 const TIMEOUT_MS = 10_000;
 
 export const gatedBroker = ({
@@ -31,18 +33,4 @@ export function askAdmin<O extends AdminOp>(
   args: ArgsOf<O>,
 ): Promise<RailAnswer<O>> {
   return askRail({ broker: gatedBroker(of), space: of.space, principal: CLI_PRINCIPAL, op, args });
-}
-
-/** Describes why there is no answer. */
-export function whyNot(answer: Exclude<RailAnswer<AdminOp>, { kind: 'answered' }>): string {
-  switch (answer.kind) {
-    case 'silent':
-      return `no delivery daemon answers (${answer.why})`;
-    case 'unreadable':
-      return 'the reply of the delivery daemon is invalid';
-    case 'denied':
-      return `the broker denied ${answer.subject}`;
-    case 'refused':
-      return answer.message;
-  }
 }

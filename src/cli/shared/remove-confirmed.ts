@@ -26,8 +26,6 @@ export async function removeConfirmed(
       const answer = await askAdmin({ ...opened, space: workspace.space, timeoutMs: ANSWER_MS }, 'removeConfirmed', {
         begun,
       });
-      if (answer.kind === 'refused' && answer.code === 'rail.unknown-op')
-        return 'the delivery daemon is older than 0.13.0';
       if (answer.kind !== 'answered') return whyNot(answer);
       const { more, failed } = answer.data;
       if (!more) return failed === 0 ? undefined : `the broker fails to remove those of ${plural(failed, 'member')}`;

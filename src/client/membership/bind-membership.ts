@@ -15,11 +15,12 @@ import {
   type Open,
 } from '../../machines/client/durable-membership.machine.ts';
 import { ask, listen } from '../../services/bind-effects.ts';
+import { whyNot } from '../../services/nats/rails/rail-client.ts';
 import type { PlaneRows } from '../../services/nats/rows/plane-rows.ts';
 import type { Journal, Stoppable } from '../../services/ports.ts';
 import type { Tally } from '../../services/tally.ts';
 import type { AgentConnection } from '../agent-connection.ts';
-import type { Daemon, RailAnswer } from '../daemon.ts';
+import type { Daemon } from '../daemon.ts';
 import { type JoinResult, JoinWindow } from './join-window.ts';
 import { membershipLookup } from './list-memberships.ts';
 import { LIVE_CHANNEL, type PlaneWatch } from './plane-watch.ts';
@@ -158,20 +159,6 @@ export function bindMembership(services: MembershipServices) {
       ),
     },
   });
-}
-
-/** Describes why a request to the daemon has failed. */
-function whyNot(answer: Exclude<RailAnswer<'durableJoin'>, { kind: 'answered' }>): string {
-  switch (answer.kind) {
-    case 'silent':
-      return `no delivery daemon answers (${answer.why})`;
-    case 'unreadable':
-      return 'the reply of the delivery daemon is invalid';
-    case 'denied':
-      return `the broker denied ${answer.subject}`;
-    case 'refused':
-      return answer.message;
-  }
 }
 
 /**

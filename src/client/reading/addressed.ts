@@ -13,7 +13,6 @@ import { shortId } from '../../services/short-id.ts';
 import type { Abortable } from '../abort.ts';
 import type { Assembly } from '../assembly.ts';
 import { fittingCount } from '../batches.ts';
-import { isRefusal } from '../daemon.ts';
 import type { AddressedPage, AddressedPost } from '../results.ts';
 
 /** With a daemon before 0.11.0, `holder` and `replyTo` have no effect. */
@@ -37,12 +36,8 @@ export async function addressedPage(
   parts: Parts,
   { after, limit, holder, replyTo, signal }: AddressedQuery,
 ): Promise<AddressedPage> {
-  const peek = (args: ArgsOf<'peekAddressed'>) => parts.daemon.ask('peekAddressed', args, { signal });
   for (let from = after; ; ) {
-    const page = await peek({ after: from, limit, holder, replyTo }).catch((error: unknown) => {
-      if (!(holder || replyTo) || !isRefusal(error, 'rail.bad-args')) throw error;
-      return peek({ after: from, limit });
-    });
+    const page = await parts.daemon.ask('peekAddressed', { after: from, limit, holder, replyTo }, { signal });
     const orphans = await Promise.all(page.items.map((item) => isOrphan(parts, item, signal)));
     const items = page.items.filter((_, at) => !orphans[at]);
     if (items.length > 0 || page.omitted || !page.more || limit === 0) {

@@ -35,17 +35,12 @@ export function noteOf(why: string | Error, details: ParkDetails = {}): Note {
   };
 }
 
-/**
- * Asks the daemon to park a post, and returns false if its copy is gone. A daemon before 0.9.0 refuses `silentChildren`, so the
- * request is then repeated without that field.
- */
+/** Asks the daemon to park a post, and returns false if its copy is gone. */
 export async function parkCopy(daemon: Daemon, args: ArgsOf<'parkPost'>, options: RequestOptions): Promise<boolean> {
   try {
     return (await daemon.askWhileClosing('parkPost', args, options)).parked;
   } catch (error) {
     if (isRefusal(error, 'rail.other-epoch')) return false;
-    const { silentChildren, ...known } = args;
-    if (silentChildren === undefined || !isRefusal(error, 'rail.bad-args')) throw error;
-    return parkCopy(daemon, known, options);
+    throw error;
   }
 }

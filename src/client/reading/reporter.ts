@@ -10,6 +10,7 @@
 import { randomUUID } from 'node:crypto';
 import { hostname } from 'node:os';
 import { REPLY_FRAME, REQUEST_MAX } from '../../domain/wire/ops/limits.ts';
+import type { DataOf } from '../../domain/wire/rail.ts';
 import { type Announcement, REPORT_MS, REPORTED_MAX, type Report, STALL_TEXT_MAX } from '../../domain/wire/reports.ts';
 import type { RailAnswer } from '../daemon.ts';
 import { type NoteContent, type NotedPost, RunNotes } from './run-notes.ts';
@@ -52,14 +53,8 @@ export class Reporter {
   #gathering: NodeJS.Timeout | undefined;
   /** The posts in progress that were last reported to the daemon, serialized so that a change is easy to detect. */
   #reported = '';
-  /** Whether the daemon accepts the field `reading` in a report, which says how many posts the read wants. Older daemons do not. */
-  #takesReading = false;
-  /** Whether the daemon is new enough to accept the field `stalled` in a `reportReader` request. */
-  #takesStalled = false;
-  /** Whether the daemon is new enough to accept progress notes in a `reportReader` request. */
-  #takesNotes = false;
-  /** Whether the daemon is new enough to accept the field `pausedMs` in a `reportReader` request. */
-  #takesPaused = false;
+  /** The daemon's last answer, which says what further fields it accepts in a report. Empty after a refusal. */
+  #daemon: Partial<DataOf<'reportReader'>> = {};
   /** For each slot of a worker (a slot runs one post at a time), when its latest pause ends, by the monotonic clock. */
   readonly #pauses = new Map<string, number>();
   #reportedPauseEnd: number | undefined;
@@ -91,7 +86,7 @@ export class Reporter {
   }
 
   #hasNews(): boolean {
-    return (this.#takesNotes && this.#notes.isDue) || this.#pauseEnd() !== this.#reportedPauseEnd;
+    return (this.#daemon.takesNotes && this.#notes.isDue) || this.#pauseEnd() !== this.#reportedPauseEnd;
   }
 
   /** Records that one of the worker's slots (each runs one post at a time) pauses for `waitMs`, because its posts keep failing. */
@@ -107,7 +102,7 @@ export class Reporter {
   #pauseEnd(): number | undefined {
     const now = performance.now();
     const ends = [...this.#pauses.values()].filter((end) => end > now);
-    return this.#takesPaused && ends.length > 0 ? Math.min(...ends) : undefined;
+    return this.#daemon.takesPaused && ends.length > 0 ? Math.min(...ends) : undefined;
   }
 
   /** Replaces the progress note that the post's sender can see. */
@@ -135,9 +130,10 @@ export class Reporter {
    * wants. Returns false if the daemon does not accept that field, so the caller has to send it in a separate request.
    */
   async beat(reading: Announcement): Promise<boolean> {
-    if (this.#isReading && this.#takesReading) await this.#report(reading);
+    const takesReading = (): boolean => this.#daemon.allDurable !== undefined;
+    if (this.#isReading && takesReading()) await this.#report(reading);
     // Check again: an older daemon may have taken over, and refused the report because of its field `reading`.
-    if (this.#takesReading) return true;
+    if (takesReading()) return true;
     if (this.#isReading) void this.#report();
     return false;
   }
@@ -170,19 +166,13 @@ export class Reporter {
       ...(returned.length > 0 && { returned }),
       ...(!this.#isReading && { ended: true }),
       ...(reading !== undefined && { reading }),
-      ...(stall !== undefined && this.#takesStalled && { stalled: reportOf(stall, now) }),
+      ...(stall !== undefined && this.#daemon.takesStalled && { stalled: reportOf(stall, now) }),
       ...(pauseEnd !== undefined && { pausedMs: Math.ceil(pauseEnd - now) }),
     };
-    const notes = this.#takesNotes && this.#isReading ? this.#notes.take(this.#bytesLeftBy(report)) : [];
+    const notes = this.#daemon.takesNotes && this.#isReading ? this.#notes.take(this.#bytesLeftBy(report)) : [];
     const answer = await this.#setting.send(notes.length > 0 ? { ...report, notes } : report).catch(() => undefined);
-    const { allDurable, takesStalled, takesNotes, takesPaused } = answer?.kind === 'answered' ? answer.data : {};
-    if (answer?.kind !== 'silent') {
-      this.#takesReading = allDurable !== undefined;
-      this.#takesStalled = takesStalled === true;
-      this.#takesNotes = takesNotes === true;
-      this.#takesPaused = takesPaused === true;
-    }
-    this.#setting.assured(this.#isReading && allDurable === true);
+    if (answer?.kind !== 'silent') this.#daemon = answer?.kind === 'answered' ? answer.data : {};
+    this.#setting.assured(this.#isReading && answer?.kind === 'answered' && answer.data.allDurable === true);
     if (answer?.kind === 'answered' && this.#hasNews()) this.changed();
   }
 

@@ -6,7 +6,7 @@ import { idText, word } from '../../domain/terminal-text.ts';
 import { unkeptText } from '../../domain/wire/kept.ts';
 import type { DataOf } from '../../domain/wire/rail.ts';
 import { GatedBroker } from '../../services/nats/connection/gated-broker.ts';
-import { askRail } from '../../services/nats/rails/rail-client.ts';
+import { askRail, isNotUnderstood } from '../../services/nats/rails/rail-client.ts';
 import { type Fact, fact, type Opened } from './fact.ts';
 
 export const OUTCOMES_FACT = 'delivery.outcomes';
@@ -28,8 +28,7 @@ async function requestsOf(asking: Asking, kept: 'all' | 'unkept'): Promise<Reque
   const deadline = performance.now() + timeoutMs;
   for (let step = 0; step < STEPS || performance.now() < deadline; step++) {
     const answer = await askRail({ broker, space, principal, op: 'listRequests', args: { limit: NAMED, kept } });
-    if (answer.kind === 'refused')
-      return ['rail.bad-args', 'rail.unknown-op'].includes(answer.code) ? [] : answer.message;
+    if (answer.kind === 'refused') return isNotUnderstood(answer) ? [] : answer.message;
     if (answer.kind !== 'answered') return 'the delivery daemon does not answer';
     if (answer.data.list !== undefined) return answer.data.list.requests;
   }

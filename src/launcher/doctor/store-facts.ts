@@ -13,7 +13,7 @@ import type { DataOf } from '../../domain/wire/rail.ts';
 import { type Discarded, INVALID_NEWS_MS, type InvalidPost } from '../../domain/wire/rows.ts';
 import { streams } from '../../domain/wire/subjects.ts';
 import { GatedBroker } from '../../services/nats/connection/gated-broker.ts';
-import { askRail } from '../../services/nats/rails/rail-client.ts';
+import { askRail, whyNot } from '../../services/nats/rails/rail-client.ts';
 import { compareStore } from '../../services/nats/streams/provision.ts';
 import { askStoreHealth, type StoppedStore } from '../../services/nats/system/store-health.ts';
 import { agentsFacts } from './agents-fact.ts';
@@ -122,12 +122,7 @@ export async function shortfallFacts(of: {
   for (let after = ''; ; ) {
     const answer = await askRail({ broker, space, principal, op: 'owed', args: after === '' ? {} : { after } });
     if (answer.kind !== 'answered') {
-      const why =
-        answer.kind === 'refused'
-          ? answer.message
-          : answer.kind === 'silent'
-            ? 'the delivery daemon does not answer'
-            : `the rail is ${answer.kind}`;
+      const why = answer.kind === 'silent' ? 'the delivery daemon does not answer' : whyNot(answer);
       return names.map((name) => fact(name, null, null, `unknown: ${why}`));
     }
     const { members, more } = answer.data;

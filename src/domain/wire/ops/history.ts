@@ -20,8 +20,8 @@ export const threadSchema = z.object({
 export const historyOps = {
   /**
    * A page of the posts that match. With `after` or `since` it has the first ones, and otherwise the last. `below`: only
-   * replies to these ids, and the replies below those. A daemon before 0.10.0 knows only a single `channel` and `limit`.
-   * Since 0.11.0, `ids`: only posts with these ids. `bothSides`: of a direct channel, also the other side of its conversations.
+   * replies to these ids, and the replies below those. `ids`: only posts with these ids.
+   * `bothSides`: of a direct channel, also the other side of its conversations.
    */
   readHistory: {
     readsStore: true,

@@ -5,21 +5,15 @@
 import { type Msg, type NatsConnection, nuid } from '@nats-io/nats-core';
 import { readJson, shaped } from '../../../domain/wire/message.ts';
 import { adminOps } from '../../../domain/wire/ops/admin.ts';
-import {
-  type AdminOp,
-  type ArgsOf,
-  type DataOf,
-  type DeliveryOp,
-  deliveryOps,
-  replySchema,
-} from '../../../domain/wire/rail.ts';
+import { type ArgsOf, type DataOf, deliveryOps, replySchema } from '../../../domain/wire/rail.ts';
+import { DISPENSABLE, type Op, whyTooOld } from '../../../domain/wire/releases.ts';
 import { type RailName, railSubject, replyPrefix } from '../../../domain/wire/subjects.ts';
 import type { Denied, Refused, Silent } from '../../ports.ts';
 import { failureOf, type GatedBroker } from '../connection/gated-broker.ts';
 import { requestWithReply } from '../connection/reply-request.ts';
 import { progressQuestion, watchReview } from './review-watch.ts';
 
-export type RailAnswer<O extends DeliveryOp | AdminOp> =
+export type RailAnswer<O extends Op> =
   | { kind: 'answered'; data: DataOf<O> }
   | Refused
   | Denied
@@ -27,7 +21,7 @@ export type RailAnswer<O extends DeliveryOp | AdminOp> =
   /** The answer is not a valid reply to this operation. */
   | { kind: 'unreadable' };
 
-export interface RailQuestion<O extends DeliveryOp | AdminOp> {
+export interface RailQuestion<O extends Op> {
   readonly broker: GatedBroker;
   readonly space: string;
   /** `owner.actor` of the caller. It is part of the subject, so the broker's permissions enforce it. */
@@ -42,9 +36,9 @@ export interface RailQuestion<O extends DeliveryOp | AdminOp> {
 
 const ALL_OPS = { ...deliveryOps, ...adminOps };
 
-const railOf = (op: DeliveryOp | AdminOp): RailName => (op in deliveryOps ? 'delivery' : 'delivery-admin');
+const railOf = (op: Op): RailName => (op in deliveryOps ? 'delivery' : 'delivery-admin');
 
-export async function askRail<O extends DeliveryOp | AdminOp>(asked: RailQuestion<O>): Promise<RailAnswer<O>> {
+export async function askRail<O extends Op>(asked: RailQuestion<O>): Promise<RailAnswer<O>> {
   const { broker, space, principal, op, args, epoch } = asked;
   const shut = broker.shut();
   if (shut !== undefined) return shut;
@@ -52,12 +46,37 @@ export async function askRail<O extends DeliveryOp | AdminOp>(asked: RailQuestio
   const { connection, timeoutMs } = broker;
   const announces = railOf(op) === 'delivery' || undefined;
   try {
-    return readAnswer(
-      asked,
-      await requestOnRail({ connection, subject, principal, op, args, timeoutMs, announces, epoch }),
-    );
+    const reply = await requestOnRail({ connection, subject, principal, op, args, timeoutMs, announces, epoch });
+    const answer = readAnswer(asked, reply);
+    return answer.kind === 'refused' && isNotUnderstood(answer) ? allowForAge(asked, answer) : answer;
   } catch (error) {
     return failureOf(error);
+  }
+}
+
+export const isNotUnderstood = ({ code }: Refused): boolean => code === 'rail.unknown-op' || code === 'rail.bad-args';
+
+/** Asks again without the dispensable arguments, or says which release the request needs. */
+async function allowForAge<O extends Op>(asked: RailQuestion<O>, refusal: Refused): Promise<RailAnswer<O>> {
+  const { op, args } = asked;
+  const spare = refusal.code === 'rail.bad-args' && DISPENSABLE[op]?.find((name) => Object(args)[name] !== undefined);
+  if (spare) return askRail({ ...asked, args: { ...args, [spare]: undefined } });
+  // A refusal of the request as a whole is for its size.
+  const isValid = ALL_OPS[op].args.safeParse(args).success && !refusal.message.startsWith('request:');
+  return { ...refusal, message: (isValid && whyTooOld(op, args, refusal.code)) || refusal.message };
+}
+
+/** Describes why there is no answer. */
+export function whyNot(answer: Exclude<RailAnswer<Op>, { kind: 'answered' }>): string {
+  switch (answer.kind) {
+    case 'silent':
+      return `no delivery daemon answers (${answer.why})`;
+    case 'unreadable':
+      return 'the reply of the delivery daemon is invalid';
+    case 'denied':
+      return `the broker denied ${answer.subject}`;
+    case 'refused':
+      return answer.message;
   }
 }
 
@@ -90,7 +109,7 @@ export function requestOnRail(of: {
   return requestWithReply(connection, subject, body, { reply, timeout, watch: question && watch });
 }
 
-function readAnswer<O extends DeliveryOp | AdminOp>({ op, heard }: RailQuestion<O>, message: Msg): RailAnswer<O> {
+function readAnswer<O extends Op>({ op, heard }: RailQuestion<O>, message: Msg): RailAnswer<O> {
   const reply = shaped(replySchema, readJson(message.data));
   if (reply === undefined) return { kind: 'unreadable' };
   if (reply.epoch !== undefined) heard?.(reply.epoch);
