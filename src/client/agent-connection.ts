@@ -24,6 +24,7 @@ export interface AgentConnectionOptions extends CredentialSource {
   /** Undefined in open mode. */
   readonly credential?: Credential;
   readonly name: string;
+  readonly isTimeoutFixed: boolean;
   readonly tls?: { readonly caFile?: string; readonly ca?: string };
 }
 
@@ -43,6 +44,8 @@ export class AgentConnection {
   readonly patienceMs: number;
   /** Undefined in open mode. */
   readonly credentials: Credentials | undefined;
+  /** Whether the caller has set the timeout, so that no progress extends it. */
+  readonly isTimeoutFixed: boolean;
   readonly #traffic: Traffic;
   /** The broker's last refusal, and the credential that it has refused. */
   #refusal: { readonly error: Error; readonly jwt: string } | undefined;
@@ -52,11 +55,12 @@ export class AgentConnection {
 
   private constructor(
     connection: NatsConnection,
-    { url, credential, timeoutMs }: AgentConnectionOptions,
+    { url, credential, timeoutMs, isTimeoutFixed }: AgentConnectionOptions,
     credentials?: Credentials,
   ) {
     this.credentials = credentials;
     this.connection = connection;
+    this.isTimeoutFixed = isTimeoutFixed;
     this.patienceMs = isCluster(url) ? ELECTIONS_MS : 0;
     this.secret = credential?.pair.seed ?? '';
     this.broker = new GatedBroker({

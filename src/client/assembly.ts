@@ -135,7 +135,7 @@ export async function connect(options: AgentOptions): Promise<Connected> {
   checkAgentOptions(options);
   const { identity, file } = await abortably(options.signal, () => whoIs(options));
   const { credential, broker } = file ?? {};
-  const { url = broker?.url, timeoutMs = TIMEOUT_MS } = options;
+  const { url = broker?.url, defaultTimeoutMs = TIMEOUT_MS, timeoutMs = defaultTimeoutMs } = options;
   if (!url)
     throw new Plane3Error('client.credential', {
       reason: 'it names no servers; give a url, or use a file of "cotal agent export" that is not cut off or damaged',
@@ -147,6 +147,7 @@ export async function connect(options: AgentOptions): Promise<Connected> {
     url,
     name,
     timeoutMs,
+    isTimeoutFixed: options.timeoutMs !== undefined,
     ...(credential === undefined ? {} : { credential }),
     ...(typeof options.creds === 'function' && { reread: async () => (await whoIs(options)).file?.credential }),
     ...(tls === undefined ? {} : { tls }),

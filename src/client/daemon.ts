@@ -44,7 +44,8 @@ export class Daemon {
   ): Promise<RailAnswer<O>> {
     const { link, space, principal } = this.#setting;
     const heard = (value: number): void => this.epochs.heard(value);
-    const asked = { broker: link.broker, space, principal, op, args, epoch: epoch?.value, heard };
+    const { broker, isTimeoutFixed } = link;
+    const asked = { broker, isTimeoutFixed, space, principal, op, args, epoch: epoch?.value, heard };
     return this.firstUse.send(() => abortably(signal, () => askRail(asked)));
   }
 

@@ -38,8 +38,13 @@ export interface AgentOptions {
   readonly journal?: Journal;
   /** Called whenever the state of a membership changes. */
   readonly onStanding?: (standing: Standing) => void;
-  /** Timeout of a request in milliseconds. The time to transfer data over a slow connection does not count. Default: 5000. */
+  /**
+   * Timeout of a request in milliseconds. The time to transfer data over a slow connection does not count. Default: 5000,
+   * which for a post, a confirmation, a leave and a skip counts from the last progress.
+   */
   readonly timeoutMs?: number;
+  /** @internal A command's replacement for those 5000. */
+  readonly defaultTimeoutMs?: number;
   /**
    * A post on a durable channel is normally read as its durable copy. While no daemon makes copies, it is read as a live
    * message instead, after waiting this many milliseconds for a copy. Default: 0.

@@ -30,7 +30,7 @@ export const ASK_OPTIONS = namesOf<AskOptions>({
   keepPending: true,
 });
 
-export const AGENT_OPTIONS = namesOf<Omit<AgentOptions, 'tracing'>>({
+export const AGENT_OPTIONS = namesOf<Omit<AgentOptions, 'tracing' | 'defaultTimeoutMs'>>({
   url: true,
   creds: true,
   open: true,
@@ -50,7 +50,11 @@ const NESTED_OPTIONS = { open: ['space', 'name'], tls: ['caFile'], presence: ['k
 
 export function warnOfConnect(ignored: Ignored, options: AgentOptions): void {
   const isCommand = options.tracing instanceof PassingOn;
-  ignored.options('connectAgent()', options, isCommand ? [...AGENT_OPTIONS, 'tracing'] : AGENT_OPTIONS);
+  ignored.options(
+    'connectAgent()',
+    options,
+    isCommand ? [...AGENT_OPTIONS, 'tracing', 'defaultTimeoutMs'] : AGENT_OPTIONS,
+  );
   for (const [name, used] of Object.entries(NESTED_OPTIONS)) {
     const given: unknown = Object(options)[name];
     if (typeof given === 'object') ignored.options(`the option ${name} of connectAgent()`, given, used);

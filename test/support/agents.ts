@@ -66,7 +66,6 @@ export function fixtureOfEachTest(options: MeshOptions = {}): Fixture {
       const agent = await connectAgent({
         url: present().url,
         creds: credsText(added.credential),
-        timeoutMs: 5_000,
         journal: { tell: () => {} },
         watch: { urgentMs: 50, calmMs: 100 },
         ...more,

@@ -32,7 +32,7 @@ export const define: Define = (command, frame) => {
     .action(
       frame.action<[options: { as: string; confirm: string; child?: true }]>(async (call, { as, confirm, child }) => {
         const { serveMcp } = await import('../../connectors/mcp/server.ts');
-        const more = { timeoutMs: TIMEOUT_MS };
+        const more = { defaultTimeoutMs: TIMEOUT_MS };
         const withAgent: WithAgent = (work) =>
           asAgent(
             call,

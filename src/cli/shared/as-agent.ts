@@ -45,7 +45,7 @@ async function connectAs(
   name: string,
   more: Partial<AgentOptions> = {},
 ): Promise<{ agent: Agent; workspace: Workspace }> {
-  const usual = { journal: warningsOf(call.out), timeoutMs: TIMEOUT_MS, tracing: passingOn(undefined), ...more };
+  const usual = { journal: warningsOf(call.out), defaultTimeoutMs: TIMEOUT_MS, tracing: passingOn(undefined), ...more };
   if (isAgentFile(name)) {
     const agent = await connectAgent({ creds: () => exported(name).text, ...usual }).catch((error: unknown) => {
       const isOfFile = error instanceof Plane3Error && error.is('credential.unreadable');

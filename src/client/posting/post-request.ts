@@ -17,9 +17,9 @@ import type { Request } from '../../services/nats/streams/batch.ts';
 const ackSchema = z.object({ stream: z.string() });
 
 export const postRequest =
-  ({ connection, inboxPrefix }: GatedBroker, stream: string, order: AnswerOrder): Request =>
+  ({ connection, inboxPrefix }: GatedBroker, stream: string, order?: AnswerOrder): Request =>
   (subject, data, { headers, timeout }) => {
     const reply = `${inboxPrefix}.${randomUUID()}`;
     const isAnswer = (message: Msg): boolean => shaped(ackSchema, readJson(message.data))?.stream === stream;
-    return requestWithReply(connection, subject, data, { reply, timeout, headers, isAnswer, place: order.next() });
+    return requestWithReply(connection, subject, data, { reply, timeout, headers, isAnswer, place: order?.next() });
   };

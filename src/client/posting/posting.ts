@@ -57,7 +57,7 @@ export interface Posted {
 }
 
 export interface PostingPorts extends Sender {
-  readonly link: Pick<AgentConnection, 'renewFor'>;
+  readonly link: Pick<AgentConnection, 'renewFor' | 'isTimeoutFixed'>;
   readonly broker: GatedBroker;
   readonly secret: string;
   /**
@@ -222,13 +222,13 @@ async function mustNeedNoCopy({ broker, tiers }: PostingPorts, message: Message,
   throw new Plane3Error('post.refused', { channel, reason });
 }
 
-function sendOnce({ broker, space, outbox }: PostingPorts, message: Outgoing): Promise<EachOutcome> {
+function sendOnce({ broker, link, space, outbox }: PostingPorts, message: Outgoing): Promise<EachOutcome> {
   const { connection, timeoutMs } = broker;
   return publishOne({
     connection,
     message,
     timeoutMs,
-    request: postRequest(broker, streams(space).chat, outbox.order),
+    request: postRequest(broker, streams(space).chat, link.isTimeoutFixed ? undefined : outbox.order),
   });
 }
 

@@ -93,6 +93,7 @@ interface Delivered extends Pick<PulledCopy, 'channel' | 'copySeq' | 'entrySeq' 
 
 export interface OwnCopiesPorts {
   readonly broker: GatedBroker;
+  readonly link: { readonly isTimeoutFixed: boolean };
   readonly daemon: Daemon;
   readonly space: string;
   readonly member: Member;
@@ -274,14 +275,15 @@ export class OwnCopies {
    * acknowledgement is sent.
    */
   async #acknowledge(copy: Delivered, how: string): Promise<Confirmed> {
-    const { broker, journal, tally } = this.#setting;
+    const { broker, link, journal, tally } = this.#setting;
     const { reply, delivery } = copy;
     const instead = delivery.standing() === 'valid' ? undefined : await this.#verify(copy);
     if (instead !== undefined) return instead;
     const shut = broker.shut();
     if (shut !== undefined) return { kind: 'unanswered', why: shut.why };
     try {
-      await request(broker.connection, reply, how, { timeout: broker.timeoutMs, place: this.#order.next() });
+      const place = link.isTimeoutFixed ? undefined : this.#order.next();
+      await request(broker.connection, reply, how, { timeout: broker.timeoutMs, place });
       return { kind: 'confirmed' };
     } catch (error) {
       const failure = failureOf(error);

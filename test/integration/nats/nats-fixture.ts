@@ -169,7 +169,7 @@ export async function natsFixture(): Promise<NatsFixture> {
       const prefix = prefixes.get(memberKey(member));
       const broker = new GatedBroker({ connection, gate: () => undefined, timeoutMs: TIMEOUT_MS, inboxPrefix: prefix });
       const daemon = { epochs: new Epochs(() => connection) };
-      return new OwnCopies({ broker, daemon, space, member, journal, tally });
+      return new OwnCopies({ broker, link: { isTimeoutFixed: false }, daemon, space, member, journal, tally });
     },
     confirm: (member, seq) => settle(member, seq, '+ACK'),
     terminate: (member, seq) => settle(member, seq, '+TERM'),

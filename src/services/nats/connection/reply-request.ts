@@ -20,7 +20,7 @@ export interface ReplyOptions {
   readonly headers?: MsgHdrs;
   /** Other messages on the reply subject are ignored. Default: the first message is the answer. */
   readonly isAnswer?: (message: Msg) => boolean;
-  readonly place?: PlaceInOrder;
+  readonly place?: PlaceInOrder | undefined;
   /** Watches the work until the returned function is called. Each call of `advanced` starts the time limit again. */
   readonly watch?: ((advanced: () => void) => () => void) | undefined;
 }

@@ -9,7 +9,7 @@ export function request(
   connection: NatsConnection,
   subject: string,
   data: Payload | undefined,
-  { timeout, headers, place }: { timeout: number; headers?: MsgHdrs; place?: PlaceInOrder },
+  { timeout, headers, place }: { timeout: number; headers?: MsgHdrs; place?: PlaceInOrder | undefined },
 ): Promise<Msg> {
   if (connection.isClosed() || connection.isDraining()) return connection.request(subject);
   if (isPatient(connection)) return connection.request(subject, data, { timeout, ...(headers && { headers }) });

@@ -30,6 +30,8 @@ export interface RailQuestion<O extends Op> {
   readonly args: ArgsOf<O>;
   /** The request is refused unless the store has this epoch. */
   readonly epoch?: number | undefined;
+  /** The daemon's progress does not extend the timeout. */
+  readonly isTimeoutFixed?: boolean;
   /** Called with the epoch that the reply names. */
   heard?(epoch: number): void;
 }
@@ -39,14 +41,14 @@ const ALL_OPS = { ...deliveryOps, ...adminOps };
 const railOf = (op: Op): RailName => (op in deliveryOps ? 'delivery' : 'delivery-admin');
 
 export async function askRail<O extends Op>(asked: RailQuestion<O>): Promise<RailAnswer<O>> {
-  const { broker, space, principal, op, args, epoch } = asked;
+  const { broker, space, principal, op } = asked;
   const shut = broker.shut();
   if (shut !== undefined) return shut;
   const subject = railSubject(space, railOf(op), principal);
   const { connection, timeoutMs } = broker;
   const announces = railOf(op) === 'delivery' || undefined;
   try {
-    const reply = await requestOnRail({ connection, subject, principal, op, args, timeoutMs, announces, epoch });
+    const reply = await requestOnRail({ ...asked, connection, subject, timeoutMs, announces });
     const answer = readAnswer(asked, reply);
     return answer.kind === 'refused' && isNotUnderstood(answer) ? allowForAge(asked, answer) : answer;
   } catch (error) {
@@ -91,6 +93,7 @@ export function requestOnRail(of: {
   op: string;
   args: unknown;
   timeoutMs: number;
+  isTimeoutFixed?: boolean;
   announces?: true | undefined;
   epoch?: number | undefined;
   onProgress?: (() => void) | undefined;
@@ -99,7 +102,7 @@ export function requestOnRail(of: {
   const from = { id: principal, name: principal.slice(principal.indexOf('.') + 1) };
   const body = JSON.stringify({ op, args, from, announces, waitsMs: announces && timeout, epoch });
   const reply = `${replyPrefix(subject)}${nuid.next()}`;
-  const question = progressQuestion(of);
+  const question = of.isTimeoutFixed ? undefined : progressQuestion(of);
   const askProgress = (): Promise<Msg> => requestOnRail({ ...of, ...question });
   const watch = (advanced: () => void): (() => void) =>
     watchReview(askProgress, timeout, () => {
