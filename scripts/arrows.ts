@@ -20,7 +20,7 @@ const internalsPattern = /\b(?:_rdata|_msg|muxSubscriptions|protocol\.transport)
 /** The only folder that may declare something released. */
 const ACCESS = 'src/services/reader/access/';
 const accessPattern = /\bas (?:Released\w*|Answer(?=<))/;
-const PIECES = ['writer', 'reader', 'registry', 'children'].map((piece) => `src/services/${piece}/`);
+const PIECES = ['writer', 'reader', 'registry', 'children', 'pending'].map((piece) => `src/services/${piece}/`);
 const WORKSPACE_FS = 'src/services/local/workspace-fs.ts';
 const HELPERS = ['tally', 'short-id', 'post-print', 'silence'].map((name) => `src/services/${name}.ts`);
 const ON_PORTS = ['src/domain/', 'src/services/ports.ts', ...HELPERS, ...PIECES];

@@ -272,8 +272,15 @@ export interface PageOfAll<T> {
   readonly more: boolean;
 }
 
-/** The pending entries (INBOX). */
+/** Entries of the member whose `owner.actor.uid` is `key`. */
+export interface Owned {
+  readonly key: string;
+  readonly seqs: readonly number[];
+}
+
+/** The pending entries (INBOX). A removal says whose entries it takes, for `pending/removal-feed.ts`. */
 export interface Entries extends MemberMessages {
+  remove(of: Deletes & { readonly owners: readonly Owned[] }): ReturnType<MemberMessages['remove']>;
   /** Stores all entries or none. A few with ids, each of another member, may also be stored in part. */
   storeAll(of: { entries: readonly (EntryToStore | BodyPart | KeptToStore)[] }): Promise<StoreOutcome>;
   /**
@@ -321,6 +328,7 @@ export interface Entries extends MemberMessages {
     upTo: number;
     /** The sequences that this may remove. */
     seqs: readonly number[];
+    owners: readonly Owned[];
   }): Promise<{ kind: 'removed'; count: number } | Refused | Denied | Silent>;
   /** Whether any member has an entry with after < seq ≤ upTo, or may yet get one. */
   anyBetween(of: { after: number; upTo: number }): Promise<{ kind: 'read'; isAny: boolean } | Silent>;

@@ -34,7 +34,7 @@ export async function withdrawOutcomes(
     const access = await Access.read(rows, member, posts);
     if (access === 'silent') return false;
     const seqs = page.items.filter(({ entry }) => isClosed(entry) || access.mustTakeBack(entry)).map(({ at }) => at);
-    if (seqs.length > 0 && (await entries.remove({ seqs })).kind !== 'removed') return false;
+    if (seqs.length > 0 && (await entries.remove({ seqs, owners: [] })).kind !== 'removed') return false;
     if (!page.more || seqs.length < page.items.length) return true;
     range = { after: page.upTo, limit: PAGE };
   }

@@ -3,7 +3,7 @@
  * out at any time after it was sent, so it counts as a cause from then on, whether it is answered or not.
  */
 import { memberKey } from '../../../src/domain/names.ts';
-import { readCopy } from '../../../src/domain/wire/copy.ts';
+import { COPY_ENTRY_HEADER, readCopy } from '../../../src/domain/wire/copy.ts';
 import { MEMBER_HEADER, readEntry } from '../../../src/domain/wire/entry.ts';
 import { readKeptOutcome } from '../../../src/domain/wire/kept.ts';
 import { readParked } from '../../../src/domain/wire/parked.ts';
@@ -14,12 +14,19 @@ import type { Person } from './people.ts';
 type Place = 'entry' | 'copy' | 'parked' | 'outcome';
 
 /** A message in a store. The times are those of `Ledger.now`; `removed` is unset while the message is there. */
-interface Stay {
+export interface Stay {
+  readonly job: Job;
   readonly place: Place;
   readonly stream: MemoryStream;
   readonly at: number;
   readonly stored: number;
   removed?: number;
+  /** Of an entry or a parked post: the membership that it belongs to. */
+  readonly generation?: number;
+  /** Of a copy: the sequence of its entry. */
+  readonly entryAt?: number;
+  /** Of an entry: the network's `lulls` when its copy was confirmed. */
+  confirmedAtLull?: number;
 }
 
 const OPEN: readonly Place[] = ['entry', 'copy', 'parked'];
@@ -49,6 +56,9 @@ export class Job {
   }
   get isDirect(): boolean {
     return this.channel.startsWith('to.');
+  }
+  get hasSurfaced(): boolean {
+    return this.to.surfaced.some(({ seq }) => seq === this.seq);
   }
   /** The jobs above it, from the top. */
   get above(): Job[] {
@@ -82,10 +92,6 @@ export class Job {
   wasGone(since: number): boolean {
     return this.hadEntry() && !this.wasIn(OPEN, since);
   }
-  /** Whether one of its messages was removed since then. */
-  hasLeft(since: number): boolean {
-    return this.stays.some(({ stream, at, removed = Infinity }) => removed > since && stream.get(at) === undefined);
-  }
   wasOrphan(since: number): boolean {
     return this.above.some((job) => job.wasGone(since));
   }
@@ -96,18 +102,24 @@ export class Ledger {
   #now = 0;
 
   constructor({ space, inbox, dlv }: MemoryBroker) {
-    const note = (place: Place, stream: MemoryStream, at: number, key: string, seq: number) =>
-      this.#jobs.get(`${key} ${seq}`)?.stays.push({ place, stream, at, stored: this.#now });
+    const note = (place: Place, stream: MemoryStream, at: number, key: string, seq: number, more = {}) => {
+      const job = this.#jobs.get(`${key} ${seq}`);
+      job?.stays.push({ job, place, stream, at, stored: this.#now, ...more });
+    };
     inbox.listen((kept) => {
       const { subject, header, data, seq } = kept;
       const read = subject.includes('.=parked.') ? readParked(space, kept) : readEntry(space, subject, header, data);
-      if (read?.entry) note('note' in read ? 'parked' : 'entry', inbox, seq, memberKey(read.member), read.entry.seq);
+      if (read?.entry) {
+        const { generation } = read.entry;
+        note('note' in read ? 'parked' : 'entry', inbox, seq, memberKey(read.member), read.entry.seq, { generation });
+      }
       const outcome = subject.includes('.=outcome.') && readKeptOutcome(space, kept);
       if (outcome) note('outcome', inbox, seq, header(MEMBER_HEADER), outcome.entry.seq);
     });
     dlv.listen(({ subject, header, data, seq }) => {
       const read = readCopy(space, subject, header, data);
-      if (read.kind === 'copy') note('copy', dlv, seq, memberKey(read.member), read.copy.seq);
+      const entryAt = Number(header(COPY_ENTRY_HEADER));
+      if (read.kind === 'copy') note('copy', dlv, seq, memberKey(read.member), read.copy.seq, { entryAt });
     });
   }
 

@@ -18,6 +18,8 @@ export class Network {
   /** What was let through, for a person who looks at a failure. */
   readonly log: string[] = [];
   passed = 0;
+  /** How often nothing was on its way. What was sent before a lull has arrived. */
+  lulls = 0;
 
   constructor(random: Random) {
     this.#random = random;
@@ -39,7 +41,10 @@ export class Network {
     if (this.#waiting.length === 0) {
       await turn();
       await turn();
-      if (this.#waiting.length === 0) return false;
+      if (this.#waiting.length === 0) {
+        this.lulls++;
+        return false;
+      }
     }
     const [one] = this.#waiting.splice(this.#random.below(this.#waiting.length), 1);
     if (one === undefined) return false;

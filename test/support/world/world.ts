@@ -168,19 +168,31 @@ export class World {
     const acting = this.alive.filter(({ daemon }) => daemon.mayAct);
     if (acting.length > 1)
       this.wrong.push(`daemons ${acting.map(({ number }) => number).join(' and ')} serve at the same time`);
-    for (const person of this.people) this.#checkWaiting(person, acting[0]?.daemon);
+    for (const person of this.people) this.#checkWaiting(person);
   }
 
   /** How often a look has found entries that wait for a purge. */
   waitingSeen = 0;
 
+  /** The agent's state in the serving daemon, once that has recovered it. */
+  stateOf({ key }: Person) {
+    return this.alive.find(({ daemon }) => daemon.mayAct)?.daemon.serving?.members.known(key);
+  }
+  /** The sequence of the agent's last entry that waits for a purge, or 0. */
+  waitingTo(person: Person): number {
+    return this.stateOf(person)?.settled.waitingTo ?? 0;
+  }
+  storedMark({ key }: Person): number {
+    const row = this.broker.lanes.last(keySubject(buckets(SPACE).lanes, key));
+    return Object(row && readJson(row.data)).handedTo ?? 0;
+  }
+
   /** The next daemon has to take each waiting entry for confirmed: it has no copy, and the stored mark covers it. */
-  #checkWaiting({ key, name }: Person, daemon: MemoryDaemon | undefined): void {
-    const waitingTo = daemon?.serving?.members.known(key)?.settled.waitingTo ?? 0;
+  #checkWaiting(person: Person): void {
+    const [{ key, name }, waitingTo] = [person, this.waitingTo(person)];
     if (waitingTo === 0) return;
     this.waitingSeen++;
-    const row = this.broker.lanes.last(keySubject(buckets(SPACE).lanes, key));
-    const { handedTo = 0 } = Object(row && readJson(row.data));
+    const handedTo = this.storedMark(person);
     if (waitingTo > handedTo) this.wrong.push(`entry ${waitingTo} of ${name} waits above the stored mark ${handedTo}`);
     const copies = this.broker.dlv.all().filter((kept) => kept.subject.includes(key) && isCopy(kept));
     const first = Math.min(...copies.map((kept) => Number(kept.header('Plane3-Entry'))));

@@ -34,7 +34,7 @@ it('an unconfirmed entry is kept, and the confirmed ones around it are removed',
   const { settle, entries, purges, removals } = await among({ copies: 6 });
   await settle(1, 2, 4, 6);
   expect(entries()).toEqual([3, 5]);
-  expect([purges, removals]).toEqual([[[{ member: ann, upTo: 2, seqs: [1, 2] }]], [[{ seqs: [4, 6] }]]]);
+  expect([purges, removals]).toMatchObject([[[{ member: ann, upTo: 2, seqs: [1, 2] }]], [[{ seqs: [4, 6] }]]]);
 });
 
 it.each([
@@ -43,7 +43,7 @@ it.each([
 ])('confirmed entries are removed one by one when %s', async (_why, seqs) => {
   const { settle, purges, removals } = await among({ copies: 4 });
   await settle(...seqs);
-  expect([purges, removals]).toEqual([[], [[{ seqs }]]]);
+  expect([purges, removals]).toMatchObject([[], [[{ seqs }]]]);
 });
 
 it('a purge keeps a newer entry that was not handed off yet', async () => {
@@ -57,7 +57,7 @@ it('confirmed entries are removed one by one when INBOX is so large that a purge
   const { settle, purges, removals } = await among({ copies: 4, bobs: 995 });
   await settle(1, 2);
   await settle(3, 4);
-  expect([purges, removals]).toEqual([[], [[{ seqs: [996, 997] }], [{ seqs: [998, 999] }]]]);
+  expect([purges, removals]).toMatchObject([[], [[{ seqs: [996, 997] }], [{ seqs: [998, 999] }]]]);
 });
 
 it('confirmed entries are purged when INBOX is small enough for that to be faster', async () => {

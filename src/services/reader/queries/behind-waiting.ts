@@ -6,7 +6,6 @@
 import { type Member, memberKey } from '../../../domain/names.ts';
 import type { Entries, HeldEntry } from '../../ports.ts';
 import { allAnswered, answered } from '../../silence.ts';
-import type { MemberState } from '../members/member-state.ts';
 import type { OwedPorts } from './owed-ports.ts';
 import { stillPending } from './peek.ts';
 
@@ -36,18 +35,26 @@ export async function waitingToInStore(ports: OwedPorts, member: Member): Promis
 }
 
 /** The sequences of all the member's entries that are confirmed, by its mark and its copies in the store. */
-export async function confirmedInStore(ports: OwedPorts, member: Member): Promise<number[]> {
+export async function confirmedInStore(ports: OwedPorts, member: Member, after = 0): Promise<number[]> {
   const { handedTo } = answered(await ports.rows.mark({ member })).mark;
-  const handed = await entriesBelow(ports, member, handedTo + 1);
+  const handed = await entriesBelow(ports, member, handedTo + 1, after);
   if (handed.length === 0) return [];
   const pending = await stillPending(ports, member, handed);
   return handed.flatMap(({ seq }) => (pending.has(seq) ? [] : seq));
 }
 
+/** The settled entries above a sequence, as they were last known. A removal may have taken some, so see `countBeside`. */
+export async function settledAbove(ports: OwedPorts, member: Member, after: number): Promise<number[]> {
+  const state = ports.members.find(memberKey(member));
+  const known = state?.lastSettled.all.filter((seq) => seq > after) ?? [];
+  // The state does not hear the confirmation of a copy that a review has begun to take back.
+  return state?.isReviewDue ? known.concat(await confirmedInStore(ports, member, after)) : known;
+}
+
 /** The member's entries below a sequence, without their posts. */
-async function entriesBelow({ entries, window }: OwedPorts, member: Member, end: number): Promise<Outline[]> {
+async function entriesBelow({ entries, window }: OwedPorts, member: Member, end: number, from = 0): Promise<Outline[]> {
   const below: Outline[] = [];
-  for (let after = 0; after + 1 < end; ) {
+  for (let after = from; after + 1 < end; ) {
     const page = answered(await entries.page({ member, after, limit: window }));
     for (const { seq, storedAt, entry } of page.entries) if (seq < end) below.push({ seq, storedAt, entry });
     if (!page.more) break;
@@ -56,18 +63,44 @@ async function entriesBelow({ entries, window }: OwedPorts, member: Member, end:
   return below;
 }
 
-export async function pendingBehindWaiting(
-  entries: Pages,
-  { member, settled }: { member: Member; settled: Pick<MemberState['settled'], 'waitingTo' | 'all'> },
+/** How many pending entries the member has above the sequence `after`, and the oldest of them. */
+export async function pendingBehind(
+  ports: OwedPorts,
+  member: Member,
+  after: number,
 ): Promise<{ count: number; oldest: HeldEntry | undefined }> {
-  const after = settled.waitingTo;
-  const confirmed = new Set(settled.all.filter((seq) => seq > after));
-  const page = answered(await entries.page({ member, after, limit: confirmed.size + 1 }));
-  const pending = page.entries.filter(({ seq }) => !confirmed.has(seq));
-  const last = page.more ? page.entries.at(-1) : undefined;
-  const later = [...confirmed].filter((seq) => last !== undefined && seq > last.seq);
+  const settled = new Set(await settledAbove(ports, member, after));
+  const [page, later] = await countBeside(ports, member, [...settled], async () => {
+    const read = answered(await ports.entries.page({ member, after, limit: settled.size + 1 }));
+    return { ...read, seenTo: read.more ? (read.entries.at(-1)?.seq ?? after) : Number.POSITIVE_INFINITY };
+  });
+  const pending = page.entries.filter(({ seq }) => !settled.has(seq));
   // Large entries may fill the page before it reaches a pending one.
-  return { count: pending.length + Math.max(0, (page.left ?? 0) - later.length), oldest: pending[0] ?? last };
+  const oldest = pending[0] ?? (page.more ? page.entries.at(-1) : undefined);
+  return { count: pending.length + Math.max(0, (page.left ?? 0) - later.length), oldest };
+}
+
+/**
+ * Returns a count of entries, and the settled ones above its `seenTo` that it includes. Those are read afterwards. If one is
+ * gone by then, nobody can tell whether it was counted, so the count is repeated without it.
+ */
+export async function countBeside<Count extends { readonly seenTo: number }>(
+  ports: OwedPorts,
+  member: Member,
+  settled: readonly number[],
+  count: () => Promise<Count>,
+): Promise<[Count, HeldEntry[]]> {
+  const counted = await count();
+  const unseen = new Set(settled.filter((seq) => seq > counted.seenTo));
+  const found: HeldEntry[] = [];
+  for (let left = [...unseen].sort((a, b) => a - b); left.length > 0; ) {
+    const read = answered(await ports.entries.at({ member, seqs: left }));
+    if (read.kind !== 'read') return [counted, []];
+    found.push(...read.entries.filter(({ seq }) => unseen.has(seq)));
+    left = left.filter((seq) => seq > read.readTo);
+  }
+  const there = found.map(({ seq }) => seq);
+  return found.length === unseen.size ? [counted, found] : countBeside(ports, member, there, count);
 }
 
 /** For each of these channels, how many entries the member has above the sequence `after`. */

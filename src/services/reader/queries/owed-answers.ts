@@ -7,12 +7,12 @@ import { isOpen } from '../../../domain/registry/interval.ts';
 import { type Evidence, WARN_AFTER_MS } from '../../../domain/verdict.ts';
 import type { DataOf } from '../../../domain/wire/rail.ts';
 import type { Activity, Attendance } from '../../../domain/wire/reports.ts';
-import type { LaneMark, Shortfall } from '../../../domain/wire/rows.ts';
+import type { Shortfall } from '../../../domain/wire/rows.ts';
 import type { Counts, HeldEntry } from '../../ports.ts';
 import { allAnswered, answered } from '../../silence.ts';
 import { mergeShortfalls } from '../../writer/shortfalls.ts';
-import { pendingBehindWaiting, waitingToInStore } from './behind-waiting.ts';
-import { collectedOf } from './collected.ts';
+import { pendingBehind, waitingToInStore } from './behind-waiting.ts';
+import { collectedOf, waitingToOf } from './collected.ts';
 import type { OwedPorts } from './owed-ports.ts';
 import type { WaitingPosts } from './waiting-posts.ts';
 
@@ -98,28 +98,6 @@ function shortfalls({ index }: OwedPorts, only?: string): Map<string, Shortfall>
   return all;
 }
 
-/** How many posts are pending for a member that has so many entries, and the oldest of them. */
-async function pendingOf(
-  ports: OwedPorts,
-  member: Member,
-  stored: number,
-  givenUp: LaneMark['givenUp'],
-): Promise<{ count: number; oldest: HeldEntry | undefined }> {
-  const key = memberKey(member);
-  const state = givenUp === undefined ? ports.members.known(key) : undefined;
-  if (state?.isInDeepBacklog) return pendingBehindWaiting(ports.entries, state);
-  const waitingTo = givenUp === undefined ? await waitingToInStore(ports, member) : 0;
-  if (waitingTo > 0) return pendingBehindWaiting(ports.entries, { member, settled: { waitingTo, all: [] } });
-  const settled = collectedOf(ports, key);
-  const first = answered(await ports.entries.page({ member, after: givenUp?.upTo ?? 0, limit: settled.size + 1 }));
-  // A removal may have overtaken the counts, or be on its way.
-  const known = ports.members.known(key)?.pendingIfBusy;
-  // Large entries may fill the page before it reaches a pending one.
-  const lastIfCut = first.more ? first.entries.at(-1) : undefined;
-  const oldest = known === 0 ? undefined : (first.entries.find(({ seq }) => !settled.has(seq)) ?? lastIfCut);
-  return { count: known ?? Math.max(0, stored - (givenUp?.count ?? 0) - settled.size), oldest };
-}
-
 async function owedOf(
   ports: OwedPorts,
   member: Member,
@@ -129,7 +107,8 @@ async function owedOf(
   const shortfall = short.get(key);
   const mark = answered(await ports.rows.mark({ member }));
   const { givenUp } = mark.mark;
-  const { count, oldest } = await pendingOf(ports, member, owed.counts.get(key) ?? 0, givenUp);
+  const after = givenUp?.upTo ?? ((await waitingToInStore(ports, member)) || waitingToOf(ports, member));
+  const { count, oldest } = await pendingBehind(ports, member, after);
   const handedOff = held.counts.get(key) ?? 0;
   // A member that is away has a full window too, but has not read it.
   const consumer = handedOff >= ports.window ? answered(await ports.copies.consumerInfo({ member })) : undefined;

@@ -65,12 +65,13 @@ export async function peekPending(
 /**
  * The entries that are not confirmed, by sequence, and whether a reader has had each. Confirmed ones stay for a while.
  * @param isForRemoval A copy that a reader may have had counts too. A confirmation between the reads would hide one.
+ * @param withUnmarked A settled entry above the stored mark counts too, because a crash would bring its post back.
  */
 export async function stillPending(
   { rows, copies, members }: OwedPorts,
   member: Member,
   entries: readonly (Pick<HeldEntry, 'seq' | 'storedAt'> & { readonly entry: { channel: string } | undefined })[],
-  { isForRemoval = false } = {},
+  { isForRemoval = false, withUnmarked = false } = {},
 ): Promise<Map<number, boolean>> {
   // The mark first: an entry at or below it had its copy by then.
   const marked = answered(await rows.mark({ member }));
@@ -88,5 +89,7 @@ export async function stillPending(
   const out = held.copies.slice(0, isForRemoval ? undefined : unconfirmed).filter(({ seq }) => seq <= deliveredTo);
   const delivered = new Set(out.map(({ entrySeq }) => entrySeq));
   const settled = collectedOf({ members }, memberKey(member));
-  return new Map([...awaiting, ...waiting].filter((seq) => !settled.has(seq)).map((seq) => [seq, delivered.has(seq)]));
+  const unsettled = (seqs: number[]): number[] => seqs.filter((seq) => !settled.has(seq));
+  const pending = [...unsettled(awaiting), ...(withUnmarked ? waiting : unsettled(waiting))];
+  return new Map(pending.map((seq) => [seq, delivered.has(seq)]));
 }

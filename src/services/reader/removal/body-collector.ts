@@ -121,7 +121,7 @@ export class BodyCollector {
       this.#isBehind ||= page.kind === 'silent' || page.more;
       if (page.kind === 'silent') return false;
       const foreign = page.spans.flatMap(({ seq, span }) => (span === undefined ? [seq] : []));
-      if (foreign.length > 0) await this.#store.remove({ seqs: foreign });
+      if (foreign.length > 0) await this.#store.remove({ seqs: foreign, owners: [] });
       for (const { seq, span } of page.spans) {
         this.#listedTo = seq;
         if (span === undefined) continue;
@@ -155,7 +155,7 @@ export class BodyCollector {
     if (read.kind === 'silent') return false;
     const isThere = read.spans.some((now) => now.seq === span.seq && now.span?.count === span.last - span.seq);
     for (const seq of isThere ? [span.seq - 1, span.seq] : [])
-      if ((await this.#store.remove({ seqs: [seq] })).kind !== 'removed') return false;
+      if ((await this.#store.remove({ seqs: [seq], owners: [] })).kind !== 'removed') return false;
     span.isGone = true;
     return true;
   }

@@ -57,7 +57,7 @@ export class PurgedEntries {
       if (read.kind === 'silent') return false;
       if (read.kind === 'given-anew') break;
       const seqs = read.entries.flatMap(({ seq, entry }) => (entry && this.#entries.get(seq) === entry.seq ? seq : []));
-      if ((await entries.remove({ seqs, erase })).kind !== 'removed') return false;
+      if ((await entries.remove({ seqs, erase, owners: [{ key, seqs }] })).kind !== 'removed') return false;
       count(seqs.length);
       left = left.filter((seq) => seq > read.readTo);
     }
