@@ -20,7 +20,9 @@ const internalsPattern = /\b(?:_rdata|_msg|muxSubscriptions|protocol\.transport)
 /** The only folder that may declare something released. */
 const ACCESS = 'src/services/reader/access/';
 const accessPattern = /\bas (?:Released\w*|Answer(?=<))/;
-const PIECES = ['writer', 'reader', 'registry', 'children', 'pending'].map((piece) => `src/services/${piece}/`);
+const PIECES = ['writer', 'reader', 'registry', 'children', 'pending', 'presence'].map(
+  (piece) => `src/services/${piece}/`,
+);
 const WORKSPACE_FS = 'src/services/local/workspace-fs.ts';
 const HELPERS = ['tally', 'short-id', 'post-print', 'silence'].map((name) => `src/services/${name}.ts`);
 const ON_PORTS = ['src/domain/', 'src/services/ports.ts', ...HELPERS, ...PIECES];
@@ -48,6 +50,10 @@ export const RULES: readonly Rule[] = [
       to: [...ON_PORTS, 'src/machines/', 'src/services/bind-effects.ts', 'src/services/daemon/period.ts'],
     },
   ]),
+  {
+    from: 'src/services/requests/',
+    to: [...ON_PORTS, 'src/services/storage/'],
+  },
   { from: 'src/services/daemon/', to: ['src/domain/', 'src/machines/', 'src/services/'] },
   { from: 'src/services/timers/', to: ['src/domain/', 'src/machines/', 'src/services/'] },
   { from: 'src/services/storage/', to: ['src/domain/', 'src/services/'] },

@@ -47,7 +47,7 @@ export const PARTS: Readonly<Record<string, Part>> = {
     files: [
       'domain/wire/epoch.ts',
       'services/nats/streams/restore-mark.ts',
-      'services/daemon/rails/epoch-keys.ts',
+      'services/requests/epoch-keys.ts',
       'client/epochs.ts',
       'client/asking/taken-replies.ts',
     ],

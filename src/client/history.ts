@@ -5,7 +5,7 @@ import { continuedAt, goesForwards, type HistoryQuery, isInTime } from '../domai
 import { Plane3Error } from '../domain/errors/catalogue.ts';
 import { HISTORY_MAX, NAMED_MAX, REQUEST_MAX } from '../domain/wire/ops/limits.ts';
 import type { ArgsOf, DataOf } from '../domain/wire/rail.ts';
-import { PostFilter } from '../services/daemon/history/post-filter.ts';
+import { PostFilter } from '../services/requests/history/post-filter.ts';
 import { shortId } from '../services/short-id.ts';
 import type { HistoryPage } from './results.ts';
 

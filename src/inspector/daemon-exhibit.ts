@@ -3,7 +3,8 @@ import { asObserver, expiriesOf } from '../services/daemon/expiries.ts';
 import type { DaemonParts } from '../services/daemon/system-services.ts';
 import { readOwed } from '../services/nats/streams/entries.ts';
 import { countNodes } from '../services/nats/system/expiry.ts';
-import { settledOfAll } from '../services/reader/queries/collected.ts';
+import { settledOfAll } from '../services/pending/collected.ts';
+import { ranking } from '../services/requests/backlog/ranking.ts';
 import { readIntake, readStoreSize } from '../services/storage/store-size.ts';
 import type { Exhibit } from './metrics.ts';
 
@@ -19,10 +20,10 @@ export function daemonExhibit(parts: DaemonParts, alive: () => boolean): Exhibit
       const reader = periods.current?.reader;
       return reader && readOwed({ broker: periods.broker(), space }, () => settledOfAll(reader));
     },
-    waiting: () => periods.current?.waiting(),
+    waiting: () => periods.current?.requests.waiting.look(),
     store: () => periods.current && readStoreSize(periods.broker(), space),
     intake: () => periods.current && readIntake(periods.broker(), space),
-    ranking: (search) => periods.current?.ranking(search),
+    ranking: (search) => periods.current && ranking(periods.current.requests, search),
     expiries: () => expiriesOf(start),
     nodes: () => asObserver(start, countNodes),
     credentialExpiresAt: () => {

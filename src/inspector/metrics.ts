@@ -11,7 +11,7 @@ import {
   type NodeCounts,
 } from '../domain/inspector/metrics.ts';
 import type { RankingAnswer } from '../domain/inspector/overview.ts';
-import type { Waiting } from '../services/reader/queries/waiting-posts.ts';
+import type { Waiting } from '../services/requests/backlog/waiting-posts.ts';
 import type { Intake, StoreSize } from '../services/storage/store-size.ts';
 import { leavesOf } from './ring.ts';
 import type { Tap } from './tap.ts';

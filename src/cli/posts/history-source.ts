@@ -2,10 +2,10 @@
 import type { AskHistory, AskTrimmed } from '../../client/history.ts';
 import { LIFE_S } from '../../domain/auth/profiles.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
-import { readHistory } from '../../services/daemon/history/history.ts';
-import { historyTrimmed } from '../../services/daemon/history/trimmed.ts';
 import { natsPosts } from '../../services/nats/streams/posts.ts';
 import { operatorScope } from '../../services/reader/access/history-view.ts';
+import { readHistory } from '../../services/requests/history/history.ts';
+import { historyTrimmed } from '../../services/requests/history/trimmed.ts';
 import { orSilent } from '../../services/silence.ts';
 import { gatedBroker } from '../shared/admin-rail.ts';
 import { asAgent, warningsBesidesDaemon } from '../shared/as-agent.ts';

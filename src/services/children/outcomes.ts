@@ -6,9 +6,9 @@ import { isAnswer } from '../../domain/client/job.ts';
 import type { Member } from '../../domain/names.ts';
 import type { KeptOutcome } from '../../domain/wire/kept.ts';
 import { type Message, readJson } from '../../domain/wire/message.ts';
+import { type Hint, type Indexed, PostList } from '../pending/post-list.ts';
+import { readAt } from '../pending/read-at.ts';
 import type { Kept, WriterPosition } from '../ports.ts';
-import { type Hint, type Indexed, PostList } from '../reader/queries/post-list.ts';
-import { readAt } from '../reader/queries/read-at.ts';
 import { answered } from '../silence.ts';
 import type { ChildIndex, ParentJob } from './child-index.ts';
 

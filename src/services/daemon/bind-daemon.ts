@@ -22,8 +22,8 @@ import { bindTimerWriter, type TimerServices } from '../timers/bind-timers.ts';
 import { bindFanout } from '../writer/bind-writer.ts';
 import { bindCredential, type CredentialServices } from './bind-credential.ts';
 import { bindLease, type LeaseServices } from './bind-lease.ts';
+import { bindRails } from './bind-rails.ts';
 import type { DeliveryServices } from './period.ts';
-import { bindRails } from './rails/bind-rails.ts';
 
 /** One step of the daemon's start. If it throws, the daemon does not start. */
 type Step = (signal: AbortSignal) => Promise<void>;

@@ -14,9 +14,9 @@ import { connectOnce, type Dial } from '../nats/connection/connect.ts';
 import { whyOf } from '../nats/connection/driver-errors.ts';
 import { describeOutcome, GatedBroker } from '../nats/connection/gated-broker.ts';
 import type { Clock, Journal } from '../ports.ts';
+import type { ProcessHandlers } from '../requests/period-parts.ts';
 import type { CredentialServices } from './bind-credential.ts';
 import { PendingRequests } from './pending-requests.ts';
-import type { Handlers } from './rails/rail-work.ts';
 import type { Start } from './start.ts';
 
 export class CredentialRenewal {
@@ -50,7 +50,7 @@ export class CredentialRenewal {
    * Returns the handler of the request `reloadCreds`. The handler passes the request to the running credential machine, which
    * `credential()` returns, and replies with that machine's decision.
    */
-  handlers(credential: () => AnyActorRef | undefined): Pick<Handlers, 'reloadCreds'> {
+  handlers(credential: () => AnyActorRef | undefined): Pick<ProcessHandlers, 'reloadCreds'> {
     return {
       reloadCreds: async ({ args: { expected } }) => {
         const { ticket, answer } = this.#pendingRequests.open();

@@ -11,13 +11,13 @@ import { natsEntries } from '../nats/streams/entries.ts';
 import { RestoreMark } from '../nats/streams/restore-mark.ts';
 import type { Silent } from '../ports.ts';
 import { type LastPurge, makeLastPurges, planLastPurges } from '../reader/removal/last-purges.ts';
+import type { ProcessHandlers } from '../requests/period-parts.ts';
 import { isShortOfRoom, readerShare, recentSize } from '../storage/recent-size.ts';
 import { readStoreSize } from '../storage/store-size.ts';
 import type { Unsettled } from '../writer/fanout-work.ts';
 import { HOLDER } from './bind-daemon.ts';
 import type { DaemonRecord } from './daemon-record.ts';
 import { type PeriodEvent, ServingPeriod } from './period.ts';
-import type { ProcessHandlers } from './rails/rail-work.ts';
 import type { ResolvedDaemonOptions } from './setting.ts';
 import type { Start } from './start.ts';
 

@@ -2,7 +2,7 @@
 import { jetstreamManager } from '@nats-io/jetstream';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { deliveryConsumer, streams } from '../../../src/domain/wire/subjects.ts';
-import { ReaderReports } from '../../../src/services/reader/queries/reader-reports.ts';
+import { ReaderReports } from '../../../src/services/presence/reader-reports.ts';
 import { connectAsAccount, fixtureOfEachTest, joinDurably } from '../../support/agents.ts';
 import { until } from '../../support/until.ts';
 

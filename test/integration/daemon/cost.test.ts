@@ -5,7 +5,7 @@
 import { beforeAll, expect, it } from 'vitest';
 import { HISTORY_MAX, NAMED_MAX } from '../../../src/domain/wire/ops/limits.ts';
 import { deliveryOps, storeReadOf } from '../../../src/domain/wire/rail.ts';
-import { MOST_SUBJECTS } from '../../../src/services/daemon/history/trimmed.ts';
+import { MOST_SUBJECTS } from '../../../src/services/requests/history/trimmed.ts';
 import { crowdedStore } from '../../support/cost/crowded-store.ts';
 import { type Cost, costOf, countSteps, least } from '../../support/cost/meter.ts';
 import { times } from '../../support/cost/stage.ts';

@@ -5,7 +5,7 @@ import { textOf } from '../../../src/client/client.ts';
 import { memberKey } from '../../../src/domain/names.ts';
 import { encodeEntry, MEMBER_HEADER, WRITER_HEADER } from '../../../src/domain/wire/entry.ts';
 import { entrySubject } from '../../../src/domain/wire/subjects.ts';
-import { ListCache } from '../../../src/services/reader/queries/list-cache.ts';
+import { ListCache } from '../../../src/services/pending/list-cache.ts';
 import { readAll } from '../../support/agents.ts';
 import { costOf, least } from '../../support/cost/meter.ts';
 import { all, startStage, times } from '../../support/cost/stage.ts';

@@ -8,7 +8,7 @@ import { ManagerRows, type Written } from '../../../src/manager/auth-rows.ts';
 import { type EmbeddedPorts, managerPorts } from '../../../src/manager/embed.ts';
 import { revoker } from '../../../src/manager/revoker.ts';
 import type { Credential } from '../../../src/services/credential.ts';
-import { ProcessProof } from '../../../src/services/daemon/rails/admin-ops.ts';
+import { ProcessProof } from '../../../src/services/daemon/admin-ops.ts';
 import { fsStore } from '../../../src/services/local/fs-store.ts';
 import { credsPath, openCreds } from '../../../src/services/local/mint.ts';
 import { readGuardedRow, writeRow } from '../../../src/services/nats/rows/rows.ts';

@@ -4,8 +4,8 @@ import { Lookups } from '../../../src/client/lookups.ts';
 import { Reporter } from '../../../src/client/reading/reporter.ts';
 import { encodeReply } from '../../../src/domain/wire/rail.ts';
 import { reportSchema } from '../../../src/domain/wire/reports.ts';
-import { reportedRun, withFittingNotes } from '../../../src/services/daemon/jobs/reported-runs.ts';
-import { ReaderReports } from '../../../src/services/reader/queries/reader-reports.ts';
+import { ReaderReports } from '../../../src/services/presence/reader-reports.ts';
+import { reportedRun, withFittingNotes } from '../../../src/services/requests/jobs/reported-runs.ts';
 import { ManualClock } from '../../support/memory/clock.ts';
 
 const channel = 'to.bob';

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { ChildIndex } from '../../../src/services/children/child-index.ts';
 import { keptOf } from '../../../src/services/children/keep.ts';
-import { ChildSweep } from '../../../src/services/daemon/jobs/child-sweep.ts';
+import { ChildSweep } from '../../../src/services/requests/jobs/child-sweep.ts';
 
 it('a reply that comes while its rows are swept is not kept, since no later daemon would find it', async () => {
   const member = { owner: 'local', actor: 'planner', uid: 'a'.repeat(26) };

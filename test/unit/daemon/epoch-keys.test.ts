@@ -1,6 +1,15 @@
 /** The keys and positions that a daemon gives out, when they come back before and after a restore. */
 import { describe, expect, it } from 'vitest';
-import { withEpochKeys } from '../../../src/services/daemon/rails/epoch-keys.ts';
+import { operations } from '../../../src/services/requests/requests.ts';
+
+/** Puts each handler behind the keys that the table has for its operation. */
+const withEpochKeys = (handlers, epoch: number) =>
+  Object.fromEntries(
+    Object.entries(handlers).map(([op, handler]) => [
+      op,
+      (asked) => operations[op].keys(epoch, asked.args, (args) => handler({ args })),
+    ]),
+  );
 
 const FIRST = 0;
 const [LOW, HIGH] = [2 ** 45 + 1, 2 ** 51 + 1];

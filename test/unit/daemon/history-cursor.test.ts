@@ -1,8 +1,8 @@
 /** What the cursor of `readHistory` says about posts that the reader may not see, and what its times mean. */
 import { expect, it } from 'vitest';
 import { HistoryPages } from '../../../src/client/history.ts';
-import { readHistory } from '../../../src/services/daemon/history/history.ts';
 import { scopeOf } from '../../../src/services/reader/access/history-view.ts';
+import { readHistory } from '../../../src/services/requests/history/history.ts';
 
 it('an agent that reads a pattern learns no sequence of a direct post to an earlier agent of its name', async () => {
   const channels = new Map([

@@ -1,8 +1,8 @@
 /** A search of the history finds what a full read would, and after the first one reads only that. */
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { HistoryIndex } from '../../../src/services/daemon/history/history-index.ts';
-import { readThreads } from '../../../src/services/daemon/history/thread.ts';
+import { HistoryIndex } from '../../../src/services/requests/history/history-index.ts';
+import { readThreads } from '../../../src/services/requests/history/thread.ts';
 
 const PAGE = 4;
 

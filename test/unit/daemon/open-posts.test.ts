@@ -2,8 +2,8 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { memberKey, memberOf } from '../../../src/domain/names.ts';
-import { OpenPosts } from '../../../src/services/daemon/jobs/open-posts.ts';
 import { systemPause } from '../../../src/services/local/clock.ts';
+import { OpenPosts } from '../../../src/services/pending/open-posts.ts';
 
 const [ANN, BOB, CY] = ['ann', 'bob', 'cy'].map((name) => `local.${name}.${'u'.repeat(26)}`);
 

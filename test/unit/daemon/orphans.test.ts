@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { areOrphans } from '../../../src/services/daemon/jobs/orphans.ts';
+import { areOrphans } from '../../../src/services/requests/jobs/orphans.ts';
 
 const uid = 'a'.repeat(26);
 

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { READERS_AT_ONCE } from '../../../src/services/daemon/rails/read-turns.ts';
-import { IN_FLIGHT_MAX, RequestLimit } from '../../../src/services/daemon/rails/request-limit.ts';
+import { READERS_AT_ONCE } from '../../../src/services/requests/read-turns.ts';
+import { IN_FLIGHT_MAX, RequestLimit } from '../../../src/services/requests/request-limit.ts';
 import { Tally } from '../../../src/services/tally.ts';
 import { ManualClock } from '../../support/memory/clock.ts';
 

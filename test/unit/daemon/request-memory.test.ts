@@ -1,10 +1,10 @@
 /** What the daemon keeps for an agent's requests stays within its bound in bytes, whatever the agent sends. */
 import { expect, it } from 'vitest';
 import { replyPrefix } from '../../../src/domain/wire/subjects.ts';
-import { trackClient } from '../../../src/services/daemon/rails/readers.ts';
-import { RequestLimit } from '../../../src/services/daemon/rails/request-limit.ts';
 import { natsRails } from '../../../src/services/nats/rails/rails.ts';
-import { KnownPosts } from '../../../src/services/reader/queries/known-posts.ts';
+import { KnownPosts } from '../../../src/services/pending/known-posts.ts';
+import { RequestLimit } from '../../../src/services/requests/request-limit.ts';
+import { trackClient } from '../../../src/services/requests/track-client.ts';
 import { Tally } from '../../../src/services/tally.ts';
 import { collectGarbage } from '../../support/garbage.ts';
 import { ManualClock } from '../../support/memory/clock.ts';

@@ -1,9 +1,9 @@
 /** What the daemon keeps in memory of listeners and holds. */
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { awaitHolds, listWaking } from '../../../src/services/daemon/rails/sessions.ts';
+import { ReaderReports } from '../../../src/services/presence/reader-reports.ts';
 import { Access } from '../../../src/services/reader/access/access.ts';
-import { isGivenBack } from '../../../src/services/reader/queries/peek-addressed.ts';
-import { ReaderReports } from '../../../src/services/reader/queries/reader-reports.ts';
+import { isGivenBack } from '../../../src/services/requests/backlog/peek-addressed.ts';
+import { awaitHolds, listWaking } from '../../../src/services/requests/backlog/sessions.ts';
 
 const member = { owner: 'local', actor: 'bob', uid: 'u' };
 

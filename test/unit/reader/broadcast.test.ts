@@ -1,7 +1,7 @@
 /** The entries of a post to many members: their removal waits for the deliveries, and is shared where that is safe. */
 import { expect, it, vi } from 'vitest';
 import type { Member } from '../../../src/domain/names.ts';
-import { owedTo } from '../../../src/services/reader/queries/owed-answers.ts';
+import { owedTo } from '../../../src/services/requests/backlog/owed-answers.ts';
 import { memberNamed } from '../../support/period.ts';
 import { ann, range, startReader, turn } from '../../support/reader.ts';
 

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { REPLY_FRAME } from '../../../src/domain/wire/ops/limits.ts';
 import { encodeReply } from '../../../src/domain/wire/rail.ts';
-import { firstThatFit, PageFiller } from '../../../src/services/reader/queries/page-filler.ts';
+import { firstThatFit, PageFiller } from '../../../src/services/requests/page-filler.ts';
 
 const MAX = REPLY_FRAME + 1_000;
 const post = (seq, chars) => ({ seq, text: 'ü'.repeat(chars) });

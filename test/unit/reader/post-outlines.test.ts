@@ -1,6 +1,6 @@
 /** Whom a large post is for is read once for all members, and never taken from another post. */
 import { expect, it, vi } from 'vitest';
-import { PostOutlines } from '../../../src/services/reader/queries/post-outlines.ts';
+import { PostOutlines } from '../../../src/services/pending/post-outlines.ts';
 import { sha256 } from '../../../src/services/writer/route-post.ts';
 import { range } from '../../support/reader.ts';
 

@@ -2,8 +2,8 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { systemClock, systemPause } from '../../../src/services/local/clock.ts';
-import { PostLists } from '../../../src/services/reader/queries/post-lists.ts';
-import { pageOf, readAt } from '../../../src/services/reader/queries/read-at.ts';
+import { PostLists } from '../../../src/services/pending/post-lists.ts';
+import { pageOf, readAt } from '../../../src/services/pending/read-at.ts';
 
 /** Every member has so many direct jobs. */
 function backlogs(count: number, more = {}) {

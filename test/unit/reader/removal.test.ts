@@ -3,7 +3,7 @@ import { expect, it, vi } from 'vitest';
 import { numbers } from '../../../src/domain/daemon/numbers.ts';
 import { memberKey } from '../../../src/domain/names.ts';
 import { chatSubject } from '../../../src/domain/wire/subjects.ts';
-import { owedTo } from '../../../src/services/reader/queries/owed-answers.ts';
+import { owedTo } from '../../../src/services/requests/backlog/owed-answers.ts';
 import { SPACE } from '../../support/period.ts';
 import { ann, bob, handedOff, range, startReader, turn } from '../../support/reader.ts';
 

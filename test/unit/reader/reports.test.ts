@@ -2,7 +2,7 @@
 import { expect, it, vi } from 'vitest';
 import { memberKey } from '../../../src/domain/names.ts';
 import { encodeEntry } from '../../../src/domain/wire/entry.ts';
-import { ReaderReports } from '../../../src/services/reader/queries/reader-reports.ts';
+import { ReaderReports } from '../../../src/services/presence/reader-reports.ts';
 import { ManualClock } from '../../support/memory/clock.ts';
 import { encodeRow } from '../../support/memory/rows.ts';
 import { bench, memberNamed } from '../../support/period.ts';
@@ -106,10 +106,10 @@ it('a look at the oldest posts is bounded, passes over direct replies, and reach
   for (let n = 0; n < 600; n++) await store(`m${n}`, n % 2 ? {} : reply);
   await store('worker', { replyTo: 'step' }, 'team.jobs');
   const pages = vi.spyOn(entries, 'page');
-  await period.waiting();
+  await period.requests.waiting.look();
   expect(pages.mock.calls.length).toBeLessThanOrEqual(256);
-  for (const _ of [1, 2]) await period.waiting();
-  const { posts } = await period.waiting();
+  for (const _ of [1, 2]) await period.requests.waiting.look();
+  const { posts } = await period.requests.waiting.look();
   expect([posts.length, posts[0]]).toEqual([302, { agent: 'local.cron', ageMs: 1_000 }]);
   expect(posts).toContainEqual({ agent: 'local.worker', ageMs: 0 });
 });

@@ -3,6 +3,7 @@ import { expect, it, vi } from 'vitest';
 import { memberKey } from '../../../src/domain/names.ts';
 import { railSubject } from '../../../src/domain/wire/subjects.ts';
 import { removeEverything } from '../../../src/services/reader/recovery/lane-work.ts';
+import { serveRails } from '../../../src/services/requests/requests.ts';
 import { encodeRow } from '../../support/memory/rows.ts';
 import { SPACE } from '../../support/period.ts';
 import { ann, handedOff, turn } from '../../support/reader.ts';
@@ -11,7 +12,7 @@ const key = memberKey(ann);
 
 /** Asks as the manager does. Returns the answers, as soon as there is one. */
 async function reauthorize({ serving, broker }: Awaited<ReturnType<typeof handedOff>>) {
-  serving.serveRails({ bound() {}, lost() {} });
+  serveRails(serving.requests, { bound() {}, lost() {} });
   await turn();
   const subject = railSubject(SPACE, 'delivery-admin', 'local.manager');
   const answers: unknown[] = [];

@@ -5,7 +5,7 @@
 import { CLOCK_TOLERANCE_MS } from '../../../domain/clocks.ts';
 import { type Member, principalOf } from '../../../domain/names.ts';
 import type { Copies, HeldCopy, MemberConsumerInfo } from '../../ports.ts';
-import type { ReaderReports } from '../queries/reader-reports.ts';
+import type { ReaderReports } from '../../presence/reader-reports.ts';
 
 export interface PostdatedPorts {
   readonly copies: Copies;

@@ -1,0 +1,93 @@
+/**
+ * The lists of the record. INBOX can only be read in order, so each message is read once into a list. A request reads a few
+ * pages at most. Longer backlogs are listed outside of any request, one after the other and a page at a time.
+ */
+import { memberKey } from '../../domain/names.ts';
+import { PARKED_MAX } from '../../domain/wire/parked.ts';
+import type { Clock, Pause } from '../ports.ts';
+import type { OwedCounts } from '../writer/owed.ts';
+import { ListCache } from './list-cache.ts';
+import type { Listed, ListedPage, Scope } from './listed-posts.ts';
+import { PostList } from './post-list.ts';
+
+export interface ListsPorts {
+  readonly clock: Clock;
+  readonly pause: Pause;
+  readonly owed: Pick<OwedCounts, 'of'>;
+  readPage(scope: Scope, range: { after: number; limit: number }): Promise<ListedPage>;
+  /** Posts in all lists together. */
+  readonly mostListed?: number;
+}
+
+const PAGE = 256;
+const PAGES_PER_REQUEST = 2;
+/** A listing rests for this share of each page's time. Otherwise every step of a request would wait behind a page. */
+const REST_SHARE = 0.5;
+/** Ten backlogs at the default quota, and some short ones. */
+const MOST_LISTED = 1_100_000;
+
+const keyOf = ({ member, state, channel = '' }: Scope): string => `${state} ${memberKey(member)} ${channel}`;
+
+export class PostLists {
+  readonly #ports: ListsPorts;
+  readonly #lists: ListCache;
+  /** The keys of the long backlogs that are being listed, or wait for that. */
+  readonly #queued = new Set<string>();
+  #listing: Promise<unknown> = Promise.resolve();
+
+  constructor(ports: ListsPorts) {
+    this.#ports = ports;
+    this.#lists = new ListCache(ports.mostListed ?? MOST_LISTED);
+  }
+
+  /** The complete list, with the posts that this call has read. `unknown`: it is not complete yet. */
+  async complete(scope: Scope): Promise<{ list: PostList; fresh: Listed[] } | 'unknown'> {
+    const key = keyOf(scope);
+    if (this.#queued.has(key)) return 'unknown';
+    const list = this.#listOf(scope);
+    const fresh: Listed[] = [];
+    for (let pages = 0; pages < PAGES_PER_REQUEST; pages++) {
+      const page = await this.#extend(scope, list);
+      fresh.push(...page.posts);
+      if (!page.more) return { list, fresh };
+    }
+    if (!this.#queued.has(key)) this.#queue(scope, list);
+    return 'unknown';
+  }
+
+  /** Resolves when the listings that have begun or wait now have ended. */
+  listed(): Promise<unknown> {
+    return this.#listing;
+  }
+
+  #queue(scope: Scope, list: PostList): void {
+    const { clock, pause } = this.#ports;
+    const listRest = async (): Promise<void> => {
+      for (;;) {
+        const began = clock.now().monotonicMs;
+        const page = await this.#extend(scope, list);
+        if (!page.more) return;
+        await pause(REST_SHARE * (clock.now().monotonicMs - began));
+      }
+    };
+    // After silence or a failure, the next request reads the same page, and reports what happens.
+    const dequeue = () => this.#queued.delete(keyOf(scope));
+    this.#queued.add(keyOf(scope));
+    this.#listing = this.#listing.then(listRest).then(dequeue, dequeue);
+  }
+
+  async #extend(scope: Scope, list: PostList): Promise<ListedPage> {
+    const page = await this.#ports.readPage(scope, { after: list.readTo, limit: PAGE });
+    list.addPage(page.posts, page.upTo);
+    // A quota may allow a list beyond the bound, so no list counts for more than half of it.
+    this.#lists.keep(keyOf(scope), list, this.#lists.most / 2);
+    return page;
+  }
+
+  /** Nobody reports removals, so a list is begun anew when it has far more posts than the store can have. */
+  #listOf(scope: Scope): PostList {
+    const stored = scope.state === 'parked' ? PARKED_MAX : this.#ports.owed.of(memberKey(scope.member));
+    const list = this.#lists.get(keyOf(scope));
+    return list !== undefined && list.size <= 2 * stored + PAGE ? list : new PostList();
+  }
+}

@@ -1,0 +1,175 @@
+/**
+ * Finds a member's pending and parked posts by their sequences or ids. A list says where to look (`post-lists.ts`); the
+ * store says what is there.
+ */
+import { recipientOf } from '../../domain/client/direct.ts';
+import { type Member, memberKey } from '../../domain/names.ts';
+import type { HeldCopy, HeldEntry } from '../ports.ts';
+import { withPosts } from '../reader/hand-off/bodies.ts';
+import { answered } from '../silence.ts';
+import { KnownPosts } from './known-posts.ts';
+import { type Listed, type ListingPorts, listed, readListed, type Scope } from './listed-posts.ts';
+import type { OwedPorts } from './owed-ports.ts';
+import type { Hint, PostKeys } from './post-list.ts';
+import { type ListsPorts, PostLists } from './post-lists.ts';
+import { readAt } from './read-at.ts';
+import { stillPending } from './still-pending.ts';
+
+export type RecordPorts = OwedPorts & ListingPorts & Omit<ListsPorts, 'readPage'>;
+
+export type Query = PostKeys & {
+  readonly member: Member;
+  /** Undefined: any. All of the member's backlog is then listed. */
+  readonly channel: string | undefined;
+  /** The posts will be removed by their sequences in INBOX, so each is read now, however large it is. */
+  readonly isForRemoval?: boolean;
+  /** The answer is only shown, and will be asked for again, so no known post is read, however small it is. */
+  readonly isLook?: boolean;
+};
+
+export interface Found extends Listed {
+  readonly state: Scope['state'];
+  /** A reader has had the pending post. */
+  readonly delivered?: boolean;
+}
+/** `unknown`: a long backlog is still being listed. */
+type Outcome<T> = T[] | 'unknown';
+type Filter = (post: Listed) => boolean;
+
+/** A larger post is read again only for its removal. */
+const LARGE_BYTES = 4_096;
+
+/** A post moves to its new place before it leaves the old one, so one of three reads finds it. */
+const PLACES = ['pending', 'parked', 'pending'] as const;
+
+/** The subjects of parked posts cannot be filtered by channel. */
+const scopeOf = ({ member, channel }: Query, state: Scope['state']): Scope =>
+  state === 'parked' ? { member, state } : { member, state, channel };
+
+export class PostRecord {
+  readonly #ports: RecordPorts;
+  readonly #lists: PostLists;
+  readonly #known: KnownPosts;
+
+  constructor(ports: RecordPorts) {
+    this.#ports = ports;
+    this.#known = new KnownPosts(ports.clock);
+    this.#lists = new PostLists({ ...ports, readPage: this.#readPage });
+  }
+
+  /** Resolves when it is worth asking again after `unknown`. */
+  listed(): Promise<unknown> {
+    return this.#lists.listed();
+  }
+
+  /** These entries may have left INBOX, although the member's mark and copies do not show it. Default: any. */
+  forget(key: string, removed?: Iterable<number>): void {
+    this.#known.forget(key, removed);
+  }
+
+  /** The writer has stored an entry. A direct post is likely to be asked about. */
+  entered(key: string, held: HeldEntry): void {
+    if (recipientOf(held.entry?.channel ?? '') !== undefined) this.#known.beginRead(key)(listed(held));
+  }
+
+  /** The posts of these copies, as far as they are known. It reads nothing: a post is pending while it has a copy. */
+  ofCopies(member: Member, copies: readonly HeldCopy[]): Found[] {
+    const key = memberKey(member);
+    return copies.flatMap((copy) => {
+      const post = this.#known.get(key, copy.entrySeq);
+      return post?.seq === copy.post && post.channel === copy.channel ? { ...post, state: 'pending' as const } : [];
+    });
+  }
+
+  /** The posts that `find` would read. */
+  async hints(query: Query): Promise<Outcome<Hint>> {
+    const hints = new Map<number, Hint>();
+    for (const state of PLACES) {
+      const read = await this.#lists.complete(scopeOf(query, state));
+      if (read === 'unknown') return read;
+      for (const hint of read.list.hints(query)) hints.set(hint.at, hint);
+    }
+    return [...hints.values()];
+  }
+
+  /** @param isWanted Has to compare the ids of a query, because the lists have only their hashes. */
+  async find(query: Query, isWanted: Filter, places: readonly Scope['state'][] = PLACES): Promise<Outcome<Found>> {
+    const seen = new Set<number>();
+    let found: Found[] = [];
+    for (const state of places) {
+      const stored = await this.#stored(scopeOf(query, state), query, seen);
+      if (stored === 'unknown') return stored;
+      for (const { at } of stored) seen.add(at);
+      const wanted = stored.filter((post) => post.channel === (query.channel ?? post.channel) && isWanted(post));
+      const here =
+        state === 'parked' ? wanted.map((post) => ({ ...post, state })) : await this.#unconfirmed(query, wanted);
+      found = [...found, ...here];
+    }
+    return found;
+  }
+
+  /** The post itself, also if it was parked or retried meanwhile; undefined if it has gone. */
+  async read(member: Member, found: Found): Promise<Uint8Array | undefined> {
+    const post = await this.#readAt(member, found);
+    if (post !== undefined) return post;
+    const { channel, seq, id, at } = found;
+    const moved = await this.find({ member, channel, seqs: [seq] }, (each) => each.id === id && each.at > at);
+    return moved === 'unknown' || moved[0] === undefined ? undefined : this.read(member, moved[0]);
+  }
+
+  async #readAt(member: Member, { at, state }: Found): Promise<Uint8Array | undefined> {
+    const of = { member, after: at - 1, limit: 1 };
+    const page = answered(await this.#ports[state === 'parked' ? 'parked' : 'entries'].page(of));
+    if ('posts' in page) return page.posts.find(({ key }) => key === at)?.post;
+    const whole = answered(await withPosts(this.#ports, page.entries));
+    return whole.entries.find(({ seq }) => seq === at)?.post;
+  }
+
+  /** What the store has where the list points to, in the order of INBOX. */
+  async #stored(scope: Scope, query: Query, except: ReadonlySet<number>): Promise<Outcome<Listed>> {
+    const key = memberKey(scope.member);
+    const remember = this.#known.beginRead(key);
+    const complete = await this.#lists.complete(scope);
+    if (complete === 'unknown') return complete;
+    const { list, fresh } = complete;
+    const hints = list.hints(query).filter(({ at }) => !except.has(at));
+    const there = new Map(fresh.map((post) => [post.at, post]));
+    for (const { at } of query.isForRemoval ? [] : hints) {
+      const known = this.#known.get(key, at);
+      if (known !== undefined && (query.isLook || known.bytes > LARGE_BYTES)) there.set(at, known);
+    }
+    const unread = hints.flatMap(({ at }) => (there.has(at) ? [] : at));
+    await readAt(
+      unread,
+      async (range) => {
+        const page = await this.#readPage(scope, range);
+        return { messages: new Map(page.posts.map((post) => [post.at, post])), upTo: page.upTo };
+      },
+      (post) => there.set(post.at, post),
+    );
+    const stored: Listed[] = [];
+    for (const { at, seq } of hints) {
+      const post = there.get(at);
+      if (post?.seq === seq) stored.push(post);
+      else list.noteGone(at);
+    }
+    if (scope.state === 'pending') remember(stored.filter((post) => post !== this.#known.get(key, post.at)));
+    return stored.sort((a, b) => a.at - b.at);
+  }
+
+  async #unconfirmed({ member, isForRemoval = false }: Query, posts: readonly Listed[]): Promise<Found[]> {
+    if (posts.length === 0) return [];
+    const entries = posts.map((post) => ({ seq: post.at, storedAt: post.storedAt, entry: post }));
+    const pending = await stillPending(this.#ports, member, entries, { withUnmarked: isForRemoval });
+    return posts.flatMap((post) =>
+      pending.has(post.at) ? { ...post, state: 'pending', delivered: pending.get(post.at) === true } : [],
+    );
+  }
+
+  readonly #readPage: ListsPorts['readPage'] = async (scope, range) => {
+    const remember = this.#known.beginRead(memberKey(scope.member));
+    const page = await readListed(this.#ports, scope, range);
+    if (scope.state === 'pending') remember(page.posts.filter(({ bytes }) => bytes > LARGE_BYTES));
+    return page;
+  };
+}

@@ -1,0 +1,151 @@
+/**
+ * Answers what is pending for members, in numbers: entries, copies, and entries that were given up. Never a post's content.
+ */
+
+import { type Member, memberKey, memberOf, principalOf, readMember } from '../../../domain/names.ts';
+import { isOpen } from '../../../domain/registry/interval.ts';
+import { type Evidence, WARN_AFTER_MS } from '../../../domain/verdict.ts';
+import { OWED_MAX } from '../../../domain/wire/ops/admin.ts';
+import { totalOf } from '../../../domain/wire/parked.ts';
+import type { ArgsOf, DataOf } from '../../../domain/wire/rail.ts';
+import type { Activity, Attendance } from '../../../domain/wire/reports.ts';
+import type { Shortfall } from '../../../domain/wire/rows.ts';
+import { pendingBehind, waitingToInStore } from '../../pending/behind-waiting.ts';
+import { collectedOf, waitingToOf } from '../../pending/collected.ts';
+import type { OwedPorts } from '../../pending/owed-ports.ts';
+import type { Counts, HeldEntry } from '../../ports.ts';
+import { allAnswered, answered } from '../../silence.ts';
+import { mergeShortfalls } from '../../writer/shortfalls.ts';
+import { lifecycleOf, type RequestPorts } from '../operation.ts';
+import { firstThatFit } from '../page-filler.ts';
+import { listBeyondHops } from './sessions.ts';
+
+type Owed = DataOf<'pendingCount'>;
+
+/** The counts of entries and of copies, and the shortfalls. */
+export interface Totals {
+  readonly owed: Counts;
+  readonly held: Counts;
+  readonly short: ReadonlyMap<string, Shortfall>;
+}
+
+/** Members that are read side by side. Each read may bring a post of the largest size. */
+const AT_ONCE = 16;
+
+/** Of all members, or of one. */
+export async function readTotals(ports: OwedPorts, of: { member?: Member } = {}): Promise<Totals> {
+  const [owed, held] = await allAnswered([ports.entries.counts(of), ports.copies.counts(of)]);
+  return { owed, held, short: shortfalls(ports, of.member && memberKey(of.member)) };
+}
+
+/** What the member's readers have reported, with their longest run. A report may be older than the confirmation of its run. */
+export function reportedOf({ reports }: OwedPorts, member: Member, pending: number): Attendance & Activity {
+  const { running, ...presence } = reports.attendance(principalOf(member));
+  const { runs, quietMs, ...trouble } = reports.activity(principalOf(member));
+  return {
+    ...presence,
+    ...trouble,
+    ...(running !== undefined && { running: Math.min(running, pending) }),
+    ...(pending > 0 && { runs: runs?.slice(0, 1), quietMs }),
+  };
+}
+
+/** All that the verdicts on these members need. */
+export async function evidenceOf(ports: RequestPorts, totals: Totals, keys: readonly string[]): Promise<Evidence[]> {
+  const rowOf = async (key: string): Promise<Evidence> => {
+    const member = memberOf(key);
+    const { oldest, ...owed } = await owedOf(ports, member, totals);
+    const row = { member: key, ...owed, ...reportedOf(ports, member, owed.pending) };
+    const isPending = oldest !== undefined && !collectedOf(ports, key).has(oldest.seq);
+    const isUnattended = isPending && ports.waiting.isUnattended(member, oldest);
+    return isUnattended ? { ...row, directAgeMs: owed.oldestAgeMs ?? 0 } : row;
+  };
+  const rows: Evidence[] = [];
+  while (rows.length < keys.length) {
+    rows.push(...(await allAnswered(keys.slice(rows.length, rows.length + AT_ONCE).map(rowOf))));
+  }
+  const late = rows.flatMap(({ member, oldestAgeMs, directAgeMs }) =>
+    directAgeMs === undefined && totals.owed.direct?.has(member) && (oldestAgeMs ?? 0) >= WARN_AFTER_MS ? member : [],
+  );
+  const ages = await ports.waiting.directAges(late, 'checked');
+  return rows.map((row) => (ages.has(row.member) ? { ...row, directAgeMs: ages.get(row.member) } : row));
+}
+
+/** What is pending for one member. */
+export async function owedTo(ports: OwedPorts, member: Member): Promise<Owed> {
+  const { oldest: _, ...owed } = await owedOf(ports, member, await readTotals(ports, { member }));
+  return owed;
+}
+
+/** A page of all members, by key, that have something pending or parked, or did not get some posts because of their quota. */
+export async function owedToAll(ports: RequestPorts, args: ArgsOf<'owed'>): Promise<DataOf<'owed'>> {
+  const { after = '', limit = OWED_MAX } = args;
+  const [totals, floor, beyondHops] = await allAnswered([readTotals(ports), ports.rows.floor(), listBeyondHops(ports)]);
+  const { owed, held, short } = totals;
+  const keys = new Set([...owed.counts.keys(), ...held.counts.keys(), ...short.keys(), ...(owed.parked?.keys() ?? [])]);
+  const all = [...keys].sort().filter((key) => key > after && readMember(key) !== undefined);
+  const rows = await evidenceOf(ports, totals, all.slice(0, limit));
+  const ofSpace = {
+    discarded: floor.row?.discarded,
+    invalid: ports.invalid.records,
+    stalled: ports.reports.stalled(),
+    paused: ports.reports.paused(),
+    listeners: ports.reports.listenerList(),
+    ...(beyondHops.length > 0 && { beyondHops }),
+  };
+  const members = firstThatFit(rows, ports.maxPayload(), ofSpace);
+  return { members, more: members.length < all.length, ...ofSpace };
+}
+
+/** The same of one agent, with all its runs. */
+export async function owedToOne(ports: RequestPorts, principal: string): Promise<DataOf<'owed'>> {
+  const { member } = await lifecycleOf(ports, principal);
+  const [totals, counts] = await allAnswered([readTotals(ports, { member }), ports.parked.counts({ member })]);
+  const parked = totalOf(counts.groups);
+  const members = (await evidenceOf(ports, totals, [memberKey(member)])).map((row) => ({
+    ...row,
+    ...(parked > 0 && { parked }),
+    ...(row.runs && { runs: firstThatFit(ports.reports.runsOf(principal), ports.maxPayload(), row) }),
+  }));
+  return { members, more: false };
+}
+
+/** What members did not get because of their quota, summed over their open memberships. `only`: one member's key. */
+function shortfalls({ index }: OwedPorts, only?: string): Map<string, Shortfall> {
+  const all = new Map<string, Shortfall>();
+  for (const { member, row } of only === undefined ? index.memberships() : index.membershipsOf(only)) {
+    if (row.shortfall === undefined || !isOpen(row)) continue;
+    const key = memberKey(member);
+    all.set(key, mergeShortfalls(all.get(key), row.shortfall));
+  }
+  return all;
+}
+
+async function owedOf(
+  ports: OwedPorts,
+  member: Member,
+  { owed, held, short }: Totals,
+): Promise<Owed & { oldest: HeldEntry | undefined }> {
+  const key = memberKey(member);
+  const shortfall = short.get(key);
+  const mark = answered(await ports.rows.mark({ member }));
+  const { givenUp } = mark.mark;
+  const after = givenUp?.upTo ?? ((await waitingToInStore(ports, member)) || waitingToOf(ports, member));
+  const { count, oldest } = await pendingBehind(ports, member, after);
+  const handedOff = held.counts.get(key) ?? 0;
+  // A member that is away has a full window too, but has not read it.
+  const consumer = handedOff >= ports.window ? answered(await ports.copies.consumerInfo({ member })) : undefined;
+  const isBlocked = consumer?.kind === 'read' && consumer.unconfirmed >= ports.window;
+  const isBehind = shortfall !== undefined && (oldest?.entry?.seq ?? shortfall.lastSeq) < shortfall.lastSeq;
+  return {
+    oldest,
+    pending: count,
+    handedOff,
+    oldestAgeMs: oldest === undefined ? null : Math.max(0, ports.clock.now().wallMs - oldest.storedAt),
+    givenUp: givenUp?.count ?? 0,
+    ...(owed.parked?.has(key) && { parked: owed.parked.get(key) }),
+    ...(isBlocked ? { blocked: true } : {}),
+    ...(shortfall === undefined ? {} : { shortfall }),
+    ...(isBehind ? { behind: true } : {}),
+  };
+}

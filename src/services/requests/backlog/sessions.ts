@@ -1,0 +1,128 @@
+/** Answers the listener and the MCP server of an interactive session. No answer has anything that a sender has chosen. */
+import { directChannel } from '../../../domain/client/direct.ts';
+import { type Member, principalOf } from '../../../domain/names.ts';
+import { keyIn } from '../../../domain/wire/epoch.ts';
+import type { ArgsOf, DataOf } from '../../../domain/wire/rail.ts';
+import { REPORT_MS } from '../../../domain/wire/reports.ts';
+import type { CancelledJob, WakingPost } from '../../../domain/wire/sessions.ts';
+import type { SortedEntry } from '../../pending/sorted-entries.ts';
+import { STALLED_MAX } from '../../presence/reader-reports.ts';
+import { Access } from '../../reader/access/access.ts';
+import { shortId } from '../../short-id.ts';
+import { answered } from '../../silence.ts';
+import { firstThatFit } from '../page-filler.ts';
+import type { PeriodParts } from '../period-parts.ts';
+import type { Aside } from '../read-turns.ts';
+import { briefly } from '../short-waits.ts';
+import { isGivenBack } from './peek-addressed.ts';
+
+/** Lists the newest posts, so that no number of older ones that stay unconfirmed can hide a new one. */
+export async function listWaking(ports: PeriodParts, member: Member): Promise<DataOf<'listWaking'>> {
+  const newest = await ports.waking.newest(member);
+  if (newest === undefined) return {};
+  const pending = await readable(ports, member, newest.entries.toReversed());
+  const all = pending.map((held) => ({
+    // A broker that loses its newest entries gives their sequences out again within one epoch.
+    name: `${keyIn(ports.epoch?.() ?? 0, held.seq)}@${held.storedAt}`,
+    ...stateOf(ports, member, held, newest.delivered.get(held.seq) === true),
+  }));
+  const cancelled = firstThatFit(cancelledJobs(ports, member, pending), ports.maxPayload() / 2, []);
+  const posts = firstThatFit(all, ports.maxPayload(), cancelled);
+  const list = { posts, ...(cancelled.length > 0 && { cancelled }) };
+  return { list: { ...list, digest: shortId(JSON.stringify(list)) }, takesUnwakeable: true };
+}
+
+/** A post that is pending was not cancelled: a CHAT that has lost its end has given it the sequence of one that was. */
+function cancelledJobs(
+  { reports, cancelled }: PeriodParts,
+  member: Member,
+  pending: readonly SortedEntry[],
+): CancelledJob[] {
+  return reports.holds
+    .fetched(principalOf(member))
+    .filter(({ entry }) => entry.channel === directChannel(member.actor) && cancelled.mayBeFinal(entry.seq))
+    .filter(({ print }) => !pending.some((held) => held.print === print))
+    .map(({ print, holder }) => ({ name: print, holder }));
+}
+
+/** The first listening agents with posts that no reader has, and that wake nobody because of their hops. */
+export async function listBeyondHops(ports: PeriodParts): Promise<NonNullable<DataOf<'owed'>['beyondHops']>> {
+  const agents = (await ports.waking.beyondHops()).flatMap(({ member, entries, delivered }) => {
+    const agent = principalOf(member);
+    const free = entries.filter(
+      (held) => stateOf(ports, member, held, delivered.get(held.seq) === true).state === 'free',
+    );
+    return free.length > 0 && ports.reports.listeners.presence(agent).listening ? { agent, posts: free.length } : [];
+  });
+  return agents.sort((a, b) => a.agent.localeCompare(b.agent)).slice(0, STALLED_MAX);
+}
+
+async function readable({ rows }: PeriodParts, member: Member, entries: SortedEntry[]): Promise<SortedEntry[]> {
+  if (entries.length === 0) return [];
+  const posts = entries.map(({ entry }) => entry);
+  const access = answered(await Access.read(rows, member, posts));
+  return entries.filter((held) => access.release(held) !== undefined);
+}
+
+function stateOf(
+  ports: PeriodParts,
+  member: Member,
+  held: SortedEntry,
+  isDelivered: boolean,
+): Omit<WakingPost, 'name'> {
+  const [{ holds, listenedMs }, principal] = [ports.reports, principalOf(member)];
+  const isTaken =
+    holds.isAwaited(principal, held) ||
+    (isDelivered && !isGivenBack(ports, member, held.entry.seq)) ||
+    (listenedMs < FIRST_HOLDS_MS && held.storedAt < periodBegan(ports));
+  return holds.holdOf(principal, held) ?? { state: isTaken ? 'taken' : 'free' };
+}
+
+/** Only new posts, cancels and changed holds end the wait. Any other change is found at the start of the next request. */
+export async function listen(
+  ports: PeriodParts,
+  member: Member,
+  request: ArgsOf<'listen'>,
+  aside: Aside,
+): Promise<DataOf<'listen'>> {
+  const [{ listeners }, principal] = [ports.reports, principalOf(member)];
+  if (request.known === undefined) {
+    listeners.ended(principal, request.listener);
+    return { changed: false };
+  }
+  const woken = listeners.waits(principal, request).then(() => true);
+  const { list } = await listWaking(ports, member);
+  if (list?.digest !== request.known) return { changed: true };
+  const waiting = briefly(ports, woken, request.waitMs ?? 0);
+  await aside(waiting);
+  return { changed: (await waiting) === true };
+}
+
+/** Every server repeats its holds within this time. */
+const FIRST_HOLDS_MS = 1.25 * REPORT_MS.busy.every;
+
+const periodBegan = ({ clock, reports }: PeriodParts): number => clock.now().wallMs - reports.listenedMs;
+
+/**
+ * A serving period begins without holds. So until the servers have reported, none gets a post from before the period, and a
+ * listener is told that such a post is taken.
+ */
+export async function awaitHolds(ports: PeriodParts, member: Member, aside: Aside): Promise<void> {
+  const { listenedMs } = ports.reports;
+  if (listenedMs >= FIRST_HOLDS_MS) return;
+  const began = periodBegan(ports);
+  const { entries, more } = await ports.addressed.matching(member, ({ storedAt }) => storedAt < began);
+  if (more || entries.length > 0) await aside(ports.pause(FIRST_HOLDS_MS - listenedMs));
+}
+
+export async function reportHolds(
+  { addressed, reports }: PeriodParts,
+  member: Member,
+  report: ArgsOf<'reportHolds'>,
+): Promise<DataOf<'reportHolds'>> {
+  const prints = new Set(report.posts.map(({ print }) => print));
+  const found = prints.size === 0 ? undefined : await addressed.matching(member, ({ print }) => prints.has(print));
+  reports.holds.report(principalOf(member), report, found?.entries ?? []);
+  reports.listeners.wake(principalOf(member));
+  return { noted: true };
+}

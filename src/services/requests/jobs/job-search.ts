@@ -1,0 +1,201 @@
+/**
+ * Answers `findJobs`: finds the posts that have a given sequence or id, reply to such a post, or are its child jobs. It
+ * searches either all direct posts in the history, or the pending and parked posts of the agents that accept direct posts. The
+ * answer never includes a post's content.
+ */
+
+import { linkOf } from '../../../domain/client/child.ts';
+import { DIRECT_CHANNELS, directChannel, markOf, recipientOf } from '../../../domain/client/direct.ts';
+import { type Member, memberKey, memberOf, principalOf } from '../../../domain/names.ts';
+import { type Message, messageSchema, readJson, readPost, shaped } from '../../../domain/wire/message.ts';
+import type { PostState } from '../../../domain/wire/ops/jobs.ts';
+import type { ArgsOf, DataOf } from '../../../domain/wire/rail.ts';
+import type { Inventory } from '../../pending/open-posts.ts';
+import type { PostKeys } from '../../pending/post-list.ts';
+import type { Found, Query } from '../../pending/record.ts';
+import type { StoredPost } from '../../ports.ts';
+import { shortId } from '../../short-id.ts';
+import { answered } from '../../silence.ts';
+import { printOf } from '../../writer/cancelled-posts.ts';
+import { owedTo } from '../backlog/owed-answers.ts';
+import type { RequestPorts } from '../operation.ts';
+import { firstThatFit } from '../page-filler.ts';
+import { briefly } from '../short-waits.ts';
+import { areOrphans } from './orphans.ts';
+import { withoutEntry } from './post-states.ts';
+import { reportedRun } from './reported-runs.ts';
+
+type Page = DataOf<'findJobs'>;
+type Item = Page['items'][number];
+
+/** The most pending or parked posts in one answer. Each of them costs a request to the broker. */
+const PENDING_PAGE = 256;
+
+const namesAny = (ids: ReadonlySet<string>, ...named: (string | undefined)[]): boolean =>
+  named.some((id) => id !== undefined && ids.has(id));
+
+/** Returns the post without its content, and with long ids replaced by their hashes (`shortId`). */
+function outlineOf(message: Message): Message {
+  const { id, ts, space, from, channel, replyTo } = message;
+  const mark = markOf(message);
+  return {
+    ...{ id: shortId(id), ts, space, from: { id: from.id, name: '' }, channel, parts: [] },
+    ...(replyTo && { replyTo: shortId(replyTo) }),
+    direct: mark && { ...mark, uid: shortId(mark.uid) },
+    parent: linkOf(message),
+  };
+}
+
+/**
+ * Builds one page of the answer from as many items as fit into a message. Each item comes with its sequence in the stream that
+ * was searched. If not all items fit, the next request continues after the sequence of the last one that did.
+ */
+function pageOf(ports: RequestPorts, items: readonly [at: number, Item][], end: Omit<Page, 'items'>): Page {
+  const all = items.map(([, item]) => item);
+  const page = firstThatFit(all, ports.maxPayload());
+  if (page.length === all.length) return { items: page, ...end };
+  return { items: page, after: items[page.length - 1]?.[0] ?? 0, more: true };
+}
+
+/** Which pending or parked posts are searched for. */
+interface Wanted {
+  readonly keys: PostKeys;
+  has(post: { seq: number; id: string; replyTo?: string | undefined; parent?: { id: string } | undefined }): boolean;
+}
+
+export function findJobs(
+  ports: RequestPorts,
+  { ids = [], seq, after = 0, pending, others = false }: ArgsOf<'findJobs'>,
+): Promise<Page> {
+  const named = new Set(ids);
+  if (!pending) return seq === undefined ? findInHistory(ports, named, after) : findAt(ports, seq);
+  const wanted: Wanted =
+    seq === undefined
+      ? { keys: { ids }, has: ({ id, replyTo, parent }) => namesAny(named, id, replyTo, parent?.id) }
+      : { keys: { seqs: [seq] }, has: (post) => post.seq === seq };
+  return findInRecord(ports, wanted, after, others);
+}
+
+/** The direct post with this sequence in the history. */
+async function findAt(ports: RequestPorts, seq: number): Promise<Page> {
+  const { posts } = answered(await ports.posts.between({ after: seq - 1, upTo: seq }));
+  const items = posts.flatMap((stored): Item[] => {
+    const read = readPost(ports.space, stored.subject, stored.data);
+    if (read.kind !== 'post') return [];
+    const { message } = read;
+    const to = recipientOf(message.channel);
+    if (to === undefined) return [];
+    return [{ to, seq, id: message.id, msg: outlineOf(message), record: stateInHistory(ports, stored, message) }];
+  });
+  return { items, after: seq, more: false };
+}
+
+async function findInHistory(ports: RequestPorts, ids: ReadonlySet<string>, after: number): Promise<Page> {
+  const found = await ports.history.search({ channel: DIRECT_CHANNELS, floor: 0 }, [...ids], after);
+  const items = found.posts.flatMap(({ stored, message }): [number, Item][] => {
+    const [to, msg] = [recipientOf(message.channel), outlineOf(message)];
+    if (to === undefined || !namesAny(ids, msg.id, msg.replyTo, linkOf(msg)?.id)) return [];
+    return [[stored.seq, { to, seq: stored.seq, msg, record: stateInHistory(ports, stored, message) }]];
+  });
+  return pageOf(ports, items, { after: found.upTo, more: found.more });
+}
+
+/**
+ * The state of a direct post, judged from the history alone. If the post is also found among its recipient's pending or parked
+ * posts, that state applies instead.
+ */
+function stateInHistory(ports: RequestPorts, stored: StoredPost, message: Message): PostState {
+  if (ports.cancelled.isFinal(printOf(stored))) return { state: 'gone', why: 'cancelled' };
+  const { targets } = ports.index.route(message, message.from.id, stored.seq);
+  const recipient = targets.find(({ member }) => directChannel(member.actor) === message.channel)?.member;
+  if (recipient === undefined) return { state: 'gone', why: 'recipient' };
+  return ports.writer.isSettled(stored.seq) ? withoutEntry(ports, recipient, stored.seq) : { state: 'pending' };
+}
+
+/** The members and channels whose pending or parked posts may be wanted, and so have to be searched. */
+function scopesOf(inventory: Inventory, wanted: Wanted): Pick<Query, 'member' | 'channel'>[] {
+  if (inventory.kind === 'too-many') return inventory.members.map((member) => ({ member, channel: undefined }));
+  const scopes = new Map<string, Pick<Query, 'member' | 'channel'>>();
+  for (const { member, posts } of inventory.shelves) {
+    for (const post of posts.values()) {
+      if (post === undefined || !wanted.has(post)) continue;
+      const known = scopes.get(memberKey(member)) ?? post;
+      scopes.set(memberKey(member), { member, channel: known.channel === post.channel ? post.channel : undefined });
+    }
+  }
+  return [...scopes.values()];
+}
+
+async function findInRecord(ports: RequestPorts, wanted: Wanted, after: number, withOthers: boolean): Promise<Page> {
+  const inventory = await ports.openPosts.inventory('tolerated');
+  if (inventory === 'unknown') return { items: [], after, more: true };
+  const found: { member: Member; post: Found }[] = [];
+  const seqs = 'seqs' in wanted.keys ? wanted.keys.seqs : [];
+  const runsIt = ({ member }: { member: Member }): boolean =>
+    seqs.some((seq) => ports.reports.runOf(principalOf(member), seq) !== undefined);
+  const unlisted = inventory.others.keys.map((key) => ({ member: memberOf(key), channel: undefined }));
+  const scopes = [...scopesOf(inventory, wanted), ...unlisted.filter(runsIt)];
+  const others = withOthers ? unlisted : [];
+  for (const [position, { member, channel }] of [...scopes, ...others].entries()) {
+    if (position >= scopes.length && found.length > 0) break;
+    const posts = await ports.record.find(
+      { member, channel, ...wanted.keys },
+      (post) => post.at > after && wanted.has(post),
+    );
+    if (posts === 'unknown')
+      return briefly(ports, ports.record.listed()).then(() => ({ items: [], after, more: true }));
+    found.push(...posts.map((post) => ({ member, post })));
+  }
+  const first = found.sort((a, b) => a.post.at - b.post.at).slice(0, PENDING_PAGE);
+  const items = await describe(ports, first, seqs.length > 0);
+  return pageOf(ports, items, { after: first.at(-1)?.post.at ?? after, more: first.length < found.length });
+}
+
+/**
+ * Counts the child jobs that this job has posted. A child without a sequence was announced (`admitChildren`) but not posted
+ * yet. It counts only if it replaces an earlier child, as a `number` above 1 shows.
+ */
+function childrenOf({ children }: RequestPorts, member: Member, job: Found): Pick<Item, 'asked' | 'unkept'> {
+  const parent = children.parent(member, job);
+  if (parent === undefined) return {};
+  const asked = children.childrenOf(parent).filter(([, { seq, number }]) => seq !== undefined || number > 1);
+  return { asked: asked.length, unkept: parent.unkept };
+}
+
+async function describe(
+  ports: RequestPorts,
+  found: readonly { member: Member; post: Found }[],
+  withIds: boolean,
+): Promise<[number, Item][]> {
+  const orphans = await areOrphans(
+    ports,
+    found.map(({ member, post: { channel, seq, id } }) => ({ member, channel, seq, id })),
+  );
+  const backlogs = new Map<Member, Awaited<ReturnType<typeof owedTo>>>();
+  const items: [number, Item][] = [];
+  for (const [position, { member, post }] of found.entries()) {
+    const backlog = backlogs.get(member) ?? (await owedTo(ports, member));
+    const data = await ports.record.read(member, post);
+    backlogs.set(member, backlog);
+    const message = data && shaped(messageSchema, readJson(data));
+    if (message === undefined) continue;
+    const { at, seq, channel, state, delivered, exitCode, whyParked, silentChildren } = post;
+    const to = principalOf(member);
+    const item = {
+      to,
+      seq,
+      ...(withIds && { id: message.id }),
+      msg: outlineOf(message),
+      ...childrenOf(ports, member, post),
+      ...(orphans[position] && { orphan: true as const }),
+    };
+    if (state === 'parked') {
+      items.push([at, { ...item, record: { state, exitCode }, key: at, reason: whyParked, silentChildren }]);
+    } else {
+      const run = reportedRun(ports, { principal: to, channel, seq }, true);
+      const record = { state, delivered, ...ports.reports.presence(to), ...run };
+      items.push([at, { ...item, record, backlog: backlog.pending }]);
+    }
+  }
+  return items;
+}

@@ -1,0 +1,87 @@
+/**
+ * Finds the "silent" children of a parked job: the child jobs that ended without output. It can give them new ids, so that the
+ * job's next run posts them again. Each function here is safe to repeat.
+ */
+import { nameOf } from '../../../domain/client/thread.ts';
+import { groupedBy } from '../../../domain/grouped.ts';
+import type { Member } from '../../../domain/names.ts';
+import { type ChildId, childId, readChildId } from '../../../domain/wire/link.ts';
+import { NAMED_MAX } from '../../../domain/wire/ops/limits.ts';
+import type { ArgsOf, DataOf } from '../../../domain/wire/rail.ts';
+import type { ParentJob } from '../../children/child-index.ts';
+import { childRow } from '../../children/keep.ts';
+import { readListed } from '../../pending/listed-posts.ts';
+import type { RequestPorts } from '../operation.ts';
+import { unstored } from './parking.ts';
+
+async function parkedJob(ports: RequestPorts, member: Member, key: number) {
+  const page = await readListed(ports, { member, state: 'parked' }, { after: key - 1, limit: 1 });
+  return page.posts.find(({ at }) => at === key);
+}
+
+const nextId = ({ stem, number }: ChildId): string => childId({ stem, number: number + 1 });
+
+/**
+ * Gives each of the `silent` children a new id, by storing a row for it in INBOX. The `ChildIndex` is updated only after the
+ * rows are stored, so that if storing fails, a repeated call still finds the children that have no new id yet.
+ * @throws Plane3Error `park.refused` if the broker refuses a row.
+ */
+async function replace(
+  { entries, children }: RequestPorts,
+  parent: ParentJob,
+  silent: readonly ChildId[],
+): Promise<void> {
+  for (const ids = silent.map(nextId); ids.length > 0; ) {
+    const part = ids.splice(0, NAMED_MAX);
+    const stored = await entries.storeEach({ entries: part.map((id) => childRow(parent, { id })) });
+    if (stored.kind !== 'stored') throw unstored(stored);
+    const [refused] = stored.refused;
+    if (refused !== undefined) throw unstored({ kind: 'refused', code: refused.code, message: refused.code });
+    for (const id of part) children.add(parent.member, { parent: parent.key, id });
+  }
+}
+
+/**
+ * If the job was parked because some of its children ended without output, this gives those children new ids, so that the job's
+ * next run posts them again.
+ * @throws Plane3Error `park.refused` if the broker refuses to store a new id.
+ */
+export async function replaceSilentChildren(ports: RequestPorts, member: Member, key: number): Promise<void> {
+  const parent = await parkedJob(ports, member, key);
+  if (parent === undefined) return;
+  for (const silent of parent.silentChildren ?? []) {
+    const id = nextId(readChildId(silent.id) as ChildId);
+    const child = ports.children.add(member, { parent, id });
+    if (child === undefined) continue;
+    const stored = await ports.entries.storeAll({ entries: [childRow(child.parent, { id })] });
+    if (stored.kind !== 'stored' && stored.kind !== 'duplicate') throw unstored(stored);
+  }
+}
+
+/**
+ * Counts, for each recipient, the children of a parked job that ended without output. The children that were sent to the agents
+ * in `anew` get new ids, so that the job's next run posts them again.
+ * @throws Plane3Error `park.refused` if the broker refuses to store a new id.
+ */
+export async function silentChildren(
+  ports: RequestPorts,
+  member: Member,
+  { key, anew = [] }: ArgsOf<'silentChildren'>,
+): Promise<DataOf<'silentChildren'>> {
+  const job = await parkedJob(ports, member, key);
+  const parent = job && ports.children.parent(member, job);
+  if (parent === undefined) return { agents: [] };
+  if (parent.isInherited && (await ports.outcomes.list([parent])) === 'unknown') return {};
+  const silent = ports.children
+    .childrenOf(parent)
+    .flatMap(([stem, { number, to, reply, notice }]) =>
+      to === undefined || notice === undefined || reply !== undefined ? [] : { stem, number, to: nameOf(to) },
+    );
+  await replace(
+    ports,
+    parent,
+    silent.filter(({ to }) => anew.includes(to)),
+  );
+  const agents = [...groupedBy(silent, ({ to }) => to)].map(([to, { length }]) => ({ to, count: length }));
+  return { agents: agents.slice(0, NAMED_MAX) };
+}

@@ -1,0 +1,78 @@
+/** What the handlers of requests work with. */
+import type { Member } from '../../domain/names.ts';
+import type { JoinAnswer, LeaveAnswer } from '../../domain/registry/membership.ts';
+import type { StoreSize } from '../../domain/storage/room.ts';
+import type { ArgsOf, DataOf } from '../../domain/wire/rail.ts';
+import type { AclState } from '../../domain/wire/rows.ts';
+import type { ChildIndex } from '../children/child-index.ts';
+import type { AddressedLists } from '../pending/addressed-lists.ts';
+import type { OpenPosts } from '../pending/open-posts.ts';
+import type { OwedPorts } from '../pending/owed-ports.ts';
+import type { PostOutlines } from '../pending/post-outlines.ts';
+import type { PostRecord } from '../pending/record.ts';
+import type { WakingLists } from '../pending/waking-lists.ts';
+import type { DeliveryPorts, Journal, Pause, Silent } from '../ports.ts';
+import type { Members } from '../reader/members/members.ts';
+import type { ReaderDemand } from '../reader/members/reader-demand.ts';
+import type { ParkedCopies } from '../reader/parking/parked-copies.ts';
+import type { Flush } from '../reader/removal/flush.ts';
+import type { ReviewAnswer, ReviewRequest, ReviewRequests } from '../reader/review/review-requests.ts';
+import type { Tally } from '../tally.ts';
+import type { CancelledPosts } from '../writer/cancelled-posts.ts';
+import type { EntryWriter } from '../writer/entry-writer.ts';
+import type { FanoutWork } from '../writer/fanout-work.ts';
+import type { InvalidPosts } from '../writer/invalid-posts.ts';
+import type { Quota } from '../writer/quota.ts';
+import type { RevisionWaiters } from '../writer/revision-waiters.ts';
+import type { Shortfalls } from '../writer/shortfalls.ts';
+
+type ProcessOp = 'reloadCreds' | 'reloadStoreIdentity' | 'evictPrincipals' | 'principalLiveness' | 'roomFor';
+/** The answers that come from parts which outlast a serving period. `src/main.ts` puts them together. */
+export type ProcessHandlers = {
+  readonly [O in ProcessOp]: (asked: { principal: string; args: ArgsOf<O> }) => Promise<DataOf<O>>;
+};
+
+/** One agent from its creation to its retirement, with its grant. A later agent may have the same name. */
+export type Lifecycle = { readonly member: Member; readonly acl: AclState };
+
+/** What a serving period gives to its requests: its settings, its ports, its writer and its reader. */
+export interface PeriodParts extends DeliveryPorts, OwedPorts {
+  readonly space: string;
+  readonly pause: Pause;
+  readonly journal: Journal;
+  readonly tally: Tally;
+  readonly handlers: ProcessHandlers;
+  readonly storeSize?: () => Promise<StoreSize>;
+  format(): number;
+  readonly writer: FanoutWork;
+  readonly entryWriter: EntryWriter;
+  readonly quota: Quota;
+  readonly shortfalls: Shortfalls;
+  readonly invalid: InvalidPosts;
+  readonly cancelled: CancelledPosts;
+  readonly revisions: RevisionWaiters;
+  readonly children: ChildIndex;
+  readonly members: Members;
+  readonly demand: ReaderDemand;
+  readonly reviews: ReviewRequests;
+  readonly parkedCopies: ParkedCopies;
+  readonly flush: Flush;
+  readonly record: PostRecord;
+  readonly openPosts: OpenPosts;
+  readonly addressed: AddressedLists;
+  readonly waking: WakingLists;
+  readonly outlines: PostOutlines;
+  /** Resolves once the routing index has loaded every grant that is stored now. */
+  grantsIndexed(): Promise<{ kind: 'told' } | Silent>;
+  /** Sends a join or leave to the machine of the membership `key`. If that does not answer, the promise never settles. */
+  ask(key: string, ask: { kind: 'join' } | { kind: 'leave'; generation: number }): Promise<JoinAnswer | LeaveAnswer>;
+  /** Resolves when the member's lane has made the review. */
+  review(key: string, request: ReviewRequest): Promise<ReviewAnswer>;
+  /** Has the reader make as many copies as the member may have now. Returns whether more will follow. */
+  requestHandOff(key: string): boolean;
+}
+
+export interface JobPorts extends PeriodParts {
+  /** Runs `work` under the agent's lock, so that none of the agent's posts is parked, retried or cancelled meanwhile. */
+  moving<T>(agent: string, work: () => Promise<T>): Promise<T>;
+}
