@@ -277,8 +277,8 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
     guarantee: 'Every member gets every post',
     row: 'A worker confirms posts in bulk',
     file: 'src/services/requests/backlog/confirm-posts.ts',
-    original: 'settleNamed(ports, member, unread)',
-    mutated: 'settleNamed(ports, member, named)',
+    original: 'settle(ports, member, unread)',
+    mutated: 'settle(ports, member, named)',
   },
   'slow-job': {
     what: 'a worker gives its prefetched post back after a job of over half a second',

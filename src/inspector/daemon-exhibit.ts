@@ -3,7 +3,7 @@ import { asObserver, expiriesOf } from '../services/daemon/expiries.ts';
 import type { DaemonParts } from '../services/daemon/system-services.ts';
 import { readOwed } from '../services/nats/streams/entries.ts';
 import { countNodes } from '../services/nats/system/expiry.ts';
-import { settledOfAll } from '../services/pending/collected.ts';
+import { settledOfAll } from '../services/pending/confirmed.ts';
 import { ranking } from '../services/requests/backlog/ranking.ts';
 import { readIntake, readStoreSize } from '../services/storage/store-size.ts';
 import type { Exhibit } from './metrics.ts';

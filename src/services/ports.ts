@@ -200,9 +200,13 @@ export type StoreOutcome =
   /** `lastSeq`: sequence of the last message. The others directly precede it, in order. */
   { kind: 'stored'; lastSeq: number } | { kind: 'duplicate' } | Refused | Denied | Silent;
 
+/** Any number can be a sequence of INBOX or of CHAT, but neither of the two can be the other. */
+export type InboxSeq = number & { readonly stream?: 'INBOX' };
+export type ChatSeq = number & { readonly stream?: 'CHAT' };
+
 /** An entry as stored in INBOX. `storedAt`: in ms, by the broker's clock; by our own if the entry was not read back. */
 export interface HeldEntry {
-  readonly seq: number;
+  readonly seq: InboxSeq;
   readonly storedAt: number;
   /**
    * Undefined if the message is foreign, that is, not an entry that the daemon wrote for this member. `why`: the

@@ -1,82 +1,88 @@
 /**
  * Which entries of each member are addressed to it. Only its post says so, so each entry is read once, a page in each request.
- * An entry leaves INBOX after its hand-off, which the member's mark and copies show, or in a review, which is reported here.
+ * A listener has a short list of its own, so that no backlog, the member's or another's, makes it cost more while it is idle.
  */
-import { type Member, memberKey } from '../../domain/names.ts';
-import { NAMED_MAX } from '../../domain/wire/ops/limits.ts';
-import { ListCache } from './list-cache.ts';
-import { readSorted, type SortedEntry, type SortingPorts } from './sorted-entries.ts';
+import { type Member, memberKey, memberOf } from '../../domain/names.ts';
+import { HISTORY_MAX, NAMED_MAX } from '../../domain/wire/ops/limits.ts';
+import { WAKING_HOPS } from '../../domain/wire/sessions.ts';
+import type { InboxSeq } from '../ports.ts';
+import { allAnswered } from '../silence.ts';
+import type { PendingIndex } from './pending-index.ts';
+import type { Row } from './row.ts';
+import type { RowList } from './row-list.ts';
+import { type OwedPorts, stillPending } from './still-pending.ts';
 
-/** One backlog at the default quota. */
-const MOST_LISTED = 100_000;
+type Ports = OwedPorts & { readonly pending: PendingIndex };
+type Filter = (row: Row) => boolean;
+/** Pending posts, ascending, and whether a reader has had each. */
+type Checked = { rows: Row[]; delivered: Map<InboxSeq, boolean> };
 
-class AddressedList {
-  /** By their sequences in INBOX, ascending. */
-  readonly entries = new Map<number, SortedEntry>();
-  readTo = 0;
-
-  get size(): number {
-    return this.entries.size;
-  }
-
-  above(after: number): SortedEntry[] {
-    return [...this.entries.values()].filter(({ seq }) => seq > after);
-  }
-}
+const wakes: Filter = ({ hops }) => hops < WAKING_HOPS;
+const seqsOf = (rows: readonly Row[]): InboxSeq[] => rows.map(({ at }) => at);
 
 export class AddressedLists {
-  readonly #ports: SortingPorts;
-  readonly #lists = new ListCache<AddressedList>(MOST_LISTED);
+  readonly #ports: Ports;
 
-  constructor(ports: SortingPorts) {
+  constructor(ports: Ports) {
     this.#ports = ports;
   }
 
-  /** The next addressed entries above `after`; some may be confirmed. There are no others up to the sequence `upTo`. */
-  async next(
-    member: Member,
-    after: number,
-    isWanted: (held: SortedEntry) => boolean = () => true,
-  ): Promise<{ entries: SortedEntry[]; upTo: number; more: boolean }> {
-    const list = this.#listOf(member);
-    const wanted = (): SortedEntry[] => list.above(after).filter(isWanted);
+  /** The next addressed posts above `after`. There are no others up to the sequence `upTo`. */
+  async next(member: Member, after: InboxSeq, isWanted: Filter): Promise<Checked & { upTo: InboxSeq; more: boolean }> {
+    const list = this.#ports.pending.addressed(memberKey(member));
+    const wanted = (): Row[] => list.rows.filter((row) => row.at > after && isWanted(row));
     const isUnread = wanted().length >= NAMED_MAX || (await this.#extend(member, list));
     const all = wanted();
-    const entries = all.slice(0, NAMED_MAX);
-    const upTo = Math.max(after, (all[NAMED_MAX]?.seq ?? list.readTo + 1) - 1);
-    return { entries, upTo, more: isUnread || entries.length < all.length };
+    const upTo = Math.max(after, (all[NAMED_MAX]?.at ?? list.readTo + 1) - 1);
+    const checked = await this.#check(member, list, all.slice(0, NAMED_MAX));
+    return { ...checked, upTo, more: isUnread || all.length > NAMED_MAX };
   }
 
-  /** All such entries of the backlog as far as it has been read; some may be confirmed. `more`: it was not read to its end. */
-  async matching(
-    member: Member,
-    isWanted: (held: SortedEntry) => boolean,
-  ): Promise<{ entries: SortedEntry[]; more: boolean }> {
-    const list = this.#listOf(member);
+  /** All such rows of the backlog as far as it has been read; some may be confirmed. `more`: it was not read to its end. */
+  async matching(member: Member, isWanted: Filter): Promise<{ rows: Row[]; more: boolean }> {
+    const list = this.#ports.pending.addressed(memberKey(member));
     const more = await this.#extend(member, list);
-    return { entries: list.above(0).filter(isWanted), more };
+    return { rows: list.rows.filter(isWanted), more };
   }
 
-  /** @param removed Entries that are no longer pending. Default: any may be gone. */
-  forget(key: string, removed?: Iterable<number>): void {
-    if (removed === undefined) this.#lists.drop(key);
-    for (const seq of removed ?? []) this.#lists.get(key)?.entries.delete(seq);
+  /** The newest posts that can wake the member. Undefined while the backlog is not read to its end. */
+  async newest(member: Member): Promise<Checked | undefined> {
+    const list = this.#ports.pending.waking(memberKey(member));
+    const more = await this.#extend(member, list);
+    list.delete(seqsOf(list.rows.filter((row) => !wakes(row)).slice(0, -HISTORY_MAX)));
+    const { rows, delivered } = await this.#check(member, list, list.rows.filter(wakes));
+    list.delete(seqsOf(rows.slice(0, -HISTORY_MAX)));
+    list.isCut ||= rows.length > HISTORY_MAX;
+    if (more) return undefined;
+    // Only now is the backlog read anew, so that a single confirmation costs no search.
+    if (!list.isCut || rows.length >= HISTORY_MAX / 2) return { rows: rows.slice(-HISTORY_MAX), delivered };
+    this.#ports.pending.listening.delete(memberKey(member));
+    return undefined;
   }
 
-  #listOf(member: Member): AddressedList {
-    const list = this.#lists.get(memberKey(member)) ?? new AddressedList();
-    this.#lists.keep(memberKey(member), list, MOST_LISTED / 2);
-    return list;
+  /** For each member that has a listener, the newest posts that wake nobody because of their hops. */
+  beyondHops(): Promise<(Checked & { member: Member })[]> {
+    return allAnswered(
+      [...this.#ports.pending.listening].map(async ([key, list]) => {
+        const [member, rows] = [memberOf(key), list.rows.filter((row) => !wakes(row))];
+        return { member, ...(await this.#check(member, list, rows)) };
+      }),
+    );
   }
 
   /** Reads one further page. Returns whether there are more. */
-  async #extend(member: Member, list: AddressedList): Promise<boolean> {
-    const page = await readSorted(this.#ports, { member, after: list.readTo, limit: NAMED_MAX });
-    // In V8, a substring keeps the whole text that it was cut from in memory.
-    for (const held of page.entries) if (held.isAddressed) list.entries.set(held.seq, structuredClone(held));
+  async #extend(member: Member, list: RowList): Promise<boolean> {
+    const range = { after: list.readTo, limit: NAMED_MAX };
+    const reading = this.#ports.pending.loader.page({ member, state: 'pending' }, range, { withPrints: true });
+    const page = await list.fill(reading, ({ items }) => items.filter(({ isAddressed }) => isAddressed));
     list.readTo = page.upTo;
-    // A review may have dropped the list meanwhile.
-    if (this.#lists.get(memberKey(member)) === list) this.#lists.keep(memberKey(member), list, MOST_LISTED / 2);
     return page.more;
+  }
+
+  /** Drops those of these rows that are confirmed, and returns the others. */
+  async #check(member: Member, list: RowList, rows: readonly Row[]): Promise<Checked> {
+    const delivered = await stillPending(this.#ports, member, rows);
+    list.delete(seqsOf(rows).filter((at) => !delivered.has(at)));
+    return { rows: rows.filter(({ at }) => list.get(at) !== undefined), delivered };
   }
 }

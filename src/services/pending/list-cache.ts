@@ -1,37 +1,38 @@
-/** Keeps lists of posts within a bound. It makes room by dropping those that were not used for longest. */
-import type { PostList } from './post-list.ts';
+/** Keeps lists of posts within a bound in bytes. It makes room by dropping those that were not used for longest. */
 
-/** An empty list takes the memory of so many posts. */
-const LIST_WEIGHT = 10;
-const CHARS_PER_POST = 100;
+/** `memory`: about how many bytes it takes. */
+export type Cached = { readonly memory: number };
 
-/** The memory of a list, as a number of posts. Its key counts too, because an agent chooses the channel in it. */
-const weightOf = (list: { readonly size: number }, key: string): number =>
-  list.size + LIST_WEIGHT + Math.floor(key.length / CHARS_PER_POST);
+/** The memory of an empty list. Its key counts too, because an agent chooses the channel in it. */
+const LIST_BYTES = 1_000;
 
-export class ListCache<List extends { readonly size: number } = PostList> {
-  /** Posts in all lists together. */
-  readonly most: number;
+export class ListCache {
+  readonly #most: number;
+  /** A quota may allow a list beyond the bound. That list counts for only this much, so that it can be completed. */
+  readonly mostOfOne: number;
   /** The list that was used last is at the end. */
-  readonly #lists = new Map<string, { list: List; weight: number }>();
+  readonly #lists = new Map<string, { list: Cached; weight: number }>();
   #weight = 0;
 
-  constructor(most: number) {
-    this.most = most;
+  constructor(mostBytes: number) {
+    this.#most = mostBytes;
+    this.mostOfOne = (3 / 4) * mostBytes;
   }
 
-  get(key: string): List | undefined {
-    return this.#lists.get(key)?.list;
+  /** Lists of different types must have different keys. */
+  get<List extends Cached>(key: string): List | undefined {
+    return this.#lists.get(key)?.list as List | undefined;
   }
 
-  /** Call it after each use. The list counts for `mostWeight` posts at most. */
-  keep(key: string, list: List, mostWeight: number = Number.POSITIVE_INFINITY): void {
-    const weight = Math.min(weightOf(list, key), mostWeight);
+  /** Call it after each use. Default: the list that the key has, unless that was dropped. */
+  keep(key: string, list: Cached | undefined = this.get(key)): void {
+    if (list === undefined) return;
+    const weight = Math.min(list.memory + LIST_BYTES + 2 * key.length, this.mostOfOne);
     this.drop(key);
     this.#lists.set(key, { list, weight });
     this.#weight += weight;
     for (const oldest of this.#lists.keys()) {
-      if (this.#weight <= this.most) break;
+      if (this.#weight <= this.#most) break;
       this.drop(oldest);
     }
   }

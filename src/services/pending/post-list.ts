@@ -3,11 +3,13 @@
  * post, so it gives hints: a post may have gone since, and two ids may have the same hash.
  */
 import { hash, randomUUID } from 'node:crypto';
+import type { ChatSeq } from '../ports.ts';
+import { fillingPage } from './filling-page.ts';
 
 /** `at`: the sequence in the listed stream. `seq`: the sequence in CHAT. */
 export interface Hint {
   readonly at: number;
-  readonly seq: number;
+  readonly seq: ChatSeq;
   readonly bytes: number;
 }
 
@@ -19,7 +21,7 @@ export interface Indexed extends Hint {
 }
 
 /** Posts by their sequences in CHAT, or those that have one of the ids, reply to it, or are its children. */
-export type PostKeys = { readonly seqs: readonly number[] } | { readonly ids: readonly string[] };
+export type PostKeys = { readonly seqs: readonly ChatSeq[] } | { readonly ids: readonly string[] };
 
 /** Senders choose their ids. Without a secret, they could give many posts one hash, and a search would read them all. */
 const SECRET = randomUUID();
@@ -32,15 +34,12 @@ const PAGE = 256;
 
 /** The sequences of the first posts, up to the one that fills a page. */
 export function firstPage(hints: readonly Hint[], maxPayload: number): number[] {
-  const seqs: number[] = [];
-  let room = maxPayload;
-  for (const { seq, bytes } of hints.toSorted((a, b) => a.seq - b.seq)) {
-    if (room <= 0 || seqs.length === PAGE) break;
-    seqs.push(seq);
-    room -= bytes;
-  }
-  return seqs;
+  const first = hints.toSorted((a, b) => a.seq - b.seq).slice(0, PAGE);
+  return fillingPage(first, maxPayload, ({ bytes }) => bytes).map(({ seq }) => seq);
 }
+
+/** The most memory that a post takes in a list. */
+export const HINT_BYTES = 150;
 
 export class PostList {
   /** `at`, `seq` and `bytes` of one post after the other. */
@@ -69,6 +68,10 @@ export class PostList {
   /** Including the posts that are gone. */
   get size(): number {
     return this.#numbers.length / 3;
+  }
+
+  get memory(): number {
+    return this.size * HINT_BYTES;
   }
 
   /** Of all its posts, including those that are gone. */

@@ -1,30 +1,30 @@
 /**
  * The lists of the record. INBOX can only be read in order, so each message is read once into a list. A request reads a few
  * pages at most. Longer backlogs are listed outside of any request, one after the other and a page at a time.
+ *
+ * These lists keep hints in place of rows, which would take four times the memory. They need no feed of removals, because each
+ * hint is checked before it is used. And an agent can have any number of them, which each removal would have to visit.
  */
 import { memberKey } from '../../domain/names.ts';
 import { PARKED_MAX } from '../../domain/wire/parked.ts';
 import type { Clock, Pause } from '../ports.ts';
 import type { OwedCounts } from '../writer/owed.ts';
-import { ListCache } from './list-cache.ts';
-import type { Listed, ListedPage, Scope } from './listed-posts.ts';
+import type { ListCache } from './list-cache.ts';
 import { PostList } from './post-list.ts';
+import type { Row } from './row.ts';
+import type { RowPage, Scope } from './row-loader.ts';
 
 export interface ListsPorts {
   readonly clock: Clock;
   readonly pause: Pause;
   readonly owed: Pick<OwedCounts, 'of'>;
-  readPage(scope: Scope, range: { after: number; limit: number }): Promise<ListedPage>;
-  /** Posts in all lists together. */
-  readonly mostListed?: number;
+  readPage(scope: Scope, range: { after: number; limit: number }): Promise<RowPage>;
 }
 
 const PAGE = 256;
 const PAGES_PER_REQUEST = 2;
 /** A listing rests for this share of each page's time. Otherwise every step of a request would wait behind a page. */
 const REST_SHARE = 0.5;
-/** Ten backlogs at the default quota, and some short ones. */
-const MOST_LISTED = 1_100_000;
 
 const keyOf = ({ member, state, channel = '' }: Scope): string => `${state} ${memberKey(member)} ${channel}`;
 
@@ -35,20 +35,20 @@ export class PostLists {
   readonly #queued = new Set<string>();
   #listing: Promise<unknown> = Promise.resolve();
 
-  constructor(ports: ListsPorts) {
+  constructor(ports: ListsPorts, lists: ListCache) {
     this.#ports = ports;
-    this.#lists = new ListCache(ports.mostListed ?? MOST_LISTED);
+    this.#lists = lists;
   }
 
   /** The complete list, with the posts that this call has read. `unknown`: it is not complete yet. */
-  async complete(scope: Scope): Promise<{ list: PostList; fresh: Listed[] } | 'unknown'> {
+  async complete(scope: Scope): Promise<{ list: PostList; fresh: Row[] } | 'unknown'> {
     const key = keyOf(scope);
     if (this.#queued.has(key)) return 'unknown';
     const list = this.#listOf(scope);
-    const fresh: Listed[] = [];
+    const fresh: Row[] = [];
     for (let pages = 0; pages < PAGES_PER_REQUEST; pages++) {
       const page = await this.#extend(scope, list);
-      fresh.push(...page.posts);
+      fresh.push(...page.items);
       if (!page.more) return { list, fresh };
     }
     if (!this.#queued.has(key)) this.#queue(scope, list);
@@ -76,18 +76,17 @@ export class PostLists {
     this.#listing = this.#listing.then(listRest).then(dequeue, dequeue);
   }
 
-  async #extend(scope: Scope, list: PostList): Promise<ListedPage> {
+  async #extend(scope: Scope, list: PostList): Promise<RowPage> {
     const page = await this.#ports.readPage(scope, { after: list.readTo, limit: PAGE });
-    list.addPage(page.posts, page.upTo);
-    // A quota may allow a list beyond the bound, so no list counts for more than half of it.
-    this.#lists.keep(keyOf(scope), list, this.#lists.most / 2);
+    list.addPage(page.items, page.upTo);
+    this.#lists.keep(keyOf(scope), list);
     return page;
   }
 
-  /** Nobody reports removals, so a list is begun anew when it has far more posts than the store can have. */
+  /** A list is begun anew when it has far more posts than the store can have. */
   #listOf(scope: Scope): PostList {
     const stored = scope.state === 'parked' ? PARKED_MAX : this.#ports.owed.of(memberKey(scope.member));
-    const list = this.#lists.get(keyOf(scope));
+    const list = this.#lists.get<PostList>(keyOf(scope));
     return list !== undefined && list.size <= 2 * stored + PAGE ? list : new PostList();
   }
 }

@@ -1,4 +1,7 @@
 /** Reads the messages at given sequences from a store that can only be read in pages. */
+import type { Member } from '../../domain/names.ts';
+import type { Entries, HeldEntry, InboxSeq } from '../ports.ts';
+import { answered } from '../silence.ts';
 
 const PAGE = 256;
 
@@ -32,4 +35,15 @@ export async function readAt<T>(
     readTo = page.upTo;
     limit = Math.min(PAGE, Math.max(1, 2 * hits.length));
   }
+}
+
+/** Those of these entries that INBOX still has, ascending. */
+export async function entriesAt(entries: Entries, member: Member, seqs: readonly InboxSeq[]): Promise<HeldEntry[]> {
+  const found: HeldEntry[] = [];
+  await readAt(
+    seqs,
+    async (range) => pageOf(answered(await entries.page({ member, ...range })).entries),
+    (held) => found.push(held),
+  );
+  return found;
 }

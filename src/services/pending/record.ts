@@ -1,21 +1,22 @@
 /**
  * Finds a member's pending and parked posts by their sequences or ids. A list says where to look (`post-lists.ts`); the
- * store says what is there.
+ * store says what is there. The broker gives no message without its body, and an open job is looked up every few seconds, so
+ * the rows of pending posts that were found are kept as *known*.
  */
 import { recipientOf } from '../../domain/client/direct.ts';
-import { type Member, memberKey } from '../../domain/names.ts';
+import { type Member, memberKey, memberOf } from '../../domain/names.ts';
 import type { HeldCopy, HeldEntry } from '../ports.ts';
-import { withPosts } from '../reader/hand-off/bodies.ts';
+import { type BodyPorts, withPosts } from '../reader/hand-off/bodies.ts';
 import { answered } from '../silence.ts';
-import { KnownPosts } from './known-posts.ts';
-import { type Listed, type ListingPorts, listed, readListed, type Scope } from './listed-posts.ts';
-import type { OwedPorts } from './owed-ports.ts';
+import type { PendingIndex } from './pending-index.ts';
 import type { Hint, PostKeys } from './post-list.ts';
 import { type ListsPorts, PostLists } from './post-lists.ts';
 import { readAt } from './read-at.ts';
-import { stillPending } from './still-pending.ts';
+import { outlineOf, type Row, rowOf } from './row.ts';
+import type { Scope } from './row-loader.ts';
+import { type OwedPorts, stillPending } from './still-pending.ts';
 
-export type RecordPorts = OwedPorts & ListingPorts & Omit<ListsPorts, 'readPage'>;
+export type RecordPorts = OwedPorts & BodyPorts & Omit<ListsPorts, 'readPage'> & { readonly pending: PendingIndex };
 
 export type Query = PostKeys & {
   readonly member: Member;
@@ -27,14 +28,14 @@ export type Query = PostKeys & {
   readonly isLook?: boolean;
 };
 
-export interface Found extends Listed {
+export interface Found extends Row {
   readonly state: Scope['state'];
   /** A reader has had the pending post. */
   readonly delivered?: boolean;
 }
 /** `unknown`: a long backlog is still being listed. */
 type Outcome<T> = T[] | 'unknown';
-type Filter = (post: Listed) => boolean;
+type Filter = (post: Row) => boolean;
 
 /** A larger post is read again only for its removal. */
 const LARGE_BYTES = 4_096;
@@ -49,12 +50,10 @@ const scopeOf = ({ member, channel }: Query, state: Scope['state']): Scope =>
 export class PostRecord {
   readonly #ports: RecordPorts;
   readonly #lists: PostLists;
-  readonly #known: KnownPosts;
 
   constructor(ports: RecordPorts) {
     this.#ports = ports;
-    this.#known = new KnownPosts(ports.clock);
-    this.#lists = new PostLists({ ...ports, readPage: this.#readPage });
+    this.#lists = new PostLists({ ...ports, readPage: this.#readPage }, ports.pending.lists);
   }
 
   /** Resolves when it is worth asking again after `unknown`. */
@@ -62,21 +61,18 @@ export class PostRecord {
     return this.#lists.listed();
   }
 
-  /** These entries may have left INBOX, although the member's mark and copies do not show it. Default: any. */
-  forget(key: string, removed?: Iterable<number>): void {
-    this.#known.forget(key, removed);
-  }
-
   /** The writer has stored an entry. A direct post is likely to be asked about. */
   entered(key: string, held: HeldEntry): void {
-    if (recipientOf(held.entry?.channel ?? '') !== undefined) this.#known.beginRead(key)(listed(held));
+    if (recipientOf(held.entry?.channel ?? '') === undefined) return;
+    const row = rowOf({ member: memberOf(key), held }, outlineOf(held));
+    if (row !== undefined) this.#ports.pending.known(key).set(row.at, row);
   }
 
   /** The posts of these copies, as far as they are known. It reads nothing: a post is pending while it has a copy. */
   ofCopies(member: Member, copies: readonly HeldCopy[]): Found[] {
-    const key = memberKey(member);
+    const known = this.#ports.pending.known(memberKey(member));
     return copies.flatMap((copy) => {
-      const post = this.#known.get(key, copy.entrySeq);
+      const post = known.get(copy.entrySeq);
       return post?.seq === copy.post && post.channel === copy.channel ? { ...post, state: 'pending' as const } : [];
     });
   }
@@ -97,7 +93,9 @@ export class PostRecord {
     const seen = new Set<number>();
     let found: Found[] = [];
     for (const state of places) {
-      const stored = await this.#stored(scopeOf(query, state), query, seen);
+      const scope = scopeOf(query, state);
+      const reading = this.#stored(scope, query, seen);
+      const stored = await this.#remember(scope, reading, (rows) => (rows === 'unknown' ? [] : rows));
       if (stored === 'unknown') return stored;
       for (const { at } of stored) seen.add(at);
       const wanted = stored.filter((post) => post.channel === (query.channel ?? post.channel) && isWanted(post));
@@ -118,58 +116,54 @@ export class PostRecord {
   }
 
   async #readAt(member: Member, { at, state }: Found): Promise<Uint8Array | undefined> {
-    const of = { member, after: at - 1, limit: 1 };
-    const page = answered(await this.#ports[state === 'parked' ? 'parked' : 'entries'].page(of));
-    if ('posts' in page) return page.posts.find(({ key }) => key === at)?.post;
-    const whole = answered(await withPosts(this.#ports, page.entries));
-    return whole.entries.find(({ seq }) => seq === at)?.post;
+    const { items } = await this.#ports.pending.loader.messages({ member, state }, { after: at - 1, limit: 1 });
+    const there = items.flatMap(({ held }) => (held.seq === at ? held : []));
+    return answered(await withPosts(this.#ports, there)).entries[0]?.post;
   }
 
   /** What the store has where the list points to, in the order of INBOX. */
-  async #stored(scope: Scope, query: Query, except: ReadonlySet<number>): Promise<Outcome<Listed>> {
-    const key = memberKey(scope.member);
-    const remember = this.#known.beginRead(key);
+  async #stored(scope: Scope, query: Query, except: ReadonlySet<number>): Promise<Outcome<Row>> {
     const complete = await this.#lists.complete(scope);
     if (complete === 'unknown') return complete;
     const { list, fresh } = complete;
     const hints = list.hints(query).filter(({ at }) => !except.has(at));
     const there = new Map(fresh.map((post) => [post.at, post]));
+    const known = this.#ports.pending.known(memberKey(scope.member));
     for (const { at } of query.isForRemoval ? [] : hints) {
-      const known = this.#known.get(key, at);
-      if (known !== undefined && (query.isLook || known.bytes > LARGE_BYTES)) there.set(at, known);
+      const row = known.get(at);
+      if (row !== undefined && (query.isLook || row.bytes > LARGE_BYTES)) there.set(at, row);
     }
     const unread = hints.flatMap(({ at }) => (there.has(at) ? [] : at));
     await readAt(
       unread,
       async (range) => {
         const page = await this.#readPage(scope, range);
-        return { messages: new Map(page.posts.map((post) => [post.at, post])), upTo: page.upTo };
+        return { messages: new Map(page.items.map((post) => [post.at, post])), upTo: page.upTo };
       },
       (post) => there.set(post.at, post),
     );
-    const stored: Listed[] = [];
+    const stored: Row[] = [];
     for (const { at, seq } of hints) {
       const post = there.get(at);
       if (post?.seq === seq) stored.push(post);
       else list.noteGone(at);
     }
-    if (scope.state === 'pending') remember(stored.filter((post) => post !== this.#known.get(key, post.at)));
     return stored.sort((a, b) => a.at - b.at);
   }
 
-  async #unconfirmed({ member, isForRemoval = false }: Query, posts: readonly Listed[]): Promise<Found[]> {
-    if (posts.length === 0) return [];
-    const entries = posts.map((post) => ({ seq: post.at, storedAt: post.storedAt, entry: post }));
-    const pending = await stillPending(this.#ports, member, entries, { withUnmarked: isForRemoval });
+  async #unconfirmed({ member, isForRemoval = false }: Query, posts: readonly Row[]): Promise<Found[]> {
+    const pending = await stillPending(this.#ports, member, posts, { withUnmarked: isForRemoval });
     return posts.flatMap((post) =>
       pending.has(post.at) ? { ...post, state: 'pending', delivered: pending.get(post.at) === true } : [],
     );
   }
 
-  readonly #readPage: ListsPorts['readPage'] = async (scope, range) => {
-    const remember = this.#known.beginRead(memberKey(scope.member));
-    const page = await readListed(this.#ports, scope, range);
-    if (scope.state === 'pending') remember(page.posts.filter(({ bytes }) => bytes > LARGE_BYTES));
-    return page;
+  readonly #readPage: ListsPorts['readPage'] = (scope, range) => {
+    const reading = this.#ports.pending.loader.page(scope, range);
+    return this.#remember(scope, reading, ({ items }) => items.filter(({ bytes }) => bytes > LARGE_BYTES));
   };
+
+  #remember<T>({ member, state }: Scope, reading: Promise<T>, rowsIn: (read: T) => readonly Row[]): Promise<T> {
+    return state === 'pending' ? this.#ports.pending.known(memberKey(member)).fill(reading, rowsIn) : reading;
+  }
 }

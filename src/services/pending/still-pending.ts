@@ -1,23 +1,40 @@
 /** The rule of what is pending. An entry in INBOX does not say so by itself: a confirmed one stays there for a while. */
 import { type Member, memberKey } from '../../domain/names.ts';
 import { planLane } from '../../domain/reader/lane-plan.ts';
-import type { HeldEntry } from '../ports.ts';
+import type { Copies, Entries, HeldEntry, InboxSeq, Rows } from '../ports.ts';
+import type { Members } from '../reader/members/members.ts';
 import { allAnswered, answered } from '../silence.ts';
-import { collectedOf } from './collected.ts';
 import { heldCopies } from './known-copies.ts';
-import type { OwedPorts } from './owed-ports.ts';
+
+export interface OwedPorts {
+  readonly rows: Rows;
+  readonly entries: Entries;
+  readonly copies: Copies;
+  /** The copies that a member may have at a time. */
+  readonly window: number;
+  readonly members: Pick<Members, 'find' | 'known' | 'of'>;
+}
+
+/** All that the rule needs of an entry. A row has it. */
+export type Placed = { readonly at: InboxSeq; readonly storedAt: number; readonly channel: string | undefined };
+export const placeOf = ({ seq, storedAt, entry }: HeldEntry): Placed => ({
+  at: seq,
+  storedAt,
+  channel: entry?.channel,
+});
 
 /**
- * The entries that are not confirmed, by sequence, and whether a reader has had each. Confirmed ones stay for a while.
+ * The entries that are not confirmed, by sequence, and whether a reader has had each.
  * @param isForRemoval A copy that a reader may have had counts too. A confirmation between the reads would hide one.
  * @param withUnmarked A settled entry above the stored mark counts too, because a crash would bring its post back.
  */
 export async function stillPending(
   { rows, copies, members }: OwedPorts,
   member: Member,
-  entries: readonly (Pick<HeldEntry, 'seq' | 'storedAt'> & { readonly entry: { channel: string } | undefined })[],
+  entries: readonly Placed[],
   { isForRemoval = false, withUnmarked = false } = {},
-): Promise<Map<number, boolean>> {
+): Promise<Map<InboxSeq, boolean>> {
+  if (entries.length === 0) return new Map();
   // The mark first: an entry at or below it had its copy by then.
   const marked = answered(await rows.mark({ member }));
   const [held, consumer] = await allAnswered([
@@ -25,7 +42,7 @@ export async function stillPending(
     copies.consumerInfo({ member }),
   ]);
   const { awaiting, waiting } = planLane(
-    entries.map(({ seq, storedAt, entry }) => ({ seq, storedAt, channel: entry?.channel })),
+    entries.map(({ at, storedAt, channel }) => ({ seq: at, storedAt, channel })),
     new Set(held.copies.map(({ entrySeq }) => entrySeq)),
     { ...marked.mark, storedAt: marked.storedAt, ...(held.damaged && { handedTo: 0 }) },
   );
@@ -33,8 +50,7 @@ export async function stillPending(
   const { unconfirmed = 0, deliveredTo = 0 } = consumer.kind === 'read' ? consumer : {};
   const out = held.copies.slice(0, isForRemoval ? undefined : unconfirmed).filter(({ seq }) => seq <= deliveredTo);
   const delivered = new Set(out.map(({ entrySeq }) => entrySeq));
-  const settled = collectedOf({ members }, memberKey(member));
-  const unsettled = (seqs: number[]): number[] => seqs.filter((seq) => !settled.has(seq));
-  const pending = [...unsettled(awaiting), ...(withUnmarked ? waiting : unsettled(waiting))];
-  return new Map(pending.map((seq) => [seq, delivered.has(seq)]));
+  const settled = new Set(members.known(memberKey(member))?.collected);
+  if (withUnmarked) for (const seq of waiting) settled.delete(seq);
+  return new Map([...awaiting, ...waiting].filter((seq) => !settled.has(seq)).map((seq) => [seq, delivered.has(seq)]));
 }

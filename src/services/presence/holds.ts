@@ -5,7 +5,7 @@
 import type { Entry } from '../../domain/wire/entry.ts';
 import { REPORT_MS, REPORTED_MAX } from '../../domain/wire/reports.ts';
 import type { HoldsReport } from '../../domain/wire/sessions.ts';
-import type { SortedEntry } from '../pending/sorted-entries.ts';
+import type { Row } from '../pending/row.ts';
 import type { Clock } from '../ports.ts';
 
 /** How many servers of one agent are tracked. A further one holds nothing. */
@@ -38,29 +38,29 @@ export class Holds {
   }
 
   /** @param entries The member's entries of the reported posts. */
-  report(principal: string, { holder, posts, asking, reads }: HoldsReport, entries: readonly SortedEntry[]): void {
+  report(principal: string, { holder, posts, asking, reads }: HoldsReport, entries: readonly Row[]): void {
     const now = this.#now();
     const earlier = this.#agents.get(principal)?.get(holder)?.holds;
     this.#agents.get(principal)?.delete(holder);
     if (posts.length + asking.length === 0) return;
-    const found = new Map(entries.map(({ print, entry }) => [print, entry]));
+    const found = new Map(entries.map((row) => [row.print, row]));
     const holds = new Map<string, Hold>();
     for (const { print, ms, heard } of posts) {
       const entry = found.get(print) ?? earlier?.get(print)?.entry;
       holds.set(print, { since: now - ms, isHeard: heard === true, entry });
     }
-    const runs = new Map(entries.map(({ entry, print }) => [entry.seq, holds.get(print)?.since ?? now]));
+    const runs = new Map(entries.map(({ seq, print }) => [seq, holds.get(print)?.since ?? now]));
     this.#keep(principal, holder, { until: now, holds, runs, asking: new Set(asking), reads: reads === true });
   }
 
   /** Adds the posts of an answer to the server's holds, which its next report replaces. */
-  add(principal: string, id: string, entries: readonly SortedEntry[]): void {
+  add(principal: string, id: string, entries: readonly Row[]): void {
     if (entries.length === 0) return;
     const now = this.#now();
     const fresh: Holder = { until: now, holds: new Map(), runs: new Map(), asking: new Set(), reads: false };
     const holder = this.#find(principal).get(id) ?? fresh;
-    for (const { entry, print } of entries.slice(0, Math.max(0, REPORTED_MAX - holder.holds.size))) {
-      holder.holds.set(print, { since: now, isHeard: false, entry });
+    for (const entry of entries.slice(0, Math.max(0, REPORTED_MAX - holder.holds.size))) {
+      holder.holds.set(entry.print, { since: now, isHeard: false, entry });
       holder.runs.set(entry.seq, now);
     }
     this.#keep(principal, id, holder);
@@ -71,7 +71,7 @@ export class Holds {
   }
 
   /** Undefined if no server holds the post. */
-  holdOf(principal: string, { print }: SortedEntry): { state: 'held' | 'heard'; holder: string } | undefined {
+  holdOf(principal: string, { print }: Row): { state: 'held' | 'heard'; holder: string } | undefined {
     for (const [holder, { holds }] of this.#find(principal)) {
       const hold = holds.get(print);
       if (hold !== undefined) return { state: hold.isHeard ? 'heard' : 'held', holder };
@@ -92,7 +92,7 @@ export class Holds {
   }
 
   /** Whether the post replies to a question for which a server waits. */
-  isAwaited(principal: string, { replyTo }: SortedEntry): boolean {
+  isAwaited(principal: string, { replyTo }: Row): boolean {
     return replyTo !== undefined && [...this.#find(principal).values()].some(({ asking }) => asking.has(replyTo));
   }
 

@@ -4,14 +4,15 @@ import type { JoinAnswer, LeaveAnswer } from '../../domain/registry/membership.t
 import type { StoreSize } from '../../domain/storage/room.ts';
 import type { ArgsOf, DataOf } from '../../domain/wire/rail.ts';
 import type { AclState } from '../../domain/wire/rows.ts';
+import type { RoutingIndex } from '../../domain/writer/routing.ts';
 import type { ChildIndex } from '../children/child-index.ts';
 import type { AddressedLists } from '../pending/addressed-lists.ts';
 import type { OpenPosts } from '../pending/open-posts.ts';
-import type { OwedPorts } from '../pending/owed-ports.ts';
-import type { PostOutlines } from '../pending/post-outlines.ts';
+import type { PendingIndex } from '../pending/pending-index.ts';
 import type { PostRecord } from '../pending/record.ts';
-import type { WakingLists } from '../pending/waking-lists.ts';
-import type { DeliveryPorts, Journal, Pause, Silent } from '../ports.ts';
+import type { OwedPorts } from '../pending/still-pending.ts';
+import type { Clock, DeliveryPorts, Journal, Pause, Silent } from '../ports.ts';
+import type { ReaderReports } from '../presence/reader-reports.ts';
 import type { Members } from '../reader/members/members.ts';
 import type { ReaderDemand } from '../reader/members/reader-demand.ts';
 import type { ParkedCopies } from '../reader/parking/parked-copies.ts';
@@ -38,12 +39,14 @@ export type Lifecycle = { readonly member: Member; readonly acl: AclState };
 /** What a serving period gives to its requests: its settings, its ports, its writer and its reader. */
 export interface PeriodParts extends DeliveryPorts, OwedPorts {
   readonly space: string;
+  readonly clock: Clock;
   readonly pause: Pause;
   readonly journal: Journal;
   readonly tally: Tally;
   readonly handlers: ProcessHandlers;
   readonly storeSize?: () => Promise<StoreSize>;
   format(): number;
+  readonly index: RoutingIndex;
   readonly writer: FanoutWork;
   readonly entryWriter: EntryWriter;
   readonly quota: Quota;
@@ -57,11 +60,11 @@ export interface PeriodParts extends DeliveryPorts, OwedPorts {
   readonly reviews: ReviewRequests;
   readonly parkedCopies: ParkedCopies;
   readonly flush: Flush;
+  readonly reports: ReaderReports;
+  readonly pending: PendingIndex;
   readonly record: PostRecord;
   readonly openPosts: OpenPosts;
   readonly addressed: AddressedLists;
-  readonly waking: WakingLists;
-  readonly outlines: PostOutlines;
   /** Resolves once the routing index has loaded every grant that is stored now. */
   grantsIndexed(): Promise<{ kind: 'told' } | Silent>;
   /** Sends a join or leave to the machine of the membership `key`. If that does not answer, the promise never settles. */

@@ -4,6 +4,7 @@ import { expect, it } from 'vitest';
 import { memberKey, memberOf } from '../../../src/domain/names.ts';
 import { systemPause } from '../../../src/services/local/clock.ts';
 import { OpenPosts } from '../../../src/services/pending/open-posts.ts';
+import { PendingIndex } from '../../../src/services/pending/pending-index.ts';
 
 const [ANN, BOB, CY] = ['ann', 'bob', 'cy'].map((name) => `local.${name}.${'u'.repeat(26)}`);
 
@@ -43,21 +44,21 @@ function storeOf(mostBytes?: number, waitMs?: number) {
     parked: countsIn('parked'),
     lastSeq: store.lastSeq,
   });
-  const open = new OpenPosts({
+  const ports = {
     entries: { counts, page: pending, pageOfAll: pending },
     parked: { page: async (range) => page('parked', range) },
     index: { acl: (member) => ({ direct: store.direct.has(memberKey(member)) }) },
-    mostBytes,
     pause: (ms) => systemPause(waitMs ?? ms),
-  });
+  };
+  const open = new OpenPosts({ ...ports, pending: new PendingIndex(ports, mostBytes) });
   const add = (key: string, place = 'pending', channel = 'team.a') => {
     const seq = ++store.lastSeq;
     const post = Buffer.from(JSON.stringify({ id: `${seq}`, from: { id: 'local.dan' }, channel }));
-    store.stored.push({ key, place, seq, entry: { seq }, post });
+    store.stored.push({ key, place, seq, entry: { seq, channel }, post });
   };
   const listed = async () => {
     const { kind = 'unknown', shelves } = await open.inventory('dropped');
-    return shelves?.flatMap(({ posts }) => [...posts.keys()]).sort((a, b) => a - b) ?? kind;
+    return shelves?.flatMap(({ rows }) => rows.map(({ at }) => at)).sort((a, b) => a - b) ?? kind;
   };
   return { store, add, listed };
 }
@@ -90,7 +91,7 @@ it('the long backlog of another agent is not read', async () => {
 });
 
 it('posts beyond its bytes are refused, without another read, until some have gone', async () => {
-  const { store, add, listed } = storeOf(20_000);
+  const { store, add, listed } = storeOf(30_000);
   for (let n = 0; n < 3; n++) add(ANN, 'pending', 'c'.repeat(4_000));
   expect([await listed(), await listed(), store.read]).toEqual(['too-many', 'too-many', 3]);
   store.stored.shift();

@@ -2,7 +2,7 @@
 import { expect, it } from 'vitest';
 import { replyPrefix } from '../../../src/domain/wire/subjects.ts';
 import { natsRails } from '../../../src/services/nats/rails/rails.ts';
-import { KnownPosts } from '../../../src/services/pending/known-posts.ts';
+import { PendingIndex } from '../../../src/services/pending/pending-index.ts';
 import { RequestLimit } from '../../../src/services/requests/request-limit.ts';
 import { trackClient } from '../../../src/services/requests/track-client.ts';
 import { Tally } from '../../../src/services/tally.ts';
@@ -37,9 +37,9 @@ it.each(['readThreads', 'durableJoin'])('a waiting %s is not kept as the many ob
 });
 
 it('lifecycles that a sender makes up count against the bound of the known posts', () => {
-  const known = new KnownPosts(new ManualClock());
-  known.beginRead('first')([{ at: 1, channel: 'to.bob' }]);
-  expect(known.get('first', 1)).toBeDefined();
-  for (let n = 0; n < 100_000; n++) known.beginRead(`local.eve.${n}`);
-  expect(known.get('first', 1)).toBeUndefined();
+  const index = new PendingIndex({ clock: new ManualClock() });
+  index.known('first').set(1, { at: 1, channel: 'to.bob' });
+  expect(index.known('first').get(1)).toBeDefined();
+  for (let n = 0; n < 100_000; n++) index.known(`local.eve.${n}`);
+  expect(index.known('first').get(1)).toBeUndefined();
 });

@@ -34,7 +34,7 @@ it('a new daemon gives a server no earlier post until the other servers have had
   const { time, clock, reports } = start();
   const pausesFor = async (storedAt: number) => {
     const pauses = [];
-    const addressed = { matching: async (_, isWanted) => ({ entries: [{ storedAt }].filter(isWanted), more: false }) };
+    const addressed = { matching: async (_, isWanted) => ({ rows: [{ storedAt }].filter(isWanted), more: false }) };
     await awaitHolds({ clock, reports, addressed, pause: async (ms) => pauses.push(ms) }, member, (wait) => wait);
     return pauses;
   };
@@ -70,12 +70,12 @@ it('the post of a killed reader is given back beside the read of an MCP server, 
 
 it('a new daemon tells a listener that an earlier post is taken, until the servers have had the time to report', async () => {
   const { time, clock, reports } = start();
-  const entries = [999_999, 1_000_001].map((storedAt, seq) => ({ seq, storedAt, entry: { seq } }));
-  const waking = { newest: async () => ({ entries, delivered: new Map() }) };
+  const rows = [999_999, 1_000_001].map((storedAt, seq) => ({ at: seq, storedAt, seq }));
+  const addressed = { newest: async () => ({ rows, delivered: new Map() }) };
   const access = vi.spyOn(Access, 'read').mockResolvedValue({ kind: 'read', release: (held) => held });
   onTestFinished(() => access.mockRestore());
   const states = async () =>
-    (await listWaking({ clock, reports, waking, maxPayload: () => 100_000 }, member)).list.posts.map(
+    (await listWaking({ clock, reports, addressed, maxPayload: () => 100_000 }, member)).list.posts.map(
       ({ state }) => state,
     );
   time.ms += 4_999;
@@ -86,14 +86,14 @@ it('a new daemon tells a listener that an earlier post is taken, until the serve
 
 it('a restored post has a new name, so that a listener announces it again', async () => {
   const { clock, reports } = start();
-  const waking = {
-    newest: async () => ({ entries: [{ seq: 1, storedAt: 1, entry: { seq: 1 } }], delivered: new Map() }),
+  const addressed = {
+    newest: async () => ({ rows: [{ at: 1, storedAt: 1, seq: 1 }], delivered: new Map() }),
   };
   const access = vi.spyOn(Access, 'read').mockResolvedValue({ kind: 'read', release: (held) => held });
   onTestFinished(() => access.mockRestore());
   const nameIn = async (epoch: number) => {
     const { list } = await listWaking(
-      { clock, reports, waking, maxPayload: () => 2 ** 20, epoch: () => epoch },
+      { clock, reports, addressed, maxPayload: () => 2 ** 20, epoch: () => epoch },
       member,
     );
     return list.posts[0].name;

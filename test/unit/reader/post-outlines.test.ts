@@ -1,6 +1,7 @@
 /** Whom a large post is for is read once for all members, and never taken from another post. */
 import { expect, it, vi } from 'vitest';
-import { PostOutlines } from '../../../src/services/pending/post-outlines.ts';
+import { ListCache } from '../../../src/services/pending/list-cache.ts';
+import { RowLoader } from '../../../src/services/pending/row-loader.ts';
 import { sha256 } from '../../../src/services/writer/route-post.ts';
 import { range } from '../../support/reader.ts';
 
@@ -11,7 +12,7 @@ function start() {
     bodies: new Map(seqs.map((seq) => [seq, stored.get(seq)])),
   }));
   const posts = { range: async () => ({ kind: 'read' }) };
-  const outlines = new PostOutlines({ space: 'main', entries: { bodies }, posts });
+  const loader = new RowLoader({ space: 'main', entries: { bodies }, posts }, new ListCache(8 * 2 ** 20));
   /** Stores a body at this sequence, and returns an entry that refers to it. */
   const store = (seq: number, mentions: string[]) => {
     const parts = [{ kind: 'text', text: 'a secret' }];
@@ -22,15 +23,15 @@ function start() {
     const body = { seq, sha256: sha256(post), bytes: post.length };
     return { seq: seq + 2, entry: { channel: 'ops', seq: 1 }, post: new Uint8Array(), body };
   };
-  const namesOf = async (held) => (await outlines.of([held]))[0]?.audience.names;
-  return { stored, bodies, outlines, store, namesOf };
+  const namesOf = async (held) => (await loader.outlines([held]))[0]?.audience.names;
+  return { stored, bodies, loader, store, namesOf };
 }
 
 it('members that ask at once or later share one read, which keeps none of the text', async () => {
-  const { bodies, outlines, store, namesOf } = start();
+  const { bodies, loader, store, namesOf } = start();
   const held = store(1, ['bob']);
   expect(await Promise.all(range(1, 3).map(() => namesOf(held)))).toEqual([['bob'], ['bob'], ['bob']]);
-  expect(JSON.stringify(await outlines.of([held]))).not.toContain('secret');
+  expect(JSON.stringify(await loader.outlines([held]))).not.toContain('secret');
   expect(bodies).toHaveBeenCalledOnce();
 });
 

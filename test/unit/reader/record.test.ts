@@ -2,19 +2,24 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { systemClock, systemPause } from '../../../src/services/local/clock.ts';
+import { ListCache } from '../../../src/services/pending/list-cache.ts';
+import { HINT_BYTES } from '../../../src/services/pending/post-list.ts';
 import { PostLists } from '../../../src/services/pending/post-lists.ts';
 import { pageOf, readAt } from '../../../src/services/pending/read-at.ts';
 
 /** Every member has so many direct jobs. */
-function backlogs(count: number, more = {}) {
+function backlogs(count: number, mostListed = 1_000_000) {
   const read = { posts: 0 };
   const readPage = async (_, { after, limit }) => {
     const seqs = Array.from({ length: Math.min(limit, count - after) }, (_, n) => after + n + 1);
     const upTo = after + seqs.length;
     read.posts += seqs.length;
-    return { posts: seqs.map((seq) => ({ at: seq, seq, bytes: 1, id: `job${seq}` })), upTo, more: upTo < count };
+    return { items: seqs.map((seq) => ({ at: seq, seq, bytes: 1, id: `job${seq}` })), upTo, more: upTo < count };
   };
-  const lists = new PostLists({ readPage, clock: systemClock, pause: systemPause, owed: { of: () => count }, ...more });
+  const lists = new PostLists(
+    { readPage, clock: systemClock, pause: systemPause, owed: { of: () => count } },
+    new ListCache(mostListed * HINT_BYTES),
+  );
   const findLast = async (actor: string) => {
     const complete = await lists.complete({ member: { owner: 'local', actor, uid: 'u' }, state: 'pending' });
     return complete.list?.hints({ ids: [`job${count}`] }).at(-1).seq ?? complete;
@@ -32,7 +37,7 @@ it('ten long backlogs are listed without further requests, and no post is read t
 });
 
 it('backlogs that are asked for in turns are all listed, although they do not fit into memory together', async () => {
-  const { lists, findLast } = backlogs(5_000, { mostListed: 12_000 });
+  const { lists, findLast } = backlogs(5_000, 12_000);
   const open = new Set('abcde');
   for (let turns = 0; turns < 5; turns++) {
     await Promise.all([...open].map(async (actor) => (await findLast(actor)) === 5_000 && open.delete(actor)));

@@ -5,7 +5,7 @@ import type { Member } from '../../../domain/names.ts';
 import type { EntryName, EntryState } from '../../../domain/wire/ops/pending.ts';
 import type { ArgsOf, DataOf } from '../../../domain/wire/rail.ts';
 import { pageOf, readAt } from '../../pending/read-at.ts';
-import { stillPending } from '../../pending/still-pending.ts';
+import { type Placed, placeOf, stillPending } from '../../pending/still-pending.ts';
 import type { HeldEntry } from '../../ports.ts';
 import { Access } from '../../reader/access/access.ts';
 import { answered } from '../../silence.ts';
@@ -18,18 +18,18 @@ export async function checkPosts(
   { posts }: ArgsOf<'checkPosts'>,
 ): Promise<DataOf<'checkPosts'>> {
   // The posts are not kept, because senders choose their size.
-  const found: Pick<HeldEntry, 'seq' | 'storedAt' | 'entry'>[] = [];
+  const found: (Placed & Pick<HeldEntry, 'entry'>)[] = [];
   await readAt(
     posts.map(({ key }) => key),
     async (range) => pageOf(answered(await ports.entries.page({ member, ...range })).entries),
-    ({ seq, storedAt, entry }) => found.push({ seq, storedAt, entry }),
+    (held) => found.push({ ...placeOf(held), entry: held.entry }),
   );
   const pending = await stillPending(ports, member, found);
   const entries = found.flatMap(({ entry }) => entry ?? []);
   const access = answered(await Access.read(ports.rows, member, entries));
   const cancelled = await cancelledAmong(ports, member, posts);
   const stateOf = ({ key, channel, seq }: EntryName): EntryState => {
-    const entry = found.find((held) => held.seq === key)?.entry;
+    const entry = found.find(({ at }) => at === key)?.entry;
     const isThere = entry?.channel === channel && entry.seq === seq && pending.has(key);
     if (isThere && !access.mustTakeBack(entry)) return 'pending';
     return channel === directChannel(member.actor) && cancelled.has(seq) ? 'cancelled' : 'absent';

@@ -4,14 +4,12 @@
  */
 import { directChannel } from '../../../domain/client/direct.ts';
 import { type Member, memberKey, principalOf } from '../../../domain/names.ts';
-import type { Entry } from '../../../domain/wire/entry.ts';
 import type { EntryName } from '../../../domain/wire/ops/pending.ts';
 import type { ArgsOf, DataOf } from '../../../domain/wire/rail.ts';
 import { readChatSubject } from '../../../domain/wire/subjects.ts';
-import type { Found } from '../../pending/record.ts';
-import { entriesAt } from '../../pending/sorted-entries.ts';
-import { stillPending } from '../../pending/still-pending.ts';
-import type { HeldEntry } from '../../ports.ts';
+import { entriesAt } from '../../pending/read-at.ts';
+import { type Placed, placeOf, stillPending } from '../../pending/still-pending.ts';
+import type { ChatSeq } from '../../ports.ts';
 import type { Front } from '../../reader/review/review-requests.ts';
 import { shortId } from '../../short-id.ts';
 import { answered } from '../../silence.ts';
@@ -20,7 +18,7 @@ import type { Aside } from '../read-turns.ts';
 import { awaitWriter, onceListed } from '../short-waits.ts';
 
 type Reply = { from: string; id: string; replyTo?: string | undefined };
-type NamedEntry = HeldEntry & { readonly entry: Entry };
+type NamedEntry = Placed & { readonly seq: ChatSeq };
 
 const keyOf = ({ from, id, replyTo }: Reply): string => JSON.stringify([from, id, replyTo]);
 
@@ -39,7 +37,7 @@ export async function confirmReplies(
     ports.record.find(query, (post) => wanted.has(keyOf(post)), ['pending']),
   );
   if (found === 'unknown') return { states: named.map(() => ({ state: 'unknown' })) };
-  await settlePending(ports, member, found);
+  await settle(ports, member, found);
   const settled = new Set(found.map(keyOf));
   const missing = isRouted ? 'absent' : 'unknown';
   return { states: named.map((reply) => ({ state: settled.has(keyOf(reply)) ? 'pending' : missing })) };
@@ -60,7 +58,7 @@ export async function confirmPost(
   const channel = readChatSubject(ports.space, history.posts[0]?.subject ?? '')?.channel;
   const query = { member, channel, seqs: [seq], isForRemoval: true };
   const found = await onceListed(ports, aside, () => ports.record.find(query, () => true, ['pending']));
-  if (found !== 'unknown') await settlePending(ports, member, found);
+  if (found !== 'unknown') await settle(ports, member, found);
   return { again: found === 'unknown' };
 }
 
@@ -70,7 +68,7 @@ export async function confirmPosts(
   { posts, unread }: ArgsOf<'confirmPosts'>,
 ): Promise<DataOf<'confirmPosts'>> {
   if (unread) return ports.moving(member.actor, () => confirmUnread(ports, member, posts));
-  await settleNamed(ports, member, await namedEntries(ports, member, posts));
+  await settle(ports, member, await namedEntries(ports, member, posts));
   return { confirmed: true };
 }
 
@@ -81,8 +79,8 @@ export async function confirmPosts(
 async function confirmUnread(ports: PeriodParts, member: Member, posts: EntryName[]): Promise<DataOf<'confirmPosts'>> {
   const named = await namedEntries(ports, member, posts);
   const isDelivered = await stillPending(ports, member, named, { isForRemoval: true });
-  const unread = named.filter(({ seq }) => isDelivered.get(seq) === false);
-  await settleNamed(ports, member, unread);
+  const unread = named.filter(({ at }) => isDelivered.get(at) === false);
+  await settle(ports, member, unread);
   const stateOf = (key: number) =>
     !isDelivered.has(key) ? 'absent' : isDelivered.get(key) ? 'delivered' : 'confirmed';
   return { confirmed: true, states: posts.map(({ key }) => stateOf(key)) };
@@ -94,30 +92,23 @@ async function confirmUnread(ports: PeriodParts, member: Member, posts: EntryNam
  * alone, because if INBOX loses its newest messages, it gives their sequences to new ones.
  */
 async function namedEntries(ports: PeriodParts, member: Member, posts: EntryName[]): Promise<NamedEntry[]> {
-  const keys = posts.map(({ key }) => ({ seq: key }));
-  return (await entriesAt(ports, member, keys)).filter((held): held is NamedEntry =>
-    posts.some(
-      ({ key, channel, seq }) => key === held.seq && channel === held.entry?.channel && seq === held.entry.seq,
-    ),
-  );
+  const keys = posts.map(({ key }) => key);
+  return (await entriesAt(ports.entries, member, keys))
+    .flatMap((held) => (held.entry ? { ...placeOf(held), seq: held.entry.seq } : []))
+    .filter((each) =>
+      posts.some(({ key, channel, seq }) => key === each.at && channel === each.channel && seq === each.seq),
+    );
 }
 
-async function settleNamed(ports: PeriodParts, member: Member, named: readonly NamedEntry[]): Promise<void> {
-  if (named.length > 0) await settle(ports, member, new Map(named.map(({ seq, entry }) => [seq, entry.seq])));
-}
-
-export async function settlePending(ports: PeriodParts, member: Member, found: readonly Found[]): Promise<void> {
-  const pending = found.filter(({ state }) => state === 'pending');
-  if (pending.length > 0) await settle(ports, member, new Map(pending.map(({ at, seq }) => [at, seq])));
-}
-
-/** Removes these entries of the member, and their copies. `entries`: sequence in INBOX → sequence of the post. */
+/** Removes these entries of the member, and their copies. Each has to be read just before, since the index only points. */
 export async function settle(
   ports: PeriodParts,
   member: Member,
-  entries: Map<number, number>,
+  posts: readonly NamedEntry[],
   front?: Front,
 ): Promise<void> {
+  if (posts.length === 0) return;
   ports.reports.noteSettled(principalOf(member));
+  const entries = new Map(posts.map(({ at, seq }) => [at, seq]));
   await ports.review(memberKey(member), { kind: 'settle', entries, front });
 }

@@ -10,14 +10,14 @@ import { totalOf } from '../../../domain/wire/parked.ts';
 import type { ArgsOf, DataOf } from '../../../domain/wire/rail.ts';
 import type { Activity, Attendance } from '../../../domain/wire/reports.ts';
 import type { Shortfall } from '../../../domain/wire/rows.ts';
-import { pendingBehind, waitingToInStore } from '../../pending/behind-waiting.ts';
-import { collectedOf, waitingToOf } from '../../pending/collected.ts';
-import type { OwedPorts } from '../../pending/owed-ports.ts';
+import { countPending, withoutConfirmed } from '../../pending/confirmed.ts';
+import { placeOf } from '../../pending/still-pending.ts';
 import type { Counts, HeldEntry } from '../../ports.ts';
 import { allAnswered, answered } from '../../silence.ts';
 import { mergeShortfalls } from '../../writer/shortfalls.ts';
 import { lifecycleOf, type RequestPorts } from '../operation.ts';
 import { firstThatFit } from '../page-filler.ts';
+import type { PeriodParts } from '../period-parts.ts';
 import { listBeyondHops } from './sessions.ts';
 
 type Owed = DataOf<'pendingCount'>;
@@ -33,13 +33,13 @@ export interface Totals {
 const AT_ONCE = 16;
 
 /** Of all members, or of one. */
-export async function readTotals(ports: OwedPorts, of: { member?: Member } = {}): Promise<Totals> {
+export async function readTotals(ports: PeriodParts, of: { member?: Member } = {}): Promise<Totals> {
   const [owed, held] = await allAnswered([ports.entries.counts(of), ports.copies.counts(of)]);
   return { owed, held, short: shortfalls(ports, of.member && memberKey(of.member)) };
 }
 
 /** What the member's readers have reported, with their longest run. A report may be older than the confirmation of its run. */
-export function reportedOf({ reports }: OwedPorts, member: Member, pending: number): Attendance & Activity {
+export function reportedOf({ reports }: PeriodParts, member: Member, pending: number): Attendance & Activity {
   const { running, ...presence } = reports.attendance(principalOf(member));
   const { runs, quietMs, ...trouble } = reports.activity(principalOf(member));
   return {
@@ -56,7 +56,7 @@ export async function evidenceOf(ports: RequestPorts, totals: Totals, keys: read
     const member = memberOf(key);
     const { oldest, ...owed } = await owedOf(ports, member, totals);
     const row = { member: key, ...owed, ...reportedOf(ports, member, owed.pending) };
-    const isPending = oldest !== undefined && !collectedOf(ports, key).has(oldest.seq);
+    const isPending = oldest !== undefined && withoutConfirmed(ports, key, [placeOf(oldest)]).length > 0;
     const isUnattended = isPending && ports.waiting.isUnattended(member, oldest);
     return isUnattended ? { ...row, directAgeMs: owed.oldestAgeMs ?? 0 } : row;
   };
@@ -72,7 +72,7 @@ export async function evidenceOf(ports: RequestPorts, totals: Totals, keys: read
 }
 
 /** What is pending for one member. */
-export async function owedTo(ports: OwedPorts, member: Member): Promise<Owed> {
+export async function owedTo(ports: PeriodParts, member: Member): Promise<Owed> {
   const { oldest: _, ...owed } = await owedOf(ports, member, await readTotals(ports, { member }));
   return owed;
 }
@@ -111,7 +111,7 @@ export async function owedToOne(ports: RequestPorts, principal: string): Promise
 }
 
 /** What members did not get because of their quota, summed over their open memberships. `only`: one member's key. */
-function shortfalls({ index }: OwedPorts, only?: string): Map<string, Shortfall> {
+function shortfalls({ index }: PeriodParts, only?: string): Map<string, Shortfall> {
   const all = new Map<string, Shortfall>();
   for (const { member, row } of only === undefined ? index.memberships() : index.membershipsOf(only)) {
     if (row.shortfall === undefined || !isOpen(row)) continue;
@@ -122,7 +122,7 @@ function shortfalls({ index }: OwedPorts, only?: string): Map<string, Shortfall>
 }
 
 async function owedOf(
-  ports: OwedPorts,
+  ports: PeriodParts,
   member: Member,
   { owed, held, short }: Totals,
 ): Promise<Owed & { oldest: HeldEntry | undefined }> {
@@ -130,8 +130,7 @@ async function owedOf(
   const shortfall = short.get(key);
   const mark = answered(await ports.rows.mark({ member }));
   const { givenUp } = mark.mark;
-  const after = givenUp?.upTo ?? ((await waitingToInStore(ports, member)) || waitingToOf(ports, member));
-  const { count, oldest } = await pendingBehind(ports, member, after);
+  const { count, oldest } = await countPending(ports, member, givenUp?.upTo ?? 0);
   const handedOff = held.counts.get(key) ?? 0;
   // A member that is away has a full window too, but has not read it.
   const consumer = handedOff >= ports.window ? answered(await ports.copies.consumerInfo({ member })) : undefined;

@@ -6,10 +6,10 @@ import type { MemberBacklog, Ranking, RankingAnswer } from '../../../domain/insp
 import { memberKey, memberOf, principalOf, readMember } from '../../../domain/names.ts';
 import { isOpen } from '../../../domain/registry/interval.ts';
 import { type Judged, judged, needsLook, WARN_AFTER_MS, worstFirst } from '../../../domain/verdict.ts';
-import { collectedOf } from '../../pending/collected.ts';
-import type { OwedPorts } from '../../pending/owed-ports.ts';
+import { estimatePending } from '../../pending/confirmed.ts';
 import { orSilent } from '../../silence.ts';
 import type { RequestPorts } from '../operation.ts';
+import type { PeriodParts } from '../period-parts.ts';
 import { evidenceOf, readTotals, reportedOf, type Totals } from './owed-answers.ts';
 
 /** Each listed member costs up to four requests to the broker. */
@@ -61,8 +61,8 @@ async function rankMembers(ports: RequestPorts, search: string): Promise<Ranking
   };
 }
 
-function estimateOf(ports: OwedPorts, { owed, held, short }: Totals, key: string, directAgeMs?: number): Estimate {
-  const pending = Math.max(0, (owed.counts.get(key) ?? 0) - collectedOf(ports, key).size);
+function estimateOf(ports: PeriodParts, { owed, held, short }: Totals, key: string, directAgeMs?: number): Estimate {
+  const pending = estimatePending(ports, [key], owed.counts.get(key) ?? 0);
   const estimate = judged({
     member: key,
     pending,
@@ -81,7 +81,7 @@ function estimateOf(ports: OwedPorts, { owed, held, short }: Totals, key: string
   return { ...estimate, doubt: isLikely ? 2 : Number(isFull) };
 }
 
-function channelsByMember({ index }: OwedPorts): Map<string, string[]> {
+function channelsByMember({ index }: PeriodParts): Map<string, string[]> {
   const all = new Map<string, string[]>();
   for (const { channel, member, row } of index.memberships()) {
     const key = memberKey(member);

@@ -5,7 +5,7 @@ import { keyIn } from '../../../domain/wire/epoch.ts';
 import type { ArgsOf, DataOf } from '../../../domain/wire/rail.ts';
 import { REPORT_MS } from '../../../domain/wire/reports.ts';
 import type { CancelledJob, WakingPost } from '../../../domain/wire/sessions.ts';
-import type { SortedEntry } from '../../pending/sorted-entries.ts';
+import type { Row } from '../../pending/row.ts';
 import { STALLED_MAX } from '../../presence/reader-reports.ts';
 import { Access } from '../../reader/access/access.ts';
 import { shortId } from '../../short-id.ts';
@@ -18,13 +18,13 @@ import { isGivenBack } from './peek-addressed.ts';
 
 /** Lists the newest posts, so that no number of older ones that stay unconfirmed can hide a new one. */
 export async function listWaking(ports: PeriodParts, member: Member): Promise<DataOf<'listWaking'>> {
-  const newest = await ports.waking.newest(member);
+  const newest = await ports.addressed.newest(member);
   if (newest === undefined) return {};
-  const pending = await readable(ports, member, newest.entries.toReversed());
-  const all = pending.map((held) => ({
+  const pending = await readable(ports, member, newest.rows.toReversed());
+  const all = pending.map((row) => ({
     // A broker that loses its newest entries gives their sequences out again within one epoch.
-    name: `${keyIn(ports.epoch?.() ?? 0, held.seq)}@${held.storedAt}`,
-    ...stateOf(ports, member, held, newest.delivered.get(held.seq) === true),
+    name: `${keyIn(ports.epoch?.() ?? 0, row.at)}@${row.storedAt}`,
+    ...stateOf(ports, member, row, newest.delivered.get(row.at) === true),
   }));
   const cancelled = firstThatFit(cancelledJobs(ports, member, pending), ports.maxPayload() / 2, []);
   const posts = firstThatFit(all, ports.maxPayload(), cancelled);
@@ -33,49 +33,37 @@ export async function listWaking(ports: PeriodParts, member: Member): Promise<Da
 }
 
 /** A post that is pending was not cancelled: a CHAT that has lost its end has given it the sequence of one that was. */
-function cancelledJobs(
-  { reports, cancelled }: PeriodParts,
-  member: Member,
-  pending: readonly SortedEntry[],
-): CancelledJob[] {
+function cancelledJobs({ reports, cancelled }: PeriodParts, member: Member, pending: readonly Row[]): CancelledJob[] {
   return reports.holds
     .fetched(principalOf(member))
     .filter(({ entry }) => entry.channel === directChannel(member.actor) && cancelled.mayBeFinal(entry.seq))
-    .filter(({ print }) => !pending.some((held) => held.print === print))
+    .filter(({ print }) => !pending.some((row) => row.print === print))
     .map(({ print, holder }) => ({ name: print, holder }));
 }
 
 /** The first listening agents with posts that no reader has, and that wake nobody because of their hops. */
 export async function listBeyondHops(ports: PeriodParts): Promise<NonNullable<DataOf<'owed'>['beyondHops']>> {
-  const agents = (await ports.waking.beyondHops()).flatMap(({ member, entries, delivered }) => {
+  const agents = (await ports.addressed.beyondHops()).flatMap(({ member, rows, delivered }) => {
     const agent = principalOf(member);
-    const free = entries.filter(
-      (held) => stateOf(ports, member, held, delivered.get(held.seq) === true).state === 'free',
-    );
+    const free = rows.filter((row) => stateOf(ports, member, row, delivered.get(row.at) === true).state === 'free');
     return free.length > 0 && ports.reports.listeners.presence(agent).listening ? { agent, posts: free.length } : [];
   });
   return agents.sort((a, b) => a.agent.localeCompare(b.agent)).slice(0, STALLED_MAX);
 }
 
-async function readable({ rows }: PeriodParts, member: Member, entries: SortedEntry[]): Promise<SortedEntry[]> {
-  if (entries.length === 0) return [];
-  const posts = entries.map(({ entry }) => entry);
-  const access = answered(await Access.read(rows, member, posts));
-  return entries.filter((held) => access.release(held) !== undefined);
+async function readable(ports: PeriodParts, member: Member, rows: Row[]): Promise<Row[]> {
+  if (rows.length === 0) return [];
+  const access = answered(await Access.read(ports.rows, member, rows));
+  return rows.filter((row) => access.release({ entry: row }) !== undefined);
 }
 
-function stateOf(
-  ports: PeriodParts,
-  member: Member,
-  held: SortedEntry,
-  isDelivered: boolean,
-): Omit<WakingPost, 'name'> {
+function stateOf(ports: PeriodParts, member: Member, row: Row, isDelivered: boolean): Omit<WakingPost, 'name'> {
   const [{ holds, listenedMs }, principal] = [ports.reports, principalOf(member)];
   const isTaken =
-    holds.isAwaited(principal, held) ||
-    (isDelivered && !isGivenBack(ports, member, held.entry.seq)) ||
-    (listenedMs < FIRST_HOLDS_MS && held.storedAt < periodBegan(ports));
-  return holds.holdOf(principal, held) ?? { state: isTaken ? 'taken' : 'free' };
+    holds.isAwaited(principal, row) ||
+    (isDelivered && !isGivenBack(ports, member, row.seq)) ||
+    (listenedMs < FIRST_HOLDS_MS && row.storedAt < periodBegan(ports));
+  return holds.holdOf(principal, row) ?? { state: isTaken ? 'taken' : 'free' };
 }
 
 /** Only new posts, cancels and changed holds end the wait. Any other change is found at the start of the next request. */
@@ -111,8 +99,8 @@ export async function awaitHolds(ports: PeriodParts, member: Member, aside: Asid
   const { listenedMs } = ports.reports;
   if (listenedMs >= FIRST_HOLDS_MS) return;
   const began = periodBegan(ports);
-  const { entries, more } = await ports.addressed.matching(member, ({ storedAt }) => storedAt < began);
-  if (more || entries.length > 0) await aside(ports.pause(FIRST_HOLDS_MS - listenedMs));
+  const { rows, more } = await ports.addressed.matching(member, ({ storedAt }) => storedAt < began);
+  if (more || rows.length > 0) await aside(ports.pause(FIRST_HOLDS_MS - listenedMs));
 }
 
 export async function reportHolds(
@@ -122,7 +110,7 @@ export async function reportHolds(
 ): Promise<DataOf<'reportHolds'>> {
   const prints = new Set(report.posts.map(({ print }) => print));
   const found = prints.size === 0 ? undefined : await addressed.matching(member, ({ print }) => prints.has(print));
-  reports.holds.report(principalOf(member), report, found?.entries ?? []);
+  reports.holds.report(principalOf(member), report, found?.rows ?? []);
   reports.listeners.wake(principalOf(member));
   return { noted: true };
 }

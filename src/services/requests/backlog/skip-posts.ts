@@ -11,7 +11,7 @@
  */
 import type { Member } from '../../../domain/names.ts';
 import type { ArgsOf, DataOf } from '../../../domain/wire/rail.ts';
-import { readSorted, type SortedEntry } from '../../pending/sorted-entries.ts';
+import type { Row } from '../../pending/row.ts';
 import { stillPending } from '../../pending/still-pending.ts';
 import { Access } from '../../reader/access/access.ts';
 import { answered } from '../../silence.ts';
@@ -37,25 +37,22 @@ export async function skipPosts(
   const upTo = Math.min(named, answered(await ports.posts.frontier()).seq);
   const isRouted = await awaitWriter(ports, aside, upTo);
   const page = await readBacklog(ports, { member, channel, after, upTo });
-  const inRange = page.entries.filter(({ entry }) => entry.seq <= upTo);
-  const posts = inRange.map(({ entry }) => entry);
-  const access = answered(await Access.read(ports.rows, member, posts));
+  const inRange = page.entries.filter(({ seq }) => seq <= upTo);
+  const access = answered(await Access.read(ports.rows, member, inRange));
   const pending = await stillPending(ports, member, inRange, { isForRemoval: true });
-  const released = inRange.filter((held) => pending.has(held.seq) && access.release(held) !== undefined);
-  const unread = released.filter(({ seq, isAddressed }) => !isAddressed && pending.get(seq) === false);
-  const front = unread.filter((held, at) => held === page.entries[at] && held.seq <= page.frontTo);
+  const released = inRange.filter((row) => pending.has(row.at) && access.release({ entry: row }) !== undefined);
+  const unread = released.filter(({ at, isAddressed }) => !isAddressed && pending.get(at) === false);
+  const front = unread.filter((row, n) => row === page.entries[n] && row.at <= page.frontTo);
   const skipped = unread.slice(0, front.length + SINGLY);
-  const cutAt = skipped.length < unread.length ? skipped.at(-1)?.seq : undefined;
-  if (skipped.length > 0) {
-    const purged = front.length > SINGLY ? { channel, upTo: front.at(-1)?.seq ?? 0 } : undefined;
-    await settle(ports, member, new Map(skipped.map(({ seq, entry }) => [seq, entry.seq])), purged);
-  }
+  const cutAt = skipped.length < unread.length ? skipped.at(-1)?.at : undefined;
+  const purged = front.length > SINGLY ? { channel, upTo: front.at(-1)?.at ?? 0 } : undefined;
+  await settle(ports, member, skipped, purged);
   // A parked post that is retried goes to the end of INBOX, behind newer posts. So one post beyond `upTo` does not mean that no
   // older ones follow, and skipping ends only at a whole page of posts beyond `upTo`.
   const isPast = inRange.length === 0 && page.entries.length > 0;
   const more = cutAt !== undefined || (!isPast && (page.more || !isRouted));
   const readTo = cutAt ?? page.upTo;
-  const kept = released.filter(({ seq }) => seq <= readTo).length - skipped.length;
+  const kept = released.filter(({ at }) => at <= readTo).length - skipped.length;
   return { skipped: skipped.length, kept, upTo, after: readTo, more };
 }
 
@@ -66,18 +63,19 @@ export async function skipPosts(
 async function readBacklog(
   ports: PeriodParts,
   { upTo, ...of }: { member: Member; channel: string; after: number; upTo: number },
-): Promise<{ entries: SortedEntry[]; upTo: number; more: boolean; frontTo: number }> {
+): Promise<{ entries: Row[]; upTo: number; more: boolean; frontTo: number }> {
   const [first] = of.after === 0 ? [] : answered(await ports.entries.page({ ...of, after: 0, limit: 1 })).entries;
   const isAtFront = first === undefined || first.seq > of.after;
-  const read = { entries: [] as SortedEntry[], upTo: of.after, more: true, frontTo: 0 };
+  const read = { entries: [] as Row[], upTo: of.after, more: true, frontTo: 0 };
   for (let [pages, bytes] = [1, 0]; ; pages++) {
-    const page = await readSorted(ports, { ...of, after: read.upTo, limit: isAtFront ? ports.window : SINGLY });
-    read.entries.push(...page.entries);
+    const range = { after: read.upTo, limit: isAtFront ? ports.window : SINGLY };
+    const page = await ports.pending.loader.page({ ...of, state: 'pending' }, range);
+    read.entries.push(...page.items);
     Object.assign(read, { upTo: page.upTo, more: page.more });
     if (!isAtFront || !page.isWhole) return read;
     read.frontTo = page.upTo;
-    bytes += page.entries.reduce((sum, each) => sum + each.bytes, 0);
-    const mayStay = page.entries.some(({ entry, isAddressed }) => isAddressed || entry.seq > upTo);
+    bytes += page.items.reduce((sum, each) => sum + each.bytes, 0);
+    const mayStay = page.items.some(({ seq, isAddressed }) => isAddressed || seq > upTo);
     if (mayStay || !page.more || pages === WINDOWS || bytes >= WINDOWS * ports.maxPayload()) return read;
   }
 }

@@ -8,10 +8,10 @@ import { directChannel, markOf } from '../../../domain/client/direct.ts';
 import { type Member, memberOf, principalOf, readMember } from '../../../domain/names.ts';
 import { WARN_AFTER_MS } from '../../../domain/verdict.ts';
 import { messageSchema, readJson, shaped } from '../../../domain/wire/message.ts';
-import { collectedOf, waitingToOf } from '../../pending/collected.ts';
+import { pendingPage } from '../../pending/confirmed.ts';
 import type { HeldEntry } from '../../ports.ts';
 import { withPosts } from '../../reader/hand-off/bodies.ts';
-import { answered } from '../../silence.ts';
+import { answered, orSilent } from '../../silence.ts';
 import type { PeriodParts } from '../period-parts.ts';
 
 type Ages = readonly { readonly agent: string; readonly ageMs: number }[];
@@ -82,7 +82,7 @@ export class WaitingPosts {
     for (const place of places.sort((a, b) => a.lookedAt - b.lookedAt)) {
       kept.set(place.key, place);
       const isDue = Math.abs(wallMs - place.knownAt) >= WARN_AFTER_MS || (place.oldest && known === 'checked');
-      if (isDue && !isSpent(budget)) answered(await findOldest(this.#ports, place, budget));
+      if (isDue && !isSpent(budget)) await findOldest(this.#ports, place, budget);
       if (place.oldest) ages.set(place.key, Math.max(0, wallMs - place.oldest.storedAt));
     }
     return ages;
@@ -125,7 +125,7 @@ export class WaitingPosts {
     const budget: Budget = { ...BUDGET };
     for (const place of places.sort((a, b) => a.lookedAt - b.lookedAt)) {
       if (isSpent(budget)) break;
-      if ((await findOldest(this.#ports, place, budget)) === 'silent') return undefined;
+      if ((await orSilent(findOldest(this.#ports, place, budget))) === 'silent') return undefined;
     }
     const { wallMs } = this.#ports.clock.now();
     return places
@@ -144,39 +144,35 @@ function isNoReply(post: Uint8Array): boolean {
 }
 
 /** Moves the place on to the member's oldest post that counts, as far as the budget goes. */
-async function findOldest(ports: PeriodParts, place: Place, budget: Budget): Promise<'silent' | undefined> {
-  const { key, member, channel } = place;
+async function findOldest(ports: PeriodParts, place: Place, budget: Budget): Promise<void> {
+  const { member, channel } = place;
   const [known, { wallMs, monotonicMs }] = [place.oldest?.seq, ports.clock.now()];
   place.lookedAt = monotonicMs;
-  place.after = Math.max(place.after, waitingToOf(ports, member));
   for (let limit = 1, more = true; more && !isSpent(budget); limit = PAGE) {
-    const page = await ports.entries.page({ member, channel, after: place.after, limit });
-    if (page.kind === 'silent') return 'silent';
+    const page = await pendingPage(ports, { member, channel, after: place.after, limit });
     // Only after the read, because another look may use the place meanwhile.
     Object.assign(place, { oldest: undefined, knownAt: 0 });
     budget.reads--;
-    budget.bytes -= page.entries.reduce((sum, { post }) => sum + post.length, 0);
-    const confirmed = collectedOf(ports, key);
+    budget.bytes -= page.read.reduce((sum, { post }) => sum + post.length, 0);
     for (const held of page.entries) {
-      let counts = held.entry !== undefined && !confirmed.has(held.seq);
+      let counts = held.entry !== undefined;
       if (counts && held.seq !== known && held.entry?.channel === directChannel(member.actor)) {
         if (held.body !== undefined) {
-          if (isSpent(budget)) return undefined;
+          if (isSpent(budget)) return;
           budget.reads--;
           budget.bytes -= held.body.bytes;
         }
-        const whole = await withPosts(ports, [held]);
-        if (whole.kind === 'silent') return 'silent';
+        const whole = answered(await withPosts(ports, [held]));
         counts = isNoReply(whole.entries[0]?.post ?? held.post);
       }
       if (counts) {
         Object.assign(place, { oldest: { seq: held.seq, storedAt: held.storedAt }, knownAt: wallMs });
-        return undefined;
+        return;
       }
       place.after = held.seq;
     }
+    place.after = page.read.at(-1)?.seq ?? place.after;
     more = page.more;
     if (!more) place.knownAt = wallMs;
   }
-  return undefined;
 }

@@ -7,7 +7,7 @@
 import { linkOf } from '../../../domain/client/child.ts';
 import { type Message, readPost } from '../../../domain/wire/message.ts';
 import { ListCache } from '../../pending/list-cache.ts';
-import { firstPage, type Indexed, PostList } from '../../pending/post-list.ts';
+import { firstPage, HINT_BYTES, type Indexed, PostList } from '../../pending/post-list.ts';
 import { pageOf, readAt } from '../../pending/read-at.ts';
 import type { Posts, StoredPost } from '../../ports.ts';
 import type { View } from '../../reader/access/history-view.ts';
@@ -52,7 +52,7 @@ export class HistoryIndex {
 
   constructor(ports: IndexPorts) {
     this.#ports = ports;
-    this.#lists = new ListCache(ports.mostIndexed ?? MOST_INDEXED);
+    this.#lists = new ListCache((ports.mostIndexed ?? MOST_INDEXED) * HINT_BYTES);
   }
 
   /**
@@ -106,14 +106,14 @@ export class HistoryIndex {
    */
   #listFor({ channel, sender, floor }: View, after: number): Keyed & { isNewTail: boolean; tail?: Keyed } {
     const wholeKey = `${channel} ${sender} ${floor}`;
-    const whole = this.#lists.get(wholeKey) ?? new PostList(floor);
+    const whole = this.#lists.get<PostList>(wholeKey) ?? new PostList(floor);
     if (after <= whole.readTo) return { key: wholeKey, list: whole, isNewTail: false };
     const key = `${wholeKey} tail`;
-    const tail = this.#lists.get(key);
+    const tail = this.#lists.get<PostList>(key);
     if (tail === undefined || after > tail.readTo) return { key, list: new PostList(after), isNewTail: true };
     if (after >= tail.after) return { key, list: tail, isNewTail: false };
     const gapKey = `${wholeKey} gap`;
-    const gap = this.#lists.get(gapKey);
+    const gap = this.#lists.get<PostList>(gapKey);
     const isCovered = gap !== undefined && gap.after <= after && after <= gap.readTo;
     return { key: gapKey, list: isCovered ? gap : new PostList(after), isNewTail: false, tail: { key, list: tail } };
   }
@@ -140,7 +140,7 @@ export class HistoryIndex {
    * index is not told when posts leave the history. The next search rebuilds a dropped list from the posts that still exist.
    */
   #keep(key: string, list: PostList): void {
-    if (list.size > this.#lists.most / 2) this.#lists.drop(key);
+    if (list.size > (this.#ports.mostIndexed ?? MOST_INDEXED) / 2) this.#lists.drop(key);
     else this.#lists.keep(key, list);
   }
 }

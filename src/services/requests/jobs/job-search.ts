@@ -13,6 +13,7 @@ import type { ArgsOf, DataOf } from '../../../domain/wire/rail.ts';
 import type { Inventory } from '../../pending/open-posts.ts';
 import type { PostKeys } from '../../pending/post-list.ts';
 import type { Found, Query } from '../../pending/record.ts';
+import type { Row } from '../../pending/row.ts';
 import type { StoredPost } from '../../ports.ts';
 import { shortId } from '../../short-id.ts';
 import { answered } from '../../silence.ts';
@@ -60,7 +61,7 @@ function pageOf(ports: RequestPorts, items: readonly [at: number, Item][], end: 
 /** Which pending or parked posts are searched for. */
 interface Wanted {
   readonly keys: PostKeys;
-  has(post: { seq: number; id: string; replyTo?: string | undefined; parent?: { id: string } | undefined }): boolean;
+  has(post: Row): boolean;
 }
 
 export function findJobs(
@@ -116,9 +117,8 @@ function stateInHistory(ports: RequestPorts, stored: StoredPost, message: Messag
 function scopesOf(inventory: Inventory, wanted: Wanted): Pick<Query, 'member' | 'channel'>[] {
   if (inventory.kind === 'too-many') return inventory.members.map((member) => ({ member, channel: undefined }));
   const scopes = new Map<string, Pick<Query, 'member' | 'channel'>>();
-  for (const { member, posts } of inventory.shelves) {
-    for (const post of posts.values()) {
-      if (post === undefined || !wanted.has(post)) continue;
+  for (const { member, rows } of inventory.shelves) {
+    for (const post of rows.filter(wanted.has)) {
       const known = scopes.get(memberKey(member)) ?? post;
       scopes.set(memberKey(member), { member, channel: known.channel === post.channel ? post.channel : undefined });
     }
@@ -179,7 +179,7 @@ async function describe(
     backlogs.set(member, backlog);
     const message = data && shaped(messageSchema, readJson(data));
     if (message === undefined) continue;
-    const { at, seq, channel, state, delivered, exitCode, whyParked, silentChildren } = post;
+    const { at, seq, channel, state, delivered, note } = post;
     const to = principalOf(member);
     const item = {
       to,
@@ -190,7 +190,8 @@ async function describe(
       ...(orphans[position] && { orphan: true as const }),
     };
     if (state === 'parked') {
-      items.push([at, { ...item, record: { state, exitCode }, key: at, reason: whyParked, silentChildren }]);
+      const { exitCode, reason, silentChildren } = note ?? {};
+      items.push([at, { ...item, record: { state, exitCode }, key: at, reason, silentChildren }]);
     } else {
       const run = reportedRun(ports, { principal: to, channel, seq }, true);
       const record = { state, delivered, ...ports.reports.presence(to), ...run };

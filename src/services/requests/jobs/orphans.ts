@@ -17,7 +17,7 @@ import type { ArgsOf, DataOf } from '../../../domain/wire/rail.ts';
 import { heldCopies, knownCopies } from '../../pending/known-copies.ts';
 import type { Found } from '../../pending/record.ts';
 import { allAnswered } from '../../silence.ts';
-import { settlePending } from '../backlog/confirm-posts.ts';
+import { settle } from '../backlog/confirm-posts.ts';
 import type { JobPorts } from '../period-parts.ts';
 import type { Aside } from '../read-turns.ts';
 import { briefly } from '../short-waits.ts';
@@ -199,7 +199,7 @@ export async function checkJobs(
     const query = { ...group, seqs: group.jobs.map(({ seq }) => seq), isForRemoval: true };
     const found = await ports.record.find(query, (post) => group.jobs.some((job) => isSame(post, job)), ['pending']);
     if (found === 'unknown') continue;
-    await settlePending(ports, group.member, found);
+    await settle(ports, group.member, found);
     noteCancelled(ports, found);
   }
   return { standings: walks.map(({ standing }) => standing) };

@@ -5,12 +5,12 @@
 import { linkOf } from '../../../domain/client/child.ts';
 import type { Member } from '../../../domain/names.ts';
 import type { ArgsOf } from '../../../domain/wire/rail.ts';
-import { readListed } from '../../pending/listed-posts.ts';
 import type { Answer } from '../../reader/access/released.ts';
 import { shortId } from '../../short-id.ts';
 import type { RequestPorts } from '../operation.ts';
 import { areOrphans } from './orphans.ts';
 import { listParked } from './parking.ts';
+import { parkedJob } from './silent-children.ts';
 
 export async function listWithOrphans(
   ports: RequestPorts,
@@ -26,11 +26,6 @@ export async function listWithOrphans(
 }
 
 export async function isParkedOrphan(ports: RequestPorts, member: Member, key: number): Promise<boolean> {
-  const page = await readListed(ports, { member, state: 'parked' }, { after: key - 1, limit: 1 });
-  const children = page.posts.filter(({ at, parent }) => at === key && parent !== undefined);
-  const orphans = await areOrphans(
-    ports,
-    children.map(({ channel, seq, id }) => ({ member, channel, seq, id })),
-  );
-  return orphans.includes(true);
+  const job = await parkedJob(ports, member, key);
+  return job?.parent !== undefined && (await areOrphans(ports, [{ ...job, member }])).includes(true);
 }

@@ -14,7 +14,7 @@ import { viewOf } from '../../reader/access/history-view.ts';
 import { shortId } from '../../short-id.ts';
 import { answered, orSilent, Silence } from '../../silence.ts';
 import { type PostPrint, printOf } from '../../writer/cancelled-posts.ts';
-import { settlePending } from '../backlog/confirm-posts.ts';
+import { settle } from '../backlog/confirm-posts.ts';
 import { directAddress } from '../direct.ts';
 import type { Lifecycle, PeriodParts } from '../period-parts.ts';
 import type { Aside } from '../read-turns.ts';
@@ -69,12 +69,12 @@ async function lookAtSent(
         : await ports.record.find(query, (post) => post.from === from && isOwn(post.seq, post.uid));
     if (recorded === 'unknown') return recorded;
     found.push(...recorded);
-    for (const { seq, state, delivered, exitCode } of recorded) {
+    for (const { seq, state, delivered, note } of recorded) {
       // A post that is being parked or retried at this moment is found both as pending and as parked. It counts as pending.
       if (state === 'pending') {
         const run = reportedRun(ports, { principal, channel, seq }, notes);
         states.set(seq, { state, delivered, ...presence, ...run });
-      } else if (!states.has(seq)) states.set(seq, { state, exitCode });
+      } else if (!states.has(seq)) states.set(seq, { state, exitCode: note?.exitCode });
     }
     return 'read';
   };
@@ -171,7 +171,8 @@ export async function takeBack(ports: PeriodParts, sender: Lifecycle, sent: Sent
   // If the writer could not skip a post, it is fanning that post out right now. The post's state becomes `unknown`, so that the
   // caller tries to cancel it again.
   for (const [seq] of unrouted) if (!passed.has(seq)) states.delete(seq);
-  await settlePending(ports, recipient, found);
+  const pending = found.filter(({ state }) => state === 'pending');
+  await settle(ports, recipient, pending);
   for (const { at, state } of found) {
     if (state === 'parked' && (await ports.parked.remove({ key: at })).kind !== 'removed') throw new Silence();
   }

@@ -10,9 +10,9 @@ import type { PostState } from '../../../domain/wire/ops/jobs.ts';
 import { totalOf } from '../../../domain/wire/parked.ts';
 import type { ArgsOf, DataOf } from '../../../domain/wire/rail.ts';
 import type { ParentJob } from '../../children/child-index.ts';
-import { collectedOf, waitingToOf } from '../../pending/collected.ts';
-import { type OpenPost, openPostsOf, type Place, readPage } from '../../pending/open-post.ts';
+import { estimatePending, pendingPage, withoutConfirmed } from '../../pending/confirmed.ts';
 import type { Shelf } from '../../pending/open-posts.ts';
+import type { Row } from '../../pending/row.ts';
 import { stillPending } from '../../pending/still-pending.ts';
 import { allAnswered } from '../../silence.ts';
 import { owedTo } from '../backlog/owed-answers.ts';
@@ -24,12 +24,12 @@ type List = DataOf<'listRequests'>;
 type Held = Pick<NonNullable<List['list']>['requests'][number], 'keptBytes' | 'unkept'>;
 
 /** A pending or parked job. `key` identifies the member that has to run it. */
-type OpenJob = { readonly key: string; readonly place: Place; readonly post: OpenPost };
+type OpenJob = { readonly key: string; readonly place: Shelf['state']; readonly post: Row };
 type ByParent = ReadonlyMap<string | undefined, OpenJob[]>;
 
 const nameOf = (key: string, { seq, id }: { seq: number; id: string }): string => `${key} ${seq} ${id}`;
-const parentNameOf = ({ post: { from, parent } }: OpenJob): string | undefined =>
-  parent && nameOf(`${from}.${parent.uid}`, parent);
+const parentNameOf = ({ post: { from, uid, parent } }: OpenJob): string | undefined =>
+  parent && nameOf(`${from}.${uid}`, parent);
 const oldestFirst = ({ post: a }: OpenJob, { post: b }: OpenJob): number => a.ts - b.ts || a.seq - b.seq;
 
 export async function listRequests(
@@ -53,21 +53,22 @@ export async function listRequests(
   );
   const held = holders && heldBy(ports, tops, byParent, holders);
   const page = await pageOf(ports, held === undefined ? tops : [...held.keys()], limit, byParent, held);
-  const confirmed = inventory.others.keys.reduce((sum, key) => sum + collectedOf(ports, key).size, 0);
-  return { list: { ...page, others: to ? 0 : Math.max(0, inventory.others.posts - confirmed) } };
+  return { list: { ...page, others: to ? 0 : estimatePending(ports, inventory.others.keys, inventory.others.posts) } };
 }
 
 /** Lists the jobs among the first posts of an agent that `OpenPosts` does not have. All its later posts count as omitted. */
 async function listUnlisted(ports: RequestPorts, member: Member, limit: number): Promise<List> {
-  const key = memberKey(member);
   const [owed, parked] = await allAnswered([owedTo(ports, member), ports.parked.counts({ member })]);
   let unread = owed.pending + totalOf(parked.groups);
   const jobs: OpenJob[] = [];
-  for (const place of ['pending', 'parked'] as const) {
-    const { stored } = await readPage(ports, place, place === 'pending' ? waitingToOf(ports, member) : 0, member);
-    const confirmed = collectedOf(ports, key);
-    const first = stored.filter(({ held }) => !confirmed.has(held.seq)).slice(0, limit);
-    jobs.push(...jobsOn(ports, { member, place, posts: await openPostsOf(ports, key, first) }));
+  const [{ loader }, range] = [ports.pending, { after: 0, limit }];
+  const messages = {
+    pending: (await pendingPage(ports, { member, ...range })).entries.map((held) => ({ member, held })),
+    parked: (await loader.messages({ member, state: 'parked' }, range)).items,
+  };
+  for (const state of ['pending', 'parked'] as const) {
+    const first = await loader.rowsOf(messages[state].slice(0, limit));
+    jobs.push(...jobsOn(ports, { member, state, rows: first.filter((row) => row !== undefined) }));
     unread -= first.length;
   }
   const { requests, omitted } = await pageOf(ports, jobs.sort(oldestFirst), limit, new Map());
@@ -95,10 +96,9 @@ async function pageOf(
   return { requests, omitted: Math.max(0, all.length - limit) + items.length - requests.length };
 }
 
-function jobsOn(ports: RequestPorts, { member, place, posts }: Shelf): OpenJob[] {
+function jobsOn(ports: RequestPorts, { member, state: place, rows }: Shelf): OpenJob[] {
   const key = memberKey(member);
-  const confirmed = collectedOf(ports, key);
-  return [...posts.values()].flatMap((post) => (post?.isJob && !confirmed.has(post.at) ? { key, place, post } : []));
+  return withoutConfirmed(ports, key, rows).flatMap((post) => (post.isJob ? { key, place, post } : []));
 }
 
 /**
@@ -131,17 +131,13 @@ async function statesOf(ports: RequestPorts, jobs: readonly OpenJob[]): Promise<
   const pending = jobs.filter(({ place }) => place === 'pending');
   const parked = jobs.filter(({ place }) => place === 'parked');
   const states = new Map<OpenJob, PostState>(
-    parked.map((job) => [job, { state: 'parked', exitCode: job.post.exitCode }]),
+    parked.map((job) => [job, { state: 'parked', exitCode: job.post.note?.exitCode }]),
   );
   const reads = [...groupedBy(pending, ({ key }) => key)].map(async ([key, own]) => {
     const member = memberOf(key);
     const principal = principalOf(member);
-    const entries = own.map(({ post }) => ({ seq: post.at, storedAt: post.storedAt, entry: post }));
-    const delivered = await stillPending(
-      ports,
-      member,
-      entries.sort((a, b) => a.seq - b.seq),
-    );
+    const rows = own.map(({ post }) => post).sort((a, b) => a.at - b.at);
+    const delivered = await stillPending(ports, member, rows);
     const presence = ports.reports.presence(principal);
     for (const job of own.filter(({ post }) => delivered.has(post.at))) {
       const run = reportedRun(ports, { ...job.post, principal });

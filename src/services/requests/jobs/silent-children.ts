@@ -10,13 +10,14 @@ import { NAMED_MAX } from '../../../domain/wire/ops/limits.ts';
 import type { ArgsOf, DataOf } from '../../../domain/wire/rail.ts';
 import type { ParentJob } from '../../children/child-index.ts';
 import { childRow } from '../../children/keep.ts';
-import { readListed } from '../../pending/listed-posts.ts';
+import type { Row } from '../../pending/row.ts';
+import type { InboxSeq } from '../../ports.ts';
 import type { RequestPorts } from '../operation.ts';
 import { unstored } from './parking.ts';
 
-async function parkedJob(ports: RequestPorts, member: Member, key: number) {
-  const page = await readListed(ports, { member, state: 'parked' }, { after: key - 1, limit: 1 });
-  return page.posts.find(({ at }) => at === key);
+export async function parkedJob({ pending }: RequestPorts, member: Member, key: InboxSeq): Promise<Row | undefined> {
+  const page = await pending.loader.page({ member, state: 'parked' }, { after: key - 1, limit: 1 });
+  return page.items.find(({ at }) => at === key);
 }
 
 const nextId = ({ stem, number }: ChildId): string => childId({ stem, number: number + 1 });
@@ -49,7 +50,7 @@ async function replace(
 export async function replaceSilentChildren(ports: RequestPorts, member: Member, key: number): Promise<void> {
   const parent = await parkedJob(ports, member, key);
   if (parent === undefined) return;
-  for (const silent of parent.silentChildren ?? []) {
+  for (const silent of parent.note?.silentChildren ?? []) {
     const id = nextId(readChildId(silent.id) as ChildId);
     const child = ports.children.add(member, { parent, id });
     if (child === undefined) continue;

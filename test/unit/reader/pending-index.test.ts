@@ -1,0 +1,94 @@
+/** Every list of rows learns of a removal from the store's port, and all lists stay within one bound. */
+import { randomUUID } from 'node:crypto';
+import { expect, it, vi } from 'vitest';
+import { memberOf } from '../../../src/domain/names.ts';
+import { OpenRows, PendingIndex } from '../../../src/services/pending/pending-index.ts';
+import { PostList } from '../../../src/services/pending/post-list.ts';
+import { withRemovalFeed } from '../../../src/services/pending/removal-feed.ts';
+import { outlineOf, rowOf } from '../../../src/services/pending/row.ts';
+import { RowList } from '../../../src/services/pending/row-list.ts';
+import { collectGarbage } from '../../support/garbage.ts';
+import { ManualClock } from '../../support/memory/clock.ts';
+
+const [ANN, BOB] = ['ann', 'bob'].map((name) => `local.${name}.${'u'.repeat(26)}`);
+const member = memberOf(ANN);
+
+function rowAt(at: number, channel = 'to.ann') {
+  const parts = [{ kind: 'text', text: 'x'.repeat(1_000) }];
+  const [from, direct, ts] = [{ id: 'local.dan', name: 'dan' }, { uid: 'd'.repeat(26) }, 2 ** 40 + at];
+  const post = Buffer.from(JSON.stringify({ id: randomUUID(), ts, space: 'main', from, channel, parts, direct }));
+  const held = { seq: at, storedAt: ts, entry: { channel, seq: 100 + at, generation: 1 }, post };
+  return rowOf({ member, held }, outlineOf(held), true);
+}
+
+/** Each list of ann has the entries 1 to 4, of which 2 is on another channel. */
+function start(answer = async () => ({ kind: 'removed' }), mostBytes = undefined) {
+  const clock = new ManualClock();
+  const index = new PendingIndex({ clock }, mostBytes);
+  index.open = new OpenRows();
+  index.open.pending.set(ANN, new RowList());
+  const lists = () => [index.known(ANN), index.addressed(ANN), index.waking(ANN), index.open?.pending.get(ANN)];
+  for (const list of lists()) for (const at of [1, 2, 3, 4]) list.set(at, rowAt(at, at === 2 ? 'ops' : undefined));
+  const entries = withRemovalFeed({ remove: answer, purge: answer, purgeOfAll: answer }, (each) => index.removed(each));
+  return { index, clock, entries, lists, left: () => lists().map((list) => list?.seqs.join(' ')) };
+}
+
+const of = (key: string, seqs: number[]) => ({ seqs, owners: [{ key, seqs }] });
+
+it.each([
+  ['remove', of(ANN, [1, 3]), '2 4'],
+  ['purge', { member, upTo: 2, seqs: [1, 2] }, '3 4'],
+  ['purge', { member, upTo: 3 }, '4'],
+  ['purge', { member, upTo: 3, channel: 'to.ann' }, '2 4'],
+  ['purgeOfAll', { ...of(ANN, [1, 2]), upTo: 2, channel: 'ops' }, '1 3 4'],
+])('%s takes exactly its entries from every list (%#)', async (how, args, rest) => {
+  const { entries, left } = start();
+  await entries[how](args);
+  expect(left()).toEqual(Array(4).fill(rest));
+});
+
+it('a removal visits no list of another member', async () => {
+  const { entries, lists } = start();
+  const visits = lists().map((list) => vi.spyOn(list, 'removed'));
+  await entries.purgeOfAll({ ...of(BOB, [5]), upTo: 5 });
+  for (const visit of visits) expect(visit).not.toHaveBeenCalled();
+});
+
+it.each([
+  ['unanswered', async () => ({ kind: 'silent' })],
+  ['refused', async () => ({ kind: 'refused' })],
+  ['broken', () => Promise.reject(new Error('bug'))],
+])('after a removal that is %s, the member is read again, and open rows wait for their count', async (_, answer) => {
+  const { index, entries, left } = start(answer);
+  index.addressed(ANN).readTo = 4;
+  const [reported, plain] = await Promise.allSettled([entries.remove(of(ANN, [1])), answer()]);
+  expect(reported).toEqual(plain);
+  expect([left(), index.addressed(ANN).readTo]).toEqual([['', '', '', '1 2 3 4'], 0]);
+});
+
+it('a page does not bring back an entry that was removed while it was read', async () => {
+  const { index, entries } = start();
+  const page = Promise.withResolvers();
+  const filled = index.addressed(ANN).fill(page.promise, (rows) => rows);
+  await entries.remove(of(ANN, [5]));
+  page.resolve([rowAt(5), rowAt(6)]);
+  await filled;
+  expect(index.addressed(ANN).seqs).toEqual([1, 2, 3, 4, 6]);
+});
+
+it("the lists of other members and kinds take the room of a member's, except that of its listener", () => {
+  const { index, left } = start(undefined, 200_000);
+  const hints = new PostList();
+  for (let at = 5; at < 600; at++) hints.addPage([rowAt(at)], at);
+  index.lists.keep('hints', hints);
+  expect(index.open).toBeDefined();
+  for (let at = 5; at < 200; at++) index.addressed(BOB).set(at, rowAt(at));
+  expect(left()).toEqual(['1 2 3 4', '', '1 2 3 4', undefined]);
+});
+
+it('a row takes no more memory than it counts for', () => {
+  const heapBytes = () => collectGarbage() ?? process.memoryUsage().heapUsed;
+  const [list, before] = [new RowList(), heapBytes()];
+  for (let at = 1; at <= 15_000; at++) list.set(at, rowAt(at));
+  expect(heapBytes() - before).toBeLessThan(list.memory);
+});
