@@ -17,7 +17,6 @@ import { type Line, WRITES, WriteWindow } from '../../services/nats/connection/w
 import type { EachOutcome } from '../../services/nats/streams/batch.ts';
 import { type Abortable, onAbort } from '../abort.ts';
 import type { Daemon } from '../daemon.ts';
-import { FirstUse } from '../first-use.ts';
 import { LONGEST_TIMER_MS } from '../options.ts';
 import { historyOf, Limit, limitReached, noRoom, STORE } from './limit.ts';
 import type { Place } from './lines.ts';
@@ -57,7 +56,6 @@ export interface OutboxPorts {
 export class Outbox {
   readonly pacer: Pacer;
   readonly order = new AnswerOrder();
-  readonly firstUse = new FirstUse();
   readonly #window: WriteWindow;
   readonly #queue = new PostQueue();
   readonly #underWay = new Set<QueuedPost>();

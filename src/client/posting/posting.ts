@@ -180,7 +180,7 @@ async function store(setting: PostingPorts, message: Message, options: PostOptio
   const send = (turn: Turn): Promise<EachOutcome> =>
     repeated(
       patienceMs || ELECTIONS_MS,
-      () => outbox.firstUse.send(() => attempt(turn)),
+      () => attempt(turn),
       (outcome) => mayTryAgain(turn, outcome),
       broker.timeoutMs,
     );

@@ -60,7 +60,6 @@ async function lineWithLate(service: RegExp) {
 it.each([
   ['its consumer', /CONSUMER\.INFO/],
   ['the lease', /DIRECT\.GET/],
-  ['posts', /\.chat\./],
   ['the daemon', /ctl\.delivery/],
 ])('an agent connects, posts and asks without a warning, though the import for %s comes late', async (_, service) => {
   const line = await lineWithLate(service);
