@@ -189,13 +189,14 @@ it('confirmed entries do not count for the quota while they are being removed', 
 });
 
 it('a confirmed entry is removed, and not counted as given up, while other entries wait for an ACL row', async () => {
-  const { deleteAcl, store, run, confirm, remove, entries, mark } = await handedOff(2);
+  const { serving, deleteAcl, store, run, confirm, remove, entries, mark } = await handedOff(2);
   deleteAcl();
   await store(3).then(run);
   confirm(1);
   await run();
   await remove();
   expect([entries(), await mark()]).toMatchObject([[2, 3], { givenUp: { count: 1 } }]);
+  expect(await owedTo(serving.requests, ann)).toMatchObject({ pending: 1, handedOff: 1, givenUp: 1 });
 });
 
 it('confirmed posts are not handed off again if their removal is unanswered while the ACL row is missing', async () => {

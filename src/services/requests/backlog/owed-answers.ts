@@ -130,7 +130,9 @@ async function owedOf(
   const shortfall = short.get(key);
   const mark = answered(await ports.rows.mark({ member }));
   const { givenUp } = mark.mark;
-  const { count, oldest } = await countPending(ports, member, givenUp?.upTo ?? 0);
+  const all = await countPending(ports, member, 0);
+  // Entries that have a copy lie before those that were given up, and are still pending.
+  const { oldest } = givenUp === undefined ? all : await countPending(ports, member, givenUp.upTo);
   const handedOff = held.counts.get(key) ?? 0;
   // A member that is away has a full window too, but has not read it.
   const consumer = handedOff >= ports.window ? answered(await ports.copies.consumerInfo({ member })) : undefined;
@@ -138,7 +140,7 @@ async function owedOf(
   const isBehind = shortfall !== undefined && (oldest?.entry?.seq ?? shortfall.lastSeq) < shortfall.lastSeq;
   return {
     oldest,
-    pending: count,
+    pending: Math.max(0, all.count - (givenUp?.count ?? 0)),
     handedOff,
     oldestAgeMs: oldest === undefined ? null : Math.max(0, ports.clock.now().wallMs - oldest.storedAt),
     givenUp: givenUp?.count ?? 0,
