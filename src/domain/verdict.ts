@@ -11,8 +11,7 @@ import { listeningText, type Run } from './wire/reports.ts';
 /** The same age as in the alert `Plane3JobsUnattended`. */
 export const WARN_AFTER_MS: number = 5 * 60_000;
 
-/** `mayBeHosted`: a reported post may be a hosted message, whose number commands would take for that of another post. */
-export type Evidence = DataOf<'owed'>['members'][number] & { readonly mayBeHosted?: boolean };
+export type Evidence = DataOf<'owed'>['members'][number];
 
 /** The level of each state, the worst first. `failing`: a check of `doctor` fails for the same reason. */
 const LEVELS = {

@@ -154,6 +154,7 @@ it('cotal pending gives no number to a hosted message that runs or waits', async
   for await (const _ of joe.read({ limit: 1, idleMs: 90_000 })) {
     await soon(async () => (await shown()).includes('1 running, 1 waiting'), shown);
     text = await shown();
+    expect((await ws.run(['pending', '--json'])).stdout).toContain('running a post for');
   }
   expect(text).toMatch(/running a post for .*\n.*the first waiting post is on hosted\.joe\.dm/);
 });

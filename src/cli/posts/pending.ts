@@ -57,8 +57,7 @@ export const define: Define = (command, frame) => {
         }
         // The store still has entries of a busy member that has confirmed them all.
         const members = read.members.filter((owed) => principal !== undefined || hasAny(owed));
-        const mayBeHosted = backlog?.channels.some(({ channel }) => isHostedChannel(channel)) === true;
-        const listed = members.map((owed) => judged({ mayBeHosted, ...owed }));
+        const listed = members.map(judged);
         printAgents(call, out.json ? listed : listed.sort(worstFirst), backlog);
         if (listed.length === 0) out.text('no posts are pending');
         return 0;
@@ -74,8 +73,7 @@ function printAgents({ out, shared }: Call, agents: readonly Judged[], backlog?:
   const lines = aligned(agents.map((agent) => [out.paint('bold', principalIn(agent)), textOf(agent)]));
   for (const [n, agent] of agents.entries()) {
     const lifecycleUid = agent.member.slice(agent.member.lastIndexOf('.') + 1);
-    const { mayBeHosted: _, ...record } = agent;
-    out.answer({ ...record, member: principalIn(agent), lifecycleUid, ...backlog }, lines[n] ?? '');
+    out.answer({ ...agent, member: principalIn(agent), lifecycleUid, ...backlog }, lines[n] ?? '');
     const [mark, text, command] = verdictCells(out, agent.verdict, shared);
     if (needsLook(agent)) out.text(`  ${mark} ${text}  ${command}`);
     if (backlog === undefined) continue;

@@ -115,6 +115,8 @@ export const activitySchema = z.object({
   quietMs: z.number().optional(),
   pausedMs: z.int().optional(),
   stall: stallSchema.pick({ seq: true, ms: true }).optional(),
+  /** A reported post may be a hosted message, whose number commands would take for that of another post. */
+  mayBeHosted: z.literal(true).optional(),
 });
 export type Activity = z.infer<typeof activitySchema>;
 

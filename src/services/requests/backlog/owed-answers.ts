@@ -2,6 +2,7 @@
  * Answers what is pending for members, in numbers: entries, copies, and entries that were given up. Never a post's content.
  */
 
+import { isHostedChannel } from '../../../domain/client/addressed.ts';
 import { type Member, memberKey, memberOf, principalOf, readMember } from '../../../domain/names.ts';
 import { isOpen } from '../../../domain/registry/interval.ts';
 import { type Evidence, WARN_AFTER_MS } from '../../../domain/verdict.ts';
@@ -39,12 +40,14 @@ export async function readTotals(ports: PeriodParts, of: { member?: Member } = {
 }
 
 /** What the member's readers have reported, with their longest run. A report may be older than the confirmation of its run. */
-export function reportedOf({ reports }: PeriodParts, member: Member, pending: number): Attendance & Activity {
+export function reportedOf({ reports, members }: PeriodParts, member: Member, pending: number): Attendance & Activity {
   const { running, ...presence } = reports.attendance(principalOf(member));
   const { runs, quietMs, ...trouble } = reports.activity(principalOf(member));
+  const copies = runs || trouble.stall ? members.find(memberKey(member))?.copies.all : undefined;
   return {
     ...presence,
     ...trouble,
+    ...(copies?.some(({ channel }) => isHostedChannel(channel)) && { mayBeHosted: true }),
     ...(running !== undefined && { running: Math.min(running, pending) }),
     ...(pending > 0 && { runs: runs?.slice(0, 1), quietMs }),
   };
