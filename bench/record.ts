@@ -2,7 +2,7 @@
 import { execFileSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { cpus, loadavg, release, totalmem } from 'node:os';
-import { findNatsServer } from '../src/services/local/nats-binary.ts';
+import { findNatsServer } from '../src/services/local/broker/nats-binary.ts';
 
 export interface Machine {
   readonly cpus: number;

@@ -1,7 +1,7 @@
 /** Makes each sync of the brokers and of Redis take longer, through the script `slow-broker`. Needs Linux and strace. */
 import { spawnSync } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
-import { findNatsServer } from '../src/services/local/nats-binary.ts';
+import { findNatsServer } from '../src/services/local/broker/nats-binary.ts';
 
 const SLOW_BROKER = fileURLToPath(new URL('slow-broker', import.meta.url));
 

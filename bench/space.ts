@@ -18,7 +18,7 @@ import {
 } from '../src/domain/wire/subjects.ts';
 import { newUid } from '../src/manager/lifecycle.ts';
 import { credsText, newPair, readCreds } from '../src/services/credential.ts';
-import { planeOf } from '../src/services/local/auth-store.ts';
+import { planeOf } from '../src/services/local/keys/auth-store.ts';
 import { BATCH_MAX, type Outgoing, publishBatch, publishEach } from '../src/services/nats/streams/batch.ts';
 import { type Mesh, type MeshOptions, startMesh } from '../test/support/mesh.ts';
 import type { MeshSpace } from '../test/support/mesh-space.ts';

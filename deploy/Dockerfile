@@ -32,7 +32,7 @@ RUN cd /opt/plane3 \
 # The same search and download as that of the first "cotal up".
 RUN node --input-type=module -e " \
       import { copyFileSync } from 'node:fs'; \
-      import { findNatsServer } from '/opt/plane3/dist/services/local/nats-binary.js'; \
+      import { findNatsServer } from '/opt/plane3/dist/services/local/broker/nats-binary.js'; \
       copyFileSync((await findNatsServer({ progress: console.error })).path, '/build/nats-server');"
 
 FROM system

@@ -10,7 +10,7 @@ import { constants, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { styleText } from 'node:util';
-import { findNatsServer } from '../src/services/local/nats-binary.ts';
+import { findNatsServer } from '../src/services/local/broker/nats-binary.ts';
 
 const COTAL = fileURLToPath(new URL('../bin/cotal', import.meta.url));
 // Looked for in the user's home, so that a download outlasts the demo's temporary one.

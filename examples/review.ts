@@ -21,8 +21,8 @@ import { familyRows, rowKeyOf } from '../src/manager/bind-family.ts';
 import { type HostedLinkOptions, startHostedLink } from '../src/provider/link/hosted-link.ts';
 import type { ProviderLink } from '../src/provider/link/link.ts';
 import { addHostedWorkspace, serveHosted } from '../src/provider/server/serve.ts';
-import { managerIdentity } from '../src/services/local/manager-identity.ts';
-import { hostedTokens } from '../src/services/local/provider-files.ts';
+import { managerIdentity } from '../src/services/local/keys/manager-identity.ts';
+import { hostedTokens } from '../src/services/local/workspace/provider-files.ts';
 
 const HOLDERS = 600;
 /** A manager's start waits for a minute. */

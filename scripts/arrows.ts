@@ -23,7 +23,7 @@ const accessPattern = /\bas (?:Released\w*|Answer(?=<))/;
 const PIECES = ['writer', 'reader', 'registry', 'children', 'pending', 'presence'].map(
   (piece) => `src/services/${piece}/`,
 );
-const WORKSPACE_FS = 'src/services/local/workspace-fs.ts';
+const WORKSPACE_FS = 'src/services/local/workspace/workspace-fs.ts';
 const HELPERS = ['tally', 'short-id', 'post-print', 'silence'].map((name) => `src/services/${name}.ts`);
 const ON_PORTS = ['src/domain/', 'src/services/ports.ts', ...HELPERS, ...PIECES];
 

@@ -9,7 +9,7 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { delimiter, join, resolve } from 'node:path';
 import { z } from 'zod';
-import { findNatsServer, type NatsServer } from '../src/services/local/nats-binary.ts';
+import { findNatsServer, type NatsServer } from '../src/services/local/broker/nats-binary.ts';
 
 const reportSchema = z.object({ numPassedTests: z.number(), numFailedTests: z.number(), success: z.boolean() });
 const say = (line: string) => process.stdout.write(`${line}\n`);

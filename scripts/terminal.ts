@@ -7,7 +7,7 @@ import { once } from 'node:events';
 import { mkdtempSync, readFileSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
-import { findNatsServer } from '../src/services/local/nats-binary.ts';
+import { findNatsServer } from '../src/services/local/broker/nats-binary.ts';
 
 const [MARGIN, BAR, LINE, CHARACTER] = [20, 36, 22, 8.5];
 const COLOURS: Readonly<Record<string, string>> = { $: '#ffffff', '✓': '#7ee787', '•': '#9198a1', ' ': '#9198a1' };

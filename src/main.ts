@@ -44,7 +44,7 @@ import { Start, type StartRequest } from './services/daemon/start.ts';
 import { stopSignals } from './services/daemon/stop-signals.ts';
 import { systemServices } from './services/daemon/system-services.ts';
 import { Fence } from './services/fence.ts';
-import { StallRecorder, systemPause } from './services/local/clock.ts';
+import { StallRecorder, systemPause } from './services/local/processes/clock.ts';
 import { Sweeper } from './services/nats/system/sweep.ts';
 import type { Clock, Journal, SecretStore } from './services/ports.ts';
 import type { Tally } from './services/tally.ts';

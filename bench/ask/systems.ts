@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { type Agent, connectAgent, type Surfaced, textOf } from 'plane3/client';
 import { addAgent, openWorkstation } from 'plane3/manager';
-import { readProcess } from '../../src/services/local/process-record.ts';
+import { readProcess } from '../../src/services/local/processes/process-record.ts';
 import { CHECKOUT } from '../child.ts';
 import { onSameDisk } from '../slow-disk.ts';
 

@@ -3,7 +3,7 @@
  * It uses commander, because citty has no options that may stand anywhere, and no control over exit codes and errors.
  */
 import { Command, Help, Option } from 'commander';
-import { version } from '../services/local/version.ts';
+import { version } from '../services/local/processes/version.ts';
 import { checkValues } from './shared/ambiguous-arguments.ts';
 import { nonEmpty } from './shared/flags.ts';
 import { type CommandEntry, examples, type Frame } from './shared/frame.ts';

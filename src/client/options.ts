@@ -4,7 +4,7 @@ import type { InspectionEvent, Observer } from 'xstate';
 import { type AgentIdentity, readIdentity } from '../domain/client/agent-identity.ts';
 import { Plane3Error } from '../domain/errors/catalogue.ts';
 import { parseSpace, parseToken } from '../domain/names.ts';
-import { encodingOf } from '../services/local/bounded-reads.ts';
+import { encodingOf } from '../services/local/workspace/bounded-reads.ts';
 import type { Journal } from '../services/ports.ts';
 import { aNumber, aWait, checkArgument, checkOptions, orDigits } from './check-options.ts';
 import { type CredsFile, readCredsFile } from './creds-file.ts';

@@ -7,8 +7,8 @@ import { type HostInput, hostMachine } from '../machines/embedding/host.machine.
 import { type PartName, partMachine, type StopRequested } from '../machines/embedding/part.machine.ts';
 import { ask } from '../services/bind-effects.ts';
 import { type Invocable, invocable } from '../services/invocable.ts';
-import { meshKeys } from '../services/local/auth-store.ts';
-import { processRecord } from '../services/local/process-record.ts';
+import { meshKeys } from '../services/local/keys/auth-store.ts';
+import { processRecord } from '../services/local/processes/process-record.ts';
 import { type HostOptions, type ResolvedHostOptions, readHostSetting } from './options.ts';
 import { type Runs, refused, runOnce } from './runs.ts';
 

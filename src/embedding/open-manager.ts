@@ -10,7 +10,7 @@ import type { HostEnded, hostMachine } from '../machines/embedding/host.machine.
 import type { Patterns } from '../manager/agents.ts';
 import type { Inspect } from '../services/bind-effects.ts';
 import { hasOtherListener, stopSignals } from '../services/daemon/stop-signals.ts';
-import { meshKeys } from '../services/local/auth-store.ts';
+import { meshKeys } from '../services/local/keys/auth-store.ts';
 import { agentsOf, type ManagedAgents, type Waiting, whenHost } from './agents.ts';
 import { bindHost, hostInput } from './bind-host.ts';
 import { hostExhibit } from './host-exhibit.ts';

@@ -3,8 +3,8 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { messageOf } from '../domain/errors/catalogue.ts';
 import { managerNumbers } from '../domain/manager/manager-numbers.ts';
 import { renewExpired } from '../manager/standing.ts';
-import { meshKeys } from '../services/local/auth-store.ts';
-import { fsStore } from '../services/local/fs-store.ts';
+import { meshKeys } from '../services/local/keys/auth-store.ts';
+import { fsStore } from '../services/local/keys/fs-store.ts';
 import type { ResolvedHostOptions } from './options.ts';
 
 /** Never rejects, and does not wait long for a store of the program's. The host's own daemon has its credentials signed anyway. */

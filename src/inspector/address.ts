@@ -6,10 +6,10 @@ import { join } from 'node:path';
 import { z } from 'zod';
 import { isSame } from '../domain/launcher/process-record.ts';
 import { spaceKey } from '../domain/names.ts';
-import { readJsonFile, SECRET_FILE, writeAtomic } from '../services/local/files.ts';
-import { inspectProcess, startOf } from '../services/local/processes.ts';
-import { cotalFolder } from '../services/local/workspace.ts';
-import { rmSync } from '../services/local/workspace-fs.ts';
+import { inspectProcess, startOf } from '../services/local/processes/processes.ts';
+import { readJsonFile, SECRET_FILE, writeAtomic } from '../services/local/workspace/files.ts';
+import { cotalFolder } from '../services/local/workspace/workspace.ts';
+import { rmSync } from '../services/local/workspace/workspace-fs.ts';
 
 /** The processes that can be inspected. */
 export const inspected = ['delivery', 'manager', 'up', 'provider', 'hosted'] as const;

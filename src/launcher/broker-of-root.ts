@@ -11,11 +11,11 @@ import { Plane3Error } from '../domain/errors/catalogue.ts';
 import { isSame, optionOf, type RecordedIdentity } from '../domain/launcher/process-record.ts';
 import { causeOf } from '../domain/launcher/restart.ts';
 import type { BrokerExit } from '../machines/launcher/launcher.machine.ts';
-import { otherHost } from '../services/local/mesh-locks.ts';
-import { readProcess, recordedSpaces } from '../services/local/process-record.ts';
-import { searchBrokers } from '../services/local/process-search.ts';
-import { inspectProcess, realFolder, startOf } from '../services/local/processes.ts';
-import { configPath, loadingConfigPath } from '../services/local/workspace.ts';
+import { otherHost } from '../services/local/processes/mesh-locks.ts';
+import { readProcess, recordedSpaces } from '../services/local/processes/process-record.ts';
+import { searchBrokers } from '../services/local/processes/process-search.ts';
+import { inspectProcess, realFolder, startOf } from '../services/local/processes/processes.ts';
+import { configPath, loadingConfigPath } from '../services/local/workspace/workspace.ts';
 import type { Stoppable } from '../services/ports.ts';
 import { when } from './when.ts';
 

@@ -14,10 +14,16 @@ import { isSame, optionOf } from '../domain/launcher/process-record.ts';
 import { causeOf, restartWait } from '../domain/launcher/restart.ts';
 import { readJson, shaped } from '../domain/wire/message.ts';
 import type { ChildName, ExitFact } from '../machines/launcher/child.machine.ts';
-import { openLog } from '../services/local/files.ts';
-import { isStopped, logPath, type ProcessName, readProcess, recordStarting } from '../services/local/process-record.ts';
-import { inspectProcess, startOf } from '../services/local/processes.ts';
-import { readFileSync } from '../services/local/workspace-fs.ts';
+import {
+  isStopped,
+  logPath,
+  type ProcessName,
+  readProcess,
+  recordStarting,
+} from '../services/local/processes/process-record.ts';
+import { inspectProcess, startOf } from '../services/local/processes/processes.ts';
+import { openLog } from '../services/local/workspace/files.ts';
+import { readFileSync } from '../services/local/workspace/workspace-fs.ts';
 import { type Plane, servesAs } from '../services/nats/rails/serving-probe.ts';
 import type { Journal } from '../services/ports.ts';
 import type { ChildServices } from './bind-launcher.ts';

@@ -1,8 +1,8 @@
 /** In a container whose command is `cotal up`, a second `up` is refused and `down` ends the container. So advice differs there. */
 
-import { upLockPath } from '../services/local/mesh-locks.ts';
-import { environmentOf } from '../services/local/processes.ts';
-import { holderOf } from '../services/local/reservation.ts';
+import { upLockPath } from '../services/local/processes/mesh-locks.ts';
+import { environmentOf } from '../services/local/processes/processes.ts';
+import { holderOf } from '../services/local/processes/reservation.ts';
 
 /** Set by `deploy/entrypoint.sh`, and by `bin/cotal` as a first process. */
 const MARKS = ['COTAL_ENTRYPOINT=1', 'COTAL_INIT=1'];

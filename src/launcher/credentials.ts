@@ -2,9 +2,9 @@
 import { type FoundCredential, standingProfiles, whyRenewPair, whyStale } from '../domain/auth/credential-plan.ts';
 import { describeError } from '../domain/errors/catalogue.ts';
 import { readCreds, type SigningPair } from '../services/credential.ts';
-import { accountsOf, type MeshKeys } from '../services/local/auth-store.ts';
-import { readIfThere } from '../services/local/files.ts';
-import { credsPath, keepCreds, mint } from '../services/local/mint.ts';
+import { accountsOf, type MeshKeys } from '../services/local/keys/auth-store.ts';
+import { credsPath, keepCreds, mint } from '../services/local/keys/mint.ts';
+import { readIfThere } from '../services/local/workspace/files.ts';
 import type { Journal } from '../services/ports.ts';
 
 export interface CredentialKeeper {

@@ -5,8 +5,9 @@ import { dropKeys, FOR_GOOD } from '../domain/auth/revocations.ts';
 import { Plane3Error } from '../domain/errors/catalogue.ts';
 import { connectionLimit as limitFor, NO_LIMIT } from '../domain/launcher/connection-limit.ts';
 import { type KeyringOptions, keyring } from '../services/keys/keyring.ts';
-import { roomIn } from '../services/local/account-jwt.ts';
-import { resignFile, validAgentFiles } from '../services/local/agent-files.ts';
+import { maxConnectionsOf } from '../services/local/broker/broker-config.ts';
+import { roomIn } from '../services/local/keys/account-jwt.ts';
+import { resignFile, validAgentFiles } from '../services/local/keys/agent-files.ts';
 import {
   accountsOf,
   type SpaceKeys,
@@ -14,12 +15,11 @@ import {
   spacesOf,
   withNewKey,
   withSpace,
-} from '../services/local/auth-store.ts';
-import { maxConnectionsOf } from '../services/local/broker-config.ts';
-import { readIfThere } from '../services/local/files.ts';
-import { credsPath } from '../services/local/mint.ts';
-import { descriptorLimitOf } from '../services/local/processes.ts';
-import { brokerFolder } from '../services/local/workspace.ts';
+} from '../services/local/keys/auth-store.ts';
+import { credsPath } from '../services/local/keys/mint.ts';
+import { descriptorLimitOf } from '../services/local/processes/processes.ts';
+import { readIfThere } from '../services/local/workspace/files.ts';
+import { brokerFolder } from '../services/local/workspace/workspace.ts';
 import type { Journal } from '../services/ports.ts';
 import { findCredential } from './credentials.ts';
 

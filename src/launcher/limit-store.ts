@@ -3,7 +3,7 @@ import { messageOf } from '../domain/errors/catalogue.ts';
 import { isGuarded } from '../domain/storage/history-limit.ts';
 import { NO_LIMIT } from '../domain/storage/node-room.ts';
 import { describeRoom } from '../domain/storage/room-words.ts';
-import { namedServers } from '../services/local/saved-settings.ts';
+import { namedServers } from '../services/local/broker/saved-settings.ts';
 import type { Journal } from '../services/ports.ts';
 import { type StorageAccess, withStorage } from '../services/storage/storage-connection.ts';
 import { limitOnce } from '../services/storage/store-limit.ts';

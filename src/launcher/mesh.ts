@@ -22,7 +22,12 @@ import { describeForOperator, limitOf } from '../domain/wire/layout.ts';
 import type { StartFact } from '../machines/launcher/launcher.machine.ts';
 import type { Credential } from '../services/credential.ts';
 import { keepCertificateValid } from '../services/keys/bind-certificate.ts';
-import { advertisedAddresses, saveAdvertised } from '../services/local/advertised.ts';
+import { advertisedAddresses, saveAdvertised } from '../services/local/broker/advertised.ts';
+import { brokerLog, portsOf, startBroker, startError } from '../services/local/broker/broker.ts';
+import type { BrokerTls } from '../services/local/broker/broker-config.ts';
+import { findMesh, recordMeshLocked } from '../services/local/broker/mesh-registry.ts';
+import { cotalHome, findNatsServer } from '../services/local/broker/nats-binary.ts';
+import { readSettings, saveSettings, trustOf } from '../services/local/broker/saved-settings.ts';
 import {
   accountsOf,
   type MeshKeys,
@@ -30,18 +35,13 @@ import {
   type OperatorKeys,
   type SpaceKeys,
   spacesOf,
-} from '../services/local/auth-store.ts';
-import { brokerLog, portsOf, startBroker, startError } from '../services/local/broker.ts';
-import type { BrokerTls } from '../services/local/broker-config.ts';
-import { keepCertificates } from '../services/local/certificates.ts';
-import { isDenied } from '../services/local/files.ts';
-import { findMesh, recordMeshLocked } from '../services/local/mesh-registry.ts';
-import { mint } from '../services/local/mint.ts';
-import { cotalHome, findNatsServer } from '../services/local/nats-binary.ts';
-import { checkOwnCertificate } from '../services/local/own-certificate.ts';
-import { clearStopped, hostOf, recordOther } from '../services/local/process-record.ts';
-import { inspectProcess, startOf } from '../services/local/processes.ts';
-import { readSettings, saveSettings, trustOf } from '../services/local/saved-settings.ts';
+} from '../services/local/keys/auth-store.ts';
+import { keepCertificates } from '../services/local/keys/certificates.ts';
+import { mint } from '../services/local/keys/mint.ts';
+import { checkOwnCertificate } from '../services/local/keys/own-certificate.ts';
+import { clearStopped, hostOf, recordOther } from '../services/local/processes/process-record.ts';
+import { inspectProcess, startOf } from '../services/local/processes/processes.ts';
+import { isDenied } from '../services/local/workspace/files.ts';
 import { connectOnce } from '../services/nats/connection/connect.ts';
 import { dialError } from '../services/nats/connection/dial-error.ts';
 import { describeFailure } from '../services/nats/connection/driver-errors.ts';

@@ -1,8 +1,8 @@
 /** The lock of one run of `cotal up` on its workspace, and the wait for another container that has the workspace. */
 import type { LockFact } from '../machines/launcher/launcher.machine.ts';
-import { lockState } from '../services/local/kernel-lock.ts';
-import { markStart, storeLockPath, upLockPath } from '../services/local/mesh-locks.ts';
-import { reserve } from '../services/local/reservation.ts';
+import { lockState } from '../services/local/processes/kernel-lock.ts';
+import { markStart, storeLockPath, upLockPath } from '../services/local/processes/mesh-locks.ts';
+import { reserve } from '../services/local/processes/reservation.ts';
 import type { Journal, Stoppable } from '../services/ports.ts';
 import { meshElsewhere } from './broker-of-root.ts';
 import { when } from './when.ts';

@@ -6,8 +6,8 @@ import { type Actor, createActor } from 'xstate';
 import type { Numbers } from '../domain/daemon/numbers.ts';
 import { isSame, type RecordedIdentity, type RecordedProcess } from '../domain/launcher/process-record.ts';
 import type { StopOutcome } from '../machines/launcher/stop.machine.ts';
-import { defaultSpace } from '../services/local/default-space.ts';
-import { credsPath } from '../services/local/mint.ts';
+import { isStandby } from '../services/local/broker/saved-settings.ts';
+import { credsPath } from '../services/local/keys/mint.ts';
 import {
   clearStale,
   hostOf,
@@ -17,12 +17,12 @@ import {
   recordedSpaces,
   stoppingPath,
   unrecordedProcesses,
-} from '../services/local/process-record.ts';
-import { searchRuns } from '../services/local/process-search.ts';
-import { inspectProcess } from '../services/local/processes.ts';
-import { holderNow, type Reservation, reserve } from '../services/local/reservation.ts';
-import { isStandby } from '../services/local/saved-settings.ts';
-import { rmSync } from '../services/local/workspace-fs.ts';
+} from '../services/local/processes/process-record.ts';
+import { searchRuns } from '../services/local/processes/process-search.ts';
+import { inspectProcess } from '../services/local/processes/processes.ts';
+import { holderNow, type Reservation, reserve } from '../services/local/processes/reservation.ts';
+import { defaultSpace } from '../services/local/workspace/default-space.ts';
+import { rmSync } from '../services/local/workspace/workspace-fs.ts';
 import type { Journal } from '../services/ports.ts';
 import { bindStop, type StopServices } from './bind-launcher.ts';
 import { brokerOfRoot, hasLoadingBroker } from './broker-of-root.ts';

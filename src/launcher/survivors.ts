@@ -2,8 +2,8 @@
 import { Plane3Error } from '../domain/errors/catalogue.ts';
 import { optionOf, type RecordedIdentity } from '../domain/launcher/process-record.ts';
 import { areAmong } from '../domain/servers.ts';
-import { knownProcesses, type ProcessName, restoreRecord } from '../services/local/process-record.ts';
-import { inspectProcess } from '../services/local/processes.ts';
+import { knownProcesses, type ProcessName, restoreRecord } from '../services/local/processes/process-record.ts';
+import { inspectProcess } from '../services/local/processes/processes.ts';
 import { type StopperOptions, stopOf } from './stopper.ts';
 
 export interface Survivor extends RecordedIdentity {

@@ -6,12 +6,18 @@ import { existsSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { Plane3Error } from '../domain/errors/catalogue.ts';
 import { type MeshSettings, reachableHost } from '../domain/launcher/mesh-settings.ts';
-import { accountsOf, addPlaneAccount, type MeshKeys, meshKeys, type SpaceKeys } from '../services/local/auth-store.ts';
-import { authorityPath } from '../services/local/certificates.ts';
-import { namesIn, syncFolders } from '../services/local/files.ts';
-import { mint } from '../services/local/mint.ts';
-import { hasProcess } from '../services/local/process-record.ts';
-import { accountStores, brokerFolder } from '../services/local/workspace.ts';
+import {
+  accountsOf,
+  addPlaneAccount,
+  type MeshKeys,
+  meshKeys,
+  type SpaceKeys,
+} from '../services/local/keys/auth-store.ts';
+import { authorityPath } from '../services/local/keys/certificates.ts';
+import { mint } from '../services/local/keys/mint.ts';
+import { hasProcess } from '../services/local/processes/process-record.ts';
+import { namesIn, syncFolders } from '../services/local/workspace/files.ts';
+import { accountStores, brokerFolder } from '../services/local/workspace/workspace.ts';
 import { connectOnce } from '../services/nats/connection/connect.ts';
 import { parseDriverError } from '../services/nats/connection/driver-errors.ts';
 import type { Journal } from '../services/ports.ts';

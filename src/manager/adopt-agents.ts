@@ -11,11 +11,11 @@ import { gateKey, gateSchema, ledgerKey, ledgerSchema } from '../domain/manager/
 import { type Member, memberKey, readMember } from '../domain/names.ts';
 import { type AclGrant, aclRowSchema } from '../domain/wire/rows.ts';
 import { type Credential, readCreds } from '../services/credential.ts';
-import { agentFile } from '../services/local/agent-files.ts';
-import { admits } from '../services/local/auth-store.ts';
-import { namesIn } from '../services/local/files.ts';
-import { agentCredsPath, keepCreds, mint } from '../services/local/mint.ts';
-import { rmSync } from '../services/local/workspace-fs.ts';
+import { agentFile } from '../services/local/keys/agent-files.ts';
+import { admits } from '../services/local/keys/auth-store.ts';
+import { agentCredsPath, keepCreds, mint } from '../services/local/keys/mint.ts';
+import { namesIn } from '../services/local/workspace/files.ts';
+import { rmSync } from '../services/local/workspace/workspace-fs.ts';
 import { eachOf, isTrouble, type ReadAs } from './auth-rows.ts';
 import { activeRow, type KeptRow } from './bind-family.ts';
 import { listAgents } from './roster.ts';

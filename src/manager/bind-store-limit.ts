@@ -5,7 +5,7 @@ import { describeRoom } from '../domain/storage/room-words.ts';
 import { type StoreFailed, storeLimitMachine } from '../machines/manager/store-limit.machine.ts';
 import { ask } from '../services/bind-effects.ts';
 import type { Gate } from '../services/fence.ts';
-import { meshKeys } from '../services/local/auth-store.ts';
+import { meshKeys } from '../services/local/keys/auth-store.ts';
 import { connectOnce } from '../services/nats/connection/connect.ts';
 import { whyOf } from '../services/nats/connection/driver-errors.ts';
 import type { GatedBroker } from '../services/nats/connection/gated-broker.ts';

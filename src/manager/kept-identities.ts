@@ -7,14 +7,14 @@ import { isExpired } from '../domain/daemon/credential-life.ts';
 import { ledgerSchema } from '../domain/manager/auth-rows.ts';
 import type { ManagerNumbers } from '../domain/manager/manager-numbers.ts';
 import type { Credential } from '../services/credential.ts';
-import { meshKeys } from '../services/local/auth-store.ts';
+import { meshKeys } from '../services/local/keys/auth-store.ts';
 import {
   KEPT_IDENTITIES,
   type KeptIdentity,
   keptPrincipal,
   type ManagerIdentity,
-} from '../services/local/manager-identity.ts';
-import { mint } from '../services/local/mint.ts';
+} from '../services/local/keys/manager-identity.ts';
+import { mint } from '../services/local/keys/mint.ts';
 import { authenticatorOf, connectLasting, REFUSALS } from '../services/nats/connection/connect.ts';
 import { isTrouble } from './auth-rows.ts';
 import { activeRow, type Family, rowKeyOf } from './bind-family.ts';

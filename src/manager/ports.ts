@@ -3,7 +3,7 @@ import type { NatsConnection } from '@nats-io/nats-core';
 import { type ManagerNumbers, managerNumbers } from '../domain/manager/manager-numbers.ts';
 import type { Inspect } from '../services/bind-effects.ts';
 import type { Keyring } from '../services/keys/keyring.ts';
-import { systemClock } from '../services/local/clock.ts';
+import { systemClock } from '../services/local/processes/clock.ts';
 import type { Dial } from '../services/nats/connection/connect.ts';
 import type { Clock } from '../services/ports.ts';
 import { ManagerRows, type Trouble } from './auth-rows.ts';

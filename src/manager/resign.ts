@@ -3,10 +3,10 @@ import type { UserClaims } from '../domain/auth/claims.ts';
 import { dropKeys } from '../domain/auth/revocations.ts';
 import type { ScanResult } from '../domain/daemon/sweep.ts';
 import { Plane3Error } from '../domain/errors/catalogue.ts';
-import { type AgentFile, validAgentFiles } from '../services/local/agent-files.ts';
-import { type SpaceKeys, withNewKey } from '../services/local/auth-store.ts';
-import { signedBy } from '../services/local/space-keys.ts';
-import { noteResigning } from '../services/local/unfinished.ts';
+import { type AgentFile, validAgentFiles } from '../services/local/keys/agent-files.ts';
+import { type SpaceKeys, withNewKey } from '../services/local/keys/auth-store.ts';
+import { signedBy } from '../services/local/keys/space-keys.ts';
+import { noteResigning } from '../services/local/keys/unfinished.ts';
 import {
   activeRows,
   issuersOf,

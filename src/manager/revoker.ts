@@ -1,8 +1,8 @@
 /** Revokes credentials with the keys of a workspace: updates the account's JWT on disk, and sends it to the broker. */
 import { Plane3Error } from '../domain/errors/catalogue.ts';
 import { heldJwts } from '../services/keys/keyring.ts';
-import { type OperatorKeys, revokeUsers, spaceKeys } from '../services/local/auth-store.ts';
-import { mint } from '../services/local/mint.ts';
+import { type OperatorKeys, revokeUsers, spaceKeys } from '../services/local/keys/auth-store.ts';
+import { mint } from '../services/local/keys/mint.ts';
 import { connectOnce, type Dial } from '../services/nats/connection/connect.ts';
 import { parseDriverError } from '../services/nats/connection/driver-errors.ts';
 import { pushAccounts } from '../services/nats/system/claims.ts';

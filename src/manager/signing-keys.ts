@@ -6,10 +6,10 @@ import { dropKeys, FOR_GOOD, newestKey } from '../domain/auth/revocations.ts';
 import { Plane3Error } from '../domain/errors/catalogue.ts';
 import { type LedgerRow, ledgerKey, ledgerSchema } from '../domain/manager/auth-rows.ts';
 import type { Keyring } from '../services/keys/keyring.ts';
-import { roomIn } from '../services/local/account-jwt.ts';
-import { type AgentFile, resignFile, validAgentFiles } from '../services/local/agent-files.ts';
-import { fullError, type SpaceKeys } from '../services/local/auth-store.ts';
-import { numberOfKey, signingPair } from '../services/local/space-keys.ts';
+import { roomIn } from '../services/local/keys/account-jwt.ts';
+import { type AgentFile, resignFile, validAgentFiles } from '../services/local/keys/agent-files.ts';
+import { fullError, type SpaceKeys } from '../services/local/keys/auth-store.ts';
+import { numberOfKey, signingPair } from '../services/local/keys/space-keys.ts';
 import { eachOf, isTrouble, type ManagerRows } from './auth-rows.ts';
 
 export interface KeyPorts {

@@ -3,8 +3,8 @@
 import { standingProfiles } from '../domain/auth/credential-plan.ts';
 import { isExpired } from '../domain/daemon/credential-life.ts';
 import { type Credential, credsText, fingerprintOf, readCreds } from '../services/credential.ts';
-import { accountsOf } from '../services/local/auth-store.ts';
-import { mint } from '../services/local/mint.ts';
+import { accountsOf } from '../services/local/keys/auth-store.ts';
+import { mint } from '../services/local/keys/mint.ts';
 import type { WritableStore } from '../services/ports.ts';
 import type { RenewalPorts } from './bind-renewal.ts';
 import type { Workstation } from './workstation.ts';

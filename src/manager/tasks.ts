@@ -6,7 +6,7 @@ import { type Actor, type ActorRefFrom, type AnyActorRef, createActor, type Outp
 import { Plane3Error } from '../domain/errors/catalogue.ts';
 import type { managerMachine, Task } from '../machines/manager/manager.machine.ts';
 import type { Credential } from '../services/credential.ts';
-import { mint } from '../services/local/mint.ts';
+import { mint } from '../services/local/keys/mint.ts';
 import { bindAttach } from './bind-attach.ts';
 import type { Family } from './bind-family.ts';
 import { bindGateRepair } from './bind-gate.ts';

@@ -4,7 +4,7 @@
  */
 import { messageOf } from '../domain/errors/catalogue.ts';
 import { duePlan } from '../domain/manager/renewal.ts';
-import { hasProcess } from '../services/local/process-record.ts';
+import { hasProcess } from '../services/local/processes/process-record.ts';
 import type { Journal, Stoppable } from '../services/ports.ts';
 import type { RenewalPorts } from './bind-renewal.ts';
 

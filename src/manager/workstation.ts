@@ -10,10 +10,10 @@ import { type ManagerNumbers, managerNumbers } from '../domain/manager/manager-n
 import type { Inspect } from '../services/bind-effects.ts';
 import type { Credential } from '../services/credential.ts';
 import { keyring } from '../services/keys/keyring.ts';
-import { type MeshKeys, meshKeys } from '../services/local/auth-store.ts';
-import { systemClock } from '../services/local/clock.ts';
-import { fsStore } from '../services/local/fs-store.ts';
-import { mint } from '../services/local/mint.ts';
+import { type MeshKeys, meshKeys } from '../services/local/keys/auth-store.ts';
+import { fsStore } from '../services/local/keys/fs-store.ts';
+import { mint } from '../services/local/keys/mint.ts';
+import { systemClock } from '../services/local/processes/clock.ts';
 import { authenticatorOf, connectLasting, type Dial } from '../services/nats/connection/connect.ts';
 import { watchOf } from '../services/nats/connection/connection-watch.ts';
 import { parseDriverError, whyOf } from '../services/nats/connection/driver-errors.ts';

@@ -11,7 +11,7 @@ import { messageOf } from '../domain/errors/catalogue.ts';
 import { type LogName, logCatalogue, operatorLine } from '../domain/log-events/catalogue.ts';
 import type { Level, LogEntry } from '../domain/log-events/define.ts';
 import { terminalText } from '../domain/terminal-text.ts';
-import { appendFileSync } from './local/workspace-fs.ts';
+import { appendFileSync } from './local/workspace/workspace-fs.ts';
 import { loadPino } from './log/load-pino.cjs';
 import { recordLine } from './log/record-line.ts';
 import { summingRepeats } from './log/repeats.ts';

@@ -10,12 +10,12 @@ import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { type HostPort, parseAddress } from '../domain/servers.ts';
-import type { OperatorKeys, SpaceKeys } from '../services/local/auth-store.ts';
-import { type BrokerOutcome, startBroker, stopBroker } from '../services/local/broker.ts';
-import type { Durability } from '../services/local/broker-config.ts';
-import type { NatsServer } from '../services/local/nats-binary.ts';
-import { type ClusterNode, initCluster, NODE_CONFIG, ROUTE_OFFSET } from '../services/local/node-folders.ts';
-import { brokerFolder } from '../services/local/workspace.ts';
+import { type BrokerOutcome, startBroker, stopBroker } from '../services/local/broker/broker.ts';
+import type { Durability } from '../services/local/broker/broker-config.ts';
+import type { NatsServer } from '../services/local/broker/nats-binary.ts';
+import { type ClusterNode, initCluster, NODE_CONFIG, ROUTE_OFFSET } from '../services/local/broker/node-folders.ts';
+import type { OperatorKeys, SpaceKeys } from '../services/local/keys/auth-store.ts';
+import { brokerFolder } from '../services/local/workspace/workspace.ts';
 import { Disk } from './disk.ts';
 import { TcpProxy } from './proxy.ts';
 

@@ -14,6 +14,8 @@ import { readJson } from '../domain/wire/message.ts';
 import { bucketStream, buckets, streams } from '../domain/wire/subjects.ts';
 import { type AddedAgent, addAgent } from '../manager/lifecycle.ts';
 import { type Credential, credsText, newPair, readCreds } from '../services/credential.ts';
+import type { Durability } from '../services/local/broker/broker-config.ts';
+import { findNatsServer } from '../services/local/broker/nats-binary.ts';
 import {
   accountsOf,
   type OperatorKeys,
@@ -21,10 +23,8 @@ import {
   planeOf,
   type SpaceKeys,
   spaceKeys,
-} from '../services/local/auth-store.ts';
-import type { Durability } from '../services/local/broker-config.ts';
-import { credsPath, keepCreds, mint } from '../services/local/mint.ts';
-import { findNatsServer } from '../services/local/nats-binary.ts';
+} from '../services/local/keys/auth-store.ts';
+import { credsPath, keepCreds, mint } from '../services/local/keys/mint.ts';
 import { connectLasting, connectOnce } from '../services/nats/connection/connect.ts';
 import { readGuardedRow, writeRow } from '../services/nats/rows/rows.ts';
 import { provision } from '../services/nats/streams/provision.ts';

@@ -8,7 +8,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { messageOf } from '../domain/errors/catalogue.ts';
 import type { StoredMessage } from '../domain/wire/stored.ts';
 import { buckets } from '../domain/wire/subjects.ts';
-import type { Durability } from '../services/local/broker-config.ts';
+import type { Durability } from '../services/local/broker/broker-config.ts';
 import { writeRow } from '../services/nats/rows/rows.ts';
 import { TortureAgent } from './agents.ts';
 import { type Backlog, isEmpty } from './backlog.ts';

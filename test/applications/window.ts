@@ -5,7 +5,7 @@ import { dirname, join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { expect } from 'vitest';
-import { environmentOf, inspectProcess, pidsByProc } from '../../src/services/local/processes.ts';
+import { environmentOf, inspectProcess, pidsByProc } from '../../src/services/local/processes/processes.ts';
 import { until } from '../support/until.ts';
 import type { Application } from './applications.ts';
 import type { Computer } from './computer.ts';

@@ -5,7 +5,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, expect, it, vi } from 'vitest';
 import { readAddress, urlOf } from '../../src/inspector/address.ts';
-import { agentCredsPath } from '../../src/services/local/mint.ts';
+import { agentCredsPath } from '../../src/services/local/keys/mint.ts';
 import { CHROMIUM_MS, openChromium } from '../support/chromium.ts';
 import { shiftedClock } from '../support/clock/shifted.ts';
 import { reuseProcess } from '../support/reused-process.ts';

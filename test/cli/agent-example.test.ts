@@ -5,7 +5,7 @@ import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { expect, it } from 'vitest';
 import { credsText } from '../../src/services/credential.ts';
-import { writeAtomic } from '../../src/services/local/files.ts';
+import { writeAtomic } from '../../src/services/local/workspace/files.ts';
 import { fixtureOfEachTest, readAll, textOf } from '../support/agents.ts';
 import { until } from '../support/until.ts';
 

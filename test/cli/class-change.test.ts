@@ -2,7 +2,7 @@
 import { jetstreamManager } from '@nats-io/jetstream';
 import { expect, it } from 'vitest';
 import { type Agent, textOf } from '../../src/client/client.ts';
-import { spaceKeys } from '../../src/services/local/auth-store.ts';
+import { spaceKeys } from '../../src/services/local/keys/auth-store.ts';
 import { joinDurably } from '../support/agents.ts';
 import { connectAsAnybody } from '../support/lease-history.ts';
 import { reuseProcess } from '../support/reused-process.ts';

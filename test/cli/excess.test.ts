@@ -4,7 +4,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { judgeRoom, roomAdvice } from '../../src/launcher/doctor/room-fact.ts';
 import { keepStoreLimit } from '../../src/manager/embed.ts';
-import { logPath } from '../../src/services/local/process-record.ts';
+import { logPath } from '../../src/services/local/processes/process-record.ts';
 import { connectOnce } from '../../src/services/nats/connection/connect.ts';
 import { withStorage } from '../../src/services/storage/storage-connection.ts';
 import { StoreLimit } from '../../src/services/storage/store-limit.ts';

@@ -5,7 +5,7 @@ import { beforeAll, beforeEach, expect, it, onTestFinished } from 'vitest';
 import { type Agent, type Message, textOf } from '../../src/client/client.ts';
 import { addAgent, type IssuedAgent } from '../../src/manager/embed.ts';
 import { readCreds } from '../../src/services/credential.ts';
-import { meshKeys } from '../../src/services/local/auth-store.ts';
+import { meshKeys } from '../../src/services/local/keys/auth-store.ts';
 import { connectOnce } from '../../src/services/nats/connection/connect.ts';
 import { withStorage } from '../../src/services/storage/storage-connection.ts';
 import { StoreLimit } from '../../src/services/storage/store-limit.ts';

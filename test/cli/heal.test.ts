@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { afterAll, expect, it, onTestFinished } from 'vitest';
-import { startOf } from '../../src/services/local/processes.ts';
+import { startOf } from '../../src/services/local/processes/processes.ts';
 import { Runbook } from '../support/runbook.ts';
 import { until } from '../support/until.ts';
 import { runs, Workstation } from '../support/workstation.ts';

@@ -5,8 +5,8 @@
  */
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { numbers } from '../../src/domain/daemon/numbers.ts';
-import { spaceKeys } from '../../src/services/local/auth-store.ts';
-import { portsOf } from '../../src/services/local/broker.ts';
+import { portsOf } from '../../src/services/local/broker/broker.ts';
+import { spaceKeys } from '../../src/services/local/keys/auth-store.ts';
 import { Random } from '../../src/torture/random.ts';
 import { connectAsAnybody, LeaseHistory } from '../support/lease-history.ts';
 import { until } from '../support/until.ts';

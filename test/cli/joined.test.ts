@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { JoinedChannels } from '../../src/services/local/joined-channels.ts';
+import { JoinedChannels } from '../../src/services/local/workspace/joined-channels.ts';
 
 let root: string;
 beforeEach(() => {

@@ -1,7 +1,7 @@
 /** A new DLV assigns its sequences again, and the broker knows the copy of a confirmation only by its sequence. */
 import { jetstreamManager } from '@nats-io/jetstream';
 import { expect, it, onTestFinished } from 'vitest';
-import { spaceKeys } from '../../src/services/local/auth-store.ts';
+import { spaceKeys } from '../../src/services/local/keys/auth-store.ts';
 import { joinDurably, readAll, textOf, untilHandedOff } from '../support/agents.ts';
 import { connectAsAnybody } from '../support/lease-history.ts';
 import { RunningMesh } from '../support/running-mesh.ts';

@@ -5,7 +5,7 @@ import { beforeAll, expect, it } from 'vitest';
 import { textOf } from '../../src/client/client.ts';
 import { deliveryConsumer, streams } from '../../src/domain/wire/subjects.ts';
 import { addAgent, type IssuedAgent } from '../../src/manager/embed.ts';
-import { spaceKeys } from '../../src/services/local/auth-store.ts';
+import { spaceKeys } from '../../src/services/local/keys/auth-store.ts';
 import { TestJournal } from '../support/delivery/daemon.ts';
 import { connectAsAnybody } from '../support/lease-history.ts';
 import { RunningMesh } from '../support/running-mesh.ts';

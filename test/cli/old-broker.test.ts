@@ -1,7 +1,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { findNatsServer } from '../../src/services/local/nats-binary.ts';
+import { findNatsServer } from '../../src/services/local/broker/nats-binary.ts';
 import { Workstation } from '../support/workstation.ts';
 
 it('the mesh runs on an old nats-server that the user chose, and up and doctor warn of the risk', async () => {

@@ -20,7 +20,7 @@ import {
 } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { takeLock } from '../../src/services/local/kernel-lock.ts';
+import { takeLock } from '../../src/services/local/processes/kernel-lock.ts';
 import { until } from '../support/until.ts';
 import { type Running, Workstation } from '../support/workstation.ts';
 

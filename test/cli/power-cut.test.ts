@@ -3,7 +3,7 @@ import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { writeAtomic } from '../../src/services/local/files.ts';
+import { writeAtomic } from '../../src/services/local/workspace/files.ts';
 import { Disk } from '../../src/torture/disk.ts';
 import { powerUp } from '../support/power.ts';
 import { reuseProcess } from '../support/reused-process.ts';

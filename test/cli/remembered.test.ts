@@ -4,7 +4,7 @@ import { cpSync, readFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { recordMesh } from '../../src/services/local/mesh-registry.ts';
+import { recordMesh } from '../../src/services/local/broker/mesh-registry.ts';
 import { freeNodePorts } from '../../src/torture/brokers.ts';
 import { reuseProcess } from '../support/reused-process.ts';
 import { until } from '../support/until.ts';

@@ -9,7 +9,7 @@ import { Daemon } from '../../src/client/daemon.ts';
 import { replyId } from '../../src/client/working/reply.ts';
 import { historyIn } from '../../src/domain/storage/history-limit.ts';
 import { addAgent } from '../../src/manager/embed.ts';
-import { spaceKeys } from '../../src/services/local/auth-store.ts';
+import { spaceKeys } from '../../src/services/local/keys/auth-store.ts';
 import { TcpProxy } from '../../src/torture/proxy.ts';
 import { joinDurably } from '../support/agents.ts';
 import { COTAL } from '../support/cli.ts';

@@ -2,7 +2,7 @@
 import { jetstreamManager } from '@nats-io/jetstream';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { bucketStream, buckets, railSubjects, streams } from '../../src/domain/wire/subjects.ts';
-import { spaceKeys } from '../../src/services/local/auth-store.ts';
+import { spaceKeys } from '../../src/services/local/keys/auth-store.ts';
 import { type Cotal, cotalOf } from '../support/cli.ts';
 import { type DaemonProcess, startProcess } from '../support/delivery/daemon.ts';
 import { connectAsAnybody } from '../support/lease-history.ts';

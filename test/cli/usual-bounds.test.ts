@@ -2,8 +2,8 @@
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { unreadPosts } from '../../src/cli/agents/taken-back.ts';
 import { numbers } from '../../src/domain/daemon/numbers.ts';
-import { spaceKeys } from '../../src/services/local/auth-store.ts';
-import { portsOf } from '../../src/services/local/broker.ts';
+import { portsOf } from '../../src/services/local/broker/broker.ts';
+import { spaceKeys } from '../../src/services/local/keys/auth-store.ts';
 import { connectAsAnybody, LeaseHistory } from '../support/lease-history.ts';
 import { Workstation } from '../support/workstation.ts';
 

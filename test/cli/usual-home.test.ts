@@ -2,7 +2,7 @@
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { findNatsServer } from '../../src/services/local/nats-binary.ts';
+import { findNatsServer } from '../../src/services/local/broker/nats-binary.ts';
 import { blocksOf } from '../support/examples.ts';
 import { install } from '../support/sessions.ts';
 import { Workstation } from '../support/workstation.ts';

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { LongPosts } from '../../src/connectors/mcp/long-posts.ts';
 import { memberKey } from '../../src/domain/names.ts';
-import { namesIn } from '../../src/services/local/files.ts';
+import { namesIn } from '../../src/services/local/workspace/files.ts';
 
 it('the MCP server keeps a long post although its folder is full of posts from the future', () => {
   const member = { owner: 'local', actor: 'ahead', uid: 'u'.repeat(26) };

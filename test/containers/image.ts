@@ -5,7 +5,7 @@
 import { cpSync, globSync, mkdirSync, readFileSync, realpathSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { join, resolve } from 'node:path';
-import { mirrorIn } from '../../src/services/local/nats-debian.ts';
+import { mirrorIn } from '../../src/services/local/broker/nats-debian.ts';
 import { Run } from './container.ts';
 
 const CACHE = join(process.env.XDG_CACHE_HOME || join(homedir(), '.cache'), 'plane3', 'image');

@@ -13,8 +13,8 @@ import {
 } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
-import { withFileLock } from '../../src/services/local/file-lock.ts';
-import { linkNotes } from '../../src/services/local/link-notes.ts';
+import { withFileLock } from '../../src/services/local/processes/file-lock.ts';
+import { linkNotes } from '../../src/services/local/workspace/link-notes.ts';
 import { freeNodePorts } from '../../src/torture/brokers.ts';
 import { scriptOf } from '../deploy/units.ts';
 import { until } from '../support/until.ts';
@@ -23,8 +23,8 @@ import { Container, quoted } from './container.ts';
 
 const ENTRYPOINT = `exec ${resolve('deploy/entrypoint.sh')} --port 0`;
 const UP = 'the mesh of space main is up';
-const FILE_LOCK = new URL('../../src/services/local/file-lock.ts', import.meta.url).href;
-const LINK_NOTES = new URL('../../src/services/local/link-notes.ts', import.meta.url).href;
+const FILE_LOCK = new URL('../../src/services/local/processes/file-lock.ts', import.meta.url).href;
+const LINK_NOTES = new URL('../../src/services/local/workspace/link-notes.ts', import.meta.url).href;
 
 let ws: Workstation;
 const create = () => {

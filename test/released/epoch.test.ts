@@ -3,7 +3,7 @@ import { closeSync, cpSync, mkdirSync, readdirSync, writeFileSync } from 'node:f
 import { delimiter, join } from 'node:path';
 import { expect, it } from 'vitest';
 import { textOf } from '../../src/client/client.ts';
-import { takeLock } from '../../src/services/local/kernel-lock.ts';
+import { takeLock } from '../../src/services/local/processes/kernel-lock.ts';
 import { judge } from '../../src/torture/checker/verdict.ts';
 import { recordsOf } from '../../src/torture/history.ts';
 import { readHistories } from '../../src/torture/history-file.ts';

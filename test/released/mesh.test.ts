@@ -2,10 +2,10 @@
 import { cpSync, existsSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeEach, expect, it, onTestFinished } from 'vitest';
-import { accountsOf, addPlaneAccount, meshKeys } from '../../src/services/local/auth-store.ts';
-import { startBroker, stopBroker } from '../../src/services/local/broker.ts';
-import { mint } from '../../src/services/local/mint.ts';
-import { findNatsServer } from '../../src/services/local/nats-binary.ts';
+import { startBroker, stopBroker } from '../../src/services/local/broker/broker.ts';
+import { findNatsServer } from '../../src/services/local/broker/nats-binary.ts';
+import { accountsOf, addPlaneAccount, meshKeys } from '../../src/services/local/keys/auth-store.ts';
+import { mint } from '../../src/services/local/keys/mint.ts';
 import { connectOnce } from '../../src/services/nats/connection/connect.ts';
 import { reuseProcess } from '../support/reused-process.ts';
 import type { Workstation } from '../support/workstation.ts';

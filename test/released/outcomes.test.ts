@@ -2,8 +2,8 @@
 import { globSync, readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
 import { textOf } from '../../src/client/client.ts';
-import { readAccountJwt } from '../../src/services/local/account-jwt.ts';
-import { meshKeys } from '../../src/services/local/auth-store.ts';
+import { readAccountJwt } from '../../src/services/local/keys/account-jwt.ts';
+import { meshKeys } from '../../src/services/local/keys/auth-store.ts';
 import { reuseProcess } from '../support/reused-process.ts';
 import { MeshSample } from './mesh-sample.ts';
 

@@ -3,8 +3,8 @@ import { globSync, readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
 import { textOf } from '../../src/client/client.ts';
 import { leaseRowSchema } from '../../src/domain/wire/rows.ts';
-import { advertisedAddresses } from '../../src/services/local/advertised.ts';
-import { withdrawalFile } from '../../src/services/local/withdrawal-file.ts';
+import { advertisedAddresses } from '../../src/services/local/broker/advertised.ts';
+import { withdrawalFile } from '../../src/services/local/workspace/withdrawal-file.ts';
 import { reuseProcess } from '../support/reused-process.ts';
 import { MeshSample } from './mesh-sample.ts';
 

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { writeAtomic } from '../../src/services/local/files.ts';
+import { writeAtomic } from '../../src/services/local/workspace/files.ts';
 import { Disk } from '../../src/torture/disk.ts';
 import { powerUp } from '../support/power.ts';
 import { until } from '../support/until.ts';

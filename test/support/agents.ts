@@ -10,8 +10,8 @@ import { CHANNEL_DEFAULTS, type DeliveryClass } from '../../src/domain/wire/rows
 import { buckets } from '../../src/domain/wire/subjects.ts';
 import type { AddedAgent } from '../../src/manager/lifecycle.ts';
 import { credsText, newPair, readCreds } from '../../src/services/credential.ts';
-import { planeOf } from '../../src/services/local/auth-store.ts';
-import { hasProc, PROC } from '../../src/services/local/processes.ts';
+import { planeOf } from '../../src/services/local/keys/auth-store.ts';
+import { hasProc, PROC } from '../../src/services/local/processes/processes.ts';
 import { writeRow } from '../../src/services/nats/rows/rows.ts';
 import { type InProcess, startInProcess } from './delivery/daemon.ts';
 import { type Mesh, type MeshOptions, startMesh } from './mesh.ts';

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { onTestFinished, vi } from 'vitest';
-import { findNatsServer } from '../../src/services/local/nats-binary.ts';
+import { findNatsServer } from '../../src/services/local/broker/nats-binary.ts';
 import { type Mesh, startMesh } from './mesh.ts';
 
 /** `options` are added at the top level of the server's configuration. The mesh ends with the test. */

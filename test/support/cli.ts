@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
-import { recordMesh } from '../../src/services/local/mesh-registry.ts';
+import { recordMesh } from '../../src/services/local/broker/mesh-registry.ts';
 import type { Mesh } from './mesh.ts';
 import { isReused, runReused } from './reused-process.ts';
 

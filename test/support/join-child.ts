@@ -1,5 +1,5 @@
 /** Writes down channels as joined: join-child.ts <root> <space> <agent> <head> <count>. Begins when it is told to. */
-import { JoinedChannels } from '../../src/services/local/joined-channels.ts';
+import { JoinedChannels } from '../../src/services/local/workspace/joined-channels.ts';
 
 const [root = '', space = '', actor = '', head = '', count = '0'] = process.argv.slice(2);
 const joined = new JoinedChannels({ root, space }, { owner: 'local', actor, uid: 'u'.repeat(26) });

@@ -11,7 +11,7 @@ import { readJson, shaped } from '../../src/domain/wire/message.ts';
 import { isMarker, leaseRowSchema } from '../../src/domain/wire/rows.ts';
 import { bucketStream, buckets, streams } from '../../src/domain/wire/subjects.ts';
 import { credsText, newPair, readCreds } from '../../src/services/credential.ts';
-import { planeOf, type SpaceKeys } from '../../src/services/local/auth-store.ts';
+import { planeOf, type SpaceKeys } from '../../src/services/local/keys/auth-store.ts';
 import { connectOnce } from '../../src/services/nats/connection/connect.ts';
 
 const AGAIN = 'said-again';

@@ -1,5 +1,5 @@
 import { MIB } from '../../src/domain/sizes.ts';
-import { readSettings, saveSettings } from '../../src/services/local/saved-settings.ts';
+import { readSettings, saveSettings } from '../../src/services/local/broker/saved-settings.ts';
 import { connectOnce } from '../../src/services/nats/connection/connect.ts';
 import { withStorage } from '../../src/services/storage/storage-connection.ts';
 import { limitOnce } from '../../src/services/storage/store-limit.ts';

@@ -3,8 +3,8 @@ import type { NatsConnection } from '@nats-io/nats-core';
 import type { Profile, ProfileName } from '../../src/domain/auth/profiles.ts';
 import { type AddedAgent, addAgent } from '../../src/manager/lifecycle.ts';
 import type { Credential, SigningPair } from '../../src/services/credential.ts';
-import { accountsOf, type OperatorKeys, type SpaceKeys } from '../../src/services/local/auth-store.ts';
-import { mint } from '../../src/services/local/mint.ts';
+import { accountsOf, type OperatorKeys, type SpaceKeys } from '../../src/services/local/keys/auth-store.ts';
+import { mint } from '../../src/services/local/keys/mint.ts';
 
 /** What a profile's credential may be asked to differ in. */
 export interface CredentialFacts {

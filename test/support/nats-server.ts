@@ -4,7 +4,7 @@
  */
 import { resolve } from 'node:path';
 import { isAtLeast, NATS_SERVER_RECOMMENDED } from '../../src/domain/launcher/versions.ts';
-import { findNatsServer } from '../../src/services/local/nats-binary.ts';
+import { findNatsServer } from '../../src/services/local/broker/nats-binary.ts';
 
 export default async function shareNatsServer(): Promise<void> {
   const own = await findNatsServer({ sources: ['env', 'path', 'home'] }).catch(() => undefined);

@@ -2,7 +2,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
-import { findNatsServer } from '../../src/services/local/nats-binary.ts';
+import { findNatsServer } from '../../src/services/local/broker/nats-binary.ts';
 import { greetingOf } from '../../src/services/nats/connection/greeting.ts';
 import { freeNodePorts } from '../../src/torture/brokers.ts';
 import { until } from './until.ts';

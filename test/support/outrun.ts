@@ -2,8 +2,8 @@
 import { jetstreamManager } from '@nats-io/jetstream';
 import { expect } from 'vitest';
 import type { Agent } from '../../src/client/client.ts';
-import { spaceKeys } from '../../src/services/local/auth-store.ts';
-import { readProcess } from '../../src/services/local/process-record.ts';
+import { spaceKeys } from '../../src/services/local/keys/auth-store.ts';
+import { readProcess } from '../../src/services/local/processes/process-record.ts';
 import { upTo } from './flood.ts';
 import { connectAsAnybody } from './lease-history.ts';
 import { until } from './until.ts';

@@ -6,7 +6,7 @@ import { encodeEntry } from '../../src/domain/wire/entry.ts';
 import { FORMAT } from '../../src/domain/wire/format.ts';
 import { buckets, keySubject } from '../../src/domain/wire/subjects.ts';
 import { type PeriodEvent, ServingPeriod } from '../../src/services/daemon/period.ts';
-import { systemPause } from '../../src/services/local/clock.ts';
+import { systemPause } from '../../src/services/local/processes/clock.ts';
 import type { EntryToStore } from '../../src/services/ports.ts';
 import type { Usage } from '../../src/services/reader/members/members.ts';
 import { Tally } from '../../src/services/tally.ts';

@@ -3,7 +3,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { jetstreamManager } from '@nats-io/jetstream';
 import type { Member } from '../../src/domain/names.ts';
 import { deliveryConsumer } from '../../src/domain/wire/subjects.ts';
-import { spaceKeys } from '../../src/services/local/auth-store.ts';
+import { spaceKeys } from '../../src/services/local/keys/auth-store.ts';
 import { connectAsAnybody } from './lease-history.ts';
 
 /** The agent must have no other reader. If the broker is too slow to notice, the posts come after the minute. */

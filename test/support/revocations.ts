@@ -6,7 +6,7 @@ import { Prefix } from '@nats-io/nkeys';
 import { Codec } from '@nats-io/nkeys/lib/codec.js';
 import { spaceKey } from '../../src/domain/names.ts';
 import { readCreds, signJwt } from '../../src/services/credential.ts';
-import { operatorKeys } from '../../src/services/local/auth-store.ts';
+import { operatorKeys } from '../../src/services/local/keys/auth-store.ts';
 import { connectOnce } from '../../src/services/nats/connection/connect.ts';
 import { parseDriverError } from '../../src/services/nats/connection/driver-errors.ts';
 

@@ -3,7 +3,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { expect, onTestFinished } from 'vitest';
 import { addAgent, listAgents, openWorkstation } from '../../src/embedding/manager.ts';
-import { readSettings, trustOf } from '../../src/services/local/saved-settings.ts';
+import { readSettings, trustOf } from '../../src/services/local/broker/saved-settings.ts';
 import { until } from './until.ts';
 
 const PATIENT = 120_000;

@@ -3,8 +3,8 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { portsOf } from '../../src/services/local/broker.ts';
-import { brokerFolder, configPath } from '../../src/services/local/workspace.ts';
+import { portsOf } from '../../src/services/local/broker/broker.ts';
+import { brokerFolder, configPath } from '../../src/services/local/workspace/workspace.ts';
 import type { Mesh } from './mesh.ts';
 import { until } from './until.ts';
 

@@ -8,8 +8,8 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { spaceKey } from '../../src/domain/names.ts';
-import { hasProc, inspectProcess, pidsByProc } from '../../src/services/local/processes.ts';
-import { pidsByPs } from '../../src/services/local/ps.ts';
+import { hasProc, inspectProcess, pidsByProc } from '../../src/services/local/processes/processes.ts';
+import { pidsByPs } from '../../src/services/local/processes/ps.ts';
 import { isReused, runReused } from './reused-process.ts';
 import { until } from './until.ts';
 

@@ -2,7 +2,7 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
-import { findNatsServer } from '../../src/services/local/nats-binary.ts';
+import { findNatsServer } from '../../src/services/local/broker/nats-binary.ts';
 import { run } from '../../src/torture/run.ts';
 import type { Script, Step } from '../../src/torture/schedule.ts';
 import { Workstation } from '../support/workstation.ts';

@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { gunzipSync, gzipSync } from 'node:zlib';
 import { describe, expect, it } from 'vitest';
-import type { Durability } from '../../src/services/local/broker-config.ts';
+import type { Durability } from '../../src/services/local/broker/broker-config.ts';
 import { judge } from '../../src/torture/checker/verdict.ts';
 import { recordSchema } from '../../src/torture/history.ts';
 import { type Plant, plantFile } from '../../src/torture/plants.ts';

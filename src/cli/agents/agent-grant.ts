@@ -1,7 +1,7 @@
 /** `cotal agent grant`: changes what an agent may read and post to. */
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import type { ManagerArgs } from '../../domain/manager/manager-rail.ts';
-import { agentCredsPath } from '../../services/local/mint.ts';
+import { agentCredsPath } from '../../services/local/keys/mint.ts';
 import { askManager, withWorkstation, workAt } from '../shared/ask-manager.ts';
 import { patterns } from '../shared/flags.ts';
 import { type Define, examples } from '../shared/frame.ts';

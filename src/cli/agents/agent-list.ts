@@ -2,8 +2,8 @@
 import { existsSync } from 'node:fs';
 import { activeLedgers, postedBy } from '../../manager/post-rights.ts';
 import { listAgents } from '../../manager/roster.ts';
-import { agentFile } from '../../services/local/agent-files.ts';
-import { agentCredsPath } from '../../services/local/mint.ts';
+import { agentFile } from '../../services/local/keys/agent-files.ts';
+import { agentCredsPath } from '../../services/local/keys/mint.ts';
 import { type Define, examples } from '../shared/frame.ts';
 import { withConnection } from '../shared/open-mesh.ts';
 import { printRows } from '../shared/table.ts';

@@ -2,7 +2,7 @@
 import { messageOf } from '../../domain/errors/catalogue.ts';
 import { addAgent } from '../../manager/agents.ts';
 import { interruptedAdds } from '../../services/keys/interrupted-adds.ts';
-import { AddNotes } from '../../services/local/add-notes.ts';
+import { AddNotes } from '../../services/local/keys/add-notes.ts';
 import { withWorkstation } from '../shared/ask-manager.ts';
 import type { Workspace } from '../shared/workspace.ts';
 

@@ -1,7 +1,7 @@
 /** The part of `cotal doctor --fix` that needs the permissions of a manager. */
 import { messageOf } from '../../domain/errors/catalogue.ts';
 import { finishRotation } from '../../manager/agents.ts';
-import { interruptedRotations } from '../../services/local/unfinished.ts';
+import { interruptedRotations } from '../../services/local/keys/unfinished.ts';
 import { withWorkstation } from '../shared/ask-manager.ts';
 import type { Workspace } from '../shared/workspace.ts';
 

@@ -4,7 +4,7 @@ import { LIVE_CHANNEL } from '../../client/membership/plane-watch.ts';
 import { directChannel } from '../../domain/client/direct.ts';
 import { messageOf, Plane3Error } from '../../domain/errors/catalogue.ts';
 import { typedChannel } from '../../domain/names.ts';
-import { JoinedChannels } from '../../services/local/joined-channels.ts';
+import { JoinedChannels } from '../../services/local/workspace/joined-channels.ts';
 import { asAgent } from '../shared/as-agent.ts';
 import { type Define, examples } from '../shared/frame.ts';
 import type { Output } from '../shared/output.ts';

@@ -1,6 +1,6 @@
 /** `cotal leave`: ends a membership, and reports how many pending posts were dropped. */
 import { typedChannel } from '../../domain/names.ts';
-import { JoinedChannels } from '../../services/local/joined-channels.ts';
+import { JoinedChannels } from '../../services/local/workspace/joined-channels.ts';
 import { asAgent } from '../shared/as-agent.ts';
 import { type Define, examples } from '../shared/frame.ts';
 import { plural } from '../shared/table.ts';

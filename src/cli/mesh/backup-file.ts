@@ -5,8 +5,8 @@ import { pipeline } from 'node:stream/promises';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { sizeText } from '../../domain/sizes.ts';
 import { type Manifest, readArchive } from '../../launcher/backup/archive.ts';
-import { SECRET_FILE } from '../../services/local/files.ts';
-import { withScratch } from '../../services/local/scratch.ts';
+import { withScratch } from '../../services/local/keys/scratch.ts';
+import { SECRET_FILE } from '../../services/local/workspace/files.ts';
 import type { Call } from '../shared/frame.ts';
 import { Progress } from '../shared/progress.ts';
 

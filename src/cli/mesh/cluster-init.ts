@@ -1,10 +1,10 @@
 /** `cotal cluster init`: writes the folder from which each node of a cluster runs. */
 import { resolve } from 'node:path';
 import { type HostPort, parseAddress, splitServers } from '../../domain/servers.ts';
-import type { Durability } from '../../services/local/broker-config.ts';
-import { refuseLostFiles } from '../../services/local/lost-files.ts';
-import { initCluster, NODE_CONFIG, ROUTE_OFFSET } from '../../services/local/node-folders.ts';
-import { readSettings } from '../../services/local/saved-settings.ts';
+import type { Durability } from '../../services/local/broker/broker-config.ts';
+import { initCluster, NODE_CONFIG, ROUTE_OFFSET } from '../../services/local/broker/node-folders.ts';
+import { readSettings } from '../../services/local/broker/saved-settings.ts';
+import { refuseLostFiles } from '../../services/local/workspace/lost-files.ts';
 import { nonEmpty, oneOf } from '../shared/flags.ts';
 import { type Define, examples } from '../shared/frame.ts';
 

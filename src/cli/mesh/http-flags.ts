@@ -1,5 +1,5 @@
 /** The value of `--http` and `--manager-http`, where it is remembered: an address, or `off`. */
-import type { AskedHttp } from '../../services/local/http-addresses.ts';
+import type { AskedHttp } from '../../services/local/workspace/http-addresses.ts';
 import { httpAddressOf } from '../shared/watching.ts';
 
 export const httpOrOff =

@@ -9,10 +9,10 @@ import type { AskedSettings, MeshSettings } from '../../domain/launcher/mesh-set
 import { type AdvertisedAddress, parseAdvertised, parseServers } from '../../domain/servers.ts';
 import { containerHelp } from '../../launcher/container.ts';
 import { createUp, type UpReport } from '../../launcher/up.ts';
-import { refuseOtherOwner } from '../../services/local/broker-owner.ts';
-import { type AskedHttp, httpAddresses } from '../../services/local/http-addresses.ts';
-import { logPath } from '../../services/local/process-record.ts';
-import { settingsIfReadable } from '../../services/local/saved-settings.ts';
+import { refuseOtherOwner } from '../../services/local/broker/broker-owner.ts';
+import { settingsIfReadable } from '../../services/local/broker/saved-settings.ts';
+import { logPath } from '../../services/local/processes/process-record.ts';
+import { type AskedHttp, httpAddresses } from '../../services/local/workspace/http-addresses.ts';
 import type { Journal } from '../../services/ports.ts';
 import { adviceInWorkspace } from '../shared/command-text.ts';
 import type { ExitCode } from '../shared/failure.ts';

@@ -10,7 +10,7 @@ import { agentNamed, isNamed } from '../../domain/client/thread.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { memberKey } from '../../domain/names.ts';
 import { readChildId } from '../../domain/wire/link.ts';
-import { nearestRoot } from '../../services/local/workspace.ts';
+import { nearestRoot } from '../../services/local/workspace/workspace.ts';
 import { asAgent, isAgentFile } from '../shared/as-agent.ts';
 import type { Call } from '../shared/frame.ts';
 import { workspaceOf } from '../shared/workspace.ts';

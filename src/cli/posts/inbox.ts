@@ -12,7 +12,7 @@ import { heldNotice, isAllHeld } from '../../connectors/warnings/held-notice.ts'
 import { watchMesh } from '../../connectors/work/mesh-watch.ts';
 import { numbers } from '../../domain/daemon/numbers.ts';
 import { messageOf, Plane3Error } from '../../domain/errors/catalogue.ts';
-import { JoinedChannels } from '../../services/local/joined-channels.ts';
+import { JoinedChannels } from '../../services/local/workspace/joined-channels.ts';
 import { asAgent, warningsOf } from '../shared/as-agent.ts';
 import { duration, integerIn } from '../shared/flags.ts';
 import { type Call, type Define, examples } from '../shared/frame.ts';

@@ -7,7 +7,7 @@ import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { idText } from '../../domain/terminal-text.ts';
 import { ageText } from '../../domain/times.ts';
 import type { DataOf } from '../../domain/wire/rail.ts';
-import { agentCredsPath } from '../../services/local/mint.ts';
+import { agentCredsPath } from '../../services/local/keys/mint.ts';
 import { askAdmin, whyNot } from '../shared/admin-rail.ts';
 import { unknownAgent } from '../shared/agent-names.ts';
 import type { Call } from '../shared/frame.ts';

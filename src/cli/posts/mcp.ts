@@ -5,9 +5,9 @@ import { exchangeWith, reportTools } from '../../connectors/session/hook-socket.
 import { type SessionFile, sessionOf } from '../../connectors/session/session-file.ts';
 import { jobInRun } from '../../connectors/work/job-variable.ts';
 import { readIdentity } from '../../domain/client/agent-identity.ts';
-import { JoinedChannels } from '../../services/local/joined-channels.ts';
-import { realFolder } from '../../services/local/processes.ts';
-import { version } from '../../services/local/version.ts';
+import { realFolder } from '../../services/local/processes/processes.ts';
+import { version } from '../../services/local/processes/version.ts';
+import { JoinedChannels } from '../../services/local/workspace/joined-channels.ts';
 import { asAgent, exported, isAgentFile } from '../shared/as-agent.ts';
 import { oneOf } from '../shared/flags.ts';
 import { type Call, type Define, examples } from '../shared/frame.ts';

@@ -10,7 +10,7 @@ import { ageText } from '../../domain/times.ts';
 import { type Judged, judged, needsLook, runText, worstFirst } from '../../domain/verdict.ts';
 import type { ArgsOf, DataOf } from '../../domain/wire/rail.ts';
 import { attendanceText } from '../../domain/wire/reports.ts';
-import { agentCredsPath } from '../../services/local/mint.ts';
+import { agentCredsPath } from '../../services/local/keys/mint.ts';
 import { askAdmin, whyNot } from '../shared/admin-rail.ts';
 import { namedOnce, unknownAgent } from '../shared/agent-names.ts';
 import { postNumber } from '../shared/flags.ts';

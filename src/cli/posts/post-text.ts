@@ -2,9 +2,9 @@
 import { isUtf8 } from 'node:buffer';
 import { createReadStream, readFileSync } from 'node:fs';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
-import { encodingOf } from '../../services/local/bounded-reads.ts';
-import { decodeText } from '../../services/local/files.ts';
-import { hasProc, PROC } from '../../services/local/processes.ts';
+import { hasProc, PROC } from '../../services/local/processes/processes.ts';
+import { encodingOf } from '../../services/local/workspace/bounded-reads.ts';
+import { decodeText } from '../../services/local/workspace/files.ts';
 import { optionWords } from '../shared/ambiguous-arguments.ts';
 
 /** The usual `max_payload`. Only for a longer input is the broker asked. */

@@ -1,7 +1,7 @@
 /** Restores the memberships that an agent joined from this workspace, for commands that read posts. */
 import { type Agent, Plane3Error } from '../../client/client.ts';
 import { messageOf } from '../../domain/errors/catalogue.ts';
-import type { Join, JoinedChannels } from '../../services/local/joined-channels.ts';
+import type { Join, JoinedChannels } from '../../services/local/workspace/joined-channels.ts';
 
 export interface Established {
   readonly refusals: readonly string[];

@@ -3,7 +3,7 @@ import { createActor } from 'xstate';
 import { Outlet, type OutletOptions } from '../../connectors/work/outlet.ts';
 import { type SignalFact, type WorkStopEvent, workStopMachine } from '../../machines/work/work-stop.machine.ts';
 import { listen } from '../../services/bind-effects.ts';
-import { STOP_SIGNALS } from '../../services/local/signals.ts';
+import { STOP_SIGNALS } from '../../services/local/processes/signals.ts';
 import { recordLine } from '../../services/log/record-line.ts';
 import type { Stoppable } from '../../services/ports.ts';
 import type { Call } from '../shared/frame.ts';

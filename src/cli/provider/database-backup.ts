@@ -4,7 +4,7 @@ import { dirname } from 'node:path';
 import type { DatabaseSync } from 'node:sqlite';
 import { messageOf, Plane3Error } from '../../domain/errors/catalogue.ts';
 import { sqliteFor, WAIT_FOR_LOCKS } from '../../provider/storage/sqlite.ts';
-import { SECRET_FILE, syncFolders, targetOf } from '../../services/local/files.ts';
+import { SECRET_FILE, syncFolders, targetOf } from '../../services/local/workspace/files.ts';
 
 /**
  * The file appears when it is complete and on disk. It replaces only a backup or an empty file, and follows links.

@@ -1,7 +1,7 @@
 /** Keeps the note of a provider link up to date, from which `cotal doctor` knows it. */
 import { messageOf } from '../../domain/errors/catalogue.ts';
 import type { ProviderLink } from '../../provider/link/link.ts';
-import { ownLinkNote } from '../../services/local/link-notes.ts';
+import { ownLinkNote } from '../../services/local/workspace/link-notes.ts';
 import type { Journal } from '../../services/ports.ts';
 import type { Workspace } from '../shared/workspace.ts';
 import { waitingAgents } from './link-exhibit.ts';

@@ -14,7 +14,7 @@ import type { RepairReport } from '../../provider/repair/reports.ts';
 import { runRepair } from '../../provider/repair/run.ts';
 import { sqliteRepairDatabase } from '../../provider/repair/sqlite-database.ts';
 import { executeLocal } from '../../provider/server/dev.ts';
-import { readIfThere, writeAtomic } from '../../services/local/files.ts';
+import { readIfThere, writeAtomic } from '../../services/local/workspace/files.ts';
 import type { ExitCode } from '../shared/failure.ts';
 import { integerIn, oneOf } from '../shared/flags.ts';
 import { type Call, type Define, examples } from '../shared/frame.ts';

@@ -1,7 +1,7 @@
 /** The agent that an operator's command is about, and what to say if there is none of that name. */
 import { basename, dirname } from 'node:path';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
-import { namesIn } from '../../services/local/files.ts';
+import { namesIn } from '../../services/local/workspace/files.ts';
 
 /** The agent may be named by an argument, or with `--as`. */
 export function namedOnce(command: string, name: string | undefined, as: string | undefined): string | undefined {

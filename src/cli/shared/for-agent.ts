@@ -2,8 +2,8 @@
 import type { Agent, AgentOptions } from '../../client/client.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { credsText, readCreds } from '../../services/credential.ts';
-import { spaceKeys } from '../../services/local/auth-store.ts';
-import { inPlane } from '../../services/local/mint.ts';
+import { spaceKeys } from '../../services/local/keys/auth-store.ts';
+import { inPlane } from '../../services/local/keys/mint.ts';
 import { asAgent, isAgentFile } from './as-agent.ts';
 import type { Call } from './frame.ts';
 import { agentCreds } from './open-mesh.ts';

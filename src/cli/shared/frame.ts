@@ -3,7 +3,7 @@
  * with commander. Its work is passed to `frame.action`, which calls it with a `Call`.
  */
 import type { Command } from 'commander';
-import { STOP_SIGNALS } from '../../services/local/signals.ts';
+import { STOP_SIGNALS } from '../../services/local/processes/signals.ts';
 import type { ExitCode } from './failure.ts';
 import type { Output } from './output.ts';
 import { checkSessionRoot } from './session-root.ts';

@@ -3,7 +3,7 @@
  * error, or COTAL_LOG_FORMAT to json.
  */
 import { dirname, join } from 'node:path';
-import { namesIn } from '../../services/local/files.ts';
+import { namesIn } from '../../services/local/workspace/files.ts';
 import { keepBounded } from '../../services/log/rotation.ts';
 import { openJournal } from '../../services/log.ts';
 import type { Journal } from '../../services/ports.ts';

@@ -6,8 +6,8 @@ import { join, sep } from 'node:path';
 import type { Command, OptionValues } from 'commander';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { terminalLine } from '../../domain/terminal-text.ts';
-import { realFolder } from '../../services/local/processes.ts';
-import { nearestRoot } from '../../services/local/workspace.ts';
+import { realFolder } from '../../services/local/processes/processes.ts';
+import { nearestRoot } from '../../services/local/workspace/workspace.ts';
 
 const always = (): boolean => true;
 

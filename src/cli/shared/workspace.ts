@@ -1,9 +1,9 @@
 import { resolve } from 'node:path';
 import { parseSpace } from '../../domain/names.ts';
-import { defaultSpace } from '../../services/local/default-space.ts';
-import { hideFromGit, nearestRoot, workspaceRoot } from '../../services/local/workspace.ts';
+import { defaultSpace } from '../../services/local/workspace/default-space.ts';
+import { hideFromGit, nearestRoot, workspaceRoot } from '../../services/local/workspace/workspace.ts';
 
-export { type BrokerAddress, brokerOf } from '../../services/local/broker-address.ts';
+export { type BrokerAddress, brokerOf } from '../../services/local/broker/broker-address.ts';
 
 /** The options that all commands share. */
 export interface SharedOptions {

@@ -1,7 +1,7 @@
 /** `cotal replay`: replays a recording with the current state machines. Exits with 1 if they would act differently. */
 import { messageOf, Plane3Error } from '../../domain/errors/catalogue.ts';
 import { type Difference, type Outcome, replay } from '../../inspector/replay.ts';
-import { linesOf } from '../../services/local/bounded-reads.ts';
+import { linesOf } from '../../services/local/workspace/bounded-reads.ts';
 import type { ExitCode } from '../shared/failure.ts';
 import { type Define, examples } from '../shared/frame.ts';
 import { plural } from '../shared/table.ts';

@@ -9,9 +9,15 @@ import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { messageOf } from '../../domain/errors/catalogue.ts';
 import { type Member, memberKey } from '../../domain/names.ts';
-import { namesIn, readJsonFile, SECRET_FILE, SECRET_FOLDER, writeAtomic } from '../../services/local/files.ts';
-import { cotalHome } from '../../services/local/nats-binary.ts';
-import { rmSync } from '../../services/local/workspace-fs.ts';
+import { cotalHome } from '../../services/local/broker/nats-binary.ts';
+import {
+  namesIn,
+  readJsonFile,
+  SECRET_FILE,
+  SECRET_FOLDER,
+  writeAtomic,
+} from '../../services/local/workspace/files.ts';
+import { rmSync } from '../../services/local/workspace/workspace-fs.ts';
 import { type Shown, shownSchema } from './shown.ts';
 
 const KEPT = 1_000;

@@ -1,10 +1,10 @@
 /** An agent has one session at a time: <COTAL_HOME>/sessions/<key of its account>.<principal>.lock is a kernel lock. */
 import { join, resolve } from 'node:path';
 import { messageOf } from '../../domain/errors/catalogue.ts';
-import { SECRET_FOLDER } from '../../services/local/files.ts';
-import { type KernelLock, takeLock } from '../../services/local/kernel-lock.ts';
-import { cotalHome } from '../../services/local/nats-binary.ts';
-import { makeFolder } from '../../services/local/workspace-fs.ts';
+import { cotalHome } from '../../services/local/broker/nats-binary.ts';
+import { type KernelLock, takeLock } from '../../services/local/processes/kernel-lock.ts';
+import { SECRET_FOLDER } from '../../services/local/workspace/files.ts';
+import { makeFolder } from '../../services/local/workspace/workspace-fs.ts';
 
 export function makeSessionsFolder(): string {
   const folder = resolve(cotalHome(), 'sessions');

@@ -3,7 +3,7 @@ import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { constants } from 'node:os';
 import { messageOf, Plane3Error } from '../../domain/errors/catalogue.ts';
-import { STOP_SIGNALS } from '../../services/local/signals.ts';
+import { STOP_SIGNALS } from '../../services/local/processes/signals.ts';
 
 const PASSED_ON: readonly NodeJS.Signals[] = [...STOP_SIGNALS, 'SIGQUIT', 'SIGUSR1', 'SIGUSR2'];
 const OF_KEYS: readonly NodeJS.Signals[] = ['SIGINT', 'SIGQUIT'];

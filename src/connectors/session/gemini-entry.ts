@@ -4,8 +4,8 @@ import { join, resolve } from 'node:path';
 import stripJsonComments from 'strip-json-comments';
 import { z } from 'zod';
 import { terminalLine } from '../../domain/terminal-text.ts';
-import { readIfThere } from '../../services/local/files.ts';
-import { whyNotRunnable } from '../../services/local/runnable.ts';
+import { whyNotRunnable } from '../../services/local/processes/runnable.ts';
+import { readIfThere } from '../../services/local/workspace/files.ts';
 import { COTAL, gemini, HOOK_COMMAND } from './applications.ts';
 
 const SETTINGS = join('.gemini', 'settings.json');

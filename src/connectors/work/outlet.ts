@@ -5,7 +5,7 @@
 import { constants, fstatSync, openSync, readlinkSync, writeSync } from 'node:fs';
 import { setTimeout as pause } from 'node:timers/promises';
 import { isatty } from 'node:tty';
-import { PROC } from '../../services/local/processes.ts';
+import { PROC } from '../../services/local/processes/processes.ts';
 import { type Encoder, LineRecords, UNCHANGED } from './line-records.ts';
 
 export interface OutletOptions {

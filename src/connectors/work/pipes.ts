@@ -8,7 +8,7 @@ import { Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { messageOf } from '../../domain/errors/catalogue.ts';
-import { hasProc, PROC } from '../../services/local/processes.ts';
+import { hasProc, PROC } from '../../services/local/processes/processes.ts';
 
 export interface Pipes {
   /** The command's ends. */

@@ -4,7 +4,7 @@
  */
 import { readdirSync, readFileSync } from 'node:fs';
 import { setTimeout as pause } from 'node:timers/promises';
-import { hasProc, PROC } from '../../services/local/processes.ts';
+import { hasProc, PROC } from '../../services/local/processes/processes.ts';
 
 const POLL_MS = 50;
 

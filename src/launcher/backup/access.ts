@@ -1,7 +1,7 @@
 import { type JetStreamManager, jetstreamManager } from '@nats-io/jetstream';
 import type { NatsConnection } from '@nats-io/nats-core';
 import { inboxPrefix } from '../../domain/auth/permissions.ts';
-import { mint } from '../../services/local/mint.ts';
+import { mint } from '../../services/local/keys/mint.ts';
 import type { StoreAccess } from '../rebuild/store.ts';
 
 /** A connection that may save and load whole streams. */

@@ -7,8 +7,8 @@ import { messageOf, Plane3Error } from '../../domain/errors/catalogue.ts';
 import { settingsSchema } from '../../domain/launcher/mesh-settings.ts';
 import { readJson, shaped } from '../../domain/wire/message.ts';
 import { floorRowSchema } from '../../domain/wire/rows.ts';
-import { SECRET_FILE, syncFolders, targetOf } from '../../services/local/files.ts';
-import { openSync, renameSync, rmSync } from '../../services/local/workspace-fs.ts';
+import { SECRET_FILE, syncFolders, targetOf } from '../../services/local/workspace/files.ts';
+import { openSync, renameSync, rmSync } from '../../services/local/workspace/workspace-fs.ts';
 import { snapshotSchema } from '../../services/nats/streams/snapshots.ts';
 
 const FIRST_LINE = Buffer.from('plane3 backup\n');

@@ -5,7 +5,7 @@ import { UNLIMITED } from '../../domain/storage/chat-limit.ts';
 import { EPOCH_METADATA, epochMark } from '../../domain/wire/epoch.ts';
 import { RESTORE_METADATA, savedStreams } from '../../domain/wire/saved-streams.ts';
 import type { StreamToLoad } from '../../machines/launcher/restore.machine.ts';
-import type { Durability } from '../../services/local/broker-config.ts';
+import type { Durability } from '../../services/local/broker/broker-config.ts';
 import { STREAM_NOT_FOUND } from '../../services/nats/connection/driver-errors.ts';
 import { unless } from '../../services/nats/streams/provision.ts';
 import { isGivenUp, loadSnapshot } from '../../services/nats/streams/snapshots.ts';

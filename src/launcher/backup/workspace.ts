@@ -6,7 +6,10 @@ import { z } from 'zod';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import type { MeshSettings } from '../../domain/launcher/mesh-settings.ts';
 import { parseSpace, spaceKey } from '../../domain/names.ts';
-import { addPlaneAccount, spaceKeys } from '../../services/local/auth-store.ts';
+import { readSettings, saveSettings } from '../../services/local/broker/saved-settings.ts';
+import { addPlaneAccount, spaceKeys } from '../../services/local/keys/auth-store.ts';
+import { RESIGNING } from '../../services/local/keys/unfinished.ts';
+import { markStart } from '../../services/local/processes/mesh-locks.ts';
 import {
   namesIn,
   readIfThere,
@@ -15,12 +18,9 @@ import {
   SECRET_FOLDER,
   syncFolders,
   writeAtomic,
-} from '../../services/local/files.ts';
-import { markStart } from '../../services/local/mesh-locks.ts';
-import { readSettings, saveSettings } from '../../services/local/saved-settings.ts';
-import { RESIGNING } from '../../services/local/unfinished.ts';
-import { cotalFolder, hideFromGit } from '../../services/local/workspace.ts';
-import { copyFile, makeFolder, rmSync } from '../../services/local/workspace-fs.ts';
+} from '../../services/local/workspace/files.ts';
+import { cotalFolder, hideFromGit } from '../../services/local/workspace/workspace.ts';
+import { copyFile, makeFolder, rmSync } from '../../services/local/workspace/workspace-fs.ts';
 import type { Manifest } from './archive.ts';
 
 type Workspace = { root: string; space: string };

@@ -1,8 +1,8 @@
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import type { MeshSettings } from '../../domain/launcher/mesh-settings.ts';
 import { DIAL_MS, nodesOf, type Servers } from '../../services/keys/system.ts';
-import { spacesOf } from '../../services/local/auth-store.ts';
-import { readSettings } from '../../services/local/saved-settings.ts';
+import { readSettings } from '../../services/local/broker/saved-settings.ts';
+import { spacesOf } from '../../services/local/keys/auth-store.ts';
 import { patiently } from '../../services/nats/connection/elections.ts';
 import { fitServer, greetingOf, lacksJetStream, type ServerInfo } from '../../services/nats/connection/greeting.ts';
 import type { Nodes } from '../../services/nats/system/nodes.ts';

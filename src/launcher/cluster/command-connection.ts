@@ -1,6 +1,6 @@
 import type { NatsConnection } from '@nats-io/nats-core';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
-import { readSettings } from '../../services/local/saved-settings.ts';
+import { readSettings } from '../../services/local/broker/saved-settings.ts';
 import { patient } from '../../services/nats/connection/patient.ts';
 
 /** A command's requests outlast elections, and fail with `store.unanswered` once the nodes say that none can succeed. */

@@ -1,8 +1,8 @@
 /** What to do about failed checks: one line for each, the first step first. */
 
-import { brokerLog } from '../../services/local/broker.ts';
-import { isStopped, logPath } from '../../services/local/process-record.ts';
-import { isStandby } from '../../services/local/saved-settings.ts';
+import { brokerLog } from '../../services/local/broker/broker.ts';
+import { isStandby } from '../../services/local/broker/saved-settings.ts';
+import { isStopped, logPath } from '../../services/local/processes/process-record.ts';
 import { forContainer, isContainerCommand } from '../container.ts';
 import { lossesPath } from '../rebuild/losses.ts';
 import { type Fact, type FactOptions, hostIn } from './fact.ts';

@@ -1,5 +1,5 @@
 /** The check of a daemon or manager that runs inside another program. */
-import { hostOf, type ProcessName, type RecordReading } from '../../services/local/process-record.ts';
+import { hostOf, type ProcessName, type RecordReading } from '../../services/local/processes/process-record.ts';
 import { type Fact, fact } from './fact.ts';
 
 /** Undefined if no program embeds the part, or if a command serves in its place. */

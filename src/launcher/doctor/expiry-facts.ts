@@ -4,7 +4,7 @@ import type { NatsConnection } from '@nats-io/nats-core';
 import type { UserClaims } from '../../domain/auth/claims.ts';
 import { messageOf } from '../../domain/errors/catalogue.ts';
 import type { MeshSettings } from '../../domain/launcher/mesh-settings.ts';
-import { AUTHORITY_RENEW_DAYS, authorityPath, lifeOf, RENEW_DAYS } from '../../services/local/certificates.ts';
+import { AUTHORITY_RENEW_DAYS, authorityPath, lifeOf, RENEW_DAYS } from '../../services/local/keys/certificates.ts';
 import { askCertificates, type ServedCertificate } from '../../services/nats/system/expiry.ts';
 import { type Fact, fact } from './fact.ts';
 

@@ -15,22 +15,22 @@ import { readJson, shaped } from '../../domain/wire/message.ts';
 import { managerSubject, railSubject, streams } from '../../domain/wire/subjects.ts';
 import type { Credential } from '../../services/credential.ts';
 import { compareClocks } from '../../services/keys/wrong-clock.ts';
-import { claimsOnce } from '../../services/local/agent-files.ts';
-import { accountsOf, type MeshKeys, meshKeys } from '../../services/local/auth-store.ts';
-import { portsOf } from '../../services/local/broker.ts';
-import { lockState } from '../../services/local/kernel-lock.ts';
-import { storeLockPath, upLockPath } from '../../services/local/mesh-locks.ts';
-import { credsPath, mint } from '../../services/local/mint.ts';
+import { portsOf } from '../../services/local/broker/broker.ts';
+import { brokerUrl, isStandby, readSettings, trustOf } from '../../services/local/broker/saved-settings.ts';
+import { claimsOnce } from '../../services/local/keys/agent-files.ts';
+import { accountsOf, type MeshKeys, meshKeys } from '../../services/local/keys/auth-store.ts';
+import { credsPath, mint } from '../../services/local/keys/mint.ts';
+import { lockState } from '../../services/local/processes/kernel-lock.ts';
+import { storeLockPath, upLockPath } from '../../services/local/processes/mesh-locks.ts';
 import {
   hasProcess,
   isStopped,
   knownProcesses,
   readProcess,
   unrecordedProcesses,
-} from '../../services/local/process-record.ts';
-import { inspectProcess } from '../../services/local/processes.ts';
-import { holderNow } from '../../services/local/reservation.ts';
-import { brokerUrl, isStandby, readSettings, trustOf } from '../../services/local/saved-settings.ts';
+} from '../../services/local/processes/process-record.ts';
+import { inspectProcess } from '../../services/local/processes/processes.ts';
+import { holderNow } from '../../services/local/processes/reservation.ts';
 import { connectOnce } from '../../services/nats/connection/connect.ts';
 import { describeFailure, parseDriverError, whyOf } from '../../services/nats/connection/driver-errors.ts';
 import { requestOnRail } from '../../services/nats/rails/rail-client.ts';

@@ -1,6 +1,6 @@
 /** Describes a lease row: who holds the lease, and whether it is valid. */
 import { terminalText } from '../../domain/terminal-text.ts';
-import { version } from '../../services/local/version.ts';
+import { version } from '../../services/local/processes/version.ts';
 import type { Plane } from '../../services/nats/rails/serving-probe.ts';
 import { type Fact, fact } from './fact.ts';
 

@@ -1,7 +1,7 @@
 /** Checks the provider links that deliver to this workspace, by their notes. */
 import { messageOf } from '../../domain/errors/catalogue.ts';
 import { terminalText } from '../../domain/terminal-text.ts';
-import { type LinkNote, linkNotes } from '../../services/local/link-notes.ts';
+import { type LinkNote, linkNotes } from '../../services/local/workspace/link-notes.ts';
 import { type Fact, fact } from './fact.ts';
 
 const NAME = 'hosted.links';

@@ -3,9 +3,9 @@
  * registry.
  */
 import { describeError } from '../../domain/errors/catalogue.ts';
-import { recordFor } from '../../services/local/own-record.ts';
-import { realFolder } from '../../services/local/processes.ts';
-import { namedServers } from '../../services/local/saved-settings.ts';
+import { recordFor } from '../../services/local/broker/own-record.ts';
+import { namedServers } from '../../services/local/broker/saved-settings.ts';
+import { realFolder } from '../../services/local/processes/processes.ts';
 import { type Fact, fact } from './fact.ts';
 
 const NAME = 'mesh.record';

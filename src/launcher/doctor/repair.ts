@@ -7,11 +7,11 @@
 import { existsSync } from 'node:fs';
 import type { Credential } from '../../services/credential.ts';
 import { keyring } from '../../services/keys/keyring.ts';
-import { meshKeys } from '../../services/local/auth-store.ts';
-import { renewAuthority } from '../../services/local/certificates.ts';
-import { credsPath, keepCreds, mint } from '../../services/local/mint.ts';
-import { clearStale, knownProcesses, restoreRecord } from '../../services/local/process-record.ts';
-import { brokerUrl, isStandby, readSettings, trustOf } from '../../services/local/saved-settings.ts';
+import { brokerUrl, isStandby, readSettings, trustOf } from '../../services/local/broker/saved-settings.ts';
+import { meshKeys } from '../../services/local/keys/auth-store.ts';
+import { renewAuthority } from '../../services/local/keys/certificates.ts';
+import { credsPath, keepCreds, mint } from '../../services/local/keys/mint.ts';
+import { clearStale, knownProcesses, restoreRecord } from '../../services/local/processes/process-record.ts';
 import { connectOnce } from '../../services/nats/connection/connect.ts';
 import type { Journal } from '../../services/ports.ts';
 import { meshElsewhere } from '../broker-of-root.ts';

@@ -2,9 +2,9 @@
 import { constants, fsyncSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
 import { messageOf } from '../../domain/errors/catalogue.ts';
-import { readSettings } from '../../services/local/saved-settings.ts';
-import { brokerFolder } from '../../services/local/workspace.ts';
-import { openSync, rmSync, withOpen } from '../../services/local/workspace-fs.ts';
+import { readSettings } from '../../services/local/broker/saved-settings.ts';
+import { brokerFolder } from '../../services/local/workspace/workspace.ts';
+import { openSync, rmSync, withOpen } from '../../services/local/workspace/workspace-fs.ts';
 import { type Fact, fact } from './fact.ts';
 
 const SYNC_FACT = 'store.sync';

@@ -1,7 +1,7 @@
 /** A start or a restore that has not ended yet. Many checks fail meanwhile, and none of them is a fault. */
 import { existsSync } from 'node:fs';
-import { startLockPath } from '../../services/local/mesh-locks.ts';
-import { holderNow } from '../../services/local/reservation.ts';
+import { startLockPath } from '../../services/local/processes/mesh-locks.ts';
+import { holderNow } from '../../services/local/processes/reservation.ts';
 import { restorePath } from '../backup/workspace.ts';
 import { type Fact, type FactOptions, fact } from './fact.ts';
 

@@ -21,7 +21,7 @@ import { memberConsumer } from '../../domain/wire/layout.ts';
 import { readJson, shaped } from '../../domain/wire/message.ts';
 import type { AclGrant } from '../../domain/wire/rows.ts';
 import { buckets, chatOfChannel } from '../../domain/wire/subjects.ts';
-import { type ClaimsByPath, validAgentFiles } from '../../services/local/agent-files.ts';
+import { type ClaimsByPath, validAgentFiles } from '../../services/local/keys/agent-files.ts';
 import { listKeys, readGuardedRow, writeRow } from '../../services/nats/rows/rows.ts';
 import { type MemberRows, must, PRINCIPAL, type Store } from './store.ts';
 

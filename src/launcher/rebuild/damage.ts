@@ -2,7 +2,7 @@
 import { readJson, shaped } from '../../domain/wire/message.ts';
 import { floorRowSchema } from '../../domain/wire/rows.ts';
 import { bucketStream, buckets, deliveryConsumer, streams } from '../../domain/wire/subjects.ts';
-import type { ClaimsByPath } from '../../services/local/agent-files.ts';
+import type { ClaimsByPath } from '../../services/local/keys/agent-files.ts';
 import { completeAgents, localAgents, withoutConsumer } from './agents.ts';
 import { provenMemberships } from './pending.ts';
 import type { MemberRows, Store } from './store.ts';

@@ -15,7 +15,7 @@ import { aclRowSchema, type MemberRow } from '../../domain/wire/rows.ts';
 import { buckets, FANOUT_CONSUMER, memberRowKey, streams } from '../../domain/wire/subjects.ts';
 import { endingAt } from '../../domain/writer/classes.ts';
 import { RoutingIndex } from '../../domain/writer/routing.ts';
-import { JoinedChannels } from '../../services/local/joined-channels.ts';
+import { JoinedChannels } from '../../services/local/workspace/joined-channels.ts';
 import { writeRow } from '../../services/nats/rows/rows.ts';
 import { StreamStore } from '../../services/nats/streams/stream-store.ts';
 import type { EntryToStore } from '../../services/ports.ts';

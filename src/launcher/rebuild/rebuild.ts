@@ -4,7 +4,7 @@ import { messageOf, Plane3Error } from '../../domain/errors/catalogue.ts';
 import { EPOCH_METADATA, epochMark } from '../../domain/wire/epoch.ts';
 import { bucketStream, buckets, FANOUT_CONSUMER, streams } from '../../domain/wire/subjects.ts';
 import { type RefilledPart, rebuildMachine } from '../../machines/launcher/rebuild.machine.ts';
-import { hostOf } from '../../services/local/process-record.ts';
+import { hostOf } from '../../services/local/processes/process-record.ts';
 import { askLiveness } from '../../services/nats/rails/liveness.ts';
 import type { Journal } from '../../services/ports.ts';
 import { withBackupLink } from '../backup/access.ts';

@@ -18,8 +18,8 @@ import {
 import type { StoredMessage } from '../../domain/wire/stored.ts';
 import { bucketStream, buckets, keySubject, readMemberRowKey } from '../../domain/wire/subjects.ts';
 import type { Credential } from '../../services/credential.ts';
-import type { MeshKeys } from '../../services/local/auth-store.ts';
-import { mint } from '../../services/local/mint.ts';
+import type { MeshKeys } from '../../services/local/keys/auth-store.ts';
+import { mint } from '../../services/local/keys/mint.ts';
 import { describeFailure, STREAM_NOT_FOUND } from '../../services/nats/connection/driver-errors.ts';
 import { GatedBroker } from '../../services/nats/connection/gated-broker.ts';
 import { natsRows } from '../../services/nats/rows/stored-rows.ts';

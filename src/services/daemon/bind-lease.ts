@@ -15,7 +15,7 @@ import {
 } from '../../machines/daemon/lease.machine.ts';
 import { ask, listen } from '../bind-effects.ts';
 import type { Fence } from '../fence.ts';
-import { version } from '../local/version.ts';
+import { version } from '../local/processes/version.ts';
 import type { Clock, LeaseRows } from '../ports.ts';
 
 export interface LeaseServices {

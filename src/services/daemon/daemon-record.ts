@@ -3,8 +3,8 @@
  * daemon has no workspace, or a read-only one.
  */
 import type { Fence } from '../fence.ts';
-import { processRecord } from '../local/process-record.ts';
-import { isReadOnly } from '../local/workspace.ts';
+import { processRecord } from '../local/processes/process-record.ts';
+import { isReadOnly } from '../local/workspace/workspace.ts';
 import type { ProcessRecord } from '../ports.ts';
 import type { Start } from './start.ts';
 

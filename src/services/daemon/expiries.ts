@@ -2,7 +2,7 @@
 import type { NatsConnection } from '@nats-io/nats-core';
 import type { Expiry } from '../../domain/inspector/metrics.ts';
 import { type Credential, readCreds } from '../credential.ts';
-import { lifeOf } from '../local/certificates.ts';
+import { lifeOf } from '../local/keys/certificates.ts';
 import { connectOnce } from '../nats/connection/connect.ts';
 import { askCertificates } from '../nats/system/expiry.ts';
 import type { Start } from './start.ts';

@@ -3,7 +3,7 @@
  * acknowledged are passed on to the next.
  */
 import { type Fence, PeriodGate } from '../fence.ts';
-import { systemPause } from '../local/clock.ts';
+import { systemPause } from '../local/processes/clock.ts';
 import { GatedBroker } from '../nats/connection/gated-broker.ts';
 import { natsDeliveryPorts } from '../nats/delivery-ports.ts';
 import type { KnownFormat } from '../nats/rows/lease-rows.ts';

@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { readNumbers, variableOf } from '../../domain/config.ts';
 import type { Numbers } from '../../domain/daemon/numbers.ts';
 import { parseSpace } from '../../domain/names.ts';
-import { systemClock } from '../local/clock.ts';
+import { systemClock } from '../local/processes/clock.ts';
 import { guardedJournal } from '../log/guarded-journal.ts';
 import type { Clock, Journal } from '../ports.ts';
 import { Tally } from '../tally.ts';

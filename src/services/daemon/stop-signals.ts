@@ -1,5 +1,5 @@
 /** The signals that stop a daemon. */
-import { STOP_SIGNALS } from '../local/signals.ts';
+import { STOP_SIGNALS } from '../local/processes/signals.ts';
 
 export interface StopSignals {
   arm(): void;

@@ -1,7 +1,7 @@
 /** Assembles the daemon's parts into the services that its machines call. */
 import { releaseLimit } from '../../domain/daemon/lease.ts';
 import type { Fence } from '../fence.ts';
-import type { StallRecorder } from '../local/clock.ts';
+import type { StallRecorder } from '../local/processes/clock.ts';
 import { answerLiveness } from '../nats/rails/liveness.ts';
 import { natsLeaseRows } from '../nats/rows/lease-rows.ts';
 import type { ProcessHandlers } from '../requests/period-parts.ts';

@@ -2,9 +2,9 @@
 import { createActor, waitFor } from 'xstate';
 import { certificateMachine } from '../../machines/manager/certificate.machine.ts';
 import { ask, type Inspect } from '../bind-effects.ts';
-import { renewServerCertificate } from '../local/certificates.ts';
-import { searchBrokers } from '../local/process-search.ts';
-import { readSettings } from '../local/saved-settings.ts';
+import { readSettings } from '../local/broker/saved-settings.ts';
+import { renewServerCertificate } from '../local/keys/certificates.ts';
+import { searchBrokers } from '../local/processes/process-search.ts';
 import { shownCertificate } from '../nats/connection/shown-certificate.ts';
 import type { Journal } from '../ports.ts';
 

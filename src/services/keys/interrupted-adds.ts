@@ -3,7 +3,7 @@ import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { headKey, headSchema } from '../../domain/manager/auth-rows.ts';
 import { readJson, shaped } from '../../domain/wire/message.ts';
 import { buckets } from '../../domain/wire/subjects.ts';
-import { AddNotes, type BegunAdd } from '../local/add-notes.ts';
+import { AddNotes, type BegunAdd } from '../local/keys/add-notes.ts';
 import { describeFailure } from '../nats/connection/driver-errors.ts';
 import { readGuardedRow } from '../nats/rows/rows.ts';
 import type { Ledger } from './unknown-credentials.ts';

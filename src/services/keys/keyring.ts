@@ -10,9 +10,16 @@ import { inboxPrefix } from '../../domain/auth/permissions.ts';
 import { COMMAND_LIFE_S, type Profile } from '../../domain/auth/profiles.ts';
 import { AccountScan, type ScanResult, sweepNumbers } from '../../domain/daemon/sweep.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
-import { type AccountJwt, readAccountJwt } from '../local/account-jwt.ts';
-import { accountsOf, changeSpace, isSettled, type MeshKeys, meshKeys, type SpaceKeys } from '../local/auth-store.ts';
-import { mint } from '../local/mint.ts';
+import { type AccountJwt, readAccountJwt } from '../local/keys/account-jwt.ts';
+import {
+  accountsOf,
+  changeSpace,
+  isSettled,
+  type MeshKeys,
+  meshKeys,
+  type SpaceKeys,
+} from '../local/keys/auth-store.ts';
+import { mint } from '../local/keys/mint.ts';
 import { connectOnce, type Dial } from '../nats/connection/connect.ts';
 import { describeFailure, whyOf } from '../nats/connection/driver-errors.ts';
 import { clusterInfoOf, scanAccount } from '../nats/system/account-scan.ts';

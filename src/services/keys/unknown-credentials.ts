@@ -11,7 +11,7 @@ import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { ledgerKey, ledgerSchema } from '../../domain/manager/auth-rows.ts';
 import { readJson, shaped } from '../../domain/wire/message.ts';
 import { buckets } from '../../domain/wire/subjects.ts';
-import { withRevoked } from '../local/auth-store.ts';
+import { withRevoked } from '../local/keys/auth-store.ts';
 import { describeFailure } from '../nats/connection/driver-errors.ts';
 import { readGuardedRow } from '../nats/rows/rows.ts';
 import type { Keyring } from './keyring.ts';

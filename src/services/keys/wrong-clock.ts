@@ -1,8 +1,8 @@
 /** Finds out whether a broker refuses new credentials because, by its clock, they have expired. It does not say so itself. */
 import { type ClockDifference, describeClocks, isTolerated } from '../../domain/clocks.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
-import { operatorKeys } from '../local/auth-store.ts';
-import { mint } from '../local/mint.ts';
+import { operatorKeys } from '../local/keys/auth-store.ts';
+import { mint } from '../local/keys/mint.ts';
 import { connectOnce, type Dial } from '../nats/connection/connect.ts';
 import { parseDriverError } from '../nats/connection/driver-errors.ts';
 import { askClocks } from '../nats/system/clocks.ts';

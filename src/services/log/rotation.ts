@@ -3,7 +3,7 @@
  * copied to `NAME.1` and then emptied in place; a line that is written between the two steps is lost.
  */
 import { statSync } from 'node:fs';
-import { copyFile, renameSync, rmSync, truncateSync } from '../local/workspace-fs.ts';
+import { copyFile, renameSync, rmSync, truncateSync } from '../local/workspace/workspace-fs.ts';
 
 export const LOG_BYTES: number = 8 * 1024 * 1024;
 const CHECK_EVERY_MS = 10_000;

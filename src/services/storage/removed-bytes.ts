@@ -1,8 +1,8 @@
 /** How much of its disk the broker is about to give back. */
 import { statSync } from 'node:fs';
 import { join } from 'node:path';
-import { namesIn } from '../local/files.ts';
-import { brokerFolder } from '../local/workspace.ts';
+import { namesIn } from '../local/workspace/files.ts';
+import { brokerFolder } from '../local/workspace/workspace.ts';
 
 /**
  * At its next sync, nats-server rewrites each file of a stream that is more than half removed, except the last one. So it

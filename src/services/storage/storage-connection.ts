@@ -3,8 +3,8 @@ import type { NatsConnection } from '@nats-io/nats-core';
 import { inboxPrefix } from '../../domain/auth/permissions.ts';
 import type { Credential } from '../credential.ts';
 import type { Gate } from '../fence.ts';
-import type { MeshKeys } from '../local/auth-store.ts';
-import { mint } from '../local/mint.ts';
+import type { MeshKeys } from '../local/keys/auth-store.ts';
+import { mint } from '../local/keys/mint.ts';
 import { GatedBroker } from '../nats/connection/gated-broker.ts';
 
 export interface StorageAccess {

@@ -17,8 +17,8 @@ import {
   type StoreUse,
 } from '../../domain/storage/room.ts';
 import { streams } from '../../domain/wire/subjects.ts';
-import { readSettings } from '../local/saved-settings.ts';
-import { brokerFolder } from '../local/workspace.ts';
+import { readSettings } from '../local/broker/saved-settings.ts';
+import { brokerFolder } from '../local/workspace/workspace.ts';
 import type { GatedBroker } from '../nats/connection/gated-broker.ts';
 import { StreamStore } from '../nats/streams/stream-store.ts';
 import { OwedPosts } from './live-posts.ts';

@@ -21,9 +21,9 @@ import {
 import { credsText, newPair, readCreds, signJwt } from '../../../src/services/credential.ts';
 import { keyring } from '../../../src/services/keys/keyring.ts';
 import { revokeAndDisconnect } from '../../../src/services/keys/unknown-credentials.ts';
-import { roomIn } from '../../../src/services/local/account-jwt.ts';
-import { changeSpace, withNewKey, withRevoked } from '../../../src/services/local/auth-store.ts';
-import { mint } from '../../../src/services/local/mint.ts';
+import { roomIn } from '../../../src/services/local/keys/account-jwt.ts';
+import { changeSpace, withNewKey, withRevoked } from '../../../src/services/local/keys/auth-store.ts';
+import { mint } from '../../../src/services/local/keys/mint.ts';
 import { pushAccounts } from '../../../src/services/nats/system/claims.ts';
 import { joinDurably } from '../../support/agents.ts';
 import { deliverySuite } from '../../support/delivery/suite.ts';

@@ -9,7 +9,7 @@ import { allows, inboxPrefix, permissionsOf } from '../../../src/domain/auth/per
 import { PROFILES, type Profile, type ProfileName } from '../../../src/domain/auth/profiles.ts';
 import type { AddedAgent } from '../../../src/manager/lifecycle.ts';
 import type { Credential } from '../../../src/services/credential.ts';
-import { accountsOf } from '../../../src/services/local/auth-store.ts';
+import { accountsOf } from '../../../src/services/local/keys/auth-store.ts';
 import { type Mesh, startMesh } from '../../support/mesh.ts';
 import { agent } from '../../support/permission-table/agent.ts';
 import { backup } from '../../support/permission-table/backup.ts';

@@ -16,8 +16,8 @@ import {
   rotateAgent,
 } from '../../../src/manager/embed.ts';
 import { readCreds } from '../../../src/services/credential.ts';
-import { withNewKey } from '../../../src/services/local/auth-store.ts';
-import { saveSettings } from '../../../src/services/local/saved-settings.ts';
+import { saveSettings } from '../../../src/services/local/broker/saved-settings.ts';
+import { withNewKey } from '../../../src/services/local/keys/auth-store.ts';
 import { cotalOf } from '../../support/cli.ts';
 import { deliverySuite } from '../../support/delivery/suite.ts';
 import { letIn } from '../../support/revocations.ts';

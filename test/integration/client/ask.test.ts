@@ -4,8 +4,8 @@ import { type Agent, type Message, textOf } from '../../../src/client/client.ts'
 import { principalOf } from '../../../src/domain/names.ts';
 import { streams } from '../../../src/domain/wire/subjects.ts';
 import { credsText } from '../../../src/services/credential.ts';
-import { SECRET_FILE, SECRET_FOLDER, writeAtomic } from '../../../src/services/local/files.ts';
-import { agentCredsPath } from '../../../src/services/local/mint.ts';
+import { agentCredsPath } from '../../../src/services/local/keys/mint.ts';
+import { SECRET_FILE, SECRET_FOLDER, writeAtomic } from '../../../src/services/local/workspace/files.ts';
 import { connectAsAccount, fixtureOfEachTest, joinDurably, untilHandedOff } from '../../support/agents.ts';
 import { cotalOf } from '../../support/cli.ts';
 import { until } from '../../support/until.ts';

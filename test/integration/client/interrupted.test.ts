@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { connectAgent, textOf } from '../../../src/client/client.ts';
-import { logPath } from '../../../src/services/local/process-record.ts';
+import { logPath } from '../../../src/services/local/processes/process-record.ts';
 import { startMesh, type TestMesh } from '../../../src/testing/mesh.ts';
 import { TcpProxy } from '../../../src/torture/proxy.ts';
 import { until } from '../../support/until.ts';

@@ -3,7 +3,7 @@ import { jetstreamManager, type StreamConfig } from '@nats-io/jetstream';
 import { describe, it, type TestContext } from 'vitest';
 import { LEASE_WRITE_KEY } from '../../../src/domain/wire/format.ts';
 import { bucketStream, buckets, LEASE_KEY } from '../../../src/domain/wire/subjects.ts';
-import { systemClock } from '../../../src/services/local/clock.ts';
+import { systemClock } from '../../../src/services/local/processes/clock.ts';
 import { readRow, writeRow } from '../../../src/services/nats/rows/rows.ts';
 import type { Clock } from '../../../src/services/ports.ts';
 import { TcpProxy } from '../../../src/torture/proxy.ts';

@@ -2,7 +2,7 @@
 import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { describe, it } from 'vitest';
-import { brokerLog } from '../../../src/services/local/broker.ts';
+import { brokerLog } from '../../../src/services/local/broker/broker.ts';
 import { Agent, texts } from '../../support/delivery/agent.ts';
 import { endsAsGone, type Fixture, open, passed, QUICK, serving } from '../../support/delivery/outage.ts';
 import { storeless } from '../../support/storeless.ts';

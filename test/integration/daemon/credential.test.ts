@@ -7,7 +7,7 @@ import { describe, expect, it, vi } from 'vitest';
 import { inboxPrefix, permissionsOf } from '../../../src/domain/auth/permissions.ts';
 import type { ArgsOf } from '../../../src/domain/wire/rail.ts';
 import { type Credential, credsText, fingerprintOf, newPair } from '../../../src/services/credential.ts';
-import { planeOf } from '../../../src/services/local/auth-store.ts';
+import { planeOf } from '../../../src/services/local/keys/auth-store.ts';
 import { GatedBroker } from '../../../src/services/nats/connection/gated-broker.ts';
 import { askRail } from '../../../src/services/nats/rails/rail-client.ts';
 import { Agent, texts } from '../../support/delivery/agent.ts';

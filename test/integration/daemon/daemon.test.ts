@@ -3,7 +3,7 @@ import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { buckets, LEASE_KEY } from '../../../src/domain/wire/subjects.ts';
 import { createDaemon } from '../../../src/main.ts';
 import { ServingPeriod } from '../../../src/services/daemon/period.ts';
-import { recordMesh } from '../../../src/services/local/mesh-registry.ts';
+import { recordMesh } from '../../../src/services/local/broker/mesh-registry.ts';
 import { readRow } from '../../../src/services/nats/rows/rows.ts';
 import { TestJournal } from '../../support/delivery/daemon.ts';
 import { startStored } from '../../support/delivery/stored.ts';

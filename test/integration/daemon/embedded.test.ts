@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { createDaemon } from '../../../src/main.ts';
-import { saveSettings } from '../../../src/services/local/saved-settings.ts';
+import { saveSettings } from '../../../src/services/local/broker/saved-settings.ts';
 import { Agent, texts } from '../../support/delivery/agent.ts';
 import { TestJournal } from '../../support/delivery/daemon.ts';
 import { startMesh } from '../../support/mesh.ts';

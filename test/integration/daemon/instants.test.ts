@@ -7,7 +7,7 @@
 import { readFileSync } from 'node:fs';
 import { describe, it } from 'vitest';
 import { numbers } from '../../../src/domain/daemon/numbers.ts';
-import { recordPath } from '../../../src/services/local/process-record.ts';
+import { recordPath } from '../../../src/services/local/processes/process-record.ts';
 import { Random } from '../../../src/torture/random.ts';
 import { Agent, texts } from '../../support/delivery/agent.ts';
 import { startInProcess, startProcess } from '../../support/delivery/daemon.ts';

@@ -6,7 +6,7 @@ import { buckets, FANOUT_CONSUMER, keySubject, LEASE_KEY, streams } from '../../
 import { createDaemon } from '../../../src/main.ts';
 import { credsText, newPair } from '../../../src/services/credential.ts';
 import { HOLDER } from '../../../src/services/daemon/bind-daemon.ts';
-import { planeOf } from '../../../src/services/local/auth-store.ts';
+import { planeOf } from '../../../src/services/local/keys/auth-store.ts';
 import { deleteRow, readRow, writeRow } from '../../../src/services/nats/rows/rows.ts';
 import type { SecretStore } from '../../../src/services/ports.ts';
 import { TcpProxy } from '../../../src/torture/proxy.ts';
@@ -128,7 +128,7 @@ describe('the lease: one daemon serves a space', () => {
     expect(await second.exit).toBe(1);
     expect(second.stderr()).toContain('lease');
     const { readFileSync } = await import('node:fs');
-    const { recordPath } = await import('../../../src/services/local/process-record.ts');
+    const { recordPath } = await import('../../../src/services/local/processes/process-record.ts');
     expect(
       readFileSync(recordPath({ root: mesh.root, what: 'delivery', space: mesh.space }), 'utf8').split('\n')[0],
     ).toBe(String(first.process.pid));

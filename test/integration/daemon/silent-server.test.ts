@@ -6,7 +6,7 @@ import { expect, it, onTestFinished } from 'vitest';
 import { accountOf } from '../../../src/domain/auth/claims.ts';
 import { inboxPrefix } from '../../../src/domain/auth/permissions.ts';
 import { readCreds } from '../../../src/services/credential.ts';
-import { credsPath } from '../../../src/services/local/mint.ts';
+import { credsPath } from '../../../src/services/local/keys/mint.ts';
 import { connectOnce } from '../../../src/services/nats/connection/connect.ts';
 import { readSubscribers, type SubscribersRead } from '../../../src/services/nats/system/subscribers.ts';
 import { SPACE, TortureMesh } from '../../../src/torture/mesh.ts';

@@ -10,13 +10,18 @@ import { join } from 'node:path';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { numbers } from '../../../src/domain/daemon/numbers.ts';
 import { dependantsOf, stopOf } from '../../../src/launcher/stopper.ts';
-import type * as files from '../../../src/services/local/files.ts';
-import { knownProcesses, recordOther, recordPath, recordStarting } from '../../../src/services/local/process-record.ts';
-import { startOf } from '../../../src/services/local/processes.ts';
+import {
+  knownProcesses,
+  recordOther,
+  recordPath,
+  recordStarting,
+} from '../../../src/services/local/processes/process-record.ts';
+import { startOf } from '../../../src/services/local/processes/processes.ts';
+import type * as files from '../../../src/services/local/workspace/files.ts';
 import { TestJournal } from '../../support/delivery/daemon.ts';
 
 const meanwhile = vi.hoisted(() => ({ before: (_path: string) => {}, after: () => {} }));
-vi.mock('../../../src/services/local/files.ts', async (original) => {
+vi.mock('../../../src/services/local/workspace/files.ts', async (original) => {
   const real = await original<typeof files>();
   const readIfThere: typeof files.readIfThere = (path) => {
     meanwhile.before(path);

@@ -11,9 +11,9 @@ import { createInterface } from 'node:readline';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { numbers } from '../../../src/domain/daemon/numbers.ts';
 import { stopOf } from '../../../src/launcher/stopper.ts';
-import { credsPath } from '../../../src/services/local/mint.ts';
-import { recordOther, recordPath, stoppingPath } from '../../../src/services/local/process-record.ts';
-import { inspectProcess, startOf } from '../../../src/services/local/processes.ts';
+import { credsPath } from '../../../src/services/local/keys/mint.ts';
+import { recordOther, recordPath, stoppingPath } from '../../../src/services/local/processes/process-record.ts';
+import { inspectProcess, startOf } from '../../../src/services/local/processes/processes.ts';
 import { Random } from '../../../src/torture/random.ts';
 import { TestJournal } from '../../support/delivery/daemon.ts';
 

@@ -6,7 +6,7 @@ import { attestationText, proofText } from '../../../src/domain/manager/store-pr
 import { leaseRowSchema } from '../../../src/domain/wire/rows.ts';
 import { buckets, LEASE_KEY } from '../../../src/domain/wire/subjects.ts';
 import { isSignedBy } from '../../../src/services/credential.ts';
-import { credsPath, keepCreds, openCreds } from '../../../src/services/local/mint.ts';
+import { credsPath, keepCreds, openCreds } from '../../../src/services/local/keys/mint.ts';
 import { readRow } from '../../../src/services/nats/rows/rows.ts';
 import { readSubscribers } from '../../../src/services/nats/system/subscribers.ts';
 import { deliverySuite } from '../../support/delivery/suite.ts';

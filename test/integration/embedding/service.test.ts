@@ -15,8 +15,8 @@ import { deliveryConsumer, streams } from '../../../src/domain/wire/subjects.ts'
 import { openManager, openWorkstation, standingCredentials, type Workstation } from '../../../src/embedding/manager.ts';
 import { keyFacts } from '../../../src/launcher/doctor/key-facts.ts';
 import { createDaemon } from '../../../src/main.ts';
-import { credsPath } from '../../../src/services/local/mint.ts';
-import { readProcess } from '../../../src/services/local/process-record.ts';
+import { credsPath } from '../../../src/services/local/keys/mint.ts';
+import { readProcess } from '../../../src/services/local/processes/process-record.ts';
 import { startMesh, type TestMesh } from '../../../src/testing/mesh.ts';
 import { TestJournal } from '../../support/delivery/daemon.ts';
 import { hasSaid, startService } from '../../support/service.ts';

@@ -18,7 +18,7 @@ import { Ring } from '../../../src/inspector/ring.ts';
 import { Tap } from '../../../src/inspector/tap.ts';
 import { Viewers } from '../../../src/inspector/viewers.ts';
 import { watchProcess } from '../../../src/inspector/watch.ts';
-import { cotalFolder } from '../../../src/services/local/workspace.ts';
+import { cotalFolder } from '../../../src/services/local/workspace/workspace.ts';
 import { TestJournal } from '../../support/delivery/daemon.ts';
 import { plantedSecrets } from '../../support/secrets.ts';
 import { until } from '../../support/until.ts';

@@ -12,11 +12,11 @@ import {
   brokerLog,
   startBroker,
   stopBroker,
-} from '../../../src/services/local/broker.ts';
-import { renderConfig } from '../../../src/services/local/broker-config.ts';
-import { findNatsServer } from '../../../src/services/local/nats-binary.ts';
-import { inspectProcess } from '../../../src/services/local/processes.ts';
-import { configPath } from '../../../src/services/local/workspace.ts';
+} from '../../../src/services/local/broker/broker.ts';
+import { renderConfig } from '../../../src/services/local/broker/broker-config.ts';
+import { findNatsServer } from '../../../src/services/local/broker/nats-binary.ts';
+import { inspectProcess } from '../../../src/services/local/processes/processes.ts';
+import { configPath } from '../../../src/services/local/workspace/workspace.ts';
 import { connectOnce } from '../../../src/services/nats/connection/connect.ts';
 import { until } from '../../support/until.ts';
 

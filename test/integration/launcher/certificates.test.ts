@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { settingsSchema } from '../../../src/domain/launcher/mesh-settings.ts';
 import { certificateFacts } from '../../../src/launcher/doctor/expiry-facts.ts';
-import { keepCertificates, renewAuthority } from '../../../src/services/local/certificates.ts';
+import { keepCertificates, renewAuthority } from '../../../src/services/local/keys/certificates.ts';
 
 let root: string;
 beforeEach(() => {

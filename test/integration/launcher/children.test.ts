@@ -7,7 +7,7 @@ import { readNumbers } from '../../../src/domain/config.ts';
 import { Plane3Error } from '../../../src/domain/errors/catalogue.ts';
 import { childServices, type PlaneProbe } from '../../../src/launcher/children.ts';
 import { planeProbe } from '../../../src/launcher/plane-probe.ts';
-import { inspectProcess } from '../../../src/services/local/processes.ts';
+import { inspectProcess } from '../../../src/services/local/processes/processes.ts';
 import { TestJournal } from '../../support/delivery/daemon.ts';
 
 let root: string;

@@ -4,8 +4,8 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { findNatsServer } from '../../../src/services/local/nats-binary.ts';
-import { holderNow, reserve } from '../../../src/services/local/reservation.ts';
+import { findNatsServer } from '../../../src/services/local/broker/nats-binary.ts';
+import { holderNow, reserve } from '../../../src/services/local/processes/reservation.ts';
 import { Disk } from '../../../src/torture/disk.ts';
 import { releaseFilesIn, serveRelease } from '../../support/release-server.ts';
 

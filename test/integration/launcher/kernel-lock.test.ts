@@ -3,7 +3,7 @@ import { closeSync, mkdtempSync, openSync, rmSync, writeFileSync } from 'node:fs
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { lockState, takeLock } from '../../../src/services/local/kernel-lock.ts';
+import { lockState, takeLock } from '../../../src/services/local/processes/kernel-lock.ts';
 
 it('a lock is seen by others, also if its last holder removed the file just before it was taken', () => {
   const folder = mkdtempSync(join(tmpdir(), 'plane3-lock-'));

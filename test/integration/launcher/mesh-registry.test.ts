@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { newPair } from '../../../src/services/credential.ts';
-import { findMesh, listMeshes, type MeshRecord, recordMesh } from '../../../src/services/local/mesh-registry.ts';
+import { findMesh, listMeshes, type MeshRecord, recordMesh } from '../../../src/services/local/broker/mesh-registry.ts';
 
 let home: string;
 beforeEach(() => {

@@ -7,8 +7,8 @@ import { join } from 'node:path';
 import { pipeline } from 'node:stream';
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { NATS_SERVER_RECOMMENDED as RELEASE } from '../../../src/domain/launcher/versions.ts';
-import { findNatsServer, type SearchOptions } from '../../../src/services/local/nats-binary.ts';
-import { mirrorIn } from '../../../src/services/local/nats-debian.ts';
+import { findNatsServer, type SearchOptions } from '../../../src/services/local/broker/nats-binary.ts';
+import { mirrorIn } from '../../../src/services/local/broker/nats-debian.ts';
 import { fakeServerIn, releaseFilesIn, serveRelease } from '../../support/release-server.ts';
 
 let home: string;

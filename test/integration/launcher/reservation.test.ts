@@ -3,9 +3,9 @@ import { closeSync, mkdtempSync, readdirSync, rmSync, symlinkSync, writeFileSync
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { takeLock } from '../../../src/services/local/kernel-lock.ts';
-import { inspectProcess, startOf } from '../../../src/services/local/processes.ts';
-import { holderNow, reserve } from '../../../src/services/local/reservation.ts';
+import { takeLock } from '../../../src/services/local/processes/kernel-lock.ts';
+import { inspectProcess, startOf } from '../../../src/services/local/processes/processes.ts';
+import { holderNow, reserve } from '../../../src/services/local/processes/reservation.ts';
 
 let folder: string;
 beforeEach(() => {
@@ -13,7 +13,7 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(folder, { recursive: true, force: true }));
 
-const MODULE = new URL('../../../src/services/local/reservation.ts', import.meta.url).href;
+const MODULE = new URL('../../../src/services/local/processes/reservation.ts', import.meta.url).href;
 
 describe('lock files', () => {
   it('a lock file belongs to one process at a time, names its pid to others, and is removed on release', () => {

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { expect, it, onTestFinished } from 'vitest';
-import { logPath } from '../../../src/services/local/process-record.ts';
+import { logPath } from '../../../src/services/local/processes/process-record.ts';
 import { greetingOf } from '../../../src/services/nats/connection/greeting.ts';
 import { shownCertificate } from '../../../src/services/nats/connection/shown-certificate.ts';
 import { Workstation } from '../../support/workstation.ts';

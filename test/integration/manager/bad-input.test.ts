@@ -6,7 +6,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { endpointGateKey, endpointLedgerKey, registrationKey } from '../../../src/domain/manager/auth-rows.ts';
 import { cursorKey } from '../../../src/domain/manager/eviction.ts';
 import { openManagerProcess } from '../../../src/manager/process.ts';
-import { managerIdentity } from '../../../src/services/local/manager-identity.ts';
+import { managerIdentity } from '../../../src/services/local/keys/manager-identity.ts';
 import { TestJournal } from '../../support/delivery/daemon.ts';
 import {
   type Asked,

@@ -2,8 +2,8 @@
 import { expect, it, onTestFinished } from 'vitest';
 import { deliveryConsumer } from '../../../src/domain/wire/subjects.ts';
 import { openWorkstation, retire } from '../../../src/manager/embed.ts';
-import { accountsOf } from '../../../src/services/local/auth-store.ts';
-import { credsPath, keepCreds } from '../../../src/services/local/mint.ts';
+import { accountsOf } from '../../../src/services/local/keys/auth-store.ts';
+import { credsPath, keepCreds } from '../../../src/services/local/keys/mint.ts';
 import { texts } from '../../support/delivery/agent.ts';
 import { deliverySuite } from '../../support/delivery/suite.ts';
 import { managerOf, revoke } from '../../support/manager/ask.ts';

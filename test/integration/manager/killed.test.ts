@@ -7,7 +7,7 @@ import { endpointGateKey } from '../../../src/domain/manager/auth-rows.ts';
 import { clearedKey, cursorKey } from '../../../src/domain/manager/eviction.ts';
 import { LEASE_KEY, railSubjects } from '../../../src/domain/wire/subjects.ts';
 import { register, repairGate } from '../../../src/manager/embed.ts';
-import { managerIdentity } from '../../../src/services/local/manager-identity.ts';
+import { managerIdentity } from '../../../src/services/local/keys/manager-identity.ts';
 import { deliverySuite } from '../../support/delivery/suite.ts';
 import { type Asked, fakeDaemon, giveHolders, provesAll, standOf } from '../../support/manager/stand.ts';
 import { until } from '../../support/until.ts';

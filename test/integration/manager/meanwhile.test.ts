@@ -16,7 +16,7 @@ import { grantAgent } from '../../../src/manager/grant.ts';
 import { addAgent } from '../../../src/manager/lifecycle.ts';
 import { managerHandlers } from '../../../src/manager/manager-work.ts';
 import type { Credential } from '../../../src/services/credential.ts';
-import { agentCredsPath, openCreds } from '../../../src/services/local/mint.ts';
+import { agentCredsPath, openCreds } from '../../../src/services/local/keys/mint.ts';
 import { TestJournal } from '../../support/delivery/daemon.ts';
 import { deliverySuite } from '../../support/delivery/suite.ts';
 import { type Asked, fakeDaemon, provesAll, type Stand, standOf } from '../../support/manager/stand.ts';

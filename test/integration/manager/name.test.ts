@@ -2,7 +2,7 @@
 import { readdirSync } from 'node:fs';
 import { expect, it } from 'vitest';
 import { type ManagerOptions, openManagerProcess } from '../../../src/manager/process.ts';
-import { cotalFolder } from '../../../src/services/local/workspace.ts';
+import { cotalFolder } from '../../../src/services/local/workspace/workspace.ts';
 import { TestJournal } from '../../support/delivery/daemon.ts';
 import { deliverySuite } from '../../support/delivery/suite.ts';
 import { resolving } from '../../support/resolver.ts';

@@ -10,9 +10,9 @@ import { managerSubject, replyPrefix } from '../../../src/domain/wire/subjects.t
 import { familyRows } from '../../../src/manager/bind-family.ts';
 import { openManagerProcess } from '../../../src/manager/process.ts';
 import { Fence } from '../../../src/services/fence.ts';
-import { systemClock } from '../../../src/services/local/clock.ts';
-import { managerIdentity } from '../../../src/services/local/manager-identity.ts';
-import { credsPath, keepCreds, mint, openCreds } from '../../../src/services/local/mint.ts';
+import { managerIdentity } from '../../../src/services/local/keys/manager-identity.ts';
+import { credsPath, keepCreds, mint, openCreds } from '../../../src/services/local/keys/mint.ts';
+import { systemClock } from '../../../src/services/local/processes/clock.ts';
 import { GatedBroker } from '../../../src/services/nats/connection/gated-broker.ts';
 import { requestOnRail } from '../../../src/services/nats/rails/rail-client.ts';
 import { natsLeaseRows } from '../../../src/services/nats/rows/lease-rows.ts';

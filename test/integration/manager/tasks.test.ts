@@ -5,7 +5,7 @@ import { expect, it } from 'vitest';
 import { record } from '../../../src/inspector/recorder.ts';
 import { replay } from '../../../src/inspector/replay.ts';
 import { Tap } from '../../../src/inspector/tap.ts';
-import { agentCredsPath, openCreds } from '../../../src/services/local/mint.ts';
+import { agentCredsPath, openCreds } from '../../../src/services/local/keys/mint.ts';
 import { startInProcess, TestJournal } from '../../support/delivery/daemon.ts';
 import { deliverySuite } from '../../support/delivery/suite.ts';
 import { servingManager } from '../../support/manager/serving.ts';

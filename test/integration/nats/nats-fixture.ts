@@ -17,8 +17,8 @@ import {
 } from '../../../src/domain/wire/subjects.ts';
 import type { Credential } from '../../../src/services/credential.ts';
 import type { Gate } from '../../../src/services/fence.ts';
-import { systemClock } from '../../../src/services/local/clock.ts';
-import { mint } from '../../../src/services/local/mint.ts';
+import { mint } from '../../../src/services/local/keys/mint.ts';
+import { systemClock } from '../../../src/services/local/processes/clock.ts';
 import { DaemonConnection } from '../../../src/services/nats/connection/daemon-connection.ts';
 import { GatedBroker } from '../../../src/services/nats/connection/gated-broker.ts';
 import { natsDeliveryPorts } from '../../../src/services/nats/delivery-ports.ts';

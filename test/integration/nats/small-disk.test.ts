@@ -4,7 +4,7 @@ import { cpSync, globSync, readFileSync, rmSync, statfsSync, writeFileSync } fro
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { copiesOf, streams } from '../../../src/domain/wire/subjects.ts';
-import { brokerLog } from '../../../src/services/local/broker.ts';
+import { brokerLog } from '../../../src/services/local/broker/broker.ts';
 import { Agent } from '../../support/delivery/agent.ts';
 import { startInProcess } from '../../support/delivery/daemon.ts';
 import { countIn } from '../../support/delivery/store.ts';

@@ -8,7 +8,7 @@ import { adminOps } from '../../../src/domain/wire/ops/admin.ts';
 import { deliveryOps } from '../../../src/domain/wire/rail.ts';
 import { buckets, memberRowKey } from '../../../src/domain/wire/subjects.ts';
 import { fingerprintOf } from '../../../src/services/credential.ts';
-import { credsPath } from '../../../src/services/local/mint.ts';
+import { credsPath } from '../../../src/services/local/keys/mint.ts';
 import { deleteRow } from '../../../src/services/nats/rows/rows.ts';
 import { CHILD, contentOf, POSTS, startScenes } from '../../support/delivery/access-scene.ts';
 import { breakMembership, changeAcl, retire } from '../../support/delivery/store.ts';

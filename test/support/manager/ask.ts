@@ -2,7 +2,7 @@
 import type { NatsConnection } from '@nats-io/nats-core';
 import type { AdminOp, ArgsOf } from '../../../src/domain/wire/rail.ts';
 import type { Credential } from '../../../src/services/credential.ts';
-import { revokeUsers } from '../../../src/services/local/auth-store.ts';
+import { revokeUsers } from '../../../src/services/local/keys/auth-store.ts';
 import { GatedBroker } from '../../../src/services/nats/connection/gated-broker.ts';
 import { askRail, type RailAnswer } from '../../../src/services/nats/rails/rail-client.ts';
 import { pushAccounts } from '../../../src/services/nats/system/claims.ts';

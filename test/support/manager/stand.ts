@@ -9,8 +9,8 @@ import { type EmbeddedPorts, managerPorts } from '../../../src/manager/embed.ts'
 import { revoker } from '../../../src/manager/revoker.ts';
 import type { Credential } from '../../../src/services/credential.ts';
 import { ProcessProof } from '../../../src/services/daemon/admin-ops.ts';
-import { fsStore } from '../../../src/services/local/fs-store.ts';
-import { credsPath, openCreds } from '../../../src/services/local/mint.ts';
+import { fsStore } from '../../../src/services/local/keys/fs-store.ts';
+import { credsPath, openCreds } from '../../../src/services/local/keys/mint.ts';
 import { readGuardedRow, writeRow } from '../../../src/services/nats/rows/rows.ts';
 import type { Mesh } from '../mesh.ts';
 

@@ -4,7 +4,7 @@ import { encodeUser } from '@nats-io/jwt';
 import type { NatsConnection } from '@nats-io/nats-core';
 import { readUserClaims } from '../../../src/domain/auth/claims.ts';
 import { newPair } from '../../../src/services/credential.ts';
-import { accountsOf } from '../../../src/services/local/auth-store.ts';
+import { accountsOf } from '../../../src/services/local/keys/auth-store.ts';
 import type { Mesh } from '../mesh.ts';
 
 export async function systemUser(mesh: Mesh): Promise<NatsConnection> {

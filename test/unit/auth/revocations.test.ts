@@ -13,7 +13,7 @@ import {
   revoke,
 } from '../../../src/domain/auth/revocations.ts';
 import { newPair } from '../../../src/services/credential.ts';
-import { readAccountJwt, signSpace } from '../../../src/services/local/account-jwt.ts';
+import { readAccountJwt, signSpace } from '../../../src/services/local/keys/account-jwt.ts';
 
 const account = () => ({ account: newPair('account'), signing: newPair('account'), accountJwt: '' });
 const [operator, space] = [newPair('operator'), { space: 'main', ...account(), plane: account() }];

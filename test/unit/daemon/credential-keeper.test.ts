@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest';
 import { credsText, newPair } from '../../../src/services/credential.ts';
 import { CredentialKeeper } from '../../../src/services/daemon/credential-keeper.ts';
-import { systemClock } from '../../../src/services/local/clock.ts';
-import { mint } from '../../../src/services/local/mint.ts';
+import { mint } from '../../../src/services/local/keys/mint.ts';
+import { systemClock } from '../../../src/services/local/processes/clock.ts';
 
 it('a credential read that finishes late does not replace the result of a newer read', async () => {
   const keys = {

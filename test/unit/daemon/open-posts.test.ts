@@ -2,7 +2,7 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { memberKey, memberOf } from '../../../src/domain/names.ts';
-import { systemPause } from '../../../src/services/local/clock.ts';
+import { systemPause } from '../../../src/services/local/processes/clock.ts';
 import { OpenPosts } from '../../../src/services/pending/open-posts.ts';
 import { PendingIndex } from '../../../src/services/pending/pending-index.ts';
 

@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { ageOf, fenceHolds } from '../../../src/domain/daemon/lease.ts';
 import { backstopLeft, unionWithin, windowLeft } from '../../../src/domain/daemon/outage.ts';
 import { backOff } from '../../../src/domain/pacing.ts';
-import { StallRecorder } from '../../../src/services/local/clock.ts';
+import { StallRecorder } from '../../../src/services/local/processes/clock.ts';
 import { until } from '../../support/until.ts';
 
 describe('a broker outage', () => {

@@ -2,7 +2,7 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'n
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { writeAtomic } from '../../../src/services/local/files.ts';
+import { writeAtomic } from '../../../src/services/local/workspace/files.ts';
 
 let folder: string;
 beforeEach(() => {

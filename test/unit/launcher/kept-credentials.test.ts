@@ -3,8 +3,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { keepCredentials } from '../../../src/launcher/credentials.ts';
-import { accountsOf, meshKeys } from '../../../src/services/local/auth-store.ts';
-import { credsPath, keepCreds, mint } from '../../../src/services/local/mint.ts';
+import { accountsOf, meshKeys } from '../../../src/services/local/keys/auth-store.ts';
+import { credsPath, keepCreds, mint } from '../../../src/services/local/keys/mint.ts';
 
 it('the launcher reissues the expired "observer" credential without recreating an "evictor" credential that was deleted', async () => {
   const root = mkdtempSync(join(tmpdir(), 'plane3-credentials-'));

@@ -11,9 +11,9 @@ import {
   recordText,
 } from '../../../src/domain/launcher/process-record.ts';
 import { causeOf, isIntendedExit, restartWait } from '../../../src/domain/launcher/restart.ts';
-import { processRecord, recordPath } from '../../../src/services/local/process-record.ts';
-import { inspectProcess } from '../../../src/services/local/processes.ts';
-import { askPs } from '../../../src/services/local/ps.ts';
+import { processRecord, recordPath } from '../../../src/services/local/processes/process-record.ts';
+import { inspectProcess } from '../../../src/services/local/processes/processes.ts';
+import { askPs } from '../../../src/services/local/processes/ps.ts';
 
 const START = '9f0c1a52-1111-4222-8333-444455556666 1234';
 const LATER = '9f0c1a52-1111-4222-8333-444455556666 9999';

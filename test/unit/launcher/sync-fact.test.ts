@@ -3,8 +3,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { syncFact, syncFacts } from '../../../src/launcher/doctor/sync-fact.ts';
-import { saveSettings } from '../../../src/services/local/saved-settings.ts';
-import { brokerFolder } from '../../../src/services/local/workspace.ts';
+import { saveSettings } from '../../../src/services/local/broker/saved-settings.ts';
+import { brokerFolder } from '../../../src/services/local/workspace/workspace.ts';
 
 function workspace(settings = {}) {
   const root = mkdtempSync(join(tmpdir(), 'sync-'));

@@ -2,8 +2,8 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { portsOf } from '../../../src/services/local/broker.ts';
-import { brokerFolder, nearestRoot, workspaceRoot } from '../../../src/services/local/workspace.ts';
+import { portsOf } from '../../../src/services/local/broker/broker.ts';
+import { brokerFolder, nearestRoot, workspaceRoot } from '../../../src/services/local/workspace/workspace.ts';
 
 let home: string;
 beforeEach(() => {

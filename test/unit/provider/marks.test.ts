@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { KeptMarks } from '../../../src/provider/link/kept-marks.ts';
-import { bridgeMarks } from '../../../src/services/local/provider-files.ts';
+import { bridgeMarks } from '../../../src/services/local/workspace/provider-files.ts';
 
 const held = { entrySeq: 7, member: `local.ann.${'a'.repeat(26)}` };
 

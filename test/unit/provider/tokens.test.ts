@@ -3,10 +3,10 @@ import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import type { HttpAnswer } from '../../../src/provider/link/http.ts';
 import { madeTokens } from '../../../src/provider/link/tokens.ts';
-import { withFileLock } from '../../../src/services/local/file-lock.ts';
-import { writeAtomic } from '../../../src/services/local/files.ts';
-import { cotalHome } from '../../../src/services/local/nats-binary.ts';
-import { hostedTokens } from '../../../src/services/local/provider-files.ts';
+import { cotalHome } from '../../../src/services/local/broker/nats-binary.ts';
+import { withFileLock } from '../../../src/services/local/processes/file-lock.ts';
+import { writeAtomic } from '../../../src/services/local/workspace/files.ts';
+import { hostedTokens } from '../../../src/services/local/workspace/provider-files.ts';
 
 const origin = 'https://plane.example';
 

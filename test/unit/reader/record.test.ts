@@ -1,7 +1,7 @@
 /** The lists in which the daemon finds the posts of members with long backlogs. */
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { systemClock, systemPause } from '../../../src/services/local/clock.ts';
+import { systemClock, systemPause } from '../../../src/services/local/processes/clock.ts';
 import { ListCache } from '../../../src/services/pending/list-cache.ts';
 import { HINT_BYTES } from '../../../src/services/pending/post-list.ts';
 import { PostLists } from '../../../src/services/pending/post-lists.ts';

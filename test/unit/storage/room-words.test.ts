@@ -9,7 +9,7 @@ import { ROOM_METADATA, roomOf } from '../../../src/domain/storage/room.ts';
 import { describeRoom, roomFor } from '../../../src/domain/storage/room-words.ts';
 import { adviceFor } from '../../../src/launcher/doctor/advice.ts';
 import { judgeRoom } from '../../../src/launcher/doctor/room-fact.ts';
-import { brokerFolder } from '../../../src/services/local/workspace.ts';
+import { brokerFolder } from '../../../src/services/local/workspace/workspace.ts';
 import { removedBytes } from '../../../src/services/storage/removed-bytes.ts';
 
 const base = {

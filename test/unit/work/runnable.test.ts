@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
-import { mustBeRunnable } from '../../../src/services/local/runnable.ts';
+import { mustBeRunnable } from '../../../src/services/local/processes/runnable.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'plane3-runnable-'));
 afterAll(() => rmSync(folder, { recursive: true }));
