@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { expect, onTestFinished } from 'vitest';
 import { type Agent, connectAgent, textOf } from '../../src/client/client.ts';
 import { credsText, readCreds, signJwt } from '../../src/services/credential.ts';
-import { meshKeys, planeOf } from '../../src/services/local/auth-store.ts';
+import { meshKeys, planeOf } from '../../src/services/local/keys/auth-store.ts';
 import { until } from '../support/until.ts';
 import { Workstation } from '../support/workstation.ts';
 import { unpack } from './samples.ts';
