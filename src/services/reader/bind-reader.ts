@@ -84,7 +84,7 @@ export function bindReader(services: DeliveryServices) {
     actors: {
       lane: bindLane(services),
       scan: bindScan(services),
-      survey: ask((of) => period().survey.make(of)),
+      survey: ask((of, signal) => period().survey.make(of, signal)),
       hearMembers: listen((tell) => {
         const { members, ports, reports, survey } = period();
         const confirmations = ports.copies.hearSettled({

@@ -35,6 +35,15 @@ it('an entry that was confirmed while no daemon ran is removed, and the other me
   expect(tally.get('lanes.placed', 'counted')).toBe(2);
 });
 
+it('a scan is under way until it has named its members, even if it has no slice left', async () => {
+  const { serving } = await (await handedOff(1)).start();
+  const reading = serving.scan.read([memberKey(ann)], new AbortController().signal);
+  serving.scan.take(memberKey(ann));
+  expect(serving.scan.isUnderWay).toBe(true);
+  await reading;
+  expect(serving.scan.isUnderWay).toBe(false);
+});
+
 it('after INBOX lost entries, the new entries that reuse their sequences are handed off after a scan', async () => {
   const { broker, store, restart, handed } = await handedOff(200);
   broker.inbox.rewind(3 * 195);

@@ -134,6 +134,12 @@ it('a flush does not wait for the grant of a member, whose confirmed entries are
   await retry;
 });
 
+it('a survey that the reader has given up ends no flush, because no scan follows it', async () => {
+  const { serving } = await (await deep({ scanFrom: 1 })).start();
+  await serving.survey.make({ all: true }, AbortSignal.abort());
+  expect(new Flush(serving).advance({}).more).toBe(true);
+});
+
 it('a flush removes what is confirmed when it begins, and ends although the members read on', async () => {
   const { serving, read, goOn, entries } = await surveyed({ to: [ann, cyd] });
   await read(13).then(() => read(1, cyd));

@@ -42,9 +42,9 @@ export class Scan {
     this.#ports = ports;
   }
 
-  /** Whether members may be waiting for a slice. They have no state meanwhile. */
+  /** Whether members may be waiting for a round or a slice. They have no state meanwhile. */
   get isUnderWay(): boolean {
-    return (this.#round?.slices.size ?? 0) > 0;
+    return this.#round !== undefined && (this.#round.readTo === undefined || this.#round.slices.size > 0);
   }
 
   /**

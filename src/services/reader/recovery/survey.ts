@@ -60,7 +60,7 @@ export class Survey {
    * survey: a new difference is usually a hand-off in progress. It is not chosen twice for the same numbers. A member
    * with a full window is left out, because only its own confirmations can help.
    */
-  async make({ all }: { all: boolean }) {
+  async make({ all }: { all: boolean }, signal?: AbortSignal) {
     const { entries, copies, window, members } = this.#ports;
     const [owed, held] = await Promise.all([entries.counts({}), copies.counts({})]);
     if (owed.kind === 'silent' || held.kind === 'silent') return { type: 'broker.silent' } as const;
@@ -101,7 +101,7 @@ export class Survey {
       unknown.length < this.#ports.scanFrom ? [] : unknown.map(({ key, messages }) => ({ key, messages }));
     for (const { key } of selected) (counted.length > 0 ? members.find(key) : members.of(key))?.doubt();
     if (!all) for (const [key, upTo] of await this.#passedOver.confirm(held.counts)) this.#ports.passedOver(key, upTo);
-    this.hasFoundAll ||= all;
+    this.hasFoundAll ||= all && !signal?.aborted;
     return { type: 'survey.made', counted } as const;
   }
 
