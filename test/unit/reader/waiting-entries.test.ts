@@ -2,8 +2,8 @@
 import { expect, it, vi } from 'vitest';
 import { numbers } from '../../../src/domain/daemon/numbers.ts';
 import { chatSubject } from '../../../src/domain/wire/subjects.ts';
-import { recover } from '../../../src/services/reader/recovery/lane-work.ts';
 import { settledOfAll } from '../../../src/services/pending/confirmed.ts';
+import { recover } from '../../../src/services/reader/recovery/lane-work.ts';
 import { Flush } from '../../../src/services/reader/removal/flush.ts';
 import { makeLastPurges, planLastPurges } from '../../../src/services/reader/removal/last-purges.ts';
 import { BATCH, deep } from '../../support/deep-backlog.ts';
