@@ -7,6 +7,7 @@ import { HISTORY_MAX, NAMED_MAX } from '../../domain/wire/ops/limits.ts';
 import { WAKING_HOPS } from '../../domain/wire/sessions.ts';
 import type { InboxSeq } from '../ports.ts';
 import { allAnswered } from '../silence.ts';
+import { withoutConfirmed } from './confirmed.ts';
 import type { PendingIndex } from './pending-index.ts';
 import type { Row } from './row.ts';
 import type { RowList } from './row-list.ts';
@@ -79,10 +80,11 @@ export class AddressedLists {
     return page.more;
   }
 
-  /** Drops those of these rows that are confirmed, and returns the others. */
+  /** Returns those of these rows that are pending, and drops those that can never be so again. */
   async #check(member: Member, list: RowList, rows: readonly Row[]): Promise<Checked> {
-    const delivered = await stillPending(this.#ports, member, rows);
+    const delivered = await stillPending(this.#ports, member, rows, { withUnmarked: true });
     list.delete(seqsOf(rows).filter((at) => !delivered.has(at)));
-    return { rows: rows.filter(({ at }) => list.get(at) !== undefined), delivered };
+    const kept = rows.filter(({ at }) => list.get(at) !== undefined);
+    return { rows: withoutConfirmed(this.#ports, memberKey(member), kept), delivered };
   }
 }

@@ -41,7 +41,7 @@ export async function stillPending(
     heldCopies({ copies, members }, member),
     copies.consumerInfo({ member }),
   ]);
-  const { awaiting, waiting } = planLane(
+  const { awaiting, waiting, handedTo } = planLane(
     entries.map(({ at, storedAt, channel }) => ({ seq: at, storedAt, channel })),
     new Set(held.copies.map(({ entrySeq }) => entrySeq)),
     { ...marked.mark, storedAt: marked.storedAt, ...(held.damaged && { handedTo: 0 }) },
@@ -51,6 +51,6 @@ export async function stillPending(
   const out = held.copies.slice(0, isForRemoval ? undefined : unconfirmed).filter(({ seq }) => seq <= deliveredTo);
   const delivered = new Set(out.map(({ entrySeq }) => entrySeq));
   const settled = new Set(members.known(memberKey(member))?.collected);
-  if (withUnmarked) for (const seq of waiting) settled.delete(seq);
+  if (withUnmarked) for (const seq of [...waiting, ...awaiting.filter((at) => at > handedTo)]) settled.delete(seq);
   return new Map([...awaiting, ...waiting].filter((seq) => !settled.has(seq)).map((seq) => [seq, delivered.has(seq)]));
 }
