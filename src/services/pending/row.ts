@@ -58,7 +58,7 @@ export interface Row extends Entry, PostFacts {
 export type InboxMessage = { readonly member: Member; readonly held: HeldEntry; readonly note?: Note };
 
 /** The memory of a row without its texts. */
-export const ROW_BYTES = 350;
+export const ROW_BYTES = 380;
 
 export function memoryOf(row: Row | undefined): number {
   const texts = row && [row.channel, row.from, row.uid, row.shownId, row.replyTo, row.parent?.channel, row.parent?.id];
@@ -102,9 +102,9 @@ export function rowOf(
     at: held.seq,
     storedAt: held.storedAt,
     seq: entry.seq,
-    // The entry's own is a substring.
+    // The entry's channel and reason are substrings of a text that has the end of the post.
     channel: Buffer.from(entry.channel).toString(),
-    reason: entry.reason,
+    reason: entry.reason === 'live-mention' ? 'live-mention' : 'durable-channel',
     generation: entry.generation,
     bytes: postBytes(held),
     isJob: outline.isJob && (recipientOf(entry.channel) ?? member.actor) === member.actor,

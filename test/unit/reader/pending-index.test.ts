@@ -2,6 +2,8 @@
 import { randomUUID } from 'node:crypto';
 import { expect, it, vi } from 'vitest';
 import { memberOf } from '../../../src/domain/names.ts';
+import { encodeEntry, readEntry } from '../../../src/domain/wire/entry.ts';
+import { entrySubject } from '../../../src/domain/wire/subjects.ts';
 import { OpenRows, PendingIndex } from '../../../src/services/pending/pending-index.ts';
 import { PostList } from '../../../src/services/pending/post-list.ts';
 import { withRemovalFeed } from '../../../src/services/pending/removal-feed.ts';
@@ -17,7 +19,12 @@ function rowAt(at: number, channel = 'to.ann') {
   const parts = [{ kind: 'text', text: 'x'.repeat(1_000) }];
   const [from, direct, ts] = [{ id: 'local.dan', name: 'dan' }, { uid: 'd'.repeat(26) }, 2 ** 40 + at];
   const post = Buffer.from(JSON.stringify({ id: randomUUID(), ts, space: 'main', from, channel, parts, direct }));
-  const held = { seq: at, storedAt: ts, entry: { channel, seq: 100 + at, generation: 1 }, post };
+  const stored = encodeEntry(post, { channel, seq: 100 + at, reason: 'durable-channel', generation: 1 });
+  const held = {
+    seq: at,
+    storedAt: ts,
+    ...readEntry('main', entrySubject('main', member, channel), () => ANN, stored),
+  };
   return rowOf({ member, held }, outlineOf(held), true);
 }
 
