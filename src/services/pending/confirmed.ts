@@ -53,11 +53,15 @@ export async function pendingPage(
   return { entries, read: page.entries, more: page.more, left: page.left ?? 0 };
 }
 
-/** How many of a member's entries above `after` are pending. If the `oldest` is not on the first page, a confirmed one stands in. */
+/**
+ * How many of a member's entries above `after` are pending. If the `oldest` is not on the first page, a confirmed one stands in.
+ * @param stored The leader's recent count of all its entries. A page that disagrees may come from a replica that is behind.
+ */
 export async function countPending(
   ports: OwedPorts,
   member: Member,
   after: InboxSeq,
+  stored?: number,
 ): Promise<{ count: number; oldest: HeldEntry | undefined }> {
   const confirmed = await readConfirmed(ports, member);
   const [{ page, last }, later] = await countBeside(ports, member, confirmed.seqs, async () => {
@@ -65,7 +69,14 @@ export async function countPending(
     const last = page.more ? page.read.at(-1) : undefined;
     return { page, last, after: last?.seq ?? Number.POSITIVE_INFINITY };
   });
-  return { count: page.entries.length + Math.max(0, page.left - later.length), oldest: page.entries[0] ?? last };
+  const [count, oldest] = [page.entries.length + Math.max(0, page.left - later.length), page.entries[0] ?? last];
+  const agrees = stored === undefined || (count <= stored && stored <= count + confirmed.seqs.length);
+  if (agrees || confirmed.upTo > 0) return { count, oldest };
+  const [{ counts }, included] = await countBeside(ports, member, confirmed.seqs, async () => ({
+    ...answered(await ports.entries.counts({ member })),
+    after,
+  }));
+  return { count: (counts.get(memberKey(member)) ?? 0) - included.length, oldest };
 }
 
 /** How many pending entries the member has on each channel, from the subjects of INBOX. */

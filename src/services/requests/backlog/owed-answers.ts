@@ -133,7 +133,7 @@ async function owedOf(
   const shortfall = short.get(key);
   const mark = answered(await ports.rows.mark({ member }));
   const { givenUp } = mark.mark;
-  const all = await countPending(ports, member, 0);
+  const all = await countPending(ports, member, 0, owed.counts.get(key) ?? 0);
   // Entries that have a copy lie before those that were given up, and are still pending.
   const { oldest } = givenUp === undefined ? all : await countPending(ports, member, givenUp.upTo);
   const handedOff = held.counts.get(key) ?? 0;
