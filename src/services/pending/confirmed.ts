@@ -12,6 +12,8 @@ import { type OwedPorts, type Placed, placeOf, stillPending } from './still-pend
 /** A member's entries that are still in INBOX, but not pending: all up to the sequence `upTo`, and `seqs`. */
 type Confirmed = { readonly upTo: InboxSeq; readonly seqs: readonly InboxSeq[] };
 
+type Included = Partial<Placed> & { readonly at: InboxSeq };
+
 /** `read`: all entries of the page, with the confirmed ones. `left`: how many follow, confirmed or not. */
 type PendingPage = { entries: HeldEntry[]; read: HeldEntry[]; more: boolean; left: number };
 
@@ -67,7 +69,7 @@ export async function countPending(
   const [{ page, last }, later] = await countBeside(ports, member, confirmed.seqs, async () => {
     const page = await pendingPage(ports, { member, after, limit: 1 }, confirmed);
     const last = page.more ? page.read.at(-1) : undefined;
-    return { page, last, after: last?.seq ?? Number.POSITIVE_INFINITY };
+    return { page, last, after: last?.seq ?? Number.POSITIVE_INFINITY, untouched: untouchedOf(ports, member) };
   });
   const [count, oldest] = [page.entries.length + Math.max(0, page.left - later.length), page.entries[0] ?? last];
   const agrees = stored === undefined || (count <= stored && stored <= count + confirmed.seqs.length);
@@ -75,6 +77,7 @@ export async function countPending(
   const [{ counts }, included] = await countBeside(ports, member, confirmed.seqs, async () => ({
     ...answered(await ports.entries.counts({ member })),
     after,
+    untouched: untouchedOf(ports, member),
   }));
   return { count: (counts.get(memberKey(member)) ?? 0) - included.length, oldest };
 }
@@ -96,19 +99,26 @@ export async function countByChannel(ports: OwedPorts, member: Member): Promise<
   return counts;
 }
 
+/** The confirmed entries whose removal has not begun. */
+function untouchedOf({ members }: OwedPorts, member: Member): Set<InboxSeq> {
+  const state = members.known(memberKey(member));
+  return new Set(state?.isReviewDue || state?.schedule.isRefused ? [] : state?.settled.seqs);
+}
+
 /**
- * Returns a count of the entries above its `after`, and the confirmed ones that it includes. Those are read afterwards. If one
- * is gone by then, nobody can tell whether it was counted, so the count is repeated without it.
+ * Returns a count of the entries above its `after`, and the confirmed ones that it includes. Those are read afterwards,
+ * unless it knows them as `untouched`. If one is gone by then, nobody can tell whether it was counted, so the count is repeated.
  */
-async function countBeside<Count extends { readonly after: number }>(
+async function countBeside<Count extends { after: InboxSeq; untouched?: Set<InboxSeq> }>(
   ports: OwedPorts,
   member: Member,
   confirmed: readonly InboxSeq[],
   count: () => Promise<Count>,
-): Promise<[Count, Placed[]]> {
+): Promise<[Count, Included[]]> {
   const counted = await count();
-  const seqs = new Set(confirmed.filter((seq) => seq > counted.after));
-  const found: Placed[] = [];
+  const above = [...new Set(confirmed)].filter((seq) => seq > counted.after);
+  const found: Included[] = above.flatMap((at) => (counted.untouched?.has(at) ? { at } : []));
+  const seqs = new Set(above.filter((at) => !counted.untouched?.has(at)));
   for (let left = [...seqs].sort((a, b) => a - b); left.length > 0; ) {
     const read = answered(await ports.entries.at({ member, seqs: left }));
     if (read.kind !== 'read') return [counted, found];
@@ -116,7 +126,7 @@ async function countBeside<Count extends { readonly after: number }>(
     left = left.filter((seq) => seq > read.readTo);
   }
   const there = found.map(({ at }) => at);
-  return found.length === seqs.size ? [counted, found] : countBeside(ports, member, there, count);
+  return found.length === above.length ? [counted, found] : countBeside(ports, member, there, count);
 }
 
 /** How many confirmed entries all members have, and a sequence of INBOX up to which none has a pending one. */

@@ -1,4 +1,4 @@
-/** A member's count of pending posts, while pages of INBOX are out of date. */
+/** A member's count of pending posts: what it reads, and whom it believes. */
 import { expect, it, vi } from 'vitest';
 import { owedTo } from '../../../src/services/requests/backlog/owed-answers.ts';
 import { ann, handedOff } from '../../support/reader.ts';
@@ -11,4 +11,12 @@ it.each([
   const { page } = requests.entries;
   vi.spyOn(requests.entries, 'page').mockImplementation(async (of) => ({ ...(await page(of)), left }));
   expect(await owedTo(requests, ann)).toMatchObject({ pending: 6 });
+});
+
+it('confirmed posts behind the first page are not read for a count, while no removal of them has begun', async () => {
+  const { serving, hear } = await handedOff(9);
+  for (const seq of [7, 8]) hear(seq);
+  const at = vi.spyOn(serving.requests.entries, 'at');
+  expect(await owedTo(serving.requests, ann)).toMatchObject({ pending: 7 });
+  expect(at).not.toHaveBeenCalled();
 });
