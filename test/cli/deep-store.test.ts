@@ -118,7 +118,7 @@ it('no post that was confirmed before a backup is pending after its restore', as
   await confirmMany();
   await post(2).then(fannedOut);
   const { stderr, restore } = await mesh.backUp();
-  expect(stderr).not.toContain('may come again');
+  expect(stderr).not.toMatch(/may come again|back up again/);
   expect(ws.log()).not.toContain('a purge removed');
   await restore();
   await until(pending, 'the members are back');

@@ -20,6 +20,7 @@ it('a backup without a daemon warns, and has the posts that the stopped writer h
   await Promise.all(members.map((each) => each.close()));
   const { stderr, restore } = await mesh.backUp();
   expect(stderr).toContain('may come again after a restore: no delivery daemon answers');
+  expect(stderr).toContain('back up again while a delivery daemon');
 
   await restore();
   await until(() => ann.pendingCount(), 'ann is back');

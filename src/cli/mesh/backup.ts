@@ -94,7 +94,9 @@ async function save(call: Call, path: string): Promise<Manifest> {
       whyLeft = await removeConfirmed(workspace, progress, timeoutMs);
     },
   }).finally(bar.stop);
-  if (whyLeft !== undefined)
+  if (whyLeft !== undefined) {
     call.out.remark(`! posts that are already confirmed may come again after a restore: ${whyLeft}`);
+    call.out.remark('  To avoid that, back up again while a delivery daemon of this release is delivering.');
+  }
   return manifest;
 }
