@@ -118,6 +118,7 @@ async function speed(
 
 export const bench: Bench = {
   parts: ['speed', 'trees', 'history'],
+  savedApart: ['trees', 'history'],
   async run(asked) {
     const place: Place = { folder: mkdtempSync(join(tmpdir(), 'plane3-ask-')), ends: [] };
     try {
