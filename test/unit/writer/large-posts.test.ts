@@ -125,7 +125,7 @@ it('the shared body of a large post is removed with its last entry, and not befo
   const { serving, broker, copyAll, bodies, members } = await writing({ posts: 2, members: 2 });
   await copyAll();
   const { entries } = serving.ports;
-  await entries.remove({ seqs: [3, 7, 8] });
+  await entries.remove({ owners: [], seqs: [3, 7, 8] });
   await until(() => broker.inbox.size === 3, 'the second body and its span are removed');
   expect(bodies().map(({ seq }) => seq)).toEqual([1]);
   for (const member of members) await entries.purge({ member, channel: 'ops', upTo: 8 });
@@ -162,13 +162,13 @@ it('the cleanup of large posts’ bodies does not delete an entry that reuses th
     await copyAll();
   };
   await copyAll();
-  await entries.remove({ seqs: [3] });
+  await entries.remove({ owners: [], seqs: [3] });
   await setImmediate();
   broker.inbox.rewind(0);
   await copy('first', 'second');
-  await entries.remove({ seqs: [3, 4] });
+  await entries.remove({ owners: [], seqs: [3, 4] });
   await copy('large'.padEnd(4_000));
-  await entries.remove({ seqs: [7, 8] });
+  await entries.remove({ owners: [], seqs: [7, 8] });
   await until(() => bodies().length === 0 && broker.inbox.get(6) === undefined, 'the later body is removed');
   expect(broker.inbox.all().map(({ seq }) => seq)).toEqual([1, 2]);
 });
