@@ -127,7 +127,7 @@ export const groups: readonly Group[] = [
       // The README's examples.
       'cli/readme',
       // What the last release stored.
-      'released/{delegation,recordings}',
+      'released/{snapshots,recordings}',
     ],
   },
 

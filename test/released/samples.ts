@@ -14,6 +14,7 @@ export const RELEASES = [
   '0ad03b1',
   '6d980b7',
   'a377027',
+  '92c0438',
 ] as const;
 
 export const samplePath = (name: string): string => join(import.meta.dirname, name);

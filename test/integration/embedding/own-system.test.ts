@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { createServer } from 'node:net';
 import { dirname } from 'node:path';
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
-import { assign, createActor, setup, spawnChild, toPromise, waitFor } from 'xstate';
+import { createActor, setup, spawnChild, toPromise, waitFor } from 'xstate';
 import { connectAgent, textOf } from '../../../src/client/client.ts';
 import { readNumbers } from '../../../src/domain/config.ts';
 import { agentsOf, bindHandshakes, bindManager, openWorkstation } from '../../../src/embedding/manager.ts';
@@ -14,10 +14,10 @@ import { fsStore } from '../../../src/services/local/keys/fs-store.ts';
 import { credsPath } from '../../../src/services/local/keys/mint.ts';
 import { startMesh } from '../../../src/testing/mesh.ts';
 import { TestJournal } from '../../support/delivery/daemon.ts';
+import { program, serving, stop } from '../../support/own-system.ts';
 import { until } from '../../support/until.ts';
 
 vi.setConfig({ testTimeout: 120_000, hookTimeout: 120_000 });
-const STOP = { type: 'stop.requested', signal: 'test' };
 /** A seed, a JWT, or a credential file. */
 const SECRET = /\bS[UAO][A-Z2-7]{56}\b|eyJ[\w-]{20,}\.|-BEGIN/;
 const journal = new TestJournal();
@@ -38,36 +38,10 @@ const daemon = (more = {}) =>
   bindDaemon({ space: mesh.space, server: mesh.url, store: fsStore(place), journal, ...more });
 const manager = (more = {}) => bindManager({ ...place, daemon: true, standby: false, journal, ...more });
 
-/** A program that invokes the logic, and collects its outputs. */
-function program(ours, { input, snapshot } = {}) {
-  const machine = setup({ actors: { ours } }).createMachine({
-    context: { outputs: [] },
-    invoke: {
-      id: 'ours',
-      src: 'ours',
-      input,
-      onDone: { actions: assign(({ context, event }) => ({ outputs: [...context.outputs, event.output] })) },
-    },
-    initial: 'First',
-    states: { First: { on: { next: 'Second' } }, Second: {} },
-    on: { fail: { actions: () => expect.fail('a fault of the program') } },
-  });
-  const app = createActor(machine, { snapshot });
-  const child = app.getSnapshot().children.ours;
-  onTestFinished(() => void app.stop());
-  return { app: app.start(), child };
-}
-
 function persisted(actor) {
   const text = JSON.stringify(actor.getPersistedSnapshot());
   expect(text).not.toMatch(SECRET);
   return JSON.parse(text);
-}
-
-const serving = (actor) => waitFor(actor, (now) => now.hasTag('serving'), { timeout: 60_000 });
-function stop(actor) {
-  actor.send(STOP);
-  return toPromise(actor);
 }
 
 async function expectDelivering() {
