@@ -1,7 +1,7 @@
 /** `cotal join`: makes an agent a member of a channel, and reports whether the membership is durable or only live. */
 import type { Agent, Standing } from '../../client/client.ts';
 import { LIVE_CHANNEL } from '../../client/membership/plane-watch.ts';
-import { directChannel } from '../../domain/client/direct.ts';
+import { isDirectChannelOf } from '../../domain/client/direct.ts';
 import { messageOf, Plane3Error } from '../../domain/errors/catalogue.ts';
 import { typedChannel } from '../../domain/names.ts';
 import { JoinedChannels } from '../../services/local/workspace/joined-channels.ts';
@@ -54,7 +54,7 @@ export async function joinChannel(out: Output, agent: Agent, workspace: Workspac
 /** Whether the channel has no settings, no other member and no posts, as when its name is mistyped. */
 async function isOnlyUser(agent: Agent, channel: string): Promise<boolean> {
   const own = (await agent.members()).find((each) => each.channel === channel);
-  if (own?.count !== 0 || own.configured || channel === directChannel(agent.principal)) return false;
+  if (own?.count !== 0 || own.configured || isDirectChannelOf(channel, agent.principal)) return false;
   const { items, omitted } = await agent.history(channel, { limit: 1 });
   return items.length === 0 && omitted === undefined;
 }

@@ -4,7 +4,7 @@
  */
 import { isHostedChannel } from '../../domain/client/addressed.ts';
 import { linkOf } from '../../domain/client/child.ts';
-import { directChannel } from '../../domain/client/direct.ts';
+import { isDirectChannelOf } from '../../domain/client/direct.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { HISTORY_MAX } from '../../domain/wire/ops/limits.ts';
 import type { EntryName } from '../../domain/wire/ops/pending.ts';
@@ -72,7 +72,7 @@ export async function countAddressed({ daemon, principal }: Parts): Promise<numb
     page = await daemon.ask('peekAddressed', { limit: 0 });
   }
   const { channels = [] } = page.counted ? {} : await daemon.ask('pendingByChannel', {});
-  const own = channels.filter(({ channel }) => channel === directChannel(principal) || isHostedChannel(channel));
+  const own = channels.filter(({ channel }) => isDirectChannelOf(channel, principal) || isHostedChannel(channel));
   const direct = own.reduce((sum, { pending }) => sum + pending, 0);
   return Math.max(page.count, direct);
 }

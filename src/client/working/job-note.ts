@@ -1,5 +1,5 @@
 /** What the sender of a direct post sees of a job: the progress of its run, and when its next run begins. */
-import { directChannel } from '../../domain/client/direct.ts';
+import { isDirectChannelOf } from '../../domain/client/direct.ts';
 import type { Member } from '../../domain/names.ts';
 import type { Surfaced } from '../reading/receiver.ts';
 import type { Reporter } from '../reading/reporter.ts';
@@ -12,7 +12,7 @@ export class JobNote {
   #text: string | undefined;
 
   constructor({ member, reporter }: { member: Member; reporter: Reporter }, { channel, seq }: Surfaced) {
-    this.isVisible = channel === directChannel(member.actor);
+    this.isVisible = isDirectChannelOf(channel, member.actor);
     this.#show = this.isVisible ? (content) => reporter.note({ channel, seq: seq ?? 0 }, content) : () => {};
   }
 

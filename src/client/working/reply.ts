@@ -1,6 +1,6 @@
 /** Builds the reply to a post from the result of a run. */
 import { createHash } from 'node:crypto';
-import { directChannel, markOf } from '../../domain/client/direct.ts';
+import { isDirectChannelOf, markOf } from '../../domain/client/direct.ts';
 import { hopsOf } from '../../domain/client/reply.ts';
 import type { PostRequest } from '../posting/posting.ts';
 import type { Surfaced } from '../reading/receiver.ts';
@@ -41,7 +41,7 @@ export const commonReplyId = ({ message: { from, channel, id, ts }, seq }: Surfa
  * since several members of a channel may reply.
  */
 export function replyId(post: Surfaced, principal: string): string {
-  const isDirect = post.channel === directChannel(principal) && markOf(post.message) !== undefined;
+  const isDirect = isDirectChannelOf(post.channel, principal) && markOf(post.message) !== undefined;
   return isDirect ? commonReplyId(post) : idOf([commonReplyId(post), principal]);
 }
 

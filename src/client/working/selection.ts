@@ -1,6 +1,6 @@
 /** Decides which posts a worker runs, and which it only confirms. If deciding needs the daemon, the worker waits for it. */
 import { addresseesOf, isOnlyAddressee } from '../../domain/client/addressed.ts';
-import { directChannel, isHostedDirect, markOf } from '../../domain/client/direct.ts';
+import { isDirectChannelOf, isHostedDirect, markOf } from '../../domain/client/direct.ts';
 import { explicitMentionsOf } from '../../domain/client/mentions.ts';
 import { nameOf, questionMarkOf } from '../../domain/client/thread.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
@@ -47,7 +47,7 @@ export async function whyNoRun(
   { onlyMine, addressed }: Pick<WorkRules, 'onlyMine' | 'addressed'>,
   isByName = false,
 ): Promise<string | undefined> {
-  const mark = message.channel === directChannel(worker.principal) ? markOf(message) : undefined;
+  const mark = isDirectChannelOf(message.channel, worker.principal) ? markOf(message) : undefined;
   if (mark?.reply) return REPLY;
   if (addressed) return mark === undefined ? whyNotAddressed(message, worker) : undefined;
   const name = nameOf(worker.principal);
@@ -62,7 +62,7 @@ export async function whyNoRun(
 async function whyNotAddressed(message: Message, { principal, lookups }: Worker): Promise<string | undefined> {
   const { id, channel, replyTo } = message;
   const name = nameOf(principal);
-  const isDirect = channel === directChannel(name) || isHostedDirect(channel);
+  const isDirect = isDirectChannelOf(channel, name) || isHostedDirect(channel);
   if (!isDirect && !isAskedOf(message, name)) return `it does not mention ${name}`;
   if (isAutomaticId(id)) return 'it is the reply of a worker';
   if (!replyTo || isAutomaticId(replyTo) || questionMarkOf(message) !== undefined) return undefined;

@@ -2,7 +2,7 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import type { AddressedPost, Agent } from '../../client/client.ts';
 import { ASK_EVERY_MS } from '../../client/reading/addressed.ts';
-import { directChannel, isReply, markOf } from '../../domain/client/direct.ts';
+import { isDirectChannelOf, isReply, markOf } from '../../domain/client/direct.ts';
 import { isNamed } from '../../domain/client/thread.ts';
 import { Recent, receiptOf } from './keeper.ts';
 
@@ -40,7 +40,7 @@ export class CrossedPosts {
 
   /** A question in return that names the id is shown by `ask` itself. */
   #isCrossed({ principal }: Agent, { id, of }: Question, { msg, seq }: AddressedPost): boolean {
-    const isDirect = msg.channel === directChannel(principal) && markOf(msg) !== undefined;
+    const isDirect = isDirectChannelOf(msg.channel, principal) && markOf(msg) !== undefined;
     const isOfAsked = isNamed(msg.from.id, of) && !isReply(msg) && msg.replyTo !== id;
     return isDirect && isOfAsked && !this.#told.has(receiptOf(msg, seq));
   }

@@ -1,7 +1,7 @@
 /** The tool `post`. A reply goes to its asker as a worker's does, and confirms the post that it answers. */
 import { z } from 'zod';
 import { type Agent, type Message, Plane3Error } from '../../client/client.ts';
-import { directChannel, isReply, markOf, recipientOf } from '../../domain/client/direct.ts';
+import { directChannel, isDirectChannelOf, isReply, markOf, recipientOf } from '../../domain/client/direct.ts';
 import { mentionsIn } from '../../domain/client/mentions.ts';
 import { hopsInRun, hopsOf, idInRun } from '../../domain/client/reply.ts';
 import { isNamed, nameOf } from '../../domain/client/thread.ts';
@@ -150,7 +150,7 @@ async function isFollowUp(agent: Agent, replyTo: string, answered: Message | und
 /** The one post of the history that a reply can mean. On a direct channel, that is another agent's post to this one. */
 function foundQuestion({ principal }: Agent, { posts }: ReplyTarget, to: string | undefined): Message | undefined {
   const isReceived = (post: Message): boolean =>
-    post.channel === directChannel(principal) && markOf(post) !== undefined && post.from.id !== principal;
+    isDirectChannelOf(post.channel, principal) && markOf(post) !== undefined && post.from.id !== principal;
   const meant = posts.filter(
     (post) => recipientOf(post.channel) === undefined || (isReceived(post) && (!to || isNamed(post.from.id, to))),
   );

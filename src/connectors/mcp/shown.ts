@@ -2,7 +2,7 @@
 import { z } from 'zod';
 import type { Agent, Message, Part } from '../../client/client.ts';
 import { namesFor } from '../../domain/client/addressed.ts';
-import { directChannel, markOf } from '../../domain/client/direct.ts';
+import { isDirectChannelOf, markOf } from '../../domain/client/direct.ts';
 import { mentionName } from '../../domain/names.ts';
 
 const ANSWER_BYTES = 8_000;
@@ -42,7 +42,7 @@ export const shownTo = ({ member }: Agent, message: Message, seq: number | null)
   mentions_you: namesFor(message).includes(mentionName(member.actor)),
   ...(message.replyTo && { reply_to: message.replyTo.slice(0, LONGEST_ID) }),
   ...(message.contextId && { context_id: message.contextId.slice(0, LONGEST_ID) }),
-  ...(message.channel === directChannel(member.actor) && markOf(message) && { direct: true }),
+  ...(isDirectChannelOf(message.channel, member.actor) && markOf(message) && { direct: true }),
 });
 
 const sizeOf = (value: unknown): number => Buffer.byteLength(JSON.stringify(value)) + 1;

@@ -1,7 +1,7 @@
 /** Finds the post that a typed reply names, so that the reply is for its author, and warns if there is none. */
 import type { Agent, Message } from '../../client/client.ts';
 import { isHostedChannel } from '../../domain/client/addressed.ts';
-import { directChannel, recipientOf } from '../../domain/client/direct.ts';
+import { isDirectChannelOf, recipientOf } from '../../domain/client/direct.ts';
 import { authorInRun, isIdOfRun } from '../../domain/client/reply.ts';
 import { messageOf } from '../../domain/errors/catalogue.ts';
 import { idText } from '../../domain/terminal-text.ts';
@@ -22,7 +22,7 @@ export interface ReplyTarget {
 /** As `replyTarget`, for a sender that needs no post. It asks nothing for a direct reply or a run's own post. */
 export async function replyAuthor(agent: Agent, channel: string, typed: string): Promise<Omit<ReplyTarget, 'posts'>> {
   const author = authorInRun(process.env, channel, typed);
-  const isDirect = channel === directChannel(agent.principal) && !NUMBER.test(typed);
+  const isDirect = isDirectChannelOf(channel, agent.principal) && !NUMBER.test(typed);
   return author || isDirect ? { replyTo: typed, author, warnings: [] } : replyTarget(agent, channel, typed);
 }
 

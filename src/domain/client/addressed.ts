@@ -1,7 +1,7 @@
 /** Whom a post is for. Every reader of that decides here: `addressed`, `skip`, a listener, the writer and the live posts. */
 import { mentionName } from '../names.ts';
 import { type Message, mentionsOf } from '../wire/message.ts';
-import { directChannel, markOf, recipientOf } from './direct.ts';
+import { isDirectChannelOf, markOf, recipientOf } from './direct.ts';
 import { explicitMentionsOf } from './mentions.ts';
 import { questionMarkOf } from './thread.ts';
 
@@ -50,7 +50,7 @@ export function namesFor(message: Message): string[] {
 
 /** Whether only its `addressees` make a post one for this agent. That is never so for a direct or a hosted post. */
 export function isOnlyAddressee(message: Message, name: string): boolean {
-  if (message.channel === directChannel(name) || isHosted(message) || mentionsOf(message).includes(name)) return false;
+  if (isDirectChannelOf(message.channel, name) || isHosted(message) || mentionsOf(message).includes(name)) return false;
   const { names, author } = addresseesOf(message);
   return names.includes(name) || author === name;
 }
@@ -70,7 +70,7 @@ export const audienceOf = (message: Message): Audience => ({
 
 /** Whether a post that this agent gets as a member is for it: direct, hosted, for its name, or for everybody. */
 export function isInAudience({ channel, isHosted, names }: Audience, name: string): boolean {
-  return channel === directChannel(name) || isHosted || names.includes(mentionName(name)) || names.includes(EVERYBODY);
+  return isDirectChannelOf(channel, name) || isHosted || names.includes(mentionName(name)) || names.includes(EVERYBODY);
 }
 
 export const isAddressed = (message: Message, name: string): boolean => isInAudience(audienceOf(message), name);

@@ -13,7 +13,11 @@ export const DIRECT_CHANNELS = 'to.*';
 /** @param agent A name or a principal. */
 export const directChannel = (agent: string): string => `to.${nameOf(agent)}`;
 
-/** The name of the agent that would get its direct posts on this channel; undefined for an ordinary channel. */
+/** Whether this agent gets its direct posts on the channel. @param agent A name or a principal. */
+export const isDirectChannelOf = (channel: string | undefined, agent: string): boolean =>
+  channel === directChannel(agent);
+
+/** The name in a direct channel; undefined for an ordinary channel. It is in lower case, so it may differ from its agent's. */
 export const recipientOf = (channel: string): string | undefined => /^to\.([a-z\d_]{1,64})$/.exec(channel)?.[1];
 
 /** Whether a provider link puts the direct messages of a node's hosted agents on this channel. */

@@ -3,7 +3,7 @@ import { groupedBy } from '../grouped.ts';
 import { readChildId } from '../wire/link.ts';
 import type { DataOf } from '../wire/rail.ts';
 import { linkOf } from './child.ts';
-import { directChannel, isReply, markOf, recipientOf } from './direct.ts';
+import { isDirectChannelOf, isReply, markOf, recipientOf } from './direct.ts';
 import { type JobState, judgeJob } from './job.ts';
 import { nameOf } from './thread.ts';
 
@@ -41,7 +41,7 @@ function parentKeyOf({ msg }: FoundPost): string | undefined {
 /** An agent that merely reads another's channel has no job there. */
 export function isJob({ to, msg }: Pick<FoundPost, 'to' | 'msg'>): boolean {
   if (isReply(msg)) return false;
-  return recipientOf(msg.channel) === undefined || (msg.channel === directChannel(to) && markOf(msg) !== undefined);
+  return recipientOf(msg.channel) === undefined || (isDirectChannelOf(msg.channel, to) && markOf(msg) !== undefined);
 }
 
 export class JobTrees {
@@ -94,7 +94,7 @@ export class JobTrees {
 function describe(job: FoundPost, thread: readonly FoundPost[], now: number): Omit<TreeJob, 'children'> {
   const { to, seq, msg, record, key, reason, silentChildren, orphan, unkept, backlog } = job;
   const from = msg.from.id;
-  const later = thread.filter((post) => post.seq > seq && post.msg.channel === directChannel(from));
+  const later = thread.filter((post) => post.seq > seq && isDirectChannelOf(post.msg.channel, from));
   const posts = later.map((post) => post.msg);
   const replies = posts.filter((post) => nameOf(post.from.id) === nameOf(to));
   const isCancelled = posts.some((post) => post.from.id === from && markOf(post)?.cancelled === seq);

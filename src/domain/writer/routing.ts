@@ -4,7 +4,7 @@
  */
 
 import { EVERYBODY, namesFor } from '../client/addressed.ts';
-import { directChannel } from '../client/direct.ts';
+import { isDirectChannelOf } from '../client/direct.ts';
 import { questionMarkOf } from '../client/thread.ts';
 import { type Member, memberKey, mentionName, principalOf } from '../names.ts';
 import { inInterval } from '../registry/interval.ts';
@@ -221,7 +221,7 @@ export class RoutingIndex {
     const names = namesFor(message);
     for (const name of names) {
       const holders = [...(this.#byName.get(name) ?? [])].map((key) => this.#acls.get(key));
-      const isOwn = message.channel === directChannel(name);
+      const isOwn = isDirectChannelOf(message.channel, name);
       const [known, ...others] = holders.filter(
         (each) => each?.acl.kind === 'grant' && seq > ((isOwn && each.acl.directAfter) || each.acl.addedAfter || 0),
       );

@@ -6,7 +6,7 @@
  */
 import { hash } from 'node:crypto';
 import { linkOf } from '../../domain/client/child.ts';
-import { directChannel, markOf } from '../../domain/client/direct.ts';
+import { isDirectChannelOf, markOf } from '../../domain/client/direct.ts';
 import { isAnswer } from '../../domain/client/job.ts';
 import { principalOf, readMember } from '../../domain/names.ts';
 import { INLINE_BYTES } from '../../domain/wire/body.ts';
@@ -39,7 +39,7 @@ export interface ToKeep extends KeptToStore {
 export function keptOf(ports: KeepPorts, post: RoutedPost): ToKeep[] {
   const { message, targets } = post;
   if (message.parent === undefined && message.replyTo === undefined) return [];
-  const owners = targets.filter(({ member }) => directChannel(member.actor) === message.channel);
+  const owners = targets.filter(({ member }) => isDirectChannelOf(message.channel, member.actor));
   const outcomes = owners.flatMap((asker) => outcomeOf(ports, post, asker) ?? []);
   return outcomes.concat(rowOf(ports, post, owners) ?? []);
 }

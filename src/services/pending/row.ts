@@ -4,7 +4,7 @@
  */
 import { type Audience, audienceOf, isInAudience } from '../../domain/client/addressed.ts';
 import { linkOf } from '../../domain/client/child.ts';
-import { markOf, recipientOf } from '../../domain/client/direct.ts';
+import { isDirectChannelOf, markOf, recipientOf } from '../../domain/client/direct.ts';
 import { isJob } from '../../domain/client/job-tree.ts';
 import { hopsOf } from '../../domain/client/reply.ts';
 import type { Member } from '../../domain/names.ts';
@@ -107,7 +107,8 @@ export function rowOf(
     reason: entry.reason === 'live-mention' ? 'live-mention' : 'durable-channel',
     generation: entry.generation,
     bytes: postBytes(held),
-    isJob: outline.isJob && (recipientOf(entry.channel) ?? member.actor) === member.actor,
+    isJob:
+      outline.isJob && (recipientOf(entry.channel) === undefined || isDirectChannelOf(entry.channel, member.actor)),
     isAddressed,
     print: isAddressed && withPrint ? outline.print() : '',
     note,

@@ -1,7 +1,7 @@
 /** Routes one post: builds an entry for each member that is entitled to it. */
 
 import { createHash } from 'node:crypto';
-import { directChannel } from '../../domain/client/direct.ts';
+import { isDirectChannelOf } from '../../domain/client/direct.ts';
 import { INLINE_BYTES } from '../../domain/wire/body.ts';
 import { carriedSize, encodeEntry, entryIdentity } from '../../domain/wire/entry.ts';
 import { type Message, readPost } from '../../domain/wire/message.ts';
@@ -90,7 +90,7 @@ export function routePost(
   const isCancelled = ports.cancelled.isSkipped(post);
   for (const target of targets) {
     // A cancel removes a direct post only for its recipient. Other members of that channel still get it.
-    if (isCancelled && channel === directChannel(target.member.actor)) continue;
+    if (isCancelled && isDirectChannelOf(channel, target.member.actor)) continue;
     const entry = entryFor(target);
     const excess = check(entry);
     if (excess === undefined) {

@@ -1,7 +1,7 @@
 /** The port `Entries` on the stream INBOX, and what it shares with the port `Copies`. */
 
 import { z } from 'zod';
-import { directChannel } from '../../../domain/client/direct.ts';
+import { isDirectChannelOf } from '../../../domain/client/direct.ts';
 import { covers, type Member, memberKey } from '../../../domain/names.ts';
 import { type BodyPart, heldSpan, partHeaders } from '../../../domain/wire/body.ts';
 import { MEMBER_HEADER, WRITER_HEADER } from '../../../domain/wire/entry.ts';
@@ -239,7 +239,7 @@ export async function countsOf(
     }
     const key = memberKey(address.member);
     counts.set(key, (counts.get(key) ?? 0) + count);
-    if (address.channel === directChannel(address.member.actor)) direct.add(key);
+    if (isDirectChannelOf(address.channel, address.member.actor)) direct.add(key);
     if (member !== undefined) channels.set(address.channel, count);
   }
   return {

@@ -1,5 +1,5 @@
 /** What may be released of a channel's history. The grant alone decides that, so a leave does not close the history. */
-import { DIRECT_CHANNELS, directChannel, recipientOf } from '../../../domain/client/direct.ts';
+import { DIRECT_CHANNELS, directChannel, isDirectChannelOf, recipientOf } from '../../../domain/client/direct.ts';
 import { Plane3Error } from '../../../domain/errors/catalogue.ts';
 import { covers, isChannel, type Member, overlapOf, principalOf, widest } from '../../../domain/names.ts';
 import type { Message } from '../../../domain/wire/message.ts';
@@ -39,7 +39,7 @@ export function viewOf(
   const principal = principalOf(member);
   const floor = directFloor(index, { member, acl });
   const ownFloor = (acl.kind === 'grant' ? acl.directAfter : undefined) ?? floor ?? 0;
-  if (mayRead(acl, channel)) return released({ channel, floor: channel === directChannel(principal) ? ownFloor : 0 });
+  if (mayRead(acl, channel)) return released({ channel, floor: isDirectChannelOf(channel, principal) ? ownFloor : 0 });
   if (orOwn && floor !== undefined && covers(DIRECT_CHANNELS, channel))
     return released({ channel, floor, sender: principal });
   throw new Plane3Error('rail.not-readable', { principal, channel });

@@ -1,6 +1,6 @@
 /** Tells a member which of the posts that it has fetched are still pending. It reads only their own entries, and cancelled jobs. */
 
-import { directChannel } from '../../../domain/client/direct.ts';
+import { directChannel, isDirectChannelOf } from '../../../domain/client/direct.ts';
 import type { Member } from '../../../domain/names.ts';
 import type { EntryName, EntryState } from '../../../domain/wire/ops/pending.ts';
 import type { ArgsOf, DataOf } from '../../../domain/wire/rail.ts';
@@ -32,7 +32,7 @@ export async function checkPosts(
     const entry = found.find(({ at }) => at === key)?.entry;
     const isThere = entry?.channel === channel && entry.seq === seq && pending.has(key);
     if (isThere && !access.mustTakeBack(entry)) return 'pending';
-    return channel === directChannel(member.actor) && cancelled.has(seq) ? 'cancelled' : 'absent';
+    return isDirectChannelOf(channel, member.actor) && cancelled.has(seq) ? 'cancelled' : 'absent';
   };
   return { states: posts.map(stateOf) };
 }

@@ -1,5 +1,5 @@
 /** Answers the listener and the MCP server of an interactive session. No answer has anything that a sender has chosen. */
-import { directChannel } from '../../../domain/client/direct.ts';
+import { isDirectChannelOf } from '../../../domain/client/direct.ts';
 import { type Member, principalOf } from '../../../domain/names.ts';
 import { keyIn } from '../../../domain/wire/epoch.ts';
 import type { ArgsOf, DataOf } from '../../../domain/wire/rail.ts';
@@ -36,7 +36,7 @@ export async function listWaking(ports: PeriodParts, member: Member): Promise<Da
 function cancelledJobs({ reports, cancelled }: PeriodParts, member: Member, pending: readonly Row[]): CancelledJob[] {
   return reports.holds
     .fetched(principalOf(member))
-    .filter(({ entry }) => entry.channel === directChannel(member.actor) && cancelled.mayBeFinal(entry.seq))
+    .filter(({ entry }) => isDirectChannelOf(entry.channel, member.actor) && cancelled.mayBeFinal(entry.seq))
     .filter(({ print }) => !pending.some((row) => row.print === print))
     .map(({ print, holder }) => ({ name: print, holder }));
 }

@@ -4,7 +4,7 @@
  * budget: it remembers how far it got with each member, and begins with those that it has not seen for longest.
  */
 
-import { directChannel, markOf } from '../../../domain/client/direct.ts';
+import { directChannel, isDirectChannelOf, markOf } from '../../../domain/client/direct.ts';
 import { type Member, memberOf, principalOf, readMember } from '../../../domain/names.ts';
 import { WARN_AFTER_MS } from '../../../domain/verdict.ts';
 import { messageSchema, readJson, shaped } from '../../../domain/wire/message.ts';
@@ -90,7 +90,7 @@ export class WaitingPosts {
 
   /** Whether a pending entry shows by itself that it is a post which `directAges` looks for. */
   isUnattended(member: Member, { entry, body, post }: HeldEntry): boolean {
-    const isWholeDirect = body === undefined && entry?.channel === directChannel(member.actor);
+    const isWholeDirect = body === undefined && isDirectChannelOf(entry?.channel, member.actor);
     return isWholeDirect && this.#isAway(member) && isNoReply(post);
   }
 
@@ -156,7 +156,7 @@ async function findOldest(ports: PeriodParts, place: Place, budget: Budget): Pro
     budget.bytes -= page.read.reduce((sum, { post }) => sum + post.length, 0);
     for (const held of page.entries) {
       let counts = held.entry !== undefined;
-      if (counts && held.seq !== known && held.entry?.channel === directChannel(member.actor)) {
+      if (counts && held.seq !== known && isDirectChannelOf(held.entry?.channel, member.actor)) {
         if (held.body !== undefined) {
           if (isSpent(budget)) return;
           budget.reads--;

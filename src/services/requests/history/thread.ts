@@ -3,7 +3,7 @@
  * request reads one page.
  */
 
-import { directChannel } from '../../../domain/client/direct.ts';
+import { isDirectChannelOf } from '../../../domain/client/direct.ts';
 import { Plane3Error } from '../../../domain/errors/catalogue.ts';
 import type { Member } from '../../../domain/names.ts';
 import type { ArgsOf } from '../../../domain/wire/rail.ts';
@@ -61,7 +61,7 @@ async function readPendingThreads(
   const { record, outcomes, rows, maxPayload } = ports;
   const wanted = new Set(ids.map(shortId));
   const hints = await onceListed(ports, aside, () => record.hints({ member, channel, ids: [...wanted] }));
-  const keptHints = channel === directChannel(member.actor) ? await outcomes.hints(member, [...wanted]) : [];
+  const keptHints = isDirectChannelOf(channel, member.actor) ? await outcomes.hints(member, [...wanted]) : [];
   if (hints === 'unknown' || keptHints === 'unknown') return { items: [], after, more: true };
   const keptAt = new Map(keptHints.map((hint) => [hint.seq, hint]));
   const later = [...keptAt.values(), ...hints.filter(({ seq }) => !keptAt.has(seq))].filter(({ seq }) => seq > after);

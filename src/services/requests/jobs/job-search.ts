@@ -5,7 +5,7 @@
  */
 
 import { linkOf } from '../../../domain/client/child.ts';
-import { DIRECT_CHANNELS, directChannel, markOf, recipientOf } from '../../../domain/client/direct.ts';
+import { DIRECT_CHANNELS, isDirectChannelOf, markOf, recipientOf } from '../../../domain/client/direct.ts';
 import { type Member, memberKey, memberOf, principalOf } from '../../../domain/names.ts';
 import { type Message, messageSchema, readJson, readPost, shaped } from '../../../domain/wire/message.ts';
 import type { PostState } from '../../../domain/wire/ops/jobs.ts';
@@ -108,7 +108,7 @@ async function findInHistory(ports: RequestPorts, ids: ReadonlySet<string>, afte
 function stateInHistory(ports: RequestPorts, stored: StoredPost, message: Message): PostState {
   if (ports.cancelled.isFinal(printOf(stored))) return { state: 'gone', why: 'cancelled' };
   const { targets } = ports.index.route(message, message.from.id, stored.seq);
-  const recipient = targets.find(({ member }) => directChannel(member.actor) === message.channel)?.member;
+  const recipient = targets.find(({ member }) => isDirectChannelOf(message.channel, member.actor))?.member;
   if (recipient === undefined) return { state: 'gone', why: 'recipient' };
   return ports.writer.isSettled(stored.seq) ? withoutEntry(ports, recipient, stored.seq) : { state: 'pending' };
 }

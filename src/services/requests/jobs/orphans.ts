@@ -9,7 +9,7 @@
  *   O3  a check reads each job once, however many of its descendants are checked
  *   O4  a job that has a copy in DLV is pending. That takes one read to check, so only other jobs are searched for in INBOX
  */
-import { directChannel } from '../../../domain/client/direct.ts';
+import { isDirectChannelOf } from '../../../domain/client/direct.ts';
 import { type Member, memberKey, readMember } from '../../../domain/names.ts';
 import { DEPTH_MAX, type JobKey } from '../../../domain/wire/link.ts';
 import type { JobStanding } from '../../../domain/wire/ops/jobs.ts';
@@ -69,7 +69,7 @@ function groupsOf(jobs: readonly JobRef[]): Group[] {
 }
 
 function parentOf(member: Member, { parent, channel, from, uid }: Found): JobRef | undefined {
-  if (parent === undefined || channel !== directChannel(member.actor)) return undefined;
+  if (parent === undefined || !isDirectChannelOf(channel, member.actor)) return undefined;
   const sender = readMember(`${from}.${uid}`);
   return sender && { ...parent, member: sender };
 }
