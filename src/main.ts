@@ -74,7 +74,7 @@ export interface DaemonOptions {
   readonly incarnation?: string;
   /** The path of the daemon's credential file, which overrides the one in the workspace or in `store`. */
   readonly creds?: string;
-  /** The number of entries that a member may have pending, in place of the space's quota. */
+  /** The number of entries that a member may have pending, in place of the space's quota: from 1 to Infinity. */
   readonly quota?: number;
   readonly env?: Readonly<Record<string, string | undefined>>;
   readonly clock?: Clock;
@@ -101,7 +101,7 @@ export interface DeliveryDaemon {
   stop(reason?: string): void;
 }
 
-/** @throws Plane3Error if the space or a setting in the environment is invalid; nothing was started then. */
+/** @throws Plane3Error if the space, `quota` or a setting in the environment is invalid; nothing was started then. */
 export function createDaemon(options: DaemonOptions): DeliveryDaemon {
   const setting = readSetting(options);
   const { space, incarnation, numbers, clock, tally } = setting;
@@ -167,7 +167,7 @@ export type BindDaemonOptions = Pick<
 /**
  * The daemon as logic to invoke or spawn in your own XState system. Its tags are the daemon's phase, and `serving` while it
  * is ready. Its output is `Ended`. It stops as `bindManager` does, handles no signal, and does not restart.
- * @throws Plane3Error if the space, `server` or a setting in the environment is invalid.
+ * @throws Plane3Error if the space, `server`, `quota` or a setting in the environment is invalid.
  */
 export function bindDaemon(options: BindDaemonOptions): DaemonLogic {
   readSetting(options);

@@ -68,6 +68,12 @@ export const deliveryErrors = defineErrors({
     template: '{variable} is not a setting of plane3',
     help: 'Nothing was started. Correct the name, or remove the variable. docs/reference/settings.md lists all settings.',
   },
+  'config.quota': {
+    kind: 'refuse',
+    exit: 64,
+    template: 'the option "quota" must be a number of at least 1, not {input}',
+    help: 'Nothing was started. For no limit, pass Infinity.',
+  },
   'config.value': {
     kind: 'refuse',
     exit: 64,

@@ -1,7 +1,9 @@
 /** The daemon's options, validated and with defaults filled in. Every part of the daemon gets them. */
 import { randomBytes } from 'node:crypto';
+import { inspect } from 'node:util';
 import { readNumbers, variableOf } from '../../domain/config.ts';
 import type { Numbers } from '../../domain/daemon/numbers.ts';
+import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { parseSpace } from '../../domain/names.ts';
 import { systemClock } from '../local/processes/clock.ts';
 import { guardedJournal } from '../log/guarded-journal.ts';
@@ -19,7 +21,7 @@ export interface ResolvedDaemonOptions {
   readonly tally: Tally;
 }
 
-/** @throws Plane3Error if the space or a setting in the environment is invalid. */
+/** @throws Plane3Error if the space, the quota or a setting in the environment is invalid. */
 export function readSetting(options: {
   readonly space: string;
   readonly journal: Journal;
@@ -31,11 +33,14 @@ export function readSetting(options: {
   const env = options.env ?? process.env;
   const space = parseSpace(options.space);
   const numbers = readNumbers(env);
+  const quota = options.quota ?? (env[variableOf('quota')] === undefined ? undefined : numbers.quota);
+  // The comparison is negated so that it refuses NaN too.
+  if (quota !== undefined && !(quota >= 1)) throw new Plane3Error('config.quota', { input: inspect(quota) });
   return {
     space,
     incarnation: options.incarnation ?? randomBytes(12).toString('hex'),
     numbers,
-    quota: options.quota ?? (env[variableOf('quota')] === undefined ? undefined : numbers.quota),
+    quota,
     clock: options.clock ?? systemClock,
     journal: guardedJournal(options.journal),
     tally: new Tally(),

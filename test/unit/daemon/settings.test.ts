@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import { type AddressInfo, createServer } from 'node:net';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { readNumbers } from '../../../src/domain/config.ts';
+import { bindDaemon, createDaemon } from '../../../src/main.ts';
 import { credsText, newPair } from '../../../src/services/credential.ts';
 import { Start } from '../../../src/services/daemon/start.ts';
 import { mint } from '../../../src/services/local/keys/mint.ts';
@@ -72,4 +73,12 @@ it('a starting daemon reads the store in rounds of at most COTAL_DELIVERY_INVENT
   const env = { COTAL_DELIVERY_INVENTORY_FROM: '1', COTAL_DELIVERY_INVENTORY_ROOM: '2' };
   await startedWith(env, ['ann', 'bob', 'cyd', 'dan', 'eve']);
   expect(read.mock.calls.map(([members]) => members.length)).toEqual([2, 2, 1]);
+});
+
+it.each([createDaemon, bindDaemon])('$name refuses a quota at which a member would miss its posts', (create) => {
+  const withQuota = (quota) => () => create({ space: 'main', journal: { tell() {} }, signals: false, env: {}, quota });
+  for (const quota of [-1, 0, 0.5, Number.NaN, '', 'none', false])
+    expect(withQuota(quota), `${quota}`).toThrow('"quota" must be a number of at least 1');
+  for (const quota of [1, 2.5, '20', 20n, Number.POSITIVE_INFINITY, null, undefined])
+    expect(withQuota(quota), `${quota}`).not.toThrow();
 });
