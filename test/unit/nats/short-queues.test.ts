@@ -26,7 +26,7 @@ function storeOn(syncMs: number) {
     disk.removed.push(seq);
     return { kind: 'reply' };
   };
-  return { disk, store: new StreamStore({ api, roundTrip: new RoundTrip({}) }, 'INBOX') };
+  return { disk, store: new StreamStore({ api, roundTrip: new RoundTrip({ flush: async () => {} }) }, 'INBOX') };
 }
 
 it.each([
@@ -38,6 +38,34 @@ it.each([
   expect([outcome, disk.removed]).toEqual([{ kind: 'removed' }, numbers(300)]);
   expect(disk.most).toBeGreaterThanOrEqual(least);
   expect(disk.most).toBeLessThanOrEqual(most);
+});
+
+it('deletes take few turns when every answer begins to take 60 ms, as on a busy host or a longer line', async () => {
+  const waiting = [];
+  const nextTurn = () => new Promise((resolve) => waiting.push(resolve));
+  const roundTrip = new RoundTrip({ flush: nextTurn });
+  roundTrip.answered(1);
+  const api = () => nextTurn().then(() => ({ kind: 'reply' }));
+  const removal = new StreamStore({ api, roundTrip }, 'INBOX').remove(numbers(600));
+  let turns = 0;
+  for (; waiting.length > 0; turns++) {
+    vi.advanceTimersByTime(60);
+    for (const answer of waiting.splice(0)) answer();
+    await pass(0);
+  }
+  expect(await removal).toEqual({ kind: 'removed' });
+  expect(turns).toBeLessThan(25);
+});
+
+it.each([
+  [1, 20, 20],
+  [20, 2, 4],
+])('with a sync of %d ms, a burst of 20 after a pause begins with %d to %d in flight', async (syncMs, least, most) => {
+  const { disk, store } = storeOn(syncMs);
+  await Promise.all([store.remove(numbers(100)), pass(5_000)]);
+  void store.remove(numbers(20));
+  expect(disk.queue.length).toBeGreaterThanOrEqual(least);
+  expect(disk.queue.length).toBeLessThanOrEqual(most);
 });
 
 it('a single delete does not wait for a long removal, which ends when the fence closes', async () => {

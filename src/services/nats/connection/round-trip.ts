@@ -4,7 +4,6 @@
  */
 import { performance as loop } from 'node:perf_hooks';
 import type { NatsConnection } from '@nats-io/nats-core';
-import { trafficOf } from './traffic.ts';
 
 const PINGS = 3;
 
@@ -34,12 +33,9 @@ export class RoundTrip {
     this.#ms = Math.min(this.#ms ?? tookMs, tookMs);
   }
 
-  /**
-   * Takes the quickest of a few pings, since each may meet a pause of either process. Only an agent's connection is
-   * pinged: on the others, a ping would wait behind their deletes.
-   */
+  /** Takes the quickest of a few pings, since each may meet a pause of either process. */
   async measure(): Promise<void> {
-    if (this.#isMeasuring || trafficOf(this.#connection) === undefined) return;
+    if (this.#isMeasuring) return;
     this.#isMeasuring = true;
     try {
       const times: number[] = [];

@@ -19,8 +19,8 @@ export type Line = Pick<RoundTrip, 'ms' | 'distanceMs' | 'answered' | 'measure'>
 
 export class WriteWindow {
   readonly #line: Line;
-  #size: number = WRITES.most;
-  #answeredAt = Number.NEGATIVE_INFINITY;
+  /** Undefined until an answer has changed it. */
+  #size: number | undefined;
   /** The calls of `sendAll` that have not ended. */
   #senders = 0;
 
@@ -28,12 +28,10 @@ export class WriteWindow {
     this.#line = line;
   }
 
-  /** What the window has gained is lost in a pause, since others may use the broker by then. */
+  /** The window outlasts a pause. Starting small again would split each burst, and every part costs its readers requests. */
   get size(): number {
-    if (performance.now() - this.#answeredAt > this.#lateMs) {
-      this.#size = Math.min(this.#size, WRITES.first * 2 ** (this.#line.distanceMs / DOUBLING_MS));
-    }
-    return Math.floor(this.#size);
+    const first = WRITES.first * 2 ** (this.#line.distanceMs / DOUBLING_MS);
+    return Math.floor(this.#size ?? Math.min(WRITES.most, first));
   }
 
   get #lateMs(): number {
@@ -42,12 +40,12 @@ export class WriteWindow {
 
   /** @param wasFull Whether the window had no room for a further write. */
   answered(sentAt: number, wasFull: boolean): void {
-    this.#answeredAt = performance.now();
-    const tookMs = this.#answeredAt - sentAt;
+    const [tookMs, size] = [performance.now() - sentAt, this.#size ?? this.size];
     this.#line.answered(tookMs);
+    const isLate = tookMs > this.#lateMs;
     if (wasFull && tookMs > 2 * this.#line.distanceMs + QUEUED_MS) void this.#line.measure();
-    if (tookMs > this.#lateMs) this.#size = Math.max(WRITES.least, this.#size - 1 / 2);
-    else if (wasFull) this.#size = Math.min(WRITES.most, this.#size + 1);
+    if (isLate) this.#size = Math.max(WRITES.least, size - 1 / 2);
+    else if (wasFull) this.#size = Math.min(WRITES.most, size + 1);
   }
 
   /**
