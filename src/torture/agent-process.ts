@@ -60,7 +60,7 @@ async function connected(): Promise<Agent> {
 
 /** The size follows from the id, so a schedule need not name it. One post in four is stored once for all its members. */
 function textFor(id: string): string {
-  const n = Number(/^p(\d+)$/.exec(id)?.[1] ?? 1);
+  const n = Number(/\d+/.exec(id)?.[0] ?? 1);
   return `${name} says ${id}`.padEnd(n % 40 === 0 ? 300_000 : n % 4 === 0 ? 3_000 : 0, '.');
 }
 

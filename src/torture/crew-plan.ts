@@ -1,4 +1,5 @@
 /** Who works and who asks in a fault run. Each name is that of one process. */
+import { NAMES } from './shapes.ts';
 
 export interface WorkerPlan {
   readonly name: string;
@@ -9,11 +10,11 @@ export interface WorkerPlan {
 }
 
 export const WORKERS: readonly WorkerPlan[] = [
-  { name: 'worker.solo', agent: 'solo', slots: 1 },
-  { name: 'worker.pool', agent: 'pool', slots: 3 },
-  { name: 'worker.pair1', agent: 'pair', slots: 1 },
-  { name: 'worker.pair2', agent: 'pair', slots: 1 },
-  { name: 'worker.shell', agent: 'shell', slots: 1, isCommand: true },
+  { name: 'worker.solo', agent: NAMES.digits, slots: 1 },
+  { name: 'worker.pool', agent: NAMES.inherited, slots: 3 },
+  { name: 'worker.pair1', agent: NAMES.longest, slots: 1 },
+  { name: 'worker.pair2', agent: NAMES.longest, slots: 1 },
+  { name: 'worker.shell', agent: NAMES.capitals, slots: 1, isCommand: true },
 ];
 export const WORKING_AGENTS: readonly string[] = [...new Set(WORKERS.map(({ agent }) => agent))];
 export const ASKERS: readonly string[] = ['asker1', 'asker2'];

@@ -2,12 +2,14 @@
  * A worker or an asker of a fault run, written as a user of `plane3/client` would write it, with the default settings. It
  * prints its history, and leaves every recovery to the client.
  */
+import { randomUUID } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { setTimeout as pause } from 'node:timers/promises';
 import { connectAgent, Plane3Error, textOf } from '../client/client.ts';
 import { messageOf } from '../domain/errors/catalogue.ts';
 import { JOB_MS, OPEN_QUESTIONS, WORKERS, WORKING_AGENTS } from './crew-plan.ts';
 import type { HistoryRecord } from './history.ts';
+import { idOf } from './shapes.ts';
 
 const RETRY_MS = 250;
 
@@ -39,7 +41,8 @@ async function ask(to: string): Promise<void> {
   const question = `${party} ${call}`;
   record({ kind: 'asking', at: since, party, call, to, question });
   try {
-    const reply = await agent.ask({ to, text: question });
+    const chosen = call % 2 === 0 && { id: `${idOf(call)}${randomUUID()}` };
+    const reply = await agent.ask({ to, text: question, ...chosen });
     record({ kind: 'asked', at: Date.now(), party, call, answer: { from: reply.from.name, text: textOf(reply) } });
   } catch (error) {
     const code = error instanceof Plane3Error ? error.code : 'unexpected';

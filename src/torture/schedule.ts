@@ -5,6 +5,7 @@
 import { z } from 'zod';
 import { CREW } from './crew-plan.ts';
 import { Random } from './random.ts';
+import { idOf } from './shapes.ts';
 
 export const DURABLE_CHANNELS = ['ops', 'ops.night', 'dev'] as const;
 export const LIVE_CHANNEL = 'lobby';
@@ -145,7 +146,7 @@ function userAction(random: Random, at: number, living: readonly string[], n: nu
   switch (what) {
     case 'post': {
       const isLive = random.chance(0.15);
-      const id = random.chance(0.1) ? '' : random.chance(0.05) ? REPEATED_ID : `p${n}`;
+      const id = random.chance(0.1) ? '' : random.chance(0.05) ? REPEATED_ID : idOf(n);
       const mentions = isLive ? [random.pick(living)] : [];
       return { at, do: 'post', agent: who, channel: isLive ? LIVE_CHANNEL : channel, id, mentions };
     }

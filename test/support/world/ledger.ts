@@ -2,11 +2,13 @@
  * The model of jobs: what each agent is owed, what may have ended that, and where the stores had it. A request may be carried
  * out at any time after it was sent, so it counts as a cause from then on, whether it is answered or not.
  */
+
 import { memberKey } from '../../../src/domain/names.ts';
 import { COPY_ENTRY_HEADER, readCopy } from '../../../src/domain/wire/copy.ts';
 import { MEMBER_HEADER, readEntry } from '../../../src/domain/wire/entry.ts';
 import { readKeptOutcome } from '../../../src/domain/wire/kept.ts';
 import { readParked } from '../../../src/domain/wire/parked.ts';
+import { shortId } from '../../../src/services/short-id.ts';
 import type { MemoryBroker } from '../memory/broker.ts';
 import type { MemoryStream } from '../memory/stream.ts';
 import type { Person } from './people.ts';
@@ -52,7 +54,7 @@ export class Job {
   }
 
   get key() {
-    return { channel: this.channel, seq: this.seq, id: this.id };
+    return { channel: this.channel, seq: this.seq, id: shortId(this.id) };
   }
   get isDirect(): boolean {
     return this.channel.startsWith('to.');

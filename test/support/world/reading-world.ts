@@ -2,10 +2,12 @@
  * A world in which one agent reads with the real client. It follows what the agent's code is given, and says what must
  * never happen. Some of that holds only while nothing fails (`isCalm`), and some only if the agent also has one process.
  */
+
 import type { PulledCopy } from '../../../src/client/reading/copies.ts';
 import type { Surfaced } from '../../../src/client/reading/receiver.ts';
 import type { WorkOutcome } from '../../../src/client/working/outcome.ts';
 import { readJson } from '../../../src/domain/wire/message.ts';
+import { idOf } from '../../../src/torture/shapes.ts';
 import { startClient, type WorldClient } from './client.ts';
 import { LIVE, World } from './world.ts';
 
@@ -105,13 +107,13 @@ export class ReadingWorld extends World {
 
   postDurable(isAddressed: boolean): void {
     const mentions = isAddressed ? [this.agent.name] : [];
-    this.post(this.people[1], CHANNEL, { id: `p${this.posts.length}`, mentions });
+    this.post(this.people[1], CHANNEL, { id: idOf(this.posts.length), mentions });
     const { seq } = this.posts.at(-1);
     this.#fates.set(seq, { seq, postedAt: this.now, isAddressed, seen: 0 });
   }
 
   postLive(): void {
-    this.post(this.people[1], LIVE, { id: `p${this.posts.length}` });
+    this.post(this.people[1], LIVE, { id: idOf(this.posts.length) });
     const message = readJson(this.broker.chat.get(this.posts.at(-1).seq).data);
     for (const client of this.clients) {
       if (!client.line.isUp) continue;

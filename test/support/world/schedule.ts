@@ -1,4 +1,5 @@
 /** What happens in a world, and when: drawn from its seed. */
+import { idOf } from '../../../src/torture/shapes.ts';
 import type { Person } from './people.ts';
 import { DURABLE, LIVE, World } from './world.ts';
 
@@ -19,7 +20,7 @@ const first: readonly (readonly [weight: number, deed: Action])[] = [
       const from = anyone(world);
       if (from.retired) return;
       const isLive = random.chance(0.2);
-      const id = random.chance(0.15) ? '' : random.chance(0.1) ? 'again' : `p${world.posts.length}`;
+      const id = random.chance(0.15) ? '' : random.chance(0.1) ? 'again' : idOf(world.posts.length);
       const mentions = isLive ? [anyone(world).name, ...(random.chance(0.2) ? ['nobody'] : [])] : [];
       world.post(from, isLive ? LIVE : channelOf(world), { id, mentions });
     },
@@ -116,7 +117,7 @@ async function race(world: World): Promise<void> {
   for (let i = random.below(6); i > 0; i--) {
     for (let legs = random.below(10); legs > 0; legs--) await network.step();
     const from = anyone(world);
-    if (!from.retired) world.post(from, channel, { id: `p${world.posts.length}` });
+    if (!from.retired) world.post(from, channel, { id: idOf(world.posts.length) });
   }
 }
 
@@ -129,7 +130,7 @@ async function dieOverJoin(world: World): Promise<void> {
   world.join(person, channel);
   for (let posts = 4; posts > 0; posts--) {
     for (let legs = random.below(8); legs > 0; legs--) await network.step();
-    world.post(from, channel, { id: `p${world.posts.length}` });
+    world.post(from, channel, { id: idOf(world.posts.length) });
   }
   for (let legs = random.below(14); legs > 0; legs--) await network.step();
   await world.killDaemon();
@@ -149,7 +150,7 @@ async function mentionAtOnce(world: World): Promise<void> {
   if (from.retired || person.retired) return;
   world.grant(person, ['>']);
   for (let legs = random.below(4); legs > 0; legs--) await network.step();
-  world.post(from, LIVE, { id: `p${world.posts.length}`, mentions: [person.name] });
+  world.post(from, LIVE, { id: idOf(world.posts.length), mentions: [person.name] });
 }
 
 /** Somebody posts several windows of posts to a channel that everybody has asked to join. */
@@ -158,7 +159,7 @@ async function burst(world: World): Promise<void> {
   if (from.retired) return;
   for (const person of world.people) if (!person.retired) world.join(person, channel);
   await world.network.quiesce();
-  for (let posts = 8; posts > 0; posts--) world.post(from, channel, { id: `p${world.posts.length}` });
+  for (let posts = 8; posts > 0; posts--) world.post(from, channel, { id: idOf(world.posts.length) });
 }
 
 /** Somebody works through a backlog, while the daemon's requests are on their way. */

@@ -11,6 +11,7 @@ import { readJson } from '../../../src/domain/wire/message.ts';
 import { isMarker, memberRowSchema } from '../../../src/domain/wire/rows.ts';
 import { buckets, chatSubject, keySubject, railSubject, readMemberRowKey } from '../../../src/domain/wire/subjects.ts';
 import { Random } from '../../../src/torture/random.ts';
+import { NAMES } from '../../../src/torture/shapes.ts';
 import { MemoryBroker } from '../memory/broker.ts';
 import { Faults } from '../memory/faults.ts';
 import type { Kept } from '../memory/stream.ts';
@@ -81,11 +82,12 @@ export class World {
     clock.onAdvance(() => this.broker.tick());
     this.broker.members.listen((kept) => this.#learn(kept));
     this.#put(this.broker.channels, buckets(SPACE).channels, LIVE, { deliveryClass: 'live' });
-    this.people = Array.from({ length: of.people ?? 4 }, (_, n) => this.#arrive(`agent${n}`));
+    const names = [...Object.values(NAMES), 'plain'];
+    this.people = Array.from({ length: of.people ?? 4 }, (_, n) => this.#arrive(names[(seed + n) % names.length], n));
   }
 
-  #arrive(actor: string): Person {
-    const uid = actor.padEnd(26, 'u');
+  #arrive(actor: string, n: number): Person {
+    const uid = `agent${n}`.padEnd(26, 'u');
     const member: Member = { owner: 'local', actor, uid };
     const person = new Person({ member, allow: ['>'] });
     this.broker.deliveries.add(member);
