@@ -305,3 +305,31 @@ it.each([
   expect(await asking.catch(({ code }) => code)).toBe(outcome);
   await until(async () => (await asker.pendingCount()).pending === 0, 'the outcome is not confirmed');
 });
+
+it('the jobs of an agent with capitals in its name are listed, however the name is typed', async () => {
+  const [sender] = await all('Dispatcher', 'CodeReviewer');
+  await sender.post({ to: 'CodeReviewer', id: 'capitals', text: 'review' });
+  for (const line of ['job --limit 256', 'job --to CodeReviewer', 'job --to codereviewer']) {
+    const list = async () => (await cotal(line)).output;
+    await until(
+      async () => /id capitals +of local.Dispatcher +to codereviewer +queued/.test(await list()),
+      list,
+      30_000,
+    );
+  }
+});
+
+it('a job whose number is another job’s id is named on stderr, with a command that cancels it', async () => {
+  const [sender] = await all('numberer', 'numbered', 'namesake');
+  const job = { to: 'numbered', id: 'first' };
+  const { seq } = await sender.post({ ...job, text: 'never' });
+  const other = { to: 'namesake', id: `#${seq}` };
+  await sender.post({ ...other, text: 'other' });
+  worker('numbered');
+  await becomes(sender, job, 'running');
+  const { code, stdout, stderr } = await mesh.ws.run(['job', other.id]);
+  expect([code, stdout.includes('namesake'), stdout.includes('numbered')]).toEqual([0, true, false]);
+  expect(stderr).toContain(`#${seq} is also the number of a job of numbered (id first, running)`);
+  expect((await mesh.shell(/to cancel it: (.*)/.exec(stderr)[1])).code).toBe(0);
+  expect([(await sender.job(job)).why, (await sender.job(other)).state]).toEqual(['cancelled', 'queued']);
+});

@@ -1,6 +1,7 @@
 /** `cotal job '#313'`: a job by the number that `status` shows. `#313` is a legal id too, so a number never changes a job. */
 import type { TreeJob } from '../../domain/client/job-tree.ts';
 import { nameOf } from '../../domain/client/thread.ts';
+import { idText } from '../../domain/terminal-text.ts';
 import { exactWord, inWorkspace, optionWords } from '../shared/command-text.ts';
 import type { Call } from '../shared/frame.ts';
 import { purgeOf } from './job-purge.ts';
@@ -22,6 +23,12 @@ function cancelOf({ id, to, from }: TreeJob, shared: Call['shared']): string | u
   return id.startsWith('-') ? `cotal job ${options} -- ${typed}` : `cotal job ${typed} ${options}`;
 }
 
+const cancelText = (cancel: string | undefined): string =>
+  cancel === undefined ? '  its id cannot be typed, so this command cannot cancel it' : `  to cancel it: ${cancel}`;
+
+const purgeText = (purge: string): string =>
+  `  only a direct post can be cancelled; this erases it for every member: ${purge}`;
+
 /** Prints the jobs, and the command that ends each one that is open. */
 export function printWithCancel({ out, shared }: Call, trees: readonly TreeJob[]): void {
   const purges = new Set<string>();
@@ -29,15 +36,22 @@ export function printWithCancel({ out, shared }: Call, trees: readonly TreeJob[]
     const canCancel = isOpen(tree) && tree.channel === undefined;
     const cancel = canCancel ? cancelOf(tree, shared) : undefined;
     printTree(out, { ...tree, ...(cancel && { cancel }) });
-    if (cancel !== undefined) out.text(`  to cancel it: ${cancel}`);
-    else if (canCancel) out.text('  its id cannot be typed, so this command cannot cancel it');
+    if (canCancel) out.text(cancelText(cancel));
     else if (isOpen(tree)) purges.add(purgeOf(tree, shared));
   }
-  for (const purge of purges)
-    out.text(`  only a direct post can be cancelled; this erases it for every member: ${purge}`);
+  for (const purge of purges) out.text(purgeText(purge));
 }
 
-export function pointToNumber({ out, shared }: Call, { seq, to, state }: TreeJob): void {
+export function pointToNumber({ out, shared }: Call, seq: number, to: string): void {
   const command = inWorkspace(`cotal job '#${seq}'`, shared);
-  out.remark(`! #${seq} is the number of a job of ${nameOf(to)} (${state}), not its id; this shows the id: ${command}`);
+  out.remark(`! #${seq} is the number of a job of ${nameOf(to)}, not its id; this shows the id: ${command}`);
+}
+
+/** Names the open ones among the jobs of a number that another job has as its id, and the command that ends each. */
+export function warnOfNumbered({ out, shared }: Call, trees: readonly TreeJob[]): void {
+  for (const tree of trees.filter(isOpen)) {
+    const { seq, id, to, state, channel } = tree;
+    out.remark(`! #${seq} is also the number of a job of ${nameOf(to)} (${idText(id)}, ${state})`);
+    out.remark(channel === undefined ? cancelText(cancelOf(tree, shared)) : purgeText(purgeOf(tree, shared)));
+  }
 }

@@ -1,7 +1,7 @@
 /** `cotal job` for the operator of a workspace: finds the jobs of an id with all their children, and prints them. */
 import { fittingCount } from '../../client/batches.ts';
 import { jobTextWithNote } from '../../domain/client/job.ts';
-import { bottomUp, type FoundPost, JobTrees, type TreeJob } from '../../domain/client/job-tree.ts';
+import { bottomUp, type FoundPost, isJob, JobTrees, type TreeJob } from '../../domain/client/job-tree.ts';
 import { nameOf } from '../../domain/client/thread.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { groupedBy } from '../../domain/grouped.ts';
@@ -12,7 +12,7 @@ import type { ArgsOf } from '../../domain/wire/rail.ts';
 import { shortId } from '../../services/short-id.ts';
 import { askAdmin, whyNot } from '../shared/admin-rail.ts';
 import type { Call } from '../shared/frame.ts';
-import { type Opened, withConnection } from '../shared/open-mesh.ts';
+import { type Opened, principalNamed, withConnection } from '../shared/open-mesh.ts';
 import type { Output } from '../shared/output.ts';
 import { plural } from '../shared/table.ts';
 
@@ -54,13 +54,16 @@ export function findTrees(call: Call, id: string): Promise<TreeJob[]> {
   return withConnection(workspace, 'manager', (opened) => treesOf({ ...opened, space: workspace.space }, id));
 }
 
-/** The jobs whose post has this number, the running ones first. A hosted post may have the number of another post. */
-export function findNumbered(call: Call, seq: number): Promise<TreeJob[]> {
+/**
+ * The jobs whose post has this number, the running ones first. A hosted post may have the number of another post.
+ * @param others Whether the backlogs of agents that take no direct posts are searched too, which may read all of them.
+ */
+export function findNumbered(call: Call, seq: number, { others = false } = {}): Promise<TreeJob[]> {
   const workspace = call.workspace();
   return withConnection(workspace, 'manager', async (opened) => {
     const daemon = { ...opened, space: workspace.space };
     const history = await readAll(daemon, { seq });
-    const record = await readAll(daemon, { seq, pending: true, others: history.length === 0 });
+    const record = await readAll(daemon, { seq, pending: true, others: others && history.length === 0 });
     const trees: TreeJob[] = [];
     for (const id of new Set([...record, ...history].flatMap((post) => post.id ?? []))) {
       const found = new JobTrees(seq);
@@ -68,6 +71,18 @@ export function findNumbered(call: Call, seq: number): Promise<TreeJob[]> {
       trees.push(...(await treesOf(daemon, id, found)).filter((job) => job.seq === seq));
     }
     return trees.sort((a, b) => Number(b.state === 'running') - Number(a.state === 'running'));
+  });
+}
+
+/** Whether the post with this number is a direct job for this agent, or one of its runs. No backlog is read for that. */
+export function isNumberFor(call: Call, seq: number, agent: string): Promise<boolean> {
+  const workspace = call.workspace();
+  return withConnection(workspace, 'manager', async (opened) => {
+    const daemon = { ...opened, space: workspace.space };
+    const [direct] = await readAll(daemon, { seq });
+    if (direct !== undefined && isJob({ to: agent, msg: direct.msg })) return true;
+    const owed = await askAdmin(daemon, 'owed', { principal: principalNamed(agent, workspace) });
+    return owed.kind === 'answered' && owed.data.members.some(({ runs }) => runs?.some((run) => run.seq === seq));
   });
 }
 

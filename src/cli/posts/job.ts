@@ -15,10 +15,10 @@ import { integerIn, names, nonEmpty } from '../shared/flags.ts';
 import { forAgent } from '../shared/for-agent.ts';
 import { type Call, type Define, examples } from '../shared/frame.ts';
 import { LISTED_DEFAULT, listRequests } from './job-list.ts';
-import { isPostNumber, numberIn, pointToNumber, printWithCancel } from './job-number.ts';
+import { isPostNumber, numberIn, pointToNumber, printWithCancel, warnOfNumbered } from './job-number.ts';
 import { advisePurge } from './job-purge.ts';
 import { retryTrees } from './job-retry.ts';
-import { findNumbered, findOnChannels, findTrees, printTree } from './job-tree.ts';
+import { findNumbered, findOnChannels, findTrees, isNumberFor, printTree } from './job-tree.ts';
 
 interface Options {
   readonly to?: string;
@@ -120,13 +120,32 @@ async function showNumbered(call: Call, id: string, options: Options): Promise<b
   const seq = numberIn(id);
   if (seq === undefined || isAgentFile(options.as ?? '')) return false;
   // With --to, a script asks about its own id, and must not get the state of another job.
-  const isAsked = isPostNumber(id) && !options.cancel && !options.retry && options.to === undefined;
-  const found = await findNumbered(call, seq).catch((error: unknown) => (isAsked ? Promise.reject(error) : []));
+  if (options.to !== undefined) {
+    if (await isNumberFor(call, seq, options.to).catch(() => false)) pointToNumber(call, seq, options.to);
+    return false;
+  }
+  const isAsked = isPostNumber(id) && !options.cancel && !options.retry;
+  const found = await (isAsked ? findNumbered(call, seq, { others: true }) : findNumbered(call, seq).catch(() => []));
   const trees = found.filter(meantBy(options));
   if (trees[0] === undefined) return false;
   if (isAsked) printWithCancel(call, trees);
-  else pointToNumber(call, trees[0]);
+  else pointToNumber(call, seq, trees[0].to);
   return isAsked;
+}
+
+/** Shows the jobs with this id. If it looks like `#313`, the operator may have meant the jobs with that number. */
+async function show(call: Call, id: string, trees: readonly TreeJob[], options: Options): Promise<void> {
+  const seq = numberIn(id);
+  if (seq === undefined || !isPostNumber(id)) {
+    for (const tree of trees) printTree(call.out, tree);
+    return;
+  }
+  printWithCancel(call, trees);
+  const numbered = await findNumbered(call, seq).catch(() => []);
+  warnOfNumbered(
+    call,
+    numbered.filter(meantBy(options)).filter((job) => job.id !== id),
+  );
 }
 
 /** Searches all jobs of the workspace. */
@@ -146,8 +165,7 @@ async function asOperator(call: Call, id: string, options: Options): Promise<Exi
     return 1;
   }
   if (!cancel && !retry) {
-    if (isPostNumber(id)) printWithCancel(call, trees);
-    else for (const tree of trees) printTree(out, tree);
+    await show(call, id, trees, options);
     return trees.some(({ state }) => state === 'unknown') ? 1 : 0;
   }
   if (cancel && trees.every(({ channel }) => channel !== undefined) && advisePurge(call, trees)) return 1;
