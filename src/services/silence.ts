@@ -33,3 +33,19 @@ export async function allAnswered<const T extends readonly Promise<unknown>[]>(
   const outcomes = await Promise.all(works.map(orSilent));
   return outcomes.map(answered) as { -readonly [K in keyof T]: Exclude<Awaited<T[K]>, Unanswered> };
 }
+
+/** The reads that one answer has in flight. Each may bring a post of the largest size. */
+export const READS_AT_ONCE = 16;
+
+/** As `allAnswered` of a read for each item, but `READS_AT_ONCE` at a time. */
+export async function eachAnswered<Item, T>(
+  items: readonly Item[],
+  read: (item: Item) => Promise<T>,
+): Promise<Exclude<Awaited<T>, Unanswered>[]> {
+  const results: Exclude<Awaited<T>, Unanswered>[] = [];
+  while (results.length < items.length) {
+    const next = items.slice(results.length, results.length + READS_AT_ONCE);
+    results.push(...(await allAnswered(next.map((item) => read(item)))));
+  }
+  return results;
+}

@@ -1,7 +1,7 @@
 /** Reads the messages at given sequences from a store that can only be read in pages. */
 import type { Member } from '../../domain/names.ts';
 import type { Entries, HeldEntry, InboxSeq } from '../ports.ts';
-import { answered } from '../silence.ts';
+import { allAnswered, answered, READS_AT_ONCE } from '../silence.ts';
 
 const PAGE = 256;
 
@@ -36,6 +36,20 @@ export async function readAt<T>(
     limit = Math.min(PAGE, Math.max(1, 2 * hits.length));
   }
 }
+
+export type ReadAt = typeof readAt;
+
+/**
+ * As `readAt`, but in no order. Scattered messages take a round trip each, so this reads several stretches of them at once,
+ * at the price of more requests for neighbours.
+ */
+export const readSideBySide: ReadAt = async (seqs, readPage, take) => {
+  const left = [...seqs].sort((a, b) => a - b);
+  const length = Math.ceil(left.length / READS_AT_ONCE);
+  const reads: Promise<void>[] = [];
+  while (left.length > 0) reads.push(readAt(left.splice(0, length), readPage, take));
+  await allAnswered(reads);
+};
 
 /** Those of these entries that INBOX still has, ascending. */
 export async function entriesAt(entries: Entries, member: Member, seqs: readonly InboxSeq[]): Promise<HeldEntry[]> {

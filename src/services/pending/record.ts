@@ -11,7 +11,7 @@ import { answered } from '../silence.ts';
 import type { PendingIndex } from './pending-index.ts';
 import type { Hint, PostKeys } from './post-list.ts';
 import { type ListsPorts, PostLists } from './post-lists.ts';
-import { readAt } from './read-at.ts';
+import { type ReadAt, readAt } from './read-at.ts';
 import { outlineOf, type Row, rowOf } from './row.ts';
 import type { Scope } from './row-loader.ts';
 import { type OwedPorts, stillPending } from './still-pending.ts';
@@ -26,6 +26,8 @@ export type Query = PostKeys & {
   readonly isForRemoval?: boolean;
   /** The answer is only shown, and will be asked for again, so no known post is read, however small it is. */
   readonly isLook?: boolean;
+  /** Default: one page after the other. */
+  readonly readAt?: ReadAt;
 };
 
 export interface Found extends Row {
@@ -134,7 +136,7 @@ export class PostRecord {
       if (row !== undefined && (query.isLook || row.bytes > LARGE_BYTES)) there.set(at, row);
     }
     const unread = hints.flatMap(({ at }) => (there.has(at) ? [] : at));
-    await readAt(
+    await (query.readAt ?? readAt)(
       unread,
       async (range) => {
         const page = await this.#readPage(scope, range);

@@ -1,8 +1,9 @@
 /** What the operator's searches find, and what they cost beside other agents' posts. */
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { askAdmin } from '../../../src/cli/shared/admin-rail.ts';
 import { costOf, least } from '../../support/cost/meter.ts';
 import { all, startStage } from '../../support/cost/stage.ts';
+import { PoorLine } from '../../support/poor-line.ts';
 import { until } from '../../support/until.ts';
 
 const BACKLOG = 4_000;
@@ -63,4 +64,27 @@ it('the list reads a backlog once, and counts a child behind it and a cancel ins
   const cancel = () => user.asked('settlePosts', { to: 'expert', seqs: [backlog[2_500].seq] });
   await until(async () => (await cancel()).states[0].state !== 'unknown', 'it is not cancelled', 120_000);
   expect((await list(1)).omitted).toBe(59 + BACKLOG);
+});
+
+it('a daemon that is 80 ms from its broker finds 200 open children that lie among other jobs', async () => {
+  const [chief, hand] = await Promise.all(['chief', 'hand'].map(stage.agent));
+  const wide = await send(user, chief, 'wide');
+  await all(400, (n) => send(chief, hand, `part${n}`, n % 2 === 0 ? wide : undefined));
+  await stage.fannedOut();
+  const line = await PoorLine.to(stage.mesh.url);
+  onTestFinished(() => stage.restart().finally(() => line.close()));
+  await stage.restart(line.url);
+  const search = async (pending: boolean) => {
+    const items = [];
+    for (let page = { after: 0, more: true }; page.more; items.push(...page.items)) {
+      const { after } = page;
+      page = await until(() => ask('findJobs', { ids: ['wide'], pending, after }), 'no answer comes in time', 40_000);
+    }
+    return items.map(({ seq }) => seq);
+  };
+  const near = await search(false);
+  expect(near).toHaveLength(201);
+  expect(await search(true)).toEqual(near);
+  line.delayMs = 40;
+  expect([await search(true), await search(false)]).toEqual([near, near]);
 });

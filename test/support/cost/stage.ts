@@ -66,9 +66,10 @@ export async function startStage(env = {}) {
     guardHistory: (max_msgs_per_subject: number, more = {}) =>
       manager.streams.update(chat, { discard: 'new', discard_new_per_subject: true, max_msgs_per_subject, ...more }),
 
-    async restart(): Promise<void> {
+    /** @param url Where the new daemon reaches the broker. */
+    async restart(url = mesh.url): Promise<void> {
       await daemon.stop();
-      daemon = await startInProcess(mesh, { ...NO_SURVEY, ...env });
+      daemon = await startInProcess({ ...mesh, url }, { ...NO_SURVEY, ...env });
     },
 
     async dispose(): Promise<void> {

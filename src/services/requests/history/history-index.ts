@@ -8,7 +8,7 @@ import { linkOf } from '../../../domain/client/child.ts';
 import { type Message, readPost } from '../../../domain/wire/message.ts';
 import { ListCache } from '../../pending/list-cache.ts';
 import { firstPage, HINT_BYTES, type Indexed, PostList } from '../../pending/post-list.ts';
-import { pageOf, readAt } from '../../pending/read-at.ts';
+import { pageOf, type ReadAt, readAt } from '../../pending/read-at.ts';
 import type { Posts, StoredPost } from '../../ports.ts';
 import type { View } from '../../reader/access/history-view.ts';
 import { shortId } from '../../short-id.ts';
@@ -62,7 +62,7 @@ export class HistoryIndex {
    * @param history The part of the history to search. Its channel may be a pattern.
    * @param ids The ids to search for, shortened with `shortId`.
    */
-  async search(history: View, ids: readonly string[], from: number): Promise<Candidates> {
+  async search(history: View, ids: readonly string[], from: number, read: ReadAt = readAt): Promise<Candidates> {
     const { floor, ...filter } = history;
     const after = Math.max(from, floor);
     const { key, list, isNewTail, tail } = this.#listFor(history, after);
@@ -70,9 +70,9 @@ export class HistoryIndex {
 
     const hints = list.hints({ ids }).filter(({ seq }) => seq > after);
     const seqs = firstPage(hints, this.#ports.maxPayload());
-    const listed = await this.#readAt(filter, seqs);
+    const listed = await this.#readAt(filter, seqs, read);
     for (const seq of seqs) if (!listed.has(seq)) list.noteGone(seq);
-    const known = this.#valid([...listed.values()]);
+    const known = this.#valid([...listed.values()].sort((a, b) => a.seq - b.seq));
     if (seqs.length < hints.length) return { posts: known, upTo: Math.max(...seqs), more: true };
 
     const gapEnd = tail?.list.after ?? Number.POSITIVE_INFINITY;
@@ -86,7 +86,7 @@ export class HistoryIndex {
       tail.list.prepend(list);
       this.#lists.drop(key);
       this.#keep(tail.key, tail.list);
-      const rest = await this.search(history, ids, Math.max(after, gapEnd));
+      const rest = await this.search(history, ids, Math.max(after, gapEnd), read);
       const inGap = [...known, ...fresh].filter(isInGap);
       return { ...rest, posts: [...inGap, ...rest.posts] };
     }
@@ -118,9 +118,9 @@ export class HistoryIndex {
     return { key: gapKey, list: isCovered ? gap : new PostList(after), isNewTail: false, tail: { key, list: tail } };
   }
 
-  async #readAt(filter: Omit<View, 'floor'>, seqs: number[]): Promise<Map<number, StoredPost>> {
+  async #readAt(filter: Omit<View, 'floor'>, seqs: number[], read: ReadAt): Promise<Map<number, StoredPost>> {
     const posts = new Map<number, StoredPost>();
-    await readAt(
+    await read(
       seqs,
       async (range) => pageOf(answered(await this.#ports.posts.page({ ...filter, ...range })).posts),
       (post) => posts.set(post.seq, post),

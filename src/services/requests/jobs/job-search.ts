@@ -12,11 +12,12 @@ import type { PostState } from '../../../domain/wire/ops/jobs.ts';
 import type { ArgsOf, DataOf } from '../../../domain/wire/rail.ts';
 import type { Inventory } from '../../pending/open-posts.ts';
 import type { PostKeys } from '../../pending/post-list.ts';
+import { readSideBySide } from '../../pending/read-at.ts';
 import type { Found, Query } from '../../pending/record.ts';
 import type { Row } from '../../pending/row.ts';
 import type { StoredPost } from '../../ports.ts';
 import { shortId } from '../../short-id.ts';
-import { answered } from '../../silence.ts';
+import { answered, eachAnswered } from '../../silence.ts';
 import { printOf } from '../../writer/cancelled-posts.ts';
 import { owedTo } from '../backlog/owed-answers.ts';
 import type { RequestPorts } from '../operation.ts';
@@ -28,6 +29,8 @@ import { reportedRun } from './reported-runs.ts';
 
 type Page = DataOf<'findJobs'>;
 type Item = Page['items'][number];
+type Scope = Pick<Query, 'member' | 'channel'>;
+type OwnedPost = Found & { readonly member: Member };
 
 /** The most pending or parked posts in one answer. Each of them costs a request to the broker. */
 const PENDING_PAGE = 256;
@@ -92,7 +95,7 @@ async function findAt(ports: RequestPorts, seq: number): Promise<Page> {
 }
 
 async function findInHistory(ports: RequestPorts, ids: ReadonlySet<string>, after: number): Promise<Page> {
-  const found = await ports.history.search({ channel: DIRECT_CHANNELS, floor: 0 }, [...ids], after);
+  const found = await ports.history.search({ channel: DIRECT_CHANNELS, floor: 0 }, [...ids], after, readSideBySide);
   const items = found.posts.flatMap(({ stored, message }): [number, Item][] => {
     const [to, msg] = [recipientOf(message.channel), outlineOf(message)];
     if (to === undefined || !namesAny(ids, msg.id, msg.replyTo, linkOf(msg)?.id)) return [];
@@ -114,9 +117,9 @@ function stateInHistory(ports: RequestPorts, stored: StoredPost, message: Messag
 }
 
 /** The members and channels whose pending or parked posts may be wanted, and so have to be searched. */
-function scopesOf(inventory: Inventory, wanted: Wanted): Pick<Query, 'member' | 'channel'>[] {
+function scopesOf(inventory: Inventory, wanted: Wanted): Scope[] {
   if (inventory.kind === 'too-many') return inventory.members.map((member) => ({ member, channel: undefined }));
-  const scopes = new Map<string, Pick<Query, 'member' | 'channel'>>();
+  const scopes = new Map<string, Scope>();
   for (const { member, rows } of inventory.shelves) {
     for (const post of rows.filter(wanted.has)) {
       const known = scopes.get(memberKey(member)) ?? post;
@@ -129,26 +132,25 @@ function scopesOf(inventory: Inventory, wanted: Wanted): Pick<Query, 'member' | 
 async function findInRecord(ports: RequestPorts, wanted: Wanted, after: number, withOthers: boolean): Promise<Page> {
   const inventory = await ports.openPosts.inventory('tolerated');
   if (inventory === 'unknown') return { items: [], after, more: true };
-  const found: { member: Member; post: Found }[] = [];
   const seqs = 'seqs' in wanted.keys ? wanted.keys.seqs : [];
   const runsIt = ({ member }: { member: Member }): boolean =>
     seqs.some((seq) => ports.reports.runOf(principalOf(member), seq) !== undefined);
   const unlisted = inventory.others.keys.map((key) => ({ member: memberOf(key), channel: undefined }));
   const scopes = [...scopesOf(inventory, wanted), ...unlisted.filter(runsIt)];
-  const others = withOthers ? unlisted : [];
-  for (const [position, { member, channel }] of [...scopes, ...others].entries()) {
-    if (position >= scopes.length && found.length > 0) break;
-    const posts = await ports.record.find(
-      { member, channel, ...wanted.keys },
-      (post) => post.at > after && wanted.has(post),
-    );
-    if (posts === 'unknown')
-      return briefly(ports, ports.record.listed()).then(() => ({ items: [], after, more: true }));
-    found.push(...posts.map((post) => ({ member, post })));
-  }
-  const first = found.sort((a, b) => a.post.at - b.post.at).slice(0, PENDING_PAGE);
+  let isListing = false;
+  const search = async (scope: Scope): Promise<OwnedPost[]> => {
+    if (isListing) return [];
+    const query = { ...scope, ...wanted.keys, readAt: readSideBySide };
+    const posts = await ports.record.find(query, (post) => post.at > after && wanted.has(post));
+    isListing ||= posts === 'unknown';
+    return posts === 'unknown' ? [] : posts.map((post) => ({ ...post, member: scope.member }));
+  };
+  let found = (await eachAnswered(scopes, search)).flat();
+  for (const scope of withOthers ? unlisted : []) if (found.length === 0) found = await search(scope);
+  if (isListing) return briefly(ports, ports.record.listed()).then(() => ({ items: [], after, more: true }));
+  const first = found.sort((a, b) => a.at - b.at).slice(0, PENDING_PAGE);
   const items = await describe(ports, first, seqs.length > 0);
-  return pageOf(ports, items, { after: first.at(-1)?.post.at ?? after, more: first.length < found.length });
+  return pageOf(ports, items, { after: first.at(-1)?.at ?? after, more: first.length < found.length });
 }
 
 /**
@@ -162,30 +164,32 @@ function childrenOf({ children }: RequestPorts, member: Member, job: Found): Pic
   return { asked: asked.length, unkept: parent.unkept };
 }
 
-async function describe(
+/** Undefined if the post has gone. */
+async function readOutline(
   ports: RequestPorts,
-  found: readonly { member: Member; post: Found }[],
-  withIds: boolean,
-): Promise<[number, Item][]> {
-  const orphans = await areOrphans(
-    ports,
-    found.map(({ member, post: { channel, seq, id } }) => ({ member, channel, seq, id })),
-  );
-  const backlogs = new Map<Member, Awaited<ReturnType<typeof owedTo>>>();
+  post: OwnedPost,
+  withId: boolean,
+): Promise<Pick<Item, 'id' | 'msg'> | undefined> {
+  const data = await ports.record.read(post.member, post);
+  const message = data && shaped(messageSchema, readJson(data));
+  return message && { ...(withId && { id: message.id }), msg: outlineOf(message) };
+}
+
+async function describe(ports: RequestPorts, found: readonly OwnedPost[], withIds: boolean): Promise<[number, Item][]> {
+  const orphans = await areOrphans(ports, found, found);
+  const members = [...new Set(found.map(({ member }) => member))];
+  const backlogs = await eachAnswered(members, (member) => owedTo(ports, member));
+  const outlines = await eachAnswered(found, (post) => readOutline(ports, post, withIds));
   const items: [number, Item][] = [];
-  for (const [position, { member, post }] of found.entries()) {
-    const backlog = backlogs.get(member) ?? (await owedTo(ports, member));
-    const data = await ports.record.read(member, post);
-    backlogs.set(member, backlog);
-    const message = data && shaped(messageSchema, readJson(data));
-    if (message === undefined) continue;
-    const { at, seq, channel, state, delivered, note } = post;
+  for (const [position, post] of found.entries()) {
+    const outline = outlines[position];
+    if (outline === undefined) continue;
+    const { member, at, seq, channel, state, delivered, note } = post;
     const to = principalOf(member);
     const item = {
       to,
       seq,
-      ...(withIds && { id: message.id }),
-      msg: outlineOf(message),
+      ...outline,
       ...childrenOf(ports, member, post),
       ...(orphans[position] && { orphan: true as const }),
     };
@@ -195,7 +199,7 @@ async function describe(
     } else {
       const run = reportedRun(ports, { principal: to, channel, seq }, true);
       const record = { state, delivered, ...ports.reports.presence(to), ...run };
-      items.push([at, { ...item, record, backlog: backlog.pending }]);
+      items.push([at, { ...item, record, backlog: backlogs[members.indexOf(member)]?.pending }]);
     }
   }
   return items;

@@ -166,9 +166,16 @@ async function walkUp(
   return walks;
 }
 
-/** For each job, whether it is known to be an orphan, which means that one of its ancestors has ended. Nothing is removed. */
-export async function areOrphans(ports: JobPorts, jobs: readonly JobRef[]): Promise<boolean[]> {
-  const walks = await walkUp(ports, jobs);
+/**
+ * For each job, whether it is known to be an orphan, which means that one of its ancestors has ended. Nothing is removed.
+ * @param proven As for `checkJobs`.
+ */
+export async function areOrphans(
+  ports: JobPorts,
+  jobs: readonly JobRef[],
+  proven: readonly (Found & JobRef)[] = [],
+): Promise<boolean[]> {
+  const walks = await walkUp(ports, jobs, proven);
   return walks.map(({ standing, passed }) => standing === 'unwanted' && passed.length > 0);
 }
 
