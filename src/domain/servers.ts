@@ -1,5 +1,6 @@
 /** Addresses of nats-servers. Wherever a broker's URL is expected, those of several nodes can stand, with commas. */
 import { Plane3Error } from './errors/catalogue.ts';
+import { withoutSecrets } from './errors/url-secrets.ts';
 
 export interface HostPort {
   /** An IPv6 address has no brackets. */
@@ -12,11 +13,19 @@ const ADDRESS = /^(?:(?:nats|tls):\/\/)?(?:\[([\da-f:.]+)\]|(\w[\w.-]*))(?::(\d{
 export const splitServers = (urls: string): string[] => urls.split(',').map((url) => url.trim());
 export const isCluster = (urls: string): boolean => urls.includes(',');
 
+const noAddress = (input: string): Plane3Error => new Plane3Error('server.address', { input: withoutSecrets(input) });
+
+/** Refuses a list with a login before it is split, because a password may have commas. @throws Plane3Error `server.address` */
+export function refuseLogin(urls: string): string {
+  if (urls.includes('@')) throw noAddress(urls);
+  return urls;
+}
+
 /** @throws Plane3Error `server.address` */
 export function parseAddress(input: string): HostPort {
   const [, v6, host = v6, digits = '4222'] = ADDRESS.exec(input) ?? [];
   const port = Number(digits);
-  if (host === undefined || port < 1 || port > 65_535) throw new Plane3Error('server.address', { input });
+  if (host === undefined || port < 1 || port > 65_535) throw noAddress(input);
   return { host: host.toLowerCase(), port };
 }
 
@@ -30,7 +39,7 @@ export interface AdvertisedAddress {
 export function parseAdvertised(input: string): AdvertisedAddress {
   const isBareV6 = /^[\da-f.]*(:[\da-f.]*){2,}$/i.test(input);
   const { host, port } = parseAddress(isBareV6 ? `[${input}]` : input);
-  if (host === '0.0.0.0' || host === '::') throw new Plane3Error('server.address', { input });
+  if (host === '0.0.0.0' || host === '::') throw noAddress(input);
   return !isBareV6 && /:\d+\/?$/.test(input) ? { host, port } : { host };
 }
 
@@ -38,7 +47,9 @@ export const addressText = ({ host, port }: HostPort): string => `${host.include
 export const urlOf = (address: HostPort): string => `nats://${addressText(address)}`;
 
 /** Each server once, as `nats://host:port`. @throws Plane3Error `server.address` */
-export const parseServers = (urls: string): string[] => [...new Set(splitServers(urls).map(parseAddress).map(urlOf))];
+export const parseServers = (urls: string): string[] => [
+  ...new Set(splitServers(refuseLogin(urls)).map(parseAddress).map(urlOf)),
+];
 
 /** Whether all of `some` are among `all`, in whatever order and spelling. */
 export const areAmong = (some: string, all: string): boolean =>

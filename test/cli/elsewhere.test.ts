@@ -1,16 +1,19 @@
 /** Agents without a workspace, the operator's own certificate, and servers that `cotal up` cannot use. */
 import { spawn } from 'node:child_process';
-import { existsSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdtempSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { inspect } from 'node:util';
 import { decode } from '@nats-io/jwt';
+import { connectAgent } from 'plane3/client';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { newPair } from '../../src/services/credential.ts';
 import { findNatsServer } from '../../src/services/local/broker/nats-binary.ts';
 import { revokeUsers, spaceKeys } from '../../src/services/local/keys/auth-store.ts';
 import { freeNodePorts } from '../../src/torture/brokers.ts';
 import { selfSigned } from '../support/certificate.ts';
-import { startNodes } from '../support/nodes.ts';
+import { nodeAt, startNodes, type TestNode } from '../support/nodes.ts';
 import { reuseProcess } from '../support/reused-process.ts';
+import { until } from '../support/until.ts';
 import { type Ran, Workstation } from '../support/workstation.ts';
 
 reuseProcess();
@@ -92,6 +95,99 @@ it(
     await refused(other.run(['up', '-d', '--server', url]), 'has its streams on another broker');
   },
 );
+
+/** Starts a nats-server that is somebody else's, and returns its address. */
+async function foreignServer(config: object): Promise<string> {
+  const [port] = await freeNodePorts(1);
+  const folder = mkdtempSync(join(other.folder, 'server-'));
+  writeFileSync(
+    join(folder, 'nats.conf'),
+    JSON.stringify({ host: '127.0.0.1', port, jetstream: { store_dir: 'store' }, ...config }, null, 2),
+  );
+  await nodeAt({ name: 'foreign', url: `127.0.0.1:${port}`, folder }).start();
+  return `127.0.0.1:${port}`;
+}
+
+async function restartWith(node: TestNode, changes: object): Promise<void> {
+  const file = join(node.folder, 'nats.conf');
+  await node.kill();
+  writeFileSync(file, JSON.stringify({ ...JSON.parse(readFileSync(file, 'utf8')), ...changes }, null, 2));
+  await node.start();
+}
+
+it.each([
+  ['a token', { token: 'secret' }, 'has no operator'],
+  ['a password', { user: 'ann', password: 'secret' }, 'has no operator'],
+  ['nkey users', { users: [{ nkey: newPair('user').publicKey }] }, 'another operator, or has none'],
+])('cotal up refuses a server with %s, and advises a broker of its own', LONG, async (_, authorization, reason) => {
+  const url = await foreignServer({ authorization });
+  const isRefused = async () => {
+    const up = station.run(['up', '-d', '--server', url]);
+    await refused(up, reason);
+    expect((await up).stderr).toMatch(/its own beside yours.*replaces their authentication/);
+  };
+  await isRefused();
+  await spaceKeys({ root: station.root, space: 'main', create: true });
+  await isRefused();
+});
+
+it('no error of a command or library has the secret of an address', LONG, async () => {
+  await station.run(['up', '-d', '--port', 0, '--durability', 'relaxed']);
+  await station.run(['agent', 'add', 'bob']);
+  await station.run(['agent', 'export', 'bob', '--out', 'bob.creds']);
+  const creds = readFileSync(join(station.folder, 'bob.creds'), 'utf8');
+  const at = `127.0.0.1:${await freeNodePorts(1)}`;
+  const hard = `nats://ann:s3cret,s3cret/s3cret@s3cret@${at}`;
+  const hides = async (...words: string[]) => {
+    const { stdout, stderr } = await station.run([...words, '--json']);
+    expect(stdout + stderr).not.toContain('s3cret');
+    expect(stdout + stderr).toContain('***');
+  };
+  for (const url of [
+    hard,
+    `nats://ann:s3cret@${at}`,
+    `s3cret@${at}`,
+    `${at},tls://s3cret@${at}`,
+    `${at}?token=s3cret`,
+  ]) {
+    await hides('agent', 'export', 'bob', '--out', 'other.creds', '--server', url);
+    for (const options of [{}, { tls: {} }]) {
+      const error = await connectAgent({ url, creds, ...options }).catch((error) => error);
+      expect(error.code).toBe('broker.unreachable');
+      expect(inspect(error, { depth: null })).not.toContain('s3cret');
+    }
+  }
+  for (const command of ['up', 'deliver', 'manager', 'status']) await hides(command, `--server=${hard}`);
+  await hides('up', '--advertise', hard);
+  await hides('cluster', 'init', '--out', 'nodes', '--node', hard);
+  await hides('provider', '--node-id', 'n', '--agent', 'A', '--url', hard.replace('nats', 'ws'));
+});
+
+it('cotal up names what is wrong with a changed server: max_control_line, or a leaf link', LONG, async () => {
+  const [node] = await startNodes(station, [], 1);
+  const { max_control_line } = JSON.parse(readFileSync(join(node.folder, 'nats.conf'), 'utf8'));
+  const up = () => station.shell(`cotal up -d --server ${node.url}`);
+  for (const tooShort of [undefined, 512]) {
+    await restartWith(node, { max_control_line: tooShort });
+    expect((await up()).stderr).toContain(`max_control_line of the server below the ${max_control_line}`);
+  }
+
+  const listen = `127.0.0.1:${await freeNodePorts(1)}`;
+  await foreignServer({ leafnodes: { listen } });
+  const { account } = await spaceKeys({ root: station.root, space: 'main', create: false });
+  await restartWith(node, {
+    max_control_line,
+    leafnodes: { remotes: [{ url: `nats://${listen}`, account: account.publicKey }] },
+  });
+  const log = () => readFileSync(join(node.folder, 'log'), 'utf8');
+  await until(() => log().includes('Leafnode connection created'), log);
+  const { code, stderr } = await up();
+  expect(stderr).toContain('is a leaf link');
+  expect(code).toBe(1);
+
+  await restartWith(node, { leafnodes: undefined });
+  expect(await up()).toMatchObject({ code: 0 });
+});
 
 it('each revocation gives the account JWT a later issue time, so that no cluster node prefers the older JWT', async () => {
   const place = { root: station.root, space: 'main' };

@@ -1,6 +1,6 @@
 /** `cotal cluster init`: writes the folder from which each node of a cluster runs. */
 import { resolve } from 'node:path';
-import { type HostPort, parseAddress, splitServers } from '../../domain/servers.ts';
+import { type HostPort, parseAddress, refuseLogin, splitServers } from '../../domain/servers.ts';
 import type { Durability } from '../../services/local/broker/broker-config.ts';
 import { initCluster, NODE_CONFIG, ROUTE_OFFSET } from '../../services/local/broker/node-folders.ts';
 import { readSettings } from '../../services/local/broker/saved-settings.ts';
@@ -23,7 +23,7 @@ export const define: Define = (command, frame) => {
     .option(
       '--node <host:port>',
       `address of a node, once for each; the nodes reach each other on port + ${ROUTE_OFFSET} (default: those of the mesh)`,
-      (text, before: HostPort[] = []) => [...before, ...splitServers(text).map(parseAddress)],
+      (text, before: HostPort[] = []) => [...before, ...splitServers(refuseLogin(text)).map(parseAddress)],
     )
     .requiredOption('--out <dir>', 'where to write the folders', nonEmpty('--out'))
     .option('--tls', 'require TLS of clients; between the nodes it is always required')

@@ -6,7 +6,7 @@ import { isIP } from 'node:net';
 import { resolve } from 'node:path';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import type { AskedSettings, MeshSettings } from '../../domain/launcher/mesh-settings.ts';
-import { type AdvertisedAddress, parseAdvertised, parseServers } from '../../domain/servers.ts';
+import { type AdvertisedAddress, parseAdvertised, parseServers, refuseLogin } from '../../domain/servers.ts';
 import { containerHelp } from '../../launcher/container.ts';
 import { createUp, type UpReport } from '../../launcher/up.ts';
 import { refuseOtherOwner } from '../../services/local/broker/broker-owner.ts';
@@ -50,7 +50,7 @@ interface UpFlags extends StoreFlags {
 function advertised(text: string, before: readonly AdvertisedAddress[] = []): AdvertisedAddress[] {
   const names = nonEmpty('--advertise')(text.trim());
   if (names.toLowerCase() === 'off') return [];
-  const addresses = list(names).map(parseAdvertised);
+  const addresses = list(refuseLogin(names)).map(parseAdvertised);
   const mistyped = addresses.find(({ host }) => /^[\d.]+$|:/.test(host) && isIP(host) === 0);
   if (mistyped !== undefined) throw new Plane3Error('server.address', { input: mistyped.host });
   return [...before, ...addresses];

@@ -2,6 +2,7 @@
 
 import { CommanderError } from 'commander';
 import { messageOf, Plane3Error } from '../../domain/errors/catalogue.ts';
+import { withoutSecrets } from '../../domain/errors/url-secrets.ts';
 import { validSpelling } from '../../domain/names.ts';
 import { terminalText } from '../../domain/terminal-text.ts';
 import { runningMeshes } from '../../services/local/broker/running-meshes.ts';
@@ -94,5 +95,6 @@ const usageOf = ({ code, message }: CommanderError): string =>
     ? 'a command is missing'
     : message
         .replace(/^error: /, '')
+        .replace(/\w+:\/\/.*(?=')|(?<==).*@.*(?=')/s, withoutSecrets)
         .replaceAll('\n', ' ')
         .trim();

@@ -43,10 +43,14 @@ export const connectionKey = ({ server, cid }: Pick<LiveConnection, 'server' | '
 
 const connectionSchema = z.object({
   cid: z.int().min(1),
+  kind: z.string().optional(),
   authorized_user: z.string().optional(),
   jwt: z.string().optional(),
   subscriptions_list: z.array(z.string()).optional(),
 });
+
+const LEAF =
+  'is a leaf link, through which the users of another broker can read and forge posts; remove it from "leafnodes" in the configuration of that server';
 
 const answerSchema = z.object({
   server: z.looseObject({ id: z.string().min(1), name: z.string().optional(), host: z.string().optional() }),
@@ -142,9 +146,12 @@ export class AccountScan<T> {
       return this.fail(`connections came and went on server ${server.id} between two pages`);
     }
     for (const connection of connections) {
-      const { cid } = connection;
+      const { cid, kind } = connection;
       const read = this.#of.read(connection, server.id);
-      if (read === undefined) return this.fail(`connection ${cid} of server ${server.id} does not say whose it is`);
+      if (read === undefined) {
+        const fault = kind === 'Leafnode' ? LEAF : 'does not say whose it is';
+        return this.fail(`connection ${cid} of server ${server.id} ${fault}`);
+      }
       this.#seen.set(connectionKey({ server: server.id, cid }), read);
     }
     this.#progress.set(server.id, {

@@ -20,6 +20,7 @@ import { repairErrors } from './repair.ts';
 import { sessionErrors } from './session.ts';
 import { storageErrors } from './storage.ts';
 import { timerErrors } from './timers.ts';
+import { withoutSecrets } from './url-secrets.ts';
 import { workErrors } from './work.ts';
 
 /** Every error that plane3 can report, by code. */
@@ -66,10 +67,12 @@ export class Plane3Error<C extends ErrorCode = ErrorCode> extends Error {
   readonly facts: ErrorFacts<C>;
 
   constructor(code: C, facts: ErrorFacts<C>, options?: { cause?: unknown }) {
-    super(fill(errorCatalogue[code].template, facts), options);
+    const { url } = Object(facts);
+    const shown = typeof url === 'string' ? { ...facts, url: withoutSecrets(url) } : facts;
+    super(fill(errorCatalogue[code].template, shown), options);
     this.name = 'Plane3Error';
     this.code = code;
-    this.facts = facts;
+    this.facts = shown;
   }
 
   /** Whether the error has this code. Narrows the type of its facts. */

@@ -6,7 +6,7 @@ export const clusterErrors = defineErrors({
     kind: 'refuse',
     exit: 64,
     template: '{input} is not the address of a server',
-    help: 'Nothing was changed. Write HOST:PORT or nats://HOST:PORT, and an IPv6 address in brackets.',
+    help: 'Nothing was changed. Write HOST:PORT or nats://HOST:PORT, and an IPv6 address in brackets. An address has no user, password or token.',
   },
   'server.unreachable': {
     kind: 'retry',
@@ -16,7 +16,7 @@ export const clusterErrors = defineErrors({
   'server.unfit': {
     kind: 'refuse',
     template: 'the server at {url} {reason}',
-    help: 'Nothing was changed. "cotal cluster init" in this workspace writes the configuration that its servers need.',
+    help: 'Nothing was changed. A mesh cannot share a broker: "cotal up --port PORT" without --server starts its own beside yours. For servers that only the mesh uses, "cotal cluster init" in this workspace writes a configuration, which replaces their authentication.',
   },
   'cluster.node': {
     kind: 'refuse',

@@ -62,7 +62,7 @@ function checkServer({ root, settings }: Servers, url: string, line: string): Re
   const unfit = (reason: string) => new Plane3Error('server.unfit', { url, reason });
   const info = fitServer(url, line);
   if (settings.tls && !info.tls_required) throw unfit('runs without TLS');
-  if (spacesOf(root).length === 0) throw unfit('belongs to another operator: this workspace has no keys');
+  if (spacesOf(root).length === 0) throw unfit('belongs to another operator, or has none: this workspace has no keys');
   return { ...info, url };
 }
 

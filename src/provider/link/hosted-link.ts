@@ -1,5 +1,6 @@
 /** Starts a provider link over `ws` and HTTP, with one address for both. */
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
+import { withoutSecrets } from '../../domain/errors/url-secrets.ts';
 import { DEFAULT_PROVIDER, isName } from '../../domain/provider/names.ts';
 import { HttpTable, httpDirectory } from './http.ts';
 import { type LinkOptions, type ProviderLink, startLink } from './link.ts';
@@ -29,7 +30,7 @@ export function parseBase(input: string): URL {
   const url = URL.parse(input);
   const isPlain = url !== null && url.username === '' && url.password === '' && url.search === '' && url.hash === '';
   if (!isPlain || !['/', '/v1/node/ws'].includes(url.pathname) || !/^(ws|http)s?:$/.test(url.protocol))
-    throw new Plane3Error('link.address', { input: input.split(/[?#]|\/\/[^/]*@/)[0] ?? '' });
+    throw new Plane3Error('link.address', { input: withoutSecrets(input).split(/[?#]/)[0] ?? '' });
   const base = new URL('/', url);
   // Replace the WebSocket scheme by the matching HTTP one. The URL standard allows this change between special schemes.
   base.protocol = url.protocol.replace('ws', 'http');

@@ -10,7 +10,7 @@ import { unfitForLease } from '../../domain/daemon/lease.ts';
 import type { Numbers } from '../../domain/daemon/numbers.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { storeName } from '../../domain/manager/store-proof.ts';
-import { areAmong, splitServers } from '../../domain/servers.ts';
+import { areAmong, refuseLogin, splitServers } from '../../domain/servers.ts';
 import { bucketStream, buckets } from '../../domain/wire/subjects.ts';
 import { recordFor } from '../local/broker/own-record.ts';
 import { brokerUrl, readSettings, trustOf } from '../local/broker/saved-settings.ts';
@@ -217,7 +217,9 @@ export class Start {
       }
       // A nats-server with default limits closes the connection when it gets a credential as large as ours, and so looks
       // unreachable. So check the INFO line with which each server greets a client, and report an unsuitable server as such.
-      for (const url of kind === 'timeout' || /tls|certificate/.test(reason) ? [] : splitServers(dial.url)) {
+      for (const url of kind === 'timeout' || /tls|certificate/.test(reason)
+        ? []
+        : splitServers(refuseLogin(dial.url))) {
         const greeting = await greetingOf(url, GREETING_MS);
         if ('line' in greeting) fitServer(url, greeting.line);
       }

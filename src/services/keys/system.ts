@@ -21,7 +21,7 @@ export interface Servers {
 }
 
 export const DIAL_MS = 3_000;
-const FOREIGN = 'belongs to another operator: it does not accept the keys of this workspace';
+const FOREIGN = 'belongs to another operator, or has none: it does not accept the keys of this workspace';
 
 /** @param durables Whether to ask for the replicas of durable consumers too. */
 export async function nodesOf(servers: Servers, url?: string, durables = false): Promise<Nodes> {

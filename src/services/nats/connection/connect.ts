@@ -7,7 +7,7 @@ import { type ConnectionOptions, checkServerIdentity } from 'node:tls';
 import type { Authenticator, NatsConnection, TlsOptions } from '@nats-io/nats-core';
 import { connect as connectDriver, type NodeConnectionOptions } from '@nats-io/transport-node';
 import { inboxPrefix } from '../../../domain/auth/permissions.ts';
-import { parseAddress, splitServers } from '../../../domain/servers.ts';
+import { parseAddress, refuseLogin, splitServers } from '../../../domain/servers.ts';
 import type { Credential } from '../../credential.ts';
 import { closingAbandonedDials } from '../internals/abandoned-dials.ts';
 import { dropDeadLines } from '../internals/dead-lines.ts';
@@ -15,7 +15,7 @@ import { clampDialTimes } from '../internals/dial-times.ts';
 import { guardMessageLines } from '../internals/message-lines.ts';
 import { endFlushesOnClose } from '../internals/open-flushes.ts';
 import { watchOf } from './connection-watch.ts';
-import { dialError } from './dial-error.ts';
+import { dialError, rewordDialFailure } from './dial-error.ts';
 import { isRefusedCredential } from './driver-errors.ts';
 
 export interface Dial {
@@ -59,7 +59,7 @@ function tlsOptions(
   url: string,
   { caFile, ca }: NonNullable<Dial['tls']>,
 ): TlsOptions & Pick<ConnectionOptions, 'checkServerIdentity'> {
-  const addresses = splitServers(url)
+  const addresses = splitServers(refuseLogin(url))
     .map((server) => parseAddress(server).host)
     .filter(isIP);
   return {
@@ -73,7 +73,13 @@ function tlsOptions(
 }
 
 function connect(options: NodeConnectionOptions): Promise<NatsConnection> {
-  return connectDriver(closingAbandonedDials(options))
+  let isLoggingIn = false;
+  const noteLogin: Authenticator = () => {
+    isLoggingIn = true;
+  };
+  const authenticator = options.authenticator && [options.authenticator, noteLogin].flat();
+  return connectDriver(closingAbandonedDials({ ...options, ...(authenticator && { authenticator }) }))
+    .catch((error: unknown) => Promise.reject(rewordDialFailure(error, isLoggingIn)))
     .then(guardMessageLines)
     .then(dropDeadLines)
     .then(endFlushesOnClose)

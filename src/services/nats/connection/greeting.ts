@@ -58,6 +58,7 @@ const infoSchema = z.object({
   version: z.string(),
   jetstream: z.boolean().optional(),
   auth_required: z.boolean().optional(),
+  nonce: z.string().optional(),
   tls_required: z.boolean().optional(),
 });
 export type ServerInfo = z.infer<typeof infoSchema>;
@@ -80,5 +81,7 @@ export function fitServer(url: string, line: string): ServerInfo {
   if (!isAtLeast(info.version, NATS_SERVER_NEED))
     throw unfit(`is version ${info.version}, older than ${NATS_SERVER_NEED}`);
   if (!info.auth_required) throw unfit('has no operator: it lets everybody in');
+  // A server with an operator always sends a nonce, for the client to sign. So does one with nkey users.
+  if (!info.nonce) throw unfit('has no operator: it asks for another login, such as a token or a password');
   return info;
 }

@@ -1,0 +1,10 @@
+/**
+ * Hides the user, password, token and query of an address, or of several with commas. It does not parse them, because
+ * a password may have any character, and an address that is printed is often malformed.
+ */
+export function withoutSecrets(urls: string): string {
+  const [, scheme = '', login, rest = ''] = /^(\w+:\/\/)?(.*@)?(.*)$/s.exec(urls) ?? [];
+  // After a "?", an "@" may end a password or be part of a query.
+  if (login?.includes('?')) return `${scheme}***`;
+  return `${scheme}${login === undefined ? '' : '***@'}${rest.replace(/([?#]).+/s, '$1***')}`;
+}
