@@ -1,10 +1,10 @@
 import { once } from 'node:events';
-import { existsSync, mkdtempSync, readFileSync, rmSync, statSync } from 'node:fs';
+import { existsSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { createServer, type Server } from 'node:net';
-import { tmpdir } from 'node:os';
+import { tmpdir, totalmem } from 'node:os';
 import { join } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { connectionLimit } from '../../../src/domain/launcher/connection-limit.ts';
 import {
   type BrokerOutcome,
@@ -18,6 +18,7 @@ import { findNatsServer } from '../../../src/services/local/broker/nats-binary.t
 import { inspectProcess } from '../../../src/services/local/processes/processes.ts';
 import { configPath } from '../../../src/services/local/workspace/workspace.ts';
 import { connectOnce } from '../../../src/services/nats/connection/connect.ts';
+import { freeNodePorts } from '../../../src/torture/brokers.ts';
 import { until } from '../../support/until.ts';
 
 let root: string;
@@ -56,6 +57,28 @@ describe('starting a broker', () => {
     expect(process.kill(-started.pid, 0)).toBe(true);
     const log = () => readFileSync(brokerLog(root, 'main'), 'utf8');
     await until(() => log().includes('Server is ready'), log);
+  });
+
+  const MIB = 2 ** 20;
+  it.each([
+    ['its share of a container', 1_024 * MIB, undefined, 640 * MIB],
+    ['no less than 128 MiB', 300e6, undefined, 128 * MIB],
+    ['the user’s own GOMEMLIMIT', 1_024 * MIB, '200MiB', 200 * MIB],
+    ['none if the limit is unknown', 0, undefined, undefined],
+    ['none if the limit is the machine’s memory', totalmem(), undefined, undefined],
+    ['none without a limit', 2 ** 64, undefined, undefined],
+  ])('a broker’s memory limit is %s', async (_, constrained, own, expected) => {
+    const limit = vi.spyOn(process, 'constrainedMemory').mockReturnValue(constrained);
+    vi.stubEnv('GOMEMLIMIT', own);
+    onTestFinished(() => {
+      limit.mockRestore();
+      vi.unstubAllEnvs();
+    });
+    const http = `127.0.0.1:${await freeNodePorts(1)}`;
+    const config = join(root, 'monitored.conf');
+    writeFileSync(config, `listen: "127.0.0.1:-1"\nhttp: "${http}"\nports_file_dir: "."\n`);
+    expect(await start({ config })).toMatchObject({ kind: 'started' });
+    expect((await (await fetch(`http://${http}/varz`)).json()).gomemlimit).toBe(expected);
   });
 
   it('a broker starts even with a start timeout of zero, because the timeout begins only when its port is open', async () => {

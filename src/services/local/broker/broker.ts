@@ -17,6 +17,7 @@ import { isAlive, namesIn, openLog, readIfThere, SECRET_FILE, SECRET_FOLDER, wri
 import { brokerFolder, configPath, cotalFolder, loadingConfigPath } from '../workspace/workspace.ts';
 import { makeFolder, openSync, rmSync } from '../workspace/workspace-fs.ts';
 import { type BrokerSettings, renderConfig } from './broker-config.ts';
+import { brokerEnv } from './broker-env.ts';
 import type { NatsServer } from './nats-binary.ts';
 
 export interface BrokerStart extends BrokerSettings {
@@ -124,8 +125,7 @@ function spawnWithLock(start: BrokerStart): ChildProcess {
     return spawn(binary.path, ['-c', config ?? written], {
       cwd: config && brokerFolder(root),
       detached: true,
-      // By default, Go lets the heap grow to twice of what is in use, which is mostly remembered ids.
-      env: { GOGC: '50', ...process.env },
+      env: brokerEnv(),
       stdio: ['ignore', output, output, ...inherited],
     });
   } finally {
