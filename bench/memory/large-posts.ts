@@ -20,7 +20,7 @@ const POST_BYTES = 500_000;
 const SAMPLE_MS = 20;
 const WAIT_MS = 300_000;
 
-export async function startLimited(ends: Ends, limitMiB: number, checkout: string) {
+async function startLimited(ends: Ends, limitMiB: number, checkout: string) {
   const NODE_OPTIONS = `--import=data:text/javascript,process.constrainedMemory=()=>${limitMiB * 2 ** 20}`;
   const station = new Workstation({ NODE_OPTIONS }, { manager: true, cotal: join(checkout, 'bin/cotal') });
   ends.push(() => station.dispose());
@@ -42,7 +42,7 @@ export async function startLimited(ends: Ends, limitMiB: number, checkout: strin
     manager: station.recorded('manager'),
     up: up.pid,
   };
-  return { station, add, pids };
+  return { add, pids };
 }
 
 async function fetchAll(member: Agent): Promise<void> {

@@ -172,11 +172,14 @@ it('cotal up names what is wrong with a changed server: max_control_line, or a l
     expect((await up()).stderr).toContain(`max_control_line of the server below the ${max_control_line}`);
   }
 
+  await restartWith(node, { max_control_line });
+  expect(await up()).toMatchObject({ code: 0 });
+  await station.run(['down']);
+
   const listen = `127.0.0.1:${await freeNodePorts(1)}`;
   await foreignServer({ leafnodes: { listen } });
   const { account } = await spaceKeys({ root: station.root, space: 'main', create: false });
   await restartWith(node, {
-    max_control_line,
     leafnodes: { remotes: [{ url: `nats://${listen}`, account: account.publicKey }] },
   });
   const log = () => readFileSync(join(node.folder, 'log'), 'utf8');
@@ -184,9 +187,6 @@ it('cotal up names what is wrong with a changed server: max_control_line, or a l
   const { code, stderr } = await up();
   expect(stderr).toContain('is a leaf link');
   expect(code).toBe(1);
-
-  await restartWith(node, { leafnodes: undefined });
-  expect(await up()).toMatchObject({ code: 0 });
 });
 
 it('each revocation gives the account JWT a later issue time, so that no cluster node prefers the older JWT', async () => {

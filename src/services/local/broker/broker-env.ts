@@ -2,8 +2,8 @@
 import { totalmem } from 'node:os';
 
 const MIB = 2 ** 20;
-/** What `cotal up`, the daemon and the manager need beside the broker. */
-const OTHERS_MIB = 384;
+/** What `cotal up`, the daemon and the manager need beside the broker with large posts, about 400 MiB, and a margin. */
+const OTHERS_MIB = 512;
 const LEAST_MIB = 128;
 
 /** The broker's environment. The user's own variables win. */
