@@ -6,7 +6,7 @@ import { withIds } from './memory/ids.ts';
 import { largePosts } from './memory/large-posts.ts';
 
 const PARTS = ['ids', 'large'];
-const LIMITS_MIB = [0, 640, 1_024];
+const LIMITS_MIB = [0, 512, 768];
 
 async function byLimit({ quick, checkout, say, at }: Asked) {
   const curve = [];
