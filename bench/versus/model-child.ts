@@ -4,8 +4,7 @@
  */
 import { type JsMsg, jetstream } from '@nats-io/jetstream';
 import { connect } from '@nats-io/transport-node';
-import { BATCH_MAX, publishBatch, publishEach } from '../../src/services/nats/streams/batch.ts';
-import { MAX_PARALLEL } from '../../src/services/nats/streams/write-barrier.ts';
+import { BATCH_MAX, FEW_MESSAGES, publishBatch, publishEach } from '../../src/services/nats/streams/batch.ts';
 
 const [servers = '', members = ''] = process.argv.slice(2);
 const connection = await connect({ servers });
@@ -15,7 +14,7 @@ async function store(family: string, posts: readonly JsMsg[]): Promise<void> {
   const all = posts.flatMap(({ data }) =>
     Array.from({ length: Number(members) }, (_, member) => ({ subject: `${family}.${member}`, data })),
   );
-  const areFew = all.length <= MAX_PARALLEL;
+  const areFew = all.length <= FEW_MESSAGES;
   while (all.length > 0) {
     const asked = { connection, messages: all.splice(0, BATCH_MAX), timeoutMs };
     const outcomes = areFew ? await publishEach(asked) : [await publishBatch(asked)];

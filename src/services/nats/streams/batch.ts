@@ -25,6 +25,8 @@ import { asHeaders } from '../internals/raw-headers.ts';
 
 /** The broker's limit for messages in one batch. */
 export const BATCH_MAX = 1000;
+/** Up to so many messages are cheaper one by one, at a sync each: an atomic batch costs a strict broker about seven. */
+export const FEW_MESSAGES = 7;
 /** Broker error: the batch is incomplete, because one of its messages was refused on its own. */
 const INCOMPLETE = 10176;
 /** Broker error: the message exceeds a size limit. */

@@ -3,8 +3,7 @@
  * the next one, so that the broker syncs to disk once for all of it.
  *
  * - Each group is stored completely or not at all.
- * - Up to `MAX_PARALLEL` groups of a single message are published in parallel instead: setting up a batch takes the
- *   broker as long as storing a dozen messages.
+ * - Up to `FEW_MESSAGES` groups of a single message are published in parallel instead.
  * - When a batch is refused, its groups are tried one by one, so that one bad group does not affect the others.
  * - When a batch is not answered, the groups waiting behind it are not sent: their authorization is too old by then.
  */
@@ -12,8 +11,7 @@ import { setImmediate } from 'node:timers';
 import { BATCH_BYTES } from '../../../domain/wire/batches.ts';
 import type { Denied, Refused, Silent, StoreOutcome } from '../../ports.ts';
 import { type GatedBroker, notStored } from '../connection/gated-broker.ts';
-import { BATCH_MAX, type Outgoing } from './batch.ts';
-import { MAX_PARALLEL } from './write-barrier.ts';
+import { BATCH_MAX, FEW_MESSAGES, type Outgoing } from './batch.ts';
 
 interface Group {
   readonly messages: readonly Outgoing[];
@@ -72,7 +70,7 @@ export class WriteBatcher {
   }
 
   async #storeTogether(groups: readonly Group[]): Promise<void> {
-    const areFew = groups.length <= MAX_PARALLEL && groups.every(({ messages }) => messages.length === 1);
+    const areFew = groups.length <= FEW_MESSAGES && groups.every(({ messages }) => messages.length === 1);
     const outcomes = await (areFew ? this.#sideBySide(groups) : this.#inOneBatch(groups));
     for (const [i, group] of groups.entries()) group.settle(outcomes[i] ?? NO_OUTCOME);
     const unanswered = outcomes.find(({ kind }) => kind === 'silent');
