@@ -516,6 +516,8 @@ export interface DeliveryPorts {
   readonly rails: Rails;
   /** The broker's payload limit, in bytes. */
   maxPayload(): number;
+  /** How many bytes of posts to write at once. It is lower on a thin line. */
+  batchBytes(): number;
   /** How many bytes have come from the broker so far. */
   receivedBytes(): number;
   /** The store's epoch (`domain/wire/epoch.ts`). Default: 0. */

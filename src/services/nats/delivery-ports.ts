@@ -5,6 +5,7 @@
 import type { Gate } from '../fence.ts';
 import type { DeliveryPorts, Journal } from '../ports.ts';
 import type { Tally } from '../tally.ts';
+import { bytesAtOnce } from './connection/bandwidth.ts';
 import type { DaemonConnection } from './connection/daemon-connection.ts';
 import { GatedBroker } from './connection/gated-broker.ts';
 import { natsRails } from './rails/rails.ts';
@@ -43,6 +44,7 @@ export function natsDeliveryPorts(of: {
     rowWatch: natsRowWatch({ broker, space }),
     rails: natsRails({ broker, space, journal, tally, epoch }),
     maxPayload: () => broker.maxPayload,
+    batchBytes: () => bytesAtOnce(connection, 'out'),
     receivedBytes: () => connection.stats().inBytes,
   };
 }

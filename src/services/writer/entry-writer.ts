@@ -64,6 +64,7 @@ export interface EntryWriterPorts {
   readonly clock: Clock;
   readonly tally: Tally;
   readonly batchSize: number;
+  batchBytes(): number;
 }
 
 export class EntryWriter {
@@ -95,7 +96,7 @@ export class EntryWriter {
    * Stores the entries in atomic batches. A duplicate id, or any other problem with one entry, rejects the whole batch.
    */
   async storeAll(entries: readonly EntryToStore[], kept: readonly KeptToStore[] = []) {
-    for (const batch of batchesOf(entries, this.#ports.batchSize, kept)) {
+    for (const batch of batchesOf(entries, this.#ports.batchSize, kept, this.#ports.batchBytes())) {
       const part = batch.filter((each) => 'key' in each);
       this.#storing.begin(part);
       const outcome = await this.#ports.entries.storeAll({ entries: batch });

@@ -33,6 +33,7 @@ export interface FanoutPorts extends RoutingPorts, KeepPorts, OutcomeRoomPorts {
   readonly rows: Rows;
   readonly clock: Clock;
   readonly batchSize: number;
+  batchBytes(): number;
   readonly entryWriter: EntryWriter;
   readonly owed: OwedCounts;
   readonly quota: Quota;
@@ -225,6 +226,8 @@ export class FanoutWork {
   /** How many more posts fit into the buffer, even if each has the largest size that the broker accepts. */
   #freeCapacity(): number {
     const bytes = this.#buffer.reduce((sum, { data }) => sum + data.length, 0);
+    // On a thin line, further posts would wait here beyond their ack deadline, and be delivered again.
+    if (bytes >= 2 * this.#ports.batchBytes()) return 0;
     return Math.ceil((BUFFER_BYTES - bytes) / this.#ports.maxPayload());
   }
 

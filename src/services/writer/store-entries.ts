@@ -1,6 +1,6 @@
 /** Stores entries so that a large post is stored once for all its members (`src/domain/wire/body.ts`). */
 
-import { inBatches } from '../../domain/wire/batches.ts';
+import { BATCH_BYTES, inBatches } from '../../domain/wire/batches.ts';
 import { type BodyPart, partsOf } from '../../domain/wire/body.ts';
 import { encodeReference } from '../../domain/wire/entry.ts';
 import type { KeptToStore } from '../../domain/wire/kept.ts';
@@ -47,10 +47,12 @@ export function* batchesOf(
   entries: readonly EntryToStore[],
   batchSize: number,
   kept: readonly KeptToStore[] = [],
+  mostBytes: number = BATCH_BYTES,
 ): Generator<ToStore[], void> {
   const runs = [...kept.map((each) => [each]), ...Array.from(runsOf(entries, batchSize), messagesOf)];
   const bytesOf = (run: readonly ToStore[]): number => run.reduce((sum, { data }) => sum + data.length, 0);
-  for (const batch of inBatches(runs, batchSize, bytesOf, (run) => run.length)) yield batch.flat();
+  for (const batch of inBatches(runs, batchSize, bytesOf, { messagesOf: (run) => run.length, mostBytes }))
+    yield batch.flat();
 }
 
 /**

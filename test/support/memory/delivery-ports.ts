@@ -1,5 +1,6 @@
 /** The ports of one serving period on the in-memory broker. They send only while the gate of that period is open. */
 
+import { BATCH_BYTES } from '../../../src/domain/wire/batches.ts';
 import type { Gate } from '../../../src/services/fence.ts';
 import type { DeliveryPorts, Journal } from '../../../src/services/ports.ts';
 import type { Tally } from '../../../src/services/tally.ts';
@@ -35,6 +36,7 @@ export function memoryDeliveryPorts(of: {
     rows: memoryRows(wire),
     rowWatch: memoryRowWatch(wire),
     rails: memoryRails({ wire, journal, tally }),
+    batchBytes: () => BATCH_BYTES,
     maxPayload: () => broker.maxPayload,
     receivedBytes: () => 0,
   };

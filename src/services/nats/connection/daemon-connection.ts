@@ -8,6 +8,7 @@ import type { Authenticator, NatsConnection } from '@nats-io/nats-core';
 import { inboxPrefix } from '../../../domain/auth/permissions.ts';
 import type { Credential } from '../../credential.ts';
 import type { Clock } from '../../ports.ts';
+import { measureBandwidth } from './bandwidth.ts';
 import { authenticatorOf, connectLasting, type Dial } from './connect.ts';
 import { watchOf } from './connection-watch.ts';
 import { parseDriverError } from './driver-errors.ts';
@@ -63,6 +64,7 @@ export class DaemonConnection {
       pingInterval: setting.pingIntervalMs,
       maxPingOut: setting.maxPingOut,
     });
+    measureBandwidth(opened.#connection);
     opened.#follow();
     return opened;
   }

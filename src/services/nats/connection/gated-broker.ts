@@ -18,6 +18,7 @@ import {
   publishEach,
 } from '../streams/batch.ts';
 import { isLeaderless } from '../streams/leaderless.ts';
+import { bandwidthOf } from './bandwidth.ts';
 import { describeFailure, hasError, parseDriverError } from './driver-errors.ts';
 import { request } from './request.ts';
 import { RoundTrip } from './round-trip.ts';
@@ -70,6 +71,7 @@ export class GatedBroker {
   publish(subject: string, data?: Uint8Array | string): boolean {
     if (this.shut() !== undefined || this.connection.isClosed()) return false;
     this.connection.publish(subject, data);
+    bandwidthOf(this.connection)?.sent(data?.length ?? 0);
     return true;
   }
 

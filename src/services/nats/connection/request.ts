@@ -2,6 +2,7 @@
 import { type Msg, type MsgHdrs, type NatsConnection, type Payload, TimeoutError } from '@nats-io/nats-core';
 import { openRequest } from '../internals/open-requests.ts';
 import type { PlaceInOrder } from './answer-order.ts';
+import { bandwidthOf } from './bandwidth.ts';
 import { isPatient } from './patient.ts';
 import { TimeLimit } from './time-limit.ts';
 
@@ -28,6 +29,7 @@ export function request(
     );
     try {
       connection.publish(subject, data, headers === undefined ? { reply } : { reply, headers });
+      bandwidthOf(connection)?.sent(data?.length ?? 0);
     } catch (error) {
       settle(error);
     }

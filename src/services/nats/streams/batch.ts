@@ -11,6 +11,7 @@ import { z } from 'zod';
 import { Plane3Error } from '../../../domain/errors/catalogue.ts';
 import { inBatches } from '../../../domain/wire/batches.ts';
 import { readJson } from '../../../domain/wire/message.ts';
+import { bandwidthOf, bytesAtOnce } from '../connection/bandwidth.ts';
 import { watchOf } from '../connection/connection-watch.ts';
 import {
   CONFLICT_CODES,
@@ -100,6 +101,7 @@ export async function publishBatch(asked: {
     const opened = ready[0] === undefined ? undefined : outcomeOf(ask(ready[0]));
     for (const message of ready.slice(1, -1)) {
       connection.publish(message.subject, message.data, { headers: asHeaders(message.head) });
+      bandwidthOf(connection)?.sent(message.data.length);
     }
     const commit = ready.at(-1);
     const committing = commit === undefined ? undefined : outcomeOf(ask(commit));
@@ -139,7 +141,8 @@ export async function publishEach(asked: {
   const { connection, messages, timeoutMs, window, isShut = () => false } = asked;
   const ask = request.bind(undefined, connection);
   const outcomes: EachOutcome[] = [];
-  for (const part of inBatches(messages, PIPELINE, ({ data }) => data.length)) {
+  const mostBytes = bytesAtOnce(connection, 'out');
+  for (const part of inBatches(messages, PIPELINE, ({ data }) => data.length, { mostBytes })) {
     const isOver = outcomes.some(({ kind }) => kind === 'unanswered');
     const ofPart = part.map((): EachOutcome => NOT_SENT);
     const send = async (message: Outgoing, index: number): Promise<boolean> => {

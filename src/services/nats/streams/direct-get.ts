@@ -3,16 +3,20 @@ import { createInbox, type Msg } from '@nats-io/nats-core';
 import { messageOf } from '../../../domain/errors/catalogue.ts';
 import type { StoredMessage } from '../../../domain/wire/stored.ts';
 import type { Denied, Refused, Silent } from '../../ports.ts';
+import { bytesAtOnce } from '../connection/bandwidth.ts';
 import { watchOf } from '../connection/connection-watch.ts';
 import type { GatedBroker } from '../connection/gated-broker.ts';
 import { listen } from '../connection/listening.ts';
 import { untilAnswered } from '../connection/patient.ts';
+import { TimeLimit } from '../connection/time-limit.ts';
 import { headOf } from './headers.ts';
 
 const NOT_FOUND = 404;
 const TOO_MANY = 413;
 const STORE_ERROR = 500;
 const END_OF_BATCH = 204;
+/** So many full pages have their turn together, and share the line. */
+const PAGES_AT_ONCE = 4;
 
 export type Single = { kind: 'found'; message: StoredMessage } | { kind: 'absent' } | Refused | Denied | Silent;
 
@@ -33,12 +37,16 @@ type Collected = (Page & { readonly upTo: number; readonly end: 'counted' | 'unr
 /** The broker ends its answer with the message that reaches `max_bytes`. */
 type BatchQuery = { readonly max_bytes: number; readonly batch?: number } & Readonly<Record<string, unknown>>;
 
-/** Collects the replies to a batched direct get, which is sent once the connection has room for them. */
+/** Collects the replies to a batched direct get, which is sent once the connection has room for them. A thin line lowers `max_bytes`. */
 export function collect(broker: GatedBroker, stream: string, query: BatchQuery): Promise<Collected> {
   const { max_bytes, batch = Number.POSITIVE_INFINITY } = query;
+  const fitted = (): BatchQuery => {
+    const share = Math.floor(bytesAtOnce(broker.connection, 'in') / PAGES_AT_ONCE);
+    return { ...query, max_bytes: Math.min(max_bytes, share) };
+  };
   const ask = (timeoutMs: number): Promise<Collected> =>
     broker.inTurn(
-      async () => broker.shut() ?? replies(broker, `$JS.API.DIRECT.GET.${stream}`, query, timeoutMs),
+      async () => broker.shut() ?? replies(broker, `$JS.API.DIRECT.GET.${stream}`, fitted(), timeoutMs),
       Math.min(max_bytes + broker.maxPayload, batch * broker.maxPayload),
     );
   return untilAnswered(broker.connection, broker.timeoutMs, ask, ({ kind }) => kind === 'silent');
@@ -55,9 +63,9 @@ function replies(broker: GatedBroker, subject: string, query: BatchQuery, timeou
       const denied = watchOf(connection).takeDenial(new Set([subject]));
       finish({ kind: 'silent', why: denied === undefined ? 'timeout' : `publish on ${denied} was denied` });
     };
-    const timer = setTimeout(late, timeoutMs);
+    const limit = new TimeLimit(connection, { ms: timeoutMs }, late);
     const finish = (outcome: Collected) => {
-      clearTimeout(timer);
+      limit.clear();
       listening.stop();
       resolve(outcome);
     };
@@ -65,7 +73,7 @@ function replies(broker: GatedBroker, subject: string, query: BatchQuery, timeou
       const { code, header } = headOf(message);
       if (isStored(header)) {
         messages.push(stored(message, header));
-        timer.refresh();
+        limit.restart();
       } else if (code === NOT_FOUND || code === TOO_MANY || code === STORE_ERROR) {
         const end =
           code === TOO_MANY ? 'too-many' : message.headers?.description === 'No Results' ? 'counted' : 'unread';

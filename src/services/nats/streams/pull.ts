@@ -8,6 +8,7 @@
 import { createInbox, type Msg } from '@nats-io/nats-core';
 import type { HeaderLookup } from '../../../domain/wire/entry.ts';
 import { isAckSubject } from '../../../domain/wire/subjects.ts';
+import { bytesAtOnce } from '../connection/bandwidth.ts';
 import { watchOf } from '../connection/connection-watch.ts';
 import type { GatedBroker } from '../connection/gated-broker.ts';
 import { TimeLimit } from '../connection/time-limit.ts';
@@ -54,8 +55,6 @@ export interface Pull {
 const HEARTBEAT_MS = 4_000;
 /** How long the broker may be silent after a heartbeat was due, or after the pull should have ended. */
 const GRACE_MS = 5_000;
-/** A pull brings at most this much and one message. The broker cuts a connection on which 64 MiB are pending. */
-const PULL_BYTES = 16 * 1024 * 1024;
 const MILLISECOND = 1_000_000;
 
 export function startPull(asked: PullRequest): Pull {
@@ -118,8 +117,9 @@ export function startPull(asked: PullRequest): Pull {
 
   function request(query: object): void {
     const subject = `$JS.API.CONSUMER.MSG.NEXT.${stream}.${durable}`;
+    const bytes = bytesAtOnce(connection, 'in');
     // A limit that cannot be reached would only make the broker send one more status.
-    const limit = (batch - 1) * broker.maxPayload > PULL_BYTES ? { max_bytes: PULL_BYTES + broker.maxPayload } : {};
+    const limit = (batch - 1) * broker.maxPayload > bytes ? { max_bytes: bytes + broker.maxPayload } : {};
     const body = { batch, ...limit, ...query };
     connection.publish(subject, JSON.stringify(body), { reply: subscription.getSubject() });
   }

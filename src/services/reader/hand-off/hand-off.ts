@@ -4,7 +4,6 @@
  * A step lasts as long as its slowest member, so it takes only entries that are already in memory.
  */
 import { messageOf } from '../../../domain/errors/catalogue.ts';
-import { BATCH_BYTES } from '../../../domain/wire/batches.ts';
 import { carriedSize } from '../../../domain/wire/entry.ts';
 import type { LaneMark } from '../../../domain/wire/rows.ts';
 import type { Copies, HeldEntry, Journal, Rows } from '../../ports.ts';
@@ -26,6 +25,7 @@ export interface HandOffPorts {
   readonly journal: Journal;
   readonly tally: Tally;
   readonly batchSize: number;
+  batchBytes(): number;
   maxPayload(): number;
 }
 
@@ -90,7 +90,7 @@ export class HandOff {
   #choose(): Turn<readonly LoadedEntry[]>[] {
     const { members, batchSize } = this.#ports;
     const step: Turn<readonly LoadedEntry[]>[] = [];
-    let [count, bytes] = [batchSize, BATCH_BYTES];
+    let [count, bytes] = [batchSize, this.#ports.batchBytes()];
     for (const state of members.forStep.take()) {
       if (count <= 0 || bytes <= 0) {
         members.forStep.announce();
