@@ -1,6 +1,5 @@
 /** A daemon with default time limits, whose line to the broker carries 10 Mbit/s. The tests wait side by side. */
 import { describe, expect, it, type TestContext } from 'vitest';
-import { hasMark } from '../../support/delivery/store.ts';
 import { streams } from '../../../src/domain/wire/subjects.ts';
 import { systemClock } from '../../../src/services/local/processes/clock.ts';
 import { bytesAtOnce } from '../../../src/services/nats/connection/bandwidth.ts';
@@ -11,6 +10,7 @@ import { StreamStore } from '../../../src/services/nats/streams/stream-store.ts'
 import { freezeBroker } from '../../support/agents.ts';
 import { Agent } from '../../support/delivery/agent.ts';
 import { startInProcess } from '../../support/delivery/daemon.ts';
+import { hasMark } from '../../support/delivery/store.ts';
 import { startMesh } from '../../support/mesh.ts';
 import { PoorLine } from '../../support/poor-line.ts';
 import { until } from '../../support/until.ts';

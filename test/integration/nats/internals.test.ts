@@ -115,6 +115,14 @@ it('nats.js alone waits behind the full buffer (dead-lines.ts)', async () => {
   expect([socket.destroyed, socket.writableLength > 0]).toEqual([false, true]);
 });
 
+it('nats.js alone gives up a line on which bytes still arrive (open-pings.ts)', async () => {
+  const { broker, connection, dialledAgain } = await connected(alone, { pingInterval: 50 });
+  const [socket] = broker.sockets;
+  socket.removeAllListeners('data').on('data', () => socket.write('MSG a 1 1\r\nx\r\n'));
+  await expect(connection.flush()).rejects.toThrow('disconnected');
+  await dialledAgain();
+});
+
 it('close() does not wait behind a full buffer, and ends each flush and drain', async () => {
   const { connection, clog } = await connected(connectLasting);
   clog();
