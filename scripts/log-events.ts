@@ -37,6 +37,7 @@ When a log reaches 8 MiB, it is renamed to \`NAME.1\`, which replaces the older 
 
 With \`COTAL_LOG_LEVEL\` set to a level, events from that level on also go to stderr as JSON records (formatted on a terminal),
 with \`event\`, \`level\`, \`time\`, \`process\`, \`pid\` and the event's facts. If an event is about another process, \`process\` or \`pid\` names that process.
+The records of a daemon, a manager or a client also have \`space\`, except a client's warnings of ignored options. If several spaces share a journal, their lines name the space too.
 
 With \`COTAL_LOG_FORMAT=json\`, each line of \`up\`, \`deliver\`, \`manager\`, \`work\`, \`provider\` and \`hosted serve\` is one such record, on stdout,
 on stderr and in the logs of daemon and manager. The text of the line is its \`msg\`, and \`COTAL_LOG_LEVEL\` adds the events that have no line. The levels are 20

@@ -212,7 +212,7 @@ function sharedParts(options: Connected, root: () => SnapshotFrom<typeof clientM
     principal,
     name,
     open: options.open !== undefined,
-    journal: guardedJournal(options.journal ?? stderrJournal),
+    journal: guardedJournal(options.journal ?? stderrJournal, space),
     ignored: ignoredOf(options),
     tracing: options.tracing,
     tally: new Tally(),

@@ -11,6 +11,9 @@ import { listeningText, type Run } from './wire/reports.ts';
 /** The same age as in the alert `Plane3JobsUnattended`. */
 export const WARN_AFTER_MS: number = 5 * 60_000;
 
+/** So many of the posts that may kill a worker are named. */
+const SUSPECTS_NAMED = 10;
+
 export type Evidence = DataOf<'owed'>['members'][number];
 
 /** The level of each state, the worst first. `failing`: a check of `doctor` fails for the same reason. */
@@ -59,7 +62,7 @@ export const worstFirst = (a: Judged, b: Judged): number =>
 
 /** The worst finding gives the state and the command. The text has them all. */
 export function judgeAgent(evidence: Evidence): Verdict {
-  const [worst = usualState(evidence), ...others] = [...faults(evidence), ...delays(evidence)];
+  const [worst = usualState(evidence), ...others] = [...faults(evidence), ...crashes(evidence), ...delays(evidence)];
   return { level: LEVELS[worst.state], ...worst, text: [worst, ...others].map(({ text }) => text).join('; ') };
 }
 
@@ -67,6 +70,8 @@ export const judged = <Row extends Evidence>(row: Row): Row & Judged => ({ ...ro
 
 const postOf = ({ mayBeHosted }: Evidence, seq: number): string => (mayBeHosted ? 'a post' : `#${seq}`);
 const peekOf = (evidence: Evidence): string => `cotal inbox --as ${agentOf(evidence)} --no-confirm`;
+const lookAt = (evidence: Evidence, seq: number): string =>
+  evidence.mayBeHosted ? peekOf(evidence) : `cotal job '#${seq}'`;
 
 function* faults(evidence: Evidence): Generator<Finding> {
   const { stall, blocked, handedOff, parked, pausedMs, behind, shortfall, givenUp } = evidence;
@@ -93,29 +98,33 @@ function* faults(evidence: Evidence): Generator<Finding> {
   }
 }
 
+function* crashes(evidence: Evidence): Generator<Finding> {
+  const { seqs = [], vanished } = evidence.suspects ?? {};
+  if (seqs[0] === undefined || evidence.pending === 0) return;
+  const more = seqs.length > SUSPECTS_NAMED ? ` and ${seqs.length - SUSPECTS_NAMED} more` : '';
+  const posts = evidence.mayBeHosted ? 'the same post' : `#${seqs.slice(0, SUSPECTS_NAMED).join(', #')}${more}`;
+  const text = `${vanished} readers vanished while running ${posts}; --max-deliveries parks such a post`;
+  yield { state: 'unconfirmed', text, command: lookAt(evidence, seqs[0]) };
+}
+
 function* delays(evidence: Evidence): Generator<Finding> {
-  const {
-    pending,
-    oldestAgeMs,
-    runs: [run] = [],
-    quietMs = 0,
-    directAgeMs = 0,
-    listening,
-    blocked,
-    pausedMs,
-  } = evidence;
+  const { pending, progress, quietMs = 0, directAgeMs = 0, listening, blocked, pausedMs } = evidence;
   if (pending === 0) return;
+  const oldestAgeMs = evidence.oldestAgeMs ?? 0;
+  const run = progress?.stalest ?? evidence.runs?.[0];
   // While nothing was pending, there was nothing to confirm.
-  const unconfirmedMs = Math.min(quietMs, oldestAgeMs ?? 0);
-  const isQuiet = unconfirmedMs >= WARN_AFTER_MS;
+  const unconfirmedMs = Math.min(quietMs, oldestAgeMs);
+  const isQuiet = Math.min(unconfirmedMs, progress?.latestMs ?? unconfirmedMs) >= WARN_AFTER_MS;
   const isPutOff = run?.nextRunMs !== undefined;
   // A worker that pauses puts its post off for that time.
   if (isPutOff && pausedMs) return;
-  if (run && (run.ms >= WARN_AFTER_MS || (isPutOff && isQuiet))) {
+  const unchangedMs = progress?.unchangedMs ?? run?.ms ?? 0;
+  if (run && (unchangedMs >= WARN_AFTER_MS || (isPutOff && isQuiet))) {
+    const since = ageText(unchangedMs) === ageText(run.ms) ? '' : `, without progress for ${ageText(unchangedMs)}`;
     yield {
       state: isPutOff ? 'put-off' : 'long-run',
-      text: workText(evidence, run),
-      command: evidence.mayBeHosted ? peekOf(evidence) : `cotal job '#${run.seq}'`,
+      text: runText(evidence, run) + since + othersText(evidence),
+      command: lookAt(evidence, run.seq),
     };
   } else if (isQuiet && !listening && !blocked && !pausedMs) {
     const text = `connected, but has confirmed nothing for ${ageText(unconfirmedMs)}`;
@@ -123,14 +132,25 @@ function* delays(evidence: Evidence): Generator<Finding> {
   } else if (directAgeMs >= WARN_AFTER_MS) {
     const text = `${listening ? listeningText(evidence) : 'no reader'}; a direct post has waited for ${ageText(directAgeMs)}`;
     yield { state: 'unattended', text, command: `cotal job --to ${agentOf(evidence)}` };
+  } else if (evidence.abandoned && evidence.readers === 0 && !listening && oldestAgeMs >= WARN_AFTER_MS) {
+    const text = `its last reader vanished during a run; ${pending} pending${oldestText(evidence)}`;
+    yield { state: 'unattended', text, command: `cotal pending ${agentOf(evidence)}` };
   }
 }
 
+/** Whether posts wait for a reader that is connected. */
+export const hasQueue = ({ readers = 0, running = 0, pending }: Evidence): boolean => readers > 0 && pending > running;
+
+const oldestText = ({ oldestAgeMs }: Evidence): string =>
+  oldestAgeMs === null ? '' : `; the oldest is ${ageText(oldestAgeMs)} old`;
+
 function usualState(evidence: Evidence): Finding {
   const { pending, runs: [run] = [], running, readers, listening } = evidence;
-  const count = `${pending} pending`;
+  const age = hasQueue(evidence) ? oldestText(evidence) : '';
+  const count = `${pending} pending${age}`;
   if (pending === 0) return { state: 'up-to-date', text: 'up to date' };
-  if (running) return { state: 'working', text: run ? workText(evidence, run) : `${running} running; ${count}` };
+  if (running && run) return { state: 'working', text: runText(evidence, run) + othersText(evidence) + age };
+  if (running) return { state: 'working', text: `${running} running; ${count}` };
   if (listening) return { state: 'listening', text: `${listeningText(evidence)}; ${count}` };
   if (readers === undefined) return { state: 'pending', text: count };
   const state = readers === 0 ? 'away' : 'connected';
@@ -143,9 +163,8 @@ export function runText(evidence: Evidence, { seq, ms, nextRunMs, note }: Run): 
   return `${postOf(evidence, seq)} is put off for ${ageText(nextRunMs)} more${progress}; first tried ${ageText(ms)} ago`;
 }
 
-function workText(evidence: Evidence, longest: Run): string {
-  const { pending, running = 1 } = evidence;
+function othersText({ pending, running = 1 }: Evidence): string {
   const others = running > 1 ? `; ${running - 1} more running` : '';
   const waiting = pending > running ? `; ${pending - running} waiting` : '';
-  return runText(evidence, longest) + others + waiting;
+  return others + waiting;
 }

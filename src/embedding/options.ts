@@ -67,7 +67,7 @@ export function readHostSetting(options: HostOptions): ResolvedHostOptions {
   const root = workspaceRoot(options.root);
   const space = options.space === undefined ? defaultSpace(root) : parseSpace(options.space);
   if (readSettings(root)?.mode === 'open') throw new Plane3Error('mesh.open', { space });
-  const journal = guardedJournal(options.journal ?? openJournal({ process: 'manager', level: 'silent' }));
+  const journal = guardedJournal(options.journal ?? openJournal({ process: 'manager', level: 'silent' }), space);
   const setting = { ...plainCopy(options), root, space, standby, env, journal };
   currentBroker(setting);
   return setting;

@@ -87,8 +87,8 @@ export interface ManagerProcess {
  */
 export async function openManagerProcess(options: ManagerOptions): Promise<ManagerProcess> {
   const { root } = options;
-  const journal = guardedJournal(options.journal);
   const space = parseSpace(options.space);
+  const journal = guardedJournal(options.journal, space);
   const numbers = readManagerNumbers(options.env ?? process.env);
   const clock = systemClock;
   const incarnation = options.incarnation ?? randomBytes(12).toString('hex');

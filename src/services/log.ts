@@ -41,6 +41,7 @@ function textJournal({ process: name, level, file }: JournalOptions): Journal {
   const destination = process.stderr.isTTY === true ? pretty({ destination: stderrStream(), sync: true }) : stderr;
   const records = pino({ level, base: null, timestamp: pino.stdTimeFunctions.isoTime }, destination);
   const write = file === undefined ? undefined : lineFile(file, (line) => `${line}\n`);
+  const lineOf = operatorLines();
   const show = summingRepeats((line) => {
     const timed = `${new Date().toISOString()} ${line}`;
     writeWhole(`${file !== undefined && isOpenOn(file, 2) ? timed : line}\n`);
@@ -50,7 +51,7 @@ function textJournal({ process: name, level, file }: JournalOptions): Journal {
     tell(event: LogName, facts: object = {}) {
       const entry: LogEntry = logCatalogue[event];
       records[entry.level](fieldsOf(name, event, facts));
-      const line = operatorLine(event, facts as never);
+      const line = lineOf(event, facts);
       if (line !== undefined) show(terminalText(line));
     },
   };
@@ -69,15 +70,28 @@ function jsonJournal({ process: name, level, file }: JournalOptions): Journal {
   };
   const asked = pino({ level, base: null, timestamp: pino.stdTimeFunctions.isoTime }, destination);
   const all = asked.child({}, { level: 'debug' });
+  const lineOf = operatorLines();
   const show = summingRepeats<{ level: Level; fields: object }>((msg, of) => all[of.level]({ ...of.fields, msg }));
   return {
     tell(event: LogName, facts: object = {}) {
       const entry: LogEntry = logCatalogue[event];
       const fields = fieldsOf(name, event, facts);
-      const msg = operatorLine(event, facts as never);
+      const msg = lineOf(event, facts);
       if (asked.isLevelEnabled(entry.level)) asked[entry.level]({ ...fields, msg });
       else if (msg !== undefined) show(msg, { level: entry.level, fields });
     },
+  };
+}
+
+/** Makes the operator lines of one journal. Once that has heard of two spaces, each line names its own. */
+function operatorLines(): (event: LogName, facts: { space?: string }) => string | undefined {
+  const spaces = new Set<string>();
+  return (event, facts) => {
+    const line = operatorLine(event, facts as never);
+    if (facts.space === undefined) return line;
+    spaces.add(facts.space);
+    const entry: LogEntry = logCatalogue[event];
+    return line && spaces.size > 1 && !entry.line?.includes('{space}') ? `${line} (space ${facts.space})` : line;
   };
 }
 

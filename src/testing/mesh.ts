@@ -10,6 +10,7 @@ import { type Manager, type ManagerOptions, openManager } from '../embedding/ope
 import { keptCreds } from '../embedding/own-agent.ts';
 import { createUp } from '../launcher/up.ts';
 import { fieldsOf, type Patterns } from '../manager/agents.ts';
+import { guardedJournal } from '../services/log/guarded-journal.ts';
 import type { Journal } from '../services/ports.ts';
 import { temporaryRoot } from './temporary-root.ts';
 
@@ -41,8 +42,9 @@ const QUICK_START = { COTAL_MANAGER_RAIL_FIRST_GAP_MS: '50' };
  * @throws Plane3Error `up.not-started` or `manager.ended`, with the cause. Nothing is left behind then.
  */
 export async function startMesh(options: MeshOptions = {}): Promise<TestMesh> {
-  const { journal = SILENT, inspect } = options;
+  const { inspect } = options;
   const space = parseSpace(options.space ?? 'main');
+  const journal = guardedJournal(options.journal ?? SILENT, space);
   const { root, remove } = await temporaryRoot(space, journal);
   const home = join(root, 'home');
   const clients: Promise<Agent>[] = [];

@@ -39,6 +39,12 @@ const STUCK = [
   ['!', 'parent', /^running #9 for \d\d min$/, "cotal job '#9'"],
   ['!', 'ratelim', /^#5 is put off for \d\d min more; first tried \d\d min ago$/, "cotal job '#5'"],
   ['!', 'deaf', /^connected, but has confirmed nothing for \d\d min$/, 'cotal inbox --as deaf --no-confirm'],
+  [
+    '!',
+    'killed',
+    /^its last reader vanished during a run; 600 pending; the oldest is \d\d min old$/,
+    'cotal pending killed',
+  ],
   ['!', 'frozen', /^no reader; a direct post has waited for \d\d min$/, 'cotal job --to frozen'],
 ].map(([mark, name, text, command]) => [mark, name, expect.stringMatching(text), command]);
 
@@ -52,8 +58,10 @@ beforeAll(async () => {
     await cotal(`agent add ${name} --direct --read team.> --post team.>`);
   }
   await cotal('agent add builder --read team.>');
+  await cotal('agent add killed --read team.> --post team.>');
+  await cotal('agent add steady --direct');
   await cotal('join team.build --as builder');
-  for (const name of ['busy', 'intern']) await cotal(`join team.news --as ${name}`);
+  for (const name of ['busy', 'intern', 'killed']) await cotal(`join team.news --as ${name}`);
   vi.unstubAllEnvs();
   const program = join(import.meta.dirname, '../support/stuck-agents.ts');
   const args = [
@@ -69,10 +77,20 @@ beforeAll(async () => {
   });
   writeFileSync(join(ws.root, 'pid'), String(frozen.pid));
   await until(() => /State:\s+T/.test(readFileSync(`/proc/${frozen.pid}/status`, 'utf8')), frozen.stderr, WAIT_MS);
+  const killed = ws.start(['work', '--as', 'killed', '--', 'sleep', '600'], { cwd: ws.root });
+  await reaches({ killed: 'working' });
+  process.kill(killed.pid, 'SIGKILL');
   early = (await cotal('status')).stdout;
   clock.step(16 * 60);
   const long = { hung: 'long-run', builder: 'long-run', parent: 'long-run' };
-  await reaches({ ...long, ratelim: 'put-off', frozen: 'unattended', busy: 'working' });
+  await reaches({
+    ...long,
+    ratelim: 'put-off',
+    frozen: 'unattended',
+    killed: 'unattended',
+    busy: 'working',
+    steady: 'working',
+  });
 }, 4 * WAIT_MS);
 
 afterAll(async () => {
@@ -87,7 +105,9 @@ it('status, doctor and pending name the same stuck agents, the worst first, and 
   expect(verdictsIn(early)).toEqual(STUCK.slice(0, 1));
   const { code, stdout } = await cotal('status');
   expect([code, verdictsIn(stdout)]).toEqual([0, STUCK]);
-  expect(stdout).toMatch(/^! agents +7 agents need a look$.*secret .*^ {2}intern +away; 600 pending$/ms);
+  expect(stdout).toMatch(/^! agents +8 agents need a look$.*secret .*^ {2}intern +away; 600 pending$/ms);
+  expect(stdout).toMatch(/^ {2}busy .*; the oldest is \d\d min old$/m);
+  expect(stdout.match(/.*poison.*/g)).toHaveLength(1);
   expect(verdictsIn((await cotal('doctor')).stdout)).toEqual(STUCK);
   const pending = (await cotal('pending')).stdout.replace(/^local\.(\w+).*\n {2}(.)/gm, '$2 $1');
   expect(verdictsIn(pending)).toEqual(STUCK);
@@ -101,7 +121,7 @@ it(
     const page = await browser.newPage();
     const url = urlOf(readAddress({ ...place, what: 'delivery' }));
     await page.goto(url);
-    expect(await page.textContent('#attention strong')).toBe('7 agents need a look');
+    expect(await page.textContent('#attention strong')).toBe('8 agents need a look');
     const shown = [];
     for (const name of (await page.locator('#members button').allInnerTexts()).slice(0, STUCK.length)) {
       await page.getByRole('button', { name }).click();
@@ -110,7 +130,7 @@ it(
     }
     expect(shown).toEqual(STUCK);
     expect(await (await fetch(`${url}members`)).text()).not.toContain('secret');
-    expect(await (await fetch(`${url}members?search=intern`)).json()).toMatchObject({ needLook: 7, matching: 1 });
+    expect(await (await fetch(`${url}members?search=intern`)).json()).toMatchObject({ needLook: 8, matching: 1 });
   },
   CHROMIUM_MS,
 );

@@ -152,7 +152,7 @@ it('status and doctor name a flood, and the commands of doctor stop its sender a
   expect((await ws.run(['doctor'])).stdout).not.toContain('flood');
   await ask('direct');
   await untilConfirmed(agent, 1_000);
-  const line = '! local.eve has 1000 posts pending, 999 of them on team.eve; local.to_eve sent about ';
+  const line = ' has 1000 posts pending, 999 of them on team.eve; local.to_eve sent about ';
   // On a busy machine, a check may get no answer in time.
   const saying = (command: string) =>
     until(async () => {
@@ -160,7 +160,7 @@ it('status and doctor name a flood, and the commands of doctor stop its sender a
       expect(ran).toMatchObject({ code: 0, stdout: expect.stringContaining(line) });
       return ran;
     }, `${command} does not name the flood`);
-  await saying('status');
+  expect((await saying('status')).stdout).toMatch(/ eve .*\n +! it has 1000/);
   const doctor = await saying('doctor');
 
   const advice = doctor.stderr.slice(doctor.stderr.indexOf('if local.to_eve floods'));

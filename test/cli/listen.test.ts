@@ -63,10 +63,10 @@ it('status names a listening agent while it has a post that wakes nobody because
   await boss.post({ to, text: 'thanks', hops: 20 });
   await boss.post({ to, text: 'still wakes', hops: 19 });
   await notice(0);
-  expect(await status()).toMatch(new RegExp(`! local.${to} has 1 post .*"cotal history --direct"`));
+  expect(await status()).toMatch(new RegExp(` ${to} .*\\n +! it has 1 post .*"cotal history --direct"`));
   expect(await status('--json')).toContain(JSON.stringify({ agent: `local.${to}`, posts: 1 }));
   await confirmAll(clerk);
-  await until(async () => !(await status()).includes(`! local.${to} `), status);
+  await until(async () => !(await status()).includes('wakes nobody'), status);
 });
 
 it('a new post is announced behind any number of posts that stay unconfirmed', async () => {
@@ -134,7 +134,7 @@ it('members, status, pending, job and a waiting ask say that the agent is listen
   expect(JSON.parse(await said('members', channel, '--json')).readers).toEqual([
     { member: `local.${to}`, readers: 0, running: 0, listening: true },
   ]);
-  expect(await said('status')).toMatch(new RegExp(`✓ listening +local.${to}\\n`));
+  expect(await said('status')).toMatch(new RegExp(` ${to} +listening; 1 pending\\n`));
   expect(await said('pending', to)).toMatch(/1 pending.*; listening\n/);
   expect(await said('job', 'q')).toMatch(/queued; its agent is listening/);
   await end();
@@ -155,7 +155,7 @@ it('members, status, pending, job and ask say when no listener of the agent can 
   expect(await seen('q', (job) => job.unwakeable)).toMatchObject({ listening: true, unwakeable: true });
   const said = async (...words: string[]) => (await cotal(words).ended).stdout;
   expect(await said('members', channel)).toContain(`  listening  local.${to} (cannot be woken)\n`);
-  expect(await said('status')).toContain(`local.${to} (cannot be woken)`);
+  expect(await said('status')).toMatch(new RegExp(` ${to} +listening, but cannot be woken`));
   expect(await said('pending', to)).toContain('; listening, but cannot be woken');
   expect(await said('job', 'q')).toContain('its agent is listening, but cannot be woken');
   listenAs(clerk);
@@ -182,7 +182,7 @@ it('at --max-wakes it gives no further notice, status says so, and the posts sta
   await confirmAll(clerk);
   await boss.post({ to, text: 'two' });
   const status = async () => (await cotal(['status']).ended).stdout;
-  await until(async () => (await status()).includes(`! local.${to} has reached its --max-wakes`), status);
+  await until(async () => new RegExp(` ${to} .*\\n +! it has reached its --max-wakes`).test(await status()), status);
   expect(listening.stderr).toContain('! the limit of notices in an hour is reached');
   expect(linesOf(listening.stdout)).toEqual([ONE]);
   expect((await clerk.addressed()).items).toHaveLength(1);

@@ -65,7 +65,9 @@ it('a worker that fails for three requests pauses, and status and job say until 
   expect(await printed('job', job.id)).toMatch(
     /: queued; its worker keeps failing, and pauses until 20\S+ \(3\d{3} s\)/,
   );
-  expect(await printed('status')).toMatch(new RegExp(`✗ delivery.paused .*\\n +${expert.principal}, until 20`));
+  expect(await printed('status')).toMatch(
+    new RegExp(`✗ delivery.paused .*✗ ${expert.member.actor} .*so it pauses for`, 's'),
+  );
   stop.abort();
   await working;
   await until(async () => (await user.job(job)).pausedUntil === undefined, 'the pause outlasts its worker');

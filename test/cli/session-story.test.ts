@@ -105,7 +105,10 @@ it('a session is reminded of no work that it does or that a person has stopped, 
   await cy.does('stopMonitor');
   await lead.post({ to: 'cy', id: 'unheard', text: 'anybody?' });
   await until(async () => (await job('unheard')).unwakeable, 'the job says that nothing wakes cy');
-  await until(async () => (await ws.run(['status'])).stdout.includes('local.cy (cannot be woken)'), 'so does status');
+  await until(
+    async () => / cy .*\s+listening, but cannot be woken/.test((await ws.run(['status'])).stdout),
+    'so does status',
+  );
   cy.child.stdin.end();
   expect((await cy.ended).stderr).toContain('could not be woken: its monitor "plane3 posts" was stopped');
 });

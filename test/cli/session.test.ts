@@ -160,8 +160,9 @@ it('Codex is woken through its queue, and a wake starts a turn only for a notice
 const untilWakeable = (name: string, wanted: boolean) =>
   until(
     async () => {
-      const { stdout } = await ws.run(['status']);
-      return stdout.includes(`local.${name}`) && stdout.includes(`local.${name} (cannot be woken)`) !== wanted;
+      const { facts } = (await ws.run(['status', '--json'])).json();
+      const listeners = facts.find((fact) => fact.name === 'delivery.listening')?.value ?? [];
+      return listeners.some(({ agent, unwakeable = false }) => agent === `local.${name}` && unwakeable !== wanted);
     },
     `status does not say that ${name} can${wanted ? '' : 'not'} be woken`,
   );

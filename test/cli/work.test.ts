@@ -282,7 +282,7 @@ it('parked posts are restored from a backup, and removed when their agent is ret
   await succeed('down delivery');
   await succeed('agent grant lee --read other', { COTAL_MANAGER_COMMAND_WAIT_MS: '500' });
   await up();
-  const parked = async () => /parked posts: .*/.exec((await ws.run(['status'])).stdout)?.[0];
+  const parked = async () => /parked posts: .*/.exec((await ws.run(['doctor'])).stdout)?.[0];
   await until(async () => !/lee|max/.test((await parked()) ?? 'lee'), parked);
   const listed = await ws.run(['parked', '--as', 'kim', '--json']);
   expect(listed.json()).toMatchObject({ member: 'local.kim', reason: 'failed', msg: { parts: [{ text: 'kept' }] } });

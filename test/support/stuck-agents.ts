@@ -17,8 +17,13 @@ for (const to of ['hung', 'hung', 'hung', 'poison', 'ratelim', 'deaf', 'frozen',
 await boss.post({ to: 'parent', text: 'secret words', id: `-it's ${'long '.repeat(50)}` });
 await boss.post({ channel: 'team.build', text: 'secret words', id: 'build' });
 for (let n = 0; n < 600; n++) await boss.post({ channel: 'team.news', text: 'secret words' });
+await boss.post({ to: 'steady', text: 'secret words' });
 
 const handlers = {
+  steady: (job) => {
+    setInterval(() => job.progress(`secret ${Date.now()}`), 1_000);
+    return hang(job);
+  },
   hung: (job) => {
     job.progress('secret \u001b[31mnote');
     return hang(job);

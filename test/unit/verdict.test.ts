@@ -6,11 +6,11 @@ const running = (run: object) => ({ readers: 1, running: 1, runs: [{ seq: 7, ...
 
 it.each([
   [{}, 'fine', '3 pending'],
-  [{ readers: 1, running: 1 }, 'fine', '1 running; 3 pending'],
+  [{ readers: 1, running: 1 }, 'fine', '1 running; 3 pending; the oldest is 45 min old'],
   [{ readers: 0, directAgeMs: LONG - 1 }, 'fine', 'away; 3 pending'],
-  [{ readers: 1, listening: true, quietMs: LONG }, 'fine', 'listening; 3 pending'],
-  [{ readers: 1, quietMs: LONG, oldestAgeMs: 10 }, 'fine', 'connected; 3 pending'],
-  [running({ ms: LONG - 1 }), 'fine', 'running #7 for 4 min; 2 waiting'],
+  [{ readers: 1, listening: true, quietMs: LONG }, 'fine', 'listening; 3 pending; the oldest is 45 min old'],
+  [{ readers: 1, quietMs: LONG, oldestAgeMs: 10 }, 'fine', 'connected; 3 pending; the oldest is 0 s old'],
+  [running({ ms: LONG - 1 }), 'fine', 'running #7 for 4 min; 2 waiting; the oldest is 45 min old'],
   [{ ...running({ ms: LONG }), pending: 0 }, 'fine', 'up to date'],
   [{ readers: 0, shortfall: { count: 2 } }, 'fine', 'away; 3 pending'],
   [running({ ms: LONG, note: 'a\nb' }), 'warning', 'running #7 for 5 min ("a\\nb"); 2 waiting'],

@@ -1,7 +1,9 @@
 /** The checks of a mesh as text: each of them or only the problems for `cotal doctor`, and summed up for `cotal status`. */
 
+import { memberOf, principalOf } from '../../domain/names.ts';
 import { sizeText } from '../../domain/sizes.ts';
-import { agentOf, judged, needsLook, worstFirst } from '../../domain/verdict.ts';
+import { agentOf, hasQueue, type Judged, judged, needsLook, worstFirst } from '../../domain/verdict.ts';
+import { listeningText } from '../../domain/wire/reports.ts';
 import { AGENTS_FACT } from '../../launcher/doctor/agents-fact.ts';
 import { type Fact, hostIn } from '../../launcher/doctor/fact.ts';
 import { inWorkspace } from '../shared/command-text.ts';
@@ -9,6 +11,7 @@ import type { Output } from '../shared/output.ts';
 import { aligned, plural } from '../shared/table.ts';
 import { verdictCells } from '../shared/verdict-text.ts';
 import type { SharedOptions } from '../shared/workspace.ts';
+import { warningsOf, withoutAgents } from './named-once.ts';
 
 type Line = Pick<Fact, 'name' | 'ok' | 'words'> & { readonly isWarning?: boolean };
 type Painter = Pick<Output, 'paint'>;
@@ -41,7 +44,10 @@ export function problemsText(out: Painter, facts: readonly Fact[]): string {
 }
 
 /** What people ask first, then every other check that fails or warns. Failures explain what is unknown, so it is only counted then. */
-export function statusText(out: Painter, facts: readonly Fact[], shared: SharedOptions = {}): string {
+export function statusText(out: Painter, checks: readonly Fact[], shared: SharedOptions = {}): string {
+  const roll = rollOf(checks);
+  const below = roll.named.map(principalIn);
+  const facts = checks.map((fact) => withoutAgents(fact, below));
   const of = (name: string) => facts.find((each) => each.name === name);
   const summed = new Map<string, Line>();
   const sumUp = (check: string, name: string, brief?: (fact: Fact) => string | undefined): void => {
@@ -66,7 +72,9 @@ export function statusText(out: Painter, facts: readonly Fact[], shared: SharedO
   const rest = facts.filter(({ name }) => !summed.has(name));
   const unknown = rest.filter(({ ok }) => ok === null);
   const shown = rest.filter((fact) => fact.ok === false || (fact.ok === null ? !isFailing : warns(fact)));
-  const text = checksText(out, [delivery, ...summed.values(), ...shown]) + agentsText(out, facts, shared, NAMED.others);
+  const text =
+    checksText(out, [delivery, ...summed.values(), ...shown]) +
+    rollText(out, roll, shared, (agent) => remarksOn(agent, checks));
   if (!isFailing && unknown.length === 0) return text;
   const more = isFailing && unknown.length > 0 ? `${plural(unknown.length, 'check')} could not be made. ` : '';
   return `${text}\n${more}"cotal doctor" says what to do.`;
@@ -97,23 +105,51 @@ function behindText(members: Fact['members']): string | undefined {
   return behind.length === 0 ? 'nobody' : `${plural(behind.length, 'agent')}, by ${plural(posts, 'post')}`;
 }
 
-/**
- * A paragraph to follow the checks, with a line for each agent that needs a look; empty if nobody is named.
- * @param others How many of the other agents with pending posts are named too.
- */
-export function agentsText(out: Painter, facts: readonly Fact[], shared: SharedOptions, others = 0): string {
-  const all = (membersIn(facts) ?? []).map(judged).sort(worstFirst);
-  const troubled = all.filter(needsLook);
-  const behind = others === 0 ? [] : all.filter((agent) => !needsLook(agent) && agent.pending > 0);
+/** The agents that get a line, and how many `more` there are. */
+type Roll = { readonly named: readonly Judged[]; readonly more: number };
+
+const principalIn = ({ member }: Judged): string => principalOf(memberOf(member));
+const agentsIn = (facts: readonly Fact[]): Judged[] => (membersIn(facts) ?? []).map(judged).sort(worstFirst);
+const lagOf = (agent: Judged): number => (hasQueue(agent) ? (agent.oldestAgeMs ?? 0) : 0);
+
+/** Among the agents that are fine, a worker that is behind comes before those that are away. */
+function rollOf(facts: readonly Fact[]): Roll {
+  const all = agentsIn(facts);
+  const isMarked = (agent: Judged): boolean => needsLook(agent) || warningsOf(facts, principalIn(agent)).length > 0;
+  const marked = all.filter(isMarked);
+  const behind = all.filter((agent) => agent.pending > 0 && !isMarked(agent)).sort((a, b) => lagOf(b) - lagOf(a));
   const named =
-    troubled.length > NAMED.needLook ? troubled.slice(0, NAMED.needLook) : [...troubled, ...behind.slice(0, others)];
+    marked.length > NAMED.needLook ? marked.slice(0, NAMED.needLook) : [...marked, ...behind.slice(0, NAMED.others)];
+  return { named, more: marked.length + behind.length - named.length };
+}
+
+/** What the checks say of an agent, and its verdict does not. */
+function remarksOn(agent: Judged, facts: readonly Fact[]): string[] {
+  const warnings = warningsOf(facts, principalIn(agent)).map((warning) => `! ${warning}`);
+  const listens = listeningText(agent);
+  return agent.listening && !agent.verdict.text.includes(listens) ? [listens, ...warnings] : warnings;
+}
+
+/** A paragraph to follow the checks, with a line for each agent that needs a look; empty if there is none. */
+export function agentsText(out: Painter, facts: readonly Fact[], shared: SharedOptions): string {
+  const troubled = agentsIn(facts).filter(needsLook);
+  const named = troubled.slice(0, NAMED.needLook);
+  return rollText(out, { named, more: troubled.length - named.length }, shared, () => []);
+}
+
+function rollText(
+  out: Painter,
+  { named, more }: Roll,
+  shared: SharedOptions,
+  remarksOf: (agent: Judged) => string[],
+): string {
   const cells = named.map(({ verdict }) => verdictCells(out, verdict, shared));
   const width = Math.max(0, ...cells.map(([, text]) => text.length).filter((length) => length <= ALIGNED_CHARS));
   const names = named.map(agentOf);
+  const remarks = named.map(remarksOf);
   const lines = aligned(
     cells.map(([mark, text, command], n) => [`${mark} ${names[n]}`, `${text.padEnd(width)}  ${command}`]),
-  );
-  const more = troubled.length + behind.length - named.length;
+  ).map((line, n) => [line, ...(remarks[n] ?? [])].join('\n    '));
   if (more > 0) lines.push(`  and ${more} more: ${inWorkspace('cotal pending', shared)}`);
   return lines.length === 0 ? '' : `\n\n${lines.join('\n')}`;
 }

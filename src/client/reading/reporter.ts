@@ -85,6 +85,13 @@ export class Reporter {
     }, GATHER_MS).unref();
   }
 
+  /** Reports the current runs without the usual delay, in case the process is about to die. It awaits no answer. */
+  async flush(): Promise<void> {
+    if (this.#isReading && String(this.#setting.runs()) !== this.#reported) void this.#report();
+    // The NATS client writes to its socket in a microtask, and a TLS socket may keep that back until the end of the turn.
+    await new Promise((resolve) => setImmediate(resolve));
+  }
+
   #hasNews(): boolean {
     return (this.#daemon.takesNotes && this.#notes.isDue) || this.#pauseEnd() !== this.#reportedPauseEnd;
   }

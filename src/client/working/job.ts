@@ -135,7 +135,11 @@ export class Job {
         this.#details = { reason: 'it was answered before' };
         return { type: 'post.answered' };
       }
-      if (deliveries <= rules.maxDeliveries) return { type: 'post.due' };
+      if (deliveries <= rules.maxDeliveries) {
+        // The post may have killed its last worker, and may kill this one before its next report.
+        if (redelivered) await client.reporter.flush();
+        return { type: 'post.due' };
+      }
       this.#details = { reason: `it was delivered ${deliveries - 1} times and never finished` };
       return { type: 'post.exhausted' };
     });

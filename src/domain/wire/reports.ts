@@ -115,6 +115,20 @@ export const activitySchema = z.object({
   quietMs: z.number().optional(),
   pausedMs: z.int().optional(),
   stall: stallSchema.pick({ seq: true, ms: true }).optional(),
+  /** Only if a run that is not put off has a note. A daemon before 0.14.0 gives neither this nor the next two. */
+  progress: z
+    .object({
+      /** The time since the text of any such note has changed. */
+      latestMs: z.number(),
+      /** The run that has been unchanged longest, and for how long. */
+      stalest: runSchema,
+      unchangedMs: z.number(),
+    })
+    .optional(),
+  /** Pending posts that may kill their worker: so many readers have `vanished` while running each. */
+  suspects: z.object({ seqs: z.array(sequenceSchema), vanished: z.int() }).optional(),
+  /** The agent's last reader has vanished during a run. */
+  abandoned: z.literal(true).optional(),
   /** A reported post may be a hosted message, whose number commands would take for that of another post. */
   mayBeHosted: z.literal(true).optional(),
 });

@@ -6,8 +6,8 @@ import { type Fact, fact } from './fact.ts';
 export function hopsFact(agents: NonNullable<DataOf<'owed'>['beyondHops']>): Fact {
   const warnings = agents.map(
     ({ agent, posts }) =>
-      `\n! ${agent} has ${posts === 1 ? '1 post that wakes' : `${posts} posts that wake`} nobody; read "cotal history --direct", and to go on, tell its model to check its inbox`,
+      `\n! ${agent} has ${posts === 1 ? '1 post that wakes' : `${posts} posts that wake`} nobody after ${WAKING_HOPS} replies in a row; read "cotal history --direct", and to go on, tell its model to check its inbox`,
   );
-  const words = `a conversation has stopped after ${WAKING_HOPS} replies in a row, because it may be a loop`;
+  const words = `a conversation has stopped, because it may be a loop`;
   return fact('delivery.hops', true, agents, words + warnings.join(''));
 }

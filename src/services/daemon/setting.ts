@@ -42,7 +42,7 @@ export function readSetting(options: {
     numbers,
     quota,
     clock: options.clock ?? systemClock,
-    journal: guardedJournal(options.journal),
+    journal: guardedJournal(options.journal, space),
     tally: new Tally(),
   };
 }

@@ -2,8 +2,8 @@
 import { messageOf } from '../../domain/errors/catalogue.ts';
 import type { Journal } from '../ports.ts';
 
-/** Passes every event on. The first failure of the journal becomes a warning of the process. */
-export function guardedJournal(journal: Journal): Journal {
+/** Passes every event on, with `space` among its facts. The first failure of the journal becomes a warning of the process. */
+export function guardedJournal(journal: Journal, space?: string): Journal {
   let hasWarned = false;
   const warn = (error: unknown): void => {
     if (!hasWarned) process.emitWarning(`plane3 goes on, although its journal fails: ${messageOf(error)}`);
@@ -12,6 +12,7 @@ export function guardedJournal(journal: Journal): Journal {
   return {
     tell(name, ...facts) {
       try {
+        if (space !== undefined) facts[0] = Object.assign({ space }, facts[0]);
         const result: unknown = journal.tell(name, ...facts);
         if (result instanceof Promise) result.catch(warn);
       } catch (error) {

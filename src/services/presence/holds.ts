@@ -32,8 +32,11 @@ interface Holder {
 export class Holds {
   readonly #clock: Clock;
   readonly #agents = new Map<string, Map<string, Holder>>();
+  readonly #working: (principal: string) => void;
 
-  constructor(clock: Clock) {
+  /** @param working Called whenever a server shows that it holds a pending post. */
+  constructor(clock: Clock, working: (principal: string) => void) {
+    this.#working = working;
     this.#clock = clock;
   }
 
@@ -106,6 +109,7 @@ export class Holds {
     holder.until = this.#now() + REPORT_MS.busy.lasts;
     if (holders.size < HOLDERS_MAX) holders.set(id, holder);
     this.#agents.set(principal, holders);
+    if (holder.runs.size > 0) this.#working(principal);
   }
 
   /** Drops the reports that have expired. */

@@ -18,6 +18,7 @@ import type { Clock } from '../ports.ts';
 import { Holds } from './holds.ts';
 import { Listeners } from './listeners.ts';
 import { type KeptNote, ReportedNotes } from './reported-notes.ts';
+import { VanishedReaders } from './vanished-readers.ts';
 
 /**
  * How many readers of one agent are tracked. An agent has at most 256 unconfirmed copies, so no more readers can be at
@@ -47,6 +48,11 @@ interface Agent {
   /** Posts that a reader gave back, and that none has reported since. */
   readonly returned: Set<number>;
   readonly notes: ReportedNotes;
+  readonly vanished: VanishedReaders;
+  /** A reader has vanished during a run, and there has been no sign of another since. */
+  isAbandoned: boolean;
+  /** When a reader last said that it reads no more. */
+  endedAt: number;
   reportedAt: number;
   /** When its first reader came, or a post was last settled. By the wall clock, as the ages of posts are. */
   quietSince: number;
@@ -66,7 +72,9 @@ export class ReaderReports {
   constructor({ clock }: { clock: Clock }) {
     this.#clock = clock;
     this.listeners = new Listeners(clock);
-    this.holds = new Holds(clock);
+    this.holds = new Holds(clock, (principal) => {
+      this.#of(principal).isAbandoned = false;
+    });
   }
 
   /** Reports are heard from now on. */
@@ -91,7 +99,9 @@ export class ReaderReports {
 
   report(principal: string, { reader, runs, returned = [], ended, stalled, pausedMs = 0, notes = [] }: Report): void {
     const [agent, now] = [this.#of(principal), this.#now()];
-    Object.assign(agent, { reportedAt: now, unknownUntil: NEVER });
+    Object.assign(agent, { reportedAt: now, unknownUntil: NEVER, isAbandoned: false });
+    if (ended) agent.endedAt = now;
+    agent.vanished.undo(reader);
     if (agent.readers.size === 0) this.noteSettled(principal);
     for (const seq of returned) agent.returned.add(seq);
     for (const [seq] of runs) agent.returned.delete(seq);
@@ -102,7 +112,7 @@ export class ReaderReports {
       const until = now + REPORT_MS[runs.length > 0 ? 'busy' : 'idle'].lasts;
       agent.readers.set(reader, { until, runs: new Map(since), stalled, pausedUntil: now + pausedMs });
     }
-    agent.notes.update(reader, notes, now);
+    agent.notes.update(reader, notes, this.#clock.now());
   }
 
   /** Some client of the agent has announced a read, or confirmed a copy. */
@@ -110,12 +120,14 @@ export class ReaderReports {
     const [agent, now] = [this.#of(principal), this.#now()];
     if (agent.readers.size > 0 || now - agent.reportedAt < TRAILING_MS) return;
     agent.unknownUntil = now + REPORT_MS.idle.lasts;
+    agent.isAbandoned = false;
     agent.returned.clear();
   }
 
-  /** A post of the agent was confirmed, parked or cancelled. */
-  noteSettled(principal: string): void {
+  /** Posts of the agent were confirmed, parked or cancelled. `seqs` has those that are known. */
+  noteSettled(principal: string, seqs: Iterable<number> = []): void {
     const agent = this.#agents.get(principal);
+    for (const seq of seqs) agent?.vanished.settled(seq);
     if (agent !== undefined) agent.quietSince = this.#clock.now().wallMs;
   }
 
@@ -159,15 +171,32 @@ export class ReaderReports {
     return { ...presence, running: new Set(this.#runs(principal).flatMap((runs) => [...runs.keys()])).size };
   }
 
-  activity(principal: string): Activity {
+  activity(principal: string, isPending: (seq: number) => boolean): Activity {
     const agent = this.#find(principal);
     const [runs, pausedMs, stall] = [this.runsOf(principal), this.pausedMs(principal), this.#stallOf(principal)];
+    const progress = agent && this.#progressOf(agent, runs);
+    const suspects = agent?.vanished.suspects(isPending);
     return {
       ...(runs.length > 0 && { runs }),
+      ...(progress && { progress }),
+      ...(suspects && { suspects }),
+      ...(agent?.isAbandoned && agent.readers.size === 0 && { abandoned: true }),
       ...(agent?.readers.size && { quietMs: Math.max(0, this.#clock.now().wallMs - agent.quietSince) }),
       ...(pausedMs !== undefined && { pausedMs }),
       ...(stall && { stall: { seq: stall.seq, ms: stall.ms } }),
     };
+  }
+
+  /** A run that is put off, or has no note, counts as unchanged since its reader got the post. */
+  #progressOf(agent: Agent, runs: readonly Run[]): Activity['progress'] {
+    const [notes, { wallMs }] = [agent.notes.bySeq(), this.#clock.now()];
+    const ages = runs.map((run) => {
+      const change = run.note && run.nextRunMs === undefined ? notes.get(run.seq)?.change : undefined;
+      return { run, change, ms: change ? Math.min(run.ms, Math.max(0, wallMs - change.at)) : run.ms };
+    });
+    const [stalest] = ages.sort(longestFirst);
+    const latest = ages.findLast(({ change }) => change);
+    return stalest && latest && { latestMs: latest.ms, stalest: stalest.run, unchangedMs: stalest.ms };
   }
 
   /** The longest first. */
@@ -245,8 +274,22 @@ export class ReaderReports {
   /** Drops the reports that have expired. */
   #find(principal: string): Agent | undefined {
     const [agent, now] = [this.#agents.get(principal), this.#now()];
-    for (const [reader, { until }] of agent?.readers ?? []) if (until <= now) agent?.readers.delete(reader);
+    if (agent === undefined) return undefined;
+    for (const [id, reader] of agent.readers) {
+      if (reader.until > now) continue;
+      if (reader.runs.size > 0) this.#noteVanished(agent, id, reader);
+      agent.readers.delete(id);
+    }
     return agent;
+  }
+
+  #noteVanished(agent: Agent, id: string, { runs, until }: Reader): void {
+    const notes = agent.notes.bySeq();
+    // A post that was put off for all that time cannot be the cause.
+    const running = [...runs.keys()].filter((seq) => (notes.get(seq)?.nextRunAt ?? NEVER) < until);
+    agent.vanished.add(id, running);
+    // A later reader may have come and gone before this one's report expired.
+    agent.isAbandoned ||= agent.endedAt <= until - REPORT_MS.busy.lasts;
   }
 
   #of(principal: string): Agent {
@@ -258,6 +301,9 @@ export class ReaderReports {
         readers,
         notes,
         returned: new Set(),
+        vanished: new VanishedReaders(READERS_MAX),
+        isAbandoned: false,
+        endedAt: NEVER,
         reportedAt: NEVER,
         quietSince: NEVER,
         unknownUntil: NEVER,

@@ -1,4 +1,5 @@
 /** The latest note about each run of one agent. A report brings only some notes, so the others are kept while their runs last. */
+import type { Instant } from '../../domain/daemon/lease.ts';
 import { REPORTED_MAX, type RunNote } from '../../domain/wire/reports.ts';
 
 export interface KeptNote {
@@ -7,6 +8,11 @@ export interface KeptNote {
   readonly text: string | undefined;
   /** By the monotonic clock. */
   readonly nextRunAt: number | undefined;
+  /**
+   * The last text that was not empty, and when it was first reported, by the wall clock. It outlasts a retry, which clears the
+   * note and may set the same text again.
+   */
+  readonly change: { readonly text: string; readonly at: number } | undefined;
 }
 
 /** A hosted post has a sequence of its own, which a direct post may have too. */
@@ -22,9 +28,12 @@ export class ReportedNotes {
   }
 
   /** Call it with each report, once the report's runs count. */
-  update(reader: string, notes: readonly RunNote[], now: number): void {
+  update(reader: string, notes: readonly RunNote[], now: Instant): void {
     for (const { channel, seq, text, nextRunMs } of notes) {
-      const note = { reader, seq, text, nextRunAt: nextRunMs === undefined ? undefined : now + nextRunMs };
+      const earlier = this.get(channel, seq)?.change;
+      const change = text && text !== earlier?.text ? { text, at: now.wallMs } : earlier;
+      const nextRunAt = nextRunMs === undefined ? undefined : now.monotonicMs + nextRunMs;
+      const note = { reader, seq, text, nextRunAt, change };
       // A reader that has lost the post must not replace the note of the reader that has it.
       if (this.#isRunning(note)) this.#notes.set(keyOf(channel, seq), note);
     }

@@ -94,8 +94,10 @@ export function bindReader(services: DeliveryServices) {
             tell({ type: 'confirmations.lost', why });
           },
           settled: ({ member, seq, how }) => {
-            members.settled({ key: memberKey(member), copySeq: seq, how });
-            reports.noteSettled(principalOf(member));
+            const key = memberKey(member);
+            const copy = members.find(key)?.copies.get(seq);
+            members.settled({ key, copySeq: seq, how });
+            reports.noteSettled(principalOf(member), copy && [copy.post]);
             tally.add('copies.settled', how);
           },
         });

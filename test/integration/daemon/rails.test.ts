@@ -93,7 +93,7 @@ describe('requests from agents to the daemon', () => {
       () => journal.count('rail.dropped') > 0,
       () => suite.running.state(),
     );
-    expect(journal.told).toContainEqual({ name: 'rail.dropped', facts: { rail: 'delivery', subject } });
+    expect(journal.told).toContainEqual({ name: 'rail.dropped', facts: { space: 'main', rail: 'delivery', subject } });
   });
 
   it('the daemon trims a channel’s history to the newest posts that fit one reply, and marks it incomplete', async () => {

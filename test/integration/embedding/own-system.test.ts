@@ -204,4 +204,7 @@ it('examples/two-spaces.ts serves two spaces from their stores, and one goes on 
   example.kill('SIGTERM');
   expect(await once(example, 'close')).toEqual([1, null]);
   expect(printed).toContain('first has ended: stopped');
+  const records = printed.match(/^{.*}$/gm).map((line) => JSON.parse(line));
+  expect(records.filter(({ space }) => space !== 'main' && space !== 'other')).toEqual([]);
+  expect(printed).toMatch(/^✗ delivery: .* \(space other\)$/m);
 });

@@ -167,7 +167,7 @@ it.each(['the workspace', 'a store of its own'])(
     const journal = new TestJournal();
     await using manager = await openManager({ ...options, daemon: false, store, journal });
     expect(journal.told).toContainEqual(
-      expect.objectContaining({ name: 'manager.revived', facts: { names: names.join(', ') } }),
+      expect.objectContaining({ name: 'manager.revived', facts: { space: mesh.space, names: names.join(', ') } }),
     );
     const daemon = createDaemon({
       space: mesh.space,

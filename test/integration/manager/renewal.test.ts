@@ -159,6 +159,7 @@ it('a manager that uses another secret store than the daemon logs where both sto
   keepCreds(credsPath(elsewhere, mesh.space, 'delivery'), expired);
   const { journal, stop } = await managing({ store });
   expect(journal.told.find(({ name }) => name === 'manager.not-owner')?.facts).toEqual({
+    space: 'main',
     message: `we write into ${elsewhere}, the daemon re-reads ${mesh.root}`,
   });
   await stop();

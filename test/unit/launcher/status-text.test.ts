@@ -1,6 +1,8 @@
 import { expect, it } from 'vitest';
 import { problemsText, statusText } from '../../../src/cli/mesh/status-text.ts';
 import { fact } from '../../../src/launcher/doctor/fact.ts';
+import { hopsFact } from '../../../src/launcher/doctor/hops-fact.ts';
+import { listeningFact } from '../../../src/launcher/doctor/listening-fact.ts';
 
 const MIB = 2 ** 20;
 const healthy = [
@@ -94,4 +96,46 @@ it('on a terminal, doctor prints the checks that fail, warn or are unknown, and 
     '! y',
     expect.stringContaining(`✓ ${healthy.length} other checks passed`),
   ]);
+});
+
+const row = (name, more) => ({
+  member: `local.${name}.${'a'.repeat(26)}`,
+  pending: 900,
+  oldestAgeMs: 600_000,
+  ...more,
+});
+const withMembers = (...members) => ({ ...fact('delivery.discarded', true, null, ''), members });
+
+it('status gives the age of a worker’s oldest job, however many agents are away with more', () => {
+  const away = ['a', 'b', 'c'].map((name) => row(name, { readers: 0 }));
+  const slow = row('slow', { pending: 9, readers: 1, running: 1, runs: [{ seq: 7, ms: 2_000 }] });
+  expect(status(withMembers(...away, slow))).toContain(
+    ' | slow | running #7 for 2 s; 8 waiting; the oldest is 10 min old',
+  );
+});
+
+it('status names each agent once, and keeps what the checks say of it', () => {
+  const bob = row('bob', { parked: 2, blocked: true, handedOff: 256, listening: true, unwakeable: true });
+  const agents = [
+    { agent: 'local.bob', unwakeable: true },
+    { agent: 'local.eve', limitedMs: 9_000 },
+    { agent: 'local.ida' },
+  ];
+  const text = status(
+    withMembers(bob),
+    fact(
+      'delivery.parked',
+      false,
+      [{ member: 'local.bob' }, { member: 'local.kim' }],
+      'parked posts: 2 of local.bob, 1 of local.kim',
+    ),
+    fact('delivery.blocked', false, [bob.member], `blocked: ${bob.member}`),
+    listeningFact({ agents, count: 3 }),
+    hopsFact([{ agent: 'local.bob', posts: 1 }]),
+  ).join('\n');
+  const counts = ['bob', 'eve', 'ida', 'kim'].map(
+    (name) => text.split('\n').filter((line) => line.includes(name)).length,
+  );
+  expect(counts).toEqual([1, 1, 1, 1]);
+  expect(text).toMatch(/✗ bob .*2 parked.*\n.*cannot be woken\n.*! it has 1 post that wakes nobody/);
 });

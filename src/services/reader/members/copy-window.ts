@@ -30,6 +30,10 @@ export class CopyWindow {
     return this.all.map(({ entrySeq }) => entrySeq);
   }
 
+  get(seq: number): HeldCopy | undefined {
+    return this.#copies.get(seq);
+  }
+
   add(copy: HeldCopy): void {
     this.remove(copy.seq);
     if (copy.channel !== this.#lastChannel) this.#lastChannel = copy.channel;

@@ -108,7 +108,7 @@ export async function settle(
   front?: Front,
 ): Promise<void> {
   if (posts.length === 0) return;
-  ports.reports.noteSettled(principalOf(member));
   const entries = new Map(posts.map(({ at, seq }) => [at, seq]));
+  ports.reports.noteSettled(principalOf(member), entries.values());
   await ports.review(memberKey(member), { kind: 'settle', entries, front });
 }

@@ -42,14 +42,17 @@ export async function readTotals(ports: PeriodParts, of: { member?: Member } = {
 /** What the member's readers have reported, with their longest run. A report may be older than the confirmation of its run. */
 export function reportedOf({ reports, members }: PeriodParts, member: Member, pending: number): Attendance & Activity {
   const { running, ...presence } = reports.attendance(principalOf(member));
-  const { runs, quietMs, ...trouble } = reports.activity(principalOf(member));
-  const copies = runs || trouble.stall ? members.find(memberKey(member))?.copies.all : undefined;
+  const window = members.find(memberKey(member))?.copies;
+  // A post that a reader has had keeps its copy for as long as it is pending.
+  const isPending = (seq: number): boolean => window?.all.some(({ post }) => post === seq) === true;
+  const { runs, quietMs, progress, ...trouble } = reports.activity(principalOf(member), isPending);
+  const copies = runs || trouble.stall || trouble.suspects ? window?.all : undefined;
   return {
     ...presence,
     ...trouble,
     ...(copies?.some(({ channel }) => isHostedChannel(channel)) && { mayBeHosted: true }),
     ...(running !== undefined && { running: Math.min(running, pending) }),
-    ...(pending > 0 && { runs: runs?.slice(0, 1), quietMs }),
+    ...(pending > 0 && { runs: runs?.slice(0, 1), quietMs, progress }),
   };
 }
 

@@ -6,6 +6,7 @@ import type { MemberBacklog, Ranking, RankingAnswer } from '../../../domain/insp
 import { memberKey, memberOf, principalOf, readMember } from '../../../domain/names.ts';
 import { isOpen } from '../../../domain/registry/interval.ts';
 import { type Judged, judged, needsLook, WARN_AFTER_MS, worstFirst } from '../../../domain/verdict.ts';
+import type { Run } from '../../../domain/wire/reports.ts';
 import { estimatePending } from '../../pending/confirmed.ts';
 import { orSilent } from '../../silence.ts';
 import type { RequestPorts } from '../operation.ts';
@@ -45,8 +46,9 @@ async function rankMembers(ports: RequestPorts, search: string): Promise<Ranking
   const keys = new Set([matching, doubtful].flatMap((list) => list.slice(0, MAX_RANKED).map(({ member }) => member)));
   const read = (await evidenceOf(ports, totals, [...keys])).map((row): MemberBacklog => {
     const channels = (joined.get(row.member) ?? []).sort();
-    const runs = row.runs?.map(({ note: _, ...run }) => run);
-    return judged({ ...row, runs, channels, phase: ports.members.find(row.member)?.phase ?? 'unknown' });
+    const runs = row.runs?.map(withoutNote);
+    const progress = row.progress && { ...row.progress, stalest: withoutNote(row.progress.stalest) };
+    return judged({ ...row, runs, progress, channels, phase: ports.members.find(row.member)?.phase ?? 'unknown' });
   });
   const unread = all.filter(({ member }) => !keys.has(member));
   return {
@@ -60,6 +62,8 @@ async function rankMembers(ports: RequestPorts, search: string): Promise<Ranking
     members: read.filter(isMatch).sort(worstFirst).slice(0, MAX_RANKED),
   };
 }
+
+const withoutNote = ({ note: _, ...run }: Run): Run => run;
 
 function estimateOf(ports: PeriodParts, { owed, held, short }: Totals, key: string, directAgeMs?: number): Estimate {
   const pending = estimatePending(ports, [key], owed.counts.get(key) ?? 0);
@@ -77,7 +81,7 @@ function estimateOf(ports: PeriodParts, { owed, held, short }: Totals, key: stri
   const isQuiet = (estimate.quietMs ?? 0) >= WARN_AFTER_MS;
   const isFull = estimate.handedOff >= ports.window;
   // A member that is merely away has a full window too.
-  const isLikely = isQuiet || short.has(key) || (isFull && estimate.readers !== 0);
+  const isLikely = isQuiet || estimate.abandoned || short.has(key) || (isFull && estimate.readers !== 0);
   return { ...estimate, doubt: isLikely ? 2 : Number(isFull) };
 }
 

@@ -1,0 +1,41 @@
+/** `cotal status` names an agent once: if it has a line of its own, what the checks say of it goes there. */
+import { type ListeningAgent, listenerText } from '../../domain/wire/reports.ts';
+import type { Fact } from '../../launcher/doctor/fact.ts';
+import { plural } from '../shared/table.ts';
+
+/** The checks whose words are a heading, a colon and a list of agents, whose verdicts say the same. */
+const LISTS = ['delivery.parked', 'delivery.shortfall', 'delivery.blocked', 'delivery.stalled', 'delivery.paused'];
+
+type Listed = string | { member: string } | { agent: string };
+
+function principalIn(item: Listed): string {
+  if (typeof item === 'string') return item.split('.', 2).join('.');
+  return 'agent' in item ? item.agent : principalIn(item.member);
+}
+
+/** The checks' warnings that begin with this agent, without its name. */
+export function warningsOf(facts: readonly Fact[], principal: string): string[] {
+  const rests = facts.flatMap(({ words }) => words.split(`\n! ${principal} `).slice(1));
+  return rests.map((rest) => `it ${rest.split('\n')[0]}`);
+}
+
+/** @param below The principals that have a line of their own. */
+export function withoutAgents(fact: Fact, below: readonly string[]): Fact {
+  const listed = (kept: string[], left: number): string => [...kept, `${plural(left, 'agent')} below`].join(', ');
+  if (LISTS.includes(fact.name) && fact.ok === false) {
+    const all = (fact.value as Listed[]).map(principalIn);
+    const kept = all.filter((agent) => !below.includes(agent));
+    if (kept.length === all.length) return fact;
+    return { ...fact, words: `${fact.words.split(':')[0]}: ${listed(kept, all.length - kept.length)}` };
+  }
+  let [head = '', ...lines] = fact.words.split('\n');
+  if (fact.name === 'delivery.listening') {
+    const left = (fact.value as ListeningAgent[])
+      .filter(({ agent }) => below.includes(agent) || warningsOf([fact], agent).length > 0)
+      .map((each) => listenerText(each.agent, each));
+    const kept = head.split(/, | and /).filter((name) => !left.includes(name));
+    if (left.length > 0) head = listed(kept, left.length);
+  }
+  lines = lines.filter((line) => !below.some((agent) => line.startsWith(`! ${agent} `)));
+  return { ...fact, words: [head, ...lines].join('\n') };
+}
