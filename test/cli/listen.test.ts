@@ -134,7 +134,7 @@ it('members, status, pending, job and a waiting ask say that the agent is listen
   expect(JSON.parse(await said('members', channel, '--json')).readers).toEqual([
     { member: `local.${to}`, readers: 0, running: 0, listening: true },
   ]);
-  expect(await said('status')).toMatch(new RegExp(` ${to} +listening; 1 pending\\n`));
+  expect(await said('status')).toMatch(new RegExp(`(✓ listening +local.${to}| ${to} +listening; 1 pending)\\n`));
   expect(await said('pending', to)).toMatch(/1 pending.*; listening\n/);
   expect(await said('job', 'q')).toMatch(/queued; its agent is listening/);
   await end();
@@ -155,7 +155,7 @@ it('members, status, pending, job and ask say when no listener of the agent can 
   expect(await seen('q', (job) => job.unwakeable)).toMatchObject({ listening: true, unwakeable: true });
   const said = async (...words: string[]) => (await cotal(words).ended).stdout;
   expect(await said('members', channel)).toContain(`  listening  local.${to} (cannot be woken)\n`);
-  expect(await said('status')).toMatch(new RegExp(` ${to} +listening, but cannot be woken`));
+  expect(await said('status')).toMatch(new RegExp(`${to} .*cannot be woken`));
   expect(await said('pending', to)).toContain('; listening, but cannot be woken');
   expect(await said('job', 'q')).toContain('its agent is listening, but cannot be woken');
   listenAs(clerk);

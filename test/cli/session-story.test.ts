@@ -106,7 +106,7 @@ it('a session is reminded of no work that it does or that a person has stopped, 
   await lead.post({ to: 'cy', id: 'unheard', text: 'anybody?' });
   await until(async () => (await job('unheard')).unwakeable, 'the job says that nothing wakes cy');
   await until(
-    async () => / cy .*\s+listening, but cannot be woken/.test((await ws.run(['status'])).stdout),
+    async () => /\bcy (\(|.*\s+listening, but )cannot be woken/.test((await ws.run(['status'])).stdout),
     'so does status',
   );
   cy.child.stdin.end();

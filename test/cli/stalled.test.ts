@@ -35,7 +35,7 @@ it('status, doctor and the gauge name a worker that cannot confirm for a minute,
   );
   expect(Math.round(await until(gauge, 'no gauge names it'))).toBeGreaterThanOrEqual(60);
   const named = expect.stringContaining(`local.clerk (pid ${process.pid} on ${hostname()}), at #${seq} for `);
-  expect(await mesh.shell('cotal status')).toMatchObject({ output: named });
+  expect((await mesh.shell('cotal status')).output).toMatch(new RegExp(`✗ clerk +has been unable to settle #${seq} `));
   expect(await mesh.shell('cotal doctor')).toMatchObject({ code: 1, output: named });
 
   isDeaf = false;
