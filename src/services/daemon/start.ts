@@ -221,7 +221,7 @@ export class Start {
         ? []
         : splitServers(refuseLogin(dial.url))) {
         const greeting = await greetingOf(url, GREETING_MS);
-        if ('line' in greeting) fitServer(url, greeting.line);
+        if ('line' in greeting) fitServer(url, greeting.line, 'start.unreachable');
       }
       throw new Plane3Error('start.unreachable', { url: dial.url, reason }, { cause: error });
     }

@@ -1,6 +1,6 @@
 /** What settings of the daemon do, in simulated time. */
 import { once } from 'node:events';
-import { type AddressInfo, createServer } from 'node:net';
+import { type AddressInfo, createServer, type Server } from 'node:net';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { readNumbers } from '../../../src/domain/config.ts';
 import { bindDaemon, createDaemon } from '../../../src/main.ts';
@@ -14,10 +14,9 @@ import { arrived } from '../../support/world/alone.ts';
 import { MemoryDaemon } from '../../support/world/daemon.ts';
 import { WorldTime } from '../../support/world/time.ts';
 
-it('a starting daemon gives up on a broker that never greets after COTAL_DELIVERY_DIAL_TIMEOUT_MS', async () => {
-  const silent = createServer();
-  await once(silent.listen(0, '127.0.0.1'), 'listening');
-  onTestFinished(() => void silent.close());
+async function startAgainst(server: Server, dialMs: number): Promise<Start> {
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  onTestFinished(() => void server.close());
   const keys = {
     operator: { system: newPair('account') },
     space: { account: newPair('account'), signing: newPair('account'), revoked: {} },
@@ -25,13 +24,34 @@ it('a starting daemon gives up on a broker that never greets after COTAL_DELIVER
   const credential = await mint(keys, { profile: { profile: 'delivery', space: 'main' }, name: 'local.delivery' });
   const start = new Start({
     space: 'main',
-    server: `nats://127.0.0.1:${(silent.address() as AddressInfo).port}`,
+    server: `nats://127.0.0.1:${(server.address() as AddressInfo).port}`,
     store: { identity: () => ({ kind: 'injected', coordinate: 'test' }), read: async () => credsText(credential) },
-    numbers: readNumbers({ COTAL_DELIVERY_DIAL_TIMEOUT_MS: '700' }),
+    numbers: readNumbers({ COTAL_DELIVERY_DIAL_TIMEOUT_MS: String(dialMs) }),
     clock: systemClock,
   });
   await start.readCredential();
   await start.findBroker();
+  return start;
+}
+
+it('a broker with a token, which hangs up on a long credential, is start.unreachable and has no operator', async () => {
+  const info = { server_id: 'a', version: '2.99.0', jetstream: true, auth_required: true, max_payload: 1 };
+  const broker = createServer((socket) => {
+    socket.on('error', () => {}).once('data', () => socket.resetAndDestroy());
+    socket.write(`INFO ${JSON.stringify(info)}\r\n`);
+  });
+  const start = await startAgainst(broker, 30_000);
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
+  onTestFinished(() => void vi.useRealTimers());
+  await expect(start.reachBroker()).rejects.toMatchObject({
+    code: 'start.unreachable',
+    message: expect.stringContaining('has no operator'),
+  });
+});
+
+it('a starting daemon gives up on a broker that never greets after COTAL_DELIVERY_DIAL_TIMEOUT_MS', async () => {
+  const silent = createServer();
+  const start = await startAgainst(silent, 700);
 
   vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'performance'] });
   onTestFinished(() => void vi.useRealTimers());

@@ -72,8 +72,15 @@ export function lacksJetStream(greeting: Greeting): boolean {
   return info !== undefined && !info.jetstream;
 }
 
-/** @throws Plane3Error `server.unfit` if no mesh can run on the server that greets with this line. */
-export function fitServer(url: string, line: string): ServerInfo {
+/**
+ * @param otherLogin The code for a server that asks for a token or a password.
+ * @throws Plane3Error `server.unfit` if no mesh can run on the server that greets with this line.
+ */
+export function fitServer(
+  url: string,
+  line: string,
+  otherLogin: 'server.unfit' | 'start.unreachable' = 'server.unfit',
+): ServerInfo {
   const unfit = (reason: string) => new Plane3Error('server.unfit', { url, reason });
   const info = infoOf(line);
   if (info === undefined) throw unfit('is not a nats-server');
@@ -82,6 +89,7 @@ export function fitServer(url: string, line: string): ServerInfo {
     throw unfit(`is version ${info.version}, older than ${NATS_SERVER_NEED}`);
   if (!info.auth_required) throw unfit('has no operator: it lets everybody in');
   // A server with an operator always sends a nonce, for the client to sign. So does one with nkey users.
-  if (!info.nonce) throw unfit('has no operator: it asks for another login, such as a token or a password');
-  return info;
+  if (info.nonce) return info;
+  const reason = 'has no operator: it asks for another login, such as a token or a password';
+  throw otherLogin === 'server.unfit' ? unfit(reason) : new Plane3Error(otherLogin, { url, reason: `it ${reason}` });
 }
