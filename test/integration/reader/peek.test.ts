@@ -1,3 +1,4 @@
+import { setTimeout as pause } from 'node:timers/promises';
 import { expect, it } from 'vitest';
 import { type Agent, textOf } from '../../../src/client/client.ts';
 import { memberKey } from '../../../src/domain/names.ts';
@@ -65,4 +66,22 @@ it('peek() leaves out confirmed posts and still fills its pages when an earlier 
     ['1,22,23,24', true],
     ['25,26,27,28,29,30', false],
   ]);
+});
+
+it('a daemon that has not measured its line yet fills the first page of peek() and parked()', async () => {
+  await fixture.serve();
+  const alice = await fixture.connect(await fixture.add('alice'));
+  const bob = await fixture.connect(await fixture.add('bob'));
+  await joinDurably(bob, 'team.a');
+  for (let n = 1; n <= 4; n++) {
+    await alice.post({ channel: 'team.a', text: 'x'.repeat(100_000) });
+    // A burst would show the daemon that its line is fast.
+    await pause(1_100);
+  }
+  await untilHandedOff(bob, 4);
+  expect.soft((await bob.peek()).items.length).toBe(4);
+  for await (const post of bob.read({ limit: 4 })) await post.park('too hard');
+  await fixture.unserve();
+  await fixture.serve();
+  expect((await bob.parked()).items.length).toBe(4);
 });
