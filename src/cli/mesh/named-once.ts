@@ -1,10 +1,20 @@
 /** `cotal status` names an agent once: if it has a line of its own, what the checks say of it goes there. */
+import type { Evidence } from '../../domain/verdict.ts';
 import { type ListeningAgent, listenerText } from '../../domain/wire/reports.ts';
 import type { Fact } from '../../launcher/doctor/fact.ts';
 import { plural } from '../shared/table.ts';
 
-/** The checks whose words are a heading, a colon and a list of agents, whose verdicts say the same. */
-const LISTS = ['delivery.parked', 'delivery.shortfall', 'delivery.blocked', 'delivery.stalled', 'delivery.paused'];
+/**
+ * The checks whose words are a heading, a colon and a list of agents, each with the evidence that makes a verdict say the same.
+ * An older daemon gives less of it.
+ */
+const LISTS: Readonly<Record<string, keyof Evidence>> = {
+  'delivery.parked': 'parked',
+  'delivery.shortfall': 'behind',
+  'delivery.blocked': 'blocked',
+  'delivery.stalled': 'stall',
+  'delivery.paused': 'pausedMs',
+};
 
 type Listed = string | { member: string } | { agent: string };
 
@@ -19,10 +29,12 @@ export function warningsOf(facts: readonly Fact[], principal: string): string[] 
   return rests.map((rest) => `it ${rest.split('\n')[0]}`);
 }
 
-/** @param below The principals that have a line of their own. */
-export function withoutAgents(fact: Fact, below: readonly string[]): Fact {
+/** @param named The agents that have a line of their own. */
+export function withoutAgents(fact: Fact, named: readonly Evidence[]): Fact {
   const listed = (kept: string[], left: number): string => [...kept, `${plural(left, 'agent')} below`].join(', ');
-  if (LISTS.includes(fact.name) && fact.ok === false) {
+  const evidence = LISTS[fact.name];
+  const below = named.filter((agent) => evidence === undefined || agent[evidence]).map(principalIn);
+  if (evidence !== undefined && fact.ok === false) {
     const all = (fact.value as Listed[]).map(principalIn);
     const kept = all.filter((agent) => !below.includes(agent));
     if (kept.length === all.length) return fact;

@@ -46,8 +46,7 @@ export function problemsText(out: Painter, facts: readonly Fact[]): string {
 /** What people ask first, then every other check that fails or warns. Failures explain what is unknown, so it is only counted then. */
 export function statusText(out: Painter, checks: readonly Fact[], shared: SharedOptions = {}): string {
   const roll = rollOf(checks);
-  const below = roll.named.map(principalIn);
-  const facts = checks.map((fact) => withoutAgents(fact, below));
+  const facts = checks.map((fact) => withoutAgents(fact, roll.named));
   const of = (name: string) => facts.find((each) => each.name === name);
   const summed = new Map<string, Line>();
   const sumUp = (check: string, name: string, brief?: (fact: Fact) => string | undefined): void => {

@@ -139,3 +139,14 @@ it('status names each agent once, and keeps what the checks say of it', () => {
   expect(counts).toEqual([1, 1, 1, 1]);
   expect(text).toMatch(/✗ bob .*2 parked.*\n.*cannot be woken\n.*! it has 1 post that wakes nobody/);
 });
+
+it.each([
+  ['delivery.shortfall', 'it has caught up', { shortfall: { count: 4 } }],
+  ['delivery.parked', 'an older daemon does not say', {}],
+  ['delivery.stalled', 'an older daemon does not say', {}],
+  ['delivery.paused', 'an older daemon does not say', {}],
+])('%s still names an agent whose own line lacks the trouble, because %s', (check, _, more) => {
+  const bob = row('bob', { readers: 0, ...more });
+  const lines = status(withMembers(bob), fact(check, false, [{ member: bob.member }], 'trouble: 4 of local.bob'));
+  expect(lines).toContainEqual(expect.stringContaining('trouble: 4 of local.bob'));
+});
