@@ -7,7 +7,6 @@ import type { Entries, HeldEntry, InboxSeq } from '../ports.ts';
 import type { Members } from '../reader/members/members.ts';
 import { allAnswered, answered } from '../silence.ts';
 import type { OwedCounts } from '../writer/owed.ts';
-import { fullPage } from './full-page.ts';
 import { type OwedPorts, type Placed, placeOf, stillPending } from './still-pending.ts';
 
 /** A member's entries that are still in INBOX, but not pending: all up to the sequence `upTo`, and `seqs`. */
@@ -51,12 +50,9 @@ export async function pendingPage(
 ): Promise<PendingPage> {
   const after = Math.max(of.after, confirmed.upTo);
   const above = new Set(confirmed.seqs.filter((seq) => seq > after));
-  const page = await fullPage({ after, limit: of.limit + above.size }, async (range) => {
-    const { entries: posts, more, left } = answered(await ports.entries.page({ ...of, ...range }));
-    return { posts, upTo: posts.at(-1)?.seq ?? range.after, more, left };
-  });
-  const entries = page.posts.filter(({ seq }) => !above.has(seq));
-  return { entries, read: page.posts, more: page.more, left: page.left ?? 0 };
+  const page = answered(await ports.entries.page({ ...of, after, limit: of.limit + above.size }));
+  const entries = page.entries.filter(({ seq }) => !above.has(seq));
+  return { entries, read: page.entries, more: page.more, left: page.left ?? 0 };
 }
 
 /**

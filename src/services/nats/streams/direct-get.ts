@@ -42,7 +42,8 @@ export function collect(broker: GatedBroker, stream: string, query: BatchQuery):
   const { max_bytes, batch = Number.POSITIVE_INFINITY } = query;
   const fitted = (): BatchQuery => {
     const share = Math.floor(bytesAtOnce(broker.connection, 'in') / PAGES_AT_ONCE);
-    return { ...query, max_bytes: Math.min(max_bytes, share) };
+    // A page can always fill a reply, so what an answer lists does not depend on the line.
+    return { ...query, max_bytes: Math.min(max_bytes, Math.max(share, broker.maxPayload)) };
   };
   const ask = (timeoutMs: number): Promise<Collected> =>
     broker.inTurn(

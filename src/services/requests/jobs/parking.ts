@@ -10,7 +10,6 @@ import { carriedSize, type Entry, encodeEntry, isMention } from '../../../domain
 import { HISTORY_DEFAULT } from '../../../domain/wire/ops/limits.ts';
 import { type Note, PARKED_MAX, RETRIED, totalOf } from '../../../domain/wire/parked.ts';
 import type { ArgsOf, DataOf } from '../../../domain/wire/rail.ts';
-import { fullPage } from '../../pending/full-page.ts';
 import type { Denied, Refused, Silent } from '../../ports.ts';
 import { Access } from '../../reader/access/access.ts';
 import { type Answer, toMessage } from '../../reader/access/released.ts';
@@ -89,9 +88,7 @@ export async function listParked(
   member: Member,
   { after = 0, limit = HISTORY_DEFAULT }: ArgsOf<'listParked'>,
 ): Promise<Answer<'listParked'>> {
-  const read = await fullPage({ after, limit }, async (range) =>
-    answered(await ports.parked.page({ member, ...range })),
-  );
+  const read = answered(await ports.parked.page({ member, after, limit }));
   const access = answered(
     await Access.read(
       ports.rows,
