@@ -161,7 +161,8 @@ it('the panels give way to a large chart, unless the user has asked for them', a
   const room = () => page.locator('#drawings').boundingBox();
   await openScene('rail-wait');
   const small = await room();
-  await openScene('provider-link');
+  await page.goto(addressOf('#provider-link/').replace('@Ready', ''));
+  await page.locator('#chart svg > title', { hasText: 'provider-link' }).waitFor({ state: 'attached' });
   const large = await room();
   expect([large.width > small.width, large.height > small.height]).toEqual([true, true]);
   await page.uncheck('#show-actors');
@@ -181,14 +182,21 @@ it('without stately.ai, its page says so and leads to ours', async () => {
   await page.close();
 });
 
-it('the eviction shows the size of each batch without scrolling', async () => {
-  await openAtEnd('eviction');
-  const inView = await page.evaluate(() =>
+const cellsInView = () =>
+  page.evaluate(() =>
     [...document.querySelectorAll('#steps td')]
       .filter((cell) => cell.getBoundingClientRect().bottom <= innerHeight)
       .map((cell) => cell.textContent),
   );
-  expect(inView.join().match(/(?<=verified \+)\d+/g)).toEqual(['88', '256', '256']);
+
+it('the provider’s scene shows its conflict without scrolling', async () => {
+  await openScene('provider-link');
+  expect((await cellsInView()).join()).toContain('register.refused (provider_instance_conflict)');
+});
+
+it('the eviction shows the size of each batch without scrolling', async () => {
+  await openAtEnd('eviction');
+  expect((await cellsInView()).join().match(/(?<=verified \+)\d+/g)).toEqual(['88', '256', '256']);
 });
 
 it('the marks of the wait’s steps are as far apart as their times', async () => {

@@ -10,6 +10,8 @@ for (const box of unchosen) box.addEventListener('input', () => unchosen.delete(
 /** @param {Element} viewport @param {{ width: number, height: number }} needed in pixels */
 export function makeRoom(viewport, { width, height }) {
   for (const box of unchosen) box.checked = true;
-  if (unchosen.has(steps)) steps.checked = height <= viewport.clientHeight;
+  // An address that names a state is about the steps that led there.
+  const isAboutSteps = the('machines-view', HTMLElement).classList.toggle('about-steps', location.hash.includes('@'));
+  if (unchosen.has(steps) && !isAboutSteps) steps.checked = height <= viewport.clientHeight;
   if (unchosen.has(context)) context.checked = width <= viewport.clientWidth;
 }
