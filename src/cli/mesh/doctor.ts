@@ -3,6 +3,7 @@
  * `--fix` repairs what can be repaired on this machine.
  */
 
+import { readAddress } from '../../inspector/address.ts';
 import { adviceFor } from '../../launcher/doctor/advice.ts';
 import { factsOf } from '../../launcher/doctor/facts.ts';
 import { repair } from '../../launcher/doctor/repair.ts';
@@ -33,7 +34,11 @@ export const define: Define = (command, frame) => {
       const shown = [...facts, ...syncFacts(workspace.root)];
       const checks = (process.stdout.isTTY ? problemsText : checksText)(call.out, shown);
       printFacts(call.out, shown, checks + agentsText(call.out, facts, call.shared));
-      for (const advice of adviceFor(facts, asked)) call.out.remark(`→ ${advice}`);
+      const advice = adviceFor(facts, asked);
+      const hasPage = (what: 'delivery' | 'manager'): boolean => readAddress({ ...workspace, what }) !== undefined;
+      if (advice.some((line) => line.includes('"cotal up')) && (hasPage('delivery') || hasPage('manager')))
+        advice.push('give each start --inspect again, or its inspector is off');
+      for (const line of advice) call.out.remark(`→ ${line}`);
       return facts.every(({ ok }) => ok === true) ? 0 : 1;
     }),
   );
