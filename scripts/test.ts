@@ -8,12 +8,12 @@
  *
  * The test files of all groups share one run of vitest, so that no core idles while a group waits for its last file.
  * Their commands run beside it, with the processor time that it leaves. A group whose needs are not met
- * counts as failed. The summary lists each group's time and the ten slowest files, and its last line is `N passed, N failed`. The times of all
+ * counts as failed. The summary lists each group's time, the ten slowest files and the idle processor time, and its last line is `N passed, N failed`. The times of all
  * files are kept in test-artifacts/times. The exit code is 1 if something failed or nothing ran.
  */
 import { spawn } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { cpus, tmpdir } from 'node:os';
 import { join, matchesGlob, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { parseArgs } from 'node:util';
@@ -26,6 +26,9 @@ process.env.NODE_COMPILE_CACHE ??= resolve('node_modules/.cache/plane3');
 const secondsByGroup = new Map<string, number>();
 const addTime = (group: string, seconds: number): void =>
   void secondsByGroup.set(group, (secondsByGroup.get(group) ?? 0) + seconds);
+
+const idleSeconds = (): number => cpus().reduce((sum, { times }) => sum + times.idle, 0) / 1_000;
+const idleBefore = idleSeconds();
 
 const say = (line: string): void => void process.stdout.write(`${line}\n`);
 
@@ -117,6 +120,9 @@ say('the time of each group, as the sum of its files or commands:');
 for (const [name, seconds] of [...secondsByGroup].sort(([, a], [, b]) => b - a))
   say(`${seconds.toFixed(1).padStart(8)} s  ${name}`);
 for (const line of files.slowest) say(line);
+say(
+  `idle processor time: ${Math.round(idleSeconds() - idleBefore)} s of ${Math.round(cpus().length * process.uptime())} s`,
+);
 for (const note of notes) say(`✗ ${note}`);
 const isEmpty = passed + failed === 0 && !(ready.length > 0 && ready.every(({ advisory }) => advisory));
 if (isEmpty) say('✗ no test was run');
