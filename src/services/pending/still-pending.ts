@@ -1,4 +1,4 @@
-/** The rule of what is pending. An entry in INBOX does not say so by itself: a confirmed one stays there for a while. */
+/** Applies the rule of what is pending (`docs/architecture.md`) to some of a member's entries. */
 import { type Member, memberKey } from '../../domain/names.ts';
 import { planLane } from '../../domain/reader/lane-plan.ts';
 import type { Copies, Entries, HeldEntry, InboxSeq, Rows } from '../ports.ts';
