@@ -110,7 +110,7 @@ export const groups: readonly Group[] = [
       'integration/{daemon/story,reader/authorization,registry/interval,writer/mentions,auth/permissions}',
       'integration/{reader/access,nats/kept-rows}',
       // The real store: every port that stores or removes entries, a backup, and a store that has gone back.
-      'integration/{nats/store-contract,nats/hosted-entries,client/rolled-back}',
+      'integration/{nats/store-contract,nats/hosted-entries,nats/duplicate-ids,client/rolled-back}',
       'cli/restore-story',
       // "Where it runs".
       'integration/{daemon/daemon,daemon/expired-lease,manager/rail-wait,manager/both-accounts}',

@@ -1,4 +1,6 @@
 /** A backup and its restore, with several members. */
+import { globSync, truncateSync } from 'node:fs';
+import { join, resolve } from 'node:path';
 import { expect, it } from 'vitest';
 import { readAll, textOf } from '../support/agents.ts';
 import { reuseProcess } from '../support/reused-process.ts';
@@ -9,7 +11,19 @@ reuseProcess();
 
 const mesh = new RunningMesh();
 
-it('a backup without a daemon warns, and has the posts that the stopped writer had not copied', async () => {
+/** Leaves streams that were begun: the start is killed before it has synced them, and their posts are lost. */
+async function interruptLoad() {
+  const { ws } = mesh;
+  const NODE_OPTIONS = `--require ${resolve('test/support/kill-in-restore.cjs')}`;
+  const env = { NODE_OPTIONS, KILL_AT: 'syncing', SYNCED: join(ws.folder, 'synced') };
+  const up = ws.start(['up', '--detach', '--port', 0, '--durability', 'strict'], { env });
+  expect((await up.ended).signal, up.stderr()).toBe('SIGKILL');
+  const files = globSync(ws.file('broker/store/jetstream/*/streams/{CHAT,INBOX,DLV}_main/msgs/*'));
+  expect(files).not.toEqual([]);
+  for (const path of files) truncateSync(path);
+}
+
+it('a backup without a daemon warns, and an interrupted restore of it ends with the posts, copied or not', async () => {
   const channel = 'team.plan';
   const ann = await mesh.member('ann');
   const members = [await mesh.member('bob', channel), await mesh.member('cyd', channel)];
@@ -22,7 +36,7 @@ it('a backup without a daemon warns, and has the posts that the stopped writer h
   expect(stderr).toContain('may come again after a restore: no delivery daemon answers');
   expect(stderr).toContain('back up again while a delivery daemon');
 
-  await restore();
+  await restore({ beforeUp: interruptLoad });
   await until(() => ann.pendingCount(), 'ann is back');
   await ann.post({ channel, text: 'later' });
   for (const { principal } of members) {

@@ -57,11 +57,12 @@ export class RunningMesh {
     const file = join(ws.folder, `backup${++this.#backups}`);
     const { code, stderr } = await ws.run(['backup', file]);
     expect(code, stderr).toBe(0);
-    const restore = async ({ isMoved = false } = {}) => {
+    const restore = async ({ isMoved = false, beforeUp = async () => {} } = {}) => {
       await this.station.close();
       await ws.run(['down']);
       renameSync(join(ws.root, '.cotal'), `${file}.lost`);
       await ws.run(['restore', file, '--root', ws.root]);
+      await beforeUp();
       const port = isMoved ? 0 : new URL(this.url).port;
       const up = await ws.run(['up', '--detach', '--port', port, '--durability', 'relaxed', '--json']);
       this.url = up.json().broker.url;

@@ -107,7 +107,7 @@ function warnOfOmitted({ ignored }: PostingPorts, { omitted }: Fitted): Pick<Pos
   return { omittedNames: omitted };
 }
 
-function encode({ space, principal, secret }: PostingPorts, message: Message): Outgoing {
+export function encode({ space, principal, secret }: PostingPorts, message: Message): Outgoing {
   const subject = chatSubject(space, principal, message.channel);
   const data = new TextEncoder().encode(JSON.stringify(message));
   const key = duplicateKey(message);

@@ -25,6 +25,8 @@ const NOTE_BYTES = 22_528;
 const SHORT_REASON = 80;
 
 const idOf = (...names: unknown[]): string => createHash('sha256').update(names.join('\n')).digest('base64url');
+export const parkedId = (copy: { seq: number; storedAt: number }): string => idOf('park', copy.seq, copy.storedAt);
+export const retriedId = (post: { key: number; parkedAt: number }): string => RETRIED + idOf(post.key, post.parkedAt);
 
 /** The error for a write that was not acknowledged: `park.refused`, unless the broker was silent. */
 export function unstored(outcome: Refused | Denied | Silent): Silence | Plane3Error {
@@ -72,7 +74,7 @@ export async function parkPost(
           exitCode: given.exitCode,
           silentChildren: given.silentChildren?.slice(0, 1),
         };
-    return parked.store({ member, entry, post, note, id: idOf('park', copySeq, copy.storedAt) });
+    return parked.store({ member, entry, post, note, id: parkedId(copy) });
   });
   if (stored.kind !== 'stored' && stored.kind !== 'duplicate') throw unstored(stored);
   const removed = await parkedCopies.remove(address, seq);
@@ -119,10 +121,10 @@ export async function unparkPost(
   const found = read.posts.find((each) => each.key === key);
   if (found === undefined) return { found: false };
   if (retry) {
-    const { entry, post, parkedAt } = found;
+    const { entry, post } = found;
     const fit = answered(await ports.parkingRoom.forRetry(post.length));
     if (fit.refusal !== undefined) throw new Plane3Error('park.refused', { reason: fit.refusal });
-    const [data, id] = [encodeEntry(post, entry), RETRIED + idOf(key, parkedAt)];
+    const [data, id] = [encodeEntry(post, entry), retriedId(found)];
     const retried = { member, key: memberKey(member), channel: entry.channel, data, id, entry, post };
     const stored = await ports.entryWriter.storeAll([retried]);
     if (stored.kind !== 'stored' && stored.kind !== 'duplicate') throw unstored(stored);
