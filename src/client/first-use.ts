@@ -3,7 +3,7 @@
  * to the account's imports, one by one (`fetchAccount` of nats-server). So a service may at first seem to have no responders.
  */
 import { setTimeout as pause } from 'node:timers/promises';
-import { RETRY_MS } from '../services/nats/connection/elections.ts';
+import { RETRY_MS } from '../services/nats/connection/retry.ts';
 
 /** Whether nobody has got the request, which is therefore safe to repeat. */
 export const isUnheard = (outcome: object): boolean => 'why' in outcome && outcome.why === 'no-responders';

@@ -45,7 +45,7 @@ import { isDenied } from '../services/local/workspace/files.ts';
 import { connectOnce } from '../services/nats/connection/connect.ts';
 import { dialError } from '../services/nats/connection/dial-error.ts';
 import { describeFailure } from '../services/nats/connection/driver-errors.ts';
-import { repeated } from '../services/nats/connection/elections.ts';
+import { repeated } from '../services/nats/connection/retry.ts';
 import { compareStore, type ProvisionOutcome, provision } from '../services/nats/streams/provision.ts';
 import { askStoreHealth } from '../services/nats/system/store-health.ts';
 import type { Journal } from '../services/ports.ts';

@@ -3,7 +3,7 @@ import { type AnyStateMachine, createActor, type EventObject, toPromise } from '
 import { messageOf } from '../domain/errors/catalogue.ts';
 import type { Unready } from '../machines/launcher/replacement.machine.ts';
 import { ask } from '../services/bind-effects.ts';
-import { isRetry } from '../services/nats/connection/elections.ts';
+import { isRetry } from '../services/nats/connection/retry.ts';
 
 export class Steps {
   #error: unknown;

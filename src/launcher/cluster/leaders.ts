@@ -1,7 +1,8 @@
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { isPresence } from '../../domain/wire/subjects.ts';
 import { nodesOf, type Servers } from '../../services/keys/system.ts';
-import { ELECTIONS_MS, patiently, repeated } from '../../services/nats/connection/elections.ts';
+import { ELECTIONS_MS } from '../../services/nats/connection/elections.ts';
+import { patiently, repeated } from '../../services/nats/connection/retry.ts';
 import { describeOff, describeOver, type Nodes, overSize } from '../../services/nats/system/nodes.ts';
 
 /** How long nodes that were just started may take to listen and to find each other. */

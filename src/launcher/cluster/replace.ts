@@ -7,8 +7,9 @@ import { findMesh, recordMeshLocked } from '../../services/local/broker/mesh-reg
 import { nodeName } from '../../services/local/broker/node-folders.ts';
 import { readSettings, saveSettings } from '../../services/local/broker/saved-settings.ts';
 import { spacesOf } from '../../services/local/keys/auth-store.ts';
-import { ELECTIONS_MS, patiently } from '../../services/nats/connection/elections.ts';
+import { ELECTIONS_MS } from '../../services/nats/connection/elections.ts';
 import { fitServer, greetingOf } from '../../services/nats/connection/greeting.ts';
+import { patiently } from '../../services/nats/connection/retry.ts';
 import { peerIdOf, type Replicated, removePeer } from '../../services/nats/system/nodes.ts';
 import { Steps } from '../steps.ts';
 import { describeAnswering, STARTING_MS, unready } from './leaders.ts';

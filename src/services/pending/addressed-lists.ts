@@ -8,18 +8,18 @@ import { WAKING_HOPS } from '../../domain/wire/sessions.ts';
 import type { InboxSeq } from '../ports.ts';
 import { allAnswered } from '../silence.ts';
 import { withoutConfirmed } from './confirmed.ts';
-import type { PendingIndex } from './pending-index.ts';
-import type { Row } from './row.ts';
-import type { RowList } from './row-list.ts';
+import type { PendingCache } from './pending-cache.ts';
 import { type OwedPorts, stillPending } from './still-pending.ts';
+import type { Summary } from './summary.ts';
+import type { SummaryList } from './summary-list.ts';
 
-type Ports = OwedPorts & { readonly pending: PendingIndex };
-type Filter = (row: Row) => boolean;
+type Ports = OwedPorts & { readonly pending: PendingCache };
+type Filter = (summary: Summary) => boolean;
 /** Pending posts, ascending, and whether a reader has had each. */
-type Checked = { rows: Row[]; delivered: Map<InboxSeq, boolean> };
+type Checked = { summaries: Summary[]; delivered: Map<InboxSeq, boolean> };
 
 const wakes: Filter = ({ hops }) => hops < WAKING_HOPS;
-const seqsOf = (rows: readonly Row[]): InboxSeq[] => rows.map(({ at }) => at);
+const seqsOf = (summaries: readonly Summary[]): InboxSeq[] => summaries.map(({ at }) => at);
 
 export class AddressedLists {
   readonly #ports: Ports;
@@ -31,7 +31,7 @@ export class AddressedLists {
   /** The next addressed posts above `after`. There are no others up to the sequence `upTo`. */
   async next(member: Member, after: InboxSeq, isWanted: Filter): Promise<Checked & { upTo: InboxSeq; more: boolean }> {
     const list = this.#ports.pending.addressed(memberKey(member));
-    const wanted = (): Row[] => list.rows.filter((row) => row.at > after && isWanted(row));
+    const wanted = (): Summary[] => list.summaries.filter((summary) => summary.at > after && isWanted(summary));
     const isUnread = wanted().length >= NAMED_MAX || (await this.#extend(member, list));
     const all = wanted();
     const upTo = Math.max(after, (all[NAMED_MAX]?.at ?? list.readTo + 1) - 1);
@@ -39,24 +39,25 @@ export class AddressedLists {
     return { ...checked, upTo, more: isUnread || all.length > NAMED_MAX };
   }
 
-  /** All such rows of the backlog as far as it has been read; some may be confirmed. `more`: it was not read to its end. */
-  async matching(member: Member, isWanted: Filter): Promise<{ rows: Row[]; more: boolean }> {
+  /** All such summaries of the backlog as far as it has been read; some may be confirmed. `more`: it was not read to its end. */
+  async matching(member: Member, isWanted: Filter): Promise<{ summaries: Summary[]; more: boolean }> {
     const list = this.#ports.pending.addressed(memberKey(member));
     const more = await this.#extend(member, list);
-    return { rows: list.rows.filter(isWanted), more };
+    return { summaries: list.summaries.filter(isWanted), more };
   }
 
   /** The newest posts that can wake the member. Undefined while the backlog is not read to its end. */
   async newest(member: Member): Promise<Checked | undefined> {
     const list = this.#ports.pending.waking(memberKey(member));
     const more = await this.#extend(member, list);
-    list.delete(seqsOf(list.rows.filter((row) => !wakes(row)).slice(0, -HISTORY_MAX)));
-    const { rows, delivered } = await this.#check(member, list, list.rows.filter(wakes));
-    list.delete(seqsOf(rows.slice(0, -HISTORY_MAX)));
-    list.isCut ||= rows.length > HISTORY_MAX;
+    list.delete(seqsOf(list.summaries.filter((summary) => !wakes(summary)).slice(0, -HISTORY_MAX)));
+    const { summaries, delivered } = await this.#check(member, list, list.summaries.filter(wakes));
+    list.delete(seqsOf(summaries.slice(0, -HISTORY_MAX)));
+    list.isCut ||= summaries.length > HISTORY_MAX;
     if (more) return undefined;
     // Only now is the backlog read anew, so that a single confirmation costs no search.
-    if (!list.isCut || rows.length >= HISTORY_MAX / 2) return { rows: rows.slice(-HISTORY_MAX), delivered };
+    if (!list.isCut || summaries.length >= HISTORY_MAX / 2)
+      return { summaries: summaries.slice(-HISTORY_MAX), delivered };
     this.#ports.pending.listening.delete(memberKey(member));
     return undefined;
   }
@@ -65,14 +66,14 @@ export class AddressedLists {
   beyondHops(): Promise<(Checked & { member: Member })[]> {
     return allAnswered(
       [...this.#ports.pending.listening].map(async ([key, list]) => {
-        const [member, rows] = [memberOf(key), list.rows.filter((row) => !wakes(row))];
-        return { member, ...(await this.#check(member, list, rows)) };
+        const [member, summaries] = [memberOf(key), list.summaries.filter((summary) => !wakes(summary))];
+        return { member, ...(await this.#check(member, list, summaries)) };
       }),
     );
   }
 
   /** Reads one further page. Returns whether there are more. */
-  async #extend(member: Member, list: RowList): Promise<boolean> {
+  async #extend(member: Member, list: SummaryList): Promise<boolean> {
     const range = { after: list.readTo, limit: NAMED_MAX };
     const reading = this.#ports.pending.loader.page({ member, state: 'pending' }, range, { withPrints: true });
     const page = await list.fill(reading, ({ items }) => items.filter(({ isAddressed }) => isAddressed));
@@ -80,11 +81,11 @@ export class AddressedLists {
     return page.more;
   }
 
-  /** Returns those of these rows that are pending, and drops those that can never be so again. */
-  async #check(member: Member, list: RowList, rows: readonly Row[]): Promise<Checked> {
-    const delivered = await stillPending(this.#ports, member, rows, { withUnmarked: true });
-    list.delete(seqsOf(rows).filter((at) => !delivered.has(at)));
-    const kept = rows.filter(({ at }) => list.get(at) !== undefined);
-    return { rows: withoutConfirmed(this.#ports, memberKey(member), kept), delivered };
+  /** Returns those of these summaries that are pending, and drops those that can never be so again. */
+  async #check(member: Member, list: SummaryList, summaries: readonly Summary[]): Promise<Checked> {
+    const delivered = await stillPending(this.#ports, member, summaries, { withUnmarked: true });
+    list.delete(seqsOf(summaries).filter((at) => !delivered.has(at)));
+    const kept = summaries.filter(({ at }) => list.get(at) !== undefined);
+    return { summaries: withoutConfirmed(this.#ports, memberKey(member), kept), delivered };
   }
 }

@@ -9,21 +9,21 @@ import { type Member, memberKey, memberOf } from '../../domain/names.ts';
 import type { RoutingIndex } from '../../domain/writer/routing.ts';
 import type { Entries, Pause } from '../ports.ts';
 import { answered } from '../silence.ts';
-import { OpenRows, type PendingIndex } from './pending-index.ts';
-import { type InboxMessage, ROW_BYTES, type Row } from './row.ts';
-import { RowList } from './row-list.ts';
-import type { Scope } from './row-loader.ts';
+import { OpenSummaries, type PendingCache } from './pending-cache.ts';
+import { type InboxMessage, SUMMARY_BYTES, type Summary } from './summary.ts';
+import { SummaryList } from './summary-list.ts';
+import type { Scope } from './summary-loader.ts';
 
 export interface OpenPostsPorts {
   readonly entries: Entries;
-  readonly pending: PendingIndex;
+  readonly pending: PendingCache;
   readonly index: Pick<RoutingIndex, 'acl'>;
   readonly pause: Pause;
 }
 
 type Place = Scope['state'];
 /** One member's pending posts, or its parked posts, in the order of INBOX. */
-export type Shelf = Scope & { readonly rows: readonly Row[] };
+export type Shelf = Scope & { readonly summaries: readonly Summary[] };
 
 /**
  * The members that have pending or parked posts but do not accept direct posts, and the total number of those posts.
@@ -45,10 +45,10 @@ const PAGE = 1_000;
 const WAIT_MS = 5_000;
 const PLACES = ['pending', 'parked'] as const;
 
-const listsIn = (open: OpenRows): (Scope & { key: string; list: RowList })[] =>
+const listsIn = (open: OpenSummaries): (Scope & { key: string; list: SummaryList })[] =>
   PLACES.flatMap((state) => [...open[state]].map(([key, list]) => ({ key, member: memberOf(key), state, list })));
 
-/** The reason for which a post was parked can be far longer than its row. */
+/** The reason for which a post was parked can be far longer than its summary. */
 const withoutReason = ({ note, ...message }: InboxMessage): InboxMessage =>
   note === undefined ? message : { ...message, note: { reason: '', exitCode: note.exitCode } };
 
@@ -69,7 +69,7 @@ export class OpenPosts {
   constructor(ports: OpenPostsPorts) {
     this.#ports = ports;
     this.#mostBytes = ports.pending.lists.mostOfOne;
-    this.#tooMany = this.#mostBytes / ROW_BYTES;
+    this.#tooMany = this.#mostBytes / SUMMARY_BYTES;
   }
 
   /**
@@ -104,7 +104,7 @@ export class OpenPosts {
     const [direct, other] = [keys.filter(this.#isDirect), keys.filter((key) => !this.#isDirect(key))];
     const [total, others] = [countOf(counts, direct), { keys: other, posts: countOf(counts, other) }];
     const kept = direct.some((key) => this.#passed.has(key)) ? undefined : this.#ports.pending.open;
-    const open = kept ?? new OpenRows();
+    const open = kept ?? new OpenSummaries();
     this.#ports.pending.open = open;
     this.#passed = new Set(other);
 
@@ -116,14 +116,14 @@ export class OpenPosts {
       await this.#addNew(open, read.lastSeq, isCrowded ? direct : undefined);
       if (open.memory <= this.#mostBytes) {
         await this.#dropRemoved(open, counts, read.lastSeq, removed);
-        const shelves = listsIn(open).map(({ member, state, list }) => ({ member, state, rows: list.rows }));
+        const shelves = listsIn(open).map(({ member, state, list }) => ({ member, state, summaries: list.summaries }));
         return { kind: 'listed', shelves, others };
       }
-      this.#ports.pending.open = new OpenRows();
+      this.#ports.pending.open = new OpenSummaries();
       if (!wasEmpty) return this.#update(removed);
       this.#tooMany = total;
     }
-    this.#ports.pending.open = new OpenRows();
+    this.#ports.pending.open = new OpenSummaries();
     return { kind: 'too-many', members: direct.map((key) => memberOf(key)), others };
   }
 
@@ -131,7 +131,7 @@ export class OpenPosts {
    * Adds the posts that were stored since the last update.
    * @param oneByOne If given, the entries up to `lastSeq` are read separately for each of these members, not for all at once.
    */
-  async #addNew(open: OpenRows, lastSeq: number, oneByOne: readonly string[] | undefined): Promise<void> {
+  async #addNew(open: OpenSummaries, lastSeq: number, oneByOne: readonly string[] | undefined): Promise<void> {
     for (const key of oneByOne ?? []) await this.#addPages(open, 'pending', memberOf(key));
     if (oneByOne !== undefined) open.readTo.pending = lastSeq;
     // Parking or retrying a post moves it between pending and parked: it is stored in the new place before it leaves the old
@@ -145,7 +145,7 @@ export class OpenPosts {
   /**
    * Reads the new pending posts, or the new parked posts, and adds them. Returns the sequence in INBOX up to which it has read.
    */
-  async #addPages(open: OpenRows, state: Place, member?: Member): Promise<number> {
+  async #addPages(open: OpenSummaries, state: Place, member?: Member): Promise<number> {
     const { loader } = this.#ports.pending;
     for (let after = open.readTo[state]; ; ) {
       const page = await loader.messages({ state, ...(member && { member }) }, { after, limit: PAGE });
@@ -154,9 +154,9 @@ export class OpenPosts {
           this.#passed.add(key);
           continue;
         }
-        const rows = await loader.rowsOf(messages.map(withoutReason));
-        const list = open[state].get(key) ?? new RowList();
-        for (const [n, { held }] of messages.entries()) list.set(held.seq, rows[n]);
+        const summaries = await loader.summariesOf(messages.map(withoutReason));
+        const list = open[state].get(key) ?? new SummaryList();
+        for (const [n, { held }] of messages.entries()) list.set(held.seq, summaries[n]);
         open[state].set(key, list);
       }
       this.#ports.pending.open = open;
@@ -169,7 +169,12 @@ export class OpenPosts {
    * Drops from the in-memory list the posts that are no longer in the store.
    * @param counts How many pending and parked posts the store has for each member, up to the sequence `lastSeq` of INBOX.
    */
-  async #dropRemoved(open: OpenRows, counts: Counts, lastSeq: number, removed: 'dropped' | 'tolerated'): Promise<void> {
+  async #dropRemoved(
+    open: OpenSummaries,
+    counts: Counts,
+    lastSeq: number,
+    removed: 'dropped' | 'tolerated',
+  ): Promise<void> {
     for (const { key, list, ...scope } of listsIn(open)) {
       const count = this.#passed.has(key) ? 0 : (counts[scope.state].get(key) ?? 0);
       const known = list.seqs.filter((at) => at <= lastSeq);

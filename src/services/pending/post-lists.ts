@@ -2,7 +2,7 @@
  * The lists of the record. INBOX can only be read in order, so each message is read once into a list. A request reads a few
  * pages at most. Longer backlogs are listed outside of any request, one after the other and a page at a time.
  *
- * These lists keep hints in place of rows, which would take four times the memory. They need no feed of removals, because each
+ * These lists keep hints in place of summaries, which would take four times the memory. They need no feed of removals, because each
  * hint is checked before it is used. And an agent can have any number of them, which each removal would have to visit.
  */
 import { memberKey } from '../../domain/names.ts';
@@ -11,14 +11,14 @@ import type { Clock, Pause } from '../ports.ts';
 import type { OwedCounts } from '../writer/owed.ts';
 import type { ListCache } from './list-cache.ts';
 import { PostList } from './post-list.ts';
-import type { Row } from './row.ts';
-import type { RowPage, Scope } from './row-loader.ts';
+import type { Summary } from './summary.ts';
+import type { Scope, SummaryPage } from './summary-loader.ts';
 
 export interface ListsPorts {
   readonly clock: Clock;
   readonly pause: Pause;
   readonly owed: Pick<OwedCounts, 'of'>;
-  readPage(scope: Scope, range: { after: number; limit: number }): Promise<RowPage>;
+  readPage(scope: Scope, range: { after: number; limit: number }): Promise<SummaryPage>;
 }
 
 const PAGE = 256;
@@ -41,11 +41,11 @@ export class PostLists {
   }
 
   /** The complete list, with the posts that this call has read. `unknown`: it is not complete yet. */
-  async complete(scope: Scope): Promise<{ list: PostList; fresh: Row[] } | 'unknown'> {
+  async complete(scope: Scope): Promise<{ list: PostList; fresh: Summary[] } | 'unknown'> {
     const key = keyOf(scope);
     if (this.#queued.has(key)) return 'unknown';
     const list = this.#listOf(scope);
-    const fresh: Row[] = [];
+    const fresh: Summary[] = [];
     for (let pages = 0; pages < PAGES_PER_REQUEST; pages++) {
       const page = await this.#extend(scope, list);
       fresh.push(...page.items);
@@ -76,7 +76,7 @@ export class PostLists {
     this.#listing = this.#listing.then(listRest).then(dequeue, dequeue);
   }
 
-  async #extend(scope: Scope, list: PostList): Promise<RowPage> {
+  async #extend(scope: Scope, list: PostList): Promise<SummaryPage> {
     const page = await this.#ports.readPage(scope, { after: list.readTo, limit: PAGE });
     list.addPage(page.items, page.upTo);
     this.#lists.keep(keyOf(scope), list);

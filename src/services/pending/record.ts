@@ -1,22 +1,22 @@
 /**
  * Finds a member's pending and parked posts by their sequences or ids. A list says where to look (`post-lists.ts`); the
  * store says what is there. The broker gives no message without its body, and an open job is looked up every few seconds, so
- * the rows of pending posts that were found are kept as *known*.
+ * the summaries of pending posts that were found are kept as *known*.
  */
 import { recipientOf } from '../../domain/client/direct.ts';
 import { type Member, memberKey, memberOf } from '../../domain/names.ts';
 import type { HeldCopy, HeldEntry } from '../ports.ts';
 import { type BodyPorts, withPosts } from '../reader/hand-off/bodies.ts';
 import { answered } from '../silence.ts';
-import type { PendingIndex } from './pending-index.ts';
+import type { PendingCache } from './pending-cache.ts';
 import type { Hint, PostKeys } from './post-list.ts';
 import { type ListsPorts, PostLists } from './post-lists.ts';
 import { type ReadAt, readAt } from './read-at.ts';
-import { outlineOf, type Row, rowOf } from './row.ts';
-import type { Scope } from './row-loader.ts';
 import { type OwedPorts, stillPending } from './still-pending.ts';
+import { outlineOf, type Summary, summaryOf } from './summary.ts';
+import type { Scope } from './summary-loader.ts';
 
-export type RecordPorts = OwedPorts & BodyPorts & Omit<ListsPorts, 'readPage'> & { readonly pending: PendingIndex };
+export type RecordPorts = OwedPorts & BodyPorts & Omit<ListsPorts, 'readPage'> & { readonly pending: PendingCache };
 
 export type Query = PostKeys & {
   readonly member: Member;
@@ -30,14 +30,14 @@ export type Query = PostKeys & {
   readonly readAt?: ReadAt;
 };
 
-export interface Found extends Row {
+export interface Found extends Summary {
   readonly state: Scope['state'];
   /** A reader has had the pending post. */
   readonly delivered?: boolean;
 }
 /** `unknown`: a long backlog is still being listed. */
 type Outcome<T> = T[] | 'unknown';
-type Filter = (post: Row) => boolean;
+type Filter = (post: Summary) => boolean;
 
 /** A larger post is read again only for its removal. */
 const LARGE_BYTES = 4_096;
@@ -66,8 +66,8 @@ export class PostRecord {
   /** The writer has stored an entry. A direct post is likely to be asked about. */
   entered(key: string, held: HeldEntry): void {
     if (recipientOf(held.entry?.channel ?? '') === undefined) return;
-    const row = rowOf({ member: memberOf(key), held }, outlineOf(held));
-    if (row !== undefined) this.#ports.pending.known(key).set(row.at, row);
+    const summary = summaryOf({ member: memberOf(key), held }, outlineOf(held));
+    if (summary !== undefined) this.#ports.pending.known(key).set(summary.at, summary);
   }
 
   /** The posts of these copies, as far as they are known. It reads nothing: a post is pending while it has a copy. */
@@ -97,7 +97,7 @@ export class PostRecord {
     for (const state of places) {
       const scope = scopeOf(query, state);
       const reading = this.#stored(scope, query, seen);
-      const stored = await this.#remember(scope, reading, (rows) => (rows === 'unknown' ? [] : rows));
+      const stored = await this.#remember(scope, reading, (summaries) => (summaries === 'unknown' ? [] : summaries));
       if (stored === 'unknown') return stored;
       for (const { at } of stored) seen.add(at);
       const wanted = stored.filter((post) => post.channel === (query.channel ?? post.channel) && isWanted(post));
@@ -124,7 +124,7 @@ export class PostRecord {
   }
 
   /** What the store has where the list points to, in the order of INBOX. */
-  async #stored(scope: Scope, query: Query, except: ReadonlySet<number>): Promise<Outcome<Row>> {
+  async #stored(scope: Scope, query: Query, except: ReadonlySet<number>): Promise<Outcome<Summary>> {
     const complete = await this.#lists.complete(scope);
     if (complete === 'unknown') return complete;
     const { list, fresh } = complete;
@@ -132,8 +132,8 @@ export class PostRecord {
     const there = new Map(fresh.map((post) => [post.at, post]));
     const known = this.#ports.pending.known(memberKey(scope.member));
     for (const { at } of query.isForRemoval ? [] : hints) {
-      const row = known.get(at);
-      if (row !== undefined && (query.isLook || row.bytes > LARGE_BYTES)) there.set(at, row);
+      const summary = known.get(at);
+      if (summary !== undefined && (query.isLook || summary.bytes > LARGE_BYTES)) there.set(at, summary);
     }
     const unread = hints.flatMap(({ at }) => (there.has(at) ? [] : at));
     await (query.readAt ?? readAt)(
@@ -144,7 +144,7 @@ export class PostRecord {
       },
       (post) => there.set(post.at, post),
     );
-    const stored: Row[] = [];
+    const stored: Summary[] = [];
     for (const { at, seq } of hints) {
       const post = there.get(at);
       if (post?.seq === seq) stored.push(post);
@@ -153,7 +153,7 @@ export class PostRecord {
     return stored.sort((a, b) => a.at - b.at);
   }
 
-  async #unconfirmed({ member, isForRemoval = false }: Query, posts: readonly Row[]): Promise<Found[]> {
+  async #unconfirmed({ member, isForRemoval = false }: Query, posts: readonly Summary[]): Promise<Found[]> {
     const pending = await stillPending(this.#ports, member, posts, { withUnmarked: isForRemoval });
     return posts.flatMap((post) =>
       pending.has(post.at) ? { ...post, state: 'pending', delivered: pending.get(post.at) === true } : [],
@@ -165,7 +165,11 @@ export class PostRecord {
     return this.#remember(scope, reading, ({ items }) => items.filter(({ bytes }) => bytes > LARGE_BYTES));
   };
 
-  #remember<T>({ member, state }: Scope, reading: Promise<T>, rowsIn: (read: T) => readonly Row[]): Promise<T> {
-    return state === 'pending' ? this.#ports.pending.known(memberKey(member)).fill(reading, rowsIn) : reading;
+  #remember<T>(
+    { member, state }: Scope,
+    reading: Promise<T>,
+    summariesIn: (read: T) => readonly Summary[],
+  ): Promise<T> {
+    return state === 'pending' ? this.#ports.pending.known(memberKey(member)).fill(reading, summariesIn) : reading;
   }
 }

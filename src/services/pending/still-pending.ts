@@ -15,7 +15,7 @@ export interface OwedPorts {
   readonly members: Pick<Members, 'find' | 'known' | 'of'>;
 }
 
-/** All that the rule needs of an entry. A row has it. */
+/** All that the rule needs of an entry. A summary has it. */
 export type Placed = { readonly at: InboxSeq; readonly storedAt: number; readonly channel: string | undefined };
 export const placeOf = ({ seq, storedAt, entry }: HeldEntry): Placed => ({
   at: seq,
@@ -25,14 +25,14 @@ export const placeOf = ({ seq, storedAt, entry }: HeldEntry): Placed => ({
 
 /**
  * The entries that are not confirmed, by sequence, and whether a reader has had each.
- * @param isForRemoval A copy that a reader may have had counts too. A confirmation between the reads would hide one.
+ * @param withMaybeHad A copy that a reader may have had counts as had. A confirmation between the reads would hide one.
  * @param withUnmarked A settled entry above the stored mark counts too, because a crash would bring its post back.
  */
 export async function stillPending(
   { rows, copies, members }: OwedPorts,
   member: Member,
   entries: readonly Placed[],
-  { isForRemoval = false, withUnmarked = false } = {},
+  { withMaybeHad = false, withUnmarked = false } = {},
 ): Promise<Map<InboxSeq, boolean>> {
   if (entries.length === 0) return new Map();
   // The mark first: an entry at or below it had its copy by then.
@@ -48,7 +48,7 @@ export async function stillPending(
   );
   // The consumer delivers copies in order, so those that it has out are the first. Its count can include purged copies.
   const { unconfirmed = 0, deliveredTo = 0 } = consumer.kind === 'read' ? consumer : {};
-  const out = held.copies.slice(0, isForRemoval ? undefined : unconfirmed).filter(({ seq }) => seq <= deliveredTo);
+  const out = held.copies.slice(0, withMaybeHad ? undefined : unconfirmed).filter(({ seq }) => seq <= deliveredTo);
   const delivered = new Set(out.map(({ entrySeq }) => entrySeq));
   const settled = new Set(members.known(memberKey(member))?.collected);
   if (withUnmarked) for (const seq of [...waiting, ...awaiting.filter((at) => at > handedTo)]) settled.delete(seq);

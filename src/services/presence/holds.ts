@@ -5,7 +5,7 @@
 import type { Entry } from '../../domain/wire/entry.ts';
 import { REPORT_MS, REPORTED_MAX } from '../../domain/wire/reports.ts';
 import type { HoldsReport } from '../../domain/wire/sessions.ts';
-import type { Row } from '../pending/row.ts';
+import type { Summary } from '../pending/summary.ts';
 import type { Clock } from '../ports.ts';
 
 /** How many servers of one agent are tracked. A further one holds nothing. */
@@ -41,12 +41,12 @@ export class Holds {
   }
 
   /** @param entries The member's entries of the reported posts. */
-  report(principal: string, { holder, posts, asking, reads }: HoldsReport, entries: readonly Row[]): void {
+  report(principal: string, { holder, posts, asking, reads }: HoldsReport, entries: readonly Summary[]): void {
     const now = this.#now();
     const earlier = this.#agents.get(principal)?.get(holder)?.holds;
     this.#agents.get(principal)?.delete(holder);
     if (posts.length + asking.length === 0) return;
-    const found = new Map(entries.map((row) => [row.print, row]));
+    const found = new Map(entries.map((summary) => [summary.print, summary]));
     const holds = new Map<string, Hold>();
     for (const { print, ms, heard } of posts) {
       const entry = found.get(print) ?? earlier?.get(print)?.entry;
@@ -57,7 +57,7 @@ export class Holds {
   }
 
   /** Adds the posts of an answer to the server's holds, which its next report replaces. */
-  add(principal: string, id: string, entries: readonly Row[]): void {
+  add(principal: string, id: string, entries: readonly Summary[]): void {
     if (entries.length === 0) return;
     const now = this.#now();
     const fresh: Holder = { until: now, holds: new Map(), runs: new Map(), asking: new Set(), reads: false };
@@ -74,7 +74,7 @@ export class Holds {
   }
 
   /** Undefined if no server holds the post. */
-  holdOf(principal: string, { print }: Row): { state: 'held' | 'heard'; holder: string } | undefined {
+  holdOf(principal: string, { print }: Summary): { state: 'held' | 'heard'; holder: string } | undefined {
     for (const [holder, { holds }] of this.#find(principal)) {
       const hold = holds.get(print);
       if (hold !== undefined) return { state: hold.isHeard ? 'heard' : 'held', holder };
@@ -95,7 +95,7 @@ export class Holds {
   }
 
   /** Whether the post replies to a question for which a server waits. */
-  isAwaited(principal: string, { replyTo }: Row): boolean {
+  isAwaited(principal: string, { replyTo }: Summary): boolean {
     return replyTo !== undefined && [...this.#find(principal).values()].some(({ asking }) => asking.has(replyTo));
   }
 

@@ -4,7 +4,8 @@
  */
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import type { Member } from '../../domain/names.ts';
-import type { AdminOp, ArgsOf, DataOf, DeliveryOp } from '../../domain/wire/rail.ts';
+import type { ArgsOf, DataOf, DeliveryOp } from '../../domain/wire/rail.ts';
+import type { Op } from '../../domain/wire/releases.ts';
 import type { KeptOutcomes } from '../children/outcomes.ts';
 import type { Answer } from '../reader/access/released.ts';
 import { answered } from '../silence.ts';
@@ -17,7 +18,6 @@ import type { ChildSweep } from './jobs/child-sweep.ts';
 import type { JobPorts, Lifecycle, PeriodParts, ProcessHandlers } from './period-parts.ts';
 import type { Aside } from './read-turns.ts';
 
-type Op = DeliveryOp | AdminOp;
 type Result<O extends Op> = O extends DeliveryOp ? Answer<O> : DataOf<O>;
 
 export interface RequestPorts extends JobPorts {

@@ -8,7 +8,7 @@ import type { RoutingIndex } from '../../domain/writer/routing.ts';
 import type { ChildIndex } from '../children/child-index.ts';
 import type { AddressedLists } from '../pending/addressed-lists.ts';
 import type { OpenPosts } from '../pending/open-posts.ts';
-import type { PendingIndex } from '../pending/pending-index.ts';
+import type { PendingCache } from '../pending/pending-cache.ts';
 import type { PostRecord } from '../pending/record.ts';
 import type { OwedPorts } from '../pending/still-pending.ts';
 import type { Clock, DeliveryPorts, Journal, Pause, Silent } from '../ports.ts';
@@ -61,7 +61,7 @@ export interface PeriodParts extends DeliveryPorts, OwedPorts {
   readonly parkedCopies: ParkedCopies;
   readonly flush: Flush;
   readonly reports: ReaderReports;
-  readonly pending: PendingIndex;
+  readonly pending: PendingCache;
   readonly record: PostRecord;
   readonly openPosts: OpenPosts;
   readonly addressed: AddressedLists;

@@ -4,7 +4,7 @@ import { expect, it } from 'vitest';
 import { memberKey, memberOf } from '../../../src/domain/names.ts';
 import { systemPause } from '../../../src/services/local/processes/clock.ts';
 import { OpenPosts } from '../../../src/services/pending/open-posts.ts';
-import { PendingIndex } from '../../../src/services/pending/pending-index.ts';
+import { PendingCache } from '../../../src/services/pending/pending-cache.ts';
 
 const [ANN, BOB, CY] = ['ann', 'bob', 'cy'].map((name) => `local.${name}.${'u'.repeat(26)}`);
 
@@ -50,7 +50,7 @@ function storeOf(mostBytes?: number, waitMs?: number) {
     index: { acl: (member) => ({ direct: store.direct.has(memberKey(member)) }) },
     pause: (ms) => systemPause(waitMs ?? ms),
   };
-  const open = new OpenPosts({ ...ports, pending: new PendingIndex(ports, mostBytes) });
+  const open = new OpenPosts({ ...ports, pending: new PendingCache(ports, mostBytes) });
   const add = (key: string, place = 'pending', channel = 'team.a') => {
     const seq = ++store.lastSeq;
     const post = Buffer.from(JSON.stringify({ id: `${seq}`, from: { id: 'local.dan' }, channel }));
@@ -58,7 +58,7 @@ function storeOf(mostBytes?: number, waitMs?: number) {
   };
   const listed = async () => {
     const { kind = 'unknown', shelves } = await open.inventory('dropped');
-    return shelves?.flatMap(({ rows }) => rows.map(({ at }) => at)).sort((a, b) => a - b) ?? kind;
+    return shelves?.flatMap(({ summaries }) => summaries.map(({ at }) => at)).sort((a, b) => a - b) ?? kind;
   };
   return { store, add, listed };
 }

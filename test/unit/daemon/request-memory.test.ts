@@ -2,7 +2,7 @@
 import { expect, it } from 'vitest';
 import { replyPrefix } from '../../../src/domain/wire/subjects.ts';
 import { natsRails } from '../../../src/services/nats/rails/rails.ts';
-import { PendingIndex } from '../../../src/services/pending/pending-index.ts';
+import { PendingCache } from '../../../src/services/pending/pending-cache.ts';
 import { RequestLimit } from '../../../src/services/requests/request-limit.ts';
 import { trackClient } from '../../../src/services/requests/track-client.ts';
 import { Tally } from '../../../src/services/tally.ts';
@@ -37,7 +37,7 @@ it.each(['readThreads', 'durableJoin'])('a waiting %s is not kept as the many ob
 });
 
 it('lifecycles that a sender makes up count against the bound of the known posts', () => {
-  const index = new PendingIndex({ clock: new ManualClock() });
+  const index = new PendingCache({ clock: new ManualClock() });
   index.known('first').set(1, { at: 1, channel: 'to.bob' });
   expect(index.known('first').get(1)).toBeDefined();
   for (let n = 0; n < 100_000; n++) index.known(`local.eve.${n}`);

@@ -1,7 +1,7 @@
 /** Whom a large post is for is read once for all members, and never taken from another post. */
 import { expect, it, vi } from 'vitest';
 import { ListCache } from '../../../src/services/pending/list-cache.ts';
-import { RowLoader } from '../../../src/services/pending/row-loader.ts';
+import { SummaryLoader } from '../../../src/services/pending/summary-loader.ts';
 import { sha256 } from '../../../src/services/writer/route-post.ts';
 import { range } from '../../support/reader.ts';
 
@@ -12,7 +12,7 @@ function start() {
     bodies: new Map(seqs.map((seq) => [seq, stored.get(seq)])),
   }));
   const posts = { range: async () => ({ kind: 'read' }) };
-  const loader = new RowLoader({ space: 'main', entries: { bodies }, posts }, new ListCache(8 * 2 ** 20));
+  const loader = new SummaryLoader({ space: 'main', entries: { bodies }, posts }, new ListCache(8 * 2 ** 20));
   /** Stores a body at this sequence, and returns an entry that refers to it. */
   const store = (seq: number, mentions: string[]) => {
     const parts = [{ kind: 'text', text: 'a secret' }];

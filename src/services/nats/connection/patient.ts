@@ -8,7 +8,8 @@ import { readJson, shaped } from '../../../domain/wire/message.ts';
 import { isPresence } from '../../../domain/wire/subjects.ts';
 import { isLeaderless } from '../streams/leaderless.ts';
 import { parseDriverError } from './driver-errors.ts';
-import { ELECTIONS_MS, electionsOn, repeated } from './elections.ts';
+import { ELECTIONS_MS, electionsOn } from './elections.ts';
+import { repeated } from './retry.ts';
 
 /** Throws if no election can succeed. */
 export type QuorumCheck = () => Promise<void>;

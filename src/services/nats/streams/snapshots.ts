@@ -2,7 +2,8 @@
 import { createInbox, type NatsConnection } from '@nats-io/nats-core';
 import { z } from 'zod';
 import { parseDriverError } from '../connection/driver-errors.ts';
-import { electionsOn, patiently } from '../connection/elections.ts';
+import { electionsOn } from '../connection/elections.ts';
+import { patiently } from '../connection/retry.ts';
 
 const CHUNK_BYTES = 128 * 1024;
 const ANSWER_MS = 30_000;

@@ -76,7 +76,7 @@ const kickedSchema = z.union([
   z.object({ server: z.object({ id: z.string() }), error: z.undefined().optional() }),
 ]);
 
-type Op = 'evictPrincipals' | 'principalLiveness';
+type SweepOp = 'evictPrincipals' | 'principalLiveness';
 
 export class Sweeper {
   readonly #source: SweepSource;
@@ -160,7 +160,7 @@ export class Sweeper {
     );
   }
 
-  async #credentials(op: Op): Promise<SystemCredentials> {
+  async #credentials(op: SweepOp): Promise<SystemCredentials> {
     try {
       return await admit(this.#source);
     } catch (error) {

@@ -78,7 +78,7 @@ export async function confirmPosts(
  */
 async function confirmUnread(ports: PeriodParts, member: Member, posts: EntryName[]): Promise<DataOf<'confirmPosts'>> {
   const named = await namedEntries(ports, member, posts);
-  const isDelivered = await stillPending(ports, member, named, { isForRemoval: true });
+  const isDelivered = await stillPending(ports, member, named, { withMaybeHad: true });
   const unread = named.filter(({ at }) => isDelivered.get(at) === false);
   await settle(ports, member, unread);
   const stateOf = (key: number) =>

@@ -4,7 +4,7 @@ import { HISTORY_DEFAULT } from '../../../domain/wire/ops/limits.ts';
 import type { ArgsOf } from '../../../domain/wire/rail.ts';
 import { fillingPage } from '../../pending/filling-page.ts';
 import { entriesAt } from '../../pending/read-at.ts';
-import type { Row } from '../../pending/row.ts';
+import type { Summary } from '../../pending/summary.ts';
 import type { ChatSeq, HeldEntry } from '../../ports.ts';
 import { Access } from '../../reader/access/access.ts';
 import { type Answer, toMessage } from '../../reader/access/released.ts';
@@ -21,22 +21,24 @@ export async function peekAddressed(
   { after = 0, limit = HISTORY_DEFAULT, holder, replyTo }: ArgsOf<'peekAddressed'>,
 ): Promise<Page> {
   const [{ holds }, principal] = [ports.reports, principalOf(member)];
-  const isWanted = (row: Row): boolean => replyTo === undefined || row.replyTo === replyTo;
-  const { rows, delivered, upTo, more } = await ports.addressed.next(member, after, isWanted);
-  if (rows.length === 0) return { items: [], after: upTo, more, count: 0, counted: !more };
-  const free = rows
+  const isWanted = (summary: Summary): boolean => replyTo === undefined || summary.replyTo === replyTo;
+  const { summaries, delivered, upTo, more } = await ports.addressed.next(member, after, isWanted);
+  if (summaries.length === 0) return { items: [], after: upTo, more, count: 0, counted: !more };
+  const free = summaries
     .filter(({ at, seq }) => !delivered.get(at) || isGivenBack(ports, member, seq))
-    .filter((row) => holds.holdOf(principal, row) === undefined);
+    .filter((summary) => holds.holdOf(principal, summary) === undefined);
   const chosen = fillingPage(free.slice(0, limit), ports.maxPayload(), ({ bytes }) => bytes);
   const seqs = chosen.map(({ at }) => at);
   const whole = answered(await withPosts(ports, await entriesAt(ports.entries, member, seqs))).entries;
-  const posts = [...rows, ...whole.flatMap(({ entry }) => entry ?? [])];
+  const posts = [...summaries, ...whole.flatMap(({ entry }) => entry ?? [])];
   const access = answered(await Access.read(ports.rows, member, posts));
 
   // Another process may have removed them.
   const gone = new Set(seqs.filter((at) => !whole.some((held) => held.seq === at && held.entry)));
   ports.pending.addressed(memberKey(member)).delete(gone);
-  const counted = rows.filter((row) => !gone.has(row.at) && access.release({ entry: row }) !== undefined);
+  const counted = summaries.filter(
+    (summary) => !gone.has(summary.at) && access.release({ entry: summary }) !== undefined,
+  );
 
   const filler = new PageFiller<Page['items'][number]>(ports.maxPayload());
   const fits = (held: HeldEntry): boolean => {

@@ -5,7 +5,7 @@ import { keyIn } from '../../../domain/wire/epoch.ts';
 import type { ArgsOf, DataOf } from '../../../domain/wire/rail.ts';
 import { REPORT_MS } from '../../../domain/wire/reports.ts';
 import type { CancelledJob, WakingPost } from '../../../domain/wire/sessions.ts';
-import type { Row } from '../../pending/row.ts';
+import type { Summary } from '../../pending/summary.ts';
 import { STALLED_MAX } from '../../presence/reader-reports.ts';
 import { Access } from '../../reader/access/access.ts';
 import { shortId } from '../../short-id.ts';
@@ -20,11 +20,11 @@ import { isGivenBack } from './peek-addressed.ts';
 export async function listWaking(ports: PeriodParts, member: Member): Promise<DataOf<'listWaking'>> {
   const newest = await ports.addressed.newest(member);
   if (newest === undefined) return {};
-  const pending = await readable(ports, member, newest.rows.toReversed());
-  const all = pending.map((row) => ({
+  const pending = await readable(ports, member, newest.summaries.toReversed());
+  const all = pending.map((summary) => ({
     // A broker that loses its newest entries gives their sequences out again within one epoch.
-    name: `${keyIn(ports.epoch?.() ?? 0, row.at)}@${row.storedAt}`,
-    ...stateOf(ports, member, row, newest.delivered.get(row.at) === true),
+    name: `${keyIn(ports.epoch?.() ?? 0, summary.at)}@${summary.storedAt}`,
+    ...stateOf(ports, member, summary, newest.delivered.get(summary.at) === true),
   }));
   const cancelled = firstThatFit(cancelledJobs(ports, member, pending), ports.maxPayload() / 2, []);
   const posts = firstThatFit(all, ports.maxPayload(), cancelled);
@@ -33,37 +33,43 @@ export async function listWaking(ports: PeriodParts, member: Member): Promise<Da
 }
 
 /** A post that is pending was not cancelled: a CHAT that has lost its end has given it the sequence of one that was. */
-function cancelledJobs({ reports, cancelled }: PeriodParts, member: Member, pending: readonly Row[]): CancelledJob[] {
+function cancelledJobs(
+  { reports, cancelled }: PeriodParts,
+  member: Member,
+  pending: readonly Summary[],
+): CancelledJob[] {
   return reports.holds
     .fetched(principalOf(member))
     .filter(({ entry }) => isDirectChannelOf(entry.channel, member.actor) && cancelled.mayBeFinal(entry.seq))
-    .filter(({ print }) => !pending.some((row) => row.print === print))
+    .filter(({ print }) => !pending.some((summary) => summary.print === print))
     .map(({ print, holder }) => ({ name: print, holder }));
 }
 
 /** The first listening agents with posts that no reader has, and that wake nobody because of their hops. */
 export async function listBeyondHops(ports: PeriodParts): Promise<NonNullable<DataOf<'owed'>['beyondHops']>> {
-  const agents = (await ports.addressed.beyondHops()).flatMap(({ member, rows, delivered }) => {
+  const agents = (await ports.addressed.beyondHops()).flatMap(({ member, summaries, delivered }) => {
     const agent = principalOf(member);
-    const free = rows.filter((row) => stateOf(ports, member, row, delivered.get(row.at) === true).state === 'free');
+    const free = summaries.filter(
+      (summary) => stateOf(ports, member, summary, delivered.get(summary.at) === true).state === 'free',
+    );
     return free.length > 0 && ports.reports.listeners.presence(agent).listening ? { agent, posts: free.length } : [];
   });
   return agents.sort((a, b) => a.agent.localeCompare(b.agent)).slice(0, STALLED_MAX);
 }
 
-async function readable(ports: PeriodParts, member: Member, rows: Row[]): Promise<Row[]> {
-  if (rows.length === 0) return [];
-  const access = answered(await Access.read(ports.rows, member, rows));
-  return rows.filter((row) => access.release({ entry: row }) !== undefined);
+async function readable(ports: PeriodParts, member: Member, summaries: Summary[]): Promise<Summary[]> {
+  if (summaries.length === 0) return [];
+  const access = answered(await Access.read(ports.rows, member, summaries));
+  return summaries.filter((summary) => access.release({ entry: summary }) !== undefined);
 }
 
-function stateOf(ports: PeriodParts, member: Member, row: Row, isDelivered: boolean): Omit<WakingPost, 'name'> {
+function stateOf(ports: PeriodParts, member: Member, summary: Summary, isDelivered: boolean): Omit<WakingPost, 'name'> {
   const [{ holds, listenedMs }, principal] = [ports.reports, principalOf(member)];
   const isTaken =
-    holds.isAwaited(principal, row) ||
-    (isDelivered && !isGivenBack(ports, member, row.seq)) ||
-    (listenedMs < FIRST_HOLDS_MS && row.storedAt < periodBegan(ports));
-  return holds.holdOf(principal, row) ?? { state: isTaken ? 'taken' : 'free' };
+    holds.isAwaited(principal, summary) ||
+    (isDelivered && !isGivenBack(ports, member, summary.seq)) ||
+    (listenedMs < FIRST_HOLDS_MS && summary.storedAt < periodBegan(ports));
+  return holds.holdOf(principal, summary) ?? { state: isTaken ? 'taken' : 'free' };
 }
 
 /** Only new posts, cancels and changed holds end the wait. Any other change is found at the start of the next request. */
@@ -99,8 +105,8 @@ export async function awaitHolds(ports: PeriodParts, member: Member, aside: Asid
   const { listenedMs } = ports.reports;
   if (listenedMs >= FIRST_HOLDS_MS) return;
   const began = periodBegan(ports);
-  const { rows, more } = await ports.addressed.matching(member, ({ storedAt }) => storedAt < began);
-  if (more || rows.length > 0) await aside(ports.pause(FIRST_HOLDS_MS - listenedMs));
+  const { summaries, more } = await ports.addressed.matching(member, ({ storedAt }) => storedAt < began);
+  if (more || summaries.length > 0) await aside(ports.pause(FIRST_HOLDS_MS - listenedMs));
 }
 
 export async function reportHolds(
@@ -110,7 +116,7 @@ export async function reportHolds(
 ): Promise<DataOf<'reportHolds'>> {
   const prints = new Set(report.posts.map(({ print }) => print));
   const found = prints.size === 0 ? undefined : await addressed.matching(member, ({ print }) => prints.has(print));
-  reports.holds.report(principalOf(member), report, found?.rows ?? []);
+  reports.holds.report(principalOf(member), report, found?.summaries ?? []);
   reports.listeners.wake(principalOf(member));
   return { noted: true };
 }

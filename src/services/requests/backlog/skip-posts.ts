@@ -11,8 +11,8 @@
  */
 import type { Member } from '../../../domain/names.ts';
 import type { ArgsOf, DataOf } from '../../../domain/wire/rail.ts';
-import type { Row } from '../../pending/row.ts';
 import { stillPending } from '../../pending/still-pending.ts';
+import type { Summary } from '../../pending/summary.ts';
 import { Access } from '../../reader/access/access.ts';
 import { answered } from '../../silence.ts';
 import type { PeriodParts } from '../period-parts.ts';
@@ -39,10 +39,12 @@ export async function skipPosts(
   const page = await readBacklog(ports, { member, channel, after, upTo });
   const inRange = page.entries.filter(({ seq }) => seq <= upTo);
   const access = answered(await Access.read(ports.rows, member, inRange));
-  const pending = await stillPending(ports, member, inRange, { isForRemoval: true });
-  const released = inRange.filter((row) => pending.has(row.at) && access.release({ entry: row }) !== undefined);
+  const pending = await stillPending(ports, member, inRange, { withMaybeHad: true });
+  const released = inRange.filter(
+    (summary) => pending.has(summary.at) && access.release({ entry: summary }) !== undefined,
+  );
   const unread = released.filter(({ at, isAddressed }) => !isAddressed && pending.get(at) === false);
-  const front = unread.filter((row, n) => row === page.entries[n] && row.at <= page.frontTo);
+  const front = unread.filter((summary, n) => summary === page.entries[n] && summary.at <= page.frontTo);
   const skipped = unread.slice(0, front.length + SINGLY);
   const cutAt = skipped.length < unread.length ? skipped.at(-1)?.at : undefined;
   const purged = front.length > SINGLY ? { channel, upTo: front.at(-1)?.at ?? 0 } : undefined;
@@ -63,10 +65,10 @@ export async function skipPosts(
 async function readBacklog(
   ports: PeriodParts,
   { upTo, ...of }: { member: Member; channel: string; after: number; upTo: number },
-): Promise<{ entries: Row[]; upTo: number; more: boolean; frontTo: number }> {
+): Promise<{ entries: Summary[]; upTo: number; more: boolean; frontTo: number }> {
   const [first] = of.after === 0 ? [] : answered(await ports.entries.page({ ...of, after: 0, limit: 1 })).entries;
   const isAtFront = first === undefined || first.seq > of.after;
-  const read = { entries: [] as Row[], upTo: of.after, more: true, frontTo: 0 };
+  const read = { entries: [] as Summary[], upTo: of.after, more: true, frontTo: 0 };
   for (let [pages, bytes] = [1, 0]; ; pages++) {
     const range = { after: read.upTo, limit: isAtFront ? ports.window : SINGLY };
     const page = await ports.pending.loader.page({ ...of, state: 'pending' }, range);

@@ -14,7 +14,7 @@ import type { Inventory } from '../../pending/open-posts.ts';
 import type { PostKeys } from '../../pending/post-list.ts';
 import { readSideBySide } from '../../pending/read-at.ts';
 import type { Found, Query } from '../../pending/record.ts';
-import type { Row } from '../../pending/row.ts';
+import type { Summary } from '../../pending/summary.ts';
 import type { StoredPost } from '../../ports.ts';
 import { shortId } from '../../short-id.ts';
 import { answered, eachAnswered } from '../../silence.ts';
@@ -64,7 +64,7 @@ function pageOf(ports: RequestPorts, items: readonly [at: number, Item][], end: 
 /** Which pending or parked posts are searched for. */
 interface Wanted {
   readonly keys: PostKeys;
-  has(post: Row): boolean;
+  has(post: Summary): boolean;
 }
 
 export function findJobs(
@@ -120,8 +120,8 @@ function stateInHistory(ports: RequestPorts, stored: StoredPost, message: Messag
 function scopesOf(inventory: Inventory, wanted: Wanted): Scope[] {
   if (inventory.kind === 'too-many') return inventory.members.map((member) => ({ member, channel: undefined }));
   const scopes = new Map<string, Scope>();
-  for (const { member, rows } of inventory.shelves) {
-    for (const post of rows.filter(wanted.has)) {
+  for (const { member, summaries } of inventory.shelves) {
+    for (const post of summaries.filter(wanted.has)) {
       const known = scopes.get(memberKey(member)) ?? post;
       scopes.set(memberKey(member), { member, channel: known.channel === post.channel ? post.channel : undefined });
     }

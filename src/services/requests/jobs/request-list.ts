@@ -12,8 +12,8 @@ import type { ArgsOf, DataOf } from '../../../domain/wire/rail.ts';
 import type { ParentJob } from '../../children/child-index.ts';
 import { estimatePending, pendingPage, withoutConfirmed } from '../../pending/confirmed.ts';
 import type { Shelf } from '../../pending/open-posts.ts';
-import type { Row } from '../../pending/row.ts';
 import { stillPending } from '../../pending/still-pending.ts';
+import type { Summary } from '../../pending/summary.ts';
 import { allAnswered } from '../../silence.ts';
 import { owedTo } from '../backlog/owed-answers.ts';
 import { lifecycleOf, type RequestPorts } from '../operation.ts';
@@ -24,7 +24,7 @@ type List = DataOf<'listRequests'>;
 type Held = Pick<NonNullable<List['list']>['requests'][number], 'keptBytes' | 'unkept'>;
 
 /** A pending or parked job. `key` identifies the member that has to run it. */
-type OpenJob = { readonly key: string; readonly place: Shelf['state']; readonly post: Row };
+type OpenJob = { readonly key: string; readonly place: Shelf['state']; readonly post: Summary };
 type ByParent = ReadonlyMap<string | undefined, OpenJob[]>;
 
 const nameOf = (key: string, { seq, id }: { seq: number; id: string }): string => `${key} ${seq} ${id}`;
@@ -67,8 +67,8 @@ async function listUnlisted(ports: RequestPorts, member: Member, limit: number):
     parked: (await loader.messages({ member, state: 'parked' }, range)).items,
   };
   for (const state of ['pending', 'parked'] as const) {
-    const first = await loader.rowsOf(messages[state].slice(0, limit));
-    jobs.push(...jobsOn(ports, { member, state, rows: first.filter((row) => row !== undefined) }));
+    const first = await loader.summariesOf(messages[state].slice(0, limit));
+    jobs.push(...jobsOn(ports, { member, state, summaries: first.filter((summary) => summary !== undefined) }));
     unread -= first.length;
   }
   const { requests, omitted } = await pageOf(ports, jobs.sort(oldestFirst), limit, new Map());
@@ -96,9 +96,9 @@ async function pageOf(
   return { requests, omitted: Math.max(0, all.length - limit) + items.length - requests.length };
 }
 
-function jobsOn(ports: RequestPorts, { member, state: place, rows }: Shelf): OpenJob[] {
+function jobsOn(ports: RequestPorts, { member, state: place, summaries }: Shelf): OpenJob[] {
   const key = memberKey(member);
-  return withoutConfirmed(ports, key, rows).flatMap((post) => (post.isJob ? { key, place, post } : []));
+  return withoutConfirmed(ports, key, summaries).flatMap((post) => (post.isJob ? { key, place, post } : []));
 }
 
 /**
@@ -136,8 +136,8 @@ async function statesOf(ports: RequestPorts, jobs: readonly OpenJob[]): Promise<
   const reads = [...groupedBy(pending, ({ key }) => key)].map(async ([key, own]) => {
     const member = memberOf(key);
     const principal = principalOf(member);
-    const rows = own.map(({ post }) => post).sort((a, b) => a.at - b.at);
-    const delivered = await stillPending(ports, member, rows);
+    const summaries = own.map(({ post }) => post).sort((a, b) => a.at - b.at);
+    const delivered = await stillPending(ports, member, summaries);
     const presence = ports.reports.presence(principal);
     for (const job of own.filter(({ post }) => delivered.has(post.at))) {
       const run = reportedRun(ports, { ...job.post, principal });

@@ -10,12 +10,16 @@ import { NAMED_MAX } from '../../../domain/wire/ops/limits.ts';
 import type { ArgsOf, DataOf } from '../../../domain/wire/rail.ts';
 import type { ParentJob } from '../../children/child-index.ts';
 import { childRow } from '../../children/keep.ts';
-import type { Row } from '../../pending/row.ts';
+import type { Summary } from '../../pending/summary.ts';
 import type { InboxSeq } from '../../ports.ts';
 import type { RequestPorts } from '../operation.ts';
 import { unstored } from './parking.ts';
 
-export async function parkedJob({ pending }: RequestPorts, member: Member, key: InboxSeq): Promise<Row | undefined> {
+export async function parkedJob(
+  { pending }: RequestPorts,
+  member: Member,
+  key: InboxSeq,
+): Promise<Summary | undefined> {
   const page = await pending.loader.page({ member, state: 'parked' }, { after: key - 1, limit: 1 });
   return page.items.find(({ at }) => at === key);
 }

@@ -1,14 +1,14 @@
-/** Every list of rows learns of a removal from the store's port, and all lists stay within one bound. */
+/** Every list of summaries learns of a removal from the store's port, and all lists stay within one bound. */
 import { randomUUID } from 'node:crypto';
 import { expect, it, vi } from 'vitest';
 import { memberOf } from '../../../src/domain/names.ts';
 import { encodeEntry, readEntry } from '../../../src/domain/wire/entry.ts';
 import { entrySubject } from '../../../src/domain/wire/subjects.ts';
-import { OpenRows, PendingIndex } from '../../../src/services/pending/pending-index.ts';
+import { OpenSummaries, PendingCache } from '../../../src/services/pending/pending-cache.ts';
 import { PostList } from '../../../src/services/pending/post-list.ts';
 import { withRemovalFeed } from '../../../src/services/pending/removal-feed.ts';
-import { outlineOf, rowOf } from '../../../src/services/pending/row.ts';
-import { RowList } from '../../../src/services/pending/row-list.ts';
+import { outlineOf, summaryOf } from '../../../src/services/pending/summary.ts';
+import { SummaryList } from '../../../src/services/pending/summary-list.ts';
 import { collectGarbage } from '../../support/garbage.ts';
 import { ManualClock } from '../../support/memory/clock.ts';
 
@@ -25,19 +25,19 @@ function rowAt(at: number, channel = 'to.ann') {
     storedAt: ts,
     ...readEntry('main', entrySubject('main', member, channel), () => ANN, stored),
   };
-  return rowOf({ member, held }, outlineOf(held), true);
+  return summaryOf({ member, held }, outlineOf(held), true);
 }
 
 /** Each list of ann has the entries 1 to 4, of which 2 is on another channel. */
 function start(answer = async () => ({ kind: 'removed' }), mostBytes = undefined) {
   const clock = new ManualClock();
-  const index = new PendingIndex({ clock }, mostBytes);
-  index.open = new OpenRows();
-  index.open.pending.set(ANN, new RowList());
-  const lists = () => [index.known(ANN), index.addressed(ANN), index.waking(ANN), index.open?.pending.get(ANN)];
+  const cache = new PendingCache({ clock }, mostBytes);
+  cache.open = new OpenSummaries();
+  cache.open.pending.set(ANN, new SummaryList());
+  const lists = () => [cache.known(ANN), cache.addressed(ANN), cache.waking(ANN), cache.open?.pending.get(ANN)];
   for (const list of lists()) for (const at of [1, 2, 3, 4]) list.set(at, rowAt(at, at === 2 ? 'ops' : undefined));
-  const entries = withRemovalFeed({ remove: answer, purge: answer, purgeOfAll: answer }, (each) => index.removed(each));
-  return { index, clock, entries, lists, left: () => lists().map((list) => list?.seqs.join(' ')) };
+  const entries = withRemovalFeed({ remove: answer, purge: answer, purgeOfAll: answer }, (each) => cache.removed(each));
+  return { cache, clock, entries, lists, left: () => lists().map((list) => list?.seqs.join(' ')) };
 }
 
 const of = (key: string, seqs: number[]) => ({ seqs, owners: [{ key, seqs }] });
@@ -65,37 +65,40 @@ it.each([
   ['unanswered', async () => ({ kind: 'silent' })],
   ['refused', async () => ({ kind: 'refused' })],
   ['broken', () => Promise.reject(new Error('bug'))],
-])('after a removal that is %s, the member is read again, and open rows wait for their count', async (_, answer) => {
-  const { index, entries, left } = start(answer);
-  index.addressed(ANN).readTo = 4;
-  const [reported, plain] = await Promise.allSettled([entries.remove(of(ANN, [1])), answer()]);
-  expect(reported).toEqual(plain);
-  expect([left(), index.addressed(ANN).readTo]).toEqual([['', '', '', '1 2 3 4'], 0]);
-});
+])(
+  'after a removal that is %s, the member is read again, and open summaries wait for their count',
+  async (_, answer) => {
+    const { cache, entries, left } = start(answer);
+    cache.addressed(ANN).readTo = 4;
+    const [reported, plain] = await Promise.allSettled([entries.remove(of(ANN, [1])), answer()]);
+    expect(reported).toEqual(plain);
+    expect([left(), cache.addressed(ANN).readTo]).toEqual([['', '', '', '1 2 3 4'], 0]);
+  },
+);
 
 it('a page does not bring back an entry that was removed while it was read', async () => {
-  const { index, entries } = start();
+  const { cache, entries } = start();
   const page = Promise.withResolvers();
-  const filled = index.addressed(ANN).fill(page.promise, (rows) => rows);
+  const filled = cache.addressed(ANN).fill(page.promise, (summaries) => summaries);
   await entries.remove(of(ANN, [5]));
   page.resolve([rowAt(5), rowAt(6)]);
   await filled;
-  expect(index.addressed(ANN).seqs).toEqual([1, 2, 3, 4, 6]);
+  expect(cache.addressed(ANN).seqs).toEqual([1, 2, 3, 4, 6]);
 });
 
 it("the lists of other members and kinds take the room of a member's, except that of its listener", () => {
-  const { index, left } = start(undefined, 200_000);
+  const { cache, left } = start(undefined, 200_000);
   const hints = new PostList();
   for (let at = 5; at < 600; at++) hints.addPage([rowAt(at)], at);
-  index.lists.keep('hints', hints);
-  expect(index.open).toBeDefined();
-  for (let at = 5; at < 200; at++) index.addressed(BOB).set(at, rowAt(at));
+  cache.lists.keep('hints', hints);
+  expect(cache.open).toBeDefined();
+  for (let at = 5; at < 200; at++) cache.addressed(BOB).set(at, rowAt(at));
   expect(left()).toEqual(['1 2 3 4', '', '1 2 3 4', undefined]);
 });
 
-it('a row takes no more memory than it counts for', () => {
+it('a summary takes no more memory than it counts for', () => {
   const heapBytes = () => collectGarbage() ?? process.memoryUsage().heapUsed;
-  const [list, before] = [new RowList(), heapBytes()];
+  const [list, before] = [new SummaryList(), heapBytes()];
   for (let at = 1; at <= 15_000; at++) list.set(at, rowAt(at));
   expect(heapBytes() - before).toBeLessThan(list.memory);
 });

@@ -1,5 +1,5 @@
 /**
- * Reads pending and parked posts from INBOX, and makes rows of them. The entries of a large post share one body, so its outline
+ * Reads pending and parked posts from INBOX, and makes summaries of them. The entries of a large post share one body, so its outline
  * is read once for all members. The key is the body's hash: the broker may give a sequence to another post.
  */
 import { type Member, memberOf } from '../../domain/names.ts';
@@ -9,7 +9,7 @@ import { type BodyPorts, postBytes, withPosts } from '../reader/hand-off/bodies.
 import { answered } from '../silence.ts';
 import { fillingPage } from './filling-page.ts';
 import type { Cached, ListCache } from './list-cache.ts';
-import { type InboxMessage, type Outline, outlineOf, type Row, rowOf } from './row.ts';
+import { type InboxMessage, type Outline, outlineOf, type Summary, summaryOf } from './summary.ts';
 
 export type LoaderPorts = BodyPorts & Pick<DeliveryPorts, 'entries' | 'parked'>;
 
@@ -24,14 +24,14 @@ type Range = { readonly after: InboxSeq; readonly limit: number };
 /** The page covers everything up to `upTo`. */
 type Page<Item> = { readonly items: Item[]; readonly upTo: InboxSeq; readonly more: boolean };
 /** Foreign messages are left out. `isWhole`: there was none. */
-export type RowPage = Page<Row> & { readonly isWhole: boolean };
+export type SummaryPage = Page<Summary> & { readonly isWhole: boolean };
 
 /** The memory of a name, without its characters. */
 const NAME_BYTES = 32;
 
 type Kept = Outline & Cached;
 
-export class RowLoader {
+export class SummaryLoader {
   readonly #ports: LoaderPorts;
   readonly #kept: ListCache;
   /** The reads in flight, by the hash of each of their bodies. */
@@ -42,10 +42,10 @@ export class RowLoader {
     this.#kept = cache;
   }
 
-  async page(scope: Scope, range: Range, { withPrints = false } = {}): Promise<RowPage> {
+  async page(scope: Scope, range: Range, { withPrints = false } = {}): Promise<SummaryPage> {
     const page = await this.messages(scope, range);
     const read = fitting(page.items);
-    const items = (await this.rowsOf(read, withPrints)).filter((row) => row !== undefined);
+    const items = (await this.summariesOf(read, withPrints)).filter((summary) => summary !== undefined);
     const cutAt = read.length < page.items.length ? read.at(-1)?.held.seq : undefined;
     const more = cutAt !== undefined || (page.more && page.upTo > range.after);
     return { items, upTo: cutAt ?? page.upTo, more, isWhole: items.length === read.length };
@@ -70,15 +70,15 @@ export class RowLoader {
     return { items: all.map((held) => ({ member, held })), upTo: all.at(-1)?.seq ?? range.after, more };
   }
 
-  /** The row of each message; undefined if it is foreign, or its post is gone. */
-  async rowsOf(messages: readonly InboxMessage[], withPrints = false): Promise<(Row | undefined)[]> {
-    const rows: (Row | undefined)[] = [];
-    while (rows.length < messages.length) {
-      const next = fitting(messages.slice(rows.length));
+  /** The summary of each message; undefined if it is foreign, or its post is gone. */
+  async summariesOf(messages: readonly InboxMessage[], withPrints = false): Promise<(Summary | undefined)[]> {
+    const summaries: (Summary | undefined)[] = [];
+    while (summaries.length < messages.length) {
+      const next = fitting(messages.slice(summaries.length));
       const outlines = await this.outlines(next.map(({ held }) => held));
-      rows.push(...next.map((message, n) => rowOf(message, outlines[n], withPrints)));
+      summaries.push(...next.map((message, n) => summaryOf(message, outlines[n], withPrints)));
     }
-    return rows;
+    return summaries;
   }
 
   /** The outline of each entry's post; undefined if the post is foreign or gone. The caller bounds the size of the posts. */

@@ -1,14 +1,14 @@
-/** Some of one member's rows, from which the feed of removals takes those that have left INBOX. */
+/** Some of one member's summaries, from which the feed of removals takes those that have left INBOX. */
 
 import type { InboxSeq } from '../ports.ts';
 import type { Removed } from './removal-feed.ts';
-import { memoryOf, type Row } from './row.ts';
+import { memoryOf, type Summary } from './summary.ts';
 
-export class RowList {
+export class SummaryList {
   /** Of a list that is filled in order: everything up to this sequence was read. */
   readTo: InboxSeq = 0;
-  /** A foreign message has no row. */
-  readonly #rows = new Map<InboxSeq, Row | undefined>();
+  /** A foreign message has no summary. */
+  readonly #summaries = new Map<InboxSeq, Summary | undefined>();
   #memory = 0;
   /** For each read in flight, the removals since it began. Its answer may still have their entries. */
   readonly #overtaking = new Set<Removed[]>();
@@ -22,31 +22,31 @@ export class RowList {
     return this.#memory;
   }
   /** In the order in which they were added. */
-  get rows(): Row[] {
-    return [...this.#rows.values()].filter((row) => row !== undefined);
+  get summaries(): Summary[] {
+    return [...this.#summaries.values()].filter((summary) => summary !== undefined);
   }
   /** Including those of foreign messages. */
   get seqs(): InboxSeq[] {
-    return [...this.#rows.keys()];
+    return [...this.#summaries.keys()];
   }
 
-  get(at: InboxSeq): Row | undefined {
-    return this.#rows.get(at);
+  get(at: InboxSeq): Summary | undefined {
+    return this.#summaries.get(at);
   }
 
-  set(at: InboxSeq, row: Row | undefined): void {
-    if (!this.#rows.has(at)) this.#memory += memoryOf(row);
-    this.#rows.set(at, row);
+  set(at: InboxSeq, summary: Summary | undefined): void {
+    if (!this.#summaries.has(at)) this.#memory += memoryOf(summary);
+    this.#summaries.set(at, summary);
     this.#onChange();
   }
 
-  /** Adds the rows of a read that has just begun, except for those that are removed before it ends. */
-  async fill<T>(reading: Promise<T>, rowsIn: (read: T) => readonly Row[]): Promise<T> {
+  /** Adds the summaries of a read that has just begun, except for those that are removed before it ends. */
+  async fill<T>(reading: Promise<T>, summariesIn: (read: T) => readonly Summary[]): Promise<T> {
     const overtaking: Removed[] = [];
     this.#overtaking.add(overtaking);
     try {
       const read = await reading;
-      for (const row of rowsIn(read)) this.set(row.at, row);
+      for (const summary of summariesIn(read)) this.set(summary.at, summary);
       for (const removed of overtaking) this.#apply(removed);
       return read;
     } finally {
@@ -61,8 +61,8 @@ export class RowList {
 
   delete(seqs: Iterable<InboxSeq>): void {
     for (const at of seqs) {
-      if (this.#rows.has(at)) this.#memory -= memoryOf(this.get(at));
-      this.#rows.delete(at);
+      if (this.#summaries.has(at)) this.#memory -= memoryOf(this.get(at));
+      this.#summaries.delete(at);
     }
     this.#onChange();
   }

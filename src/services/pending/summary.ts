@@ -1,5 +1,5 @@
 /**
- * A *row* is all that the daemon keeps in memory of one member's pending or parked post. It has none of the post's text, and
+ * A *summary* is all that the daemon keeps in memory of one member's pending or parked post. It has none of the post's text, and
  * says neither that the post is still pending nor who may read it.
  */
 import { type Audience, audienceOf, isInAudience } from '../../domain/client/addressed.ts';
@@ -32,7 +32,7 @@ interface PostFacts {
   readonly hops: number;
 }
 
-/** The part of a row that is the same for all members of a post. */
+/** The part of a summary that is the same for all members of a post. */
 export interface Outline {
   readonly facts: PostFacts;
   readonly audience: Audience;
@@ -41,7 +41,7 @@ export interface Outline {
   print(): string;
 }
 
-export interface Row extends Entry, PostFacts {
+export interface Summary extends Entry, PostFacts {
   readonly at: InboxSeq;
   readonly seq: ChatSeq;
   readonly storedAt: number;
@@ -57,12 +57,20 @@ export interface Row extends Entry, PostFacts {
 
 export type InboxMessage = { readonly member: Member; readonly held: HeldEntry; readonly note?: Note };
 
-/** The memory of a row without its texts. */
-export const ROW_BYTES = 380;
+/** The memory of a summary without its texts. */
+export const SUMMARY_BYTES = 380;
 
-export function memoryOf(row: Row | undefined): number {
-  const texts = row && [row.channel, row.from, row.uid, row.shownId, row.replyTo, row.parent?.channel, row.parent?.id];
-  return (texts ?? []).reduce((sum, text = '') => sum + 2 * text.length, ROW_BYTES);
+export function memoryOf(summary: Summary | undefined): number {
+  const texts = summary && [
+    summary.channel,
+    summary.from,
+    summary.uid,
+    summary.shownId,
+    summary.replyTo,
+    summary.parent?.channel,
+    summary.parent?.id,
+  ];
+  return (texts ?? []).reduce((sum, text = '') => sum + 2 * text.length, SUMMARY_BYTES);
 }
 
 /** Undefined if the message is foreign. */
@@ -90,11 +98,11 @@ export function outlineOf({ entry, post }: HeldEntry): Outline | undefined {
   };
 }
 
-export function rowOf(
+export function summaryOf(
   { member, held, note }: InboxMessage,
   outline: Outline | undefined,
   withPrint = false,
-): Row | undefined {
+): Summary | undefined {
   const { entry } = held;
   if (entry === undefined || outline === undefined) return undefined;
   const isAddressed = isMention(entry) || isInAudience(outline.audience, member.actor);
