@@ -32,6 +32,7 @@ const projects = groups
       ...(group.pure === true
         ? { isolate: false, execArgv: [...NODE, '--max-semi-space-size=64'], setupFiles: ['test/support/seed.ts'] }
         : {
+            isolate: group.shared !== true,
             execArgv: NODE,
             setupFiles: ['test/support/resolve-once.ts'],
             globalSetup: ['test/support/nats-server.ts', ...(group.bundled ? ['test/support/bundles.ts'] : [])],

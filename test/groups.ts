@@ -23,6 +23,8 @@ export interface Group {
   readonly files?: readonly string[];
   /** Its files need no broker and change no global state, so they share a process. */
   readonly pure?: boolean;
+  /** Its files need a broker, but leave no global state behind, so they too share a process. */
+  readonly shared?: boolean;
   /** The commands of `support/from-bundle.cjs` start from a bundle of the same source. */
   readonly bundled?: boolean;
   /** Its files use `vi.mock`. That needs Vitest's loader, which reports every import to the main process. */
@@ -140,6 +142,15 @@ export const groups: readonly Group[] = [
       'cli/{ask-retirement,kept-posts,torture-flags}',
       'integration/{daemon/stop-handover,provider/link-settings}',
     ],
+  },
+  {
+    name: 'services',
+    long: true,
+    bundled: true,
+    shared: true,
+    needs: [programs('git', 'openssl', 'prlimit')],
+    // The two of the reader count the requests of every daemon in their process.
+    files: ['integration/{auth,nats,registry}/*', 'integration/reader/!(addressed|growth)'],
   },
   {
     name: 'integration',

@@ -109,11 +109,7 @@ export function stepFrame({
 }: Stepped): SnapshotFrame {
   const { value, context, tags, states } = now;
   return {
-    type: '@xstate.snapshot',
-    _version: VERSION,
-    sessionId: session,
-    rootId: root,
-    createdAt: String(at),
+    ...snapshotHead(session, root, at),
     event,
     snapshot: { status: 'active', value, context, tags },
     plane3: {
@@ -133,24 +129,19 @@ export function stepFrame({
   };
 }
 
+const snapshotHead = (sessionId: string, rootId: string, at: number) =>
+  ({ type: '@xstate.snapshot', _version: VERSION, sessionId, rootId, createdAt: String(at) }) as const;
+
 /** The present state of a machine, without the step that led to it. */
 export const stateFrame = ({ session, root }: ActorSummary, now: MachineState, seq: number): SnapshotFrame => ({
-  type: '@xstate.snapshot',
-  _version: VERSION,
-  sessionId: session,
-  rootId: root,
-  createdAt: String(Date.now()),
+  ...snapshotHead(session, root, Date.now()),
   event: { type: '' },
   snapshot: { status: 'active', value: now.value, context: now.context },
   plane3: { kind: 'lives', seq },
 });
 
 export const endFrame = ({ seq, at, session, root, status }: Ended, last?: MachineState): SnapshotFrame => ({
-  type: '@xstate.snapshot',
-  _version: VERSION,
-  sessionId: session,
-  rootId: root,
-  createdAt: String(at),
+  ...snapshotHead(session, root, at),
   event: { type: '' },
   snapshot: { status, ...(last && { value: last.value, context: last.context }) },
   plane3: { kind: 'ended', seq },

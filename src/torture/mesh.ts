@@ -1,12 +1,12 @@
 /** Sets up what a fault run needs: a temporary workspace with keys, a broker, and a provisioned space. */
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { setTimeout as pause } from 'node:timers/promises';
 import { jetstreamManager } from '@nats-io/jetstream';
 import { encodeUser } from '@nats-io/jwt';
 import type { NatsConnection } from '@nats-io/nats-core';
 import { permissionsOf } from '../domain/auth/permissions.ts';
 import type { Profile } from '../domain/auth/profiles.ts';
+import { messageOf } from '../domain/errors/catalogue.ts';
 import { headKey, headSchema } from '../domain/manager/auth-rows.ts';
 import { memberKey } from '../domain/names.ts';
 import { memberConsumer } from '../domain/wire/layout.ts';
@@ -26,6 +26,7 @@ import {
 } from '../services/local/keys/auth-store.ts';
 import { credsPath, keepCreds, mint } from '../services/local/keys/mint.ts';
 import { connectLasting, connectOnce } from '../services/nats/connection/connect.ts';
+import { patiently } from '../services/nats/connection/retry.ts';
 import { readGuardedRow, writeRow } from '../services/nats/rows/rows.ts';
 import { provision } from '../services/nats/streams/provision.ts';
 import { Brokers } from './brokers.ts';
@@ -246,12 +247,7 @@ const provisioned = (connection: NatsConnection, of: { leaseTtlMs: number; repli
   });
 
 /** Repeats work until it succeeds. A new cluster needs a moment until it has a leader and all its servers know it. */
-export async function untilTaken<T>(what: string, work: () => Promise<T>): Promise<T> {
-  for (const deadline = Date.now() + TIMEOUT_MS; ; await pause(500)) {
-    try {
-      return await work();
-    } catch (error) {
-      if (Date.now() > deadline) throw new Error(`${what}: ${error instanceof Error ? error.message : String(error)}`);
-    }
-  }
-}
+export const untilTaken = <T>(what: string, work: () => Promise<T>): Promise<T> =>
+  patiently(TIMEOUT_MS, work, () => true).catch((error: unknown) => {
+    throw new Error(`${what}: ${messageOf(error)}`);
+  });

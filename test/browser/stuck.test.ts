@@ -187,3 +187,11 @@ it.each(['hung', 'parent'])(
       .toBe(name === 'hung' ? 'working' : undefined);
   },
 );
+
+it('advice to start a part again mentions the inspector', async () => {
+  expect((await cotal('doctor')).stderr).not.toContain('--inspect');
+  process.kill(ws.recorded('delivery'), 'SIGKILL');
+  await expect
+    .poll(async () => (await cotal('doctor')).stderr, { timeout: WAIT_MS })
+    .toMatch(/"cotal up.*--inspect again/s);
+});

@@ -3,7 +3,8 @@
  * `--fix` repairs what can be repaired on this machine.
  */
 
-import { readAddress } from '../../inspector/address.ts';
+import { existsSync } from 'node:fs';
+import { addressPath } from '../../inspector/address.ts';
 import { adviceFor } from '../../launcher/doctor/advice.ts';
 import { factsOf } from '../../launcher/doctor/facts.ts';
 import { repair } from '../../launcher/doctor/repair.ts';
@@ -35,8 +36,8 @@ export const define: Define = (command, frame) => {
       const checks = (process.stdout.isTTY ? problemsText : checksText)(call.out, shown);
       printFacts(call.out, shown, checks + agentsText(call.out, facts, call.shared));
       const advice = adviceFor(facts, asked);
-      const hasPage = (what: 'delivery' | 'manager'): boolean => readAddress({ ...workspace, what }) !== undefined;
-      if (advice.some((line) => line.includes('"cotal up')) && (hasPage('delivery') || hasPage('manager')))
+      const isInspected = existsSync(addressPath({ ...workspace, what: 'delivery' }));
+      if (advice.some((line) => line.includes('"cotal up')) && isInspected)
         advice.push('give each start --inspect again, or its inspector is off');
       for (const line of advice) call.out.remark(`→ ${line}`);
       return facts.every(({ ok }) => ok === true) ? 0 : 1;

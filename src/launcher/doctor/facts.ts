@@ -56,7 +56,7 @@ import { pendingFact, withoutConfirmed } from './pending-fact.ts';
 import { recordFact } from './record-fact.ts';
 import { roomFacts } from './room-fact.ts';
 import { standbyFacts } from './standby-facts.ts';
-import { layoutFact, shortfallFacts, writesFact } from './store-facts.ts';
+import { layoutFact, shortfallFacts, TROUBLE_FACTS, writesFact } from './store-facts.ts';
 import { timersFacts } from './timers-fact.ts';
 import { underWayFact } from './under-way.ts';
 
@@ -282,12 +282,7 @@ const PLANE_FACTS = [
   'delivery.rail',
   'delivery.owed',
   'delivery.parked',
-  'delivery.shortfall',
-  'delivery.discarded',
-  'delivery.blocked',
-  'delivery.invalid',
-  'delivery.stalled',
-  'delivery.paused',
+  ...TROUBLE_FACTS,
   OUTCOMES_FACT,
 ] as const;
 const MANAGER_FACTS = ['manager.lease', 'manager.rail'] as const;

@@ -88,6 +88,15 @@ export async function layoutFact(of: {
 /** How long the check fails after posts were discarded. The daemon reports the loss forever. */
 const DISCARD_REPORT_MS = 24 * 3_600_000;
 
+export const TROUBLE_FACTS = [
+  'delivery.shortfall',
+  'delivery.discarded',
+  'delivery.blocked',
+  'delivery.invalid',
+  'delivery.stalled',
+  'delivery.paused',
+] as const;
+
 /**
  * Asks the daemon for posts that were not copied, because a member's quota was reached, the stream discarded them
  * first, or they were invalid.
@@ -99,14 +108,6 @@ export async function shortfallFacts(of: {
   principal: string;
   timeoutMs: number;
 }): Promise<Fact[]> {
-  const names = [
-    'delivery.shortfall',
-    'delivery.discarded',
-    'delivery.blocked',
-    'delivery.invalid',
-    'delivery.stalled',
-    'delivery.paused',
-  ] as const;
   const { connection, publicKey, space, principal, timeoutMs } = of;
   const broker = new GatedBroker({ connection, inboxPrefix: inboxPrefix(publicKey), gate: () => undefined, timeoutMs });
   const short: { member: string; count: number; filledBy: string | undefined }[] = [];
@@ -123,7 +124,7 @@ export async function shortfallFacts(of: {
     const answer = await askRail({ broker, space, principal, op: 'owed', args: after === '' ? {} : { after } });
     if (answer.kind !== 'answered') {
       const why = answer.kind === 'silent' ? 'the delivery daemon does not answer' : whyNot(answer);
-      return names.map((name) => fact(name, null, null, `unknown: ${why}`));
+      return TROUBLE_FACTS.map((name) => fact(name, null, null, `unknown: ${why}`));
     }
     const { members, more } = answer.data;
     ({ discarded, invalid, stalled, paused, listeners, beyondHops } = answer.data);
@@ -143,25 +144,25 @@ export async function shortfallFacts(of: {
     .join(', ');
   return [
     fact(
-      names[0],
+      TROUBLE_FACTS[0],
       !isBehind,
       short,
       total === 0
         ? 'no member has reached its quota'
         : `posts missed because a quota was reached: ${words}${isBehind ? '' : '; these members have caught up since'}`,
     ),
-    { ...discardedFact(names[1], discarded), members: all },
+    { ...discardedFact(TROUBLE_FACTS[1], discarded), members: all },
     fact(
-      names[2],
+      TROUBLE_FACTS[2],
       stuck.length === 0,
       stuck,
       stuck.length === 0
         ? 'no member is blocked by unconfirmed posts'
         : `blocked by posts that were read and not confirmed: ${stuck.join(', ')}`,
     ),
-    ...(invalid === undefined ? [] : [invalidFact(names[3], invalid)]),
-    ...(stalled === undefined ? [] : [stalledFact(names[4], stalled)]),
-    ...(paused === undefined ? [] : [pausedFact(names[5], paused)]),
+    ...(invalid === undefined ? [] : [invalidFact(TROUBLE_FACTS[3], invalid)]),
+    ...(stalled === undefined ? [] : [stalledFact(TROUBLE_FACTS[4], stalled)]),
+    ...(paused === undefined ? [] : [pausedFact(TROUBLE_FACTS[5], paused)]),
     ...agentsFacts(all),
     ...(listeners?.count ? [listeningFact(listeners)] : []),
     ...(beyondHops?.length ? [hopsFact(beyondHops)] : []),

@@ -31,7 +31,7 @@ export class AddressedLists {
   /** The next addressed posts above `after`. There are no others up to the sequence `upTo`. */
   async next(member: Member, after: InboxSeq, isWanted: Filter): Promise<Checked & { upTo: InboxSeq; more: boolean }> {
     const list = this.#ports.pending.addressed(memberKey(member));
-    const wanted = (): Summary[] => list.summaries.filter((summary) => summary.at > after && isWanted(summary));
+    const wanted = (): Summary[] => list.summaries.filter((post) => post.at > after && isWanted(post));
     const isUnread = wanted().length >= NAMED_MAX || (await this.#extend(member, list));
     const all = wanted();
     const upTo = Math.max(after, (all[NAMED_MAX]?.at ?? list.readTo + 1) - 1);
@@ -50,7 +50,7 @@ export class AddressedLists {
   async newest(member: Member): Promise<Checked | undefined> {
     const list = this.#ports.pending.waking(memberKey(member));
     const more = await this.#extend(member, list);
-    list.delete(seqsOf(list.summaries.filter((summary) => !wakes(summary)).slice(0, -HISTORY_MAX)));
+    list.delete(seqsOf(list.summaries.filter((post) => !wakes(post)).slice(0, -HISTORY_MAX)));
     const { summaries, delivered } = await this.#check(member, list, list.summaries.filter(wakes));
     list.delete(seqsOf(summaries.slice(0, -HISTORY_MAX)));
     list.isCut ||= summaries.length > HISTORY_MAX;
@@ -66,7 +66,7 @@ export class AddressedLists {
   beyondHops(): Promise<(Checked & { member: Member })[]> {
     return allAnswered(
       [...this.#ports.pending.listening].map(async ([key, list]) => {
-        const [member, summaries] = [memberOf(key), list.summaries.filter((summary) => !wakes(summary))];
+        const [member, summaries] = [memberOf(key), list.summaries.filter((post) => !wakes(post))];
         return { member, ...(await this.#check(member, list, summaries)) };
       }),
     );

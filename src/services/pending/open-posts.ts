@@ -36,6 +36,7 @@ export type Inventory =
   | { readonly kind: 'listed'; readonly shelves: readonly Shelf[]; readonly others: Others }
   | { readonly kind: 'too-many'; readonly members: readonly Member[]; readonly others: Others };
 
+type OnRemoved = 'dropped' | 'tolerated';
 type Counts = Readonly<Record<Place, ReadonlyMap<string, number>>>;
 
 const PAGE = 1_000;
@@ -78,7 +79,7 @@ export class OpenPosts {
    * @param removed What happens to listed posts that have left the store. With `dropped` they leave the list too, which costs a
    *   read for each member that has such a post. With `tolerated`, some may stay in the list.
    */
-  async inventory(removed: 'dropped' | 'tolerated'): Promise<Inventory | 'unknown'> {
+  async inventory(removed: OnRemoved): Promise<Inventory | 'unknown'> {
     // A caller that got `unknown` asks again. If each repeated call began another slow search for removed posts, every call
     // might time out. So while one such search is overdue, no new one begins.
     const how = this.#isOverdue ? 'tolerated' : removed;
@@ -97,7 +98,7 @@ export class OpenPosts {
 
   readonly #isDirect = (key: string): boolean => Object(this.#ports.index.acl(memberOf(key))).direct === true;
 
-  async #update(removed: 'dropped' | 'tolerated'): Promise<Inventory> {
+  async #update(removed: OnRemoved): Promise<Inventory> {
     const read = answered(await this.#ports.entries.counts({}));
     const counts: Counts = { pending: read.counts, parked: read.parked ?? new Map() };
     const keys = [...new Set([...counts.pending.keys(), ...counts.parked.keys()])];
@@ -169,12 +170,7 @@ export class OpenPosts {
    * Drops from the in-memory list the posts that are no longer in the store.
    * @param counts How many pending and parked posts the store has for each member, up to the sequence `lastSeq` of INBOX.
    */
-  async #dropRemoved(
-    open: OpenSummaries,
-    counts: Counts,
-    lastSeq: number,
-    removed: 'dropped' | 'tolerated',
-  ): Promise<void> {
+  async #dropRemoved(open: OpenSummaries, counts: Counts, lastSeq: number, removed: OnRemoved): Promise<void> {
     for (const { key, list, ...scope } of listsIn(open)) {
       const count = this.#passed.has(key) ? 0 : (counts[scope.state].get(key) ?? 0);
       const known = list.seqs.filter((at) => at <= lastSeq);

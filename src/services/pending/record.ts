@@ -165,11 +165,7 @@ export class PostRecord {
     return this.#remember(scope, reading, ({ items }) => items.filter(({ bytes }) => bytes > LARGE_BYTES));
   };
 
-  #remember<T>(
-    { member, state }: Scope,
-    reading: Promise<T>,
-    summariesIn: (read: T) => readonly Summary[],
-  ): Promise<T> {
-    return state === 'pending' ? this.#ports.pending.known(memberKey(member)).fill(reading, summariesIn) : reading;
+  #remember<T>({ member, state }: Scope, reading: Promise<T>, postsIn: (read: T) => readonly Summary[]): Promise<T> {
+    return state === 'pending' ? this.#ports.pending.known(memberKey(member)).fill(reading, postsIn) : reading;
   }
 }

@@ -61,16 +61,9 @@ export type InboxMessage = { readonly member: Member; readonly held: HeldEntry; 
 export const SUMMARY_BYTES = 380;
 
 export function memoryOf(summary: Summary | undefined): number {
-  const texts = summary && [
-    summary.channel,
-    summary.from,
-    summary.uid,
-    summary.shownId,
-    summary.replyTo,
-    summary.parent?.channel,
-    summary.parent?.id,
-  ];
-  return (texts ?? []).reduce((sum, text = '') => sum + 2 * text.length, SUMMARY_BYTES);
+  const { channel, from, uid, shownId, replyTo, parent } = summary ?? {};
+  const texts = [channel, from, uid, shownId, replyTo, parent?.channel, parent?.id];
+  return texts.reduce((sum, text = '') => sum + 2 * text.length, SUMMARY_BYTES);
 }
 
 /** Undefined if the message is foreign. */

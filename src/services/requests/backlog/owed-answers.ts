@@ -14,7 +14,7 @@ import type { Shortfall } from '../../../domain/wire/rows.ts';
 import { countPending, withoutConfirmed } from '../../pending/confirmed.ts';
 import { placeOf } from '../../pending/still-pending.ts';
 import type { Counts, HeldEntry } from '../../ports.ts';
-import { allAnswered, answered } from '../../silence.ts';
+import { allAnswered, answered, eachAnswered } from '../../silence.ts';
 import { mergeShortfalls } from '../../writer/shortfalls.ts';
 import { lifecycleOf, type RequestPorts } from '../operation.ts';
 import { firstThatFit } from '../page-filler.ts';
@@ -29,9 +29,6 @@ export interface Totals {
   readonly held: Counts;
   readonly short: ReadonlyMap<string, Shortfall>;
 }
-
-/** Members that are read side by side. Each read may bring a post of the largest size. */
-const AT_ONCE = 16;
 
 /** Of all members, or of one. */
 export async function readTotals(ports: PeriodParts, of: { member?: Member } = {}): Promise<Totals> {
@@ -66,10 +63,7 @@ export async function evidenceOf(ports: RequestPorts, totals: Totals, keys: read
     const isUnattended = isPending && ports.waiting.isUnattended(member, oldest);
     return isUnattended ? { ...row, directAgeMs: owed.oldestAgeMs ?? 0 } : row;
   };
-  const rows: Evidence[] = [];
-  while (rows.length < keys.length) {
-    rows.push(...(await allAnswered(keys.slice(rows.length, rows.length + AT_ONCE).map(rowOf))));
-  }
+  const rows = await eachAnswered(keys, rowOf);
   const late = rows.flatMap(({ member, oldestAgeMs, directAgeMs }) =>
     directAgeMs === undefined && totals.owed.direct?.has(member) && (oldestAgeMs ?? 0) >= WARN_AFTER_MS ? member : [],
   );

@@ -26,7 +26,7 @@ export async function peekAddressed(
   if (summaries.length === 0) return { items: [], after: upTo, more, count: 0, counted: !more };
   const free = summaries
     .filter(({ at, seq }) => !delivered.get(at) || isGivenBack(ports, member, seq))
-    .filter((summary) => holds.holdOf(principal, summary) === undefined);
+    .filter((post) => holds.holdOf(principal, post) === undefined);
   const chosen = fillingPage(free.slice(0, limit), ports.maxPayload(), ({ bytes }) => bytes);
   const seqs = chosen.map(({ at }) => at);
   const whole = answered(await withPosts(ports, await entriesAt(ports.entries, member, seqs))).entries;
@@ -36,9 +36,7 @@ export async function peekAddressed(
   // Another process may have removed them.
   const gone = new Set(seqs.filter((at) => !whole.some((held) => held.seq === at && held.entry)));
   ports.pending.addressed(memberKey(member)).delete(gone);
-  const counted = summaries.filter(
-    (summary) => !gone.has(summary.at) && access.release({ entry: summary }) !== undefined,
-  );
+  const counted = summaries.filter((post) => !gone.has(post.at) && access.release({ entry: post }) !== undefined);
 
   const filler = new PageFiller<Page['items'][number]>(ports.maxPayload());
   const fits = (held: HeldEntry): boolean => {

@@ -33,15 +33,11 @@ export async function listWaking(ports: PeriodParts, member: Member): Promise<Da
 }
 
 /** A post that is pending was not cancelled: a CHAT that has lost its end has given it the sequence of one that was. */
-function cancelledJobs(
-  { reports, cancelled }: PeriodParts,
-  member: Member,
-  pending: readonly Summary[],
-): CancelledJob[] {
+function cancelledJobs({ reports, cancelled }: PeriodParts, member: Member, pending: Summary[]): CancelledJob[] {
   return reports.holds
     .fetched(principalOf(member))
     .filter(({ entry }) => isDirectChannelOf(entry.channel, member.actor) && cancelled.mayBeFinal(entry.seq))
-    .filter(({ print }) => !pending.some((summary) => summary.print === print))
+    .filter(({ print }) => !pending.some((post) => post.print === print))
     .map(({ print, holder }) => ({ name: print, holder }));
 }
 
@@ -50,7 +46,7 @@ export async function listBeyondHops(ports: PeriodParts): Promise<NonNullable<Da
   const agents = (await ports.addressed.beyondHops()).flatMap(({ member, summaries, delivered }) => {
     const agent = principalOf(member);
     const free = summaries.filter(
-      (summary) => stateOf(ports, member, summary, delivered.get(summary.at) === true).state === 'free',
+      (post) => stateOf(ports, member, post, delivered.get(post.at) === true).state === 'free',
     );
     return free.length > 0 && ports.reports.listeners.presence(agent).listening ? { agent, posts: free.length } : [];
   });
@@ -60,7 +56,7 @@ export async function listBeyondHops(ports: PeriodParts): Promise<NonNullable<Da
 async function readable(ports: PeriodParts, member: Member, summaries: Summary[]): Promise<Summary[]> {
   if (summaries.length === 0) return [];
   const access = answered(await Access.read(ports.rows, member, summaries));
-  return summaries.filter((summary) => access.release({ entry: summary }) !== undefined);
+  return summaries.filter((post) => access.release({ entry: post }) !== undefined);
 }
 
 function stateOf(ports: PeriodParts, member: Member, summary: Summary, isDelivered: boolean): Omit<WakingPost, 'name'> {

@@ -40,11 +40,9 @@ export async function skipPosts(
   const inRange = page.entries.filter(({ seq }) => seq <= upTo);
   const access = answered(await Access.read(ports.rows, member, inRange));
   const pending = await stillPending(ports, member, inRange, { withMaybeHad: true });
-  const released = inRange.filter(
-    (summary) => pending.has(summary.at) && access.release({ entry: summary }) !== undefined,
-  );
+  const released = inRange.filter((post) => pending.has(post.at) && access.release({ entry: post }) !== undefined);
   const unread = released.filter(({ at, isAddressed }) => !isAddressed && pending.get(at) === false);
-  const front = unread.filter((summary, n) => summary === page.entries[n] && summary.at <= page.frontTo);
+  const front = unread.filter((post, n) => post === page.entries[n] && post.at <= page.frontTo);
   const skipped = unread.slice(0, front.length + SINGLY);
   const cutAt = skipped.length < unread.length ? skipped.at(-1)?.at : undefined;
   const purged = front.length > SINGLY ? { channel, upTo: front.at(-1)?.at ?? 0 } : undefined;

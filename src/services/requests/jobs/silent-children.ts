@@ -15,12 +15,8 @@ import type { InboxSeq } from '../../ports.ts';
 import type { RequestPorts } from '../operation.ts';
 import { unstored } from './parking.ts';
 
-export async function parkedJob(
-  { pending }: RequestPorts,
-  member: Member,
-  key: InboxSeq,
-): Promise<Summary | undefined> {
-  const page = await pending.loader.page({ member, state: 'parked' }, { after: key - 1, limit: 1 });
+export async function parkedJob(ports: RequestPorts, member: Member, key: InboxSeq): Promise<Summary | undefined> {
+  const page = await ports.pending.loader.page({ member, state: 'parked' }, { after: key - 1, limit: 1 });
   return page.items.find(({ at }) => at === key);
 }
 
