@@ -95,10 +95,14 @@ it('a starting daemon reads the store in rounds of at most COTAL_DELIVERY_INVENT
   expect(read.mock.calls.map(([members]) => members.length)).toEqual([2, 2, 1]);
 });
 
-it.each([createDaemon, bindDaemon])('$name refuses a quota at which a member would miss its posts', (create) => {
-  const withQuota = (quota) => () => create({ space: 'main', journal: { tell() {} }, signals: false, env: {}, quota });
-  for (const quota of [-1, 0, 0.5, Number.NaN, '', 'none', false])
-    expect(withQuota(quota), `${quota}`).toThrow('"quota" must be a number of at least 1');
-  for (const quota of [1, 2.5, '20', 20n, Number.POSITIVE_INFINITY, null, undefined])
-    expect(withQuota(quota), `${quota}`).not.toThrow();
-});
+it.each(Object.entries({ createDaemon, bindDaemon }))(
+  '%s refuses a quota at which a member would miss its posts',
+  (_, create) => {
+    const withQuota = (quota) => () =>
+      create({ space: 'main', journal: { tell() {} }, signals: false, env: {}, quota });
+    for (const quota of [-1, 0, 0.5, Number.NaN, '', 'none', false])
+      expect(withQuota(quota), `${quota}`).toThrow('"quota" must be a number of at least 1');
+    for (const quota of [1, 2.5, '20', 20n, Number.POSITIVE_INFINITY, null, undefined])
+      expect(withQuota(quota), `${quota}`).not.toThrow();
+  },
+);

@@ -1,7 +1,7 @@
 /** Sets the garbage collector of a nats-server that plane3 starts. Go does not read a container's memory limit itself. */
 import { totalmem } from 'node:os';
+import { MIB } from '../../../domain/sizes.ts';
 
-const MIB = 2 ** 20;
 /** What `cotal up`, the daemon and the manager need beside the broker with large posts, about 400 MiB, and a margin. */
 const OTHERS_MIB = 512;
 const LEAST_MIB = 128;
