@@ -1,6 +1,6 @@
 /** A backup and its restore, with several members. */
 import { globSync, truncateSync } from 'node:fs';
-import { join, resolve } from 'node:path';
+import { resolve } from 'node:path';
 import { expect, it } from 'vitest';
 import { readAll, textOf } from '../support/agents.ts';
 import { reuseProcess } from '../support/reused-process.ts';
@@ -15,9 +15,10 @@ const mesh = new RunningMesh();
 async function interruptLoad() {
   const { ws } = mesh;
   const NODE_OPTIONS = `--require ${resolve('test/support/kill-in-restore.cjs')}`;
-  const env = { NODE_OPTIONS, KILL_AT: 'syncing', SYNCED: join(ws.folder, 'synced') };
+  const env = { NODE_OPTIONS, KILL_AT: 'stopping' };
   const up = ws.start(['up', '--detach', '--port', 0, '--durability', 'strict'], { env });
   expect((await up.ended).signal, up.stderr()).toBe('SIGKILL');
+  expect((await ws.run(['down'])).code).toBe(0);
   const files = globSync(ws.file('broker/store/jetstream/*/streams/{CHAT,INBOX,DLV}_main/msgs/*'));
   expect(files).not.toEqual([]);
   for (const path of files) truncateSync(path);

@@ -17,6 +17,7 @@ after(processes, 'spawn', (_, words) => String(words).endsWith('loading.conf') &
 after(Socket.prototype, 'write', (data) => Buffer.from(data).includes('SNAPSHOT.RESTORE.CHAT') && 'loading');
 after(processes.ChildProcess.prototype, 'kill', () => 'stopping');
 after(fs, 'fsyncSync', (descriptor) => {
+  if (process.env.SYNCED === undefined) return false;
   const path = fs.readlinkSync(`/proc/self/fd/${descriptor}`);
   fs.appendFileSync(process.env.SYNCED, `${path}\n`);
   return path.endsWith('.blk') && 'syncing';

@@ -18,6 +18,11 @@ import { plural } from '../shared/table.ts';
 
 type Daemon = Opened & { space: string };
 
+function withDaemon<T>(call: Call, work: (daemon: Daemon) => Promise<T>): Promise<T> {
+  const workspace = call.workspace();
+  return withConnection(workspace, 'manager', (opened) => work({ ...opened, space: workspace.space }));
+}
+
 async function readAll(daemon: Daemon, search: ArgsOf<'findJobs'>): Promise<FoundPost[]> {
   const posts: FoundPost[] = [];
   for (let page = { after: 0, more: true }; page.more; ) {
@@ -49,19 +54,15 @@ async function treesOf(daemon: Daemon, id: string, found = new JobTrees()): Prom
   return trees.map((job) => (job.id === top ? { ...job, id } : job));
 }
 
-export function findTrees(call: Call, id: string): Promise<TreeJob[]> {
-  const workspace = call.workspace();
-  return withConnection(workspace, 'manager', (opened) => treesOf({ ...opened, space: workspace.space }, id));
-}
+export const findTrees = (call: Call, id: string): Promise<TreeJob[]> =>
+  withDaemon(call, (daemon) => treesOf(daemon, id));
 
 /**
  * The jobs whose post has this number, the running ones first. A hosted post may have the number of another post.
  * @param others Whether the backlogs of agents that take no direct posts are searched too, which may read all of them.
  */
 export function findNumbered(call: Call, seq: number, { others = false } = {}): Promise<TreeJob[]> {
-  const workspace = call.workspace();
-  return withConnection(workspace, 'manager', async (opened) => {
-    const daemon = { ...opened, space: workspace.space };
+  return withDaemon(call, async (daemon) => {
     const history = await readAll(daemon, { seq });
     const record = await readAll(daemon, { seq, pending: true, others: others && history.length === 0 });
     const trees: TreeJob[] = [];
@@ -76,23 +77,20 @@ export function findNumbered(call: Call, seq: number, { others = false } = {}): 
 
 /** Whether the post with this number is a direct job for this agent, or one of its runs. No backlog is read for that. */
 export function isNumberFor(call: Call, seq: number, agent: string): Promise<boolean> {
-  const workspace = call.workspace();
-  return withConnection(workspace, 'manager', async (opened) => {
-    const daemon = { ...opened, space: workspace.space };
+  return withDaemon(call, async (daemon) => {
     const [direct] = await readAll(daemon, { seq });
     if (direct !== undefined && isJob({ to: agent, msg: direct.msg })) return true;
-    const owed = await askAdmin(daemon, 'owed', { principal: principalNamed(agent, workspace) });
+    const owed = await askAdmin(daemon, 'owed', { principal: principalNamed(agent, call.workspace()) });
     return owed.kind === 'answered' && owed.data.members.some(({ runs }) => runs?.some((run) => run.seq === seq));
   });
 }
 
 /** The pending or parked jobs with this id that are no direct posts, also of an agent that takes none. */
 export function findOnChannels(call: Call, id: string): Promise<TreeJob[]> {
-  const workspace = call.workspace();
-  return withConnection(workspace, 'manager', async (opened) => {
+  return withDaemon(call, async (daemon) => {
     const [found, top] = [new JobTrees(), shortId(id)];
     const search = { ids: [top], pending: true, others: true };
-    found.add({ record: await readAll({ ...opened, space: workspace.space }, search), history: [] });
+    found.add({ record: await readAll(daemon, search), history: [] });
     return found.of(top, Date.now()).flatMap((job) => (job.channel === undefined ? [] : { ...job, id }));
   });
 }

@@ -42,9 +42,8 @@ export class WriteWindow {
   answered(sentAt: number, wasFull: boolean): void {
     const [tookMs, size] = [performance.now() - sentAt, this.#size ?? this.size];
     this.#line.answered(tookMs);
-    const isLate = tookMs > this.#lateMs;
     if (wasFull && tookMs > 2 * this.#line.distanceMs + QUEUED_MS) void this.#line.measure();
-    if (isLate) this.#size = Math.max(WRITES.least, size - 1 / 2);
+    if (tookMs > this.#lateMs) this.#size = Math.max(WRITES.least, size - 1 / 2);
     else if (wasFull) this.#size = Math.min(WRITES.most, size + 1);
   }
 
