@@ -86,13 +86,15 @@ describe.concurrent("the daemon's connection", { timeout: 2 * PATIENCE_MS }, () 
     line.bytesPerSecond = Number.POSITIVE_INFINITY;
     const hasGrown = async () => {
       await store(6);
-      return (await pageLength()) > 1 && bytesAtOnce(broker.connection, 'out') > 2 * THIN;
+      await pageLength();
+      return ['in', 'out'].every((direction) => bytesAtOnce(broker.connection, direction) > 2 * THIN);
     };
     await until(hasGrown, () => 'the bounds stay low', PATIENCE_MS);
     line.bytesPerSecond = THIN;
     expect(await Promise.all([store(24), inbox.info()])).toMatchObject([{ kind: 'stored' }, { kind: 'reply' }]);
     expect(bytesAtOnce(broker.connection, 'out')).toBeLessThan(2 * THIN);
-    expect([await pageLength(), line.accepted]).toEqual([1, 1]);
+    // A page of 4 MiB is as long as on any line.
+    expect([await pageLength(), line.accepted]).toEqual([9, 1]);
   });
 
   it('outlasts many single reads whose answers turn out to be large', async (context) => {

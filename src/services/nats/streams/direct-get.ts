@@ -37,20 +37,34 @@ type Collected = (Page & { readonly upTo: number; readonly end: 'counted' | 'unr
 /** The broker ends its answer with the message that reaches `max_bytes`. */
 type BatchQuery = { readonly max_bytes: number; readonly batch?: number } & Readonly<Record<string, unknown>>;
 
-/** Collects the replies to a batched direct get, which is sent once the connection has room for them. A thin line lowers `max_bytes`. */
+/** Collects the replies to a batched direct get, which is sent once the connection has room for them. */
 export function collect(broker: GatedBroker, stream: string, query: BatchQuery): Promise<Collected> {
   const { max_bytes, batch = Number.POSITIVE_INFINITY } = query;
-  const fitted = (): BatchQuery => {
-    const share = Math.floor(bytesAtOnce(broker.connection, 'in') / PAGES_AT_ONCE);
-    // A page can always fill a reply, so what an answer lists does not depend on the line.
-    return { ...query, max_bytes: Math.min(max_bytes, Math.max(share, broker.maxPayload)) };
-  };
   const ask = (timeoutMs: number): Promise<Collected> =>
     broker.inTurn(
-      async () => broker.shut() ?? replies(broker, `$JS.API.DIRECT.GET.${stream}`, fitted(), timeoutMs),
+      () => inParts(broker, `$JS.API.DIRECT.GET.${stream}`, query, timeoutMs),
       Math.min(max_bytes + broker.maxPayload, batch * broker.maxPayload),
     );
   return untilAnswered(broker.connection, broker.timeoutMs, ask, ({ kind }) => kind === 'silent');
+}
+
+/**
+ * Reads as much at a time as the line carries. The parts of a page are joined, because what an answer lists or a search finds
+ * must not depend on the line. The caller of a `multi_last` request asks for the rest itself.
+ */
+async function inParts(broker: GatedBroker, subject: string, query: BatchQuery, timeoutMs: number): Promise<Collected> {
+  const share = Math.floor(bytesAtOnce(broker.connection, 'in') / PAGES_AT_ONCE);
+  const max_bytes = Math.min(query.max_bytes, Math.max(share, broker.maxPayload));
+  const part = broker.shut() ?? (await replies(broker, subject, { ...query, max_bytes }, timeoutMs));
+  if (part.kind === 'silent' || part.pending === 0 || 'multi_last' in query) return part;
+  const { messages } = part;
+  const bytes = messages.reduce((sum, { data }) => sum + data.length, 0);
+  const left = { max_bytes: query.max_bytes - Math.max(bytes, max_bytes), batch: (query.batch ?? 0) - messages.length };
+  const last = messages.at(-1);
+  if (last === undefined || left.max_bytes <= 0 || left.batch <= 0) return part;
+  const rest = await inParts(broker, subject, { ...query, ...left, seq: last.seq + 1 }, timeoutMs);
+  if (rest.kind === 'silent') return rest;
+  return rest.end === 'counted' ? { ...rest, messages: [...messages, ...rest.messages] } : part;
 }
 
 /** The last reply has a status and no message. */
