@@ -122,8 +122,8 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
     what: 'a parked post is retried as a mention, which needs no membership',
     ...WAY_OUT,
     file: 'src/services/requests/jobs/parking.ts',
-    original: 'const { entry, post, parkedAt } = found;',
-    mutated: "const { post, parkedAt } = found, entry = { ...found.entry, generation: 0, reason: 'live-mention' };",
+    original: 'const { entry, post } = found;',
+    mutated: "const { post } = found, entry = { ...found.entry, generation: 0, reason: 'live-mention' };",
   },
   peek: {
     what: 'a look shows a forbidden post',
@@ -218,9 +218,8 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
     what: 'a park takes an unanswered write as stored',
     ...PARKING,
     file: 'src/services/requests/jobs/parking.ts',
-    original: "idOf('park', copySeq, copy.storedAt) })",
-    mutated:
-      "idOf('park', copySeq, copy.storedAt) }).then((outcome) => (outcome.kind === 'silent' ? { kind: 'stored' } : outcome))",
+    original: 'parkedId(copy) })',
+    mutated: "parkedId(copy) }).then((outcome) => (outcome.kind === 'silent' ? { kind: 'stored' } : outcome))",
   },
   'parked-cancel': {
     what: 'a cancel is answered although the removal of the parked job was not',
@@ -254,7 +253,7 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
     what: "a park has the post's sequence as its id, so a post that is parked twice is lost",
     ...PARKING,
     file: 'src/services/requests/jobs/parking.ts',
-    original: "idOf('park', copySeq, copy.storedAt) })",
+    original: 'parkedId(copy) })',
     mutated: "idOf('park', seq) })",
   },
   predecessor: {

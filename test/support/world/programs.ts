@@ -142,14 +142,14 @@ const worker: Program = async (world, client) => {
   const drain = stop.signal;
   const stopAfter = (ms: number) => void world.time.pause(ms).then(() => stop.abort());
   stopAfter(random.below(8_000));
-  const stopping = world.working(client, given.concurrency);
+  let confirmed = 0;
+  const stopping = world.working(client, given.concurrency, () => given.limit - confirmed);
   let isRunning = true;
   drain.addEventListener('abort', () => {
     if (!isRunning) return;
     world.say('the worker is asked to stop');
     stopping();
   });
-  let confirmed = 0;
   const outcome = (told) => {
     world.must(isRunning, `a worker has reported #${told.seq} after its end`);
     world.outcome(client, told, given.addressed);

@@ -48,8 +48,8 @@ export class ReadingWorld extends World {
   readonly #fates = new Map<number, Fate>();
   /** The live posts that each process has heard and its code has not got, with their times. */
   readonly #live = new Map<WorldClient, Map<string, number>>();
-  /** For each worker that is not asked to stop, its slots and the posts that the broker has sent to it. */
-  readonly #workers = new Map<WorldClient, { slots: number; sent: Set<Fate> }>();
+  /** For each worker that is not asked to stop, its slots, what is left of its limit, and the posts that the broker has sent to it. */
+  readonly #workers = new Map<WorldClient, { slots: number; left(): number; sent: Set<Fate> }>();
   /** Since when the agent's code has waited for a post. */
   #wantsSince: number | undefined;
 
@@ -93,8 +93,9 @@ export class ReadingWorld extends World {
     const since = this.now - PROMPT_MS;
     if (!this.#isOrderly || !(this.#wantsSince < since)) return;
     const due = this.#dueAt(since);
-    const [{ slots = 1 } = {}] = this.#workers.values();
-    const isBusy = this.pending.filter(({ holder }) => holder !== undefined).length >= slots;
+    const [{ slots = 1, left = () => 1 } = {}] = this.#workers.values();
+    const isBusy =
+      this.pending.filter(({ holder }) => holder !== undefined).length >= Math.min(slots, Math.max(1, left()));
     this.must(due === undefined || isBusy, `a reader waits although #${due?.seq} is pending`);
   }
 
@@ -219,8 +220,8 @@ export class ReadingWorld extends World {
   }
 
   /** Returns how to say that the worker is asked to stop. */
-  working(client: WorldClient, slots: number): () => void {
-    this.#workers.set(client, { slots, sent: new Set() });
+  working(client: WorldClient, slots: number, left: () => number): () => void {
+    this.#workers.set(client, { slots, left, sent: new Set() });
     this.wants(true);
     return () => {
       this.#workers.delete(client);
