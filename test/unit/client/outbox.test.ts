@@ -115,15 +115,15 @@ describe('the window of posts under way', () => {
     expect(mesh.stored).toHaveLength(900);
   });
 
-  it('grows while answers are quick, and begins small again after a pause', async () => {
+  it('grows while answers are quick, and does not split a burst after a pause', async () => {
     const mesh = new Mesh({ roundTripMs: 0 });
     const { burst } = mesh.client();
     void burst(120);
     await pass(61);
     expect(mesh.underWay).toHaveLength(32);
     await pass(2_000);
-    void burst(120);
-    expect(mesh.underWay).toHaveLength(4);
+    void burst(32);
+    expect(mesh.underWay).toHaveLength(32);
   });
 
   it('causes no event for posts that need not wait', async () => {
