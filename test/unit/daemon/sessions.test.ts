@@ -34,7 +34,9 @@ it('a new daemon gives a server no earlier post until the other servers have had
   const { time, clock, reports } = start();
   const pausesFor = async (storedAt: number) => {
     const pauses = [];
-    const addressed = { matching: async (_, isWanted) => ({ rows: [{ storedAt }].filter(isWanted), more: false }) };
+    const addressed = {
+      matching: async (_, isWanted) => ({ summaries: [{ storedAt }].filter(isWanted), more: false }),
+    };
     await awaitHolds({ clock, reports, addressed, pause: async (ms) => pauses.push(ms) }, member, (wait) => wait);
     return pauses;
   };
@@ -71,7 +73,7 @@ it('the post of a killed reader is given back beside the read of an MCP server, 
 it('a new daemon tells a listener that an earlier post is taken, until the servers have had the time to report', async () => {
   const { time, clock, reports } = start();
   const rows = [999_999, 1_000_001].map((storedAt, seq) => ({ at: seq, storedAt, seq }));
-  const addressed = { newest: async () => ({ rows, delivered: new Map() }) };
+  const addressed = { newest: async () => ({ summaries, delivered: new Map() }) };
   const access = vi.spyOn(Access, 'read').mockResolvedValue({ kind: 'read', release: (held) => held });
   onTestFinished(() => access.mockRestore());
   const states = async () =>
@@ -87,7 +89,7 @@ it('a new daemon tells a listener that an earlier post is taken, until the serve
 it('a restored post has a new name, so that a listener announces it again', async () => {
   const { clock, reports } = start();
   const addressed = {
-    newest: async () => ({ rows: [{ at: 1, storedAt: 1, seq: 1 }], delivered: new Map() }),
+    newest: async () => ({ summaries: [{ at: 1, storedAt: 1, seq: 1 }], delivered: new Map() }),
   };
   const access = vi.spyOn(Access, 'read').mockResolvedValue({ kind: 'read', release: (held) => held });
   onTestFinished(() => access.mockRestore());
