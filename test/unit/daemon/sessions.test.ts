@@ -72,7 +72,7 @@ it('the post of a killed reader is given back beside the read of an MCP server, 
 
 it('a new daemon tells a listener that an earlier post is taken, until the servers have had the time to report', async () => {
   const { time, clock, reports } = start();
-  const rows = [999_999, 1_000_001].map((storedAt, seq) => ({ at: seq, storedAt, seq }));
+  const summaries = [999_999, 1_000_001].map((storedAt, seq) => ({ at: seq, storedAt, seq }));
   const addressed = { newest: async () => ({ summaries, delivered: new Map() }) };
   const access = vi.spyOn(Access, 'read').mockResolvedValue({ kind: 'read', release: (held) => held });
   onTestFinished(() => access.mockRestore());
