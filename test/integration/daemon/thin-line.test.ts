@@ -107,6 +107,17 @@ describe.concurrent("the daemon's connection", { timeout: 2 * PATIENCE_MS }, () 
     expect([page.kind, line.accepted]).toEqual(['read', 1]);
   });
 
+  it('lets a short request pass between the parts of large pages, which miss no message', async (context) => {
+    const { broker, store, inbox } = await connected(context);
+    await store(10);
+    const pages = range(5).map(() => inbox.page({ filter: '>', after: 0, limit: 100 }));
+    await inbox.info();
+    // Four pages have their turn together, and each has nine posts.
+    expect(broker.connection.stats().inBytes / POST_BYTES).toBeLessThan(24);
+    for (const { messages, pending } of await Promise.all(pages))
+      expect([messages.map(({ seq }) => seq - 1), pending]).toEqual([range(9), 1]);
+  });
+
   it('gives up a broker that freezes during an upload at the third ping', async (context) => {
     const { mesh, resident, store } = await connected(context);
     const [first, rest] = [store(4), store(30)];

@@ -37,32 +37,33 @@ type Collected = (Page & { readonly upTo: number; readonly end: 'counted' | 'unr
 /** The broker ends its answer with the message that reaches `max_bytes`. */
 type BatchQuery = { readonly max_bytes: number; readonly batch?: number } & Readonly<Record<string, unknown>>;
 
-/** Collects the replies to a batched direct get, which is sent once the connection has room for them. */
-export function collect(broker: GatedBroker, stream: string, query: BatchQuery): Promise<Collected> {
-  const { max_bytes, batch = Number.POSITIVE_INFINITY } = query;
-  const ask = (timeoutMs: number): Promise<Collected> =>
-    broker.inTurn(
-      () => inParts(broker, `$JS.API.DIRECT.GET.${stream}`, query, timeoutMs),
-      Math.min(max_bytes + broker.maxPayload, batch * broker.maxPayload),
-    );
-  return untilAnswered(broker.connection, broker.timeoutMs, ask, ({ kind }) => kind === 'silent');
-}
-
 /**
- * Reads as much at a time as the line carries. The parts of a page are joined, because what an answer lists or a search finds
- * must not depend on the line. The caller of a `multi_last` request asks for the rest itself.
+ * Collects the replies to a batched direct get, in parts that the line carries. Each is sent once the connection has room. The
+ * parts of a page are joined, so that no answer depends on the line. The caller of `multi_last` asks for the rest itself.
+ * @param pageBytes Each part reserves the room of the whole page, which keeps the parts in flight few.
  */
-async function inParts(broker: GatedBroker, subject: string, query: BatchQuery, timeoutMs: number): Promise<Collected> {
+export async function collect(
+  broker: GatedBroker,
+  stream: string,
+  query: BatchQuery,
+  pageBytes: number = query.max_bytes,
+): Promise<Collected> {
+  const { batch = Number.POSITIVE_INFINITY } = query;
   const share = Math.floor(bytesAtOnce(broker.connection, 'in') / PAGES_AT_ONCE);
   const max_bytes = Math.min(query.max_bytes, Math.max(share, broker.maxPayload));
-  const part = broker.shut() ?? (await replies(broker, subject, { ...query, max_bytes }, timeoutMs));
+  const ask = (timeoutMs: number): Promise<Collected> =>
+    broker.inTurn(
+      async () => broker.shut() ?? replies(broker, `$JS.API.DIRECT.GET.${stream}`, { ...query, max_bytes }, timeoutMs),
+      Math.min(pageBytes + broker.maxPayload, batch * broker.maxPayload),
+    );
+  const part = await untilAnswered(broker.connection, broker.timeoutMs, ask, ({ kind }) => kind === 'silent');
   if (part.kind === 'silent' || part.pending === 0 || 'multi_last' in query) return part;
   const { messages } = part;
   const bytes = messages.reduce((sum, { data }) => sum + data.length, 0);
-  const left = { max_bytes: query.max_bytes - Math.max(bytes, max_bytes), batch: (query.batch ?? 0) - messages.length };
+  const left = { max_bytes: query.max_bytes - Math.max(bytes, max_bytes), batch: batch - messages.length };
   const last = messages.at(-1);
   if (last === undefined || left.max_bytes <= 0 || left.batch <= 0) return part;
-  const rest = await inParts(broker, subject, { ...query, ...left, seq: last.seq + 1 }, timeoutMs);
+  const rest = await collect(broker, stream, { ...query, ...left, seq: last.seq + 1 }, pageBytes);
   if (rest.kind === 'silent') return rest;
   return rest.end === 'counted' ? { ...rest, messages: [...messages, ...rest.messages] } : part;
 }
