@@ -100,7 +100,7 @@ async function namedEntries(ports: PeriodParts, member: Member, posts: EntryName
     );
 }
 
-/** Removes these entries of the member, and their copies. Each has to be read just before, since the index only points. */
+/** Removes these entries of the member, and their copies. Each has to be read just before, since the cache only points. */
 export async function settle(
   ports: PeriodParts,
   member: Member,
