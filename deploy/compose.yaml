@@ -7,8 +7,8 @@
 name: plane3
 
 services:
-  # Allow 512 MiB of memory, and 150 MiB more for each 100,000 pending posts of all members together.
-  # For posts of hundreds of KB, begin with 768 MiB. The broker is told its share of a mem_limit.
+  # Allow 768 MiB of memory, and 150 MiB more for each 100,000 pending posts of all members together.
+  # The broker is told its share of a mem_limit.
   mesh:
     image: plane3
     build:

@@ -62,7 +62,7 @@ describe('starting a broker', () => {
   const MIB = 2 ** 20;
   it.each([
     ['its share of a container', 1_024 * MIB, undefined, 512 * MIB],
-    ['no less than 128 MiB', 300e6, undefined, 128 * MIB],
+    ['no less than 256 MiB', 512 * MIB, undefined, 256 * MIB],
     ['the user’s own GOMEMLIMIT', 1_024 * MIB, '200MiB', 200 * MIB],
     ['none if the limit is unknown', 0, undefined, undefined],
     ['none if the limit is the machine’s memory', totalmem(), undefined, undefined],

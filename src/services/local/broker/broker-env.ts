@@ -4,7 +4,8 @@ import { MIB } from '../../../domain/sizes.ts';
 
 /** What `cotal up`, the daemon and the manager need beside the broker with large posts, about 400 MiB, and a margin. */
 const OTHERS_MIB = 512;
-const LEAST_MIB = 128;
+/** With half of this, collecting garbage slows a backlog of 130,000 entries. */
+const LEAST_MIB = 256;
 
 /** The broker's environment. The user's own variables win. */
 export function brokerEnv(): NodeJS.ProcessEnv {
