@@ -180,7 +180,7 @@ function rowOf(step, isShown) {
     clock(step.at),
     gap,
     nameOf(step.session),
-    typeof event.code === 'string' ? `${cause} (${event.code})` : cause,
+    'code' in event && typeof event.code === 'string' ? `${cause} (${event.code})` : cause,
     followed.join(', '),
     changedNumbers(previous, step),
     states,
