@@ -43,6 +43,7 @@ export function bench(
   of: {
     window?: number;
     batchSize?: number;
+    batchBytes?: number;
     quota?: number;
     format?: number;
     scanFrom?: number;
@@ -90,6 +91,7 @@ export function bench(
           journal,
           tally,
           faults,
+          batchBytes: of.batchBytes,
           ...(of.pace === undefined ? {} : { pace: of.pace }),
         }),
         setting: {

@@ -24,6 +24,7 @@ export function memoryDeliveryPorts(of: {
   gate?: Gate;
   faults?: Faults;
   pace?: Pace;
+  batchBytes?: number;
 }): DeliveryPorts {
   const { broker, incarnation, journal, tally } = of;
   const wire = new Wire(of);
@@ -36,7 +37,7 @@ export function memoryDeliveryPorts(of: {
     rows: memoryRows(wire),
     rowWatch: memoryRowWatch(wire),
     rails: memoryRails({ wire, journal, tally }),
-    batchBytes: () => BATCH_BYTES,
+    batchBytes: () => of.batchBytes ?? BATCH_BYTES,
     maxPayload: () => broker.maxPayload,
     receivedBytes: () => 0,
   };

@@ -3,7 +3,14 @@ import { setImmediate } from 'node:timers/promises';
 import { expect, it, vi } from 'vitest';
 import { memberKey, memberOf } from '../../../src/domain/names.ts';
 import { BATCH_BYTES } from '../../../src/domain/wire/batches.ts';
-import { buckets, chatSubject, keySubject, memberRowKey, partSubject } from '../../../src/domain/wire/subjects.ts';
+import {
+  buckets,
+  chatSubject,
+  copiesOf,
+  keySubject,
+  memberRowKey,
+  partSubject,
+} from '../../../src/domain/wire/subjects.ts';
 import { encodeRow } from '../../support/memory/rows.ts';
 import type { MemoryStream } from '../../support/memory/stream.ts';
 import { bench, memberNamed, SPACE } from '../../support/period.ts';
@@ -22,7 +29,13 @@ function largestOf(stream: MemoryStream): () => number {
 }
 
 /** A writer that has received this many posts on a channel with this many members. */
-async function writing(of: { posts: number; members: number; format?: number; batchSize?: number }) {
+async function writing(of: {
+  posts: number;
+  members: number;
+  format?: number;
+  batchSize?: number;
+  batchBytes?: number;
+}) {
   const world = bench(of);
   const members = Array.from({ length: of.members }, (_, i) => memberNamed(`m${i}`));
   for (const member of members) {
@@ -56,8 +69,8 @@ async function writing(of: { posts: number; members: number; format?: number; ba
   };
   const on = (stream: MemoryStream, filter: string) => stream.page({ filter, after: 0, limit: 1_000 }).kept;
   const bodies = () => on(world.broker.inbox, partSubject(SPACE, 'body'));
-  const copies = () =>
-    on(world.broker.dlv, '>').map(({ data }) => JSON.parse(Buffer.from(data).toString()).msg.id.trim());
+  const copies = (filter = '>') =>
+    on(world.broker.dlv, filter).map(({ data }) => JSON.parse(Buffer.from(data).toString()).msg.id.trim());
   return { ...world, serving, fanout, copyAll, handOff, bodies, copies, members, keys: members.map(memberKey) };
 }
 
@@ -98,6 +111,25 @@ it('a large post’s body is stored once per batch of entries, and a later daemo
   const later = await period();
   for (const key of keys) await handOff(key, later);
   expect(copies()).toEqual(keys.flatMap(() => ['0', '1']));
+});
+
+it.each([1, 2])('on a thin line, a later daemon completes a round of which %i batches were stored', async (stored) => {
+  const world = await writing({ posts: 3, members: 2, batchBytes: 3.5 * HALF_A_MEGABYTE });
+  const { fanout, faults, period, bodies, handOff, copies, keys } = world;
+  expect(await fanout.route()).toEqual({ posts: 3, entries: 6 });
+  let batches = 0;
+  faults.atRandom((verb) => (verb === 'entries.storeAll' && ++batches > stored ? { kind: 'silent' } : undefined));
+  expect(await fanout.storeRound()).toMatchObject({ kind: 'silent' });
+  expect(bodies()).toHaveLength(stored);
+
+  faults.clear();
+  const later = await period();
+  await later.fanout.open();
+  expect(await later.fanout.route()).toMatchObject({ posts: 3 });
+  expect(await later.fanout.storeRound()).toEqual({ kind: 'stored' });
+  expect(bodies()).toHaveLength(3);
+  for (const key of keys) await handOff(key, later);
+  for (const member of world.members) expect(copies(copiesOf(SPACE, member))).toEqual(['0', '1', '2']);
 });
 
 it('the writer does not store a large post again after the broker’s answer was lost', async () => {
