@@ -16,7 +16,7 @@ import { type AskedHttp, httpAddresses } from '../../services/local/workspace/ht
 import type { Journal } from '../../services/ports.ts';
 import { adviceInWorkspace } from '../shared/command-text.ts';
 import type { ExitCode } from '../shared/failure.ts';
-import { integerIn, list, nonEmpty, oneOf, portOf, urls } from '../shared/flags.ts';
+import { integerIn, list, listenHost, nonEmpty, oneOf, portOf, urls } from '../shared/flags.ts';
 import { type Define, examples } from '../shared/frame.ts';
 import { journalOf } from '../shared/journal.ts';
 import { Progress } from '../shared/progress.ts';
@@ -71,7 +71,7 @@ export const define: Define = (command, frame) => {
       'wait for another container that runs this mesh, or for the lease of a crashed daemon; stand by for one that serves',
     )
     .option('--open', 'a mesh without accounts, for trying things out: live messages only, nothing is stored')
-    .option('--host <address>', 'address to listen on (first start: 127.0.0.1)', nonEmpty('--host'))
+    .option('--host <address>', 'address to listen on (first start: 127.0.0.1)', listenHost)
     .option('--port <n>', 'port of the broker, 0 for any free one (first start: 4222)', portOf('--port'))
     .option(
       '--advertise <names>',

@@ -4,7 +4,7 @@ import { serveHosted } from '../../provider/server/serve.ts';
 import { rateBound } from '../../services/log/rate-bound.ts';
 import type { Journal } from '../../services/ports.ts';
 import type { ExitCode } from '../shared/failure.ts';
-import { nonEmpty, portOf } from '../shared/flags.ts';
+import { listenHost, nonEmpty, portOf } from '../shared/flags.ts';
 import { type Define, examples } from '../shared/frame.ts';
 import { journalOf } from '../shared/journal.ts';
 import { inspectFlag, inspectPort, watched } from '../shared/watching.ts';
@@ -26,7 +26,7 @@ function serverJournal(): Journal {
 export const define: Define = (command, frame) => {
   command
     .requiredOption('--db <file>', 'database file (created if it does not exist)', nonEmpty('--db'))
-    .option('--host <address>', 'address to listen on', nonEmpty('--host'), '127.0.0.1')
+    .option('--host <address>', 'address to listen on', listenHost, '127.0.0.1')
     .option('--port <n>', 'port to listen on, 0 for any free one', portOf('--port'), 8787)
     .option(
       inspectFlag,

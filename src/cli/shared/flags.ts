@@ -1,5 +1,6 @@
 /** Parsers for arguments and options. They throw before the command has done anything. */
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
+import { withoutSecrets } from '../../domain/errors/url-secrets.ts';
 import { parsePattern } from '../../domain/names.ts';
 import { readDuration } from '../../domain/times.ts';
 
@@ -89,3 +90,9 @@ export const oneOf = <const Word extends string>(name: string, words: readonly W
     },
     { words },
   );
+
+/** Reads `--host`. A URL is refused here, because the listener's own error would print its password. */
+export function listenHost(text: string): string {
+  if (/[/@?]/.test(text)) throw new Plane3Error('flag.host', { input: withoutSecrets(text) });
+  return nonEmpty('--host')(text);
+}

@@ -20,7 +20,7 @@ import { repairErrors } from './repair.ts';
 import { sessionErrors } from './session.ts';
 import { storageErrors } from './storage.ts';
 import { timerErrors } from './timers.ts';
-import { withoutSecrets } from './url-secrets.ts';
+import { factsWithoutSecrets } from './url-secrets.ts';
 import { workErrors } from './work.ts';
 
 /** Every error that plane3 can report, by code. */
@@ -67,8 +67,7 @@ export class Plane3Error<C extends ErrorCode = ErrorCode> extends Error {
   readonly facts: ErrorFacts<C>;
 
   constructor(code: C, facts: ErrorFacts<C>, options?: { cause?: unknown }) {
-    const { url } = Object(facts);
-    const shown = typeof url === 'string' ? { ...facts, url: withoutSecrets(url) } : facts;
+    const shown = factsWithoutSecrets(facts);
     super(fill(errorCatalogue[code].template, shown), options);
     this.name = 'Plane3Error';
     this.code = code;

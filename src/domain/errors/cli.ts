@@ -8,6 +8,12 @@ export const cliErrors = defineErrors({
     template: '{command}: {reason}',
     help: 'See "{command} --help".',
   },
+  'flag.host': {
+    kind: 'refuse',
+    exit: 64,
+    template: '--host must be a host name or an IP address, not "{input}"',
+    help: 'Nothing was changed. Give the host alone, such as 127.0.0.1, and its port with --port.',
+  },
   'flag.word': {
     kind: 'refuse',
     exit: 64,

@@ -8,3 +8,10 @@ export function withoutSecrets(urls: string): string {
   if (login?.includes('?')) return `${scheme}***`;
   return `${scheme}${login === undefined ? '' : '***@'}${rest.replace(/([?#]).+/s, '$1***')}`;
 }
+
+/** The facts of an error as they may be shown. A refused `input` may be a URL that was given to the wrong option. */
+export function factsWithoutSecrets<Facts>(facts: Facts): Facts {
+  const { url, input } = Object(facts);
+  const shown = typeof url === 'string' ? { ...facts, url: withoutSecrets(url) } : facts;
+  return typeof input === 'string' && input.includes('://') ? { ...shown, input: withoutSecrets(input) } : shown;
+}

@@ -46,6 +46,7 @@ it('a broker with a token, which hangs up on a long credential, is start.unreach
   await expect(start.reachBroker()).rejects.toMatchObject({
     code: 'start.unreachable',
     message: expect.stringContaining('has no operator'),
+    help: expect.stringContaining('starts its own'),
   });
 });
 
