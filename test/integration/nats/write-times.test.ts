@@ -82,11 +82,11 @@ it.each([
     expect(await post(count), `${count}`).toEqual(count <= most ? SINGLY : BATCHED);
 });
 
-it('batches follow a disk that slows down and recovers', async () => {
+it.each([2, 5, 20])('batches follow a disk that slows down by %i ms a sync, and recovers', async (ms) => {
   const { disk, post } = await startedOn(FAST);
   await post(13);
-  Object.assign(disk, { singleMs: 20, batchMs: 145 });
-  expect(await post(13)).toEqual(['copies', 'marks']);
+  Object.assign(disk, { singleMs: FAST.singleMs + ms, batchMs: FAST.batchMs + 7 * ms });
+  expect(await post(13)).toEqual(SINGLY);
   expect(await post(13)).toEqual(BATCHED);
   Object.assign(disk, FAST);
   expect(await post(13)).toEqual(['entries', 'marks']);
@@ -109,6 +109,7 @@ it('after several batches that were held up, the marks of one post correct the c
 
 it('a duplicate, which is answered without a sync, does not make a slow disk look fast', async () => {
   const { disk, broker, post } = await startedOn(SLOW);
+  await post(13);
   const message = { subject: `${SUBJECTS.entries}twice`, data, msgId: 'twice' };
   await broker.each([message]);
   Object.assign(disk, FAST);
@@ -117,9 +118,11 @@ it('a duplicate, which is answered without a sync, does not make a slow disk loo
   expect(await post(13)).toEqual(BATCHED);
 });
 
-it('a round trip that was first measured too long does not make a slow disk look fast', async () => {
+it('a round trip that rises or falls does not make a slow disk look fast', async () => {
   const { broker, post } = await startedOn(SLOW);
+  await post(13);
   const roundTrip = vi.spyOn(broker.roundTrip, 'ms', 'get').mockReturnValue(SLOW.singleMs);
+  expect(await post(13)).toEqual(BATCHED);
   await post(1);
   roundTrip.mockRestore();
   expect(await post(13)).toEqual(BATCHED);

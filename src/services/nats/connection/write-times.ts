@@ -8,31 +8,36 @@ import { FEW_MESSAGES, MAX_PARALLEL } from '../streams/batch.ts';
 import type { RoundTrip } from './round-trip.ts';
 
 interface Write {
-  readonly syncs: number;
   readonly tookMs: number;
+  readonly roundTripMs: number;
+}
+interface Singles extends Write {
+  readonly count: number;
 }
 
-const UNTIMED: Write = { syncs: 1, tookMs: Number.POSITIVE_INFINITY };
+const UNTIMED: Singles = { count: 1, tookMs: Number.POSITIVE_INFINITY, roundTripMs: 0 };
 
 export class WriteTimes {
   readonly #roundTrip: Pick<RoundTrip, 'ms'>;
-  #quickestSingles = UNTIMED;
-  #quickestBatchMs = Number.POSITIVE_INFINITY;
+  #quickestSingles: Singles = UNTIMED;
+  #quickestBatch: Write = UNTIMED;
   #batches = 0;
-  #latest = UNTIMED;
+  /** How much longer a sync took than at best, in the latest two writes. One alone may have met a pause. */
+  #delaysMs: [number, number] = [0, 0];
 
   constructor(roundTrip: Pick<RoundTrip, 'ms'>) {
     this.#roundTrip = roundTrip;
   }
 
   storedSingly(count: number, tookMs: number): void {
-    this.#latest = { syncs: count, tookMs };
-    if (this.#syncMs(this.#latest) < this.#syncMs(this.#quickestSingles)) this.#quickestSingles = this.#latest;
+    const singles = { count, tookMs, roundTripMs: this.#roundTrip.ms };
+    if (this.#syncMs(singles) < this.#syncMs(this.#quickestSingles)) this.#quickestSingles = singles;
+    this.#noteDelay(this.#syncMs(singles) - this.#syncMs(this.#quickestSingles));
   }
 
   storedBatch(tookMs: number): void {
-    this.#latest = { syncs: FEW_MESSAGES, tookMs };
-    this.#quickestBatchMs = Math.min(this.#quickestBatchMs, tookMs);
+    if (tookMs < this.#quickestBatch.tookMs) this.#quickestBatch = { tookMs, roundTripMs: this.#roundTrip.ms };
+    this.#noteDelay((tookMs - this.#quickestBatch.tookMs) / FEW_MESSAGES);
     this.#batches++;
   }
 
@@ -41,13 +46,22 @@ export class WriteTimes {
     if (count <= FEW_MESSAGES) return true;
     // The first batch alone proves nothing: it competes with the daemon's start.
     if (count > MAX_PARALLEL || this.#batches <= 1) return false;
-    const batchMs = this.#quickestBatchMs - this.#roundTrip.ms;
-    const hasSlowedDown = this.#syncMs(this.#latest) > batchMs;
+    const batchMs = this.#brokerMs(this.#quickestBatch);
+    // Single messages can save no more than a batch's time, and each of their further syncs is delayed.
+    const hasSlowedDown = (count - FEW_MESSAGES) * Math.min(...this.#delaysMs) > batchMs;
     return !hasSlowedDown && count * this.#syncMs(this.#quickestSingles) < batchMs;
   }
 
-  /** The round trip is subtracted only now, since its first figures may be too high. */
-  #syncMs({ syncs, tookMs }: Write): number {
-    return (tookMs - this.#roundTrip.ms) / syncs;
+  #noteDelay(ms: number): void {
+    this.#delaysMs = [this.#delaysMs[1], ms];
+  }
+
+  #syncMs(singles: Singles): number {
+    return this.#brokerMs(singles) / singles.count;
+  }
+
+  /** Too long a round trip would make the disk look fast. Its first figures may be too high, and it may rise later. */
+  #brokerMs({ tookMs, roundTripMs }: Write): number {
+    return tookMs - Math.min(roundTripMs, this.#roundTrip.ms);
   }
 }
