@@ -160,6 +160,8 @@ it('no error of a command or library has the secret of an address', LONG, async 
   for (const command of ['up', 'deliver', 'manager', 'status']) await hides(command, `--server=${hard}`);
   for (const flag of ['--advertise', '--host', '--port', '--space', '--durability']) await hides('up', flag, hard);
   await hides('hosted', 'serve', '--host', hard);
+  await hides('status', '--root', hard);
+  await hides('deliver', '--creds', hard);
   await hides('cluster', 'init', '--out', 'nodes', '--node', hard);
   await hides('provider', '--node-id', 'n', '--agent', 'A', '--url', hard.replace('nats', 'ws'));
 });

@@ -20,7 +20,7 @@ import { repairErrors } from './repair.ts';
 import { sessionErrors } from './session.ts';
 import { storageErrors } from './storage.ts';
 import { timerErrors } from './timers.ts';
-import { factsWithoutSecrets } from './url-secrets.ts';
+import { factsWithoutSecrets, withoutLogins } from './url-secrets.ts';
 import { workErrors } from './work.ts';
 
 /** Every error that plane3 can report, by code. */
@@ -68,7 +68,7 @@ export class Plane3Error<C extends ErrorCode = ErrorCode> extends Error {
 
   constructor(code: C, facts: ErrorFacts<C>, options?: { cause?: unknown }) {
     const shown = factsWithoutSecrets(facts);
-    super(fill(errorCatalogue[code].template, shown), options);
+    super(withoutLogins(fill(errorCatalogue[code].template, shown)), options);
     this.name = 'Plane3Error';
     this.code = code;
     this.facts = shown;
@@ -82,7 +82,7 @@ export class Plane3Error<C extends ErrorCode = ErrorCode> extends Error {
   get help(): string {
     const { help } = errorCatalogue[this.code];
     const opensDirect = ADVISES_GRANT.test(help) && COVERS_DIRECT.test(Object(this.facts).channel);
-    return fill(opensDirect ? DIRECT_HELP : help, this.facts);
+    return withoutLogins(fill(opensDirect ? DIRECT_HELP : help, this.facts));
   }
 
   /** Exit code of a command that fails with this error. */

@@ -134,7 +134,7 @@ export const deliveryErrors = defineErrors({
   'start.unreachable': {
     kind: 'refuse',
     template: 'cannot connect to the broker at {url}: {reason}',
-    help: 'Start the broker with "cotal up", or correct its address. A mesh cannot share another broker: "cotal up --port PORT" starts its own beside it.',
+    help: 'Start the broker with "cotal up", or correct its address. If that broker is not the one of this mesh, "cotal up --port PORT" starts its own beside it.',
   },
   'start.nameless': {
     kind: 'retry',

@@ -15,3 +15,10 @@ export function factsWithoutSecrets<Facts>(facts: Facts): Facts {
   const shown = typeof url === 'string' ? { ...facts, url: withoutSecrets(url) } : facts;
   return typeof input === 'string' && input.includes('://') ? { ...shown, input: withoutSecrets(input) } : shown;
 }
+
+/** Hides the login of a broker's URL within a text. A URL that was taken for a path has lost one of its slashes. */
+export const withoutLogins = (text: string): string =>
+  text.replace(
+    /\b((?:nats|tls):\/+)(\S*)/g,
+    (_, scheme: string, rest: string) => scheme + rest.replace(/^.*@/, '***@'),
+  );
