@@ -129,7 +129,7 @@ export const groups: readonly Group[] = [
       // The README's examples.
       'cli/readme',
       // What the last release stored.
-      'released/{snapshots,recordings}',
+      'released/{plain,recordings}',
     ],
   },
 

@@ -15,6 +15,7 @@ export const RELEASES = [
   '6d980b7',
   'a377027',
   '92c0438',
+  '1e68fec',
 ] as const;
 
 export const samplePath = (name: string): string => join(import.meta.dirname, name);
