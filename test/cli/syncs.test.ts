@@ -1,4 +1,4 @@
-/** What a strict broker syncs for one post on a slow disk, as strace lists it. */
+/** What a strict broker syncs for one post, as strace lists it. */
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
@@ -12,7 +12,7 @@ const LOG = join(folder, 'synced');
 beforeAll(() => {
   vi.stubEnv('REAL_NATS_SERVER', process.env.COTAL_NATS_SERVER);
   vi.stubEnv('COTAL_NATS_SERVER', resolve('test/support/slow-broker'));
-  vi.stubEnv('SYNC_MS', '20');
+  vi.stubEnv('SYNC_MS', '0');
   vi.stubEnv('SYNC_LOG', LOG);
 });
 afterAll(() => {

@@ -22,7 +22,6 @@ import { bandwidthOf } from './bandwidth.ts';
 import { describeFailure, hasError, parseDriverError } from './driver-errors.ts';
 import { request } from './request.ts';
 import { RoundTrip } from './round-trip.ts';
-import { WriteTimes } from './write-times.ts';
 import { WriteWindow } from './write-window.ts';
 
 const errorSchema = z.looseObject({ error: z.looseObject({ err_code: z.number(), description: z.string() }) });
@@ -43,7 +42,6 @@ export class GatedBroker {
   readonly connection: NatsConnection;
   readonly timeoutMs: number;
   readonly roundTrip: RoundTrip;
-  readonly writeTimes: WriteTimes;
   readonly #bulk: WriteWindow;
   readonly #gate: Gate;
 
@@ -54,7 +52,6 @@ export class GatedBroker {
     this.connection = connection;
     this.inboxPrefix = inboxPrefix;
     this.roundTrip = new RoundTrip(connection);
-    this.writeTimes = new WriteTimes(this.roundTrip);
     this.#bulk = new WriteWindow(this.roundTrip);
     this.#gate = gate;
     this.timeoutMs = timeoutMs;
@@ -79,33 +76,16 @@ export class GatedBroker {
   }
 
   async batch(messages: readonly Outgoing[]): Promise<BatchOutcome | Silent> {
-    const shut = this.shut();
-    if (shut !== undefined) return shut;
-    const sentAt = performance.now();
-    const outcome = await publishBatch({ connection: this.connection, messages, timeoutMs: this.timeoutMs });
-    // A lone message is sent without a batch.
-    if (outcome.kind === 'stored' && messages.length > 1) this.writeTimes.storedBatch(performance.now() - sentAt);
-    return outcome;
+    return this.shut() ?? publishBatch({ connection: this.connection, messages, timeoutMs: this.timeoutMs });
   }
 
   /** @param isBulk The messages may be many, and are sent only as fast as the broker stores them. */
   async each(messages: readonly Outgoing[], { isBulk = false } = {}): Promise<EachOutcome[] | Silent> {
-    const shut = this.shut();
-    if (shut !== undefined) return shut;
     const { connection, timeoutMs } = this;
     const isShut = () => this.shut() !== undefined;
-    const sentAt = performance.now();
-    const outcomes = await publishEach({
-      connection,
-      messages,
-      timeoutMs,
-      isShut,
-      ...(isBulk && { window: this.#bulk }),
-    });
-    // A duplicate or a refusal is answered without a sync.
-    const areStored = outcomes.length > 0 && outcomes.every(({ kind }) => kind === 'stored');
-    if (areStored) this.writeTimes.storedSingly(outcomes.length, performance.now() - sentAt);
-    return outcomes;
+    return (
+      this.shut() ?? publishEach({ connection, messages, timeoutMs, isShut, ...(isBulk && { window: this.#bulk }) })
+    );
   }
 
   /**

@@ -45,7 +45,6 @@ export function natsRows({ broker, space }: { broker: GatedBroker; space: string
   const [aclOnce, membershipOnce] = [onceEach(aclIn), onceEach(membershipIn)];
   /** The live lifecycles that were read since the bucket was first seen at this version. */
   let granted = { version: '', byPrincipal: new Map<string, { member: Member; acl: Grant }[]>() };
-  // Marks keep the fixed bound. They are stored after their copies, and their batches give `WriteTimes` its comparison.
   const lanePress = new WriteBatcher(broker);
   const laneKey = (key: string) => keySubject(bucket.lanes, key);
 

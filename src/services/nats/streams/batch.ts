@@ -28,11 +28,6 @@ import { asHeaders } from '../internals/raw-headers.ts';
 export const BATCH_MAX = 1000;
 /** Up to so many messages are cheaper one by one, at a sync each: an atomic batch costs a strict broker about seven. */
 export const FEW_MESSAGES = 7;
-/**
- * Most messages that are sent in parallel in place of a batch. Each copy expects the sequence of the one before, so the write
- * barrier takes this many sequences. With fewer, a delayed copy could still find the sequence that it expects.
- */
-export const MAX_PARALLEL = 16;
 /** Broker error: the batch is incomplete, because one of its messages was refused on its own. */
 const INCOMPLETE = 10176;
 /** Broker error: the message exceeds a size limit. */

@@ -46,7 +46,7 @@ export function natsCopies({
   const stream = streams(space).dlv;
   const store = new StreamStore(broker, stream);
   const barrier = new WriteBarrier({ broker, stream, subject: barrierSubject(space) });
-  const batcher = new WriteBatcher(barrier, (count) => broker.writeTimes.areFew(count));
+  const batcher = new WriteBatcher(barrier);
   return {
     storeAll: ({ member, copies }) =>
       batcher.store(

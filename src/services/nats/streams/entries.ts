@@ -22,7 +22,7 @@ import {
 } from '../../../domain/wire/subjects.ts';
 import type { Counts, Entries, EntryToStore, PageOfAll, Silent, StoreOutcome } from '../../ports.ts';
 import { type GatedBroker, notStored, silence } from '../connection/gated-broker.ts';
-import type { EachOutcome, Outgoing } from './batch.ts';
+import { type EachOutcome, FEW_MESSAGES, type Outgoing } from './batch.ts';
 import { brokerTimeSchema } from './broker-time.ts';
 import type { Page } from './direct-get.ts';
 import { readByLeader } from './leader-reads.ts';
@@ -57,7 +57,7 @@ export function natsEntries({
     async storeAll({ entries }) {
       // Setting up a batch takes the broker longer than a few single messages. If only some of those are stored, their
       // ids make it safe to store all again, and no member's order depends on which.
-      const areFew = entries.length > 1 && broker.writeTimes.areFew(entries.length) && entries.every(hasId);
+      const areFew = entries.length > 1 && entries.length <= FEW_MESSAGES && entries.every(hasId);
       if (areFew && new Set(entries.map(({ key }) => key)).size === entries.length) {
         const each = await broker.each(entries.map(outgoing));
         return Array.isArray(each) ? together(each) : each;

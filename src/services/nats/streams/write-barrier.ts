@@ -11,8 +11,13 @@
 import { z } from 'zod';
 import type { Denied, Refused, Silent } from '../../ports.ts';
 import { type GatedBroker, notStored } from '../connection/gated-broker.ts';
-import { type BatchOutcome, type EachOutcome, MAX_PARALLEL, type NotStored, type Outgoing } from './batch.ts';
+import type { BatchOutcome, EachOutcome, NotStored, Outgoing } from './batch.ts';
 
+/**
+ * Most messages that `each` sends in parallel. Each of them expects the sequence of the one before, so the barrier
+ * takes this many sequences. With fewer, a delayed message could still find the sequence that it expects.
+ */
+export const MAX_PARALLEL = 16;
 /** Conflicts in a row before a write is sent without an expected sequence. */
 const MAX_CONFLICTS = 3;
 const doneSchema = z.looseObject({ success: z.boolean() });

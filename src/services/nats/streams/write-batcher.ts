@@ -3,7 +3,7 @@
  * the next one, so that the broker syncs to disk once for all of it.
  *
  * - Each group is stored completely or not at all.
- * - A few groups of a single message are published in parallel instead.
+ * - Up to `FEW_MESSAGES` groups of a single message are published in parallel instead.
  * - When a batch is refused, its groups are tried one by one, so that one bad group does not affect the others.
  * - When a batch is not answered, the groups waiting behind it are not sent: their authorization is too old by then.
  */
@@ -24,13 +24,11 @@ const NO_OUTCOME: StoreOutcome = { kind: 'silent', why: 'no outcome' };
 
 export class WriteBatcher {
   readonly #broker: Pick<GatedBroker, 'batch' | 'each'>;
-  readonly #areFew: (count: number) => boolean;
   #waiting: Group[] = [];
   #running: Promise<void> | undefined;
 
-  constructor(broker: Pick<GatedBroker, 'batch' | 'each'>, areFew = (count: number): boolean => count <= FEW_MESSAGES) {
+  constructor(broker: Pick<GatedBroker, 'batch' | 'each'>) {
     this.#broker = broker;
-    this.#areFew = areFew;
   }
 
   /** Stores a group of 1 to 1000 messages in order, completely or not at all. */
@@ -72,7 +70,7 @@ export class WriteBatcher {
   }
 
   async #storeTogether(groups: readonly Group[]): Promise<void> {
-    const areFew = this.#areFew(groups.length) && groups.every(({ messages }) => messages.length === 1);
+    const areFew = groups.length <= FEW_MESSAGES && groups.every(({ messages }) => messages.length === 1);
     const outcomes = await (areFew ? this.#sideBySide(groups) : this.#inOneBatch(groups));
     for (const [i, group] of groups.entries()) group.settle(outcomes[i] ?? NO_OUTCOME);
     const unanswered = outcomes.find(({ kind }) => kind === 'silent');
