@@ -9,6 +9,7 @@
  */
 import { randomUUID } from 'node:crypto';
 import { hostname } from 'node:os';
+import { setImmediate } from 'node:timers';
 import { REPLY_FRAME, REQUEST_MAX } from '../../domain/wire/ops/limits.ts';
 import type { DataOf } from '../../domain/wire/rail.ts';
 import { type Announcement, REPORT_MS, REPORTED_MAX, type Report, STALL_TEXT_MAX } from '../../domain/wire/reports.ts';

@@ -4,6 +4,7 @@
  * for more, so the remaining posts keep their order and stay available to other workers. A post is handed only to a free slot.
  * The machine `intake` says when a page of posts is confirmed instead, and how many posts are left to take.
  */
+import { setImmediate } from 'node:timers';
 import { type ActorRefFrom, type SnapshotFrom, waitFor } from 'xstate';
 import type { IntakeEvent, intakeMachine } from '../../machines/work/intake.machine.ts';
 import type { SlotRead } from '../reading/inbox.ts';

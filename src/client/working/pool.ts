@@ -2,6 +2,7 @@
  * Runs a worker on a client. The machine `work-pool` has one `worker` actor (a "slot") for each post that may run at a time.
  * `agent.work()` and `cotal work` each supply their own `Runner`, which calls a handler or starts a command.
  */
+import { setImmediate } from 'node:timers';
 import { type Actor, type AnyActorRef, createActor, type EventObject, fromPromise, toPromise } from 'xstate';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { WORK_POOL } from '../../machines/client/client.machine.ts';

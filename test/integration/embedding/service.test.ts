@@ -149,6 +149,42 @@ it('a post that is made under fake timers is delivered once the real ones are ba
   expect(posts.map(({ message }) => textOf(message))).toEqual(['faked', 'real']);
 });
 
+it('a worker that gets a redelivered post under fake timers goes on once the real ones are back', async () => {
+  await using manager = await openManager(options);
+  await using alice = await manager.agent('alice', { direct: true });
+  await using carl = await manager.agent('carl', { direct: true });
+  await alice.post({ to: 'carl', text: 'again' });
+  for await (const post of carl.read({ follow: true, limit: 1 })) await post.retryLater({ delayMs: 0 });
+  const ran = [];
+
+  onTestFinished(() => void vi.useRealTimers());
+  vi.useFakeTimers();
+  const faked = vi.spyOn(globalThis, 'setImmediate');
+  const working = carl.work(({ message }) => void ran.push(textOf(message)), { limit: 2 });
+  await until(() => ran.length > 0 || faked.mock.calls.length > 0, 'the worker gets the post');
+  faked.mockRestore();
+  vi.useRealTimers();
+  await alice.post({ to: 'carl', text: 'real' });
+  await until(() => ran.length === 2, 'the worker goes on');
+  await working;
+  expect(ran).toEqual(['again', 'real']);
+});
+
+it('a worker neither prefetches nor ends at its limit through a fake setImmediate', async () => {
+  await using manager = await openManager(options);
+  await using alice = await manager.agent('alice', { direct: true });
+  await using dora = await manager.agent('dora', { direct: true });
+  for (const text of ['one', 'two', 'three']) await alice.post({ to: 'dora', text });
+
+  onTestFinished(() => void vi.useRealTimers());
+  vi.useFakeTimers({ toFake: ['setImmediate'] });
+  let hasEnded = false;
+  const working = dora.work(() => {}, { limit: 3 }).finally(() => (hasEnded = true));
+  await until(() => hasEnded || vi.getTimerCount() > 0, 'the worker ends');
+  expect(vi.getTimerCount()).toBe(0);
+  await working;
+});
+
 it.each(['the workspace', 'a store of its own'])(
   'a manager and a separate daemon start when the credentials in %s have expired',
   async (place) => {
