@@ -9,6 +9,8 @@ export class PoorLine {
   bytesPerSecond = Number.POSITIVE_INFINITY;
   /** One way. */
   delayMs = 0;
+  /** Whether all that clients send is lost, while the broker still reaches them. */
+  isDeadOutwards = false;
   /** How many connections it has accepted. */
   accepted = 0;
   url = '';
@@ -32,13 +34,13 @@ export class PoorLine {
       client.destroy();
       broker.destroy();
     };
-    Promise.race([this.#carry(client, broker), this.#carry(broker, client)]).then(end, end);
+    Promise.race([this.#carry(client, broker, () => this.isDeadOutwards), this.#carry(broker, client)]).then(end, end);
   }
 
-  async #carry(from: Socket, to: Socket): Promise<void> {
+  async #carry(from: Socket, to: Socket, isLost = () => false): Promise<void> {
     let written = Promise.resolve();
     for await (let rest of from) {
-      while (rest.length > 0 && to.writable) {
+      while (rest.length > 0 && to.writable && !isLost()) {
         const slice = rest.subarray(0, this.bytesPerSecond / SLICES_PER_SECOND);
         rest = rest.subarray(slice.length);
         await pause((1_000 * slice.length) / this.bytesPerSecond);

@@ -1,11 +1,13 @@
 /** A daemon with default time limits, whose line to the broker carries 10 Mbit/s. The tests wait side by side. */
 import { describe, expect, it, type TestContext } from 'vitest';
-import { streams } from '../../../src/domain/wire/subjects.ts';
+import { BATCH_BYTES } from '../../../src/domain/wire/batches.ts';
+import { railSubject, railSubjects, streams } from '../../../src/domain/wire/subjects.ts';
 import { systemClock } from '../../../src/services/local/processes/clock.ts';
-import { bytesAtOnce } from '../../../src/services/nats/connection/bandwidth.ts';
+import { bandwidthOf, bytesAtOnce } from '../../../src/services/nats/connection/bandwidth.ts';
 import { DaemonConnection } from '../../../src/services/nats/connection/daemon-connection.ts';
 import { GatedBroker } from '../../../src/services/nats/connection/gated-broker.ts';
 import { readByLeader } from '../../../src/services/nats/streams/leader-reads.ts';
+import { natsPosts } from '../../../src/services/nats/streams/posts.ts';
 import { StreamStore } from '../../../src/services/nats/streams/stream-store.ts';
 import { freezeBroker } from '../../support/agents.ts';
 import { Agent } from '../../support/delivery/agent.ts';
@@ -16,6 +18,7 @@ import { PoorLine } from '../../support/poor-line.ts';
 import { until } from '../../support/until.ts';
 
 const THIN = 1_250_000;
+const VERY_THIN = 375_000;
 const POST_BYTES = 500_000;
 const PATIENCE_MS = 100_000;
 const range = (length: number) => Array.from({ length }, (_, n) => n);
@@ -116,6 +119,60 @@ describe.concurrent("the daemon's connection", { timeout: 2 * PATIENCE_MS }, () 
     expect(broker.connection.stats().inBytes / POST_BYTES).toBeLessThan(24);
     for (const { messages, pending } of await Promise.all(pages))
       expect([messages.map(({ seq }) => seq - 1), pending]).toEqual([range(9), 1]);
+  });
+
+  it.for(['a cancelled pull', 'replies'])(
+    'outlasts a pong that waits 35 s behind %s, when the line suddenly falls to 3 Mbit/s',
+    async (what, context) => {
+      const { mesh, line, broker, store, inbox } = await connected(context);
+      const posts = 26;
+      await store(1);
+      const sender = await Agent.add(mesh, 'sender');
+      for (const _ of range(posts)) await sender.post('team', { text: 'x'.repeat(POST_BYTES) });
+      const { connection } = broker;
+      const before = connection.stats().inBytes;
+
+      // A fast line leaves this bound.
+      bandwidthOf(connection).bounds.in = BATCH_BYTES;
+      line.bytesPerSecond = VERY_THIN;
+      if (what === 'replies') {
+        const read = () =>
+          connection.request(`$JS.API.DIRECT.GET.${inbox.stream}`, '{"seq":1}', { timeout: PATIENCE_MS });
+        await Promise.all(range(posts).map(read));
+      } else {
+        let hasBegun = false;
+        const listener = { room: () => posts, post: () => (hasBegun = true), lost() {} };
+        const pull = natsPosts({ broker, space: mesh.space }).pull(listener);
+        await until(() => hasBegun, 'the first post', PATIENCE_MS);
+        // A daemon whose lease is in doubt unsubscribes like this.
+        broker.shut = () => ({ kind: 'silent', why: 'in doubt' });
+        await pull.stop();
+        await connection.flush();
+      }
+      expect(connection.stats().inBytes - before).toBeGreaterThan(posts * POST_BYTES);
+      expect(line.accepted).toBe(1);
+    },
+  );
+
+  it('gives up a line that is dead only outwards, although 200 KB of requests a second arrive', async (context) => {
+    const { mesh, line, resident } = await connected(context);
+    const { connection } = resident;
+    const agent = await Agent.add(mesh, 'agent');
+    const requests = connection.subscribe(railSubjects(mesh.space, 'delivery'), { callback() {} });
+    const send = () =>
+      agent.connection.publish(railSubject(mesh.space, 'delivery', agent.principal), 'x'.repeat(20_000));
+    const sending = setInterval(send, 100);
+    context.onTestFinished(() => clearInterval(sending));
+    await until(() => requests.getReceived() > 10, 'the requests arrive');
+
+    line.isDeadOutwards = true;
+    let pings = 0;
+    for await (const { type } of connection.status()) {
+      if (type === 'disconnect') break;
+      // Eight pings take 20 s, and the third after them ends the connection. The rest allows for the first one's timing.
+      if (type === 'ping') expect(++pings).toBeLessThanOrEqual(13);
+    }
+    line.isDeadOutwards = false;
   });
 
   it('gives up a broker that freezes during an upload at the third ping', async (context) => {

@@ -8,6 +8,7 @@
 import type { NatsConnection } from '@nats-io/nats-core';
 import { KIB, MIB } from '../../../domain/sizes.ts';
 import { BATCH_BYTES } from '../../../domain/wire/batches.ts';
+import { hearAllMessages } from '../internals/all-messages.ts';
 import { forgetOpenPings } from '../internals/open-pings.ts';
 import { socketOf } from '../internals/socket.ts';
 import { watchOf } from './connection-watch.ts';
@@ -17,6 +18,10 @@ const SECOND_MS = 1_000;
 const LEAST_BYTES = MIB;
 /** So many bytes count as progress. A trickle shows nothing that an answer could be waiting behind. */
 const STRIDE_BYTES = 128 * KIB;
+/** How long incoming bytes excuse a missing pong. They do not prove that anything still reaches the broker. */
+const PONG_GRACE_MS = 20_000;
+/** The subjects of what the daemon has asked for: replies, and the posts of its pulls. */
+const ANSWER_SUBJECT = /^(_INBOX|cotal\.[^.]+\.chat\.)/;
 
 /** A short burst may outrun the line, so each stride of it vouches only for the lowest bound. */
 function raised(bound: number, bytes: number, tookMs: number): number {
@@ -43,6 +48,7 @@ class Bandwidth {
   /** The unanswered pings, oldest first, each with the bytes that were sent since the one before it. */
   readonly #pings = new Set<{ sentAt: number; bytes: number }>();
   #sentSincePing = 0;
+  #pongAt: number = Number.NEGATIVE_INFINITY;
   /** What has come in the current second. */
   #received = { since: 0, bytes: 0, nextStride: STRIDE_BYTES };
 
@@ -50,6 +56,12 @@ class Bandwidth {
     this.#connection = connection;
     this.#listen();
     watchOf(connection).hear({ reconnected: () => this.#listen() });
+    // After a sudden slowdown, a pong can wait longer behind answers. They cannot hide a dead connection, because they
+    // stop when requests no longer reach the broker. Heartbeats do not stop, but have no payload.
+    hearAllMessages(connection, ({ subject, size, hdr }) => {
+      if (!this.#isPongOverdue() || size <= Math.max(hdr, 0)) return;
+      if (ANSWER_SUBJECT.test(Buffer.from(subject).toString())) forgetOpenPings(connection);
+    });
   }
 
   /** To be called after a publish that may carry a post. */
@@ -82,6 +94,7 @@ class Bandwidth {
     const ahead = [...this.#pings].reduce((sum, { bytes }) => sum + bytes, 0);
     try {
       await this.#connection.flush();
+      this.#pongAt = performance.now();
       this.#progressed();
       this.bounds.out = raised(this.bounds.out, ahead, performance.now() - ping.sentAt);
     } catch {
@@ -91,9 +104,14 @@ class Bandwidth {
     }
   }
 
+  #isPongOverdue(): boolean {
+    const [oldest] = this.#pings;
+    return oldest !== undefined && performance.now() - Math.max(oldest.sentAt, this.#pongAt) > PONG_GRACE_MS;
+  }
+
   /** Congestion voids the earlier measurements. */
   #progressed(): void {
-    forgetOpenPings(this.#connection);
+    if (!this.#isPongOverdue()) forgetOpenPings(this.#connection);
     const [oldest] = this.#pings;
     if (oldest === undefined || performance.now() - oldest.sentAt <= SECOND_MS) return;
     this.congestedAt = performance.now();
