@@ -377,8 +377,11 @@ export interface Copies extends MemberMessages {
    * denial that is not certain: the broker stores nothing now, but may do so later.
    */
   barrier(): Promise<{ kind: 'stands' } | Refused | Denied | Silent>;
-  /** `damaged`: there are further copies, which the broker cannot read. A missing copy then proves no confirmation. */
-  held(of: { member: Member }): Promise<{ kind: 'read'; copies: HeldCopy[]; damaged?: true } | Silent>;
+  /**
+   * `damaged`: there are further copies, which the broker cannot read. `unproven`: a copy that the broker counted was not read,
+   * so it is damaged or was confirmed meanwhile. In both cases, a missing copy proves no confirmation.
+   */
+  held(of: { member: Member }): Promise<{ kind: 'read'; copies: HeldCopy[]; damaged?: true; unproven?: true } | Silent>;
   /** The member's next readable copies above a sequence, ascending. */
   page(of: { member: Member; after: number; limit: number }): Promise<{ kind: 'read'; copies: HeldCopy[] } | Silent>;
   pageOfAll(of: { after: number; limit: number }): Promise<PageOfAll<HeldCopy> | Silent>;

@@ -1,5 +1,4 @@
 /** The broker answers "not found" for a message whose bytes on disk are damaged. That must never count as absence. */
-import { globSync, readFileSync, writeFileSync } from 'node:fs';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { inboxPrefix } from '../../../src/domain/auth/permissions.ts';
 import { memberKey } from '../../../src/domain/names.ts';
@@ -11,6 +10,7 @@ import { HostedEntries } from '../../../src/services/nats/streams/hosted-entries
 import { StreamStore } from '../../../src/services/nats/streams/stream-store.ts';
 import { Agent, texts } from '../../support/delivery/agent.ts';
 import { type InProcess, startInProcess } from '../../support/delivery/daemon.ts';
+import { flipBits } from '../../support/delivery/damage.ts';
 import { countIn, hasMark } from '../../support/delivery/store.ts';
 import { type Mesh, startMesh } from '../../support/mesh.ts';
 import { until } from '../../support/until.ts';
@@ -40,17 +40,9 @@ afterEach(async () => {
   await mesh.dispose();
 });
 
-/** Flips a bit behind the last `text` in the stream's file, while the broker is down. A second call mends it. */
 async function flipBit(stream: string, text: string): Promise<void> {
   await running?.stop();
-  await mesh.stopBroker();
-  const [file = ''] = globSync(`${mesh.root}/.cotal/broker/store/jetstream/*/streams/${stream}/msgs/*.blk`);
-  const bytes = readFileSync(file);
-  expect(bytes.includes(text)).toBe(true);
-  const at = bytes.lastIndexOf(text) + text.length;
-  bytes.writeUInt8(bytes.readUInt8(at) ^ 1, at);
-  writeFileSync(file, bytes);
-  await mesh.startBroker();
+  await flipBits(mesh, stream, [text]);
 }
 
 it.each(['first', 'last'])(

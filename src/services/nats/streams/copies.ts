@@ -1,6 +1,7 @@
 /** The port `Copies` on the stream DLV, including the events that tell when a member confirmed or terminated a copy. */
 import type { Msg } from '@nats-io/nats-core';
 import { z } from 'zod';
+import { covers } from '../../../domain/names.ts';
 import { copyHeaders, isCopyUpTo } from '../../../domain/wire/copy.ts';
 import { readJson, shaped } from '../../../domain/wire/message.ts';
 import { heldCopy } from '../../../domain/wire/stored.ts';
@@ -17,6 +18,7 @@ import { CONSUMER_NOT_FOUND } from '../connection/driver-errors.ts';
 import { type GatedBroker, silence } from '../connection/gated-broker.ts';
 import { listen } from '../connection/listening.ts';
 import { countsOf, pageOfAll, removeSubjects } from './entries.ts';
+import { readByLeader } from './leader-reads.ts';
 import type { RestoreMark } from './restore-mark.ts';
 import { StreamStore } from './stream-store.ts';
 import { WriteBarrier } from './write-barrier.ts';
@@ -65,11 +67,13 @@ export function natsCopies({
     barrier: () => barrier.barrier(),
     async held({ member }) {
       const copies: HeldCopy[] = [];
+      let expected = 0;
       for (let after = 0; ; ) {
         const page = await store.page({ filter: copiesOf(space, member), after, limit: PAGE });
         if (page.kind !== 'read' && page.damaged === true) break;
         if (page.kind !== 'read') return page;
         copies.push(...page.messages.map((message) => heldCopy(space, member, message)));
+        expected = Math.max(expected, copies.length + page.pending);
         // A copy that the broker skipped counts as pending, so a single page without any is complete.
         if (page.pending === 0 && after === 0) return { kind: 'read', copies };
         if (page.pending === 0 || page.messages.length === 0) break;
@@ -78,7 +82,9 @@ export function natsCopies({
       const stored = await countsOf(store, space, 'dlv', member);
       if (stored.kind !== 'read') return stored;
       const [count = 0] = stored.counts.values();
-      return count > copies.length ? { kind: 'read', copies, damaged: true } : { kind: 'read', copies };
+      if (count > copies.length) return { kind: 'read', copies, damaged: true };
+      // A confirmation during the read lowers the count, which can make up for a damaged copy.
+      return expected > copies.length ? { kind: 'read', copies, unproven: true } : { kind: 'read', copies };
     },
     async page({ member, after, limit }) {
       const page = await store.page({ filter: copiesOf(space, member), after, limit });
@@ -87,11 +93,17 @@ export function natsCopies({
     },
     pageOfAll: (of) => pageOfAll(store, of, (member, message) => heldCopy(space, member, message)),
     remove: ({ seqs, ...how }) => store.remove(seqs, how),
-    purge: ({ member, channel, upTo }) =>
-      store.purge({
-        filter: channel === undefined ? copiesOf(space, member) : copySubject(space, member, channel),
-        upTo,
-      }),
+    async purge({ member, channel, upTo }) {
+      const filter = channel === undefined ? copiesOf(space, member) : copySubject(space, member, channel);
+      // The last message is deleted apart, for the reason given in `WriteBarrier`.
+      const purged = await store.purge({ filter, upTo: upTo - 1 });
+      if (purged.kind !== 'removed' || upTo < 1) return purged;
+      const last = await readByLeader(broker, stream, { seq: upTo });
+      if (last.kind !== 'found') return last.kind === 'absent' ? purged : last;
+      if (!covers(filter, last.message.subject)) return purged;
+      const removed = await store.remove([upTo]);
+      return removed.kind === 'removed' ? { kind: 'removed', count: purged.count + 1 } : removed;
+    },
     async oldest({ member }) {
       const page = await store.page({ filter: copiesOf(space, member), after: 0, limit: 1 });
       if (page.kind !== 'read') return page;

@@ -65,7 +65,10 @@ export async function collect(
   if (last === undefined || left.max_bytes <= 0 || left.batch <= 0) return part;
   const rest = await collect(broker, stream, { ...query, ...left, seq: last.seq + 1 }, pageBytes);
   if (rest.kind === 'silent') return rest;
-  return rest.end === 'counted' ? { ...rest, messages: [...messages, ...rest.messages] } : part;
+  if (rest.end !== 'counted') return part;
+  // A damaged message is skipped, and counts as pending only in the part that skipped it.
+  const pending = Math.max(rest.pending, part.pending - rest.messages.length);
+  return { ...rest, messages: [...messages, ...rest.messages], pending };
 }
 
 /** The last reply has a status and no message. */

@@ -62,10 +62,17 @@ export class WriteBarrier {
     if (outcome.kind === 'duplicate') return { kind: 'silent', why: 'no outcome' };
     if (outcome.kind !== 'stored') return outcome;
     this.#last = outcome.lastSeq;
-    // The empty messages are not needed any more. If this purge fails, the next one removes them.
-    const query = { filter: this.#subject, seq: outcome.lastSeq + 1 };
-    void this.#broker.api(`STREAM.PURGE.${this.#stream}`, query, doneSchema);
+    void this.#removeUpTo(outcome.lastSeq);
     return STANDS;
+  }
+
+  /**
+   * Removes the empty messages. If that fails, the next barrier removes them. The last one is deleted apart: if a purge
+   * reaches the end of a file whose first message is damaged, nats-server 2.15.1 can delete the file with all copies in it.
+   */
+  async #removeUpTo(seq: number): Promise<void> {
+    await this.#broker.api(`STREAM.PURGE.${this.#stream}`, { filter: this.#subject, seq }, doneSchema);
+    await this.#broker.api(`STREAM.MSG.DELETE.${this.#stream}`, { seq, no_erase: true }, doneSchema);
   }
 
   async batch(messages: readonly Outgoing[]): Promise<BatchOutcome | Silent> {

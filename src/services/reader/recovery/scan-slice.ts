@@ -50,6 +50,11 @@ export class ScanSlice {
     return this.#copies.length <= this.#limit;
   }
 
+  /** How many of the copies that were read have been settled. */
+  get settledCopies(): number {
+    return this.#copies.filter(({ seq }) => this.early.has(seq)).length;
+  }
+
   /** One string for each channel: in V8, a substring keeps the whole text that it was cut from in memory. */
   #interned(channel: string): string {
     const known = this.#channels.get(channel);

@@ -95,10 +95,13 @@ export class Scan {
       }
     }
     const stored = await copies.counts({});
-    const members = [...round.slices];
     // The broker skips copies that it cannot read. They must not look confirmed.
-    if (stored.kind !== 'read' || members.some(([key]) => (stored.counts.get(key) ?? 0) > (read.get(key) ?? 0)))
-      return false;
+    if (stored.kind !== 'read') return false;
+    const unread = (key: string): number => (stored.counts.get(key) ?? 0) - (read.get(key) ?? 0);
+    if ([...round.slices.keys()].some((key) => unread(key) > 0)) return false;
+    // A copy that was confirmed after it was read lowers the count, which can make up for a damaged one.
+    for (const [key, slice] of round.slices) round.keep(key, unread(key) + slice.settledCopies <= 0);
+    const members = [...round.slices];
     const marks = await Promise.all(members.map(([key]) => rows.mark({ member: memberOf(key) })));
     let wanted = 0;
     for (const [i, [, slice]] of members.entries()) {
