@@ -36,6 +36,7 @@ const STUCK = [
   ['✗', 'poison', /^1 parked$/, 'cotal parked poison'],
   ['!', 'hung', /^running #1 for \d\d min( \("secret \\u001b\[31mnote"\))?; 2 waiting$/, "cotal job '#1'"],
   ['!', 'builder', /^running #10 for \d\d min$/, "cotal job '#10'"],
+  ['!', 'looping', /^running #612 for \d\d min( \("\w+"\))?$/, "cotal job '#612'"],
   ['!', 'parent', /^running #9 for \d\d min$/, "cotal job '#9'"],
   ['!', 'ratelim', /^#5 is put off for \d\d min more; first tried \d\d min ago$/, "cotal job '#5'"],
   ['!', 'deaf', /^connected, but has confirmed nothing for \d\d min$/, 'cotal inbox --as deaf --no-confirm'],
@@ -59,7 +60,7 @@ beforeAll(async () => {
   }
   await cotal('agent add builder --read team.>');
   await cotal('agent add killed --read team.> --post team.>');
-  await cotal('agent add steady --direct');
+  for (const name of ['steady', 'looping']) await cotal(`agent add ${name} --direct`);
   await cotal('join team.build --as builder');
   for (const name of ['busy', 'intern', 'killed']) await cotal(`join team.news --as ${name}`);
   vi.unstubAllEnvs();
@@ -82,7 +83,7 @@ beforeAll(async () => {
   process.kill(killed.pid, 'SIGKILL');
   early = (await cotal('status')).stdout;
   clock.step(16 * 60);
-  const long = { hung: 'long-run', builder: 'long-run', parent: 'long-run' };
+  const long = { hung: 'long-run', builder: 'long-run', looping: 'long-run', parent: 'long-run' };
   await reaches({
     ...long,
     ratelim: 'put-off',
@@ -105,7 +106,7 @@ it('status, doctor and pending name the same stuck agents, the worst first, and 
   expect(verdictsIn(early)).toEqual(STUCK.slice(0, 1));
   const { code, stdout } = await cotal('status');
   expect([code, verdictsIn(stdout)]).toEqual([0, STUCK]);
-  expect(stdout).toMatch(/^! agents +8 agents need a look$.*secret .*^ {2}intern +away; 600 pending$/ms);
+  expect(stdout).toMatch(/^! agents +9 agents need a look$.*secret .*^ {2}intern +away; 600 pending$/ms);
   expect(stdout).toMatch(/^ {2}busy .*; the oldest is \d\d min old$/m);
   expect(stdout.match(/.*poison.*/g)).toHaveLength(1);
   expect(verdictsIn((await cotal('doctor')).stdout)).toEqual(STUCK);
@@ -121,7 +122,7 @@ it(
     const page = await browser.newPage();
     const url = urlOf(readAddress({ ...place, what: 'delivery' }));
     await page.goto(url);
-    expect(await page.textContent('#attention strong')).toBe('8 agents need a look');
+    expect(await page.textContent('#attention strong')).toBe('9 agents need a look');
     const shown = [];
     for (const name of (await page.locator('#members button').allInnerTexts()).slice(0, STUCK.length)) {
       await page.getByRole('button', { name }).click();
@@ -130,7 +131,7 @@ it(
     }
     expect(shown).toEqual(STUCK);
     expect(await (await fetch(`${url}members`)).text()).not.toContain('secret');
-    expect(await (await fetch(`${url}members?search=intern`)).json()).toMatchObject({ needLook: 8, matching: 1 });
+    expect(await (await fetch(`${url}members?search=intern`)).json()).toMatchObject({ needLook: 9, matching: 1 });
   },
   CHROMIUM_MS,
 );

@@ -1,5 +1,6 @@
 /** A program with agents in each kind of trouble, and some that only look so. Its arguments: the broker, and the folder of credentials. */
 import { readFileSync } from 'node:fs';
+import { setTimeout as pause } from 'node:timers/promises';
 import { connectAgent, NotNowError } from '../../src/client/client.ts';
 
 // A step of the shifted wall clock then ages the runs too.
@@ -18,6 +19,7 @@ await boss.post({ to: 'parent', text: 'secret words', id: `-it's ${'long '.repea
 await boss.post({ channel: 'team.build', text: 'secret words', id: 'build' });
 for (let n = 0; n < 600; n++) await boss.post({ channel: 'team.news', text: 'secret words' });
 await boss.post({ to: 'steady', text: 'secret words' });
+await boss.post({ to: 'looping', text: 'secret words' });
 
 const handlers = {
   steady: (job) => {
@@ -38,4 +40,15 @@ const handlers = {
 for (const [name, handler] of Object.entries(handlers)) {
   void (await as(name)).work(handler, { attempts: 1 });
 }
+// Its waits are too short for a report.
+void (await as('looping')).work(
+  async ({ progress }) => {
+    for (const step of ['fetching', 'parsing']) {
+      progress(step);
+      await pause(1_000);
+    }
+    throw new NotNowError('secret error', { delayMs: 1 });
+  },
+  { backoffMs: 1 },
+);
 for await (const post of (await as('deaf')).read({ follow: true })) await post.retryLater({ delayMs: 3_600_000 });

@@ -21,6 +21,8 @@ export interface NoteContent {
   readonly text?: string | undefined;
   /** When the post's next run starts, by the monotonic clock. */
   readonly nextRunAt?: number;
+  /** From the post's second retry on: when this attempt began, by the monotonic clock. */
+  readonly attemptAt?: number | undefined;
 }
 
 interface Entry extends NotedPost, NoteContent {
@@ -67,11 +69,12 @@ export class RunNotes {
   }
 }
 
-const noteOf = ({ channel, seq, text, nextRunAt }: Entry, now: number): RunNote => ({
+const noteOf = ({ channel, seq, text, nextRunAt, attemptAt }: Entry, now: number): RunNote => ({
   channel,
   seq,
   ...(text && { text: cut(text) }),
   ...(nextRunAt !== undefined && { nextRunMs: Math.max(0, Math.round(nextRunAt - now)) }),
+  ...(attemptAt !== undefined && { attemptMs: Math.round(now - attemptAt) }),
 });
 
 /** Cuts a text to `NOTE_CHARS` code points, so that no surrogate pair is split. */

@@ -10,15 +10,23 @@ export class JobNote {
   readonly isVisible: boolean;
   readonly #show: (content: NoteContent) => void;
   #text: string | undefined;
+  #attempts = 0;
+  #attemptAt: number | undefined;
 
   constructor({ member, reporter }: { member: Member; reporter: Reporter }, { channel, seq }: Surfaced) {
     this.isVisible = isDirectChannelOf(channel, member.actor);
     this.#show = this.isVisible ? (content) => reporter.note({ channel, seq: seq ?? 0 }, content) : () => {};
   }
 
+  /** Begins an attempt, without the note of the one before. */
+  begin(): void {
+    if (++this.#attempts > 2) this.#attemptAt = performance.now();
+    this.clear();
+  }
+
   progress(text: string): void {
     this.#text = text;
-    this.#show({ text });
+    this.#show({ text, attemptAt: this.#attemptAt });
   }
 
   /** Publishes when the next run starts. The last run's progress note stays visible during the wait. */

@@ -209,7 +209,7 @@ export class Job {
    * error, which may quote the post, because an XState inspector sees every event.
    */
   async run(number: number, signal: AbortSignal): Promise<RunFact> {
-    this.#note.clear();
+    this.#note.begin();
     const run = this.#setting.runner.start(this.#post, number, this.#note);
     const attempt: Attempt = { number, run, isTold: false };
     this.#lastAttempt = attempt;

@@ -55,6 +55,8 @@ const runNoteSchema = z.object({
     .optional(),
   /** The time until the post is run again. */
   nextRunMs: z.int32().min(0).optional(),
+  /** From the post's second retry on: for how long this attempt has run. */
+  attemptMs: z.int().min(0).optional(),
 });
 export type RunNote = z.infer<typeof runNoteSchema>;
 

@@ -3,6 +3,7 @@
  * any, and a client of an earlier release or of another maker sends none. So "no reader" is said only once every reader
  * has had the time to report, and while there is no other sign of one.
  */
+import { WARN_AFTER_MS } from '../../domain/verdict.ts';
 import {
   type Activity,
   type Attendance,
@@ -187,11 +188,16 @@ export class ReaderReports {
     };
   }
 
-  /** A run that is put off, or has no note, counts as unchanged since its reader got the post. */
+  /**
+   * A run that is put off, or has no note, counts as unchanged since its reader got the post. So does a young attempt from the
+   * second retry on, because a job that is retried for ever may go through the same notes each time.
+   */
   #progressOf(agent: Agent, runs: readonly Run[]): Activity['progress'] {
     const [notes, { wallMs }] = [agent.notes.bySeq(), this.#clock.now()];
     const ages = runs.map((run) => {
-      const change = run.note && run.nextRunMs === undefined ? notes.get(run.seq)?.change : undefined;
+      const note = notes.get(run.seq);
+      const isYoungRetry = this.#now() - (note?.attemptAt ?? NEVER) < WARN_AFTER_MS;
+      const change = run.note && run.nextRunMs === undefined && !isYoungRetry ? note?.change : undefined;
       return { run, change, ms: change ? Math.min(run.ms, Math.max(0, wallMs - change.at)) : run.ms };
     });
     const [stalest] = ages.sort(longestFirst);

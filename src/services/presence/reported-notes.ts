@@ -13,6 +13,10 @@ export interface KeptNote {
    * note and may set the same text again.
    */
   readonly change: { readonly text: string; readonly at: number } | undefined;
+  /** How many waits for a retry were seen to end. */
+  readonly retries: number;
+  /** From the second retry on: when the latest attempt began, by the monotonic clock. */
+  readonly attemptAt: number | undefined;
 }
 
 /** A hosted post has a sequence of its own, which a direct post may have too. */
@@ -29,11 +33,16 @@ export class ReportedNotes {
 
   /** Call it with each report, once the report's runs count. */
   update(reader: string, notes: readonly RunNote[], now: Instant): void {
-    for (const { channel, seq, text, nextRunMs } of notes) {
-      const earlier = this.get(channel, seq)?.change;
-      const change = text && text !== earlier?.text ? { text, at: now.wallMs } : earlier;
+    for (const { channel, seq, text, nextRunMs, attemptMs } of notes) {
+      const earlier = this.get(channel, seq);
+      const change = text && text !== earlier?.change?.text ? { text, at: now.wallMs } : earlier?.change;
       const nextRunAt = nextRunMs === undefined ? undefined : now.monotonicMs + nextRunMs;
-      const note = { reader, seq, text, nextRunAt, change };
+      // A client before 0.15.0 sends no `attemptMs`, so its retries are known only by the waits that it reports.
+      const isRetry = earlier?.nextRunAt !== undefined && nextRunAt === undefined;
+      const retries = (earlier?.retries ?? 0) + Number(isRetry);
+      const seenAt = isRetry && retries >= 2 ? now.monotonicMs : earlier?.attemptAt;
+      const attemptAt = attemptMs === undefined ? seenAt : now.monotonicMs - attemptMs;
+      const note = { reader, seq, text, nextRunAt, change, retries, attemptAt };
       // A reader that has lost the post must not replace the note of the reader that has it.
       if (this.#isRunning(note)) this.#notes.set(keyOf(channel, seq), note);
     }

@@ -137,3 +137,37 @@ it.each([
   expect(verdict()).toMatchObject({ state, command: "cotal job '#8'" });
   expect(reports.runsOf(BOB)[0]).toEqual({ seq: 7, ms: 360_000, note: 'at 355000' });
 });
+
+it('a job whose every attempt reports the same steps and is put off warns at each check, without attemptMs too', () => {
+  const { work, verdict } = stage();
+  const steps = [{ text: 'fetching' }, { text: 'parsing' }, { text: 'parsing', nextRunMs: 5_000 }];
+  const notesAt = (ms) => ({ 7: steps[(ms / 5_000) % steps.length] });
+  work(5, notesAt);
+  const levels = Array.from({ length: 660 }, () => {
+    work(1 / 60, notesAt);
+    return verdict().level;
+  });
+  expect(new Set(levels)).toEqual(new Set(['warning']));
+});
+
+it('progress counts at once in the first retry, and in the second once that has run for five minutes', () => {
+  const { work, verdict } = stage();
+  const advancing = (ms) => ({ 7: { text: `at ${ms}` } });
+  const stateAfterRetry = () => {
+    work(6, () => ({ 7: { nextRunMs: 5_000 } }));
+    work(4.5, advancing);
+    return verdict().state;
+  };
+  expect([stateAfterRetry(), stateAfterRetry()]).toEqual(['working', 'long-run']);
+  work(0.5, advancing);
+  expect(verdict().state).toBe('working');
+});
+
+it.each([
+  [LONG - 1, 'long-run'],
+  [LONG, 'working'],
+])('a daemon that has seen no wait judges a late attempt of %i ms by its reported age: %s', (attemptMs, state) => {
+  const { report, verdict } = stage();
+  report('w', [], { runs: [[7, 9 * LONG]], notes: [{ channel: 'to.bob', seq: 7, text: 'parsing', attemptMs }] });
+  expect(verdict().state).toBe(state);
+});
