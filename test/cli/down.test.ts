@@ -65,7 +65,9 @@ describe('cotal down delivery', () => {
     expect(stdout).toContain('"cotal deliver" starts it');
     expect(stderr).toContain('→ run "cotal doctor --fix" followed by "cotal deliver"');
     expect(ws.log()).not.toContain('lost the broker');
-    await ws.run(['doctor', '--fix']);
+    const fixed = await ws.run(['doctor', '--fix']);
+    expect(fixed.stderr).toContain('→ run "cotal deliver" in another terminal');
+    expect(fixed.stdout + fixed.stderr).not.toMatch(/doctor --fix|--detach/);
     const daemon = ws.start(['deliver']);
     await ws.said(daemon, '✓ delivery: serving');
     expect(daemon.stderr()).toMatch(

@@ -65,7 +65,7 @@ describe('one mesh, of which one part after the other fails', () => {
     const missing = 'consumer timerw_main on EPT_REQ_main is missing';
     const doctor = await doctorWhen(({ stdout }) => stdout.includes(missing));
     expect(doctor.code).toBe(1);
-    expect(doctor.stderr).toContain('→ run "cotal up" to create what is missing');
+    expect(doctor.stderr).toContain('→ run "cotal up --detach" to create what is missing');
     expect((await ws.run(['up', '--detach'])).code).toBe(0);
     expect((await healthy()).stderr).not.toContain('→');
   });
@@ -131,6 +131,18 @@ describe('one mesh, of which one part after the other fails', () => {
     const status = await ws.run(['status']);
     expect(status.code).toBe(0);
     expect(status.stdout).toContain(`its record is stale: process ${daemon} is gone`);
+  });
+
+  it('what doctor and status advise for a dead daemon of a detached mesh starts it in the background', async () => {
+    const { stderr } = await doctorWhen((ran) => ran.stderr.includes('start the delivery daemon'));
+    const advised = stderr.match(/(?<=")cotal up[^"]*/g);
+    expect(advised).toEqual(['cotal up --detach', 'cotal up --detach --standby']);
+    expect((await ws.shell(advised[1], ws.root)).code).toBe(0);
+    await healthy();
+    await ws.run(['down', 'delivery']);
+    for (const command of ['status', 'doctor']) {
+      expect((await ws.run([command])).stdout).toContain('; "cotal up --detach" starts it');
+    }
   });
 
   it('cotal doctor reports the checks that need the broker as unknown while the broker is down', async () => {

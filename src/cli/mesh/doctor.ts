@@ -7,7 +7,8 @@ import { existsSync } from 'node:fs';
 import { addressPath } from '../../inspector/address.ts';
 import { adviceFor } from '../../launcher/doctor/advice.ts';
 import { factsOf } from '../../launcher/doctor/facts.ts';
-import { repair } from '../../launcher/doctor/repair.ts';
+import { forDetached, isDetached } from '../../launcher/doctor/foreground.ts';
+import { afterRepair, repair } from '../../launcher/doctor/repair.ts';
 import { syncFacts } from '../../launcher/doctor/sync-fact.ts';
 import { underWayFact } from '../../launcher/doctor/under-way.ts';
 import { finishAdds } from '../agents/finish-adds.ts';
@@ -31,11 +32,13 @@ export const define: Define = (command, frame) => {
         for (const done of await mend(workspace)) call.out.remark(`• ${done}`);
       }
       const facts = await factsOf(asked);
+      const start = isDetached(facts, workspace.root) ? forDetached : (text: string) => text;
+      const reword = (text: string): string => start(fix && !underWay ? afterRepair(text) : text);
       // The disk's speed is only shown: it changes neither the advice nor the exit code.
-      const shown = [...facts, ...syncFacts(workspace.root)];
+      const shown = [...facts, ...syncFacts(workspace.root)].map((each) => ({ ...each, words: reword(each.words) }));
       const checks = (process.stdout.isTTY ? problemsText : checksText)(call.out, shown);
       printFacts(call.out, shown, checks + agentsText(call.out, facts, call.shared));
-      const advice = adviceFor(facts, asked);
+      const advice = adviceFor(facts, asked).map(reword);
       const isInspected = existsSync(addressPath({ ...workspace, what: 'delivery' }));
       if (advice.some((line) => line.includes('"cotal up')) && isInspected)
         advice.push('give each start --inspect again, or its inspector is off');

@@ -4,6 +4,7 @@ import type { Command } from 'commander';
 import { readNumbers } from '../../domain/config.ts';
 import type { Fact, FactOptions } from '../../launcher/doctor/fact.ts';
 import { factsOf } from '../../launcher/doctor/facts.ts';
+import { forDetached, isDetached } from '../../launcher/doctor/foreground.ts';
 import { duration } from '../shared/flags.ts';
 import { type Define, examples } from '../shared/frame.ts';
 import type { Output } from '../shared/output.ts';
@@ -31,7 +32,12 @@ export const define: Define = (command: Command, frame) => {
   command.action(
     frame.action(async (call, { watch }: { watch?: number | true }) => {
       const workspace = call.workspace();
-      const print = (facts: readonly Fact[]) => printFacts(call.out, facts, statusText(call.out, facts, call.shared));
+      const print = (facts: readonly Fact[]): void => {
+        const shown = isDetached(facts, workspace.root)
+          ? facts.map((each) => ({ ...each, words: forDetached(each.words) }))
+          : facts;
+        printFacts(call.out, facts, statusText(call.out, shown, call.shared));
+      };
       if (watch === undefined) {
         print(await factsOf(factOptionsOf(workspace)));
         return 0;

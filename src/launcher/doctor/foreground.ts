@@ -1,5 +1,9 @@
-/** While `cotal up` runs in the foreground, a second one is refused. So advice differs then. */
+/** Advice depends on whether `cotal up` runs in the foreground: a second one is refused, and a first one would own the mesh. */
 import type { RecordedProcess } from '../../domain/launcher/process-record.ts';
+import { isStandby } from '../../services/local/broker/saved-settings.ts';
+import { upLockPath } from '../../services/local/processes/mesh-locks.ts';
+import { holderOf } from '../../services/local/processes/reservation.ts';
+import { type Fact, hostIn } from './fact.ts';
 
 /** How to run a stopped daemon or manager alone. `cotal down` removes the daemon's credential. */
 export const startAlone = (what: RecordedProcess): string =>
@@ -10,3 +14,14 @@ export const forForeground = (advice: string, pid: number): string =>
   advice.includes('"cotal up') && !advice.includes('"cotal down"')
     ? `${advice}; before any "cotal up", stop the one in the foreground (pid ${pid}) with Ctrl-C`
     : advice;
+
+/** Whether the broker runs with no `cotal up` in any container, and is no concern of an embedding program or a standby. */
+export function isDetached(facts: readonly Fact[], root: string): boolean {
+  const hasBroker = facts.some(({ name, ok }) => ok && /^broker\.(process|answers)$/.test(name));
+  const isEmbedded = facts.some(({ value }) => Object(value).embedded);
+  const isElsewhere = hostIn(facts) !== undefined || isStandby(root);
+  return hasBroker && !isEmbedded && !isElsewhere && holderOf(upLockPath(root)) === undefined;
+}
+
+/** Adds `--detach` to each advised `cotal up`. One in the foreground would stop the whole mesh when its terminal is closed. */
+export const forDetached = (advice: string): string => advice.replace(/"cotal up(?! --detach)/g, '$& --detach');

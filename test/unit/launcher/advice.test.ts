@@ -4,6 +4,8 @@ import { expect, it, onTestFinished } from 'vitest';
 import { readNumbers } from '../../../src/domain/config.ts';
 import { adviceFor } from '../../../src/launcher/doctor/advice.ts';
 import { fact } from '../../../src/launcher/doctor/fact.ts';
+import { forDetached, isDetached } from '../../../src/launcher/doctor/foreground.ts';
+import { afterRepair } from '../../../src/launcher/doctor/repair.ts';
 
 const place = { root: '/mesh', space: 'main', numbers: readNumbers({}) };
 const advice = (...names: string[]) =>
@@ -67,3 +69,28 @@ it('checks that could not be made get one common line, and never the advice for 
   const facts = names.map((name) => fact(name, null, null, 'unknown: timeout'));
   expect(adviceFor(facts, place)).toEqual([expect.stringMatching(/^the checks with "\?" could not be made/)]);
 });
+
+const broker = fact('broker.process', true, { pid: 71 }, '');
+
+it.each([
+  ['its own broker', true, [broker]],
+  ['a cluster that answers', true, [fact('broker.answers', true, {}, '')]],
+  ['no broker', false, [fact('broker.process', false, null, ''), fact('broker.answers', false, null, '')]],
+  ['a broker in another container', false, [fact('broker.process', true, { pid: null, host: 'mesh' }, '')]],
+  ['an embedded daemon', false, [broker, fact('delivery.process', true, { pid: 72, embedded: true }, '')]],
+])('a mesh with %s is advised --detach: %s', (_, wanted, facts) => {
+  expect(isDetached(facts, place.root)).toBe(wanted);
+});
+
+it('advice that has --detach already gets no second one', () => {
+  expect(forDetached(advice('delivery.shortfall')[0])).toContain('"cotal up --detach --quota N"');
+});
+
+it.each(['certificate.authority', 'revocations.sent', 'agents.added', 'agents.rotated', 'credential.observer'])(
+  'cotal doctor --fix does not advise itself for %s',
+  (name) => {
+    const [line] = advice(name);
+    expect(line).toContain('cotal doctor --fix');
+    expect(afterRepair(line)).not.toContain('cotal doctor');
+  },
+);
