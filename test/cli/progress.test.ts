@@ -78,15 +78,25 @@ it('a note is cut to 256 characters, and a bad one is ignored with a warning', a
   progress(`a${'😀'.repeat(500_000)}`);
   for (const bad of [undefined, 7, { toString: null }]) progress(bad);
   expect((await seen('job', (job) => job.progress)).progress).toBe(`a${'😀'.repeat(255)}`);
-
-  await joinDurably(clerk, 'team.notes');
-  await boss.post({ channel: 'team.notes', text: 'go' });
-  (await run(0)).finish();
-  (await run(1)).progress('nobody can see this');
   expect(journal.lines().filter((line) => line.includes('ignores'))).toEqual([
     '! client: progress() ignores a note that is no string',
-    '! client: progress() ignores the notes of a job that is no direct post',
   ]);
+});
+
+it('the operator sees the note of a channel’s post, and its sender does not', async () => {
+  const { from, to, boss, clerk, journal } = await office();
+  const { handler, run } = driven();
+  await joinDurably(clerk, 'team.notes');
+  void clerk.work(handler);
+  await boss.post({ channel: 'team.notes', id: 'notes', text: 'go' });
+  const { progress, seq } = await run(0);
+  progress(SECRET);
+  const shown = async (...words: string[]) => (await cotal(words).ended).stdout;
+  await until(async () => (await shown('pending', to)).includes(SECRET), 'pending shows no note');
+  expect(await shown('job', `#${seq}`)).toContain(SECRET);
+  expect(JSON.stringify(await boss.job({ to, id: 'notes' }))).not.toContain(SECRET);
+  expect(await shown('job', 'notes', '--to', to, '--as', from)).not.toContain(SECRET);
+  expect(journal.lines().filter((line) => line.includes('ignores'))).toEqual([]);
 });
 
 it('the notes of 256 jobs, which are too large for one report, all arrive', async () => {

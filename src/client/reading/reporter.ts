@@ -113,7 +113,7 @@ export class Reporter {
     return this.#daemon.takesPaused && ends.length > 0 ? Math.min(...ends) : undefined;
   }
 
-  /** Replaces the progress note that the post's sender can see. */
+  /** Replaces the post's progress note. */
   note(post: NotedPost, content: NoteContent): void {
     this.#notes.set(post, content);
     this.changed();

@@ -14,6 +14,8 @@ const REPEAT_MS = REPORT_MS.busy.every - 1_000;
 export interface NotedPost {
   readonly channel: string;
   readonly seq: number;
+  /** True if no sender follows the post's notes. They then cause no report, and go with the next one that is sent anyway. */
+  readonly canWait?: boolean;
 }
 
 /** The content of a progress note. If both fields are missing, the post's earlier note is removed. */
@@ -39,15 +41,15 @@ export class RunNotes {
 
   get isDue(): boolean {
     const now = performance.now();
-    return [...this.#entries.values()].some(({ dueAt }) => dueAt <= now);
+    return [...this.#entries.values()].some(({ dueAt, canWait }) => !canWait && dueAt <= now);
   }
 
   /** Replaces the post's note. */
-  set({ channel, seq }: NotedPost, content: NoteContent): void {
-    const key = `${channel} ${seq}`;
+  set(post: NotedPost, content: NoteContent): void {
+    const key = `${post.channel} ${post.seq}`;
     const wasSent = this.#entries.get(key)?.wasSent ?? false;
     if (isEmpty(content) && !wasSent) this.#entries.delete(key);
-    else this.#entries.set(key, { channel, seq, ...content, dueAt: 0, wasSent });
+    else this.#entries.set(key, { ...post, ...content, dueAt: 0, wasSent });
   }
 
   /** Returns the notes that are due to be sent, as many as fit into `bytes` of JSON, and marks them as sent. */

@@ -39,8 +39,8 @@ export interface RunningJob extends WorkItem {
    */
   readonly ask: (request: ChildRequest, options?: ChildOptions) => Promise<Message>;
   /**
-   * Reports the run's progress to the sender of a direct post. The sender sees only the latest text, which is cut to 256
-   * characters and never stored. The call returns at once, and never throws.
+   * Reports the run's progress to the operator, and to the sender of a direct post. They see only the latest text, which is cut
+   * to 256 characters and never stored. The call returns at once, and never throws.
    */
   readonly progress: (text: string) => void;
 }

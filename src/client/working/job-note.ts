@@ -1,4 +1,4 @@
-/** What the sender of a direct post sees of a job: the progress of its run, and when its next run begins. */
+/** What the operator, and the sender of a direct post, see of a job: the progress of its run, and when its next run begins. */
 import { isDirectChannelOf } from '../../domain/client/direct.ts';
 import type { Member } from '../../domain/names.ts';
 import type { Surfaced } from '../reading/receiver.ts';
@@ -6,16 +6,14 @@ import type { Reporter } from '../reading/reporter.ts';
 import type { NoteContent } from '../reading/run-notes.ts';
 
 export class JobNote {
-  /** True if the job is a direct post. No other sender can ask for a job's state, and so see its progress. */
-  readonly isVisible: boolean;
   readonly #show: (content: NoteContent) => void;
   #text: string | undefined;
   #attempts = 0;
   #attemptAt: number | undefined;
 
   constructor({ member, reporter }: { member: Member; reporter: Reporter }, { channel, seq }: Surfaced) {
-    this.isVisible = isDirectChannelOf(channel, member.actor);
-    this.#show = this.isVisible ? (content) => reporter.note({ channel, seq: seq ?? 0 }, content) : () => {};
+    const post = { channel, seq: seq ?? 0, canWait: !isDirectChannelOf(channel, member.actor) };
+    this.#show = (content) => reporter.note(post, content);
   }
 
   /** Begins an attempt, without the note of the one before. */

@@ -2,6 +2,7 @@
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { Lookups } from '../../../src/client/lookups.ts';
 import { Reporter } from '../../../src/client/reading/reporter.ts';
+import { JobNote } from '../../../src/client/working/job-note.ts';
 import { encodeReply } from '../../../src/domain/wire/rail.ts';
 import { reportSchema } from '../../../src/domain/wire/reports.ts';
 import { ReaderReports } from '../../../src/services/presence/reader-reports.ts';
@@ -60,6 +61,22 @@ it('a daemon that has restarted gets a note again, and a thousand calls cost one
   daemon.reports = new ReaderReports({ clock: new ManualClock() });
   await vi.advanceTimersByTimeAsync(4_000);
   expect(texts()).toEqual(['step 1000']);
+});
+
+it('the notes and waits of a channel’s post reach the daemon, and cost no report of their own', async () => {
+  const { reporter, daemon } = reporting([7]);
+  const note = new JobNote({ member: { actor: 'bob' }, reporter }, { channel: 'team.news', seq: 7 });
+  await vi.advanceTimersByTimeAsync(1_000);
+  daemon.heard = [];
+  for (const step of seqsTo(70)) {
+    note.progress(`step ${step}`);
+    if (step === 70) note.waiting(60_000);
+    await vi.advanceTimersByTimeAsync(100);
+  }
+  await vi.advanceTimersByTimeAsync(1_000);
+  expect(daemon.heard).toHaveLength(2);
+  expect(daemon.reports.runsOf('local.bob')).toMatchObject([{ note: 'step 70', nextRunMs: expect.any(Number) }]);
+  expect(daemon.reports.noteOf('local.bob', channel, 7)).toEqual({});
 });
 
 it('a daemon that does not say that it takes notes gets none, and no more reports', async () => {
