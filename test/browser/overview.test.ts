@@ -1,7 +1,7 @@
 /** The overview of the inspector in a real Chromium. The tests follow one daemon, in order, from its start to its end. */
 import { setInterval as every } from 'node:timers/promises';
 import type { Browser, Page } from 'playwright-core';
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { addMembers, atHand } from '../../bench/space.ts';
 import { type Agent, connectAgent } from '../../src/client/client.ts';
 import { readAddress, urlOf } from '../../src/inspector/address.ts';
@@ -82,6 +82,23 @@ it('the inspector’s overview shows the backlog of an absent member rise and dr
   await readAll(bob, { limit: 3, idleMs: WAIT_MS });
   await shows('#members', /^alice.*bob\s+plan\s+0/s);
   await shows('#backlog', /\s0\s.*peak 3/s);
+});
+
+it('the plots of a page that was just opened name the seconds that they cover, and later the minute', async () => {
+  const fresh = await browser.newPage();
+  onTestFinished(() => fresh.close());
+  await fresh.addInitScript('globalThis.pageMs = 0; performance.now = () => pageMs;');
+  await fresh.goto(url);
+  const labels = () => fresh.locator('figure small').allInnerTexts();
+  await until(async () => (await labels()).filter((text) => text.includes('peak')).length === 3, labels, WAIT_MS);
+  expect((await labels()).join()).not.toContain('last minute, peak');
+  for (const [ms, label] of [
+    [15_000, 'last 15 s, peak 0'],
+    [60_000, 'last minute, peak 0'],
+  ]) {
+    await fresh.evaluate(`pageMs = ${ms}`);
+    await expect.poll(() => fresh.textContent('#backlog small'), { timeout: WAIT_MS }).toBe(label);
+  }
 });
 
 it('clicking a member in the inspector’s overview opens the state chart of its lane, which fits the view, zooms and pans', async () => {

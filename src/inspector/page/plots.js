@@ -7,10 +7,25 @@ import { number } from './words.js';
 
 const SPAN_MS = 60_000;
 
+/** @typedef {{ at: number, value: number | undefined }} Point */
+
+/** Names the time for which the plot has values: less than a minute on a new page, or with a gap. @param {Point[]} points */
+function coveredText(points) {
+  const knownMs = points.reduce(
+    (sum, { at, value }, n) => sum + (value === undefined ? 0 : at - (points[n - 1]?.at ?? at)),
+    0,
+  );
+  const seconds = Math.round(knownMs / 1_000);
+  const hasGap = points.some(({ value }, n) => value === undefined && points[n - 1]?.value !== undefined);
+  if (hasGap) return `${seconds} s of the last minute`;
+  // The oldest point lies up to one refresh within the span.
+  return seconds >= 58 ? 'last minute' : `last ${seconds} s`;
+}
+
 /** @param {string} id @returns {(value: number | undefined) => void} adds the newest value */
 function plot(id) {
   const figure = the(id, HTMLElement);
-  /** @type {{ at: number, value: number | undefined }[]} */
+  /** @type {Point[]} */
   let points = [];
   return (newest) => {
     const now = performance.now();
@@ -24,7 +39,7 @@ function plot(id) {
     });
     figure.querySelector('path')?.setAttribute('d', line.join(''));
     figure.querySelector('strong')?.replaceChildren(newest === undefined ? 'unknown' : number(newest));
-    figure.querySelector('small')?.replaceChildren(peak < 0 ? '' : `last minute, peak ${number(peak)}`);
+    figure.querySelector('small')?.replaceChildren(peak < 0 ? '' : `${coveredText(points)}, peak ${number(peak)}`);
   };
 }
 
