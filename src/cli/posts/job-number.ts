@@ -1,4 +1,5 @@
 /** `cotal job '#313'`: a job by the number that `status` shows. `#313` is a legal id too, so a number never changes a job. */
+import { isHostedPost } from '../../domain/client/addressed.ts';
 import type { TreeJob } from '../../domain/client/job-tree.ts';
 import { nameOf } from '../../domain/client/thread.ts';
 import { idText } from '../../domain/terminal-text.ts';
@@ -45,6 +46,14 @@ export function printWithCancel({ out, shared }: Call, trees: readonly TreeJob[]
 export function pointToNumber({ out, shared }: Call, seq: number, to: string): void {
   const command = inWorkspace(`cotal job '#${seq}'`, shared);
   out.remark(`! #${seq} is the number of a job of ${nameOf(to)}, not its id; this shows the id: ${command}`);
+}
+
+/** A channel's post may be pending for further members, whose backlogs the search has not read. */
+export function pointToMembers({ out, shared }: Call, trees: readonly TreeJob[]): void {
+  const post = trees.find(({ channel, from }) => channel !== undefined && !isHostedPost(channel, from));
+  if (post === undefined) return;
+  const command = inWorkspace(`cotal pending --post ${post.seq}`, shared);
+  out.remark(`• #${post.seq} is a channel's post, and may be pending for other members too: ${command}`);
 }
 
 /** Names the open ones among the jobs of a number that another job has as its id, and the command that ends each. */

@@ -15,7 +15,14 @@ import { integerIn, names, nonEmpty } from '../shared/flags.ts';
 import { forAgent } from '../shared/for-agent.ts';
 import { type Call, type Define, examples } from '../shared/frame.ts';
 import { LISTED_DEFAULT, listRequests } from './job-list.ts';
-import { isPostNumber, numberIn, pointToNumber, printWithCancel, warnOfNumbered } from './job-number.ts';
+import {
+  isPostNumber,
+  numberIn,
+  pointToMembers,
+  pointToNumber,
+  printWithCancel,
+  warnOfNumbered,
+} from './job-number.ts';
 import { advisePurge } from './job-purge.ts';
 import { retryTrees } from './job-retry.ts';
 import { findNumbered, findOnChannels, findTrees, isNumberFor, printTree } from './job-tree.ts';
@@ -130,6 +137,7 @@ async function showNumbered(call: Call, id: string, options: Options): Promise<b
   if (trees[0] === undefined) return false;
   if (isAsked) printWithCancel(call, trees);
   else pointToNumber(call, seq, trees[0].to);
+  if (isAsked) pointToMembers(call, trees);
   return isAsked;
 }
 
@@ -146,6 +154,7 @@ async function show(call: Call, id: string, trees: readonly TreeJob[], options: 
     call,
     numbered.filter(meantBy(options)).filter((job) => job.id !== id),
   );
+  pointToMembers(call, numbered);
 }
 
 /** Searches all jobs of the workspace. */
