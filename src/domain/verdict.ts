@@ -24,10 +24,10 @@ const LEVELS = {
   paused: 'failing',
   'missed-posts': 'failing',
   'no-grant': 'warning',
-  'long-run': 'warning',
-  'put-off': 'warning',
   unconfirmed: 'warning',
   unattended: 'warning',
+  'long-run': 'warning',
+  'put-off': 'warning',
   working: 'fine',
   connected: 'fine',
   listening: 'fine',
@@ -133,7 +133,7 @@ function* delays(evidence: Evidence): Generator<Finding> {
     const text = `${listening ? listeningText(evidence) : 'no reader'}; a direct post has waited for ${ageText(directAgeMs)}`;
     yield { state: 'unattended', text, command: `cotal job --to ${agentOf(evidence)}` };
   } else if (evidence.abandoned && evidence.readers === 0 && !listening && oldestAgeMs >= WARN_AFTER_MS) {
-    const text = `its last reader vanished during a run; ${pending} pending${oldestText(evidence)}`;
+    const text = `its last reader vanished during a run; ${pending} pending${oldestText(evidence)}; start a worker or reader for this agent`;
     yield { state: 'unattended', text, command: `cotal pending ${agentOf(evidence)}` };
   }
 }
@@ -143,6 +143,12 @@ export const hasQueue = ({ readers = 0, running = 0, pending }: Evidence): boole
 
 const oldestText = ({ oldestAgeMs }: Evidence): string =>
   oldestAgeMs === null ? '' : `; the oldest is ${ageText(oldestAgeMs)} old`;
+
+/** A clause for an agent whose last reader has vanished. That is no fault: a script that exits without `close()` looks the same. */
+export const vanishedText = ({ readers, listening, vanishedMs }: Partial<Evidence>): string =>
+  readers === 0 && !listening && vanishedMs !== undefined
+    ? `; its last reader vanished ${ageText(vanishedMs)} ago`
+    : '';
 
 function usualState(evidence: Evidence): Finding {
   const { pending, runs: [run] = [], running, readers, listening } = evidence;
@@ -154,7 +160,7 @@ function usualState(evidence: Evidence): Finding {
   if (listening) return { state: 'listening', text: `${listeningText(evidence)}; ${count}` };
   if (readers === undefined) return { state: 'pending', text: count };
   const state = readers === 0 ? 'away' : 'connected';
-  return { state, text: `${state}; ${count}` };
+  return { state, text: `${state}${vanishedText(evidence)}; ${count}` };
 }
 
 export function runText(evidence: Evidence, { seq, ms, nextRunMs, note }: Run): string {

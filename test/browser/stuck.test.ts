@@ -34,19 +34,20 @@ const reaches = (wanted: object) =>
 
 const STUCK = [
   ['✗', 'poison', /^1 parked$/, 'cotal parked poison'],
-  ['!', 'hung', /^running #1 for \d\d min( \("secret \\u001b\[31mnote"\))?; 2 waiting$/, "cotal job '#1'"],
-  ['!', 'builder', /^running #10 for \d\d min$/, "cotal job '#10'"],
-  ['!', 'looping', /^running #612 for \d\d min( \("\w+"\))?$/, "cotal job '#612'"],
-  ['!', 'parent', /^running #9 for \d\d min$/, "cotal job '#9'"],
-  ['!', 'ratelim', /^#5 is put off for \d\d min more; first tried \d\d min ago$/, "cotal job '#5'"],
   ['!', 'deaf', /^connected, but has confirmed nothing for \d\d min$/, 'cotal inbox --as deaf --no-confirm'],
   [
     '!',
     'killed',
-    /^its last reader vanished during a run; 600 pending; the oldest is \d\d min old$/,
+    /^its last reader vanished during a run; 600 pending; the oldest is \d\d min old; start a worker or reader for this agent$/,
     'cotal pending killed',
   ],
   ['!', 'frozen', /^no reader; a direct post has waited for \d\d min$/, 'cotal job --to frozen'],
+  ['!', 'hung', /^running #1 for \d\d min( \("secret \\u001b\[31mnote"\))?; 2 waiting$/, "cotal job '#1'"],
+  ['!', 'builder', /^running #10 for \d\d min$/, "cotal job '#10'"],
+  ['!', 'looping', /^running #612 for \d\d min( \("\w+"\))?$/, "cotal job '#612'"],
+  ['!', 'parent', /^running #9 for \d\d min$/, "cotal job '#9'"],
+  ['!', 'later', /^#613 is put off for \d+ \w+ more; first tried \d\d min ago$/, "cotal job '#613'"],
+  ['!', 'ratelim', /^#5 is put off for \d\d min more; first tried \d\d min ago$/, "cotal job '#5'"],
 ].map(([mark, name, text, command]) => [mark, name, expect.stringMatching(text), command]);
 
 let agents: ReturnType<typeof spawn>;
@@ -63,7 +64,11 @@ beforeAll(async () => {
   for (const name of ['steady', 'looping']) await cotal(`agent add ${name} --direct`);
   await cotal('join team.build --as builder');
   for (const name of ['busy', 'intern', 'killed']) await cotal(`join team.news --as ${name}`);
+  for (const name of ['mailer', 'later', 'idle']) await cotal(`agent add ${name} --join team.mail`);
   vi.unstubAllEnvs();
+  const idle = ws.start(['work', '--as', 'idle', '--', 'true'], { cwd: ws.root });
+  await until(async () => (await rows('pending idle'))[0].readers === 1, idle.stderr, WAIT_MS);
+  process.kill(idle.pid, 'SIGKILL');
   const program = join(import.meta.dirname, '../support/stuck-agents.ts');
   const args = [
     '--conditions=plane3-source',
@@ -91,6 +96,9 @@ beforeAll(async () => {
     killed: 'unattended',
     busy: 'working',
     steady: 'working',
+    mailer: 'working',
+    later: 'put-off',
+    idle: 'away',
   });
 }, 4 * WAIT_MS);
 
@@ -106,7 +114,7 @@ it('status, doctor and pending name the same stuck agents, the worst first, and 
   expect(verdictsIn(early)).toEqual(STUCK.slice(0, 1));
   const { code, stdout } = await cotal('status');
   expect([code, verdictsIn(stdout)]).toEqual([0, STUCK]);
-  expect(stdout).toMatch(/^! agents +9 agents need a look$.*secret .*^ {2}intern +away; 600 pending$/ms);
+  expect(stdout).toMatch(/^! agents +10 agents need a look$.*secret .*^ {2}intern +away; 600 pending$/ms);
   expect(stdout).toMatch(/^ {2}busy .*; the oldest is \d\d min old$/m);
   expect(stdout.match(/.*poison.*/g)).toHaveLength(1);
   expect(verdictsIn((await cotal('doctor')).stdout)).toEqual(STUCK);
@@ -122,7 +130,7 @@ it(
     const page = await browser.newPage();
     const url = urlOf(readAddress({ ...place, what: 'delivery' }));
     await page.goto(url);
-    expect(await page.textContent('#attention strong')).toBe('9 agents need a look');
+    expect(await page.textContent('#attention strong')).toBe('10 agents need a look');
     const shown = [];
     for (const name of (await page.locator('#members button').allInnerTexts()).slice(0, STUCK.length)) {
       await page.getByRole('button', { name }).click();
@@ -131,7 +139,7 @@ it(
     }
     expect(shown).toEqual(STUCK);
     expect(await (await fetch(`${url}members`)).text()).not.toContain('secret');
-    expect(await (await fetch(`${url}members?search=intern`)).json()).toMatchObject({ needLook: 9, matching: 1 });
+    expect(await (await fetch(`${url}members?search=intern`)).json()).toMatchObject({ needLook: 10, matching: 1 });
   },
   CHROMIUM_MS,
 );
@@ -153,6 +161,32 @@ it('pending names an agent’s running posts and the first waiting one, and job 
   expect((await cotal('job #10')).stdout).toContain('cotal purge --channel team.build --sender local.boss --post 10');
   expect(await rows('job #8')).toMatchObject([{ to: 'quick', state: 'answered' }]);
   expect((await cotal('job #99999')).code).toBe(1);
+});
+
+it.each(['pending killed', 'pending --as local.killed'])(
+  'cotal %s does not advise itself, except in JSON',
+  async (line) => {
+    expect((await cotal(line)).stdout).toMatch(/^ {2}! its last reader .*; start a worker or reader for this agent$/m);
+    expect(await rows(line)).toMatchObject([{ verdict: { command: 'cotal pending killed' } }]);
+  },
+);
+
+it('pending says without a warning that a worker vanished between two posts, and when', async () => {
+  expect((await cotal('pending idle')).stdout).toMatch(
+    /; no reader connected; its last reader vanished \d\d min ago\n/,
+  );
+  const [{ verdict, abandoned }] = await rows('pending idle');
+  expect([verdict.level, abandoned]).toEqual(['fine', undefined]);
+  expect(verdict.text).toMatch(/^away; its last reader vanished \d\d min ago; 1 pending$/);
+  expect((await cotal('pending intern')).stdout).not.toContain('vanished');
+});
+
+it('job with the number of a channel’s post points to the command that lists all its members', async () => {
+  const { code, stdout, stderr } = await ws.run(['job', '#610', '--root', ws.root]);
+  expect([code, stdout.includes('intern'), stdout.includes('killed')]).toEqual([0, true, false]);
+  expect(stderr).toContain('cotal pending --post 610 --root ');
+  expect((await ws.shell(/cotal .*/.exec(stderr)[0], ws.folder)).stdout).toMatch(/intern.*killed/s);
+  expect((await cotal('job #1')).stderr).toBe('');
 });
 
 it.each([

@@ -20,12 +20,15 @@ await boss.post({ channel: 'team.build', text: 'secret words', id: 'build' });
 for (let n = 0; n < 600; n++) await boss.post({ channel: 'team.news', text: 'secret words' });
 await boss.post({ to: 'steady', text: 'secret words' });
 await boss.post({ to: 'looping', text: 'secret words' });
+await boss.post({ channel: 'team.mail', text: 'secret words' });
 
+function advance(job) {
+  setInterval(() => job.progress(`secret ${Date.now()}`), 1_000);
+  return hang(job);
+}
 const handlers = {
-  steady: (job) => {
-    setInterval(() => job.progress(`secret ${Date.now()}`), 1_000);
-    return hang(job);
-  },
+  steady: advance,
+  mailer: advance,
   hung: (job) => {
     job.progress('secret \u001b[31mnote');
     return hang(job);
@@ -34,6 +37,7 @@ const handlers = {
   parent: (job) => job.ask({ to: 'frozen', text: 'secret words' }),
   poison: () => Promise.reject(new Error('secret error')),
   ratelim: () => Promise.reject(new NotNowError('secret error', { delayMs: 3_600_000 })),
+  later: () => Promise.reject(new NotNowError('secret error', { delayMs: 3_600_000 })),
   quick: () => 'done',
   busy: () => new Promise((resolve) => setTimeout(resolve, 1_000)),
 };

@@ -133,7 +133,7 @@ function remarksOn(agent: Judged, facts: readonly Fact[]): string[] {
 export function agentsText(out: Painter, facts: readonly Fact[], shared: SharedOptions): string {
   const troubled = agentsIn(facts).filter(needsLook);
   const named = troubled.slice(0, NAMED.needLook);
-  return rollText(out, { named, more: troubled.length - named.length }, shared, () => []);
+  return rollText(out, { named, more: troubled.length - named.length }, shared, () => [], 'cotal doctor');
 }
 
 function rollText(
@@ -141,8 +141,9 @@ function rollText(
   { named, more }: Roll,
   shared: SharedOptions,
   remarksOf: (agent: Judged) => string[],
+  printedBy?: string,
 ): string {
-  const cells = named.map(({ verdict }) => verdictCells(out, verdict, shared));
+  const cells = named.map(({ verdict }) => verdictCells(out, verdict, shared, printedBy));
   const width = Math.max(0, ...cells.map(([, text]) => text.length).filter((length) => length <= ALIGNED_CHARS));
   const names = named.map(agentOf);
   const remarks = named.map(remarksOf);

@@ -7,7 +7,7 @@ import { isHostedChannel } from '../../domain/client/addressed.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { shareText } from '../../domain/storage/sender-share.ts';
 import { ageText } from '../../domain/times.ts';
-import { type Judged, judged, needsLook, runText, worstFirst } from '../../domain/verdict.ts';
+import { agentOf, type Judged, judged, needsLook, runText, vanishedText, worstFirst } from '../../domain/verdict.ts';
 import type { ArgsOf, DataOf } from '../../domain/wire/rail.ts';
 import { attendanceText } from '../../domain/wire/reports.ts';
 import { agentCredsPath } from '../../services/local/keys/mint.ts';
@@ -58,7 +58,7 @@ export const define: Define = (command, frame) => {
         // The store still has entries of a busy member that has confirmed them all.
         const members = read.members.filter((owed) => principal !== undefined || hasAny(owed));
         const listed = members.map(judged);
-        printAgents(call, out.json ? listed : listed.sort(worstFirst), backlog);
+        printAgents(call, out.json ? listed : listed.sort(worstFirst), principal !== undefined, backlog);
         if (listed.length === 0) out.text('no posts are pending');
         return 0;
       },
@@ -67,15 +67,21 @@ export const define: Define = (command, frame) => {
   examples(command, 'cotal pending', 'cotal pending bob --json', 'cotal pending --post 1207');
 };
 
-/** @param backlog If one agent was asked for. */
-function printAgents({ out, shared }: Call, agents: readonly Judged[], backlog?: DataOf<'backlogOf'>): void {
+/** @param isNamed Whether one agent was asked for. Only then is there a `backlog`. */
+function printAgents(
+  { out, shared }: Call,
+  agents: readonly Judged[],
+  isNamed: boolean,
+  backlog?: DataOf<'backlogOf'>,
+): void {
   const principalIn = ({ member }: Owed): string => member.slice(0, member.lastIndexOf('.'));
   const lines = aligned(agents.map((agent) => [out.paint('bold', principalIn(agent)), textOf(agent)]));
   for (const [n, agent] of agents.entries()) {
     const lifecycleUid = agent.member.slice(agent.member.lastIndexOf('.') + 1);
     out.answer({ ...agent, member: principalIn(agent), lifecycleUid, ...backlog }, lines[n] ?? '');
-    const [mark, text, command] = verdictCells(out, agent.verdict, shared);
-    if (needsLook(agent)) out.text(`  ${mark} ${text}  ${command}`);
+    const printedBy = isNamed ? `cotal pending ${agentOf(agent)}` : 'cotal pending';
+    const [mark, text, command] = verdictCells(out, agent.verdict, shared, printedBy);
+    if (needsLook(agent)) out.text(`  ${mark} ${text}  ${command}`.trimEnd());
     if (backlog === undefined) continue;
     out.text(backlogText(backlog));
     for (const line of postLines(agent, backlog)) out.text(`  ${line}`);
@@ -138,6 +144,7 @@ function textOf({
   running,
   listening,
   unwakeable,
+  vanishedMs,
 }: Omit<Owed, 'member'>): string {
   const waiting = pending <= handedOff ? '' : `, ${pending - handedOff} of them not handed off yet`;
   const age = oldestAgeMs === null ? '' : `, the oldest for ${Math.round(oldestAgeMs / 1000)} s`;
@@ -146,6 +153,6 @@ function textOf({
   const who =
     pending === 0 && !readers && !listening
       ? ''
-      : `; ${attendanceText({ readers, running, listening, unwakeable }, pending)}`;
+      : `; ${attendanceText({ readers, running, listening, unwakeable }, pending)}${vanishedText({ readers, listening, vanishedMs })}`;
   return `${pending === 0 ? 'nothing' : pending} pending${waiting}${age}${who}${short}`;
 }

@@ -44,7 +44,7 @@ export type ListeningAgent = z.infer<typeof listeningAgentSchema>;
 
 export const NOTE_CHARS = 256;
 
-/** What the sender may see of a run. It replaces the post's earlier note. */
+/** What the operator, and the sender of a direct post, may see of a run. It replaces the post's earlier note. */
 const runNoteSchema = z.object({
   channel: channelSchema,
   seq: sequenceSchema,
@@ -131,6 +131,8 @@ export const activitySchema = z.object({
   suspects: z.object({ seqs: z.array(sequenceSchema), vanished: z.int() }).optional(),
   /** The agent's last reader has vanished during a run. */
   abandoned: z.literal(true).optional(),
+  /** The agent's last reader has vanished, during a run or not: the time since its last report. Since 0.15.0. */
+  vanishedMs: z.number().optional(),
   /** A reported post may be a hosted message, whose number commands would take for that of another post. */
   mayBeHosted: z.literal(true).optional(),
 });

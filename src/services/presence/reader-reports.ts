@@ -52,6 +52,8 @@ interface Agent {
   readonly vanished: VanishedReaders;
   /** A reader has vanished during a run, and there has been no sign of another since. */
   isAbandoned: boolean;
+  /** When the last report came, by the wall clock. Undefined if that said `ended`, or another reader has shown itself since. */
+  readingAt?: number | undefined;
   /** When a reader last said that it reads no more. */
   endedAt: number;
   reportedAt: number;
@@ -74,7 +76,7 @@ export class ReaderReports {
     this.#clock = clock;
     this.listeners = new Listeners(clock);
     this.holds = new Holds(clock, (principal) => {
-      this.#of(principal).isAbandoned = false;
+      Object.assign(this.#of(principal), { isAbandoned: false, readingAt: undefined });
     });
   }
 
@@ -102,6 +104,7 @@ export class ReaderReports {
     const [agent, now] = [this.#of(principal), this.#now()];
     Object.assign(agent, { reportedAt: now, unknownUntil: NEVER, isAbandoned: false });
     if (ended) agent.endedAt = now;
+    agent.readingAt = ended ? undefined : this.#clock.now().wallMs;
     agent.vanished.undo(reader);
     if (agent.readers.size === 0) this.noteSettled(principal);
     for (const seq of returned) agent.returned.add(seq);
@@ -122,6 +125,7 @@ export class ReaderReports {
     if (agent.readers.size > 0 || now - agent.reportedAt < TRAILING_MS) return;
     agent.unknownUntil = now + REPORT_MS.idle.lasts;
     agent.isAbandoned = false;
+    agent.readingAt = undefined;
     agent.returned.clear();
   }
 
@@ -177,11 +181,13 @@ export class ReaderReports {
     const [runs, pausedMs, stall] = [this.runsOf(principal), this.pausedMs(principal), this.#stallOf(principal)];
     const progress = agent && this.#progressOf(agent, runs);
     const suspects = agent?.vanished.suspects(isPending);
+    const vanishedAt = agent?.readers.size === 0 ? agent.readingAt : undefined;
     return {
       ...(runs.length > 0 && { runs }),
       ...(progress && { progress }),
       ...(suspects && { suspects }),
       ...(agent?.isAbandoned && agent.readers.size === 0 && { abandoned: true }),
+      ...(vanishedAt !== undefined && { vanishedMs: Math.max(0, this.#clock.now().wallMs - vanishedAt) }),
       ...(agent?.readers.size && { quietMs: Math.max(0, this.#clock.now().wallMs - agent.quietSince) }),
       ...(pausedMs !== undefined && { pausedMs }),
       ...(stall && { stall: { seq: stall.seq, ms: stall.ms } }),

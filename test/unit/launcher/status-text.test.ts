@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { problemsText, statusText } from '../../../src/cli/mesh/status-text.ts';
+import { agentsText, problemsText, statusText } from '../../../src/cli/mesh/status-text.ts';
 import { fact } from '../../../src/launcher/doctor/fact.ts';
 import { hopsFact } from '../../../src/launcher/doctor/hops-fact.ts';
 import { listeningFact } from '../../../src/launcher/doctor/listening-fact.ts';
@@ -149,4 +149,30 @@ it.each([
   const bob = row('bob', { readers: 0, ...more });
   const lines = status(withMembers(bob), fact(check, false, [{ member: bob.member }], 'trouble: 4 of local.bob'));
   expect(lines).toContainEqual(expect.stringContaining('trouble: 4 of local.bob'));
+});
+
+it.each([{ stall: { seq: 7, ms: 61_000 } }, { givenUp: 2 }])(
+  'for %j, status advises doctor, and doctor not itself',
+  (more) => {
+    const members = withMembers(row('bob', more));
+    expect(status(members).at(-1)).toMatch(/ bob .* cotal doctor$/);
+    const text = agentsText({ paint: (_, text) => text }, [members], { root: 'ws' });
+    expect(text).toContain(' bob ');
+    expect(text).not.toContain('cotal');
+  },
+);
+
+it('status lists a crash loop and a dead worker before a long run and a job that is put off', () => {
+  const run = (more) => ({ readers: 1, running: 1, runs: [{ seq: 7, ms: 600_000, ...more }] });
+  const members = withMembers(
+    row('long', run({})),
+    row('waits', run({ nextRunMs: 9_000 })),
+    row('dead', { pending: 1, readers: 0, abandoned: true }),
+    row('crashes', { pending: 1, suspects: { seqs: [7], vanished: 3 } }),
+  );
+  expect(
+    status(members)
+      .join('\n')
+      .match(/(?<=^! )\w+/gm),
+  ).toEqual(['crashes', 'dead', 'long', 'waits']);
 });

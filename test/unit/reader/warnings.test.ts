@@ -171,3 +171,36 @@ it.each([
   report('w', [], { runs: [[7, 9 * LONG]], notes: [{ channel: 'to.bob', seq: 7, text: 'parsing', attemptMs }] });
   expect(verdict().state).toBe(state);
 });
+
+it.each([
+  ['reports', ({ report }) => report('b', [], { ended: true })],
+  ['reads without reports', ({ reports }) => reports.noteActivity(BOB)],
+  ['is an MCP server', ({ reports }) => reports.holds.add(BOB, 'b', [{ seq: 7, print: 'p' }])],
+])(
+  'a reader that vanished between two posts is mentioned without a warning, until a later one comes that %s',
+  (_, act) => {
+    const world = stage();
+    const { report, verdict, clock, reports } = world;
+    expect(verdict().text).toBe('away; 3 pending');
+    report('a');
+    clock.advance(2 * LONG);
+    expect(verdict()).toEqual({
+      level: 'fine',
+      state: 'away',
+      text: 'away; its last reader vanished 10 min ago; 3 pending',
+    });
+    expect(reports.activity(BOB, () => true)).toEqual({ vanishedMs: 2 * LONG });
+    act(world);
+    clock.advance(LONG);
+    expect(verdict().text).toBe('away; 3 pending');
+  },
+);
+
+it('a reader that vanished is not the last one if another has ended before its report expired', () => {
+  const { report, verdict, clock } = stage();
+  report('a');
+  clock.advance(1_000);
+  report('b', [], { ended: true });
+  clock.advance(LONG);
+  expect(verdict().text).toBe('away; 3 pending');
+});
