@@ -37,8 +37,11 @@ it('migrating the hosted server’s D1 database to per-sender idempotency keys l
   const before = await rows();
   expect(before).toHaveLength(3);
 
+  const health = async () => (await site.api('GET', '/health')).status;
+  expect(await health()).toBe(503);
   cpSync(MIGRATIONS, folder, { recursive: true });
   await stage.migrate();
+  expect(await health()).toBe(200);
   expect(await rows()).toMatchObject(before);
   expect(await post('Ann', 'k1')).toEqual({ status: 200, id: ann.id });
   expect(await post('ops', 'k2')).toEqual({ status: 200, id: ops.id });

@@ -12,6 +12,8 @@ const insert = sql(
    VALUES ('health', '', 'health.checked', '', hex(zeroblob(32768)), 0)`,
 );
 const remove = sql("DELETE FROM workspace_events WHERE id = 'health'");
+/** Fails without the newest migration, and has to change with each new one. Later migrations do not disturb it. */
+const migrated = sql('SELECT profile FROM agents LIMIT 0');
 
 export class Health {
   readonly #journal: Journal;
@@ -27,12 +29,12 @@ export class Health {
   }
 
   /**
-   * Rejects unless the database can be written. Anybody may ask, so most checks only take the write lock. After a
-   * failure, and every 30 s, a row is written and removed in one transaction, which finds a full disk too.
+   * Rejects unless the database is migrated and can be written. Anybody may ask, so most checks only take the write lock.
+   * After a failure, and every 30 s, a row is written and removed in one transaction, which finds a full disk too.
    */
   async check(engine: Engine): Promise<void> {
     const isProved = Math.abs(engine.now() - this.#provedAt) < PROOF_LASTS_MS;
-    await engine.storage.batch(isProved ? [remove] : [insert, remove]);
+    await engine.storage.batch(isProved ? [migrated, remove] : [migrated, insert, remove]);
     if (!isProved) this.#provedAt = engine.now();
   }
 }

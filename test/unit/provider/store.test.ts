@@ -223,6 +223,23 @@ it('the provider plane reports an agent as stuck, once, when it makes no progres
   expect([await stuckAfter(60_000), await stuckAfter(1_000)]).toEqual([[], [[2, 1]]]);
 });
 
+it('the provider plane is unhealthy until its newest migration is applied, and stays healthy after a later one', async () => {
+  database.close();
+  database = new DatabaseSync(':memory:');
+  engine = { ...engine, storage: sqliteStorage(database) };
+  const statuses = [];
+  for (const file of globSync('src/provider/migrations/*.sql').sort()) {
+    statuses.push(await call('/health'));
+    database.exec(readFileSync(file, 'utf8'));
+  }
+  expect(new Set(statuses), 'src/provider/http/health.ts has to check for the newest migration').toEqual(
+    new Set([503]),
+  );
+  expect(await call('/health')).toBe(200);
+  database.exec('ALTER TABLE agents ADD COLUMN later TEXT; CREATE TABLE later (id TEXT)');
+  expect(await call('/health')).toBe(200);
+});
+
 it.each([
   ['read-only', 'query_only = 1', 'query_only = 0'],
   ['full', 'max_page_count = 1', 'max_page_count = 100000'],
