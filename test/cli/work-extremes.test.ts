@@ -1,5 +1,6 @@
 /** No post stops a worker, and the ids of every post can be passed on by its command. */
-import { readFileSync } from 'node:fs';
+import { mkdirSync, readFileSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { credsAuthenticator } from '@nats-io/nats-core';
 import { connect } from '@nats-io/transport-node';
 import fc from 'fast-check';
@@ -36,6 +37,37 @@ it('a direct post with the largest number of hops is parked, and its sender is t
   start('ann', '--reply', 'cat');
   const asked = sender.ask({ to: 'ann', text: 'far', hops: Number.MAX_SAFE_INTEGER }, WAIT);
   await expect(asked).rejects.toMatchObject({ code: 'ask.unanswered', facts: { outcome: 'parked' } });
+});
+
+it('commands run in the new folder if the worker’s was deleted, but not if it was renamed or a link has its path', async () => {
+  const { sender } = await pair('deployed');
+  const folder = join(ws.folder, 'app');
+  const deploy = (version: string, path = folder) => {
+    mkdirSync(path);
+    writeFileSync(join(path, 'run'), `#!/bin/sh\necho ${version} "$PWD"\n`, { mode: 0o755 });
+  };
+  const answer = async () => textOf(await sender.ask({ to: 'deployed', text: 'which?' }, WAIT));
+  deploy('first');
+  const command = ['sh', '-c', './run || echo none'];
+  const worker = ws.start(['work', '--root', ws.root, '--as', 'deployed', '--reply', '--', ...command], {
+    cwd: folder,
+  });
+  onTestFinished(() => worker.kill('SIGKILL'));
+  expect(await answer()).toBe(`first ${folder}`);
+
+  rmSync(folder, { recursive: true });
+  expect(await answer()).toBe('none');
+  deploy('linked', `${folder}.elsewhere`);
+  symlinkSync(`${folder}.elsewhere`, folder);
+  expect(await answer()).toBe('none');
+  for (const version of ['second', 'third']) {
+    rmSync(folder, { recursive: true });
+    deploy(version);
+    expect(await answer()).toBe(`${version} ${folder}`);
+  }
+  renameSync(folder, `${folder}.old`);
+  deploy('fourth');
+  expect(await answer()).toBe(`third ${folder}.old`);
 });
 
 /** Stands for a string that fills the post. */

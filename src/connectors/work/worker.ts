@@ -6,6 +6,7 @@ import type { Runner } from '../../client/working/runner.ts';
 import { postLabel } from '../../domain/client/addressed.ts';
 import { idText } from '../../domain/terminal-text.ts';
 import { type CommandOptions, CommandRun } from './command-run.ts';
+import { folderFollower } from './folder.ts';
 import { watchMesh } from './mesh-watch.ts';
 import { Orphans } from './orphans.ts';
 import type { Outlet } from './outlet.ts';
@@ -27,6 +28,7 @@ export async function work(setting: WorkerOptions): Promise<void> {
   const { agent, rules, listener, replies, drain, stop, stdout, stderr, say } = setting;
   const orphans = new Orphans(rules.graceMs);
   const commandSetting = { ...setting, orphans, openPipes: pipesOrSockets(say) };
+  const followFolder = folderFollower();
   const runner: Runner = {
     replies,
     // While the worker's own output is stalled, the posts stay free for other workers.
@@ -35,6 +37,7 @@ export async function work(setting: WorkerOptions): Promise<void> {
       const { channel, seq, message } = post;
       const label = postLabel({ channel, seq, sender: message.from.id });
       say(`• ${label} of ${message.from.id}: attempt ${attempt} starts (${idText(message.id)})`);
+      followFolder();
       return new CommandRun(commandSetting, post, attempt);
     },
   };
