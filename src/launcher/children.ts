@@ -14,6 +14,7 @@ import { isSame, optionOf } from '../domain/launcher/process-record.ts';
 import { causeOf, restartWait } from '../domain/launcher/restart.ts';
 import { readJson, shaped } from '../domain/wire/message.ts';
 import type { ChildName, ExitFact } from '../machines/launcher/child.machine.ts';
+import type { StdioMask } from '../services/local/processes/inherited-descriptors.ts';
 import {
   isStopped,
   logPath,
@@ -45,6 +46,8 @@ export interface ChildrenOptions {
   readonly journal: Journal;
   /** Where the child's stderr goes: to ours, or to its log file. */
   readonly output: 'inherit' | 'log';
+  /** Keeps the caller's descriptors from the child. */
+  readonly mask?: StdioMask | undefined;
   /** The broker's address. Known only once the broker is running. */
   broker(): BrokerAddress;
   /** Its address before this run, if it had one. */
@@ -220,7 +223,7 @@ function heldReason(isServed: boolean, expiresInMs: number | undefined): string 
 const isAnswered = (seen: Plane | undefined): boolean => seen?.responder !== undefined;
 
 function start(options: ChildrenOptions, what: ChildName, awaitsLease: boolean): { pid: number; kept: Kept } {
-  const { root, space, output } = options;
+  const { root, space, output, mask = [] } = options;
   const { url, tls } = options.broker();
   const words = [
     COMMAND[what],
@@ -241,7 +244,7 @@ function start(options: ChildrenOptions, what: ChildName, awaitsLease: boolean):
     const child = spawn(process.execPath, [...programOf(), ...words], {
       cwd: root,
       detached: true,
-      stdio: ['ignore', log ?? 'ignore', log ?? 'inherit', 'pipe'],
+      stdio: ['ignore', log ?? 'ignore', log ?? 'inherit', 'pipe', ...mask.slice(4)],
     });
     child.on('error', () => {});
     if (child.pid === undefined) throw new Error(`${process.execPath} could not be started`);

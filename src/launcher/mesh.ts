@@ -39,6 +39,7 @@ import {
 import { keepCertificates } from '../services/local/keys/certificates.ts';
 import { mint } from '../services/local/keys/mint.ts';
 import { checkOwnCertificate } from '../services/local/keys/own-certificate.ts';
+import type { StdioMask } from '../services/local/processes/inherited-descriptors.ts';
 import { clearStopped, hostOf, recordOther } from '../services/local/processes/process-record.ts';
 import { inspectProcess, startOf } from '../services/local/processes/processes.ts';
 import { isDenied } from '../services/local/workspace/files.ts';
@@ -75,6 +76,7 @@ export interface MeshOptions {
   readonly journal: Journal;
   /** Receives one short line for each step that takes time. */
   readonly progress: (line: string, done?: number) => void;
+  readonly mask?: StdioMask | undefined;
 }
 
 export class Mesh {
@@ -199,7 +201,7 @@ export class Mesh {
     const auth = this.#keys === undefined ? {} : { auth: await this.#accounts(this.#keys) };
     const onSpawn = (pid: number): void =>
       recordOther({ root, what: 'broker', space: this.#space }, { pid, start: startOf(pid) });
-    const start = { binary, log, onSpawn, signal };
+    const start = { binary, log, onSpawn, signal, mask: this.#options.mask };
     const loader = this.#openBackup();
     if (loader !== undefined && this.#keys !== undefined)
       await preloadBackup(

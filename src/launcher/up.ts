@@ -9,6 +9,7 @@ import type { AskedSettings } from '../domain/launcher/mesh-settings.ts';
 import type { ChildName } from '../machines/launcher/child.machine.ts';
 import type { ChildStatus, LauncherEnd } from '../machines/launcher/launcher.machine.ts';
 import { brokerUrl, readSettings } from '../services/local/broker/saved-settings.ts';
+import type { StdioMask } from '../services/local/processes/inherited-descriptors.ts';
 import { hostOf, isStopped, knownProcesses, logPath, readProcess } from '../services/local/processes/process-record.ts';
 import { type HttpAddresses, whyTaken } from '../services/local/workspace/http-addresses.ts';
 import { refuseLostFiles } from '../services/local/workspace/lost-files.ts';
@@ -32,6 +33,8 @@ export interface UpOptions {
   /** Whether to start a manager. Default: true. */
   readonly manager?: boolean;
   readonly isForeground: boolean;
+  /** Keeps the caller's descriptors from broker, daemon and manager. */
+  readonly mask?: StdioMask | undefined;
   /** Whether to wait for another container that has the workspace, and for a lease that another daemon holds or has left. */
   readonly standby?: boolean;
   readonly journal: Journal;
@@ -88,7 +91,7 @@ function embeddedParts(root: string, space: string): Partial<Record<ChildName, n
 
 /** @throws Plane3Error if an option or a setting in the environment is invalid, or keys or settings are lost; nothing was started then. */
 export function createUp(options: UpOptions) {
-  const { root, asked, isForeground, journal, progress } = options;
+  const { root, asked, isForeground, journal, progress, mask } = options;
   const { space } = asked;
   const numbers = readNumbers(process.env);
   // Only the manager uses its numbers, but it starts last: a wrong one would stop everything again.
@@ -98,7 +101,7 @@ export function createUp(options: UpOptions) {
   const before = readSettings(root);
   const isOpen = asked.open || before?.mode === 'open';
   if (isOpen && asked.tls) throw new Plane3Error('up.open-tls', {});
-  const mesh = new Mesh({ root, home: options.home, asked, numbers, journal, progress });
+  const mesh = new Mesh({ root, home: options.home, asked, numbers, journal, progress, mask });
   const plane = planeProbe({ mesh, space, timeoutMs: numbers.effectTimeoutMs });
   const lock = new RootLock(root, space);
   let brokerPid = 0;
@@ -149,6 +152,7 @@ export function createUp(options: UpOptions) {
         journal,
         plane,
         output: isForeground ? 'inherit' : 'log',
+        mask,
         // A node may have been replaced since the start.
         broker: () => ({ url: readSettings(root)?.servers?.join() ?? mesh.url, tls: mesh.settings.tls }),
         brokerBefore: before && { url: brokerUrl(before), tls: before.tls },

@@ -1,8 +1,10 @@
 /** `cotal up`: what it starts, refuses, adopts and replaces. */
 import { spawn } from 'node:child_process';
-import { mkdirSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readdirSync, readlinkSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { lockState } from '../../src/services/local/processes/kernel-lock.ts';
+import { storeLockPath } from '../../src/services/local/processes/mesh-locks.ts';
 import { startOf } from '../../src/services/local/processes/processes.ts';
 import { holderNow } from '../../src/services/local/processes/reservation.ts';
 import { reuseProcess } from '../support/reused-process.ts';
@@ -237,6 +239,33 @@ describe('cotal up', () => {
     expect(otherwise.stderr).toContain('the broker is already running with host 127.0.0.1, not 0.0.0.0');
     expect((await ws.run(['up', '--detach'])).code).toBe(0);
     expect((await ws.run(['up', '--detach', '--open'])).stderr).toContain('is authenticated, not open');
+  });
+
+  /** The files outside of `.cotal` that a process has open in the workspace. */
+  const callersFiles = (what) => {
+    const folder = `/proc/${ws.recorded(what)}/fd`;
+    const target = (name) => {
+      try {
+        return readlinkSync(`${folder}/${name}`);
+      } catch {
+        return 'closed meanwhile';
+      }
+    };
+    return readdirSync(folder)
+      .map(target)
+      .filter((path) => path.startsWith(`${ws.root}/caller.`));
+  };
+
+  it('cotal up --detach passes none of its caller’s descriptors on, such as the lock of a cron job', async () => {
+    const others = '3>caller.low 9>caller.low 30<>caller.pipe 1023>caller.last';
+    const job = `( flock -n 200 && cotal up --detach --port 0 ) 200>caller.lock ${others}`;
+    const up = await ws.shell(`mkfifo caller.pipe; ulimit -n 1024; bash -c '${job}'`);
+    expect(up.code, up.stderr).toBe(0);
+    expect(['broker', 'delivery', 'manager'].map(callersFiles)).toEqual([[], [], []]);
+    expect([`${ws.root}/caller.lock`, storeLockPath(ws.root)].map((path) => lockState(path).kind)).toEqual([
+      'free',
+      'held',
+    ]);
   });
 
   it('cotal up --open runs a broker without a daemon, says so, and remembers the mode for the next up', async () => {

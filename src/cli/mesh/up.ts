@@ -11,6 +11,7 @@ import { containerHelp } from '../../launcher/container.ts';
 import { createUp, type UpReport } from '../../launcher/up.ts';
 import { refuseOtherOwner } from '../../services/local/broker/broker-owner.ts';
 import { settingsIfReadable } from '../../services/local/broker/saved-settings.ts';
+import { maskInherited } from '../../services/local/processes/inherited-descriptors.ts';
 import { logPath } from '../../services/local/processes/process-record.ts';
 import { type AskedHttp, httpAddresses } from '../../services/local/workspace/http-addresses.ts';
 import type { Journal } from '../../services/ports.ts';
@@ -158,6 +159,7 @@ export const define: Define = (command, frame) => {
         delivery: flags.delivery,
         manager: flags.manager,
         isForeground: flags.detach !== true,
+        mask: flags.detach ? maskInherited() : undefined,
         standby: flags.standby === true,
         journal,
         progress: progress.say,

@@ -25,7 +25,7 @@ import { withBackupLink } from './access.ts';
 import type { StreamLoader } from './stream-loader.ts';
 
 interface PreloadOptions extends StopperOptions, Pick<StoreAccess, 'keys' | 'timeoutMs'> {
-  readonly start: Required<Pick<BrokerStart, 'binary' | 'log' | 'onSpawn' | 'signal'>>;
+  readonly start: Required<Pick<BrokerStart, 'binary' | 'log' | 'onSpawn' | 'signal'>> & Pick<BrokerStart, 'mask'>;
   progress(line: string): void;
 }
 

@@ -11,6 +11,7 @@ import { z } from 'zod';
 import { messageOf, Plane3Error } from '../../../domain/errors/catalogue.ts';
 import { isAtLeast, NATS_SERVER_NEED } from '../../../domain/launcher/versions.ts';
 import { spaceKey } from '../../../domain/names.ts';
+import type { StdioMask } from '../processes/inherited-descriptors.ts';
 import { takeLock } from '../processes/kernel-lock.ts';
 import { storeLockPath } from '../processes/mesh-locks.ts';
 import { isAlive, namesIn, openLog, readIfThere, SECRET_FILE, SECRET_FOLDER, writeAtomic } from '../workspace/files.ts';
@@ -34,6 +35,8 @@ export interface BrokerStart extends BrokerSettings {
   readonly onSpawn?: (pid: number) => void;
   /** Ends the wait for an answer. The process keeps running; the caller has to stop it. */
   readonly signal?: AbortSignal;
+  /** Keeps the caller's descriptors from the server. */
+  readonly mask?: StdioMask | undefined;
 }
 
 export type BrokerOutcome =
@@ -111,7 +114,7 @@ export function startError(
 
 /** The server inherits the lock, and this process keeps no descriptor of it. So it lasts exactly as long as the server. */
 function spawnWithLock(start: BrokerStart): ChildProcess {
-  const { binary, root, log, config } = start;
+  const { binary, root, log, config, mask = [] } = start;
   makeFolder(brokerFolder(root), SECRET_FOLDER);
   const lock = takeLock(storeLockPath(root));
   if (lock.kind === 'held') throw new Plane3Error('up.elsewhere', { host: lock.host });
@@ -126,7 +129,7 @@ function spawnWithLock(start: BrokerStart): ChildProcess {
       cwd: config && brokerFolder(root),
       detached: true,
       env: brokerEnv(),
-      stdio: ['ignore', output, output, ...inherited],
+      stdio: ['ignore', output, output, ...inherited, ...mask.slice(3 + inherited.length)],
     });
   } finally {
     if (output !== undefined) closeSync(output);

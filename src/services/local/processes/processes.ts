@@ -102,7 +102,7 @@ export function descriptorLimitOf(pid: number | 'self'): number | undefined {
   return hard === undefined ? undefined : Number(hard);
 }
 
-function readOr(path: string): string | undefined {
+export function readOr(path: string): string | undefined {
   try {
     return readFileSync(path, 'utf8');
   } catch {
