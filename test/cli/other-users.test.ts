@@ -226,6 +226,19 @@ it('a lock does not overwrite the file that a link in its place leads to', () =>
   expect(readFileSync(at('kept'), 'utf8')).toBe('kept');
 });
 
+it('a service locks its database although a killed server of root has left the lock file', LONG, async () => {
+  mkdirSync(at('hosted'));
+  writeFileSync(at('hosted/hosted.db-serve.lock'), 'elsewhere\n', { mode: 0o644 });
+  chownSync(at('hosted'), SERVICE, SERVICE);
+  chmodSync(ws.folder, 0o755);
+  const serve = () => ws.start(['hosted', 'serve', '--db', at('hosted/hosted.db'), '--port', 0], service);
+  const first = serve();
+  await ws.said(first, 'Nodes connect to');
+  await ws.said(serve(), 'another server already runs on the database');
+  first.kill('SIGTERM');
+  await first.ended;
+});
+
 it('a service starts on volumes that root has mounted at .cotal and at the store', LONG, async () => {
   const mounted = at('mounted');
   const [cotal, store] = [join(mounted, '.cotal'), join(mounted, '.cotal/broker/store')];
@@ -352,4 +365,21 @@ it('a standby whose folder is mounted read-only takes over and serves', LONG, as
   daemon.kill('SIGTERM');
   expect(await daemon.ended).toMatchObject({ code: 0 });
   expect(daemon.stderr()).not.toContain('EROFS');
+});
+
+it('a worker does not follow its deleted folder into one that another user has created', () => {
+  const script = `
+    import { chownSync, mkdirSync, rmdirSync, statSync } from 'node:fs';
+    import { folderFollower } from '${checkout}/src/connectors/work/folder.ts';
+    const [path, follow] = [process.cwd(), folderFollower()];
+    rmdirSync(path);
+    mkdirSync(path);
+    for (const owner of [${STRANGER}, 0]) {
+      chownSync(path, owner, owner);
+      follow();
+      console.log(statSync('.').ino === statSync(path).ino);
+    }`;
+  mkdirSync(at('deployed'));
+  const printed = execFileSync(process.execPath, ['--input-type=module', '-e', script], { cwd: at('deployed') });
+  expect(String(printed)).toBe('false\ntrue\n');
 });

@@ -1,10 +1,10 @@
 /** `cotal provider` and its bridge as processes. Longer than 300 lines: one set-up of server, mesh and link serves all of it. */
 import { createHash } from 'node:crypto';
-import { readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
-import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { linkFacts } from '../../src/launcher/doctor/link-fact.ts';
 import { addHostedWorkspace } from '../../src/provider/server/serve.ts';
 import { Linked } from '../provider/support/linked.ts';
@@ -433,6 +433,49 @@ describe('cotal hosted', () => {
     taken.close();
   });
 
+  it('a second cotal hosted serve on a database is refused and changes nothing, until the first is killed', async () => {
+    const [file, alias] = [join(mesh.root, 'once.db'), join(mesh.root, 'alias.db')];
+    symlinkSync(file, alias);
+    const plane = await openPlane(await serve(cotal, alias));
+    const link = cotalOf(mesh, { env: { COTAL_WORKSPACE_KEY: plane.key } });
+    onTestFinished(() => link.dispose());
+    await ready(link.start('provider', '--url', plane.url, '--node-id', 'once', '--agent', 'Zoe', '--json'));
+    const database = new DatabaseSync(file, { timeout: 30_000 });
+    onTestFinished(() => database.close());
+    // A server that got as far as the migrations would fail on this one.
+    database.exec("INSERT INTO schema_migrations VALUES ('unknown')");
+    const second = async (path: string, port: string) => {
+      const running = cotal.start('hosted', 'serve', '--db', path, '--port', port, '--json');
+      expect(await answered(running)).toMatchObject({ error: { code: 'hosted.served' } });
+      expect((await running.ended).code).toBe(1);
+    };
+    await second(file, '0');
+    database.exec("DELETE FROM schema_migrations WHERE name = 'unknown'");
+    await second(alias, new URL(plane.url).port);
+    await second('once.db', '0');
+    expect(database.prepare('SELECT status FROM node_providers').all()).toEqual([{ status: 'online' }]);
+    expect((await cotal.run('hosted', 'workspace', 'add', 'beside', '--db', file)).code).toBe(0);
+    expect((await cotal.run('repair', 'default-provider', '--db', file, '--step', 'dry-run')).code).toBe(0);
+
+    plane.server.child.kill('SIGKILL');
+    await plane.server.ended;
+    const { url, server } = await serve(cotal, file);
+    expect((await fetch(`${url}/health`)).status).toBe(200);
+    server.child.kill('SIGTERM');
+    expect([(await server.ended).code, existsSync(`${file}-serve.lock`)]).toEqual([0, false]);
+  });
+
+  it('cotal hosted serve starts twice on :memory:, and where files cannot be locked', async () => {
+    const tools = join(mesh.root, 'tools');
+    mkdirSync(tools);
+    writeFileSync(join(tools, 'flock'), '#!/bin/sh\necho "No locks available" >&2; exit 71\n', { mode: 0o755 });
+    const lockless = cotalOf(mesh, { env: { PATH: `${tools}:${process.env.PATH}` } });
+    onTestFinished(() => lockless.dispose());
+    for (let n = 0; n < 2; n += 1)
+      for (const { url } of await Promise.all([serve(cotal, ':memory:'), serve(lockless)]))
+        expect((await fetch(`${url}/health`)).status).toBe(200);
+  });
+
   it('cotal hosted serve --inspect shows each socket’s state machine, and a failed start opens no inspector', async () => {
     const running = cotal.start('hosted', 'serve', '--db', db(), '--port', '0', '--inspect', '--json');
     const url = String((await answered(running)).url);
@@ -457,7 +500,7 @@ describe('cotal hosted', () => {
     await sees(/"states":\["Closed"\]/);
     viewer.close();
     expect(frames.join('\n')).not.toContain(key);
-    const refused = ['hosted', 'serve', '--db', db(), '--port', new URL(url).port, '--inspect'];
+    const refused = ['hosted', 'serve', '--db', ':memory:', '--port', new URL(url).port, '--inspect'];
     expect((await cotal.run(...refused)).code).not.toBe(0);
     expect((await cotal.run('inspect', 'hosted', '--no-open', '--json')).last()).toMatchObject({ url: page });
   });

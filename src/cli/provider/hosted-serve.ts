@@ -8,6 +8,7 @@ import { listenHost, nonEmpty, portOf } from '../shared/flags.ts';
 import { type Define, examples } from '../shared/frame.ts';
 import { journalOf } from '../shared/journal.ts';
 import { inspectFlag, inspectPort, watched } from '../shared/watching.ts';
+import { lockDatabase } from './database-lock.ts';
 
 interface Flags {
   readonly db: string;
@@ -39,6 +40,7 @@ export const define: Define = (command, frame) => {
         const journal = serverJournal();
         const inspect = inspectPort(asked);
         const workspace = inspect === undefined ? undefined : call.workspace();
+        lockDatabase(db);
         let watch: Watch | undefined;
         const server = await serveHosted({
           db,

@@ -40,6 +40,11 @@ export const providerErrors = defineErrors({
     template: 'cannot listen on {host}:{port}: {reason}',
     help: 'Nothing was started. Choose another port with --port (0 for any free one).',
   },
+  'hosted.served': {
+    kind: 'refuse',
+    template: 'another server already runs on the database {file}, on host {host}',
+    help: 'Nothing was started or changed. Stop that server first, or choose another database with --db.',
+  },
   'hosted.no-wrangler': {
     kind: 'refuse',
     template: 'wrangler is not installed',
