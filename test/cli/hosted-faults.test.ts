@@ -77,7 +77,9 @@ function isMarked(text: unknown) {
 }
 
 it('a new database is readable only by its owner', () => {
-  expect(globSync(`${plane.db}*`).map((file) => statSync(file).mode & 0o777)).toEqual([0o600, 0o600, 0o600]);
+  // The lock has only a host name, and a server of another user has to see it.
+  const files = globSync(`${plane.db}*`).filter((file) => file !== `${plane.db}-serve.lock`);
+  expect(files.map((file) => statSync(file).mode & 0o777)).toEqual([0o600, 0o600, 0o600]);
 });
 
 it('a link starts with a retired or barred member, serves the others, and exports its own counts', async () => {
