@@ -1,7 +1,7 @@
 /** One server for each database. A second one would mark the providers and agents of the first offline. */
 import { rmSync } from 'node:fs';
 import { messageOf, Plane3Error } from '../../domain/errors/catalogue.ts';
-import { type KernelLock, lockState, takeLock } from '../../services/local/processes/kernel-lock.ts';
+import { lockState, takeLock } from '../../services/local/processes/kernel-lock.ts';
 import { targetOf } from '../../services/local/workspace/files.ts';
 
 /**
@@ -10,22 +10,17 @@ import { targetOf } from '../../services/local/workspace/files.ts';
  */
 export function lockDatabase(file: string): void {
   if (file === ':memory:') return;
-  let lock: KernelLock;
   try {
-    // Not `<file>.lock`, which the caller may hold with flock(1).
-    lock = lockUntilExit(`${targetOf(file)}-serve.lock`);
+    // The name is not `<file>.lock`, which the caller may hold with flock(1).
+    const path = `${targetOf(file)}-serve.lock`;
+    let lock = takeLock(path);
+    // A killed server of another user leaves a file that this one cannot write.
+    if (lock.kind === 'unavailable' && lockState(path).kind === 'free' && remove(path)) lock = takeLock(path);
+    if (lock.kind === 'held') throw new Plane3Error('hosted.served', { file, host: lock.host });
+    if (lock.kind === 'taken') process.once('exit', () => remove(path));
   } catch (error) {
-    throw new Plane3Error('storage.open', { file, reason: messageOf(error) });
+    throw error instanceof Plane3Error ? error : new Plane3Error('storage.open', { file, reason: messageOf(error) });
   }
-  if (lock.kind === 'held') throw new Plane3Error('hosted.served', { file, host: lock.host });
-}
-
-function lockUntilExit(path: string): KernelLock {
-  let lock = takeLock(path);
-  // A killed server of another user leaves a file that this one cannot write.
-  if (lock.kind === 'unavailable' && lockState(path).kind === 'free' && remove(path)) lock = takeLock(path);
-  if (lock.kind === 'taken') process.once('exit', () => remove(path));
-  return lock;
 }
 
 function remove(path: string): boolean {
