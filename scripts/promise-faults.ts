@@ -27,6 +27,14 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
     original: 'backlog.more || plan.waiting.length > 0',
     mutated: 'plan.waiting.length > 0',
   },
+  'late-part': {
+    what: "a page's next part starts one message late",
+    guarantee: 'Every member gets every post',
+    row: 'each member gets each post at least once',
+    file: 'src/services/nats/streams/direct-get.ts',
+    original: 'seq: last.seq + 1',
+    mutated: 'seq: last.seq + 2',
+  },
   'at-most-once': {
     what: 'a copy that was read but not confirmed never comes again',
     guarantee: 'A post can come twice',
