@@ -7,7 +7,8 @@ import { Inbox } from '../../../src/client/reading/inbox.ts';
 import type { Message } from '../../../src/domain/wire/message.ts';
 import { copyOf, post, receiverOf, uncopied } from '../../support/receiver.ts';
 
-function reader() {
+/** @param perPull The most copies that the broker hands out for one pull. */
+function reader(perPull = 1) {
   const now = vi.spyOn(performance, 'now').mockReturnValue(1);
   const stored: [Message, PulledCopy][] = [];
   const batches: number[] = [];
@@ -19,9 +20,9 @@ function reader() {
       return { taking: () => undefined, cancel: async () => end('cancelled') };
     }
     const answered = new Promise((resolve) => setImmediate(resolve)).then(() => {
-      const next = stored.shift();
-      if (next !== undefined) copy(...next);
-      end(next === undefined ? 'empty' : 'full');
+      const taken = stored.splice(0, Math.min(batch, perPull));
+      for (const next of taken) copy(...next);
+      end(taken.length === 0 ? 'empty' : 'full');
     });
     return { taking: () => undefined, cancel: () => answered };
   };
@@ -109,6 +110,19 @@ it.each([
   void current.confirm();
   void current.confirm();
   expect(batches).toEqual(expected);
+});
+
+it('a fast reader pulls a backlog 64 copies at a time, and gets each post once and in order', async () => {
+  const { inbox, stored, batches } = reader(200);
+  const ids = Array.from({ length: 200 }, (_, at) => `p${at}`);
+  stored.push(...ids.map((id, at) => [post(id), Object.assign(copyOf(at + 1), { behind: 199 - at })]));
+  const got = [];
+  for await (const each of inbox.read({ follow: true })) {
+    got.push(each.message.id);
+    await each.confirm();
+    if (each.message.id === ids.at(-1)) break;
+  }
+  expect([got, Math.max(...batches)]).toEqual([ids, 64]);
 });
 
 it('a live post keeps its turn between the pulls of a fast reader', async () => {

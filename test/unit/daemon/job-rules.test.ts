@@ -16,7 +16,8 @@ async function start(numbers = {}) {
   /** The answer; undefined if none comes. */
   async function ask(person, op: string, args: object) {
     let answer: unknown;
-    world.ask(person, { op, args, about: `[${world.ledger.now()}]`, refused: expect.fail }, (data) => {
+    const rail = op === 'findJobs' ? 'delivery-admin' : undefined;
+    world.ask(person, { op, args, rail, about: `[${world.ledger.now()}]`, refused: expect.fail }, (data) => {
       answer = data;
     });
     await network.quiesce();
@@ -274,6 +275,26 @@ it('the pending replies to one post come in pages, each once', async () => {
   }
   expect(pages.length).toBeGreaterThan(1);
   expect(pages.flat().map(({ seq }) => seq)).toEqual(replies.map(({ seq }) => seq));
+});
+
+it.each([
+  ['findJobs', '256 posts', 300, 0],
+  ['peekPending', '100 posts', 300, 0],
+  ['peekPending', 'the largest reply', 12, 100_000],
+  ['readThreads', 'the largest reply', 12, 100_000],
+])('%s gives each pending post once and in order, beyond a page of %s', async (op, _limit, count, bytes) => {
+  const { world, people, rest, ask } = await start({ batchSize: 1_000 });
+  const [ann, ben] = people;
+  const answers = world.postDirect(ann, ben);
+  const replies = times(count, () => world.postDirect(ben, ann, { answers, ...(bytes > 0 && { bytes }) }));
+  await rest();
+  const thread = { ids: [answers.id], pending: true };
+  const args = { findJobs: thread, peekPending: {}, readThreads: { ...thread, channel: replies[0].channel } }[op];
+  const pages = [];
+  for (let page = { after: 0, more: true }; page.more; pages.push(page.items.map(({ seq }) => seq)))
+    page = await ask(ann, op, { ...args, after: page.after });
+  expect(pages.filter((page) => page.length > 0).length).toBeGreaterThan(1);
+  expect(pages.flat().filter((seq) => seq !== answers.seq)).toEqual(replies.map(({ seq }) => seq));
 });
 
 it('the orphans of a job that was cancelled before a crash are all removed by the check of the lowest', async () => {
