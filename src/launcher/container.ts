@@ -7,7 +7,7 @@ import { holderOf } from '../services/local/processes/reservation.ts';
 /** Set by `deploy/entrypoint.sh`, and by `bin/cotal` as a first process. */
 const MARKS = ['COTAL_ENTRYPOINT=1', 'COTAL_INIT=1'];
 
-/** @param pid Of a running `cotal up`. */
+/** @param pid Of a running `cotal` command. */
 export const isContainerCommand = (pid: number): boolean => environmentOf(pid).some((each) => MARKS.includes(each));
 
 const RESTART = '"docker restart CONTAINER"';

@@ -95,7 +95,10 @@ it('the operator sees the note of a channel’s post, and its sender does not', 
   await until(async () => (await shown('pending', to)).includes(SECRET), 'pending shows no note');
   expect(await shown('job', `#${seq}`)).toContain(SECRET);
   expect(JSON.stringify(await boss.job({ to, id: 'notes' }))).not.toContain(SECRET);
-  expect(await shown('job', 'notes', '--to', to, '--as', from)).not.toContain(SECRET);
+  const asSender = await cotal(['job', 'notes', '--to', to, '--as', from]).ended;
+  expect(asSender.stdout).toContain('notes');
+  expect(asSender.stdout + asSender.stderr).not.toContain(SECRET);
+  expect((await cotal(['job', 'notes']).ended).stderr).toContain(`cotal pending --post ${seq}`);
   expect(journal.lines().filter((line) => line.includes('ignores'))).toEqual([]);
 });
 

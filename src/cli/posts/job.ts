@@ -146,15 +146,16 @@ async function show(call: Call, id: string, trees: readonly TreeJob[], options: 
   const seq = numberIn(id);
   if (seq === undefined || !isPostNumber(id)) {
     for (const tree of trees) printTree(call.out, tree);
+    pointToMembers(call, trees);
     return;
   }
   printWithCancel(call, trees);
-  const numbered = await findNumbered(call, seq).catch(() => []);
+  const numbered = (await findNumbered(call, seq).catch(() => [])).filter(meantBy(options));
   warnOfNumbered(
     call,
-    numbered.filter(meantBy(options)).filter((job) => job.id !== id),
+    numbered.filter((job) => job.id !== id),
   );
-  pointToMembers(call, numbered);
+  pointToMembers(call, [...numbered, ...trees]);
 }
 
 /** Searches all jobs of the workspace. */

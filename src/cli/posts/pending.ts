@@ -67,7 +67,7 @@ export const define: Define = (command, frame) => {
   examples(command, 'cotal pending', 'cotal pending bob --json', 'cotal pending --post 1207');
 };
 
-/** @param isNamed Whether one agent was asked for. Only then is there a `backlog`. */
+/** @param isNamed Whether the command named one agent. `backlog` is that agent's, and is undefined otherwise. */
 function printAgents(
   { out, shared }: Call,
   agents: readonly Judged[],

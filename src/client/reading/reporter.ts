@@ -177,7 +177,8 @@ export class Reporter {
       ...(stall !== undefined && this.#daemon.takesStalled && { stalled: reportOf(stall, now) }),
       ...(pauseEnd !== undefined && { pausedMs: Math.ceil(pauseEnd - now) }),
     };
-    const notes = this.#daemon.takesNotes && this.#isReading ? this.#notes.take(this.#bytesLeftBy(report)) : [];
+    const { takesNotes, takesChannelNotes = false } = this.#daemon;
+    const notes = takesNotes && this.#isReading ? this.#notes.take(this.#bytesLeftBy(report), takesChannelNotes) : [];
     const answer = await this.#setting.send(notes.length > 0 ? { ...report, notes } : report).catch(() => undefined);
     if (answer?.kind !== 'silent') this.#daemon = answer?.kind === 'answered' ? answer.data : {};
     this.#setting.assured(this.#isReading && answer?.kind === 'answered' && answer.data.allDurable === true);

@@ -14,8 +14,8 @@ const REPEAT_MS = REPORT_MS.busy.every - 1_000;
 export interface NotedPost {
   readonly channel: string;
   readonly seq: number;
-  /** True if no sender follows the post's notes. They then cause no report, and go with the next one that is sent anyway. */
-  readonly canWait?: boolean;
+  /** True unless it is a direct post. No sender follows such a post's notes, so they go with the next periodic report. */
+  readonly isOnChannel?: boolean;
 }
 
 /** The content of a progress note. If both fields are missing, the post's earlier note is removed. */
@@ -41,7 +41,7 @@ export class RunNotes {
 
   get isDue(): boolean {
     const now = performance.now();
-    return [...this.#entries.values()].some(({ dueAt, canWait }) => !canWait && dueAt <= now);
+    return [...this.#entries.values()].some(({ dueAt, isOnChannel }) => !isOnChannel && dueAt <= now);
   }
 
   /** Replaces the post's note. */
@@ -53,12 +53,12 @@ export class RunNotes {
   }
 
   /** Returns the notes that are due to be sent, as many as fit into `bytes` of JSON, and marks them as sent. */
-  take(bytes: number): RunNote[] {
+  take(bytes: number, withChannels: boolean): RunNote[] {
     const now = performance.now();
     const taken: RunNote[] = [];
     let free = bytes;
     for (const [key, entry] of [...this.#entries]) {
-      if (entry.dueAt > now) continue;
+      if (entry.dueAt > now || (entry.isOnChannel && !withChannels && !isEmpty(entry))) continue;
       const note = noteOf(entry, now);
       const size = Buffer.byteLength(JSON.stringify(note)) + 1;
       if (size > free) continue;

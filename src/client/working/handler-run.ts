@@ -124,6 +124,7 @@ export class HandlerRun implements Run {
     // Ignore a progress note from a run that is over, because it could overwrite a note of the post's next run.
     if (this.#endedAt !== undefined || this.#abort.signal.aborted) return;
     if (typeof text !== 'string') ignored.tell('progress()', 'a note that is no string');
+    else if (!this.#note.isVisible) ignored.tell('progress()', 'the notes of a live post');
     else this.#note.progress(text);
   }
 

@@ -6,14 +6,17 @@ import type { Reporter } from '../reading/reporter.ts';
 import type { NoteContent } from '../reading/run-notes.ts';
 
 export class JobNote {
+  /** False for a live post. The daemon knows only of runs of durable posts, so nobody could see its note. */
+  readonly isVisible: boolean;
   readonly #show: (content: NoteContent) => void;
   #text: string | undefined;
   #attempts = 0;
   #attemptAt: number | undefined;
 
-  constructor({ member, reporter }: { member: Member; reporter: Reporter }, { channel, seq }: Surfaced) {
-    const post = { channel, seq: seq ?? 0, canWait: !isDirectChannelOf(channel, member.actor) };
-    this.#show = (content) => reporter.note(post, content);
+  constructor({ member, reporter }: { member: Member; reporter: Reporter }, { channel, seq, durable }: Surfaced) {
+    const post = { channel, seq: seq ?? 0, isOnChannel: !isDirectChannelOf(channel, member.actor) };
+    this.isVisible = durable || !post.isOnChannel;
+    this.#show = this.isVisible ? (content) => reporter.note(post, content) : () => {};
   }
 
   /** Begins an attempt, without the note of the one before. */

@@ -2,8 +2,8 @@
 import { realpathSync, statSync } from 'node:fs';
 
 /**
- * Returns a function that moves this process to the path that its folder has now, if that folder has been deleted and
- * a new one of the same owner is there. In a shared place such as /tmp, anybody could create the new one.
+ * Remembers the path of this process's folder. The returned function changes into that path again if the folder was deleted
+ * and created anew. The owner must be the same, because in a shared place such as /tmp anybody could create the new one.
  */
 export function folderFollower(): () => void {
   const path = unlessFailed(() => process.cwd());
@@ -12,7 +12,8 @@ export function folderFollower(): () => void {
     if (path === undefined || unlessFailed(() => realpathSync.native('.')) !== undefined) return;
     unlessFailed(() => {
       const [old, fresh] = [statSync('.'), statSync(path)];
-      // A folder on an unmounted disk has no path either. Some file systems count links even to a deleted one.
+      // A folder on an unmounted disk also has no path, so the deletion needs proof: the folder has no links left, or its
+      // file system is still mounted there. The link count alone is not enough, since some file systems never set it to 0.
       const isDeleted = old.nlink === 0 || old.dev === fresh.dev;
       if (isDeleted && old.uid === fresh.uid && realpathSync.native(path) === path) process.chdir(path);
     });

@@ -86,6 +86,8 @@ export const reportAnswerSchema = z.object({
   allDurable: z.boolean().optional(),
   takesStalled: z.literal(true).optional(),
   takesNotes: z.literal(true).optional(),
+  /** The daemon reads `attemptMs`. An earlier one would take the notes of a channel's endlessly retried job for progress. */
+  takesChannelNotes: z.literal(true).optional(),
   takesPaused: z.literal(true).optional(),
 });
 

@@ -18,7 +18,7 @@ function coveredText(points) {
   const seconds = Math.round(knownMs / 1_000);
   const hasGap = points.some(({ value }, n) => value === undefined && points[n - 1]?.value !== undefined);
   if (hasGap) return `${seconds} s of the last minute`;
-  // The oldest point lies up to one refresh within the span.
+  // A full plot covers a little less than 60 s, because older points are dropped.
   return seconds >= 58 ? 'last minute' : `last ${seconds} s`;
 }
 

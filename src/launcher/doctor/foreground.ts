@@ -1,8 +1,12 @@
-/** Advice depends on whether `cotal up` runs in the foreground: a second one is refused, and a first one would own the mesh. */
+/**
+ * Fits the advice to start a mesh to how the mesh runs. Beside a `cotal up` in the foreground, a second one is refused.
+ * A mesh in the background needs `--detach`.
+ */
 import type { RecordedProcess } from '../../domain/launcher/process-record.ts';
 import { isStandby } from '../../services/local/broker/saved-settings.ts';
 import { upLockPath } from '../../services/local/processes/mesh-locks.ts';
 import { holderOf } from '../../services/local/processes/reservation.ts';
+import { isContainerCommand } from '../container.ts';
 import { type Fact, hostIn } from './fact.ts';
 
 /** How to run a stopped daemon or manager alone. `cotal down` removes the daemon's credential. */
@@ -15,11 +19,11 @@ export const forForeground = (advice: string, pid: number): string =>
     ? `${advice}; before any "cotal up", stop the one in the foreground (pid ${pid}) with Ctrl-C`
     : advice;
 
-/** Whether the broker runs with no `cotal up` in any container, and is no concern of an embedding program or a standby. */
+/** Whether the broker runs and no `cotal up` does. False in a container, in a standby's folder, and beside an embedding program. */
 export function isDetached(facts: readonly Fact[], root: string): boolean {
   const hasBroker = facts.some(({ name, ok }) => ok && /^broker\.(process|answers)$/.test(name));
   const isEmbedded = facts.some(({ value }) => Object(value).embedded);
-  const isElsewhere = hostIn(facts) !== undefined || isStandby(root);
+  const isElsewhere = hostIn(facts) !== undefined || isStandby(root) || isContainerCommand(process.pid);
   return hasBroker && !isEmbedded && !isElsewhere && holderOf(upLockPath(root)) === undefined;
 }
 

@@ -67,4 +67,4 @@ export const afterRepair = (advice: string): string =>
     .replace('that of the workspace with "cotal doctor --fix", ', '')
     .replace(', or finish it with "cotal doctor --fix"', '')
     .replace(', or "cotal doctor --fix",', '')
-    .replace(/^(.*) with "cotal doctor --fix"$/, 'the repair could not $1; see the lines above');
+    .replace(/^(.*) with "cotal doctor --fix"$/, 'the repair could not $1');

@@ -12,7 +12,7 @@ const insert = sql(
    VALUES ('health', '', 'health.checked', '', hex(zeroblob(32768)), 0)`,
 );
 const remove = sql("DELETE FROM workspace_events WHERE id = 'health'");
-/** Fails without the newest migration, and has to change with each new one. Later migrations do not disturb it. */
+/** Reads a column that the newest migration adds, so it fails on an older database. Update it with each new migration. */
 const migrated = sql('SELECT profile FROM agents LIMIT 0');
 
 export class Health {

@@ -52,7 +52,10 @@ interface Agent {
   readonly vanished: VanishedReaders;
   /** A reader has vanished during a run, and there has been no sign of another since. */
   isAbandoned: boolean;
-  /** When the last report came, by the wall clock. Undefined if that said `ended`, or another reader has shown itself since. */
+  /**
+   * When a reader last reported that it reads, by the wall clock. If no reader is left, that one has vanished. Undefined
+   * after a report with `ended`, and after any sign of a reader that sends no reports.
+   */
   readingAt?: number | undefined;
   /** When a reader last said that it reads no more. */
   endedAt: number;
@@ -217,7 +220,9 @@ export class ReaderReports {
     const reported = this.#runs(principal).flatMap((runs) => [...runs]);
     const runs = new Map<number, Run>();
     for (const [seq, since] of reported.sort(([, a], [, b]) => a - b)) {
-      const { text, ...wait } = this.#shown(notes?.get(seq));
+      const { text, nextRunMs } = this.#shown(notes?.get(seq));
+      // Once the wait is over, the post runs again. For a channel's post, only the next periodic report says so.
+      const wait = nextRunMs ? { nextRunMs } : {};
       if (!runs.has(seq)) runs.set(seq, { seq, ms: Math.round(now - since), ...wait, ...(text && { note: text }) });
     }
     return [...runs.values()];

@@ -12,7 +12,10 @@ import { ManualClock } from '../../support/memory/clock.ts';
 const channel = 'to.bob';
 const seqsTo = (last: number) => Array.from({ length: last }, (_, n) => n + 1);
 
-function reporting(seqs: number[], { maxPayload = 1_048_576, answer = { takesNotes: true } } = {}) {
+function reporting(
+  seqs: number[],
+  { maxPayload = 1_048_576, answer = { takesNotes: true, takesChannelNotes: true } } = {},
+) {
   vi.useFakeTimers();
   const daemon = { reports: new ReaderReports({ clock: new ManualClock() }), heard: [] };
   const reporter = new Reporter({
@@ -65,7 +68,7 @@ it('a daemon that has restarted gets a note again, and a thousand calls cost one
 
 it('the notes and waits of a channel’s post reach the daemon, and cost no report of their own', async () => {
   const { reporter, daemon } = reporting([7]);
-  const note = new JobNote({ member: { actor: 'bob' }, reporter }, { channel: 'team.news', seq: 7 });
+  const note = new JobNote({ member: { actor: 'bob' }, reporter }, { channel: 'team.news', seq: 7, durable: true });
   await vi.advanceTimersByTimeAsync(1_000);
   daemon.heard = [];
   for (const step of seqsTo(70)) {
@@ -77,6 +80,31 @@ it('the notes and waits of a channel’s post reach the daemon, and cost no repo
   expect(daemon.heard).toHaveLength(2);
   expect(daemon.reports.runsOf('local.bob')).toMatchObject([{ note: 'step 70', nextRunMs: expect.any(Number) }]);
   expect(daemon.reports.noteOf('local.bob', channel, 7)).toEqual({});
+});
+
+it.each([
+  ['a channel’s post to a daemon of 0.14.0', { durable: true }, { takesNotes: true }],
+  ['a live post', { durable: false }, undefined],
+])('no report has the note of %s', async (_, post, answer) => {
+  const { reporter, daemon } = reporting([7], { answer });
+  await vi.advanceTimersByTimeAsync(1_000);
+  new JobNote({ member: { actor: 'bob' }, reporter }, { channel: 'team.news', seq: 7, ...post }).progress('parsing');
+  await vi.advanceTimersByTimeAsync(9_000);
+  expect(daemon.heard.length).toBeGreaterThan(2);
+  expect(daemon.heard.flatMap(({ notes = [] }) => notes)).toEqual([]);
+});
+
+it('a post whose wait is over shows as running, even before its next note', () => {
+  const clock = new ManualClock();
+  const reports = new ReaderReports({ clock });
+  reports.report('local.bob', {
+    reader: 'r',
+    runs: [[7, 0]],
+    notes: [{ channel: 'team.news', seq: 7, nextRunMs: 900 }],
+  });
+  expect(reports.runsOf('local.bob')).toEqual([{ seq: 7, ms: 0, nextRunMs: 900 }]);
+  clock.advance(1_000);
+  expect(reports.runsOf('local.bob')).toEqual([{ seq: 7, ms: 1_000 }]);
 });
 
 it('a daemon that does not say that it takes notes gets none, and no more reports', async () => {

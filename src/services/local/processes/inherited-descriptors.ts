@@ -1,6 +1,6 @@
 /**
  * Keeps the descriptors that this process has inherited, such as a cron job's lock, from its children. Node.js does that
- * only for the lowest numbers. They stay open here, so that the caller's lock lasts as long as this process.
+ * only for the lowest numbers. Where possible they stay open here, so that the caller's lock lasts as long as this process.
  */
 import { closeSync, openSync } from 'node:fs';
 import { namesIn } from '../workspace/files.ts';
@@ -11,10 +11,11 @@ export type StdioMask = readonly (number | 'ignore')[];
 
 const O_CLOEXEC = 0o2000000;
 
-/** Empty without `/proc`. Its /dev/null stays open until this process ends. */
+/** Returns the mask for all inherited descriptors, which is empty without `/proc`. It opens /dev/null, and never closes it. */
 export function maskInherited(): StdioMask {
   const inherited = namesIn(`${PROC}/self/fd`).map(Number).filter(isPassedOn);
-  // For each one, `spawn` needs a free number above the highest. One that leaves no such room is closed instead.
+  // `spawn` copies each masked descriptor to a number above the highest of them, which must be below the process's limit.
+  // So a descriptor that is too close to that limit is closed instead.
   const room = (descriptorLimitOf('self') ?? Number.POSITIVE_INFINITY) - inherited.length;
   const masked = inherited.filter((descriptor) => descriptor < room);
   for (const descriptor of inherited) if (descriptor >= room) closeSync(descriptor);

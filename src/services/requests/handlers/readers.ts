@@ -19,7 +19,14 @@ export const readerHandlers: Handlers<typeof readerOps> = {
       reports.report(principal, args);
       if (args.reading !== undefined) announce(ports, principal, args.reading);
       const allDurable = demand.channelsOf(principal).every((channel) => index.classOf(channel) === 'durable');
-      return { noted: true, allDurable, takesStalled: true, takesNotes: true, takesPaused: true };
+      return {
+        noted: true,
+        allDurable,
+        takesStalled: true,
+        takesNotes: true,
+        takesChannelNotes: true,
+        takesPaused: true,
+      };
     },
   },
   servedFor: { keys: noKeys, answer: async ({ reports }) => ({ ms: Math.round(reports.listenedMs) }) },
