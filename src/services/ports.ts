@@ -378,10 +378,13 @@ export interface Copies extends MemberMessages {
    */
   barrier(): Promise<{ kind: 'stands' } | Refused | Denied | Silent>;
   /**
-   * `damaged`: there are further copies, which the broker cannot read. `unproven`: a copy that the broker counted was not read,
-   * so it is damaged or was confirmed meanwhile. In both cases, a missing copy proves no confirmation.
+   * The member's readable copies. `damaged`: there are further ones, which the broker cannot read, so a missing copy proves
+   * no confirmation. `countAfter`: a copy that the broker counted at first was not read, so it is damaged or was confirmed
+   * meanwhile; this is the number of copies after the read.
    */
-  held(of: { member: Member }): Promise<{ kind: 'read'; copies: HeldCopy[]; damaged?: true; unproven?: true } | Silent>;
+  held(of: {
+    member: Member;
+  }): Promise<{ kind: 'read'; copies: HeldCopy[]; damaged?: true; countAfter?: number } | Silent>;
   /** The member's next readable copies above a sequence, ascending. */
   page(of: { member: Member; after: number; limit: number }): Promise<{ kind: 'read'; copies: HeldCopy[] } | Silent>;
   pageOfAll(of: { after: number; limit: number }): Promise<PageOfAll<HeldCopy> | Silent>;

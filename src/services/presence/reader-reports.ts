@@ -198,8 +198,8 @@ export class ReaderReports {
   }
 
   /**
-   * A run that is put off, or has no note, counts as unchanged since its reader got the post. So does a young attempt from the
-   * second retry on, because a job that is retried for ever may go through the same notes each time.
+   * A run that is put off, or has no note, counts as unchanged since its reader got the post. From the second retry on, the
+   * same holds during an attempt's first five minutes, because a job that is retried for ever may repeat the same notes.
    */
   #progressOf(agent: Agent, runs: readonly Run[]): Activity['progress'] {
     const [notes, { wallMs }] = [agent.notes.bySeq(), this.#clock.now()];

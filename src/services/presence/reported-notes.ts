@@ -13,7 +13,7 @@ export interface KeptNote {
    * note and may set the same text again.
    */
   readonly change: { readonly text: string; readonly at: number } | undefined;
-  /** How many waits for a retry were seen to end. */
+  /** How many retries the daemon has noticed. It notices one when a note with a wait is followed by one without. */
   readonly retries: number;
   /** From the second retry on: when the latest attempt began, by the monotonic clock. */
   readonly attemptAt: number | undefined;

@@ -1,4 +1,4 @@
-/** A daemon with default time limits, whose line to the broker carries 10 Mbit/s. The tests wait side by side. */
+/** A daemon with default time limits, whose line to the broker carries 10 or 3 Mbit/s. The tests wait side by side. */
 import { describe, expect, it, type TestContext } from 'vitest';
 import { BATCH_BYTES } from '../../../src/domain/wire/batches.ts';
 import { railSubject, railSubjects, streams } from '../../../src/domain/wire/subjects.ts';
@@ -172,6 +172,8 @@ describe.concurrent("the daemon's connection", { timeout: 2 * PATIENCE_MS }, () 
       // Eight pings take 20 s, and the third after them ends the connection. The rest allows for the first one's timing.
       if (type === 'ping') expect(++pings).toBeLessThanOrEqual(13);
     }
+    // Without the excuse of incoming bytes, the third ping would have ended it.
+    expect(pings).toBeGreaterThan(4);
     line.isDeadOutwards = false;
   });
 

@@ -133,19 +133,40 @@ it('a daemon that starts while the oldest message in DLV is damaged loses none o
   await scene.expectAllPosts();
 });
 
-it('a purge of one member’s copies while the oldest message in DLV is damaged costs the others no post', async () => {
+it('a retirement’s purge while the oldest message in DLV is damaged costs the others no post', async () => {
   const scene = await meshWithCopies({ hurt: { posts: 5, bytes: 100 }, healthy: { posts: 3, bytes: 100 } });
   await scene.damage([label('hurt', 2)]);
   await scene.read('hurt', 2);
   const { copies } = await scene.connectCopies();
-  const member = memberNamed('leaver');
-  const copy = { entrySeq: 1, channel: 'left', data: Buffer.from('{}') };
   await copies.barrier();
   await until(async () => (await scene.storedCopies()) === 6, 'the barrier is removed');
-  const { lastSeq } = await copies.storeAll({ member, copies: [copy, copy] });
-  expect(await copies.purge({ member, channel: 'left', upTo: lastSeq })).toEqual({ kind: 'removed', count: 2 });
+  expect(await copies.held(scene.agents.hurt)).toMatchObject({ damaged: true });
+  const member = memberNamed('leaver');
+  const copy = { entrySeq: 1, channel: 'left', data: Buffer.from('{}') };
+  const { lastSeq } = await copies.storeAll({ member, copies: Array(301).fill(copy) });
+  expect(await copies.purge({ member, upTo: lastSeq - 1 })).toEqual({ kind: 'removed', count: 300 });
+  expect(await copies.purge({ member, upTo: lastSeq + 1 })).toEqual({ kind: 'removed', count: 1 });
   await scene.start();
   await scene.expectAllPosts();
+});
+
+it('a healthy member whose copy is confirmed between two parts of a page is read only once', async () => {
+  const scene = await meshWithCopies({ bob: { posts: 15, bytes: 100_000 } });
+  const taken = await scene.agents.bob.take(15);
+  const { inTurn } = GatedBroker.prototype;
+  let isAsked = false;
+  const turns = vi.spyOn(GatedBroker.prototype, 'inTurn').mockImplementation(async function (work, bytes) {
+    const answer = await inTurn.call(this, work, bytes);
+    const isFirstPart = !isAsked && answer?.messages?.[0]?.subject.includes('.dlv.');
+    isAsked ||= isFirstPart;
+    if (isFirstPart) await scene.confirm('bob', taken.at(-1));
+    return answer;
+  });
+  onTestFinished(() => turns.mockRestore());
+  const { daemon, journal, state } = await scene.start();
+  await until(() => daemon.tally.all()['entries.settled'] === 1, state);
+  expect([isAsked, daemon.tally.all()['lanes.placed{read}']]).toEqual([true, 1]);
+  expect(journal.names()).not.toContain('copies.damaged');
 });
 
 it.each([

@@ -1,7 +1,6 @@
 /** The port `Copies` on the stream DLV, including the events that tell when a member confirmed or terminated a copy. */
 import type { Msg } from '@nats-io/nats-core';
 import { z } from 'zod';
-import { covers } from '../../../domain/names.ts';
 import { copyHeaders, isCopyUpTo } from '../../../domain/wire/copy.ts';
 import { readJson, shaped } from '../../../domain/wire/message.ts';
 import { heldCopy } from '../../../domain/wire/stored.ts';
@@ -18,7 +17,6 @@ import { CONSUMER_NOT_FOUND } from '../connection/driver-errors.ts';
 import { type GatedBroker, silence } from '../connection/gated-broker.ts';
 import { listen } from '../connection/listening.ts';
 import { countsOf, pageOfAll, removeSubjects } from './entries.ts';
-import { readByLeader } from './leader-reads.ts';
 import type { RestoreMark } from './restore-mark.ts';
 import { StreamStore } from './stream-store.ts';
 import { WriteBarrier } from './write-barrier.ts';
@@ -49,6 +47,9 @@ export function natsCopies({
   const store = new StreamStore(broker, stream);
   const barrier = new WriteBarrier({ broker, stream, subject: barrierSubject(space) });
   const batcher = new WriteBatcher(barrier);
+  /** Whether a damaged copy was found. A purge could then lose other members' copies (see `deleteMatching`). */
+  let hasDamage = false;
+  const purge: StreamStore['purge'] = (of) => (hasDamage ? store.deleteMatching(of) : store.purge(of));
   return {
     storeAll: ({ member, copies }) =>
       batcher.store(
@@ -82,9 +83,10 @@ export function natsCopies({
       const stored = await countsOf(store, space, 'dlv', member);
       if (stored.kind !== 'read') return stored;
       const [count = 0] = stored.counts.values();
-      if (count > copies.length) return { kind: 'read', copies, damaged: true };
-      // A confirmation during the read lowers the count, which can make up for a damaged copy.
-      return expected > copies.length ? { kind: 'read', copies, unproven: true } : { kind: 'read', copies };
+      if (count <= copies.length)
+        return { kind: 'read', copies, ...(expected > copies.length && { countAfter: count }) };
+      hasDamage = true;
+      return { kind: 'read', copies, damaged: true };
     },
     async page({ member, after, limit }) {
       const page = await store.page({ filter: copiesOf(space, member), after, limit });
@@ -93,17 +95,8 @@ export function natsCopies({
     },
     pageOfAll: (of) => pageOfAll(store, of, (member, message) => heldCopy(space, member, message)),
     remove: ({ seqs, ...how }) => store.remove(seqs, how),
-    async purge({ member, channel, upTo }) {
-      const filter = channel === undefined ? copiesOf(space, member) : copySubject(space, member, channel);
-      // The last message is deleted apart, for the reason given in `WriteBarrier`.
-      const purged = await store.purge({ filter, upTo: upTo - 1 });
-      if (purged.kind !== 'removed' || upTo < 1) return purged;
-      const last = await readByLeader(broker, stream, { seq: upTo });
-      if (last.kind !== 'found') return last.kind === 'absent' ? purged : last;
-      if (!covers(filter, last.message.subject)) return purged;
-      const removed = await store.remove([upTo]);
-      return removed.kind === 'removed' ? { kind: 'removed', count: purged.count + 1 } : removed;
-    },
+    purge: ({ member, channel, upTo }) =>
+      purge({ filter: channel === undefined ? copiesOf(space, member) : copySubject(space, member, channel), upTo }),
     async oldest({ member }) {
       const page = await store.page({ filter: copiesOf(space, member), after: 0, limit: 1 });
       if (page.kind !== 'read') return page;
@@ -128,7 +121,7 @@ export function natsCopies({
       };
     },
     counts: ({ member }) => countsOf(store, space, 'dlv', member),
-    removeForeign: ({ subjects, upTo }) => removeSubjects(store, subjects, upTo),
+    removeForeign: ({ subjects, upTo }) => removeSubjects({ purge }, subjects, upTo),
     hearSettled(listener) {
       const hear = (event: string, how: 'confirmed' | 'terminated') => ({
         subject: `$JS.EVENT.${event}.${stream}.>`,

@@ -15,7 +15,8 @@ import type { BatchOutcome, EachOutcome, NotStored, Outgoing } from './batch.ts'
 
 /**
  * Most messages that `each` sends in parallel. Each of them expects the sequence of the one before, so the barrier
- * takes this many sequences. With fewer, a delayed message could still find the sequence that it expects.
+ * takes this many sequences. With fewer, a delayed message could still find the sequence that it expects. This
+ * release sends at most 7, but the delayed writes may be those of a daemon of 0.14.0, which sent 16.
  */
 export const MAX_PARALLEL = 16;
 /** Conflicts in a row before a write is sent without an expected sequence. */
@@ -67,8 +68,9 @@ export class WriteBarrier {
   }
 
   /**
-   * Removes the empty messages. If that fails, the next barrier removes them. The last one is deleted apart: if a purge
-   * reaches the end of a file whose first message is damaged, nats-server 2.15.1 can delete the file with all copies in it.
+   * Removes the empty messages. If that fails, the next barrier removes them. The purge leaves out the last one,
+   * which is then deleted by its sequence. If a file's oldest message is damaged, a purge that includes its newest can make
+   * nats-server 2.15.1 delete the whole file.
    */
   async #removeUpTo(seq: number): Promise<void> {
     await this.#broker.api(`STREAM.PURGE.${this.#stream}`, { filter: this.#subject, seq }, doneSchema);

@@ -29,7 +29,7 @@ export interface Backlog {
 export const handedUpTo = (mark: LaneMark, copies: readonly HeldCopy[]): number =>
   copies.reduce((last, { entrySeq }) => Math.max(last, entrySeq), mark.handedTo);
 
-/** Reads the stores for one member. Undefined: the broker did not answer, or its answer proves too little. */
+/** Reads the stores for one member. Undefined: the broker did not answer, or the read has to be repeated. */
 export async function readBacklog(
   ports: { entries: Entries; copies: Copies; rows: Rows; journal: Journal; window: number },
   state: MemberState,
@@ -40,7 +40,10 @@ export async function readBacklog(
   // store refuses the barrier, but it would refuse the hand-off too.
   if ((await copies.barrier()).kind === 'silent') return undefined;
   const [held, marked] = await Promise.all([copies.held({ member }), rows.mark({ member })]);
-  if (held.kind === 'silent' || held.unproven || marked.kind === 'silent') return undefined;
+  if (held.kind === 'silent' || marked.kind === 'silent') return undefined;
+  // Copies that were confirmed after they were read lower the count, and so can hide a damaged one that was not read.
+  if (held.countAfter !== undefined && held.countAfter + state.settledAmong(held.copies) > held.copies.length)
+    return undefined;
   if (held.damaged) ports.journal.tell('copies.damaged', { member: key });
   // Any entry without a readable copy may be that of the damaged one, so none counts as handed off.
   const mark = held.damaged ? { ...marked.mark, handedTo: 0 } : marked.mark;

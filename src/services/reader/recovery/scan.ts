@@ -99,7 +99,8 @@ export class Scan {
     if (stored.kind !== 'read') return false;
     const unread = (key: string): number => (stored.counts.get(key) ?? 0) - (read.get(key) ?? 0);
     if ([...round.slices.keys()].some((key) => unread(key) > 0)) return false;
-    // A copy that was confirmed after it was read lowers the count, which can make up for a damaged one.
+    // Copies that were confirmed after they were read lower the count, and so can hide a damaged one that was not read.
+    // Such a member's lane reads for itself.
     for (const [key, slice] of round.slices) round.keep(key, unread(key) + slice.settledCopies <= 0);
     const members = [...round.slices];
     const marks = await Promise.all(members.map(([key]) => rows.mark({ member: memberOf(key) })));
