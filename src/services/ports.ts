@@ -379,8 +379,8 @@ export interface Copies extends MemberMessages {
   barrier(): Promise<{ kind: 'stands' } | Refused | Denied | Silent>;
   /**
    * The member's readable copies. `damaged`: there are further ones, which the broker cannot read, so a missing copy proves
-   * no confirmation. `countAfter`: a copy that the broker counted at first was not read, so it is damaged or was confirmed
-   * meanwhile; this is the number of copies after the read.
+   * no confirmation. `countAfter` is the number of stored copies after the read. It is set only if fewer copies were read than
+   * the broker had announced, because those may be damaged, or may have been confirmed during the read.
    */
   held(of: {
     member: Member;

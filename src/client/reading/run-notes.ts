@@ -14,7 +14,7 @@ const REPEAT_MS = REPORT_MS.busy.every - 1_000;
 export interface NotedPost {
   readonly channel: string;
   readonly seq: number;
-  /** True unless it is a direct post. No sender follows such a post's notes, so they go with the next periodic report. */
+  /** True for a channel's post. Its sender does not follow its notes, so they can wait for the next periodic report. */
   readonly isOnChannel?: boolean;
 }
 

@@ -12,8 +12,8 @@ export function folderFollower(): () => void {
     if (path === undefined || unlessFailed(() => realpathSync.native('.')) !== undefined) return;
     unlessFailed(() => {
       const [old, fresh] = [statSync('.'), statSync(path)];
-      // A folder on an unmounted disk also has no path, so the deletion needs proof: the folder has no links left, or its
-      // file system is still mounted there. The link count alone is not enough, since some file systems never set it to 0.
+      // A folder on an unmounted disk also has no path, but was not deleted. A deleted one has no links left. Some file
+      // systems never set that count to 0; there, a new folder on the same device shows that nothing was unmounted.
       const isDeleted = old.nlink === 0 || old.dev === fresh.dev;
       if (isDeleted && old.uid === fresh.uid && realpathSync.native(path) === path) process.chdir(path);
     });

@@ -86,7 +86,7 @@ export const reportAnswerSchema = z.object({
   allDurable: z.boolean().optional(),
   takesStalled: z.literal(true).optional(),
   takesNotes: z.literal(true).optional(),
-  /** The daemon reads `attemptMs`. An earlier one would take the notes of a channel's endlessly retried job for progress. */
+  /** Allows the notes of a channel's post. A daemon before 0.15.0 would take those of an endlessly retried job for progress. */
   takesChannelNotes: z.literal(true).optional(),
   takesPaused: z.literal(true).optional(),
 });

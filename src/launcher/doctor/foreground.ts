@@ -19,7 +19,7 @@ export const forForeground = (advice: string, pid: number): string =>
     ? `${advice}; before any "cotal up", stop the one in the foreground (pid ${pid}) with Ctrl-C`
     : advice;
 
-/** Whether the broker runs and no `cotal up` does. False in a container, in a standby's folder, and beside an embedding program. */
+/** Whether the broker runs and no `cotal up` does. False for a container's command, in a standby's folder, and beside an embedding program. */
 export function isDetached(facts: readonly Fact[], root: string): boolean {
   const hasBroker = facts.some(({ name, ok }) => ok && /^broker\.(process|answers)$/.test(name));
   const isEmbedded = facts.some(({ value }) => Object(value).embedded);

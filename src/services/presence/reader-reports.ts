@@ -53,8 +53,8 @@ interface Agent {
   /** A reader has vanished during a run, and there has been no sign of another since. */
   isAbandoned: boolean;
   /**
-   * When a reader last reported that it reads, by the wall clock. If no reader is left, that one has vanished. Undefined
-   * after a report with `ended`, and after any sign of a reader that sends no reports.
+   * The time of the agent's last report, by the wall clock. Once no reader is left, it says when the last one vanished. It is
+   * undefined after a report with `ended`, and after any sign of a reader that sends no reports.
    */
   readingAt?: number | undefined;
   /** When a reader last said that it reads no more. */
@@ -206,7 +206,7 @@ export class ReaderReports {
     const ages = runs.map((run) => {
       const note = notes.get(run.seq);
       const isYoungRetry = this.#now() - (note?.attemptAt ?? NEVER) < WARN_AFTER_MS;
-      const change = run.note && run.nextRunMs === undefined && !isYoungRetry ? note?.change : undefined;
+      const change = run.note && note?.nextRunAt === undefined && !isYoungRetry ? note?.change : undefined;
       return { run, change, ms: change ? Math.min(run.ms, Math.max(0, wallMs - change.at)) : run.ms };
     });
     const [stalest] = ages.sort(longestFirst);

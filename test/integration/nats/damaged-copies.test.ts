@@ -9,9 +9,8 @@ import { StreamStore } from '../../../src/services/nats/streams/stream-store.ts'
 import { Agent } from '../../support/delivery/agent.ts';
 import { startInProcess } from '../../support/delivery/daemon.ts';
 import { flipBits } from '../../support/delivery/damage.ts';
-import { countIn, hasMark, owedTo } from '../../support/delivery/store.ts';
+import { hasMark, owedTo } from '../../support/delivery/store.ts';
 import { startMesh } from '../../support/mesh.ts';
-import { memberNamed } from '../../support/period.ts';
 import { until } from '../../support/until.ts';
 
 const PATIENCE_MS = 60_000;
@@ -68,8 +67,6 @@ async function meshWithCopies(members: Record<string, { posts: number; bytes: nu
       await copy.message.ackAck();
       await until(async () => (await stored()) < before, 'the copy is removed');
     },
-    connectCopies,
-    storedCopies: () => countIn(connection, streams(mesh.space).dlv),
     /** Reads the member's copies on a new connection, and counts the direct gets for them. */
     async held(name: string) {
       const { copies, publish } = await connectCopies();
@@ -129,23 +126,6 @@ it('a daemon that starts while the oldest message in DLV is damaged loses none o
   const scene = await meshWithCopies({ hurt: { posts: 5, bytes: 100 }, healthy: { posts: 3, bytes: 100 } });
   await scene.damage([label('hurt', 2)]);
   await scene.read('hurt', 2);
-  await scene.start();
-  await scene.expectAllPosts();
-});
-
-it('a retirement’s purge while the oldest message in DLV is damaged costs the others no post', async () => {
-  const scene = await meshWithCopies({ hurt: { posts: 5, bytes: 100 }, healthy: { posts: 3, bytes: 100 } });
-  await scene.damage([label('hurt', 2)]);
-  await scene.read('hurt', 2);
-  const { copies } = await scene.connectCopies();
-  await copies.barrier();
-  await until(async () => (await scene.storedCopies()) === 6, 'the barrier is removed');
-  expect(await copies.held(scene.agents.hurt)).toMatchObject({ damaged: true });
-  const member = memberNamed('leaver');
-  const copy = { entrySeq: 1, channel: 'left', data: Buffer.from('{}') };
-  const { lastSeq } = await copies.storeAll({ member, copies: Array(301).fill(copy) });
-  expect(await copies.purge({ member, upTo: lastSeq - 1 })).toEqual({ kind: 'removed', count: 300 });
-  expect(await copies.purge({ member, upTo: lastSeq + 1 })).toEqual({ kind: 'removed', count: 1 });
   await scene.start();
   await scene.expectAllPosts();
 });

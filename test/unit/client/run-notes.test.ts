@@ -94,17 +94,15 @@ it.each([
   expect(daemon.heard.flatMap(({ notes = [] }) => notes)).toEqual([]);
 });
 
-it('a post whose wait is over shows as running, even before its next note', () => {
+it('a post whose wait is over shows as running before its next note, but not as progressing', () => {
   const clock = new ManualClock();
   const reports = new ReaderReports({ clock });
-  reports.report('local.bob', {
-    reader: 'r',
-    runs: [[7, 0]],
-    notes: [{ channel: 'team.news', seq: 7, nextRunMs: 900 }],
-  });
-  expect(reports.runsOf('local.bob')).toEqual([{ seq: 7, ms: 0, nextRunMs: 900 }]);
+  const notes = [{ channel: 'team.news', seq: 7, text: 'try 99', nextRunMs: 900 }];
+  reports.report('local.bob', { reader: 'r', runs: [[7, 600_000]], notes });
+  expect(reports.runsOf('local.bob')).toEqual([{ seq: 7, ms: 600_000, note: 'try 99', nextRunMs: 900 }]);
   clock.advance(1_000);
-  expect(reports.runsOf('local.bob')).toEqual([{ seq: 7, ms: 1_000 }]);
+  const { runs, progress } = reports.activity('local.bob', () => true);
+  expect([runs, progress]).toEqual([[{ seq: 7, ms: 601_000, note: 'try 99' }], undefined]);
 });
 
 it('a daemon that does not say that it takes notes gets none, and no more reports', async () => {

@@ -47,9 +47,6 @@ export function natsCopies({
   const store = new StreamStore(broker, stream);
   const barrier = new WriteBarrier({ broker, stream, subject: barrierSubject(space) });
   const batcher = new WriteBatcher(barrier);
-  /** Whether a damaged copy was found. A purge could then lose other members' copies (see `deleteMatching`). */
-  let hasDamage = false;
-  const purge: StreamStore['purge'] = (of) => (hasDamage ? store.deleteMatching(of) : store.purge(of));
   return {
     storeAll: ({ member, copies }) =>
       batcher.store(
@@ -83,10 +80,8 @@ export function natsCopies({
       const stored = await countsOf(store, space, 'dlv', member);
       if (stored.kind !== 'read') return stored;
       const [count = 0] = stored.counts.values();
-      if (count <= copies.length)
-        return { kind: 'read', copies, ...(expected > copies.length && { countAfter: count }) };
-      hasDamage = true;
-      return { kind: 'read', copies, damaged: true };
+      if (count > copies.length) return { kind: 'read', copies, damaged: true };
+      return expected > copies.length ? { kind: 'read', copies, countAfter: count } : { kind: 'read', copies };
     },
     async page({ member, after, limit }) {
       const page = await store.page({ filter: copiesOf(space, member), after, limit });
@@ -96,7 +91,10 @@ export function natsCopies({
     pageOfAll: (of) => pageOfAll(store, of, (member, message) => heldCopy(space, member, message)),
     remove: ({ seqs, ...how }) => store.remove(seqs, how),
     purge: ({ member, channel, upTo }) =>
-      purge({ filter: channel === undefined ? copiesOf(space, member) : copySubject(space, member, channel), upTo }),
+      store.purge({
+        filter: channel === undefined ? copiesOf(space, member) : copySubject(space, member, channel),
+        upTo,
+      }),
     async oldest({ member }) {
       const page = await store.page({ filter: copiesOf(space, member), after: 0, limit: 1 });
       if (page.kind !== 'read') return page;
@@ -121,7 +119,7 @@ export function natsCopies({
       };
     },
     counts: ({ member }) => countsOf(store, space, 'dlv', member),
-    removeForeign: ({ subjects, upTo }) => removeSubjects({ purge }, subjects, upTo),
+    removeForeign: ({ subjects, upTo }) => removeSubjects(store, subjects, upTo),
     hearSettled(listener) {
       const hear = (event: string, how: 'confirmed' | 'terminated') => ({
         subject: `$JS.EVENT.${event}.${stream}.>`,

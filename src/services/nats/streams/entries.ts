@@ -253,7 +253,7 @@ export async function countsOf(
   };
 }
 
-export async function removeSubjects(store: Pick<StreamStore, 'purge'>, subjects: readonly string[], upTo: number) {
+export async function removeSubjects(store: StreamStore, subjects: readonly string[], upTo: number) {
   for (const filter of subjects) {
     const outcome = await store.purge({ filter, upTo });
     if (outcome.kind !== 'removed') return outcome;

@@ -25,7 +25,6 @@ const PAGE_BYTES = 4 * 1024 * 1024;
 const SPARSE = 100;
 /** Single messages requested at a time. A result may exceed the page size by this many. */
 const CONCURRENCY = 8;
-const DELETES_PER_PAGE = 256;
 
 /**
  * Whether a refused delete proves that the sequence has no message. 10057 wraps every error of the store, a full disk
@@ -337,22 +336,6 @@ export class StreamStore {
     const query = { filter: of.filter, seq: of.upTo + 1 };
     const reply = await this.#broker.api(`STREAM.PURGE.${this.stream}`, query, doneSchema);
     return reply.kind === 'reply' ? { kind: 'removed', count: reply.value.purged ?? 0 } : reply;
-  }
-
-  /**
-   * Does what `purge` does, but deletes each readable message singly. That is slower, and safe in a damaged stream: if a
-   * file's oldest message is damaged, a purge can make nats-server 2.15.1 delete the file, with messages of other subjects.
-   */
-  async deleteMatching({ filter, upTo }: { filter: string; upTo: number }): ReturnType<StreamStore['purge']> {
-    for (let count = 0; ; ) {
-      const page = await this.page({ filter, after: 0, limit: DELETES_PER_PAGE });
-      if (page.kind === 'silent') return page.damaged ? { kind: 'removed', count } : page;
-      const seqs = page.messages.flatMap(({ seq }) => (seq <= upTo ? seq : []));
-      if (seqs.length === 0) return { kind: 'removed', count };
-      const removed = await this.remove(seqs);
-      if (removed.kind !== 'removed') return removed;
-      count += seqs.length;
-    }
   }
 }
 
