@@ -76,8 +76,9 @@ async function compare(
   } finally {
     await Promise.all([...contenders.values()].map(({ close }) => close()));
   }
-  const ratio = (figure: string, to: Name): number =>
-    rounded(median(turns.map((turn) => Number(turn.plane3?.[figure]) / Number(turn[to]?.[figure]))));
+  const ratiosOfRuns = (figure: string, to: Name): number[] =>
+    turns.map((turn) => Number(turn.plane3?.[figure]) / Number(turn[to]?.[figure]));
+  const ratio = (figure: string, to: Name): number => rounded(median(ratiosOfRuns(figure, to)));
   const ratios = (to: Name): Figures => ({
     throughputRatio: ratio('copiesPerSecond', to),
     latencyRatio: ratio('latencyMs', to),
@@ -92,6 +93,7 @@ async function compare(
     );
   return {
     ...ratios('plain'),
+    throughputRatiosOfRuns: ratiosOfRuns('copiesPerSecond', 'plain').map((each) => rounded(each)),
     toModel: { ...ratios('model'), daemonTimeRatio: ratio('daemonUs', 'model') },
     ...Object.fromEntries(Object.keys(SYSTEMS).map((name) => [name, medians(name)])),
   };
