@@ -1,4 +1,8 @@
 /** Runs the examples of the README as they are printed. */
+import { execFile } from 'node:child_process';
+import { globSync } from 'node:fs';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
 import { expect, it, onTestFinished } from 'vitest';
 import { readAll, textOf } from '../support/agents.ts';
 import { blocksOf, examplesOn } from '../support/examples.ts';
@@ -9,16 +13,23 @@ import { Workstation } from '../support/workstation.ts';
 const mesh = new RunningMesh();
 const { start } = examplesOn(mesh);
 
-it('the README’s examples run one after the other: the post to an absent member, and the question', async () => {
+it('the README’s examples run one after the other: the post to an absent member, the program, and the question', async () => {
   const station = new Workstation();
   onTestFinished(async () => void (await station.dispose()));
   const [team, question] = blocksOf('README.md', 'sh')
     .filter((block) => block.startsWith('bin/cotal'))
     .map((block) => block.replaceAll('bin/', '').replace('cotal up', 'cotal up --port 0'));
 
-  const { code, stdout } = await station.shell(team);
+  const { code, stdout, stderr } = await station.shell(team);
   expect(code).toBe(0);
   expect(stdout.match(/(?<=local\.alice: ).*/g)).toEqual(['ship on Friday', 'ship on Friday', 'raises in May']);
+
+  const program = blocksOf('README.md', 'js').find((block) => block.includes('plane3/client'));
+  const [, flag, files] = /^npx node (\S+) hello\.mjs \S+ (\S+)/m.exec(blocksOf('README.md', 'sh').join(''));
+  const [url] = /nats:\/\/[\d.:]+/.exec(stdout + stderr);
+  const words = [flag, '--input-type=module', '--eval', program, 'hello.mjs', url];
+  const hello = await promisify(execFile)(process.execPath, [...words, ...globSync(join(station.root, files)).sort()]);
+  expect(hello).toEqual({ stdout: 'hello\n', stderr: '' });
 
   const [ask, work] = question.split('\n');
   const answer = station.shell(`${ask}\nwait $!`);
