@@ -2,18 +2,18 @@
  * The delivery daemon, as a tree of actors:
  *
  *   system                starts the daemon, and ends with it
- *   ├─ broker-watch       decides when the broker is gone
+ *   ├─ broker-watch       decides when the broker has been unreachable for too long
  *   ├─ credential         renews the daemon's credential
- *   ├─ daemon             orders the start, the service and the stop
+ *   ├─ daemon             takes the daemon through starting, serving and stopping
  *   │  ├─ lease           lets only one daemon serve a space
  *   │  ├─ registry        runs joins and leaves
  *   │  │  └─ membership   one for each join or leave in progress
- *   │  ├─ fanout          the writer: turns each post into an entry for each member
- *   │  ├─ reader          finds what is pending, and runs lanes
- *   │  │  ├─ scan         reads the stores once for many lanes
+ *   │  ├─ fanout          the writer: turns each post into an entry for each member (fan-out)
+ *   │  ├─ reader          finds each member's pending entries, and runs the lanes
+ *   │  │  ├─ scan         reads the stores in one pass, for many lanes at once
  *   │  │  └─ lane         one for each member whose state or backlog has to be read from the store
  *   │  ├─ hand-off        turns entries into copies that members can read, and removes confirmed entries
- *   │  └─ rails           answers requests to the daemon
+ *   │  └─ rails           answers requests on the daemon's control subjects
  *   └─ timer-writer       arms the timers of workflows
  *
  * The machines are in `src/machines`, and do no I/O. `createDaemon` builds the services that implement their effects,
@@ -54,54 +54,97 @@ export type { StoreIdentity } from './domain/manager/store-proof.ts';
 export { type JournalOptions, openJournal } from './services/log.ts';
 export type { Clock, DaemonLogic, Ended, Inspect, Journal, SecretStore };
 
+/** The options of `createDaemon`. Only `space` and `journal` are required. */
 export interface DaemonOptions {
+  /** The name of the space whose posts the daemon delivers, such as `main`. */
   readonly space: string;
+  /**
+   * The workspace that has the daemon's credentials. Default: the nearest one, from the working directory upwards. It
+   * is not used together with `store`.
+   */
   readonly root?: string;
+  /**
+   * The broker's URL, or several separated by commas. Default: the address that `cotal up` has recorded for the space,
+   * or else `nats://127.0.0.1:4222`. If another address is recorded, the daemon does not start.
+   */
   readonly server?: string;
+  /**
+   * Requires TLS, so that a plaintext broker is refused. `caFile` is the path of the CA certificate to trust. Default:
+   * the setting with which the workspace's mesh was started; with `store`, TLS is not required.
+   */
   readonly tls?: { readonly caFile?: string };
   /**
    * Where the daemon reads its credentials, instead of the workspace's files. The daemon then needs no workspace, and
    * takes the broker's address only from `server`.
    */
   readonly store?: SecretStore;
-  /** If another daemon holds the lease, wait for it instead of ending. */
+  /** If another daemon holds the lease, wait for it instead of ending. Default: false. */
   readonly standby?: boolean;
+  /** The logger, which `openJournal` creates. */
   readonly journal: Journal;
   /**
-   * Identifies this run of the daemon on the lease row. Default: random. A launcher sets it to recognize its own
-   * daemon.
+   * An id for this run of the daemon, which is written into its lease. `cotal up` sets it to recognize the daemon that
+   * it has started. Default: random.
    */
   readonly incarnation?: string;
   /** The path of the daemon's credential file, which overrides the one in the workspace or in `store`. */
   readonly creds?: string;
-  /** The number of entries that a member may have pending, in place of the space's quota: from 1 to Infinity. */
+  /** How many posts a member may have pending, from 1 to Infinity. It overrides the space's quota. */
   readonly quota?: number;
+  /** The environment from which the settings `COTAL_DELIVERY_*` are read. Default: `process.env`. */
   readonly env?: Readonly<Record<string, string | undefined>>;
+  /** The source of the current time, which a test may replace. Default: the system's clocks. */
   readonly clock?: Clock;
   /** Whether to stop on SIGTERM, SIGINT and SIGHUP. Default: true. */
   readonly signals?: boolean;
   /** Receives every XState inspection event of the daemon's actors. */
   readonly inspect?: Inspect;
   /**
-   * @internal Set by `openManager` and `bindDaemon`, which run the daemon below an actor of their own. The first also
-   * supplies the broker's address.
+   * @internal Runs the daemon as a child of the actor `parent`. `openManager` and `bindDaemon` set it, and
+   *   `openManager` also passes the broker's address here.
    */
   readonly nesting?: Pick<StartRequest, 'broker'> & { readonly parent: AnyActorRef; onRefusal?(error: unknown): void };
 }
 
+/** A delivery daemon, as `createDaemon` returns it. */
 export interface DeliveryDaemon {
+  /** The daemon's root XState actor. `daemon.run()` starts it. */
   readonly actor: Actor<typeof systemMachine>;
+  /** The daemon's event counters. `tally.all()` returns them by name. */
   readonly tally: Tally;
+  /** The id of this run of the daemon: the option `incarnation`, or a random one. */
   readonly incarnation: string;
-  /** The source of metrics and health checks. */
+  /** The source of metrics and health checks. `exhibit.ready()` says whether the daemon is serving. */
   readonly exhibit: Exhibit;
-  /** Starts the daemon. Resolves when it has ended, for whatever reason. */
+  /**
+   * Starts the daemon, and resolves when it has ended, for whatever reason. A failed start, such as with a missing
+   * credential or an unreachable broker, resolves too: the result's `code` is then 1, and its `message` says why.
+   */
   run(): Promise<Ended>;
-  /** Asks the daemon to stop, as a signal does. */
+  /**
+   * Asks the daemon to shut down gracefully, as SIGTERM does, and returns at once. The promise of `daemon.run()`
+   * resolves when it has ended.
+   */
   stop(reason?: string): void;
 }
 
-/** @throws Plane3Error if the space, `quota` or a setting in the environment is invalid; nothing was started then. */
+/**
+ * Creates the delivery daemon of a space, which gets each post to each member. This is what `cotal deliver` runs. It
+ * does not connect until you call `daemon.run()`.
+ * @throws Plane3Error `name.space`, `config.quota`, `config.value` or `config.unknown` if the space, `quota` or a
+ *   setting in the environment is invalid. Nothing was started then.
+ * @example
+ * ```ts
+ * // Run this in a workspace, after `cotal up --detach --no-delivery`.
+ * import { createDaemon, openJournal } from 'plane3';
+ *
+ * const journal = openJournal({ process: 'delivery', level: 'warn' });
+ * const daemon = createDaemon({ space: 'main', journal });
+ * const { end, code } = await daemon.run(); // until Ctrl-C
+ * console.log(end); // stopped
+ * process.exitCode = code;
+ * ```
+ */
 export function createDaemon(options: DaemonOptions): DeliveryDaemon {
   const setting = readSetting(options);
   const { space, incarnation, numbers, clock, tally } = setting;
@@ -159,20 +202,51 @@ export function createDaemon(options: DaemonOptions): DeliveryDaemon {
   }
 }
 
+/** The options of `bindDaemon`: those of `createDaemon`, without `incarnation`, `signals` and `inspect`. */
 export type BindDaemonOptions = Pick<
   DaemonOptions,
   'space' | 'root' | 'server' | 'tls' | 'store' | 'standby' | 'journal' | 'creds' | 'quota' | 'env' | 'clock'
 >;
 
 /**
- * The daemon as logic to invoke or spawn in your own XState system. Its tags are the daemon's phase, and `serving` while it
- * is ready. Its output is `Ended`. It stops as `bindManager` does, handles no signal, and does not restart.
- * @throws Plane3Error if the space, `server`, `quota` or a setting in the environment is invalid.
+ * Returns the delivery daemon as XState actor logic, to invoke or spawn in your own system. The actor has the daemon's
+ * phase as a tag, and also the tag `serving` while the daemon is ready. Its output is `Ended`. It handles no process
+ * signals, and does not restart.
+ *
+ * To stop it and wait for its end, send it `{ type: 'stop.requested', signal: 'any reason' }`, and leave the invoking
+ * state on `onDone`. If you leave that state earlier, the daemon releases its lease and its connection in the
+ * background.
+ * @throws The errors of `createDaemon`, and Plane3Error `server.address` if `server` is invalid.
+ * @example
+ * ```ts
+ * // Run this in a workspace, after `cotal up --detach --no-delivery`.
+ * import { bindDaemon, openJournal } from 'plane3';
+ * import { createActor, sendTo, setup } from 'xstate';
+ *
+ * const journal = openJournal({ process: 'delivery', level: 'warn' });
+ * const app = setup({ actors: { daemon: bindDaemon({ space: 'main', journal }) } }).createMachine({
+ *   initial: 'Running',
+ *   states: {
+ *     Running: {
+ *       invoke: {
+ *         id: 'daemon',
+ *         src: 'daemon',
+ *         onDone: { target: 'Done', actions: ({ event }) => console.log(event.output.end) }, // stopped
+ *       },
+ *       on: { shutdown: { actions: sendTo('daemon', { type: 'stop.requested', signal: 'shutdown' }) } },
+ *     },
+ *     Done: { type: 'final' },
+ *   },
+ * });
+ * const actor = createActor(app).start();
+ * process.once('SIGINT', () => actor.send({ type: 'shutdown' }));
+ * ```
  */
 export function bindDaemon(options: BindDaemonOptions): DaemonLogic {
   readSetting(options);
   if (options.server !== undefined) parseServers(options.server);
-  // Two actors with one incarnation would each take the other's lease for their own.
+  // Drop `incarnation`, so that each actor gets a random one. Two actors with the same incarnation would each mistake
+  // the other's lease for their own.
   const { incarnation: _, ...shared }: DaemonOptions = plainCopy(options);
   return bindInvokedDaemon((parent) => createDaemon({ ...shared, signals: false, nesting: { parent } }));
 }

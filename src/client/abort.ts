@@ -3,7 +3,9 @@ import { Plane3Error } from '../domain/errors/catalogue.ts';
 
 /** The option that every waiting call accepts, so that its caller can abort it. */
 export interface Abortable {
-  /** When this signal aborts, the call rejects with the signal's reason. Anything that it has not sent by then is never sent. */
+  /**
+   * Aborts the call, which then rejects with the signal's reason. Anything that it has not sent by then is never sent.
+   */
   readonly signal?: AbortSignal | undefined;
 }
 

@@ -9,8 +9,9 @@
  * await agent.work(({ message, signal }) => summarize(textOf(message), { signal }));   // the result is the reply
  * ```
  *
- * The client reports only what it knows: `durable` means that the daemon granted the membership, `confirmed` that the
- * broker acknowledged the confirmation. A request without an answer never counts as a refusal or as an empty result.
+ * The client reports only what the daemon or the broker has told it: `durable` means that the daemon granted the
+ * membership, and `confirmed` that the broker acknowledged the confirmation. A request that timed out never counts as
+ * a refusal or as an empty result.
  */
 
 import { toPromise } from 'xstate';
@@ -122,19 +123,36 @@ export type {
   WaitOptions,
 };
 
+/** Selects a page of a long list. */
 export interface PageOptions extends Abortable {
-  /** Where the page begins: the `after` of the page before. */
+  /** Where the page begins. Pass the `after` of the previous page. Default: the start of the list. */
   readonly after?: number | undefined;
-  /** The most posts on the page. Default: 100, at most 200. */
+  /** The maximum number of posts on the page. Default: 100, at most 200. */
   readonly limit?: number | undefined;
 }
 
 /**
- * Connects as an agent, and looks up the durable JetStream consumer from which the agent reads its copies. If no delivery
- * daemon is ready, the call still succeeds, and logs a warning (`client.plane-not-ready`): a daemon that starts later delivers
- * through the same consumer.
- * @throws Plane3Error `client.credential` if the text is not an agent's credential, `broker.unreachable`, `broker.full`,
- *   `credential.refused`, `tls.untrusted`, `client.no-durable`.
+ * Connects to the broker as an agent, and returns the client with which it posts and reads. Call `agent.close()` when
+ * you are done.
+ *
+ * The call also looks up the agent's durable JetStream consumer, through which its copies are delivered. If no delivery
+ * daemon is ready, the call still succeeds, and logs the warning `client.plane-not-ready`: a daemon that starts later
+ * delivers through the same consumer.
+ * @throws Plane3Error `client.option` for an invalid option; `client.credential` or `credential.unreadable` if `creds`
+ *   is not an agent's credential; `credential.refused` if the broker does not accept it; `broker.unreachable`,
+ *   `broker.full` or `tls.untrusted` if no connection can be made; `client.no-durable` if the agent's consumer is
+ *   missing.
+ * @example
+ * ```ts
+ * import { readFile } from 'node:fs/promises';
+ * import { connectAgent } from 'plane3/client';
+ *
+ * // A file from `cotal agent export` has the broker's address. With any other, pass `url` too.
+ * const bob = await connectAgent({ creds: () => readFile('bob.creds') });
+ * const { state } = await bob.join('team.plan');
+ * console.log(bob.principal, state); // local.bob durable
+ * await bob.close();
+ * ```
  */
 export async function connectAgent(options: AgentOptions): Promise<Agent> {
   // Warn of ignored options before connecting, because such an option may be the reason why the connection fails.
@@ -149,16 +167,25 @@ export async function connectAgent(options: AgentOptions): Promise<Agent> {
   return agent;
 }
 
+/** A connected client of one agent. `connectAgent` creates it. */
 export class Agent implements AsyncDisposable {
+  /** The name of the space that the agent belongs to. */
   readonly space: string;
-  /** The agent's identity: its owner, its name (`actor`), and a uid that tells it from other agents that had this name. */
+  /**
+   * The agent's identity: its owner, its name (`actor`), and a uid that distinguishes it from earlier agents of that
+   * name.
+   */
   readonly member: Member;
   /** The agent's full name, in the form `owner.actor`. */
   readonly principal: string;
+  /** The display name that is shown with the agent's posts: the option `name`, or else the agent's own name. */
   readonly name: string;
   /** Whether the agent is connected to an open mesh, which stores nothing and delivers only live messages. */
   readonly open: boolean;
-  /** Counts how often each named event has happened, such as receiving an invalid post or a copy meant for another agent. */
+  /**
+   * The client's event counters, such as how many invalid posts it has received, or copies that were meant for another
+   * agent. `tally.all()` returns them by name.
+   */
   readonly tally: Tally;
   readonly #parts: Assembly;
 
@@ -180,10 +207,15 @@ export class Agent implements AsyncDisposable {
   }
 
   /**
-   * Joins a channel. The membership is `live` once the broker has accepted the subscription, and `durable` once the daemon has
-   * granted it. Resolves with the first outcome. If that is `live`, the client keeps trying to make the membership durable, and
-   * `onStanding` reports when it is. Joining again changes nothing.
-   * @throws Plane3Error `name.channel…`, `join.refused` if the broker denies the subscription, `client.closed`.
+   * Makes the agent a member of a channel, so that it gets what others post there from now on. Joining again changes
+   * nothing.
+   *
+   * The result's `state` is `durable` if the daemon now stores the channel's posts for the agent. It is `live`, with a
+   * `reason`, if the client is only subscribed at the broker. The client then keeps trying to make the membership
+   * durable, and calls the option `onStanding` when it is.
+   * @throws Plane3Error `name.channel` or `name.channel.wildcard` for an invalid channel; `join.refused` if the broker
+   *   denies the subscription; `client.option`; `client.closed`. With `backfill`, also `rail.silent` and
+   *   `rail.refused`.
    */
   join(channel: string, options: JoinOptions = {}): Promise<Standing> {
     this.#warnOfOptions('join', options, 'backfill');
@@ -191,10 +223,12 @@ export class Agent implements AsyncDisposable {
   }
 
   /**
-   * Leaves a channel. Posts of the channel that were not read yet are dropped, whether they are pending, arrived live, or were
-   * fetched from the history as backfill. `left` is false if the daemon refused or did not answer, as `reason` says. If the
-   * daemon did not answer, the client keeps asking.
-   * @throws Plane3Error `name.channel…`, `client.closed`.
+   * Ends the agent's membership of a channel, and drops the channel's unread posts: pending ones, live ones and those
+   * fetched as `backfill`.
+   *
+   * If the daemon refused or did not answer, the result has `left: false` and a `reason`. If it did not answer, the
+   * client keeps asking in the background.
+   * @throws Plane3Error `name.channel` or `name.channel.wildcard` for an invalid channel; `client.closed`.
    */
   async leave(channel: string, options: Abortable = {}): Promise<Left> {
     this.#warnOfOptions('leave', options);
@@ -203,14 +237,14 @@ export class Agent implements AsyncDisposable {
     return abortably(signal, () => this.#parts.memberships.leave(parseChannel(channel)));
   }
 
-  /** The state of every membership, as this client knows it; sends no request. */
+  /** Returns the state of each membership, as this client knows it. It sends no request. */
   standings(): Standing[] {
     return this.#parts.memberships.standings();
   }
 
   /**
-   * The agent's durable memberships according to the daemon, including those of channels that it has left.
-   * @throws Plane3Error `rail.silent`, `rail.refused`, `rail.unreadable`, `client.closed`.
+   * Asks the daemon for the agent's durable memberships, including those of channels that it has left.
+   * @throws Plane3Error `rail.silent` if no daemon answers; `rail.refused`; `rail.unreadable`; `client.closed`.
    */
   async memberships(options?: Abortable): Promise<Membership[]> {
     this.#warnOfOptions('memberships', options);
@@ -220,12 +254,36 @@ export class Agent implements AsyncDisposable {
   }
 
   /**
-   * Publishes a post on a channel, or with `to` a direct post. `DeliveryTier` explains what the answer guarantees.
-   * If many posts are made at once, some wait in a queue. `signal` aborts a post that still waits there, but not
-   * one that was already sent.
-   * @throws Plane3Error `post.malformed`, `post.denied`, `post.refused`, `post.unanswered` if it is unknown whether
-   *   the post was stored, `client.closed` if it was not sent; `direct.off`, `direct.unknown`, `direct.whom`; `rail.silent`
-   *   if the search for the post that `replyTo` names has had no answer for 45 s.
+   * Publishes a post on a channel, or with `to` a direct post to one agent. It resolves once the broker has stored the
+   * post. The result's `delivery` says how the post will be delivered; see `DeliveryTier`. Repeating the call with the
+   * same `id` within two hours stores no second post.
+   *
+   * If you make many posts at once, some wait in a queue. `signal` aborts a post that still waits there, but not one
+   * that was already sent.
+   * @throws Plane3Error
+   *
+   * - `post.malformed`, `name.channel` or `name.channel.wildcard` for an invalid request.
+   * - `post.denied` if the agent's grant does not cover the channel. The post is not stored.
+   * - `post.refused` if the post is too large, or the broker does not store it.
+   * - `post.unanswered` if it is unknown whether the post was stored.
+   * - `post.one-way` for a reply to a direct message of a hosted agent.
+   * - `direct.off` if this agent may not send direct posts, and `direct.unknown` if the recipient is not found.
+   * - `direct.whom` if it is unclear whose direct post `replyTo` names, and `rail.silent` if no daemon has answered the
+   *   search for that post within 45 s.
+   * - `client.closed` if the client was closed before the post was sent.
+   * @example
+   * ```ts
+   * import { readFile } from 'node:fs/promises';
+   * import { connectAgent } from 'plane3/client';
+   *
+   * const alice = await connectAgent({ creds: () => readFile('alice.creds') });
+   * const { seq, delivery } = await alice.post({ channel: 'team.plan', text: 'the build is green' });
+   * console.log(seq, delivery); // such as: 1 durable
+   *
+   * // JSON for one agent. The id makes it safe to repeat the call.
+   * await alice.post({ to: 'bob', id: 'order-17', parts: [{ kind: 'data', data: { count: 2 } }] });
+   * await alice.close();
+   * ```
    */
   async post(request: PostRequest | DirectRequest, options: Abortable = {}): Promise<Posted> {
     const { signal } = options;
@@ -237,10 +295,14 @@ export class Agent implements AsyncDisposable {
   }
 
   /**
-   * Answers a post on `replyChannel(message)`. The reply has the post's id as `replyTo`, keeps its `contextId`
-   * and mentions its sender. If the daemon or the broker is offline, the call waits until `waitMs` has passed,
-   * the signal aborts or `close()` is called.
-   * @throws as `post`; for a direct post `direct.unknown` if its sender is gone, and `rail.silent` after `waitMs`.
+   * Posts a reply to a post: on the post's channel, or for a direct post to its sender. The reply has the post's id as
+   * `replyTo`, keeps its `contextId`, and mentions its sender. An `@name` in the reply's text addresses that agent too,
+   * unless you pass `mentions`.
+   *
+   * If the daemon or the broker is offline, the call retries until `waitMs` has passed, `signal` aborts or
+   * `agent.close()` is called.
+   * @throws The errors of `agent.post()`; `client.option` for an invalid `waitMs`. For a direct post, also
+   *   `direct.unknown` if its sender is gone, and `rail.silent` if no daemon has answered within `waitMs`.
    */
   reply(message: Message, request: ReplyRequest, options: WaitOptions = {}): Promise<Posted> {
     warnOfReply(this.#parts.ignored, request, options);
@@ -256,9 +318,10 @@ export class Agent implements AsyncDisposable {
   }
 
   /**
-   * Tells the sender of a direct post that no reply will come, unless this agent has already replied. Call it before `confirm`.
-   * It does nothing for other posts. Like `reply`, it waits for a daemon or broker that is offline.
-   * @throws as `reply`.
+   * Tells the sender of a direct post that no reply will come, unless this agent has already replied. Call it before
+   * `post.confirm()`. It does nothing for other posts. Like `agent.reply()`, it waits for a daemon or broker that is
+   * offline.
+   * @throws The errors of `agent.reply()`.
    */
   noReply(post: Pick<Surfaced, 'message' | 'seq'>, options: NoReplyOptions = {}): Promise<void> {
     this.#warnOfOptions('noReply', options, 'exitCode', 'id', 'waitMs');
@@ -271,17 +334,43 @@ export class Agent implements AsyncDisposable {
   }
 
   /**
-   * Posts a question, and returns the first post of another agent on that channel whose `replyTo` is the question's id.
-   * The call needs no membership and does not read the inbox, so it works inside a handler, and if this agent is a
-   * member of the channel, the reply also arrives in its inbox. Calling again with the same `id` resumes the wait
-   * without posting the question twice.
+   * Posts a question, waits for a reply, and returns it. The reply is the first post of another agent on that channel
+   * whose `replyTo` is the question's id. Calling again with the same `id` resumes the wait without posting the
+   * question twice.
    *
-   * With `to`, the question is a direct post, and only that agent's reply counts. Unless `keepPending` is set, the client
-   * confirms that reply (or the notice that no reply will come), so that the inbox does not deliver it again. The confirmation
-   * is sent a moment later, and always before `close`, `pendingCount` or `peek` return.
-   * @throws Plane3Error `ask.timeout`, whose `facts.id` is the question's id; `ask.denied` if the agent may not read the
-   *   channel; `ask.unanswered` if a direct post gets no reply, with `facts.outcome` (`parked`, `no-reply` or `gone`) and
-   *   `facts.exitCode`; `ask.deaf`, `ask.wait`, and as `post`.
+   * The call needs no membership and is no reader of the agent's pending posts, so it works inside a handler. If the
+   * agent is a member of the channel, the reply also becomes pending for it, like any other post.
+   *
+   * With `to`, the question is a direct post, and only that agent's reply counts. Unless `keepPending` is set, the
+   * client confirms that reply (or the notice that no reply will come), so that no read delivers it again. The
+   * confirmation is sent a moment later, and always before `agent.close()`, `agent.pendingCount()` or `agent.peek()`
+   * return.
+   * @throws Plane3Error
+   *
+   * - `ask.timeout` if no reply has come within `waitMs`. Its `facts.id` is the question's id.
+   * - `ask.unanswered` if a direct question will get no reply. Its `facts` have the `outcome` (`parked`, `no-reply` or
+   *   `gone`) and the `exitCode`.
+   * - `ask.denied` if the agent may not read the channel, and `ask.deaf` if subscribing to the replies failed
+   *   otherwise.
+   * - `ask.wait` for an invalid `waitMs`.
+   * - `client.closed` if the client is closed during the wait.
+   * - The errors of `agent.post()`.
+   * @example
+   * ```ts
+   * import { readFile } from 'node:fs/promises';
+   * import { connectAgent, Plane3Error, textOf } from 'plane3/client';
+   *
+   * const alice = await connectAgent({ creds: () => readFile('alice.creds') });
+   * try {
+   *   const reply = await alice.ask({ to: 'bob', text: 'hello' }, { waitMs: 10_000 });
+   *   console.log(textOf(reply)); // HELLO, if bob runs the example of agent.work()
+   * } catch (error) {
+   *   if (!(error instanceof Plane3Error && error.is('ask.timeout'))) throw error;
+   *   console.log(`no reply yet; to wait longer, ask again with the id ${error.facts.id}`);
+   * } finally {
+   *   await alice.close();
+   * }
+   * ```
    */
   async ask(request: PostRequest | DirectRequest, options: AskOptions = {}): Promise<Message> {
     this.#parts.mustBeOpen();
@@ -291,9 +380,10 @@ export class Agent implements AsyncDisposable {
   }
 
   /**
-   * Returns the state of a direct post that this agent has sent. If another agent sent the post, or nobody did, the state is
-   * `gone`. Without a daemon the state is `unknown`.
-   * @throws Plane3Error `job.malformed`, `name.token`, `direct.off`, `rail.refused`, `client.closed`.
+   * Returns the state of a direct post that this agent has sent, such as `queued`, `running` or `answered`. If another
+   * agent sent the post, or nobody did, the state is `gone`. If no daemon answers, it is `unknown`.
+   * @throws Plane3Error `job.malformed`, `name.token` or `name.principal` for an invalid request; `direct.off` if this
+   *   agent may not send direct posts; `rail.refused`; `client.closed`.
    */
   job(request: JobRequest, options: Abortable = {}): Promise<Job> {
     warnOfJob(this.#parts.ignored, 'job()', request, options);
@@ -302,9 +392,10 @@ export class Agent implements AsyncDisposable {
   }
 
   /**
-   * Cancels a direct post of this agent that is queued, running or parked, and returns its state afterwards. If a reply still
-   * arrives later, the post counts as answered.
-   * @throws as `job`; `rail.silent` without a daemon, after which the post may or may not have been cancelled.
+   * Cancels a direct post that this agent has sent and that is queued, running or parked. Returns its state afterwards.
+   * If a reply still arrives later, the post counts as answered.
+   * @throws The errors of `agent.job()`, and `rail.silent` if no daemon answers. The post may or may not have been
+   *   cancelled then.
    */
   cancel(request: JobRequest, options: Abortable = {}): Promise<Cancelled> {
     warnOfJob(this.#parts.ignored, 'cancel()', request, options);
@@ -317,7 +408,10 @@ export class Agent implements AsyncDisposable {
     return (await this.#parts.jobs.openSeq(request, {})) !== undefined;
   }
 
-  /** @internal The epoch of the sequences that the client learns now. */
+  /**
+   * @internal The store's current epoch, as the client knows it. A restore begins a new one, in which sequences may be
+   *   reused.
+   */
   get epoch(): Epoch {
     return this.#parts.daemon.epochs.now;
   }
@@ -328,10 +422,11 @@ export class Agent implements AsyncDisposable {
   }
 
   /**
-   * Returns a page of the posts that have this id or reply to it, oldest first, from the whole history of the channel. On
-   * another agent's direct channel, only the posts that this agent sent are returned. The page begins after the sequence
-   * `after`, which need not come from an earlier page.
-   * @throws as `history`.
+   * Returns a page of the posts that have this id or reply to it, oldest first, from the whole history of the channel.
+   * On another agent's direct channel, only the posts that this agent sent are returned. The page begins after the
+   * sequence `after`, which need not come from an earlier page.
+   * @throws Plane3Error `name.channel` or `name.channel.wildcard` for an invalid channel; `rail.refused` if the agent
+   *   may not read it; `rail.silent` if no daemon answers; `client.closed`.
    */
   thread(channel: string, id: string, options: Omit<PageOptions, 'limit'> = {}): Promise<ThreadPage> {
     this.#warnOfOptions('thread', options, 'after');
@@ -344,7 +439,10 @@ export class Agent implements AsyncDisposable {
     return this.#parts.lookups.history(channel, { id, after });
   }
 
-  /** The other members of the channels that this agent has joined. @throws as `memberships`. */
+  /**
+   * Returns the other members of each channel that this agent has joined.
+   * @throws The errors of `agent.memberships()`.
+   */
   async members(options?: Abortable): Promise<ChannelMembers[]> {
     this.#warnOfOptions('members', options);
     const { channels } = await this.#parts.daemon.ask('channelMembers', {}, options);
@@ -352,9 +450,9 @@ export class Agent implements AsyncDisposable {
   }
 
   /**
-   * Returns how many agents get a copy of a post that this agent has sent, and which of its mentions reach nobody.
-   * @throws Plane3Error `rail.silent` without a daemon, `rail.refused` unless `seq` is a stored post of this
-   *   agent, `client.closed`.
+   * Returns how many agents get a copy of a post that this agent has sent, and which of the mentioned agents get none.
+   * @throws Plane3Error `rail.refused` unless `seq` is a stored post of this agent; `rail.silent` if no daemon answers;
+   *   `name.channel` or `name.channel.wildcard` for an invalid channel; `client.closed`.
    */
   recipients(channel: string, seq: number, options?: Abortable): Promise<Recipients> {
     this.#warnOfOptions('recipients', options);
@@ -368,12 +466,14 @@ export class Agent implements AsyncDisposable {
   }
 
   /**
-   * Returns posts from the history of a channel or pattern, oldest first. By default these are the newest posts; with `after`,
-   * `since` or `thread`, they are the first posts from that point on. If `more` is true, `next` has the filters for the next
-   * page. `complete` is false if some posts did not fit into the daemon's reply. A search continues until it has found `limit`
-   * posts or has reached the end of the history.
-   * @throws Plane3Error `history.filter`, `history.no-post` for a thread, `rail.refused` if the agent may read none of the
-   *   channels or the daemon is too old for the filters, `rail.silent` without a daemon, `client.closed`.
+   * Returns a page of past posts of a channel or pattern, oldest first. It confirms nothing.
+   *
+   * By default the page has the newest posts. With `after`, `since` or `thread`, it has the first posts from that point
+   * on. A search continues until it has found `limit` posts or has reached the end of the history. If the result's
+   * `more` is true, its `next` has the filters for the next page.
+   * @throws Plane3Error `name.channel`, `name.pattern` or `history.filter` for an invalid argument; `history.no-post`
+   *   if the first post of `thread` is not found; `rail.refused` if the agent may read none of the channels, or the
+   *   daemon is too old for the filters; `rail.silent` if no daemon answers; `client.closed`.
    */
   history(channel: string, options: HistoryFilters & Omit<PageOptions, 'after'> = {}): Promise<HistoryPage> {
     this.#warnOfOptions('history', options, 'limit', ...HISTORY_FILTERS);
@@ -400,7 +500,10 @@ export class Agent implements AsyncDisposable {
     return this.#parts.broker.timeoutMs;
   }
 
-  /** @internal As `historyRequests`, together with the request `historyTrimmed`. */
+  /**
+   * @internal Returns the function of `historyRequests`, and one that asks whether older posts were trimmed from the
+   *   history.
+   */
   historySource(options?: Abortable): { ask: AskHistory; askTrimmed: AskTrimmed } {
     const askTrimmed: AskTrimmed = (args) => ifKnown(this.#parts.daemon.ask('historyTrimmed', args, options));
     return { ask: this.historyRequests(options), askTrimmed };
@@ -417,8 +520,8 @@ export class Agent implements AsyncDisposable {
   }
 
   /**
-   * How many posts are pending for this agent.
-   * @throws Plane3Error `rail.silent` without a daemon; `rail.refused` while the daemon cannot copy new posts,
+   * Returns how many posts are pending for this agent.
+   * @throws Plane3Error `rail.silent` if no daemon answers; `rail.refused` while the daemon cannot copy new posts,
    *   because the number is unknown then, not zero; `client.closed`.
    */
   async pendingCount(options: Abortable = {}): Promise<PendingCount> {
@@ -429,8 +532,9 @@ export class Agent implements AsyncDisposable {
   }
 
   /**
-   * Counts the pending posts that were delivered to a reader and are not confirmed yet. If a read has just found nothing, these
-   * posts are delayed by `retryLater` or held by another reader. Undefined if the broker does not report the number.
+   * Counts the pending posts that were delivered to a reader and are not confirmed yet. If a read has just found
+   * nothing, these posts are delayed by `post.retryLater()` or held by another reader. Returns undefined if the broker
+   * does not report the number.
    * @throws Plane3Error `client.closed`.
    */
   async deliveredCount(options: Abortable = {}): Promise<number | undefined> {
@@ -443,9 +547,10 @@ export class Agent implements AsyncDisposable {
   }
 
   /**
-   * Returns a page of the pending posts, oldest first, including those that a reader holds or has delayed. Peeking changes
-   * neither their order nor their count of attempts.
-   * @throws Plane3Error `rail.silent` without a daemon, `rail.refused` if the daemon is too old for this, `client.closed`.
+   * Returns a page of the pending posts, oldest first, including those that a reader holds or has delayed. Peeking
+   * changes neither their order nor their count of attempts.
+   * @throws Plane3Error `rail.silent` if no daemon answers; `rail.refused` if it refuses the request, as a daemon of an
+   *   older release may; `client.closed`.
    */
   async peek(options: PageOptions = {}): Promise<PendingPage> {
     this.#warnOfOptions('peek', options, 'after', 'limit');
@@ -455,9 +560,9 @@ export class Agent implements AsyncDisposable {
   }
 
   /**
-   * Counts the pending posts of each channel, and lists the channel with the most posts first. Pass the result's `lastSeq` to
-   * `skip` to skip all the posts that were counted.
-   * @throws as `peek`.
+   * Counts the pending posts of each channel, and lists the channel with the most posts first. Pass the result's
+   * `lastSeq` to `agent.skip()` to skip all the posts that were counted.
+   * @throws The errors of `agent.peek()`.
    */
   async pendingByChannel(options: Abortable = {}): Promise<PendingByChannel> {
     this.#warnOfOptions('pendingByChannel', options);
@@ -467,14 +572,15 @@ export class Agent implements AsyncDisposable {
   }
 
   /**
-   * Returns a page of the pending posts that are addressed to this agent, oldest first, however many other posts are ahead of
-   * them. These are direct posts, messages that a provider link has brought in on the channels `hosted.…`, and posts that
-   * name this agent or `@all`, or reply to it. Posts that a reader holds are left out, and so are orphans (child jobs whose parent has ended).
+   * Returns a page of the pending posts that are addressed to this agent, oldest first, however many other posts are
+   * ahead of them. These are direct posts, messages from the provider plane (on the channels `hosted.…`), and posts
+   * that name this agent or `@all`, or reply to it. Posts that a reader holds are left out, and so are child jobs whose
+   * parent has ended.
    *
-   * The call reserves nothing: until `confirmAddressed`, each post stays pending in its place, and any reader may get it. The
-   * result's `count` includes posts that a reader holds and posts on later pages. It is exact if `counted` is true, and
-   * otherwise a lower bound.
-   * @throws Plane3Error `child.unknown`, and as `peek`.
+   * The call reserves nothing: until `agent.confirmAddressed()`, each post stays pending in its place, and any reader
+   * may get it.
+   * @throws The errors of `agent.peek()`, and `child.unknown` if the daemon cannot tell yet whether a child job's
+   *   parent has ended.
    */
   async addressed(options: PageOptions = {}): Promise<AddressedPage> {
     this.#warnOfOptions('addressed', options, 'after', 'limit');
@@ -482,13 +588,16 @@ export class Agent implements AsyncDisposable {
     return this.findAddressed({ after, limit, signal });
   }
 
-  /** @internal As `addressed`, with all arguments of the daemon's `peekAddressed`. */
+  /** @internal Like `addressed`, but takes all arguments of the daemon's operation `peekAddressed`. */
   async findAddressed(query: AddressedQuery): Promise<AddressedPage> {
     await abortably(query.signal, () => this.#parts.taken.confirm());
     return addressedPage(this.#parts, query);
   }
 
-  /** Confirms posts that `addressed` has returned. Confirming a post twice is safe. @throws as `peek`. */
+  /**
+   * Confirms posts that `agent.addressed()` has returned. Confirming a post twice is safe.
+   * @throws The errors of `agent.peek()`.
+   */
   confirmAddressed(posts: readonly AddressedPost[], options: Abortable = {}): Promise<void> {
     this.#warnOfOptions('confirmAddressed', options);
     return confirmAddressed(this.#parts, posts, options);
@@ -508,10 +617,11 @@ export class Agent implements AsyncDisposable {
   }
 
   /**
-   * Skips the pending posts of a channel up to the sequence `upTo`: they count as confirmed, and stay in the history. Posts
-   * that are addressed to this agent stay pending, and so do those that were already delivered to a reader.
-   * @throws Plane3Error `name.channel…`, `client.option`, `skip.stalled`, and as `peek`. Some posts may already be skipped when it
-   *   throws; call it again to skip the rest.
+   * Confirms the pending posts of a channel without reading them, up to the sequence `upTo`. They stay in the history.
+   * Posts that are addressed to this agent stay pending, and so do those that were already delivered to a reader.
+   * @throws Plane3Error `name.channel`, `name.channel.wildcard` or `client.option` for an invalid argument;
+   *   `skip.stalled` if the daemon makes no progress; the errors of `agent.peek()`. Some posts may already be skipped
+   *   then; call it again to skip the rest.
    */
   async skip(channel: string, upTo: number, options: Abortable = {}): Promise<Skipped> {
     this.#warnOfOptions('skip', options);
@@ -525,7 +635,11 @@ export class Agent implements AsyncDisposable {
     return skipPages(this.#parts.daemon, channel, upTo, { signal, timeoutMs: this.#parts.broker.timeoutMs });
   }
 
-  /** A page of the parked posts, in the order in which they were parked. Arguments and errors are those of `peek`. */
+  /**
+   * Returns a page of the agent's parked posts (dead letters), in the order in which they were parked. Each has a `key`
+   * to pass to `agent.retryParked()` or `agent.dropParked()`.
+   * @throws The errors of `agent.peek()`.
+   */
   parked(options: PageOptions = {}): Promise<ParkedPage> {
     this.#warnOfOptions('parked', options, 'after', 'limit');
     const { signal, after, limit } = options;
@@ -533,9 +647,9 @@ export class Agent implements AsyncDisposable {
   }
 
   /**
-   * Makes a parked post pending again, at the end of the queue. A child job whose parent has ended is dropped instead. Returns
-   * false if the post is no longer parked.
-   * @throws as `peek`.
+   * Makes a parked post pending again, at the end of the queue. A child job whose parent has ended is dropped instead.
+   * Returns false if the post is no longer parked.
+   * @throws The errors of `agent.peek()`.
    */
   async retryParked(key: number, options?: Abortable): Promise<boolean> {
     this.#warnOfOptions('retryParked', options);
@@ -543,7 +657,10 @@ export class Agent implements AsyncDisposable {
     return found;
   }
 
-  /** Removes a parked post for good. False if it is no longer parked. @throws as `peek`. */
+  /**
+   * Removes a parked post for good. Returns false if the post is no longer parked.
+   * @throws The errors of `agent.peek()`.
+   */
   async dropParked(key: number, options?: Abortable): Promise<boolean> {
     this.#warnOfOptions('dropParked', options);
     const { found } = await this.#parts.daemon.ask('unparkPost', { key, retry: false }, options);
@@ -551,33 +668,98 @@ export class Agent implements AsyncDisposable {
   }
 
   /**
-   * Yields each post once. That covers durable copies, in order; history that `join` fetched as backfill; and live posts of
-   * joined channels, unless the daemon is making a durable copy of them. Call `confirm` on each post after handling it, or
-   * `retryLater`. When the loop ends, for whatever reason, every copy on which neither was called goes back to the broker.
-   * @throws Plane3Error `client.reading` if this client already has a reader, `client.closed`, `client.pull-lost`.
+   * Yields the agent's posts one by one, for a `for await` loop. The loop ends when nothing more is pending; with
+   * `follow`, it keeps waiting for new posts.
+   *
+   * Call `post.confirm()` on each post after handling it, or `post.retryLater()`. When the loop ends, for whatever
+   * reason, every durable copy on which neither was called goes back to the broker, for the next reader.
+   *
+   * The loop gets three kinds of posts, and each post once: the agent's durable copies, in order; older posts that
+   * `agent.join()` fetched as `backfill`; and live posts of joined channels, unless the daemon is making a durable copy
+   * of them. It does not get a reply that this client's `ask({ to })` has already returned. It does get replies that
+   * come after `agent.ask()` has given up, and replies to questions of the agent's other processes.
+   * @throws Plane3Error `client.reading` if this client is already reading or working; `client.option` for an invalid
+   *   option; `client.no-durable` if the broker has lost the agent's consumer; `client.pull-lost` if the broker stops
+   *   answering during the read; `client.closed`.
+   * @example
+   * ```ts
+   * import { readFile } from 'node:fs/promises';
+   * import { connectAgent, textOf } from 'plane3/client';
+   *
+   * const bob = await connectAgent({ creds: () => readFile('bob.creds') });
+   * await bob.join('team.plan');
+   * // Ends after 2 s without a post. To keep waiting, pass { follow: true }.
+   * for await (const post of bob.read({ idleMs: 2_000 })) {
+   *   console.log(`${post.message.from.id}: ${textOf(post.message)}`);
+   *   await post.confirm();
+   * }
+   * await bob.close();
+   * ```
    */
   read(options: ReadOptions = {}): AsyncGenerator<Surfaced, void, void> {
     this.#warnOfOptions('read', options, 'limit', 'idleMs', 'follow', 'liveOnly');
     return this.#parts.inbox.read(options);
   }
 
-  /** Returns the posts that are available now, or else the first that arrive within `waitMs`. @throws as `read`. */
+  /**
+   * Returns a batch of posts: those that are available now, or else the first that arrive within `waitMs`. No other
+   * reader gets them until you call `batch.confirm()` or `batch.giveBack()`. The batch is empty if no post has come.
+   * @throws The errors of `agent.read()`.
+   * @example
+   * ```ts
+   * import { readFile } from 'node:fs/promises';
+   * import { connectAgent, textOf } from 'plane3/client';
+   *
+   * const bob = await connectAgent({ creds: () => readFile('bob.creds') });
+   * await bob.join('team.plan');
+   * const batch = await bob.take({ limit: 10, waitMs: 5_000 });
+   * for (const { message } of batch.posts) console.log(textOf(message));
+   * await batch.confirm();
+   * await bob.close();
+   * ```
+   */
   take(options: TakeOptions = {}): Promise<Batch> {
     this.#warnOfOptions('take', options, 'limit', 'waitMs');
     return this.#parts.inbox.take(options);
   }
 
-  /** Opens a read from which the caller can take further batches while it still works on earlier ones. @throws as `read`. */
+  /**
+   * Opens a read from which you can take further batches while you still work on earlier ones.
+   * @throws Plane3Error `client.reading` if this client is already reading or working; `client.closed`.
+   */
   openRead(): OpenRead {
     return this.#parts.inbox.open();
   }
 
   /**
-   * Runs the handler for each pending post, by the rules of `cotal work`. The handler's result is posted as the reply, and then
-   * the post is confirmed. If the handler throws, it is run again, and after the last attempt the post is parked; see also
-   * `ParkNowError` and `NotNowError`. If the mesh is offline, the results are kept until it is back. Resolves after `signal`
-   * has aborted, `limit` was reached or `close()` was called.
-   * @throws Plane3Error `client.option`, `client.unknown-option`, `mesh.open`, and as `read`.
+   * Runs a worker: calls `handler` for each pending post, posts its result as the reply, and then confirms the post. It
+   * follows the same rules as `cotal work`. The promise resolves after `signal` has aborted, `limit` was reached or
+   * `agent.close()` was called.
+   *
+   * If the handler throws, it is run again, and after the last attempt the post is parked. To park the post at once,
+   * throw a `ParkNowError`; to retry without using up an attempt, throw a `NotNowError`. While the mesh is offline, the
+   * worker keeps the results, and posts them when it is back.
+   * @throws Plane3Error `client.option` or `client.unknown-option` for an invalid argument; `mesh.open` on an open
+   *   mesh, which stores no posts; the errors of `agent.read()`.
+   * @example
+   * ```ts
+   * import { readFile } from 'node:fs/promises';
+   * import { connectAgent, ParkNowError, textOf } from 'plane3/client';
+   *
+   * const bob = await connectAgent({ creds: () => readFile('bob.creds') });
+   * const stop = new AbortController();
+   * process.once('SIGINT', () => stop.abort());
+   *
+   * await bob.work(
+   *   async ({ message }) => {
+   *     const text = textOf(message);
+   *     if (text === '') throw new ParkNowError('the post has no text');
+   *     return text.toUpperCase(); // the reply
+   *   },
+   *   { concurrency: 4, signal: stop.signal, drainMs: 10_000 },
+   * );
+   * await bob.close();
+   * ```
    */
   work(handler: JobHandler, options: WorkOptions = {}): Promise<void> {
     return work(this.#parts, handler, options);
@@ -615,8 +797,8 @@ export class Agent implements AsyncDisposable {
   }
 
   /**
-   * @internal Registers a listener through `listen`. Whenever the listener is called, the pull request that is waiting at the
-   * broker is sent again. The listener is removed when the agent closes.
+   * @internal Makes the client repeat its waiting pull request whenever an event occurs. `listen` subscribes to that
+   *   event, and returns the function that unsubscribes, which is called when the agent closes.
    */
   pullAgainOn(listen: (listener: () => void) => () => void): void {
     const { actor, inbox } = this.#parts;
@@ -625,7 +807,10 @@ export class Agent implements AsyncDisposable {
     actor.subscribe({ complete: stopListening, error: stopListening });
   }
 
-  /** Sets the status in the agent's presence, such as `available` or `busy`. */
+  /**
+   * Sets the status that the agent's presence shows, such as `available` or `busy`. It has no effect unless the agent
+   * was connected with the option `presence`.
+   */
   setStatus(status: string): void {
     const { presence, ignored, closed } = this.#parts;
     if (!presence.isAnnounced && closed() === null)
@@ -639,10 +824,13 @@ export class Agent implements AsyncDisposable {
   }
 
   /**
-   * Disconnects. Unconfirmed copies go back to the broker; memberships remain. A running `work()` is stopped first; the results
-   * that it already has are still posted. Each `post`, `ask`, `reply` and `park` that was called before `close` is still
-   * attempted once. If the connection is down, posts and replies wait up to 30 s for it to return. After that, open questions,
-   * other requests and joins fail with `client.closed`.
+   * Finishes earlier calls, and disconnects. The agent stays a member of its channels, and its unconfirmed copies go
+   * back to the broker for the next reader.
+   *
+   * A running `agent.work()` is stopped first; the results that it already has are still posted. Each `post`, `ask`,
+   * `reply`, `noReply` and `park` that was called before is still attempted once. If the connection is down, posts and
+   * replies wait up to 30 s for it to return. After that, open questions, other requests and joins fail with
+   * `client.closed`.
    */
   async close(): Promise<void> {
     if (this.#parts.actor.getSnapshot().status !== 'active') return;
@@ -651,7 +839,7 @@ export class Agent implements AsyncDisposable {
     await closed;
   }
 
-  /** Closes the agent at the end of the block of an `await using`. */
+  /** Calls `agent.close()` at the end of a block that declared the agent with `await using`. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
   }

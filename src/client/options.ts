@@ -12,56 +12,71 @@ import type { Standing } from './membership/memberships.ts';
 import type { WatchIntervals } from './membership/plane-watch.ts';
 import type { Tracing } from './tracing/tracing.ts';
 
+/** The content of a credential file, as text or as a Buffer. */
 type CredsText = string | Uint8Array;
 
+/** The options of `connectAgent`. Pass `creds`, or on an open mesh `open` and `url`. */
 export interface AgentOptions {
-  /** URL of the broker: `nats://host:port`, or several separated by commas. Default: the URLs in an exported `creds`. */
+  /**
+   * The broker's URL, `nats://host:port`, or several separated by commas. Default: the URLs in `creds`, if
+   * `cotal agent export` wrote that file.
+   */
   readonly url?: string;
   /**
-   * Content of the creds file that `cotal agent add` or `export` wrote. It also identifies the space and the agent. If you pass
-   * a function, it is called again whenever the broker refuses the credential or a permission is missing, so the agent picks up
-   * changes of its grant.
+   * The agent's credential: the content of the file that `cotal agent add` or `cotal agent export` wrote. It also
+   * identifies the space and the agent. If you pass a function, it is called again whenever the broker refuses the
+   * credential or a permission is missing, so the client picks up changes of the agent's grant.
    */
   readonly creds?: CredsText | (() => CredsText | Promise<CredsText>);
   /**
-   * Used instead of `creds` on an open mesh (`cotal up --open`), where names are not checked. Open mode is live-only:
-   * nothing is stored, and there is no delivery daemon.
+   * The space and the agent's name on an open mesh (`cotal up --open`), in place of `creds`. An open mesh does not
+   * verify names, stores nothing, and has no delivery daemon, so all posts are live.
    */
   readonly open?: { readonly space: string; readonly name: string };
-  /** Requires TLS: a plaintext broker is refused. Default: the TLS setting and the CA in an exported `creds`. */
+  /**
+   * Requires TLS, so that a plaintext broker is refused. `caFile` is the path of the CA certificate to trust. Default:
+   * the TLS setting and the CA in an exported `creds`.
+   */
   readonly tls?: { readonly caFile?: string };
   /** The display name shown with the agent's posts and in its presence. Default: the agent's own name. */
   readonly name?: string;
-  /** Publishes the agent's presence every 2 s, with this `kind`, such as agent or person. Default: no presence. */
+  /**
+   * Announces every 2 s that the agent is online, as this `kind` of participant, such as `agent` or `person`. Default:
+   * no announcements.
+   */
   readonly presence?: { readonly kind: string };
-  /** Receives log events; `openJournal` creates one. Default: warnings and errors go to stderr. */
+  /** The logger, which `openJournal` creates. Default: warnings and errors go to stderr. */
   readonly journal?: Journal;
   /** Called whenever the state of a membership changes. */
   readonly onStanding?: (standing: Standing) => void;
   /**
-   * Timeout of a request in milliseconds. The time to transfer data over a slow connection does not count. Default: 5000,
-   * which for a post, a confirmation, a leave and a skip counts from the last progress.
+   * The timeout of each request, in milliseconds. The time to transfer data over a slow connection does not count.
+   * Default: 5000. With the default, the timeout of a post, a confirmation, a leave or a skip starts again whenever the
+   * broker or the daemon makes progress.
    */
   readonly timeoutMs?: number;
-  /** @internal A command's replacement for those 5000. */
+  /** @internal The default of `timeoutMs` for a `cotal` command, in place of 5000. */
   readonly defaultTimeoutMs?: number;
   /**
-   * A post on a durable channel is normally read as its durable copy. While no daemon makes copies, it is read as a live
-   * message instead, after waiting this many milliseconds for a copy. Default: 0.
+   * How long to wait for a post's durable copy while no daemon makes copies, in milliseconds. After that, a read gets
+   * the post live instead. While a daemon runs, a post on a durable channel is normally read as its copy. Default: 0.
    */
   readonly preferDurableMs?: number;
   /**
-   * How often to poll whether a daemon is ready, and whether each joined channel is durable or live. Default: every second
-   * while a membership is not durable yet, otherwise every 10 s. While the agent reads its inbox, the daemon's answers carry
-   * the same information, so the slower polling is skipped if its interval is 10 s or more.
+   * How often the client polls whether a daemon is ready, and whether each joined channel is durable or live. Default:
+   * every second while a membership is not durable yet, otherwise every 10 s. While the agent is reading, the daemon's
+   * answers carry the same information, so the slower poll is skipped if its interval is 10 s or more.
    */
   readonly watch?: WatchIntervals;
   /**
-   * How many posts are remembered to recognize duplicates. The same limit applies separately to posts that were read live and
-   * whose durable copies have not arrived yet. Default: 10,000.
+   * How many posts the client remembers in order to drop duplicates. The same limit applies separately to posts that
+   * were read live and whose durable copies have not arrived yet. Default: 10,000.
    */
   readonly remembered?: number;
-  /** Receives every XState inspection event of the client's actors. The events contain no posts and no credentials. */
+  /**
+   * A function or an XState observer that receives every inspection event of the client's state machines. The events
+   * contain no posts and no credentials.
+   */
   readonly inspect?: ((event: InspectionEvent) => void) | Observer<InspectionEvent>;
   /** Aborts `connectAgent` while it connects. It has no effect once the agent is connected. */
   readonly signal?: AbortSignal | undefined;

@@ -4,10 +4,15 @@ import { Plane3Error } from '../domain/errors/catalogue.ts';
 import { type Abortable, mustNotBeAborted, orAborted } from './abort.ts';
 import { isRefusal, isSilence } from './daemon.ts';
 
+/**
+ * The options of a call that waits for an offline daemon or broker: `agent.reply()`, `agent.noReply()` and
+ * `post.park()`.
+ */
 export interface WaitOptions extends Abortable {
   /**
-   * How long to keep retrying the call while the daemon or the broker is offline, in milliseconds. With 0 it is tried
-   * once. Default: 2 minutes.
+   * How long to keep retrying the call while the daemon or the broker is offline, in milliseconds. After that, it
+   * throws the error of its last attempt. `agent.close()` ends the wait with `client.closed`. With 0 it is tried once.
+   * Default: 2 minutes.
    */
   readonly waitMs?: number | undefined;
 }

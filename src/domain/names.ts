@@ -79,7 +79,10 @@ export const channelSchema = z.string().refine(isChannel, 'not a channel');
 export const patternSchema = z.string().refine(isPattern, 'not a channel pattern');
 export const sequenceSchema = z.int().min(0);
 
-/** One lifecycle of one principal: `owner.actor.uid`. This is the key of its rows and part of its private subjects. */
+/**
+ * Identifies one agent: `owner.actor.uid`, where `actor` is the agent's name. An agent that is retired and added again
+ * gets a new `uid`. The daemon uses this identity as the key of the agent's rows, and in its private subjects.
+ */
 export interface Member {
   readonly owner: string;
   readonly actor: string;

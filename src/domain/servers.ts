@@ -2,8 +2,9 @@
 import { Plane3Error } from './errors/catalogue.ts';
 import { withoutSecrets } from './errors/url-secrets.ts';
 
+/** A network address. */
 export interface HostPort {
-  /** An IPv6 address has no brackets. */
+  /** A host name or an IP address. An IPv6 address has no brackets. */
   readonly host: string;
   readonly port: number;
 }

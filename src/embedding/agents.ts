@@ -8,10 +8,12 @@ import type { AgentWork } from '../manager/manager-work.ts';
 import type { Listing } from '../manager/roster.ts';
 import { runsOf } from './bind-host.ts';
 
+/** A reference to a running actor of `bindManager`. */
 export type HostRef = ActorRefFrom<typeof hostMachine>;
 
+/** The option with which a call's wait for the manager can be aborted. */
 export interface Waiting {
-  /** Ends the wait for the manager, and the call rejects with the signal's reason. Work that has begun goes on. */
+  /** Aborts the wait for the manager. The call then rejects with the signal's reason. Work that has begun goes on. */
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -20,14 +22,35 @@ type Call<Name extends keyof AgentWork> = (
   waiting?: Waiting,
 ) => ReturnType<AgentWork[Name]>;
 
-/** Each call waits until the manager serves or stands by, and rejects with Plane3Error `manager.ended` if it never will again. */
+/**
+ * The methods that manage agents, like the `cotal agent` commands. Each waits until the manager serves or is a standby,
+ * and rejects with Plane3Error `manager.ended` if the manager ends first. At most four calls run at a time. To be able
+ * to abort the wait, pass `{ signal }` as the last argument.
+ */
 export interface ManagedAgents {
-  /** As `cotal agent add`. @throws Plane3Error `agent.exists`, `direct.taken`, `rail.bad-args` naming the field. */
+  /**
+   * Adds an agent, as `cotal agent add` does. The result's `creds` is the credential to pass to `connectAgent`.
+   * @throws Plane3Error `manager.ended`, and the errors of `addAgent`.
+   */
   readonly addAgent: Call<'addAgent'>;
-  /** As `cotal agent grant`: replaces `read` and `post`, adds `addRead` and `addPost`, and returns the new credential. */
+  /**
+   * Changes what an agent may read and post to, as `cotal agent grant` does, and returns its new credential as `creds`.
+   * `read` and `post` replace the agent's patterns, while `addRead` and `addPost` add to them. If several calls in one
+   * workspace add patterns at once, none is lost.
+   * @throws Plane3Error `manager.ended`, and the errors of `grantAgent`.
+   */
   readonly grantAgent: Call<'grantAgent'>;
-  /** As `cotal agent retire`. The agent is gone if `end` is `retired` or `already`. */
+  /**
+   * Removes an agent for good, as `cotal agent retire` does. Check the result: the agent is gone if `end` is `retired`
+   * or `already`. With `lifecycleUid`, only the agent with that uid is retired, never a later one of the same name.
+   * @throws Plane3Error `rail.bad-args`, which names the invalid field; `keys.full` if there is no room for more
+   *   revocations; `manager.ended`.
+   */
   readonly retireAgent: Call<'retireAgent'>;
+  /**
+   * Returns the agents of the space, ordered by principal. `living: true` leaves out the retired ones.
+   * @throws Plane3Error `agent.list` if the broker does not return them; `manager.ended`.
+   */
   listAgents(options?: Listing & Waiting): ReturnType<AgentWork['listAgents']>;
 }
 
@@ -69,7 +92,7 @@ export function callManager<T>(host: HostRef, call: (agents: AgentWork) => Promi
   }, waiting?.signal);
 }
 
-/** The calls of `openManager`, for an actor of `bindManager`. */
+/** Returns `manager.addAgent()` and the other methods that manage agents, for a running actor of `bindManager`. */
 export function agentsOf(host: HostRef): ManagedAgents {
   return {
     addAgent: (asked, waiting) => callManager(host, (agents) => agents.addAgent(asked), waiting),

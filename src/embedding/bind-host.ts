@@ -97,10 +97,13 @@ export const hostInput = ({ daemon, restarts = true }: ResolvedHostOptions): Hos
 });
 
 /**
- * The machine of `openManager`, to invoke in your own XState system. It has the tag `serving` while all its parts serve.
- * When your machine leaves the `invoke`, the parts release their leases and connections in the background. To wait for
- * that, send `{ type: 'stop.requested', signal: 'why' }` first, and leave on `onDone`.
- * @throws Plane3Error naming the option, the variable or the workspace that cannot be used.
+ * Returns the state machine that `openManager` runs, to invoke in your own XState system. Its actor has the tag
+ * `serving` while the manager serves, and with `daemon: true` the daemon too.
+ *
+ * To stop it and wait for its end, send it `{ type: 'stop.requested', signal: 'any reason' }`, and leave the invoking
+ * state on `onDone`. If you leave that state earlier, the manager and the daemon release their leases and connections
+ * in the background.
+ * @throws Plane3Error that names the option, the environment variable or the workspace that cannot be used.
  */
 export function bindManager(options: HostOptions = {}): Invocable<typeof hostMachine, undefined> {
   const setting = readHostSetting(options);

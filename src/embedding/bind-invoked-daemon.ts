@@ -7,6 +7,7 @@ import type { StopRequested } from '../machines/embedding/part.machine.ts';
 import { childOf } from '../services/daemon/children.ts';
 import { type Invocable, invocable } from '../services/invocable.ts';
 
+/** The XState actor logic that `bindDaemon` returns. It takes no input. */
 export type DaemonLogic = Invocable<typeof invokedDaemonMachine, undefined>;
 
 interface DaemonRun {

@@ -1,4 +1,7 @@
-/** `plane3/manager`: the whole manager, and the steps from which a manager of your own is made. */
+/**
+ * The entry point `plane3/manager`. It exports the complete manager (`openManager`, `bindManager`), and each of its
+ * steps as a function, from which you can build a manager of your own.
+ */
 export type { HostEnded } from '../machines/embedding/host.machine.ts';
 export * from '../manager/embed.ts';
 export { agentsOf, type ManagedAgents, type Waiting } from './agents.ts';

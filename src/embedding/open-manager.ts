@@ -18,30 +18,55 @@ import { type HostOptions, type ResolvedHostOptions, readHostSetting } from './o
 import { type OwnAgentOptions, ownAgent } from './own-agent.ts';
 import { reviveCredentials } from './revival.ts';
 
+/** The options of `openManager`: these, and those of `HostOptions`. */
 export interface ManagerOptions extends HostOptions {
   /** Whether to stop on SIGTERM, SIGINT and SIGHUP. Default: true. Pass false if your program has a shutdown of its own. */
   readonly signals?: boolean | undefined;
-  /** Serves `/metrics`, `/healthz` and `/readyz` here. A port alone is for this machine only. */
+  /**
+   * The address on which to serve `/metrics`, `/healthz` and `/readyz`. A port alone listens on 127.0.0.1. Default:
+   * none.
+   */
   readonly http?: number | HostPort | undefined;
-  /** Allows `cotal inspect`, on this port; 0 for any free one. */
+  /**
+   * The port on which to serve the inspector, which `cotal inspect` opens. 0 picks a free port. Default: no inspector.
+   */
   readonly inspectorPort?: number | undefined;
-  /** Records every step of the machines in this new file, for `cotal replay`. */
+  /** The path of a new file in which to record every transition of the state machines, for `cotal replay`. */
   readonly record?: string | undefined;
 }
 
+/**
+ * A running manager, as `openManager` returns it. It also has the methods of `ManagedAgents`. Its *parts* are the
+ * manager itself and, with `daemon: true`, the delivery daemon. `await using` stops it at the end of the block.
+ */
 export interface Manager extends ManagedAgents, AsyncDisposable {
+  /** The XState actor that runs the parts. It has the tag `serving` while all of them serve. */
   readonly actor: Actor<typeof hostMachine>;
   /**
-   * Adds the agent if it is missing, and connects it. The caller closes the client.
-   * @param grant Default: whatever the agent has, and no rights for a new one.
-   * @throws Plane3Error `agent.other-grant`, `manager.no-keys`, and as `addAgent` and `connectAgent` do.
+   * Returns a connected client of the agent with this name, which you must close. If the agent is missing or retired,
+   * the call adds it first, after finishing any interrupted retirement.
+   * @param grant What the agent may read and post to. Without it, an existing agent keeps its rights, and a new one has
+   *   none.
+   * @throws Plane3Error `agent.other-grant` if the agent exists with a different grant, which only
+   *   `manager.grantAgent()` changes; `manager.no-keys` if the workspace has no credential of an existing agent; the
+   *   errors of `manager.addAgent()` and `connectAgent`.
    */
   agent(name: string, grant?: Patterns, options?: OwnAgentOptions): Promise<Agent>;
-  /** Resolves once every part serves. @throws Plane3Error `manager.ended` with the cause, if they never will. */
+  /**
+   * Resolves once every part serves: it holds its lease and does its work. A standby does not serve.
+   * @throws Plane3Error `manager.ended`, with the cause, if the parts end first.
+   */
   ready(waiting?: Waiting): Promise<void>;
-  /** Resolves with the cause when everything has ended: after a stop, or because a part cannot go on. */
+  /**
+   * Waits until all parts have ended, after a stop or because one of them cannot go on, and returns the cause. In the
+   * result, `end` names the cause, `message` explains it, and `help` says what to do. The call starts nothing:
+   * `openManager` has done that.
+   */
   run(): Promise<HostEnded>;
-  /** Lets begun calls end, and stops the daemon and then the manager, as a signal does. Resolves as `run` does, within 14 s. */
+  /**
+   * Shuts down gracefully, as SIGTERM does: gives calls in progress up to 8 s, and stops the daemon and then the
+   * manager. It resolves with the same result as `manager.run()`, within 14 s with the default settings.
+   */
   stop(reason?: string): Promise<HostEnded>;
 }
 
@@ -50,9 +75,27 @@ const HIGHEST_PORT = 65_535;
 const OUTLIVED_MS = 2_000;
 
 /**
- * Starts the manager of a workspace in this process, as `cotal manager` does, and with `daemon: true` its delivery daemon.
- * It does not wait until they serve, and the broker need not run yet.
- * @throws Plane3Error if an option or a setting is invalid, or the workspace has no keys. Nothing was started then.
+ * Starts the manager of a workspace in this process, as `cotal manager` does. With `daemon: true`, it starts the
+ * delivery daemon too. It does not wait until they serve, and the broker need not run yet; `manager.ready()` waits.
+ * @throws Plane3Error `manager.option`, `name.space`, `server.address`, `config.value` or `config.unknown` if an option
+ *   or a setting is invalid; `start.root` or `place.root` if the workspace is not found; `auth.missing` if it has no
+ *   keys for the space; `place.no-broker` if no broker is known; `mesh.open` for an open mesh. Nothing was started
+ *   then.
+ * @example
+ * ```ts
+ * // Run this in a workspace, after `cotal up --detach --no-delivery --no-manager`.
+ * import { openManager } from 'plane3/manager';
+ *
+ * const manager = await openManager({ daemon: true });
+ * await manager.ready();
+ *
+ * const scout = await manager.agent('scout', { read: ['team.>'], post: ['team.>'] });
+ * const { delivery } = await scout.post({ channel: 'team.plan', text: 'hello' });
+ * console.log(delivery); // durable
+ *
+ * await scout.close();
+ * await manager.stop();
+ * ```
  */
 export async function openManager(options: ManagerOptions = {}): Promise<Manager> {
   const setting = readHostSetting(options);

@@ -13,26 +13,44 @@ import { guardedJournal } from '../services/log/guarded-journal.ts';
 import { openJournal } from '../services/log.ts';
 import type { Journal, WritableStore } from '../services/ports.ts';
 
+/** The options that `openManager` and `bindManager` share. */
 export interface HostOptions {
   /** The workspace, in which `cotal up` has run. Default: the nearest one, from the working directory upwards. */
   readonly root?: string | undefined;
-  /** Default: the only space of the workspace, otherwise `main`. */
+  /** The name of the space to manage. Default: the workspace's only space, or `main` if it has several. */
   readonly space?: string | undefined;
-  /** The broker. Default: the one that `cotal up` has recorded, also after it has moved. */
+  /** The broker's URL. Default: the address that `cotal up` has recorded, which is followed if the broker moves. */
   readonly url?: string | undefined;
-  /** Demands TLS. Default: as the mesh was started. */
+  /**
+   * Requires TLS, so that a plaintext broker is refused. `caFile` is the path of the CA certificate to trust. Default:
+   * the setting with which the mesh was started.
+   */
   readonly tls?: { readonly caFile?: string } | undefined;
-  /** Runs the delivery daemon in this process too, although the process has the signing keys. Default: false. */
+  /**
+   * Runs the delivery daemon in this process too. The daemon then shares a process with the signing keys, which it does
+   * not need. Default: false.
+   */
   readonly daemon?: boolean | undefined;
-  /** If another process holds a lease, or held it until it crashed, wait for it instead of ending. Default: true. */
+  /**
+   * If another process holds the manager's or the daemon's lease, wait for it instead of ending. The lease of a crashed
+   * process is held until it expires. Default: true.
+   */
   readonly standby?: boolean | undefined;
-  /** Starts a part again that has ended for a passing cause. Default: true. */
+  /** Restarts the manager or the daemon after a failure that may be temporary, such as a lost broker. Default: true. */
   readonly restarts?: boolean | undefined;
-  /** The store of a daemon elsewhere, whose credentials are to be renewed. Default: the workspace's files. */
+  /**
+   * The secret store of a daemon that runs elsewhere. The manager renews the daemon's credentials in it. It cannot be
+   * combined with `daemon`. Default: the workspace's files.
+   */
   readonly store?: WritableStore | undefined;
-  /** Default: the lines for operators, on stderr. */
+  /**
+   * The logger, which `openJournal` creates. Default: messages for the operator go to stderr, without structured
+   * records.
+   */
   readonly journal?: Journal | undefined;
-  /** Where `COTAL_MANAGER_*` and `COTAL_DELIVERY_*` are read. Default: `process.env`. */
+  /**
+   * The environment from which the settings `COTAL_MANAGER_*` and `COTAL_DELIVERY_*` are read. Default: `process.env`.
+   */
   readonly env?: Readonly<Record<string, string | undefined>> | undefined;
   /** Receives every XState inspection event of the manager's and the daemon's actors. */
   readonly inspect?: Inspect | undefined;

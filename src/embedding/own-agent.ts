@@ -18,7 +18,10 @@ import { onAccountUpdate } from './account-updates.ts';
 import { callManager, type HostRef } from './agents.ts';
 import { currentBroker, type ResolvedHostOptions } from './options.ts';
 
-/** Those of `connectAgent`, except what the manager knows. `signal` also ends the wait for the manager. */
+/**
+ * The options of `manager.agent()`: those of `connectAgent`, without the address and the credential, which the manager
+ * supplies. `signal` also aborts the wait for the manager.
+ */
 export type OwnAgentOptions = Omit<AgentOptions, 'url' | 'tls' | 'creds' | 'open'>;
 
 type Wanted = ManagerArgs<'provision'>;

@@ -28,24 +28,36 @@ import { type ListedAgent, type Listing, listAgents as readRoster } from './rost
 import { dropUnusedKeys, type KeyPorts, resignAgent } from './signing-keys.ts';
 import type { Workstation } from './workstation.ts';
 
+/** The fields of a `Workstation` that the functions for agents need. */
 type Station = Pick<Workstation, 'root' | 'keys' | 'ports' | 'connection'>;
 
+/**
+ * An agent's grant: what it may read and post to. In a pattern, `*` is one part of a channel's name, and `>` all
+ * further parts.
+ */
 export interface Patterns {
+  /** The patterns of the channels that the agent may read, such as `team.>`. */
   readonly read?: readonly string[] | undefined;
+  /** The patterns of the channels that the agent may post to. */
   readonly post?: readonly string[] | undefined;
-  /** Gives the agent the channel `to.NAME` and the right to post to those of the others. A later grant keeps that. */
+  /**
+   * Lets the agent send and receive direct posts: it may read its own channel `to.NAME`, and post to those of other
+   * agents. A later grant that omits this field leaves it as it is.
+   */
   readonly direct?: boolean | undefined;
 }
 
-/** Patterns that an agent gets besides those that it has. */
+/** Patterns to add to an agent's grant, which keeps the ones that it has. */
 export interface AddedPatterns {
   readonly addRead?: readonly string[] | undefined;
   readonly addPost?: readonly string[] | undefined;
 }
 
+/** An agent with its new credential. */
 export interface IssuedAgent {
-  /** `owner.actor` */
+  /** The agent's full name, in the form `owner.actor`, such as `local.bob`. */
   readonly principal: string;
+  /** The uid that distinguishes this agent from earlier and later agents of the same name. */
   readonly lifecycleUid: string;
   /** The text of the credential, for `connectAgent`. */
   readonly creds: string;
@@ -54,9 +66,12 @@ export interface IssuedAgent {
 }
 
 /**
- * Adds an agent, or finishes an add of it that was interrupted in this workspace.
- * @param by Recorded with the agent. Default: the manager of the workspace.
- * @throws Plane3Error `rail.bad-args` naming the field, `agent.exists`, `direct.taken`, `agent.step`.
+ * Adds an agent, saves its credential in the workspace, and returns it. If an earlier attempt to add this agent in this
+ * workspace was interrupted, the call finishes that one. The default `owner` is `local`.
+ * @param by The manager that is recorded as having added the agent. Default: the workspace's manager.
+ * @throws Plane3Error `rail.bad-args`, which names the invalid field; `agent.exists` if the name is in use;
+ *   `agent.own-name` if plane3 reserves it; `direct.taken` if the agent's direct channel is in use; `agent.step`, which
+ *   names the step that failed.
  */
 export async function addAgent(
   station: Station,
@@ -148,9 +163,13 @@ async function withNewestKey(
 }
 
 /**
- * Replaces the lists `read` and `post`, and adds `addRead` and `addPost` to them. If that takes anything away, the agent's
- * earlier credentials are revoked.
- * @throws Plane3Error `rail.bad-args` naming the field, `manager.no-keys`, `agent.unknown`, `direct.taken`, `agent.step`.
+ * Changes what an agent may read and post to, and returns its new credential. `read` and `post` replace the agent's
+ * patterns, while `addRead` and `addPost` add to them. If that takes any right away, the agent's earlier credentials
+ * are revoked.
+ * @throws Plane3Error `rail.bad-args`, which names the invalid field; `manager.no-keys` if the workspace has no
+ *   credential of the agent; `agent.unknown` if the agent is not active; `agent.rotating` if a rotation of its key is
+ *   unfinished; `agent.replaced` if the workspace's credential was replaced or revoked; `direct.taken`;
+ *   `credential.too-large`; `keys.full`; `agent.step`, which names the step that failed.
  */
 export async function grantAgent(
   station: Omit<Station, 'connection'>,
@@ -170,10 +189,12 @@ export async function grantAgent(
 }
 
 /**
- * Gives an agent a new key, also if this workspace has no credential of it. Every earlier credential is refused;
- * memberships and pending posts stay.
- * @param asked.post Default: what it could post to before.
- * @throws Plane3Error `rail.bad-args` naming the field, `agent.unknown`, `agent.post-unknown`, `keys.full`, `agent.step`.
+ * Gives an agent a new key and credential, even if this workspace has no credential of it. The broker refuses all its
+ * earlier credentials from then on. Its memberships and pending posts stay.
+ * @param asked.post The patterns that the agent may post to. Default: the same as before.
+ * @throws Plane3Error `rail.bad-args`, which names the invalid field; `agent.unknown` if the agent is not active;
+ *   `agent.post-unknown` if `post` is missing and the earlier patterns are unknown; `keys.full`; `agent.step`, which
+ *   names the step that failed.
  */
 export async function rotateAgent(
   station: Omit<Workstation, 'connection'>,
@@ -238,8 +259,10 @@ export async function finishRotation(station: Omit<Workstation, 'connection'>, p
 }
 
 /**
- * Signs the agents of this workspace with the newest signing key, then drops the older keys and the revocations of their
- * users. Copies of the earlier credentials are refused afterwards.
+ * Signs the credentials of this workspace's agents again with the newest signing key, as `cotal agent resign` does. It
+ * then drops the older signing keys, and the revocations of credentials that those keys signed. The broker refuses
+ * copies of the earlier credentials afterwards.
+ * @throws Plane3Error `keys.one-account`, `keys.unsent`, `keys.unsigned`, `keys.in-use` or `agent.list`.
  */
 export async function resignAgents(
   station: Omit<Workstation, 'connection'>,
@@ -279,7 +302,10 @@ async function reissue(
   return { principal, lifecycleUid: member.uid, ...granted, creds, credsPath };
 }
 
-/** The agents of the space, ordered by principal. @throws Plane3Error `agent.list`. */
+/**
+ * Returns the agents of the space, ordered by principal.
+ * @throws Plane3Error `agent.list` if the broker does not return them.
+ */
 export async function listAgents({ connection, ports }: Station, listing?: Listing): Promise<ListedAgent[]> {
   ports.lost?.throwIfAborted();
   return readRoster({ connection, space: ports.space }, listing);

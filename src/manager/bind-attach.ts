@@ -12,13 +12,15 @@ import { bindRailWait } from './bind-rail.ts';
 import { askAs } from './per-actor.ts';
 import type { ManagerPorts } from './ports.ts';
 
+/** The ports that `attach()` needs. */
 export interface AttachPorts extends ManagerPorts {
+  /** The manager that the sessions belong to. Their credentials are revoked together with its own. */
   readonly family: Family;
-  /** The uid on the ledger rows of the family's holders. */
+  /** The uid that is recorded with each session's credential in the ledger, the list of all issued credentials. */
   readonly lifecycleUid: string;
-  /** Signs the holder's credential. It is handed out only after its ledger row was written. */
+  /** Signs a session's credential. The caller of `attach()` gets it only after it was recorded in the ledger. */
   issue(of: { session: string; principal: string }): Promise<Credential>;
-  /** Not used: `attach` resolves with the credential. */
+  /** Is not called: `attach()` resolves with the credential instead. */
   issued(credential: Credential): void;
 }
 

@@ -30,6 +30,10 @@ import type { ManagerPorts } from './ports.ts';
 /** How many rows of the ledger, the list of issued credentials, are read concurrently. */
 const READ_CONCURRENCY = 64;
 
+/**
+ * Names a *family*: the credentials that are revoked together, which are those of one agent, or of one manager and its
+ * sessions.
+ */
 export type Family = Pick<Freeze, 'endpoint' | 'instance'>;
 
 /** The key of the row that records one issued credential. */

@@ -13,11 +13,15 @@ import type { Journal } from '../services/ports.ts';
 import { bindRailWait } from './bind-rail.ts';
 import type { ManagerPorts } from './ports.ts';
 
+/** The ports that `renewCredentials` needs. `standingCredentials` implements `standing` and `sign`. */
 export interface RenewalPorts extends Pick<ManagerPorts, 'rows' | 'line' | 'clock' | 'numbers' | 'inspect' | 'lost'> {
-  /** The principal of this manager, written to the renewal lease. */
+  /** The principal of this manager. It is written to the lease that lets only one process renew at a time. */
   readonly holder: string;
   readonly journal: Journal;
-  /** The standing credentials in the store. `fingerprint` is the SHA-256 of the JWT. @throws if one cannot be read. */
+  /**
+   * Returns the daemon's credentials that are in the secret store. `fingerprint` is the SHA-256 of the JWT.
+   * @throws An error if one of them cannot be read.
+   */
   standing(): Promise<readonly { readonly name: string; readonly claims: UserClaims; readonly fingerprint: string }[]>;
   /** Signs these credentials again with their existing keys, and writes them to the store. */
   sign(names: readonly string[]): Promise<readonly { readonly name: string; readonly credential: Credential }[]>;

@@ -69,8 +69,10 @@ export type { Attached, AttachPorts, Cancellable, EmbeddedPorts, ManagerPorts, R
 export { clearingBounds, railBounds };
 
 /**
- * Repeats a request until a daemon answers, for up to `waitMs` (default 60 s). The default request asks for the
- * identity of the daemon's store.
+ * Waits until a delivery daemon answers requests. It repeats one request on the daemon's control subject (its *rail*)
+ * for up to `waitMs`, by default 60 s. `op` and `args` choose the request; by default it asks for the identity of the
+ * daemon's secret store. A timeout or a refusal is a result, not an error.
+ * @throws The reason of `signal` or of `ports.lost`, if one of them aborts.
  */
 export function waitForRail(
   ports: Pick<ManagerPorts, 'line' | 'numbers'> & Oversight,
@@ -80,7 +82,11 @@ export function waitForRail(
   return runToEnd(bindRailWait(ports), railWaitInput(ports, asked), ports, cancel);
 }
 
-/** Checks that the lease holder reads its credentials from `store`. */
+/**
+ * Checks that the daemon which holds the lease reads its credentials from `store`. If it reads another store,
+ * credentials that are renewed in this one do not reach it.
+ * @throws The reason of `signal` or of `ports.lost`, if one of them aborts.
+ */
 export function proveStore(
   ports: Pick<ManagerPorts, 'line' | 'rows' | 'space' | 'numbers'> & Oversight,
   { store, waitMs }: { store: SecretStore; waitMs?: number },
@@ -90,8 +96,10 @@ export function proveStore(
 }
 
 /**
- * Evicts the holders of a frozen family, and verifies that they are gone. A request names at most 256 holders, and its
- * result is recorded before the next one is sent.
+ * Has the daemon close the connections of `holders`, the principals whose credentials were revoked, and verifies that
+ * none is left. A request names at most 256 holders, and its result is recorded before the next one is sent, so that an
+ * interrupted call can be resumed. No new credentials may be issued to them meanwhile: see `Freeze`.
+ * @throws The reason of `signal` or of `ports.lost`, if one of them aborts.
  */
 export function evictHolders(
   ports: Pick<ManagerPorts, 'line' | 'rows' | 'numbers'> & Oversight,
@@ -101,7 +109,11 @@ export function evictHolders(
   return runToEnd(bindEviction(ports), evictionInput(ports, asked), ports, cancel);
 }
 
-/** Revokes every credential of a frozen family, then evicts the holders. */
+/**
+ * Revokes all credentials of one agent or manager (a *family*), and then closes their connections with `evictHolders`.
+ * The family must be frozen: see `Freeze`.
+ * @throws The reason of `signal` or of `ports.lost`, if one of them aborts.
+ */
 export function evictFamily(
   ports: ManagerPorts,
   asked: Freeze & { waitMs?: number },
@@ -111,7 +123,9 @@ export function evictFamily(
 }
 
 /**
- * Opens a registration gate that a manager left frozen. If that is not safe, says why and leaves the gate unchanged.
+ * Releases the registration lock (the *gate*) if an earlier manager took it and is no longer connected. If releasing it
+ * is not safe, the lock stays as it is, and the result says why.
+ * @throws The reason of `signal` or of `ports.lost`, if one of them aborts.
  */
 export function repairGate(
   ports: ManagerPorts,
@@ -122,8 +136,10 @@ export function repairGate(
 }
 
 /**
- * Registers a manager: freezes the gate, revokes and evicts the previous holders, increments the process epoch, and
- * opens the gate.
+ * Registers this process as the manager, so that its predecessor cannot act again. It takes the registration lock,
+ * revokes the previous manager's credentials and closes their connections, increments the process epoch (a count of
+ * registrations), and releases the lock.
+ * @throws The reason of `signal` or of `ports.lost`, if one of them aborts.
  */
 export function register(
   ports: EmbeddedPorts,
@@ -134,9 +150,13 @@ export function register(
 }
 
 /**
- * Retires an agent. A repeated call continues where the last attempt stopped; once everything is removed, it reports
- * zero. With the ports of a workstation, it also makes sure that the broker refuses whoever has that name.
- * @throws Plane3Error `keys.full`
+ * Removes an agent for good: revokes its credentials, closes its connections, and removes its memberships and pending
+ * posts. The agent is gone if the result's `end` is `retired` or `already`.
+ *
+ * A repeated call continues where the last one stopped; once everything is removed, its counts are zero. With the ports
+ * of a workstation, it also revokes any other credential of that name that it finds the broker still accepting.
+ * @throws Plane3Error `keys.full` if there is no room for more revocations; the reason of `signal` or of `ports.lost`,
+ *   if one of them aborts.
  */
 export function retire(
   ports: EmbeddedPorts,
@@ -148,8 +168,9 @@ export function retire(
 }
 
 /**
- * Renews the standing credentials until it is cancelled. The promise never resolves; it rejects with the signal's
- * reason.
+ * Keeps renewing the daemon's credentials in its secret store, each at half of its lifetime. It runs until it is
+ * aborted, so the promise never resolves.
+ * @throws The reason of `signal` or of `ports.lost`, when one of them aborts.
  */
 export function renewCredentials(
   ports: RenewalPorts,
@@ -161,9 +182,13 @@ export function renewCredentials(
 }
 
 /**
- * Keeps the limit of the store at the capacity that is left, and trims and ages out the history, by the settings of the
- * workspace. Once it has run, senders that get a slack beyond `--history` are refused while it does not.
- * The promise never resolves; it rejects with the signal's reason.
+ * Keeps the store within its capacity, by the workspace's settings: it adjusts the store's size limit to the space that
+ * is left, and removes posts that exceed the history's size or age. It runs until it is aborted, so the promise never
+ * resolves.
+ *
+ * Once it has run, keep it running. While nothing trims the history, the broker refuses a sender whose posts on a
+ * channel exceed `--history` by more than the slack (`COTAL_MANAGER_HISTORY_SLACK`).
+ * @throws The reason of `signal` or of `ports.lost`, when one of them aborts.
  */
 export function keepStoreLimit(
   station: Workstation,
@@ -175,8 +200,10 @@ export function keepStoreLimit(
 }
 
 /**
- * Issues a credential for a session. If this is cancelled, anything already issued is revoked again.
- * @returns `refused` with the outcome if the session already has a holder or its row could not be written.
+ * Creates a session: a named, temporary credential. If the call is aborted, anything already issued is revoked again.
+ * @returns The session, or `refused` with the outcome if a session of that name is already attached or its record could
+ *   not be written.
+ * @throws The reason of `signal` if it aborts, or of `ports.lost` if that has aborted before the call.
  */
 export async function attach(
   ports: Omit<AttachPorts, 'issued'>,

@@ -40,13 +40,16 @@ function withFormerNames<Machine extends AnyStateMachine, const Names extends Re
   return Object.assign(machine.provide({}), { provide }) as never;
 }
 
+/** The state machine that `evictHolders` runs, without implementations of its effects. */
 export const evictionMachine = withFormerNames(eviction, {
   guards: { isNobodyProved: 'isNobodyVerified', isAnybodyLeft: 'isBatchUnverified' },
 });
 
+/** The state machine that `waitForRail` runs, without implementations of its effects. */
 export const railWaitMachine = withFormerNames(railWait, {
   actions: { keepSilence: 'countUnanswered' },
   guards: { hasRoom: 'hasTimeForRetry' },
 });
 
+/** The state machine that `retire()` runs, without implementations of its effects. */
 export const retirementMachine = withFormerNames(retirement, { actors: { removeBelongings: 'removeResources' } });

@@ -57,6 +57,7 @@ export interface GrantRequest {
   hand(credential: Credential): void;
 }
 
+/** An agent's grant after a change. */
 export interface Granted {
   readonly member: Member;
   readonly read: readonly string[];
@@ -64,8 +65,8 @@ export interface Granted {
   readonly direct?: true;
   readonly revision: number;
   /**
-   * Whether the daemon has withdrawn copies that are no longer covered. If not, `reason` says why, and it will once it
-   * is back.
+   * Whether the daemon has already withdrawn the pending posts that the new grant does not cover. If not, it will do so
+   * once it is back, and `reason` says why it has not.
    */
   readonly effect: 'withdrawn' | 'when-the-daemon-is-back';
   readonly reason: string;

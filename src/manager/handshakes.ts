@@ -16,14 +16,19 @@ import { bindRailWait, bindStoreProof } from './bind-rail.ts';
 import type { EmbeddedPorts, ManagerPorts } from './ports.ts';
 import { ADMIN_RAIL } from './rail-line.ts';
 
+/** Any object that has the manager's settings, such as its ports. */
 type WithNumbers = Pick<ManagerPorts, 'numbers'>;
-/** `waitMs`: how long each request is repeated while no daemon answers. Default: 60 s. */
+/** The option `waitMs`: how long each request is repeated while no daemon answers. Default: 60 s. */
 type Patience = { waitMs?: number | undefined };
+/** The input of `waitForRail`: the operation to request from the daemon, and its arguments. */
 type AskedOfRail = Patience & { op?: string; args?: unknown };
 type AskedEviction = Patience & Freeze & { holders: readonly string[] };
+/** The input of `register()`. `incarnation` identifies this run of the manager, and `opId` the registration. */
 type AskedRegistration = Patience & Family & { incarnation: string; opId?: string };
 
-/** Machines for `invoke`. Each has the input and the output of the function of the same name. */
+/**
+ * A manager's steps as state machines to `invoke`. Each has the input and the output of the function of the same name.
+ */
 export interface Handshakes {
   readonly waitForRail: Invocable<typeof railWaitMachine, AskedOfRail | undefined>;
   readonly proveStore: Invocable<typeof storeProofMachine, Patience | undefined>;
@@ -33,7 +38,10 @@ export interface Handshakes {
   readonly evictHolders: Invocable<typeof evictionMachine, Patience & Freeze & { holders: readonly string[] }>;
 }
 
-/** Takes a workstation, or ports and a store of your own. A machine sends nothing more once its `invoke` is left. */
+/**
+ * Returns a manager's steps, such as `waitForRail`, as state machines to invoke in your own XState system. Pass a
+ * workstation, or ports and a secret store of your own. A machine sends nothing more once its invoking state is left.
+ */
 export function bindHandshakes({ ports, store }: { ports: EmbeddedPorts; store: SecretStore }): Handshakes {
   return {
     waitForRail: invocable(bindRailWait(ports), {
@@ -59,11 +67,19 @@ const askedIn = <Context extends { wait: RailWaitBounds }>(context: Context): Co
 
 const newChallenge = (): string => randomBytes(24).toString('hex');
 
+/**
+ * Returns the daemon's control subject and the time limits for requests to it, from the manager's settings. They are
+ * part of the input of machines such as `storeProofMachine`, if you run those yourself.
+ */
 export const railBounds = ({ numbers }: WithNumbers, waitMs = numbers.railWaitMs) => ({
   rail: ADMIN_RAIL,
   wait: railWaitBounds(numbers, waitMs),
 });
 
+/**
+ * Returns the result of `railBounds`, and as `batch` how many holders one eviction request may name. They are part of
+ * the input of the machines that close connections, such as `evictionMachine`.
+ */
 export const clearingBounds = (ports: WithNumbers, waitMs?: number) => ({
   ...railBounds(ports, waitMs),
   batch: ports.numbers.evictionBatch,

@@ -9,19 +9,25 @@ import type { Clock } from '../services/ports.ts';
 import { ManagerRows, type Trouble } from './auth-rows.ts';
 import { RailLine } from './rail-line.ts';
 
+/** What a manager's steps need from the outside world. `openWorkstation` and `managerPorts` create it. */
 export interface ManagerPorts {
   readonly space: string;
+  /** Reads and writes the manager's records in the broker's key-value buckets. */
   readonly rows: ManagerRows;
-  /** Requests to the delivery daemon. */
+  /** Sends requests to the delivery daemon. */
   readonly line: RailLine;
   readonly clock: Clock;
+  /** The manager's settings. */
   readonly numbers: ManagerNumbers;
   /**
-   * Revokes every credential that was issued to these user keys up to and including the current second, by changing the
-   * account's JWT and sending it to the broker. `ends` says when a user's last credential expires, in seconds since the
-   * epoch; the revocation may be forgotten after that. Without an entry, it is kept forever. `issuers` are the keys
-   * that signed the credentials, if known: they tell which account has to change. `issued` says when a user's last
-   * credential was issued; the revocation covers it even if that is later than now.
+   * Revokes every credential that was issued to the public keys in `users`, up to and including the current second. It
+   * changes the account's JWT, and sends that to the broker.
+   *
+   * - `ends` says when each user's last credential expires, in seconds since the epoch. The revocation may be forgotten
+   *   after that. For a user without an entry, it is kept forever.
+   * - `issuers` are the keys that signed the credentials, if known. They tell which account has to change.
+   * - `issued` says when each user's last credential was issued. The revocation covers it even if that is later than
+   *   now.
    */
   revoke(of: {
     users: readonly string[];
@@ -30,7 +36,10 @@ export interface ManagerPorts {
     issued?: ReadonlyMap<string, number>;
     signal?: AbortSignal;
   }): Promise<{ type: 'revoked' } | Trouble>;
-  /** The keys of the workspace. Without it, a retirement relies on `revoke` alone, and no signing key is dropped. */
+  /**
+   * The signing keys of the workspace. Without them, a retirement relies on `revoke` alone, and no signing key is
+   * dropped.
+   */
   readonly keyring?: Keyring | undefined;
   /** Receives the XState inspection events of every machine that runs on these ports. */
   readonly inspect?: Inspect | undefined;
@@ -38,32 +47,48 @@ export interface ManagerPorts {
   readonly lost?: AbortSignal | undefined;
 }
 
+/** The options of `managerPorts`. */
 export interface ManagerPortsOptions extends Pick<ManagerPorts, 'inspect' | 'lost'> {
+  /** The name of the space to manage. */
   readonly space: string;
   /**
-   * The principal (`owner.actor`) of the manager's connection. Gates record it, and a repair checks whether it is still
-   * connected.
+   * The principal (`owner.actor`) of the manager's connection. It is recorded in the locks that the manager takes, so
+   * that `repairGate` can check whether their holder is still connected.
    */
   readonly principal: string;
-  /** The current connection, with the permissions of a manager. Used for rows. */
+  /**
+   * Returns the current connection to the broker, which must have a manager's permissions. It is used to read and write
+   * the manager's records.
+   */
   connection(): NatsConnection;
-  /** How to connect to the rail, which uses a separate connection. */
+  /** Returns the address and the credential for a second connection, which is used for requests to the daemon. */
   dial(): Dial;
+  /** The function that revokes credentials, such as the result of `revoker()`. */
   readonly revoke: ManagerPorts['revoke'];
+  /** The signing keys of the workspace. See `ManagerPorts`. */
   readonly keyring?: Keyring;
+  /** The manager's settings. Default: `managerNumbers`. */
   readonly numbers?: ManagerNumbers;
+  /** The source of the current time. Default: the system's clocks. */
   readonly clock?: Clock;
   /** @internal Awaited before the rail's connection is dialled. */
   readonly beforeDial?: () => Promise<void>;
 }
 
+/**
+ * The ports that `managerPorts` returns. They also have the manager's principal and connection, and `close`, which
+ * closes the second connection that carries requests to the daemon.
+ */
 export type EmbeddedPorts = ManagerPorts & {
   readonly principal: string;
   connection(): NatsConnection;
   close(): Promise<void>;
 };
 
-/** Connects to the rail only when it is first needed; `close` closes that connection. */
+/**
+ * Creates the ports that a manager's steps need, from a connection of your own. Requests to the daemon use a second
+ * connection, which is opened when it is first needed. The result's `close` closes that one.
+ */
 export function managerPorts(of: ManagerPortsOptions): EmbeddedPorts {
   const { space, principal, connection, dial, revoke, keyring, numbers = managerNumbers, clock = systemClock } = of;
   const line = new RailLine({ space, principal, dial, beforeDial: of.beforeDial, clock });

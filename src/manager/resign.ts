@@ -17,19 +17,32 @@ import {
   unusedBy,
 } from './signing-keys.ts';
 
+/** The options of `resignAgents`. */
 export interface ResignRequest {
-  /** Begins with a new key, so that every credential that the ledger lacks is refused afterwards. */
+  /**
+   * Creates a new signing key first, and signs every agent with it. Any credential that the mesh has no record of is
+   * refused afterwards.
+   */
   readonly all?: boolean | undefined;
-  /** Only one of the two steps. `drop` refuses while an agent has only an older key here, or is connected with one. */
+  /**
+   * Runs only one of the two steps: `sign` signs the agents again, and `drop` drops the older keys. `drop` fails while
+   * an agent's credential in this workspace has an older key, or an agent is connected with one.
+   */
   readonly step?: 'sign' | 'drop' | undefined;
 }
 
+/** The result of `resignAgents`. */
 export interface Resigned {
-  /** Agents whose file was signed again. Earlier copies of it are refused once the older keys are dropped. */
+  /**
+   * The agents whose credential file was signed again. Earlier copies of it are refused once the older keys are
+   * dropped.
+   */
   readonly signed: readonly { readonly principal: string; readonly credsPath: string }[];
   /** Agents that had an old key and have no valid file in this workspace. They need `rotateAgent`. */
   readonly withoutFile: readonly string[];
+  /** How many older signing keys were dropped. */
   readonly droppedKeys: number;
+  /** How many revocations the space had before and after the call. */
   readonly revocations: { readonly before: number; readonly after: number };
 }
 

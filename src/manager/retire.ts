@@ -19,8 +19,12 @@ import type { EmbeddedPorts } from './ports.ts';
 import type { Cancellable } from './run.ts';
 import { dropUnusedKeys, type KeyPorts, livingIssuers, makeRoomFor } from './signing-keys.ts';
 
+/** The result of `retire()`. */
 export interface Retired extends RetirementOutcome {
-  /** How many credentials the broker still accepted, although the ledger had them as revoked, or not at all. */
+  /**
+   * How many more credentials of the agent had to be revoked, because the broker still accepted them although they were
+   * recorded as revoked, or not recorded at all.
+   */
   readonly shutOut?: number;
 }
 

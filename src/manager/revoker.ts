@@ -9,15 +9,24 @@ import { pushAccounts } from '../services/nats/system/claims.ts';
 import { troubleOf } from './auth-rows.ts';
 import type { ManagerPorts } from './ports.ts';
 
+/** The options of `revoker()`. */
 export interface RevokerOptions {
+  /** The workspace that has the signing keys. */
   readonly root: string;
+  /** The name of the space. */
   readonly space: string;
+  /** The key of the broker's system account, such as `keys.operator` of a workstation. */
   readonly operator: Pick<OperatorKeys, 'system'>;
   /** How to connect to the broker. Each revocation uses a new credential. */
   readonly dial: Omit<Dial, 'credential' | 'name'>;
+  /** Returns the current time, in milliseconds since 1970. */
   readonly nowMs: () => number;
 }
 
+/**
+ * Returns a function that revokes credentials with a workspace's keys, for the option `revoke` of `managerPorts`. That
+ * function updates the account's JWT on disk, and sends it to the broker.
+ */
 export const revoker =
   ({ root, space, operator, dial, nowMs }: RevokerOptions): ManagerPorts['revoke'] =>
   async ({ signal, ...revoked }) => {

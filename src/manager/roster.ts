@@ -16,25 +16,32 @@ import {
 import { type HeadsAddress, livingHeads } from '../services/nats/rows/heads.ts';
 import { listKeys, readGuardedRow, readRow } from '../services/nats/rows/rows.ts';
 
+/** An agent, as `listAgents` returns it. */
 export interface ListedAgent {
-  /** `owner.actor` */
+  /** The agent's full name, in the form `owner.actor`. */
   readonly principal: string;
   /**
-   * `incomplete` means that the agent has no delivery consumer, which is the last thing created for a new agent. Either
-   * it is being added right now, or that was interrupted. In that case nobody has its credential: add it again in the
-   * same workspace, or retire it.
+   * The agent's state. `incomplete` means that it has no JetStream consumer yet, which is the last thing created for a
+   * new agent. Either it is being added right now, or that was interrupted. In that case nobody has its credential: add
+   * it again in the same workspace, or retire it.
    */
   readonly state: 'active' | 'incomplete' | 'retiring' | 'retired' | 'unreadable';
-  /** Null if the head row cannot be read. */
+  /** The uid that distinguishes this agent from others that had its name. Null if the state is `unreadable`. */
   readonly lifecycleUid: string | null;
-  /** Patterns of the ACL row; null if the agent is retired or the row is missing or invalid. */
+  /**
+   * The patterns of the channels that it may read. Null if the agent is retired, or its grant is missing or invalid.
+   */
   readonly read: readonly string[] | null;
-  /** It takes direct posts. */
+  /** Set if the agent may send and receive direct posts. */
   readonly direct?: true;
 }
 
+/** The options of `listAgents`. */
 export interface Listing {
-  /** Leaves out the retired agents. Only the first such listing of a connection reads their rows. */
+  /**
+   * Leaves out the retired agents. That is faster, because only the first such call on a connection reads their
+   * records.
+   */
   readonly living?: boolean | undefined;
 }
 

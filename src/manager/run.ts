@@ -3,17 +3,20 @@ import { type AnyStateMachine, createActor, type InputFrom, type OutputFrom } fr
 import type { Inspect } from '../services/bind-effects.ts';
 import type { ManagerPorts } from './ports.ts';
 
+/** The last argument of each of a manager's steps, such as `waitForRail`. */
 export interface Cancellable {
   /**
-   * When aborted, the machine stops, its pending effects are cancelled, and the promise rejects with the signal's
-   * reason.
+   * Aborts the step: its state machine stops, its pending effects are cancelled, and the promise rejects with the
+   * signal's reason.
    */
   readonly signal?: AbortSignal;
   /** Receives the XState inspection events of this call, in place of the `inspect` of the ports. */
   readonly inspect?: Inspect;
 }
 
-/** What ports contribute to every machine that runs on them. */
+/**
+ * The fields of the ports that apply to every step: an inspector, and the signal that the connection is lost for good.
+ */
 export type Oversight = Pick<ManagerPorts, 'inspect' | 'lost'>;
 
 export function runToEnd<Machine extends AnyStateMachine>(

@@ -5,10 +5,14 @@ import type { Credential } from '../services/credential.ts';
 import { credentialOf } from './bind-attach.ts';
 import type { Cancellable } from './run.ts';
 
+/** A session that `attach()` has created: a named, temporary credential. */
 export interface Attached {
   readonly principal: string;
   readonly credential: Credential;
-  /** Ends the session: revokes its holder, verifies that it is gone, and removes its row. */
+  /**
+   * Ends the session: revokes its credential, verifies that nobody is connected with it, and removes the session's
+   * record.
+   */
   end(): Promise<AttachOutcome>;
 }
 

@@ -13,8 +13,8 @@ const STANDING = ['delivery', 'observer', 'evictor'] as const;
 type CredentialName = (typeof STANDING)[number];
 
 /**
- * Implements what `renewCredentials` needs for a store. Does not create missing credentials, because they may be
- * missing on purpose.
+ * Returns the two functions with which `renewCredentials` reads and renews the daemon's credentials in a secret store.
+ * They do not create missing credentials, because those may be missing on purpose.
  */
 export function standingCredentials(of: {
   keys: Workstation['keys'];
@@ -52,9 +52,11 @@ export function standingCredentials(of: {
 }
 
 /**
- * Signs those credentials of this mesh in the store again that have expired. That needs neither a daemon nor a store proof,
- * because nobody can be using them. Call it before `waitForRail`.
- * @returns Their names.
+ * Renews the daemon's credentials in the secret store if they have expired, as after a long shutdown. Credentials of
+ * another mesh are left alone. Call it before `waitForRail`, because the daemon cannot start with an expired
+ * credential. It needs neither a daemon nor `proveStore`, since nobody can be using such a credential.
+ * @returns The names of the credentials that were renewed.
+ * @throws Plane3Error `credential.unreadable` if the store has a damaged credential.
  */
 export async function renewExpired({ keys, store }: Pick<Workstation, 'keys' | 'store'>): Promise<string[]> {
   const { standing, sign } = standingCredentials({ keys, space: keys.space.space, store });

@@ -22,37 +22,52 @@ import { keepRenewed } from './own-renewal.ts';
 import { type EmbeddedPorts, managerPorts } from './ports.ts';
 import { revoker } from './revoker.ts';
 
+/** The options of `openWorkstation`. */
 export interface WorkstationOptions {
+  /** The workspace that has the signing keys. */
   readonly root: string;
+  /** The name of the space to manage, such as `main`. */
   readonly space: string;
+  /** The broker's URL, or several separated by commas. */
   readonly url: string;
+  /** Requires TLS, so that a plaintext broker is refused. `caFile` is the path of the CA certificate to trust. */
   readonly tls?: { readonly caFile?: string };
   /**
-   * The manager's principal. Default: a new one for every run, so that others can tell whether the manager that froze a
-   * gate is gone.
+   * The principal to connect as. Default: a new one for every run, so that others can tell whether the manager that
+   * took a lock is gone.
    */
   readonly principal?: string;
+  /** The manager's settings. Default: `managerNumbers`. */
   readonly numbers?: ManagerNumbers;
+  /** The source of the current time. Default: the system's clocks. */
   readonly clock?: Clock;
-  /** The store of the standing credentials. Default: the workspace's files. */
+  /** The secret store that has the daemon's credentials. Default: the workspace's files. */
   readonly store?: WritableStore;
   /** Receives the XState inspection events of every call with this workstation or its ports. */
   readonly inspect?: Inspect | undefined;
-  /** Wraps the connection. */
+  /**
+   * Wraps the connection to the broker, for example to observe it in a test. The workstation uses what this returns.
+   */
   readonly through?: (connection: NatsConnection) => NatsConnection;
 }
 
+/** A workspace's signing keys, and a connection to the broker with a manager's permissions. */
 export interface Workstation {
+  /** The workspace's folder. */
   readonly root: string;
+  /** The first argument of a manager's steps, such as `waitForRail` and `retire()`. */
   readonly ports: EmbeddedPorts;
   readonly connection: NatsConnection;
   readonly keys: MeshKeys;
+  /** The secret store that has the daemon's credentials. */
   readonly store: WritableStore;
+  /** The broker's address and TLS settings, for further connections. */
   readonly dial: Omit<Dial, 'credential' | 'name'>;
-  /** The credential in use. */
+  /** Returns the credential with which the workstation connects. */
   credential(): Credential;
-  /** Signs the manager's own credential again, for the next reconnect. An open workstation does that by itself. */
+  /** Renews the workstation's own credential, for the next reconnect. An open workstation does that by itself. */
   renewOwn(): Promise<void>;
+  /** Closes the workstation's connections to the broker. */
   close(): Promise<void>;
 }
 
@@ -62,8 +77,10 @@ const MOST_REFUSALS = 3;
 const executorPrincipal = (): string => `local.manager_${randomBytes(8).toString('hex')}`;
 
 /**
- * @throws Plane3Error `auth.missing` if the workspace has no keys for this space, `manager.unauthorized` if the
- *   broker does not accept them; the client's error if it cannot connect.
+ * Loads a workspace's signing keys, and connects to the broker with a manager's permissions. Pass the result to
+ * functions such as `addAgent`, which then need no running manager. Call `station.close()` when you are done.
+ * @throws Plane3Error `auth.missing` if the workspace has no keys for this space; `manager.unauthorized` if the broker
+ *   does not accept them; the NATS client's error if it cannot connect.
  */
 export async function openWorkstation(of: WorkstationOptions): Promise<Workstation> {
   const { root, space, url, tls, principal = executorPrincipal(), numbers = managerNumbers, clock = systemClock } = of;

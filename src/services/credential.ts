@@ -108,7 +108,10 @@ export function isSignedBy(publicKey: string, text: string, signature: string, k
 
 /** A NATS user credential. */
 export interface Credential {
-  /** Public nkey of the user. It is also the connection id in the user's inbox subjects. */
+  /**
+   * The user's public key (a NATS nkey). It also identifies the connection in the subjects on which the user gets
+   * replies.
+   */
   readonly publicKey: string;
   readonly jwt: string;
   readonly claims: UserClaims;
@@ -125,7 +128,7 @@ const sectionsOf = (text: string): Map<string | undefined, string> =>
 export const claimsInCreds = (text: string): UserClaims | undefined =>
   readUserClaims(sectionsOf(text).get('NATS USER JWT') ?? '');
 
-/** The text of a creds file. */
+/** Returns a credential as the text of a credential file, such as `connectAgent` takes as `creds`. */
 export const credsText = ({ jwt, pair }: Pick<Credential, 'jwt' | 'pair'>): string =>
   [
     '-----BEGIN NATS USER JWT-----',
@@ -139,9 +142,10 @@ export const credsText = ({ jwt, pair }: Pick<Credential, 'jwt' | 'pair'>): stri
   ].join('\n');
 
 /**
- * Reads the text of a creds file.
+ * Parses the text of a credential file.
  * @param path Where the text comes from, for the error message.
- * @throws Plane3Error `credential.unreadable` naming the path and the reason. The error does not contain the text.
+ * @throws Plane3Error `credential.unreadable`, which names the path and the reason. The error does not contain the
+ *   text.
  */
 export function readCreds(text: string, path: string): Credential {
   const no = (reason: string): never => {

@@ -18,17 +18,28 @@ import { summingRepeats } from './log/repeats.ts';
 import { keepBounded } from './log/rotation.ts';
 import type { Journal } from './ports.ts';
 
+/**
+ * The options of `openJournal`. A logger writes two things: structured records, and *operator lines*, which are
+ * sentences for a person about the more important events.
+ */
 export interface JournalOptions {
-  /** Name of the process in every record: delivery, manager, up … */
+  /** The name of your process, such as `delivery` or `manager`. Every record has it. */
   readonly process: string;
-  /** Lowest level of the structured log. Operator lines are always written. */
+  /** The lowest level of the structured records that are written. Operator lines are written at every level. */
   readonly level: 'debug' | 'info' | 'warn' | 'error' | 'silent';
-  /** File that gets every operator line. At 8 MiB it moves to the same name with `.1`. */
+  /** A file to which every operator line is appended too. At 8 MiB it is rotated to the same name with `.1`. */
   readonly file?: string;
-  /** With `json`, each operator line is the `msg` of its event's record, and the file gets records too. Default: `text`. */
+  /**
+   * With `text`, the default, operator lines are plain text. With `json`, each is the `msg` of its event's record, and
+   * `file` gets records too.
+   */
   readonly format?: 'text' | 'json';
 }
 
+/**
+ * Creates a logger that writes to stderr. Pass it as the option `journal` of `connectAgent`, `openManager`,
+ * `createDaemon` or `startMesh`.
+ */
 export function openJournal(options: JournalOptions): Journal {
   const { file } = options;
   if (file !== undefined) keepBounded(() => [file]);

@@ -21,14 +21,19 @@ import type { RailName } from '../domain/wire/subjects.ts';
 
 /** The monotonic clock and the wall clock of the process. */
 export interface Clock {
+  /** Returns the current time of both clocks. */
   now(): Instant;
 }
 
 /** Resolves after so many milliseconds. It keeps no process alive. */
 export type Pause = (ms: number) => Promise<void>;
 
-/** Writes events to the structured log; events that have an operator line are also shown to the operator. */
+/** A logger. `openJournal` creates one, and you can implement your own to send the events elsewhere. */
 export interface Journal {
+  /**
+   * Logs an event, such as `daemon.ended`, with its fields. The logger of `openJournal` writes a structured record, and
+   * for some events also a line of text for the operator.
+   */
   tell<N extends LogName>(
     name: N,
     ...facts: Record<never, never> extends LogFacts<N> ? [facts?: LogFacts<N>] : [facts: LogFacts<N>]
@@ -532,15 +537,20 @@ export interface DeliveryPorts {
 
 /** Where a daemon's credentials come from: files on this machine, or a store provided by the program that embeds it. */
 export interface SecretStore {
-  /** Identifies the store: two stores with the same identity are the same. */
+  /**
+   * Returns what identifies the store. A manager compares it with the daemon's, to check that both use the same store.
+   */
   identity(): StoreIdentity;
-  /** The text of a creds file, read anew at every call; undefined if there is none. */
+  /**
+   * Returns the text of a credential file, read anew at every call, or undefined if there is none. The daemon connects
+   * with `delivery`, lists the broker's connections with `observer`, and closes them with `evictor`.
+   */
   read(name: 'delivery' | 'observer' | 'evictor'): Promise<string | undefined>;
 }
 
-/** A secret store as seen by the process that renews credentials. */
+/** A secret store that can be written to, as a manager needs it to renew the daemon's credentials. */
 export interface WritableStore extends SecretStore {
-  /** Stores the text of a creds file. Once this resolves, reads return the new text. */
+  /** Stores the text of a credential file. Once this resolves, reads return the new text. */
   write(name: 'delivery' | 'observer' | 'evictor', text: string): Promise<void>;
 }
 

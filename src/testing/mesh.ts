@@ -14,32 +14,77 @@ import { guardedJournal } from '../services/log/guarded-journal.ts';
 import type { Journal } from '../services/ports.ts';
 import { temporaryRoot } from './temporary-root.ts';
 
-/** As for `openManager`, but nothing is logged without a `journal`, and `inspect` also sees the clients. */
+/**
+ * The options of `startMesh`, which mean the same as for `openManager`.
+ *
+ * - `space` is the name of the space. Default: `main`.
+ * - `journal` is the logger. Default: nothing is logged.
+ * - `inspect` receives the XState inspection events of the manager, of the daemon, and of the clients from
+ *   `mesh.agent()`.
+ * - `inspectorPort` allows `cotal inspect` on this port.
+ */
 export type MeshOptions = Pick<ManagerOptions, 'space' | 'journal' | 'inspect' | 'inspectorPort'>;
 
+/** A running mesh, as `startMesh` returns it. `await using` stops it at the end of the block. */
 export interface TestMesh extends AsyncDisposable {
+  /** The broker's URL. */
   readonly url: string;
+  /** The temporary folder that is the mesh's workspace. */
   readonly root: string;
+  /** The name of the space. */
   readonly space: string;
   /** The value of COTAL_HOME with which `cotal --root ROOT` finds this mesh. */
   readonly home: string;
+  /** The mesh's manager, with which a test can add, change and retire agents. */
   readonly manager: Manager;
   /**
-   * Adds an agent with this grant, and connects it. Without a grant, connects an agent that was added before.
-   * @throws Plane3Error `agent.exists` with a grant, `manager.no-keys` without one.
+   * Adds an agent with this grant, and returns a connected client of it. Without a grant, it connects another client of
+   * an agent that was added before.
+   * @throws Plane3Error `agent.exists` if you pass a grant for an agent that exists; `manager.no-keys` if you pass none
+   *   for an agent that does not; `manager.ended` after `mesh.stop()`; the errors of `manager.addAgent()` and
+   *   `connectAgent`.
    */
   agent(name: string, grant?: Patterns): Promise<Agent>;
-  /** Closes the clients of `agent`, stops everything, and removes the folder. */
+  /**
+   * Closes the clients that `mesh.agent()` has returned, stops the daemon, the manager and the broker, and removes the
+   * folder. It is safe to call it twice.
+   */
   stop(): Promise<void>;
 }
 
+/** A logger that discards every event. */
 const SILENT: Journal = { tell: () => {} };
-/** The daemon starts beside the manager, which would otherwise ask for it again only after a second. */
+/**
+ * Makes the manager retry its first request to the daemon after 50 ms instead of a second. Both start at the same time,
+ * so that request may come before the daemon is ready.
+ */
 const QUICK_START = { COTAL_MANAGER_RAIL_FIRST_GAP_MS: '50' };
 
 /**
- * Starts a mesh in a temporary folder, on a free port of 127.0.0.1, and resolves when it delivers.
- * @throws Plane3Error `up.not-started` or `manager.ended`, with the cause. Nothing is left behind then.
+ * Starts a real mesh for a test, in a temporary folder and on a free port of 127.0.0.1. The broker is a process of its
+ * own; the daemon and the manager run in this one. It resolves once posts are being delivered. Call `mesh.stop()` when
+ * you are done.
+ * @throws Plane3Error `name.space` for an invalid space; `up.not-started` or `manager.ended`, with the cause, if the
+ *   mesh does not start. Nothing is left behind then.
+ * @example
+ * ```ts
+ * import { textOf } from 'plane3/client';
+ * import { startMesh } from 'plane3/testing';
+ *
+ * const mesh = await startMesh();
+ * try {
+ *   const alice = await mesh.agent('alice', { post: ['team.>'] });
+ *   const bob = await mesh.agent('bob', { read: ['team.>'] });
+ *   await bob.join('team.plan');
+ *   await alice.post({ channel: 'team.plan', text: 'hello' });
+ *
+ *   const batch = await bob.take({ waitMs: 10_000 });
+ *   console.log(batch.posts.map(({ message }) => textOf(message))); // [ 'hello' ]
+ *   await batch.confirm();
+ * } finally {
+ *   await mesh.stop();
+ * }
+ * ```
  */
 export async function startMesh(options: MeshOptions = {}): Promise<TestMesh> {
   const { inspect } = options;
@@ -69,14 +114,16 @@ export async function startMesh(options: MeshOptions = {}): Promise<TestMesh> {
     throw error;
   }
 
-  // Without its broker, the manager would keep a call waiting for ever, and the stop with it.
+  // `stop()` aborts the calls of `agent()` that still wait. If the broker is down, they would wait for the manager for
+  // ever, and `stop()` would wait for them.
   const stopping = new AbortController();
   const { signal } = stopping;
   setMaxListeners(0, signal);
   const connect = async (name: string, grant?: Patterns): Promise<Agent> => {
     signal.throwIfAborted();
     const shared = { signal, ...(inspect && { inspect }) };
-    // `manager.agent` would add one that is missing, and a test may have stopped the manager.
+    // Without a grant, connect with the saved credential. `manager.agent` would add a missing agent instead of failing,
+    // and needs a running manager, which the test may have stopped.
     if (!grant) return connectAgent({ ...shared, url, creds: keptCreds({ root, space }, `local.${name}`) });
     await manager.addAgent({ ...fieldsOf(grant), name }, { signal });
     return manager.agent(name, grant, shared);

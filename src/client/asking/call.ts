@@ -15,10 +15,15 @@ import type { Jobs } from './jobs.ts';
 import type { ReplyListeners } from './reply-listeners.ts';
 import type { TakenReplies } from './taken-replies.ts';
 
+/** The options of `agent.ask()`. */
 export interface AskOptions {
   /** How long to wait for a reply once the question is stored, in milliseconds. Default: 5 minutes. */
   readonly waitMs?: number;
-  /** Aborting rejects the call with the signal's reason. A question that was already sent stays posted; any other is never sent. */
+  /**
+   * Aborts the call, which then rejects with the signal's reason. A question that was not sent yet is never sent. One
+   * that was sent stays posted: ask with the same `id` to wait again, or remove a direct question with
+   * `agent.cancel()`.
+   */
   readonly signal?: AbortSignal | undefined;
   /** Called when the question is stored, or turns out to have been asked before. `earlier` is the earlier question, if found. */
   readonly onAsked?: (question: Posted, earlier?: Message) => void;
@@ -26,19 +31,28 @@ export interface AskOptions {
    * Called when the recipient of a direct question asks a question in return. Its question is not the answer, and stays pending.
    */
   readonly onQuestion?: (question: Message) => void;
-  /** Called once if a direct question is pending while no reader of its recipient is connected. */
+  /** Called once if a direct question is pending while no client of its recipient is reading or working. */
   readonly onNoReader?: () => void;
-  /** Called once if a direct question is pending while its recipient has a listener (`cotal listen`), which is no reader. */
+  /**
+   * Called once if a direct question is pending while its recipient runs `cotal listen`, which announces posts but does
+   * not read them.
+   */
   readonly onListening?: () => void;
-  /** Called once if a direct question is pending while its recipient has a session that cannot be woken. */
+  /**
+   * Called once if a direct question is pending while its recipient is the session of an AI application that a post
+   * cannot wake.
+   */
   readonly onUnwakeable?: () => void;
   /** For a direct question, called with the latest progress note of the recipient's handler, within 5 s of a change. */
   readonly onProgress?: (text: string) => void;
-  /** Promises that the `id` was never used before, so that the history need not be searched for it. */
+  /**
+   * Set this if the question's `id` was never used before. The client then skips searching the history for an earlier
+   * question with that id.
+   */
   readonly isNewId?: boolean;
-  /** Accepts only a reply from this agent, given by its name or principal. */
+  /** Accepts only a reply from this agent, given by its name or principal. It does not apply to a direct question. */
   readonly from?: string;
-  /** Leaves the reply to a direct question pending in the agent's inbox, instead of confirming it. */
+  /** Leaves the reply to a direct question pending for the agent, instead of confirming it. */
   readonly keepPending?: boolean;
   /** Called during the wait when the broker or the daemon stops answering, and with undefined when both are back. */
   readonly onAway?: (what: 'broker' | 'daemon' | undefined) => void;

@@ -14,6 +14,7 @@ import type { Epoch, Epochs } from '../epochs.ts';
 import type { Lookups, ThreadRead } from '../lookups.ts';
 import type { Direct } from '../posting/direct.ts';
 
+/** Identifies a direct post that this agent has sent. */
 export interface JobRequest {
   /** The name or principal of the recipient. */
   readonly to: string;
@@ -21,15 +22,20 @@ export interface JobRequest {
   readonly id: string;
 }
 
+/** A direct post with its current state, as `agent.job()` returns it. */
 export interface Job extends JobRequest, JobState {
-  /** The post's sequence in CHAT; null if the post was not found. */
+  /** The post's sequence, or null if the post was not found. */
   readonly seq: number | null;
 }
 
+/** The result of `agent.cancel()`: the job's state after the call. */
 export interface Cancelled extends Job {
   /** Whether this call cancelled the job. Even then the recipient may have replied, which `state` shows. */
   readonly cancelled: boolean;
-  /** Why the cancellation could not be stored. The daemon then remembers it only until it restarts. */
+  /**
+   * Set if the record of the cancellation could not be stored, and says why. The daemon then remembers the cancellation
+   * only until it restarts.
+   */
   readonly unrecorded?: string;
 }
 

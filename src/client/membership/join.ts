@@ -9,8 +9,12 @@ import type { Assembly } from '../assembly.ts';
 import { aWholeNumber, checkArgument, orDigits } from '../check-options.ts';
 import type { Standing } from './memberships.ts';
 
+/** The options of `agent.join()`. */
 export interface JoinOptions extends Abortable {
-  /** How many posts from the channel's history to deliver too, marked as `backfill`; at most 200. Needs a daemon. */
+  /**
+   * How many of the channel's latest posts to read too, at most 200. A read yields them with the source `backfill`.
+   * This needs a running daemon. Default: 0.
+   */
   readonly backfill?: number;
 }
 

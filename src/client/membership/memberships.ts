@@ -15,19 +15,23 @@ import { bindMembership, type MembershipServices } from './bind-membership.ts';
 import { LIVE_CHANNEL } from './plane-watch.ts';
 
 /**
- * The state of a membership.
+ * The state of a membership, as the client knows it.
  *
- *   durable   the daemon granted it: every post after `joinCursor` is delivered until it is confirmed, even after an
- *             outage
- *   live      subscribed, but not durable (yet); `reason` and `unestablishedMs` say why and for how long
- *   joining   not subscribed: the broker has not accepted the subscription yet, or the connection is down
- *   leaving   not subscribed any more; the daemon has not confirmed the leave
- *   left      not a member
+ * - `durable`: the daemon has granted it. Every post after `joinCursor` is delivered until it is confirmed, even after
+ *   an outage.
+ * - `live`: the client is subscribed, but the membership is not durable, or not yet. `reason` and `unestablishedMs` say
+ *   why and for how long.
+ * - `joining`: the client is not subscribed, because the broker has not accepted the subscription yet or the connection
+ *   is down.
+ * - `leaving`: the client has unsubscribed, but the daemon has not confirmed the leave.
+ * - `left`: the agent is not a member.
  */
 export interface Standing {
   readonly channel: string;
   readonly state: 'durable' | 'live' | 'joining' | 'leaving' | 'left';
+  /** A number that rises each time the agent joins the channel again after leaving it. */
   readonly generation?: number;
+  /** The sequence after which the durable membership began. */
   readonly joinCursor?: number;
   /** Why a join has not led to `durable`, or a leave has not led to `left`. */
   readonly reason?: string;
@@ -37,13 +41,16 @@ export interface Standing {
   readonly shortfall?: Shortfall;
 }
 
+/** The result of `agent.leave()`. */
 export interface Left {
   readonly channel: string;
+  /** Whether the daemon has ended the membership, or there was none. */
   readonly left: boolean;
   /** Set if the agent was not a member, so that there was nothing to leave. */
   readonly already?: true;
   /** How many pending posts of the channel were dropped by leaving it. */
   readonly dropped: number;
+  /** Why `left` is false. */
   readonly reason?: string;
 }
 

@@ -17,9 +17,11 @@ export const LIVE_CHANNEL = 'the channel is live: it has no durable backstop';
  */
 const ANSWERING: LeaseStatus = { kind: 'ready', incarnation: 'answering' };
 
+/** How often the client polls the state of the daemon and of its channels. See the option `watch` of `connectAgent`. */
 export interface WatchIntervals {
   /** Polling interval while a membership is not durable yet, in milliseconds. */
   readonly urgentMs: number;
+  /** Polling interval at all other times, in milliseconds. */
   readonly calmMs: number;
 }
 

@@ -10,6 +10,7 @@ import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { parseChannel } from '../../domain/names.ts';
 import { errorOfPart, firstIssue, type Message, messageSchema, type Part, textOf } from '../../domain/wire/message.ts';
 
+/** A post to a channel. It needs `text`, `parts`, or both. */
 export interface PostRequest {
   /** The full name of a channel, without wildcards. */
   readonly channel: string;
@@ -18,26 +19,35 @@ export interface PostRequest {
   /** The parts of the post. They are sent as JSON, so a Date becomes ISO text, and a value such as a Map or NaN is refused. */
   readonly parts?: readonly (Part | { kind: string; [field: string]: unknown })[];
   /**
-   * Names of agents; case and a leading @ are ignored. Without this field, the post is for the agents that its text names as
-   * `@name`, but only those in a question start a worker with `addressed`. With it, even if it is empty, the text names nobody.
+   * The names of the agents that the post is for. Letter case and a leading @ are ignored. If you pass this field, even
+   * empty, an `@name` in the text addresses nobody. Without it, the post is for the agents that its text names as
+   * `@name`; but such a name starts a worker that has the option `addressed` only if the post is a question.
    */
   readonly mentions?: readonly string[];
   /**
-   * More mentions, which were found by scanning the text for `@`. Some, such as `@dataclass`, may not be names of agents. So a
-   * worker with `onlyMine` skips the post because of such a mention only if it names another member of the channel.
+   * Further mentions, which the caller found by scanning the text for `@`. Some, such as `@dataclass`, may not be names
+   * of agents. So a worker with `onlyMine` skips the post because of such a mention only if it names another member of
+   * the channel.
    */
   readonly foundMentions?: readonly string[];
   /**
-   * The post's id. Default: random. Posts with the same id, sender and channel count as one post. An empty id turns off
-   * the detection of duplicates.
+   * The post's id, which serves as an idempotency key: posts with the same id, sender and channel count as one post. An
+   * empty id turns off the detection of duplicates. Default: random.
    */
   readonly id?: string;
-  /** The id of the post that this one answers. That alone does not make it a post for that author, as `reply()` does. */
+  /**
+   * The id of the post that this one answers. Unlike `agent.reply()`, this does not address the post to that post's
+   * author.
+   */
   readonly replyTo?: string;
   /** @internal The principal of the author of that post, which a command has looked up. */
   readonly replyAuthor?: string | undefined;
+  /** An id of your choice for the conversation that the post belongs to. Replies keep it. */
   readonly contextId?: string;
-  /** The length of the chain of worker replies that ends with this post, counting the post itself. */
+  /**
+   * How many replies of workers have led to this post, counting the post itself. Workers set it, and check it against
+   * `maxHops`, so that they do not answer each other for ever.
+   */
   readonly hops?: number;
 }
 

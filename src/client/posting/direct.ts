@@ -26,8 +26,9 @@ import {
 } from './posting.ts';
 import { findReceived } from './received.ts';
 
+/** A direct post, which goes to one agent. It has the fields of a `PostRequest`, with `to` in place of `channel`. */
 export interface DirectRequest extends Omit<PostRequest, 'channel'> {
-  /** The name or principal of an agent that takes direct posts. */
+  /** The recipient's name or principal. Both agents must have been granted direct posts (`--direct`). */
   readonly to: string;
   /**
    * If true, `agent.post()` asks for failures only: the sender is told if the job is parked, but gets neither a notice of
@@ -35,6 +36,7 @@ export interface DirectRequest extends Omit<PostRequest, 'channel'> {
    */
   readonly onlyFailures?: boolean;
 }
+/** The content of a reply. `agent.reply()` takes the channel and `replyTo` from the original post. */
 export type ReplyRequest = Omit<PostRequest, 'channel' | 'replyTo' | 'replyAuthor'>;
 
 interface SendOptions extends PostOptions {

@@ -37,11 +37,12 @@ export const MSG_ID_BYTES = 12;
 /** An upper bound for the bytes that headers and framing add to a stored post. */
 const FRAME_BYTES = 128;
 
+/** The result of `agent.post()` and `agent.reply()`. */
 export interface Posted {
+  /** The post's id: the one that you gave, or a random one. */
   readonly id: string;
   /**
-   * The post's sequence in the stream CHAT; for a duplicate, that of the first post. Null in open mode, which stores
-   * nothing.
+   * The post's sequence. For a duplicate, it is that of the earlier post. Null on an open mesh, which stores nothing.
    */
   readonly seq: number | null;
   /**
@@ -50,10 +51,14 @@ export interface Posted {
    * cluster, or after a reconnect, that attempt may even have been made by this same call.
    */
   readonly duplicate: boolean;
+  /** How the post will be delivered. */
   readonly delivery: DeliveryTier;
   /** Set for a direct post. `to` is the recipient's principal, or null if no daemon confirmed that the recipient exists. */
   readonly direct?: { readonly channel: string; readonly to: string | null };
-  /** Set if the post had no room for all the names in its text: how many were left out. It is not for those agents. */
+  /**
+   * How many `@name`s of the text were left out of the post's list of addressees, because the post would have been too
+   * large. The post is not addressed to those agents.
+   */
   readonly omittedNames?: number;
 }
 

@@ -14,6 +14,7 @@ import type { Direct, Reply, ReplyRequest } from './direct.ts';
 import type { Entrance } from './entrance.ts';
 import type { Posted, PostOptions } from './posting.ts';
 
+/** The details of a notice, which tells the sender of a direct post that no reply will come. */
 interface NoticeOptions extends Abortable {
   /** The exit code of the command that handled the post. */
   readonly exitCode?: number | undefined;
@@ -22,6 +23,7 @@ interface NoticeOptions extends Abortable {
    */
   readonly id?: string | undefined;
 }
+/** The options of `agent.noReply()`. */
 export interface NoReplyOptions extends NoticeOptions, WaitOptions {}
 
 export interface RepliesPorts {

@@ -5,10 +5,10 @@ import type { PlaneRows } from '../../services/nats/rows/plane-rows.ts';
 /**
  * How a stored post will be delivered. This does not say whether any agent has seen it yet.
  *
- *   durable   a daemon is ready: every member gets a copy, redelivered until it is confirmed
- *   queued    no daemon is ready: the copies are made once there is one
- *   live      the channel is live: only current subscribers get it, and the agents that it mentions
- *   unknown   the daemon's lease or the channel's settings could not be read
+ * - `durable`: a daemon is ready. Every member gets a copy, which is redelivered until it is confirmed.
+ * - `queued`: no daemon is ready. The copies are made once there is one.
+ * - `live`: the channel is live. Only current subscribers get the post, and the agents that it mentions.
+ * - `unknown`: the daemon's lease or the channel's settings could not be read.
  *
  * A daemon that was killed counts as ready until its lease expires. Posts made meanwhile are delivered later.
  */

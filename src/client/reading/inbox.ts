@@ -22,18 +22,24 @@ import type { Receiver, Surfaced } from './receiver.ts';
 import type { Reporter } from './reporter.ts';
 import { EVERY_MS } from './route-watch.ts';
 
+/** The options of `agent.read()`. */
 export interface ReadOptions {
-  /** The maximum number of posts. */
+  /** The read ends after this many posts. Default: no limit. */
   readonly limit?: number;
   /** The read ends after this many milliseconds without a post. With the default of 0, it ends as soon as nothing is pending. */
   readonly idleMs?: number;
-  /** Keeps waiting for new posts. */
+  /** Keeps waiting for new posts, whatever `idleMs` is. Default: false. */
   readonly follow?: boolean;
-  /** Pulls no durable copies. The read yields only live posts, and leaves out those of which the daemon is making a copy. */
+  /**
+   * Yields only live posts, and leaves the pending ones alone. A live post of which the daemon is making a durable copy
+   * is left out too. Default: false.
+   */
   readonly liveOnly?: boolean;
+  /** Ends the read when it aborts. The loop then ends without an error. */
   readonly signal?: AbortSignal;
 }
 
+/** The options of `agent.take()`. */
 export interface TakeOptions {
   /** The maximum number of posts. Default: 20. */
   readonly limit?: number;
@@ -45,18 +51,23 @@ export interface TakeOptions {
 
 /** Posts that are reserved for this reader. Unless the batch is empty, call `confirm` or `giveBack` before you read again. */
 export interface Batch {
+  /** The posts, in the order in which they were read. */
   readonly posts: readonly Surfaced[];
-  /** Confirms all posts of the batch. */
+  /** Confirms all posts of the batch, and returns the outcome for each. */
   confirm(): Promise<Confirmed[]>;
-  /** Gives back to the broker all posts of the batch on which neither `confirm` nor `retryLater` was called. */
+  /**
+   * Returns the batch's posts to the broker, so that they are delivered again. Posts on which `post.confirm()` or
+   * `post.retryLater()` was called are not affected.
+   */
   giveBack(): Promise<void>;
 }
 
 /** A read that stays open across several batches. Each post is reserved for it until `confirm` or `retryLater` is called. */
 export interface OpenRead {
   /**
-   * Returns the next posts. Do not call it again before it has returned. While the connection is down, it keeps waiting,
-   * unless `signal` aborts.
+   * Returns the next posts. Do not call it again before it has returned. While the connection is down, it keeps
+   * waiting, unless `signal` aborts.
+   * @throws The errors of `agent.read()`.
    */
   take(options?: TakeOptions): Promise<Surfaced[]>;
   /** Ends the read, and gives the posts that are still reserved back to the broker. */

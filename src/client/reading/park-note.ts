@@ -9,9 +9,11 @@ import type { ArgsOf } from '../../domain/wire/rail.ts';
 import { type Daemon, isRefusal, type RequestOptions } from '../daemon.ts';
 import { isError, reasonOf } from './thrown.ts';
 
-/** The exit code and the error output of the command that failed. */
+/** Details to keep with a parked post, if a command failed to handle it. */
 export interface ParkDetails {
+  /** The command's exit code. */
   readonly exitCode?: number | undefined;
+  /** The command's error output. Only the end of a long text is kept. */
   readonly stderr?: string | undefined;
   /** @internal */
   readonly silentChildren?: readonly SilentChild[] | undefined;

@@ -22,16 +22,23 @@ import type { LiveQueue, Uncopied } from './live-queue.ts';
 import { noteOf, type ParkDetails } from './park-note.ts';
 import { type Receipt, Receipts } from './receipts.ts';
 
+/**
+ * How a post reached the client: `live` through its subscription, as `backfill` from the history at a join, or as a
+ * `durable` copy that the daemon stored for the agent.
+ */
 export type Source = 'live' | 'backfill' | 'durable';
 
-/** A post as the agent's code receives it, with the methods to confirm, delay or park it. */
+/** A post as `agent.read()` and `agent.take()` deliver it, with the methods to confirm, delay or park it. */
 export interface Surfaced {
+  /** The post itself, with its sender and content. */
   readonly message: Message;
+  /** The channel on which it was posted. */
   readonly channel: string;
-  /** Sequence of the post in the stream CHAT; null if it arrived live. */
+  /** The post's sequence, or null if it arrived live. */
   readonly seq: number | null;
   /** Whether this is a durable copy, which is redelivered until it is confirmed. */
   readonly durable: boolean;
+  /** How the post reached the client. It is `durable` if the daemon stored a copy of it for this agent. */
   readonly source: Source;
   /** True if this durable copy was delivered before and was not confirmed then. */
   readonly redelivered: boolean;
@@ -39,38 +46,50 @@ export interface Surfaced {
   readonly isEarlier?: true;
   /** @internal The copy was made for the agent's name, not for a membership: the channel was live then, or the post is hosted. */
   readonly isByName?: true;
-  /** The number of this delivery, starting at 1. For a durable copy, deliveries to all processes of the agent are counted. */
+  /**
+   * The number of this delivery, starting at 1. For a durable copy, deliveries to all clients of the agent count, even
+   * if a client only fetched the post in advance.
+   */
   readonly attempt: number;
   /**
-   * Call this after handling the post: it acknowledges the copy and waits for the broker's answer. It is safe to call it twice,
-   * or after the read loop has ended.
+   * Acknowledges the post, so that it is not delivered again, and waits for the broker's answer. Call it after handling
+   * the post. It is safe to call it twice, or after the read loop has ended.
    */
   confirm(): Promise<Confirmed>;
   /**
-   * Delays the post: later posts go ahead, and it is delivered again after `delayMs`. The default is 1 s, doubled with each
-   * attempt up to 5 minutes. A post without a durable copy is redelivered only by this client, from its memory. Does nothing
-   * once the post is confirmed.
+   * Has the post delivered again after `delayMs`, while later posts go ahead. The default delay is 1 s, doubled with
+   * each attempt up to 5 minutes. A post without a durable copy is redelivered only by this client, from its memory.
+   * The call does nothing once the post is confirmed.
    * @throws Plane3Error `client.delay` unless `delayMs` is between 0 and 30 days.
    */
   retryLater(options?: { readonly delayMs?: number }): Promise<void>;
   /**
-   * Sets a durable post aside with a reason, like a dead letter: it blocks nothing, and is not delivered again until it is
-   * retried, for example by `cotal parked`. The sender of a direct post is notified first, with the exit code but not the
-   * reason. Returns false if the post was no longer pending. The call waits for a daemon or broker that is offline, and may be
-   * repeated after an error.
-   * @throws Plane3Error `rail.silent` after `waitMs`, `rail.refused`, `park.no-copy`, `park.unanswered`, `park.note`.
+   * Sets the post aside as a dead letter, with a reason. It then blocks nothing, and is not delivered again until it is
+   * retried, for example by `cotal parked`. Returns false if the post was no longer pending.
+   *
+   * The sender of a direct post is notified first, with the exit code but not the reason. The call waits for a daemon
+   * or broker that is offline, and may be repeated after an error.
+   * @throws Plane3Error `park.no-copy` if the post has no durable copy, such as one that only came live; `park.note`
+   *   for an invalid reason or detail; `rail.silent` if no daemon has answered within `waitMs`; `park.unanswered` if
+   *   the post is parked but may be delivered once more, because the broker did not answer; `rail.refused`;
+   *   `client.closed` if the client is closed during the wait.
    */
   park(reason: string | Error, options?: ParkDetails & WaitOptions): Promise<boolean>;
   /**
-   * Asks whether the post is still pending. False once it was purged or withdrawn, or any reader of the agent has confirmed or
-   * parked it. Also false for a child job whose parent has ended, which the daemon then removes. Always false for a post
-   * without a durable copy.
-   * @throws Plane3Error `rail.silent` without a daemon, `rail.refused`, `client.closed`, `child.unknown`.
+   * Asks the daemon whether the post is still pending. Call it during long work, to learn whether the result is still
+   * wanted.
+   *
+   * It returns false once the post was purged, cancelled or withdrawn, a reader of the agent has confirmed or parked
+   * it, or the agent may no longer read the channel. It also returns false for a child job whose parent has ended,
+   * which the daemon then removes, and always for a post without a durable copy.
+   * @throws Plane3Error `rail.silent` if no daemon answers; `child.unknown` if it cannot tell yet whether a child job's
+   *   parent has ended; `rail.refused`; `client.closed`.
    */
   isPending(options?: Abortable): Promise<boolean>;
   /**
-   * Keeps the post reserved for this reader while the read loop moves on to later posts, until `confirm` or `retryLater` is
-   * called or the loop ends. Without this, a post is reserved only until the loop asks for the next one.
+   * Keeps the post reserved for this reader while the read loop moves on, so that you can handle several posts
+   * concurrently. That lasts until `post.confirm()` or `post.retryLater()` is called, or the loop ends. Without this
+   * call, a post is reserved only until the loop asks for the next one.
    */
   hold(): void;
   /** @internal How any client of the agent can name the post to the daemon, while it has an unconfirmed copy. */

@@ -5,6 +5,7 @@ import type { Abortable } from '../abort.ts';
 import { aWholeNumber, checkArgument } from '../check-options.ts';
 import type { Daemon } from '../daemon.ts';
 
+/** The result of `agent.skip()`. */
 export interface Skipped {
   /** How many posts were skipped, and so are no longer pending. */
   readonly skipped: number;

@@ -32,12 +32,16 @@ import { ChildSearch, isUnanswered, type Question } from './child-search.ts';
 import { digestOf, type Parent } from './parent.ts';
 
 /**
- * A request for a child job. Identical requests in one run are told apart by their order, or by `id`, which is a name of your
- * choice for this step. To resume waiting for an existing child, pass its id, as reported in an error, as `id`; no text is then
- * needed. The default `contextId` is derived from the parent job's sender and `contextId`.
+ * A question that a run asks as a child job.
+ *
+ * A repeated run finds the same children again by their requests. Identical requests in one run are told apart by their
+ * order, or by `id`, which is a name of your choice for this step. To resume waiting for an existing child, pass the id
+ * that an error has reported for it as `id`; no text is then needed. The default `contextId` is derived from the parent
+ * job's sender and `contextId`.
  */
 export type ChildRequest = Pick<DirectRequest, 'to' | 'id' | 'text' | 'parts' | 'mentions' | 'contextId'>;
 
+/** The options of `job.ask()`. */
 export interface ChildOptions extends Omit<AskOptions, 'isNewId' | 'from' | 'keepPending' | 'waitMs'> {
   /** How long to wait for a reply, in milliseconds. Default: for as long as the run lasts. */
   readonly waitMs?: number;

@@ -15,9 +15,11 @@ const GIVEN_OPTIONS = Symbol.for('plane3.NotNowError.options');
 
 /** The post that a handler is called for. A handler that needs only these fields is easy to call in a test. */
 export interface WorkItem {
+  /** The post itself, with its sender and content. */
   readonly message: Message;
+  /** The channel on which it was posted. */
   readonly channel: string;
-  /** The post's sequence in the stream CHAT. */
+  /** The post's sequence. */
   readonly seq: number | null;
   /** The number of this attempt, starting at 1. Only runs of this post that failed in this worker increase it. */
   readonly attempt: number;
@@ -28,14 +30,15 @@ export interface WorkItem {
   readonly signal: AbortSignal;
 }
 
-/** What `agent.work()` gives its handler. */
+/** The argument that `agent.work()` passes to its handler: the fields of a `WorkItem`, and two functions. */
 export interface RunningJob extends WorkItem {
   /**
-   * Sends a child job to another agent, and waits for its reply for as long as this run lasts. A repeated run that sends the
-   * same request gets the same child. The child is removed once this job is neither pending nor parked.
-   * @throws as `agent.ask()`; Plane3Error `child.circle`, `child.depth`, `child.too-many`, `child.no-room`, `child.old-daemon`,
-   *   `child.run-over`; the reason of `signal`. This job is parked at once if the handler throws the error of a parked child,
-   *   `child.circle`, `child.depth` or `child.too-many`, even wrapped in another error.
+   * Asks another agent a question as a child job, and waits for the reply for as long as this run lasts. If this job is
+   * run again and sends the same request, it gets the same child. The child is removed once this job is neither pending
+   * nor parked.
+   * @throws The errors of `agent.ask()`; Plane3Error `child.circle`, `child.depth`, `child.too-many`, `child.no-room`,
+   *   `child.old-daemon` and `child.run-over`; the reason of `signal`. This job is parked at once if the handler throws
+   *   the error of a parked child, `child.circle`, `child.depth` or `child.too-many`, even wrapped in another error.
    */
   readonly ask: (request: ChildRequest, options?: ChildOptions) => Promise<Message>;
   /**
@@ -54,14 +57,19 @@ export type WorkResult = string | ReplyContent | null | undefined;
 /** A handler that neither asks for child jobs nor reports its progress. */
 export type WorkHandler = (item: WorkItem) => WorkResult | void | Promise<WorkResult> | Promise<void>;
 
+/** The function that `agent.work()` calls for each post. It returns a `WorkResult`, or a promise of one. */
 export type JobHandler = (job: RunningJob) => ReturnType<WorkHandler>;
 
-/** A handler throws this if no run of its post can succeed. The post is parked at once, with the message as its reason. */
+/**
+ * Throw this from a handler if retrying cannot help. The post is parked at once, with the error's message as the
+ * reason.
+ */
 export class ParkNowError extends Error {
   override readonly name = 'ParkNowError';
 }
 brand(ParkNowError, 'ParkNowError');
 
+/** The options of a `NotNowError`. */
 export interface NotNowOptions extends ErrorOptions {
   /**
    * How long to wait before the next run, for example from a Retry-After header. The wait is at least `backoffMs`, and at most a
@@ -70,10 +78,14 @@ export interface NotNowOptions extends ErrorOptions {
   readonly delayMs?: number | undefined;
 }
 
-/** A handler throws this to be run again later, for example after hitting a rate limit. It does not count as a failed attempt. */
+/**
+ * Throw this from a handler to have the post run again later, for example after hitting a rate limit. It does not count
+ * as a failed attempt.
+ */
 export class NotNowError extends Error {
   override readonly name = 'NotNowError';
 
+  /** Creates the error. The option `delayMs` says how long the worker waits before the next run. */
   constructor(message?: string, options?: NotNowOptions) {
     super(message, options);
     Object.defineProperty(this, GIVEN_OPTIONS, { value: options });

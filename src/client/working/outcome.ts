@@ -1,23 +1,28 @@
 /** The outcomes and events that a worker reports to the code that started it. */
 import type { Surfaced } from '../reading/receiver.ts';
 
-/** What became of a run or a post. */
+/** What became of a run or a post, as the option `onOutcome` of `agent.work()` reports it. */
 export interface WorkOutcome {
-  /** After `failed` and `deferred`, the worker keeps the post and runs it again. The others end its work on the post. */
+  /**
+   * What happened. After `failed` (the run failed) and `deferred` (it asked to be run later), the worker keeps the post
+   * and runs it again. The other outcomes end its work on the post: it was `confirmed`, `parked`, `withdrawn` from the
+   * worker, as by a cancel, or `returned` to the broker for another reader.
+   */
   readonly outcome: 'confirmed' | 'failed' | 'deferred' | 'parked' | 'withdrawn' | 'returned';
   readonly channel: string;
   readonly seq: number | null;
   readonly id: string;
+  /** The principal of the post's sender. */
   readonly from: string;
   readonly attempt: number;
   readonly reason?: string;
-  /** The exit code of a command. */
+  /** The command's exit code, if the worker is `cotal work`. */
   readonly exitCode?: number;
   /** What a handler has thrown. */
   readonly error?: unknown;
   /** The sequence of the reply that this run posted. */
   readonly replySeq?: number | null;
-  /** The time until the next run. */
+  /** The time until the next run, in milliseconds. */
   readonly waitMs?: number;
   /**
    * How long the run took. If a run leads to several outcomes, such as `failed` and then `returned`, only

@@ -5,6 +5,7 @@ import { hopsOf } from '../../domain/client/reply.ts';
 import type { PostRequest } from '../posting/posting.ts';
 import type { Surfaced } from '../reading/receiver.ts';
 
+/** The content of a worker's reply: a text, parts, or both. */
 export type ReplyContent = Pick<PostRequest, 'text' | 'parts'>;
 
 /** Why a result cannot be posted. */

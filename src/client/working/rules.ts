@@ -5,22 +5,23 @@ export interface WorkRules {
   readonly concurrency: number;
   /** A post is parked after this many failed runs. Default: 3. */
   readonly attempts: number;
-  /** A run that takes longer than this counts as failed. Default: 30 minutes. */
+  /** The time limit of one run, in milliseconds. A run that takes longer counts as failed. Default: 30 minutes. */
   readonly timeoutMs: number;
-  /** The first wait before a run is repeated. It doubles each time, up to 5 minutes. Default: 1 s. */
+  /** The wait before the first retry, in milliseconds. It doubles with each retry, up to 5 minutes. Default: 1 s. */
   readonly backoffMs: number;
   /**
-   * When three posts in a row have failed, the worker pauses before the next. This is its first such pause. Default: 1 minute.
+   * How long the worker pauses after three posts in a row have used up their attempts, in milliseconds. The pause
+   * doubles while runs keep failing. Default: 1 minute.
    */
   readonly pauseMs: number;
-  /** How long runs may go on once the worker is asked to stop. Default: 0. */
+  /** How long runs may go on once the worker is asked to stop, in milliseconds. Default: 0. */
   readonly drainMs: number;
   /**
-   * How long a run may continue after it was told to end. After that a command is killed, and a handler is
-   * logged as stuck. Default: 5 s.
+   * How long a run may take to end after it was aborted, in milliseconds. After that a command is killed, and a handler
+   * is logged as stuck. Default: 5 s.
    */
   readonly graceMs: number;
-  /** The longest chain of replies between workers. Default: 8. */
+  /** The maximum length of a chain in which workers reply to each other's replies. Default: 8. */
   readonly maxHops: number;
   /** A post is parked once it has been delivered this many times without any worker finishing it. Default: no limit. */
   readonly maxDeliveries: number;
@@ -31,13 +32,14 @@ export interface WorkRules {
    */
   readonly onlyMine: boolean;
   /**
-   * If true, only direct questions and posts that mention the agent are run, including those in a thread. All other posts are
-   * confirmed without a run, as are the replies of workers and the answers to the agent's own `ask`. It cannot be combined with
-   * `onlyMine`. Default: false.
+   * If true, the worker runs only direct posts, posts that mention the agent (also within a thread), and questions that
+   * name it. It confirms all other posts without a run, and also the replies of workers and the answers to the agent's
+   * own questions. It cannot be combined with `onlyMine`. Default: false.
    */
   readonly addressed: boolean;
 }
 
+/** The settings that `agent.work()` shares with `cotal work`. */
 export type GivenRules = { readonly [Name in keyof WorkRules]?: WorkRules[Name] | undefined };
 
 /** The highest `concurrency`, because a member cannot have more unconfirmed posts than this. */

@@ -24,6 +24,7 @@ import { runPool } from './pool.ts';
 import { type GivenRules, LONGEST_MS, MAX_CONCURRENCY, withDefaults } from './rules.ts';
 import type { Runner } from './runner.ts';
 
+/** The options of `agent.work()`: these two, and those of `GivenRules`. */
 export interface WorkOptions extends GivenRules {
   /** Stops the worker: it takes no further post, and gives the running handlers `drainMs` to finish. */
   readonly signal?: AbortSignal | undefined;

@@ -70,7 +70,10 @@ export function markOf({ direct }: Message): DirectMark | undefined {
   };
 }
 
-/** Whether it is a reply or a notice. A direct question that names another post is neither. */
+/**
+ * Returns whether a post is a reply, or a notice that no reply will come. Do not answer such a post, or two agents may
+ * answer each other for ever. A direct question is not a reply, even if it has `replyTo`.
+ */
 export function isReply(message: Message): boolean {
   const mark = markOf(message);
   return mark === undefined ? Boolean(message.replyTo) : mark.reply === true;

@@ -5,8 +5,8 @@ import { LAST_TIME, SEARCH_MAX } from '../wire/ops/limits.ts';
 import { agentNamed } from './thread.ts';
 
 /**
- * A post has to match all of them. With `after`, `since` or `thread`, the read begins there and goes forwards; otherwise it
- * begins with the newest posts.
+ * The filters of `agent.history()`. A post has to match all of them. With `after`, `since` or `thread`, the read begins
+ * there and goes forwards; otherwise it begins with the newest posts.
  */
 export interface HistoryFilters<Time = number | Date | string> {
   /** Only posts above this sequence. */
@@ -15,15 +15,16 @@ export interface HistoryFilters<Time = number | Date | string> {
   readonly before?: number | undefined;
   /** Only posts that the broker has stored at or after this time: milliseconds since 1970, `12h`, `2026-12-30 14:00`, or ISO. */
   readonly since?: Time | undefined;
-  /** Only posts that it has stored before this time. */
+  /** Only posts that the broker has stored before this time, which is written like `since`. */
   readonly until?: Time | undefined;
-  /** A name or a principal. */
+  /** Only posts of this sender, given by its name or principal. */
   readonly from?: string | undefined;
-  /** Literal text of up to 200 characters, in any letter case, in a text or data part. */
+  /** Only posts that contain this literal text in a text or data part, in any letter case. At most 200 characters. */
   readonly search?: string | undefined;
-  /** The sequence of a post: that post, and all replies below it. */
+  /** Only the post with this sequence, the replies to it, the replies to those, and so on. */
   readonly thread?: number | undefined;
 }
+/** The filters of `agent.history()` after they were checked, with times in milliseconds since 1970. */
 export type HistoryQuery = HistoryFilters<number>;
 
 export const HISTORY_FILTERS = ['after', 'before', 'since', 'until', 'from', 'search', 'thread'] as const;

@@ -19,27 +19,38 @@ const REASONS = {
     'its sender was not found: it or the recipient does not exist in this workspace, or takes no direct posts; try --as',
 } as const;
 
+/** What has become of a direct post. */
 export interface JobState {
-  /** `done`: it has ended without a reply, and a notice says so. */
+  /**
+   * The job's state. `answered` means that it has a reply, and `done` that its recipient has finished it and sent the
+   * notice that no reply will come. `gone` means that it was cancelled, removed or never delivered.
+   */
   readonly state: (typeof JOB_STATES)[number];
-  /** Why it is `gone` or `unknown`. */
+  /** The reason, if the state is `gone` or `unknown`. */
   readonly why?: keyof typeof REASONS;
-  /** Since when a reader has it, in milliseconds since the epoch. */
+  /** When a reader took the running job, in milliseconds since the epoch. */
   readonly since?: number;
-  /** Of a running job: the latest note of its handler. */
+  /** The latest progress text that the handler of a running job has reported. */
   readonly progress?: string;
-  /** Of a running job that waits to be run again: when that will be, in milliseconds since the epoch. */
+  /** When a running job that waits for a retry will be run again, in milliseconds since the epoch. */
   readonly nextRunAt?: number;
-  /** Of a queued job whose worker pauses because its posts keep failing: until when, in milliseconds since the epoch. */
+  /**
+   * When the worker of a queued job will resume, in milliseconds since the epoch. Set while that worker pauses because
+   * its posts keep failing.
+   */
   readonly pausedUntil?: number;
-  /** Of a pending job: how many readers of the recipient are connected, if that is known. */
+  /** How many readers of the recipient are connected. Set for a pending job, if the number is known. */
   readonly readers?: number;
-  /** Of a pending job: the recipient has a listener (`cotal listen`), which is no reader. */
+  /** Set for a pending job whose recipient runs `cotal listen`, which announces posts but does not read them. */
   readonly listening?: true;
-  /** With `listening`: a new post would start no turn of the recipient's session. The job waits until somebody prompts it. */
+  /**
+   * Set together with `listening` if a post cannot wake the recipient's AI session. The job then waits until somebody
+   * prompts that session.
+   */
   readonly unwakeable?: true;
-  /** Of the run that has parked or finished it. */
+  /** The exit code of the command that parked or finished the job. */
   readonly exitCode?: number;
+  /** The reply, if the state is `answered`. */
   readonly reply?: Message;
 }
 

@@ -14,7 +14,8 @@ export const isOurs = (row: Pick<LeaseRow, 'holder' | 'incarnation'>, us: Claima
   row.holder === us.holder && row.incarnation === us.incarnation;
 
 /**
- * Both clocks are needed: the monotonic one stops while the machine is suspended, and the wall clock can be changed.
+ * A moment by the monotonic clock and by the wall clock. Both are needed: the monotonic one stops while the computer is
+ * suspended, and the wall clock can be changed.
  */
 export interface Instant {
   readonly monotonicMs: number;

@@ -61,11 +61,17 @@ const COVERS_DIRECT = /^'?(>|(to|\*)\.[^.]+)'?$/;
 const DIRECT_HELP =
   'Direct posts are private, so grant only other channels, by their names. An agent that has "--direct" from "cotal agent grant" posts and asks with --to, and finds what it has sent in the history of to.NAME.';
 
-/** The only error class. `message` is the filled template; `help` says what was left unchanged and what to do next. */
+/**
+ * The class of all errors that plane3 reports. `code` identifies the error, `message` describes it, and `help` says
+ * what was left unchanged and what to do next.
+ */
 export class Plane3Error<C extends ErrorCode = ErrorCode> extends Error {
+  /** Identifies the kind of error, such as `post.denied`. */
   readonly code: C;
+  /** The values that the message and the help are made from, such as a channel or an id. Each code has its own. */
   readonly facts: ErrorFacts<C>;
 
+  /** Creates the error with this code, and fills its message in from `facts`. */
   constructor(code: C, facts: ErrorFacts<C>, options?: { cause?: unknown }) {
     const shown = factsWithoutSecrets(facts);
     super(withoutLogins(fill(errorCatalogue[code].template, shown)), options);
@@ -74,18 +80,19 @@ export class Plane3Error<C extends ErrorCode = ErrorCode> extends Error {
     this.facts = shown;
   }
 
-  /** Whether the error has this code. Narrows the type of its facts. */
+  /** Returns whether the error has this code. In TypeScript, that narrows the type of `facts`. */
   is<K extends ErrorCode>(code: K): this is Plane3Error<K> {
     return this.code === (code as ErrorCode);
   }
 
+  /** Advice for a person: what was left unchanged, and what to do next. */
   get help(): string {
     const { help } = errorCatalogue[this.code];
     const opensDirect = ADVISES_GRANT.test(help) && COVERS_DIRECT.test(Object(this.facts).channel);
     return withoutLogins(fill(opensDirect ? DIRECT_HELP : help, this.facts));
   }
 
-  /** Exit code of a command that fails with this error. */
+  /** The exit code of a command that fails with this error. */
   get exit(): number {
     const entry: ErrorEntry = errorCatalogue[this.code];
     return entry.exit ?? 1;

@@ -1,4 +1,7 @@
-/** The manager's numbers. Times are milliseconds. Each can be set in the environment as `COTAL_MANAGER_<NAME>`. */
+/**
+ * The defaults of the manager's settings. Times are in milliseconds. Each can be set in the environment as
+ * `COTAL_MANAGER_<NAME>`.
+ */
 export const managerNumbers = {
   /** The manager's lease: it expires this long after a write, is renewed this often, and is trusted by us this long. */
   leaseTtlMs: 10_000,
@@ -45,9 +48,14 @@ export const managerNumbers = {
   drainMs: 10_000,
 } as const;
 
+/** The manager's settings. */
 export type ManagerNumbers = { readonly [K in keyof typeof managerNumbers]: number };
 
-/** Bounds of one wait for the rail. */
+/**
+ * The time limits for repeating a request until the daemon answers, in milliseconds. `waitMs` limits the whole wait,
+ * and `attemptMs` one attempt. The pause between attempts begins at `firstGapMs`, and stays between `gapFloorMs` and
+ * `gapLimitMs`.
+ */
 export interface RailWaitBounds {
   readonly waitMs: number;
   readonly firstGapMs: number;

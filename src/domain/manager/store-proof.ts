@@ -9,6 +9,10 @@ export const storeIdentitySchema = z.discriminatedUnion('kind', [
   z.strictObject({ kind: z.literal('fs'), root: z.string().min(1) }),
   z.strictObject({ kind: z.literal('injected'), coordinate: z.string().min(1) }),
 ]);
+/**
+ * Identifies a secret store: the files of the workspace `root`, or a store of your own, for which `coordinate` is any
+ * text that names it, such as its URL.
+ */
 export type StoreIdentity = z.infer<typeof storeIdentitySchema>;
 
 /** Name of the store for messages. */

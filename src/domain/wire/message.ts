@@ -27,6 +27,10 @@ const partSchemas = {
   }),
 };
 const extensionSchema = z.looseObject({ kind: extensionKind });
+/**
+ * One piece of a post's content: text, JSON data, a reference to a file that is stored elsewhere (`artifact`), or a
+ * kind of your own with a reverse-DNS name, such as `com.example.vote`.
+ */
 export type Part = z.infer<(typeof partSchemas)[keyof typeof partSchemas] | typeof extensionSchema>;
 
 /** Why a part is invalid, by the rules of its own kind. */
@@ -93,9 +97,13 @@ export const messageSchema = z
     if (issue !== undefined) context.addIssue({ code: 'custom', ...issue });
   })
   .pipe(fieldsSchema);
+/**
+ * A post as its readers get it. `from.id` is the sender's principal, and `from.name` is a display name that the sender
+ * chose. `ts` is the sender's time, in milliseconds since 1970. `parts` is the content, whose text `textOf` returns.
+ */
 export type Message = z.infer<typeof messageSchema>;
 
-/** The text parts of a post, each on a line of its own; empty if it has none. */
+/** Returns the text of a post: its text parts, joined by newlines. The result is empty if the post has no text part. */
 export const textOf = ({ parts }: Message): string =>
   parts.flatMap((part) => (part.kind === 'text' ? [part.text] : [])).join('\n');
 

@@ -30,6 +30,10 @@ export const shortfallSchema = z.object({
   /** The sender with the most pending posts for the member, when it last missed one. */
   filledBy: z.string().optional(),
 });
+/**
+ * The posts that a member has missed because its quota of pending posts was full: since when, how many, and the
+ * sequences of the first and the last. `filledBy` is the sender that had the most posts pending for the member.
+ */
 export type Shortfall = z.infer<typeof shortfallSchema>;
 
 /** How often a sender has made one mistake, and the sequence and time of the last such message. */

@@ -47,10 +47,14 @@ export interface HostContext extends HostInput, Ending {
   readonly signal: string;
 }
 
+/** How an embedded manager has ended, as `manager.run()` and `manager.stop()` report it. */
 export interface HostEnded extends Ending {
-  /** The part that could not go on, if that was the cause. */
+  /** The part whose failure ended everything, or null if no part failed. */
   readonly failed: PartName | null;
-  /** The exit code of `cotal manager`: 0 after a stop, 2 if a frozen gate could not be repaired, otherwise 1. */
+  /**
+   * The exit code that `cotal manager` uses: 0 after a stop, 2 if the registration lock of an earlier manager could not
+   * be released, otherwise 1.
+   */
   readonly code: 0 | 1 | 2;
 }
 

@@ -24,10 +24,14 @@ import {
 } from '../effects.ts';
 import type { ManagerEnd } from '../manager/manager.machine.ts';
 
+/** Names a part: the delivery daemon or the manager. */
 export type PartName = 'delivery' | 'manager';
 
+/** Why the manager or the daemon has ended. */
 export interface Ending {
+  /** The cause. It is `stopped` after a requested stop. */
   readonly end: DaemonEnd | ManagerEnd | 'broker-moved';
+  /** The cause in words, for a person. */
   readonly message: string;
   /** What to do about it; may be empty. */
   readonly help: string;

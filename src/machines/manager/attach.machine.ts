@@ -29,6 +29,10 @@ export type IssueFact =
 export type RevokeHolderFact = { type: 'holder.revoked' } | StoreTrouble;
 export type RemoveHolderFact = { type: 'holder.removed' } | StoreTrouble;
 
+/**
+ * How a session has ended. `ended` is the normal end. `taken` means that a session of that name was already attached.
+ * `kept` means that its record stays, because its connections are not verified as closed.
+ */
 export interface AttachOutcome {
   readonly type: 'attach.ended';
   readonly end: 'ended' | 'taken' | 'kept' | 'failed';
@@ -101,6 +105,7 @@ const wanted = { type: 'keepEnd', params: { end: 'ended', reason: '' } } as cons
 const said = ({ message }: { message: string }): string => message;
 const surprise = ({ effect, message }: EffectFailed): string => `${effect} failed: ${message}`;
 
+/** The state machine that `attach()` runs, without implementations of its effects. */
 export const attachMachine = attach.createMachine({
   id: 'attach',
   context: ({ input }) => ({ ...input, principal: '', credentialId: '', end: 'failed', reason: 'it has not ended' }),

@@ -20,7 +20,10 @@ export type ListFact =
   | StoreTrouble;
 export type RevokeFact = { type: 'family.revoked' } | StoreTrouble;
 
-/** `raced`: somebody else works on the same freeze. `requests`: how many evictions a daemon answered. */
+/**
+ * The result of `evictFamily`. The end `cleared` means that every credential is revoked and disconnected, and `raced`
+ * that another process is doing the same eviction. `requests` counts the eviction requests that a daemon answered.
+ */
 export interface FamilyOutcome {
   readonly type: 'family.ended';
   readonly end: 'cleared' | 'unverified' | 'raced';
@@ -87,6 +90,7 @@ const keptAs = (end: FamilyOutcome['end']) =>
     params: ({ event: { reason, requests } }: { event: EvictionOutcome }) => ({ end, reason, requests }),
   }) as const;
 
+/** The state machine that `evictFamily` runs, without implementations of its effects. */
 export const familyMachine = family.createMachine({
   id: 'family',
   context: ({ input }) => ({

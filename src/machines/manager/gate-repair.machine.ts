@@ -30,12 +30,14 @@ export type JudgeFact =
 export type ReopenFact = { type: 'gate.written'; revision: number } | { type: 'gate.raced' } | StoreTrouble;
 export type ForgottenFact = { type: 'cursor.forgotten' } | StoreTrouble;
 
+/** How `repairGate` has ended. The lock was released if this is `repaired` or `completed`. */
 export type RepairEnd =
-  /** Reopened with the same coordinates and the next generation. */
+  /** The lock was released, and the abandoned registration has no effect. Only the lock's generation has risen. */
   | 'repaired'
-  /** The commit had been stored, so the gate now has its epoch. */
+  /** The abandoned registration had already stored its new epoch, so it was completed, and the lock released. */
   | 'completed'
   | RepairRefusal;
+/** Why `repairGate` has left the lock as it is. `no-gate` and `not-frozen` mean that there was nothing to release. */
 export type RepairRefusal =
   | 'no-gate'
   | 'not-frozen'
@@ -47,6 +49,7 @@ export type RepairRefusal =
   | 'raced'
   | 'store';
 
+/** The result of `repairGate`. */
 export interface RepairOutcome {
   readonly type: 'repair.ended';
   readonly end: RepairEnd;
@@ -150,6 +153,7 @@ const done = {
   },
 } as const;
 
+/** The state machine that `repairGate` runs, without implementations of its effects. */
 export const gateRepairMachine = gateRepair.createMachine({
   id: 'gate-repair',
   context: ({ input }) => ({

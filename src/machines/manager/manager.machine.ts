@@ -47,12 +47,13 @@ export type Task =
 /** `id`: of the child, by which the caller finds it and learns its outcome. */
 export type TaskAsked = { type: 'task.asked'; id: string } & Task;
 
+/** The causes for which a manager ends. */
 export type ManagerEnd =
   | 'stopped'
   | 'lease-refused'
   | 'lease-denied'
   | 'lease-taken'
-  /** The daemon refused, did not answer, or its answer proves nothing. */
+  /** The daemon refused the manager's request, did not answer it, or did not prove which secret store it reads. */
   | 'rail'
   | 'repair-refused'
   | 'registration'

@@ -38,6 +38,11 @@ export type CommitFact =
   | StoreTrouble;
 export type ForgetFact = { type: 'cursor.forgotten' } | StoreTrouble;
 
+/**
+ * The result of `register()`. Only the end `registered` is a success. `frozen` means that another registration holds
+ * the lock, `unverified` that an earlier manager may still be connected, `raced` that another process wrote first, and
+ * `cut-short` that the time ran out.
+ */
 export interface RegistrationOutcome {
   readonly type: 'registration.ended';
   readonly end: 'registered' | 'frozen' | 'unverified' | 'raced' | 'failed' | 'cut-short';
@@ -124,6 +129,7 @@ const keptEnd = (end: RegistrationOutcome['end']) =>
     params: ({ event: { reason } }: { event: { reason: string } }) => ({ end, reason }),
   }) as const;
 
+/** The state machine that `register()` runs, without implementations of its effects. */
 export const registrationMachine = registration.createMachine({
   id: 'registration',
   context: ({ input }) => ({

@@ -111,6 +111,7 @@ const recorded = <E>(outcome: RenewalRecord['outcome'], reason: (event: E) => st
 const because = ({ reason }: { reason: string }): string => reason;
 const said = ({ message }: { message: string }): string => message;
 
+/** The state machine that `renewCredentials` runs, without implementations of its effects. */
 export const renewalMachine = renewal.createMachine({
   id: 'renewal',
   context: ({ input }) => ({

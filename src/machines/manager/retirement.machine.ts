@@ -34,6 +34,10 @@ export type LifecycleFact =
 export type MarkFact =
   /** `freezeToken`: revision of the frozen gate. `revision`: of the head. */
   { type: 'lifecycle.marked'; freezeToken: string; revision: number } | { type: 'lifecycle.raced' } | StoreTrouble;
+/**
+ * How many JetStream consumers (`durables`), memberships and records of delivery progress (`marks`) a retirement has
+ * removed.
+ */
 export interface Resources {
   readonly durables: number;
   readonly memberships: number;
@@ -46,6 +50,10 @@ export type RemoveFact =
 export type TombFact = { type: 'tombstone.written' } | StoreTrouble;
 export type SettleFact = { type: 'lifecycle.settled' } | { type: 'lifecycle.raced' } | StoreTrouble;
 
+/**
+ * How a retirement has ended. The agent is gone if `end` is `retired` or `already`, and `unknown` means that there is
+ * no such agent. After any other end, `reason` says what went wrong, and another attempt continues the retirement.
+ */
 export interface RetirementOutcome extends Resources {
   readonly type: 'retirement.ended';
   readonly end: 'retired' | 'already' | 'unknown' | 'unverified' | 'raced' | 'failed';

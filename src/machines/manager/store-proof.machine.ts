@@ -22,15 +22,22 @@ export type HolderFact =
   | { type: 'holder.unknown'; reason: string };
 
 /**
- * `matched`: the same store. `mismatched`: another one. `no-daemon`: nobody holds the lease. `refused`: the daemon
- * refused. `silent`: it holds the lease but does not answer. `undetermined`: it cannot be determined.
+ * What `proveStore` has found out.
+ *
+ * - `matched`: the daemon reads the same secret store.
+ * - `mismatched`: it reads another one.
+ * - `no-daemon`: no daemon holds the lease.
+ * - `refused`: the daemon refused the request.
+ * - `silent`: a daemon holds the lease, but does not answer.
+ * - `undetermined`: the check failed for another reason, such as an unreadable reply.
  */
 export type ProofEnd = 'matched' | 'mismatched' | 'no-daemon' | 'refused' | 'silent' | 'undetermined';
+/** The result of `proveStore`. */
 export interface ProofOutcome {
   readonly type: 'proof.ended';
   readonly end: ProofEnd;
   readonly message: string;
-  /** The names of both stores, if they differ. */
+  /** The name of the caller's store. It is set if the stores differ, and `theirs` then names the daemon's. */
   readonly ours: string;
   readonly theirs: string;
 }
@@ -74,6 +81,7 @@ const ending = <E>(target: string, end: ProofEnd, message: (event: E) => string)
 const said = ({ message }: { message: string }): string => message;
 const because = ({ reason }: { reason: string }): string => reason;
 
+/** The state machine that `proveStore` runs, without implementations of its effects. */
 export const storeProofMachine = storeProof.createMachine({
   id: 'store-proof',
   context: ({ input }) => ({

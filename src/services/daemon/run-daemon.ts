@@ -6,8 +6,11 @@ import type { systemMachine } from '../../machines/daemon/system.machine.ts';
 import { logPhases } from './phase-log.ts';
 import type { DaemonParts } from './system-services.ts';
 
+/** How a daemon has ended. */
 export interface Ended {
+  /** The cause. It is `stopped` if the daemon was asked to stop. */
   readonly end: DaemonEnd;
+  /** The cause in words, for a person. */
   readonly message: string;
   /** The exit code: 0 if the daemon was asked to stop, otherwise 1. */
   readonly code: 0 | 1;
