@@ -3,6 +3,7 @@ import { type Node, SyntaxKind } from 'typescript/unstable/ast';
 import {
   type Symbol as Field,
   type Project,
+  type Signature,
   SignatureKind,
   SymbolFlags,
   type Type,
@@ -13,9 +14,9 @@ import {
 const LONGEST_UNION = 40;
 const DEEPEST = 8;
 const INDENT = '    ';
-const SELF_EXPLAINING = /^(Pick|Omit|Partial|Required|Readonly|Record|ReturnType|Parameters|Promise)</;
+const SELF_EXPLAINING = /^(Pick|Omit|Partial|Required|Readonly|Record|Parameters|Promise)<|^ReturnType<[\w ]+>/;
 
-/** Only data is spelled out. A type with a function or a type parameter in it stays as it is written. */
+/** Only data, and a method that takes and returns data, are spelled out. Any other type stays as it is written. */
 class NoData extends Error {}
 
 const isComputed = ({ kind, operator, typeArguments }: Node): boolean =>
@@ -67,12 +68,24 @@ export class ComputedTypes {
     const { kind } = node.parent;
     try {
       if (kind === SyntaxKind.TypeAliasDeclaration) return this.#spelled(type, 0);
+      const [signature] = this.#project.checker.getSignaturesOfType(type, SignatureKind.Call);
+      if (kind === SyntaxKind.PropertySignature && signature !== undefined) return this.#function(signature);
       const isOperand = kind === SyntaxKind.ArrayType || kind === SyntaxKind.IntersectionType;
       return isOperand ? this.#operand(type, 0) : this.#named(type, 0);
     } catch (error) {
       if (error instanceof NoData) return undefined;
       throw error;
     }
+  }
+
+  #function(signature: Signature): string {
+    const { checker } = this.#project;
+    const parameters = signature.getParameters().map((parameter) => {
+      const type = checker.getTypeOfSymbol(parameter);
+      const given = checker.getNonNullableType(type);
+      return `${parameter.name}${given === type ? '' : '?'}: ${this.#named(given, 0)}`;
+    });
+    return `(${parameters.join(', ')}) => ${this.#named(checker.getReturnTypeOfSignature(signature), 0)}`;
   }
 
   #named(type: Type, depth: number): string {
@@ -103,6 +116,8 @@ export class ComputedTypes {
       return checker.typeToString(type);
     if (type.isUnionType()) return this.#union(type.getTypes(), depth);
     if (checker.isArrayType(type)) return `${this.#operand(checker.getTypeArguments(type)[0], depth + 1)}[]`;
+    if (type.getSymbol()?.name === 'Promise')
+      return `Promise<${this.#named(checker.getTypeArguments(type)[0], depth)}>`;
     if (!type.isObjectType() && !type.isIntersectionType()) throw new NoData();
     if (checker.getSignaturesOfType(type, SignatureKind.Call).length > 0) throw new NoData();
     const fields = checker.getPropertiesOfType(type).map((field) => this.#field(field, depth + 1));

@@ -1,7 +1,7 @@
 /** How a declaration is printed on a reference page. */
 
 const JSDOC = /^( *)\/\*\*\s+(?:\* )?(.*?)\s*\*\/$/gms;
-const READONLY_FIELD = /^( *)readonly (?=\w+\??:)/gm;
+const READONLY_FIELD = /^( *)readonly (?=\w+(\??:| =))/gm;
 const UNDEFINED_OF_OPTIONAL_FIELD = /^( *\w+\?: (?:(?!=>).)*) \| undefined;$/gm;
 
 function asLineComments(_comment: string, indent: string, text: string): string {
@@ -16,3 +16,10 @@ export const asShown = (declaration: string): string =>
     .replace(JSDOC, asLineComments)
     .replace(READONLY_FIELD, '$1')
     .replace(UNDEFINED_OF_OPTIONAL_FIELD, '$1;');
+
+/** A field as one line, without its semicolon. */
+export const asOneLine = (field: string): string =>
+  asShown(field.replace(JSDOC, '').replace(/\s+/g, ' '))
+    .replace(/\breadonly (?=\w+\??:)/g, '')
+    .replace(/^get (\w+)\(\)/, '$1')
+    .replace(/;(?= }|$)/g, '');
