@@ -20,8 +20,9 @@ export const callbackEffect = <Fact extends EventObject, Input>(name: string) =>
   });
 
 /**
- * Declares a delay whose length only the binding knows, for example because it differs between programs. Charts and
- * tables show it without a time. Without a binding it is the longest timer that the platform supports.
+ * Declares a delay whose length is set by the machine's `bind-*.ts` file, for example because it differs between
+ * programs. The generated charts and tables show it without a time. If nothing sets it, it is the longest timer that
+ * the platform supports.
  */
 export const providedDelay = (): number => 2 ** 31 - 1;
 
@@ -75,15 +76,19 @@ export const effect = invoking({ onDone, onError });
  */
 export const ongoing = invoking({ onError });
 
-/** An effect's input that `traced` has made, and by which `invokerOf` finds the invoking actor. */
+/**
+ * An effect's input that was made by `traced`. Given this object, `invokerOf` returns the actor that invoked the
+ * effect.
+ */
 export type Traced = object;
 
 const invokers = new WeakMap<Traced, AnyActorRef>();
 
 /**
- * Lets an effect find the actor that invoked it: `effect('name', traced(input))`. A binding that serves many actors can
- * then keep data for each actor that must stay out of its context, which is plain JSON. XState gives an effect no
- * reference to its parent, and an input that held the actor would not be plain data.
+ * Wraps an effect's input, so that the effect can find the actor that invoked it: `effect('name', traced(input))`. An
+ * implementation that serves many actors can then keep data for each of them that does not belong in a context, which
+ * is plain JSON. This is needed because XState gives an effect no reference to its parent, and an input that held the
+ * actor would not be plain data.
  */
 export function traced(): () => Traced;
 export function traced<Args, Input extends Traced>(input: (args: Args) => Input): (args: Args) => Input;
@@ -105,7 +110,8 @@ export function invokerOf(input: Traced): AnyActorRef {
 export const fact = <E>({ event }: { event: E }): E => event;
 
 /**
- * The error message of a long-running effect that has failed. The machine puts it into the fact that it raises next.
+ * Returns the message from XState's error event of a failed long-running effect. The machine puts it into the fact that
+ * it raises next.
  */
 export const reasonOf = ({ event }: { event: EventObject }): string => toEffectFailed({ event }).message;
 

@@ -1,7 +1,7 @@
 /**
  * daemon: the life of a delivery daemon, from its start to the reason why it ended.
  *
- * That life has five phases. Each is a tag of these states:
+ * That life has five phases. Each is an XState tag, which these states have:
  *
  *   Starting     `Starting.*`, and `Leased.Claiming`, in which a standby waits
  *   LeaseHeld    `Leased.Recording` and `Leased.Preparing.*`
@@ -9,30 +9,39 @@
  *   BrokerGone   the final state `BrokerGone`
  *   CredExpired  the final state `CredentialLapsed`
  *
- * The tag `Serving` names the phase, which begins when writer and reader start. The tag `serving`, in lower case, means
- * ready: only `Leased.Serving.Railed.Ready` and `Started` have it, once requests are answered and the lease says so.
+ * The tag `Serving` marks the phase, which begins when the writer and the reader start. The tag `serving`, in lower
+ * case, means that the daemon is ready: it answers requests, and its lease row says "ready". Only the states `Ready`
+ * and `Started` of `Leased.Serving.Railed` have that tag.
  *
- * The *rails* are the subjects on which the daemon answers requests. The lease is *in doubt* when the daemon cannot be
- * sure that it still holds it.
+ * The *rails* are the subjects on which the daemon answers requests; to *bind* them is to subscribe to them. The lease
+ * is *in doubt* when the daemon cannot be sure that it still holds it.
+ *
+ * The machine keeps these invariants. A label with a name in brackets is borrowed: it belongs to the machine of that
+ * name, and the text here is the daemon's part of it.
  *
  *   D1  the start has a fixed order: find the workspace, read the credential, find and reach the broker, check the
  *       credential that lists connections, connect, handle signals, claim the lease, write the pid file, open the
  *       stores, start writer and reader, bind the rails, mark the lease as ready, and watch it
  *   D2  a start that is refused before the lease leaves no trace on the broker
  *   D3  after a fault, the daemon releases the lease and says why it ended
- *   D4  a stop has a fixed order: log it, end all work, mark the pid file, purge the confirmed entries that wait, release
- *       the lease, close the rest. Each step has a time limit. `cotal down` can find the process until it ends
+ *   D4  a stop has a fixed order: log it, end all work, mark the pid file as no longer serving, purge the confirmed
+ *       entries that wait for a purge, release the lease, and close the rest. Each step has a time limit. `cotal down`
+ *       can find the process until it ends
  *   D6  if the broker's host name does not resolve, the daemon retries with back-off and logs each attempt. The total
  *       time for this is bounded over the whole start; then the start is refused, naming the host
- *   D7  while the daemon does not serve, or its writer cannot open CHAT, the context has the latest reason for health
- *       checks. Each reason why a store cannot be opened is also logged, once
- *   L3  any doubt about the lease stops all effects before the lease is checked: `Quiesced` has no child but the lease
- *   K1  rails are bound after writer and reader are running, and unbound first. Losing them puts the lease in doubt
- *   M4  pending joins are completed only once the writer has opened CHAT, and so knows which posts it has fanned out
- *   R9  writer and reader are running once the writer has opened CHAT and the reader receives confirmations; a reader
- *       that stops receiving them puts the lease in doubt
+ *   D7  while the daemon does not serve, or its writer cannot open CHAT, the context keeps the latest reason, which
+ *       health checks report. Each reason why a store cannot be opened is also logged, once
+ *   L3  (`lease`) any doubt about the lease stops all effects before the lease is checked: in `Quiesced`, the only
+ *       running child is the lease machine
+ *   K1  (`rails`) the rails are bound after the writer and the reader are running, and are unbound before those stop.
+ *       Losing the rails puts the lease in doubt
+ *   M4  (`registry`) unfinished joins are completed only once the writer has opened CHAT, and so knows which posts it
+ *       has fanned out
+ *   R9  (`reader`) the writer and the reader count as running once the writer has opened CHAT and the reader receives
+ *       confirmations. If the reader stops receiving them, the lease is put in doubt
  *
- * The children of `Serving` live as long as that state. Once a doubt is resolved, they start again from the store.
+ * The child actors of `Serving` live as long as that state. If a doubt ends with the daemon still holding the lease,
+ * they start again from what is in the store.
  */
 import { assign, sendParent, sendTo, setup } from 'xstate';
 import type { Ask } from '../../domain/registry/membership.ts';
@@ -52,19 +61,29 @@ import { type FanoutReport, fanoutMachine } from '../writer/fanout.machine.ts';
 import { type LeaseInput, type LeaseReport, leaseMachine } from './lease.machine.ts';
 import { type RailsReport, railsMachine } from './rails.machine.ts';
 
+/** Why a daemon has ended. Only `stopped` is a normal end. */
 export type DaemonEnd =
+  /** It was asked to stop. */
   | 'stopped'
+  /** A step of its start has failed, such as reading the credential or reaching the broker. */
   | 'refused'
+  /** Another daemon held the lease, and this one was not a standby. */
   | 'lease-refused'
+  /** The broker denied it the permission to use the lease. */
   | 'lease-denied'
+  /** It held the lease, and lost it to another daemon. */
   | 'lease-taken'
+  /** The broker was offline for too long. */
   | 'broker-gone'
+  /** Its credential expired without being renewed. */
   | 'credential-lapsed'
+  /** An unexpected error occurred. */
   | 'faulted';
 
 /**
- * The phases of the daemon's life, in order. Each name is a tag of all states of its phase, and the id of the first
- * one. The daemon is in no phase while its lease is in doubt, while it stops, and after any other end.
+ * The phases of the daemon's life, in order. Each name is an XState tag on all states of that phase, and also the id of
+ * the phase's first state. The daemon is in no phase while it is unsure that it holds the lease, while it stops, and
+ * after an end other than `BrokerGone` or `CredExpired`.
  */
 export const phases = ['Starting', 'LeaseHeld', 'Serving', 'BrokerGone', 'CredExpired'] as const;
 export type Phase = (typeof phases)[number];
@@ -93,11 +112,11 @@ export type DaemonEvent =
   | { type: 'connection.replaced' }
   | { type: 'credential.lapsed' }
   | { type: 'membership.asked'; key: string; ask: Ask }
-  /** The writer no longer learns of changed grants and memberships, or the machine `hand-off` has failed. */
+  /** The writer no longer gets updates of grants and memberships, or the machine `hand-off` has failed. */
   | { type: 'stores.lost'; why: string }
   | { type: 'all.closed' };
 
-/** What the daemon reports to the system machine. */
+/** The events that the daemon sends to its parent, the machine `system`. */
 export type DaemonReport =
   | { type: 'daemon.connected' }
   | { type: 'daemon.serving' }
@@ -423,7 +442,9 @@ export const daemonMachine = daemon.createMachine({
           target: '.Quiesced',
           actions: [keepsWhy, { type: 'report', params: ({ event }) => ({ type: 'daemon.quiesced', why: event.why }) }],
         },
-        /** A doubt makes the lease row say "not ready" while writer and reader start again. */
+        /**
+         * Putting the lease in doubt restarts the writer and the reader, and the lease row says "not ready" meanwhile.
+         */
         'stores.lost': doubtedByFact,
         'broker.disconnected': doubted('the connection to the broker was lost'),
         'connection.replaced': doubted('the connection to the broker was replaced'),

@@ -1,12 +1,13 @@
 /**
- * eviction: has the daemon disconnect the holders of revoked credentials, at most 256 in a request, and verify that
- * none is left.
+ * eviction: asks the daemon to disconnect the holders of revoked credentials, and to verify that none is still
+ * connected. One request names at most 256 holders.
  *
  * A *family* is a set of credentials that are revoked together, and a *holder* is an agent, manager or session that was
  * issued one. During a *freeze*, the family gets no new credentials. The *cursor* is a stored row that records which
  * holders are verified as gone, so that another process can resume the eviction.
  *
- *   E1  the holders that a request verified are recorded, by compare-and-set, before the next request is sent
+ *   E1  the holders that a request has verified as disconnected are recorded in the cursor, by compare-and-set, before
+ *       the next request is sent
  *   E2  the eviction resumes from the cursor of this freeze. After an unanswered write, the cursor is read again
  *   E3  the eviction ends as unverified, with the reason, if the daemon refuses the request, does not answer, answers
  *       for other holders, or finds a holder still connected. Its progress stays recorded
@@ -21,8 +22,9 @@ import { type EffectFailed, effect, fact, ignoreLateErrors, promiseEffect, trace
 import { type RailWaitOutcome, railWaitMachine } from './rail-wait.machine.ts';
 
 /**
- * Identifies one revocation: `endpoint` and `instance` name the agent or manager whose credentials are revoked, and the
- * other fields the operation that does it.
+ * Identifies one revocation. While it runs, the agent or manager whose credentials are revoked is *frozen*: a lock in
+ * the store keeps it from getting new ones. `endpoint` and `instance` name that agent or manager. `opId` identifies the
+ * operation that has taken the lock, and `freezeToken` is the revision of the lock's row.
  */
 export interface Freeze {
   readonly endpoint: string;
@@ -44,15 +46,19 @@ export type RecordFact =
   | { type: 'store.unanswered' }
   | { type: 'store.refused'; reason: string };
 
-/**
- * The eviction's output. The end `raced` means that another process has written the row with its progress. `verified`
- * counts the holders that are disconnected, and `requests` the requests that the daemon answered.
- */
+/** The result of an eviction, which disconnects the holders of revoked credentials. */
 export interface EvictionOutcome {
   readonly type: 'eviction.ended';
+  /**
+   * `verified` means that all holders are proved to be disconnected, and `unverified` that some are not. `raced` means
+   * that another process has written the row in which the eviction records its progress.
+   */
   readonly end: 'verified' | 'unverified' | 'raced';
+  /** Why the eviction did not end as `verified`. It is empty if it did. */
   readonly reason: string;
+  /** How many holders are recorded as disconnected. */
   readonly verified: number;
+  /** How many requests the daemon has answered. */
   readonly requests: number;
 }
 

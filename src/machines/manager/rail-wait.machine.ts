@@ -5,9 +5,9 @@
  *   W2  the pauses get shorter toward the deadline, and the last attempt still has time to be answered
  *   W3  at the deadline everything stops, including an attempt that is still connecting; nothing is sent afterwards
  *   W4  a refusal or an unreadable reply ends the wait at once, with the daemon's reason
- *   W5  if nobody answered, the result names the rail
+ *   W5  if nobody answered, the result's message says which rail was asked
  *
- * The machine has no clock: each attempt reports when the first one began and how much time is left.
+ * The machine does not read the time: each attempt reports when the first one began and how much time is left.
  */
 import { assign, setup } from 'xstate';
 import type { RailWaitBounds } from '../../domain/manager/manager-numbers.ts';
@@ -25,13 +25,24 @@ export type RailFact =
    */
   | { type: 'rail.silent'; why: string; since: number; leftMs: number };
 
-/** How a wait ended. `message` is meant for people. Only `wait.answered` is a success. */
+/**
+ * The result of waiting for the daemon's answer to a request. Only `wait.answered` is a success. Every other result has
+ * a `message` that explains it to a person.
+ */
 export type RailWaitOutcome =
+  /** The daemon answered, and `data` is its answer. */
   | { type: 'wait.answered'; data: unknown }
+  /** The daemon refused the request, with this error code. */
   | { type: 'wait.refused'; code: string; message: string }
+  /** A reply came, but could not be parsed. */
   | { type: 'wait.unreadable'; message: string }
+  /**
+   * The broker refused the caller's credential, or denied it the permission to send the request or receive the reply.
+   */
   | { type: 'wait.denied'; message: string }
+  /** The wait timed out. `attempts` counts the attempts that had ended without an answer. */
   | { type: 'wait.silent'; attempts: number; message: string }
+  /** An unexpected error occurred. */
   | { type: 'wait.failed'; message: string };
 
 export interface RailQuestion {

@@ -2,26 +2,28 @@
  * provider-link: the client's side of a WebSocket connection to the provider plane, the server that keeps messages for
  * hosted agents. The server knows each connecting machine as a *node*, and each program on it as a *provider*.
  *
- * The *peer* is that server. A *deliver* is its frame with one message for an agent. An *inventory* is the link's
- * request that lists its agents; the reply has each agent's *cursor*, the number of its last acknowledged delivery.
+ * The *peer* is that server. A *register* is the link's first request on a connection, `node.register`. A *deliver* is
+ * the peer's frame with one message for an agent. An *inventory* is the link's request that lists its agents; the reply
+ * has each agent's *cursor*, the number of its last acknowledged delivery.
  *
  * The machine keeps these invariants, which its path tests cite by their numbers:
  *
- *   H1   connected means `Ready`: a register was accepted in `Registering`, with cursors, on this connection
+ *   H1   the link counts as connected only in `Ready`: on this connection, the peer has accepted the register while
+ *        the link was in `Registering`, and has agreed to use cursors
  *   H2   before `Ready` only node.register is sent
- *   H3   a deliver before `Ready` ends the attempt and is not acknowledged
- *   H4   every failure closes the socket; in `BackingOff` there is no socket and nothing is dialled
- *   H5   every failure is logged with its code and counted; only a token that cannot be obtained ends the link
+ *   H3   a deliver before `Ready` ends the connection attempt and is not acknowledged
+ *   H4   every failure closes the socket; in `BackingOff` there is no socket and no attempt to connect
+ *   H5   every failure is logged with its code and counted; the only one that ends the link is having no valid token
  *   H6   the pause before a retry is the peer's `retry_after_ms`; without one, it doubles with each failure
  *        until an inventory is answered
  *   H7   a peer that answers nothing for 120 s counts as gone, even if its socket is open
  *   H8   heartbeat and inventory are sent at once and then at intervals; a refused inventory is requested again
  *   H9   after a 401 the token is read again, up to five times with back-off; then the link gives up
- *   H10  a stop ends the link in every state, and nothing is dialled afterwards
- *   H11  after a gap in an agent's deliveries, an inventory is requested at once; if the gap stays, the session ends
+ *   H10  a stop ends the link in every state, and it does not connect again
+ *   H11  after a gap in an agent's deliveries, an inventory is requested at once; if the gap stays, the link reconnects
  *
- * The socket lives exactly as long as the state `Attempt`. Frames are not events of this machine; the session only
- * reports what changes the state.
+ * The socket lives exactly as long as the state `Attempt`. Frames are not events of this machine: the effect that holds
+ * the socket handles them, and reports only what matters to the machine.
  */
 
 import { assign, setup } from 'xstate';
@@ -62,7 +64,10 @@ export type SocketFact =
   | { type: 'dial.unauthorized' }
   /** The node's token cannot be obtained, and a retry would not change that. */
   | ({ type: 'token.refused' } & Failure)
-  /** Precedes every reply to the register: a reply proves the write, and can overtake the write's callback. */
+  /**
+   * The register was written to the socket. This fact always comes before the fact of its reply: if the reply arrives
+   * before the write's callback, it is taken as proof of the write.
+   */
   | { type: 'register.written' }
   | { type: 'register.accepted' }
   | ({ type: 'register.refused'; guidanceMs: number | null } & Failure)
@@ -118,11 +123,11 @@ export interface LinkContext extends LinkInput {
    * agents.
    */
   readonly failures: number;
-  /** Consecutive 401 responses; an open socket resets them. */
+  /** How many 401 responses the link has had since a socket last opened. */
   readonly unauthorized: number;
   readonly end: LinkEnd['end'];
   readonly failure: Failure | null;
-  /** The pause before the next attempt that the peer requested with its latest refusal. */
+  /** How long the peer, in its latest refusal, asked the link to wait before the next attempt. */
   readonly guidanceMs: number | null;
   readonly waitMs: number;
 }

@@ -5,9 +5,11 @@
  * concurrently, so that their reads and writes share requests.
  *
  *   H1  a step chooses members and entries, authorizes them, stores their copies, and then stores each member's mark,
- *       which says how far it was handed off (R3). One step runs at a time
+ *       which names its last entry that was handed off. One step runs at a time. (This is the step's part of R3; the
+ *       machine `lane` has the other part.)
  *   H2  removals run in parallel with the steps
- *   H3  a step loads no entries and retries nothing: if its work for a member fails, that member's lane takes over (R5)
+ *   H3  a step loads no entries and retries nothing: if its work for a member fails, that member's lane takes over
+ *       (R5 of the machine `reader`)
  *   H4  after an unexpected failure the machine does nothing more, and the daemon starts again from the store
  *
  * The due members and their entries are not in the context, but in `src/services/reader/members/members.ts`.

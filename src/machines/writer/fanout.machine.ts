@@ -3,13 +3,15 @@
  * a batch of posts: it routes them, stores their entries, and acknowledges the posts.
  *
  *   F1  posts are acknowledged only after every entry of the round is stored; a repeated round finds those entries
- *   F5  one bad post, or one member at its quota, never delays others: a refused round is stored entry by entry
+ *   F5  one bad post, or one member at its quota, never delays others: if the broker refuses a round's batch, its
+ *       entries are stored one by one
  *   F6  a post whose entry would exceed the payload limit is dropped, and logged once with its sender
  *
  * The broker may deliver posts to the socket of a paused daemon or of a dead connection. An idle writer therefore
  * checks whether the broker counts posts as delivered that never arrived here (F1).
  *
- * The service keeps the posts of a round until they are acknowledged, so an interrupted round is simply routed again.
+ * The posts are not in the context. `fanout-work.ts` keeps them until they are acknowledged, so an interrupted round is
+ * simply routed again.
  */
 import { assign, raise, sendParent, setup } from 'xstate';
 import { backOff } from '../../domain/pacing.ts';
@@ -33,7 +35,7 @@ export type PostFact =
   | { type: 'posts.lost'; why: string };
 export type RouteFact =
   | { type: 'round.routed'; posts: number; entries: number }
-  /** The round is put off for a moment, because posts keep arriving and too few have gathered. */
+  /** The round is put off for a moment to collect more posts: they keep arriving, but are still too few for a batch. */
   | { type: 'round.deferred' }
   /** No post is left to route. `handled` is subtracted from the machine's count of waiting posts. */
   | { type: 'round.empty'; handled: number }

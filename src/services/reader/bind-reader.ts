@@ -110,9 +110,9 @@ export function bindReader(services: DeliveryServices) {
     actions: {
       handBack: (_, { member }) => {
         const { members, survey } = period();
-        // The periodic check of the stores (`survey.ts`) starts a lane only if a member's counts have changed since its
-        // last check. Forgetting the counts lets it start another lane if work is left. If this lane has stopped
-        // retrying, the counts are kept, because another lane would fail in the same way.
+        // The periodic check of the stores (`survey.ts`) starts a lane only if a member's counts have changed since the
+        // last check. It is made to forget this member's counts, so that it starts another lane if work is left. The
+        // exception is a lane that has given up retrying, because another one would fail in the same way.
         if (members.of(member).position.mark.givenUp === undefined) survey.forget(member);
         members.of(member).endLane();
       },

@@ -77,8 +77,8 @@ export class EntryWriter {
   }
 
   /**
-   * Returns the entries that are not in INBOX yet. The reader is notified of the others, in case their earlier write
-   * never reached it.
+   * Returns the entries that are not in INBOX yet. The reader is notified of those that already are, in case it never
+   * learned of their earlier write.
    */
   missing(entries: readonly EntryToStore[], before: StoredBefore): EntryToStore[] {
     const stored = new Set(entries.filter((entry) => before.has(entry)));

@@ -42,7 +42,10 @@ export interface FanoutPorts extends RoutingPorts, KeepPorts, OutcomeRoomPorts {
   readonly grantsIndexed: () => Promise<{ kind: 'told' } | Silent>;
 }
 
-/** So many child jobs, or replies to them, are likely to be of one request, which waits for them all. No more would come. */
+/**
+ * The writer does not wait for more posts if it has at most this many child jobs, or replies to them, with one
+ * recipient each. So few probably belong to one parent job, which waits for all of them, so no more would come.
+ */
 const FEW_CHILDREN = 5;
 const AUDIT_EVERY_MS = 5_000;
 /** How many bytes of posts the writer prefetches: enough for the round that is being stored, and the next one. */
@@ -88,8 +91,8 @@ export class FanoutWork {
   /** No daemon has routed a post above this sequence. The value is valid only while the writer pulls posts. */
   #routedTo = 0;
   /**
-   * Posts up to this sequence can be routed by grants, as mentions are, because the writer knows every grant that is
-   * older than those posts.
+   * The writer knows every grant that is older than the posts up to this sequence. A post whose routing depends on a
+   * grant, as that of a mention does, can be routed only up to here.
    */
   #grantsKnownTo = 0;
   readonly #storedBefore = new StoredBefore();
@@ -170,9 +173,10 @@ export class FanoutWork {
   }
 
   /**
-   * Drops buffered posts that another daemon fanned out while this one was frozen. They are those at or below the
-   * consumer's ack floor that CHAT still has. The floor also passes a post that retention has removed, but that post
-   * may never have been fanned out, so it stays in the buffer.
+   * Drops the buffered posts that another daemon fanned out while this one was paused. They are those that CHAT still
+   * has at or below the consumer's *ack floor*, the sequence up to which all posts are acknowledged. The ack floor also
+   * moves past a post that retention has removed. Such a post may never have been fanned out, so it stays in the
+   * buffer.
    */
   async #dropCopied(floor: number): Promise<{ kind: 'read' } | Silent> {
     const passed = this.#buffer.map(({ seq }) => seq).filter((seq) => seq <= floor);
@@ -226,12 +230,16 @@ export class FanoutWork {
   /** How many more posts fit into the buffer, even if each has the largest size that the broker accepts. */
   #freeCapacity(): number {
     const bytes = this.#buffer.reduce((sum, { data }) => sum + data.length, 0);
-    // On a thin line, further posts would wait here beyond their ack deadline, and be delivered again.
+    // The buffer is full at twice what the connection can send in one batch. On a slow network, further posts would
+    // wait here beyond their ack deadline, and be delivered again.
     if (bytes >= 2 * this.#ports.batchBytes()) return 0;
     return Math.ceil((BUFFER_BYTES - bytes) / this.#ports.maxPayload());
   }
 
-  /** The position, unless earlier posts are still to be read. */
+  /**
+   * The writer's position, or a lower sequence while posts whose delivery was lost still have to be read from CHAT
+   * (`early-posts.ts`).
+   */
   get #wholeTo(): number {
     return Math.min(this.#position, this.#early.checkedTo);
   }
@@ -297,7 +305,8 @@ export class FanoutWork {
     }
     if (ready === undefined) return undefined;
     if (ready.kept.some(isLarge)) ready = { ...ready, kept: await withinRoom(this.#ports, ready.kept) };
-    // The pull was lost while this call waited, and a later call has begun a round. That round must not be replaced.
+    // If the pull was lost while this call waited, a later call may have begun a round. That round must not be
+    // replaced.
     if (call !== this.#routeCalls) return { kind: 'silent', why: 'a later round was begun' };
     this.#round = ready;
     return { posts: ready.posts.length, entries: ready.entries.length + ready.kept.length };
@@ -312,9 +321,11 @@ export class FanoutWork {
 
   /**
    * Builds a round from the buffered posts, starting at the index `from`. The round ends before the first post whose
-   * mentions cannot be resolved yet. Undefined if it would be empty, or if a member has reached its quota of pending
-   * posts: that member's posts must first be counted by sender, because only the senders that filled the quota are
-   * refused.
+   * routing depends on a grant that the writer may not know yet.
+   *
+   * Returns undefined if the round would be empty. It also does so if a member has reached its quota of pending posts,
+   * and those are not yet counted by sender. The caller must count them first, because only the senders that filled the
+   * quota are refused.
    */
   #buildRound(from: number, admission: Admission): Round | undefined {
     const posts: DeliveredPost[] = [];
@@ -404,8 +415,9 @@ export class FanoutWork {
       this.#ports.entryWriter.missing(this.#round.entries, this.#storedBefore),
       this.#round.kept,
     );
-    // Route the next round while the broker stores this one. A join or leave meanwhile is safe: a join fetches all
-    // posts that the writer has received for its new member, and after a leave the reader removes the member's entries.
+    // The next round is routed while the broker stores this one. A join or leave in the meantime is safe: a join gives
+    // its new member the posts that the writer has already received, and after a leave the reader removes the member's
+    // entries.
     this.#next = this.#buildRound(this.#round.posts.length, this.#admission(this.#storedBefore, this.#round.entries));
     return storing;
   }
@@ -432,8 +444,8 @@ export class FanoutWork {
     this.#ports.posts.settle({ posts: this.#early.settle(posts) });
     const waiting = this.#buffer.length;
     const isSmall = Math.max(entries.length, (waiting * entries.length) / posts.length) < this.#ports.batchSize / 2;
-    // Two posts with one recipient each are not worth gathering. They are often a reply and the next question, and the
-    // wait would delay both senders to save one write.
+    // The writer does not wait for more posts if it has only two, with one recipient each. They are often a reply and
+    // the next question, and the wait would delay both senders to save one write.
     const few = kept.length > 0 ? FEW_CHILDREN : 2;
     const isCrowded = posts.length + waiting > (entries.length > posts.length ? 1 : few);
     this.#shouldLinger = entries.length > 0 && isCrowded && isSmall && this.#freeCapacity() > 0;
@@ -481,8 +493,9 @@ export class FanoutWork {
   }
 
   /**
-   * Whether a post up to `seq` still has to be fanned out; true if CHAT does not answer. Unlike `isSettled`, it overlooks posts
-   * that were deleted before the writer got them: the writer passes their sequences only with the next post.
+   * Whether a post up to `seq` still has to be fanned out. It also returns true if it has to ask CHAT and gets no
+   * answer. Unlike `isSettled`, it ignores posts that were deleted before the writer got them: the writer's position
+   * moves past their sequences only when the next post arrives.
    */
   async isBehind(seq: number): Promise<boolean> {
     const includesPost = (posts: readonly StoredPost[]): boolean => posts.some((post) => post.seq <= seq);

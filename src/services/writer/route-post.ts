@@ -40,15 +40,16 @@ export interface DeferredReport {
 export interface Routed {
   readonly entries: readonly SentEntry[];
   readonly reports: readonly DeferredReport[];
-  /** Undefined if it is no valid post. */
+  /** The parsed post and its recipients. It is undefined if the post is invalid, or too large to be fanned out. */
   readonly post?: RoutedPost;
 }
 
 /**
- * Returns the post's entries. Returns undefined if a grant decides about one of them and the post's sequence is above
- * `grantsKnownTo`, because the writer may not have seen that grant yet.
+ * Returns the post's entries. Returns undefined if the post has to wait: its recipients depend on a grant, and its
+ * sequence is above `grantsKnownTo`, so the writer may not have seen that grant yet.
  * @param check Returns why the entry exceeds the member's quota of pending posts, or undefined if it fits.
- * @param isForJoin A join has read its member's grant from the store, so it does not go by the index.
+ * @param isForJoin If true, a member gets its entry even if its grant in the writer's index bars the channel. A join
+ *   has read the grant from the store, and the index may be behind.
  */
 export function routePost(
   ports: RoutingPorts,
@@ -68,7 +69,7 @@ export function routePost(
   }
   const { principal: sender, channel, message, data } = read;
   const route = index.route(message, sender, post.seq);
-  // An entry for a member that may not read the channel would count as pending, and use up its quota.
+  // A member that may not read the channel gets no entry, because that would count as pending and use up its quota.
   const targets = route.targets.filter(({ isBarred }) => isForJoin || !isBarred);
   if ((route.isByName || targets.length < route.targets.length) && post.seq > grantsKnownTo) return undefined;
   const reports: DeferredReport[] = route.misses.map(({ why }) => ({ emit: () => tally.add('mentions.missed', why) }));

@@ -1,9 +1,13 @@
 /**
- * Requests that the broker answers in order, each after a sync: an agent's posts, or its confirmations. While it answers
- * earlier ones, it is slow and not silent, so the time limit of a later one counts from the last of those answers.
+ * A request's place among requests that the broker answers in order, each after a disk sync: an agent's posts, or its
+ * confirmations. As long as the broker answers earlier requests, it is only slow. So the time limit of a later request
+ * counts from the latest of those answers.
  */
 export interface PlaceInOrder {
-  /** When an earlier request was last answered. That no longer counts once a later one has overtaken this one. */
+  /**
+   * Returns when the broker last answered an earlier request. Returns -Infinity if it has answered none, or if its
+   * latest answer was to a later request, which has overtaken this one.
+   */
   advancedAt(): number;
   answered(): void;
 }
@@ -12,7 +16,7 @@ export class AnswerOrder {
   #sent = 0;
   #last = { nth: 0, at: Number.NEGATIVE_INFINITY };
 
-  /** The place of a request that is sent now. */
+  /** Returns the place of a request that is being sent now. */
   next(): PlaceInOrder {
     const nth = ++this.#sent;
     return {

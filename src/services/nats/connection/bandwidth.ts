@@ -1,9 +1,12 @@
 /**
- * Measures how many bytes the daemon's connection carries in a second, in each direction. That bounds its pulls, pages and
- * batches, because everything else waits behind them, even the renewal of the lease.
+ * Estimates the bandwidth of the daemon's connection, in bytes per second in each direction. The estimate limits the
+ * size of the daemon's pulls, page reads and write batches, because all other traffic waits behind them, even the
+ * renewal of the lease.
  *
- * Incoming bytes are seen at the socket. Outgoing bytes vanish into buffers, so pings are sent between them. Either kind of
- * progress is a sign of life. Unlike in `traffic.ts`, an upload gets no time on trust, which would hide a frozen broker.
+ * Incoming bytes are counted at the socket. Outgoing bytes disappear into buffers, so pings are sent between them: a
+ * pong shows that the bytes before its ping have arrived. Progress in either direction shows that the connection is
+ * alive. Unlike `traffic.ts`, this file allows an upload no extra time for its size, because that would hide a frozen
+ * broker.
  */
 import type { NatsConnection } from '@nats-io/nats-core';
 import { KIB, MIB } from '../../../domain/sizes.ts';
@@ -14,16 +17,25 @@ import { socketOf } from '../internals/socket.ts';
 import { watchOf } from './connection-watch.ts';
 
 const SECOND_MS = 1_000;
-/** The first and lowest bound. It holds a full batch of short posts. */
+/** The initial and lowest estimate, in bytes per second. A full batch of short posts fits into it. */
 const LEAST_BYTES = MIB;
-/** So many bytes count as progress. A trickle shows nothing that an answer could be waiting behind. */
+/**
+ * Traffic is measured in steps of this many bytes, and each step counts as progress. Less traffic is too little to
+ * explain why an answer is late.
+ */
 const STRIDE_BYTES = 128 * KIB;
-/** How long incoming bytes excuse a missing pong. They do not prove that anything still reaches the broker. */
+/**
+ * How long incoming bytes keep the connection alive while a pong is missing. The time is limited, because incoming
+ * bytes do not prove that outgoing ones still reach the broker.
+ */
 const PONG_GRACE_MS = 20_000;
-/** The subjects of what the daemon has asked for: replies, and the posts of its pulls. */
+/** Matches the subjects of messages that the daemon has asked for: replies, and the posts that it pulls from CHAT. */
 const ANSWER_SUBJECT = /^(_INBOX|cotal\.[^.]+\.chat\.)/;
 
-/** A short burst may outrun the line, so each stride of it vouches only for the lowest bound. */
+/**
+ * Returns the bandwidth estimate `bound`, raised if a sample of `bytes` in `tookMs` shows more. Buffers make a short
+ * burst look too fast, so a sample counts for at most eight times its size.
+ */
 function raised(bound: number, bytes: number, tookMs: number): number {
   const perSecond = Math.floor(bytes * Math.min(SECOND_MS / tookMs, LEAST_BYTES / STRIDE_BYTES));
   return Math.min(BATCH_BYTES, Math.max(bound, perSecond));
@@ -36,35 +48,46 @@ export const measureBandwidth = (connection: NatsConnection): void =>
 
 export const bandwidthOf = (connection: NatsConnection): Bandwidth | undefined => measured.get(connection);
 
-/** How many bytes of posts to receive or to send at once. */
+/**
+ * Returns how many bytes of posts to receive or send at once: the estimate for one second, or `BATCH_BYTES` if the
+ * connection is not measured.
+ */
 export const bytesAtOnce = (connection: NatsConnection, direction: 'in' | 'out'): number =>
   bandwidthOf(connection)?.bounds[direction] ?? BATCH_BYTES;
 
 class Bandwidth {
   bounds = { in: LEAST_BYTES, out: LEAST_BYTES };
-  /** When bytes last moved while a ping had been waiting behind them for more than a second. */
+  /**
+   * When the connection was last seen congested: data was moving, but a ping had been waiting behind it for more than a
+   * second.
+   */
   congestedAt: number = Number.NEGATIVE_INFINITY;
   readonly #connection: NatsConnection;
   /** The unanswered pings, oldest first, each with the bytes that were sent since the one before it. */
   readonly #pings = new Set<{ sentAt: number; bytes: number }>();
   #sentSincePing = 0;
   #pongAt: number = Number.NEGATIVE_INFINITY;
-  /** What has come in the current second. */
+  /** The bytes that were received in the current one-second interval. */
   #received = { since: 0, bytes: 0, nextStride: STRIDE_BYTES };
 
   constructor(connection: NatsConnection) {
     this.#connection = connection;
     this.#listen();
     watchOf(connection).hear({ reconnected: () => this.#listen() });
-    // After a sudden slowdown, a pong can wait longer behind answers. They cannot hide a dead connection, because they
-    // stop when requests no longer reach the broker. Heartbeats do not stop, but have no payload.
+    // Answers to the daemon's requests keep the connection alive even when a pong is overdue: after a sudden slowdown,
+    // the pong can wait behind them for longer than `PONG_GRACE_MS`. They cannot hide a dead connection, because they
+    // stop when requests no longer reach the broker. The broker's heartbeats would go on, so messages without a payload
+    // do not count.
     hearAllMessages(connection, ({ subject, size, hdr }) => {
       if (!this.#isPongOverdue() || size <= Math.max(hdr, 0)) return;
       if (ANSWER_SUBJECT.test(Buffer.from(subject).toString())) forgetOpenPings(connection);
     });
   }
 
-  /** To be called after a publish that may carry a post. */
+  /**
+   * Counts outgoing bytes, and sends a ping after every `STRIDE_BYTES`. Call it after each publish that may carry a
+   * post.
+   */
   sent(bytes: number): void {
     this.#sentSincePing += bytes;
     if (this.#sentSincePing >= STRIDE_BYTES) void this.#ping();
@@ -98,7 +121,7 @@ class Bandwidth {
       this.#progressed();
       this.bounds.out = raised(this.bounds.out, ahead, performance.now() - ping.sentAt);
     } catch {
-      // The connection is lost, and the next one is measured anew.
+      // The connection was lost. Measuring starts again after the reconnect.
     } finally {
       this.#pings.delete(ping);
     }
@@ -109,7 +132,11 @@ class Bandwidth {
     return oldest !== undefined && performance.now() - Math.max(oldest.sentAt, this.#pongAt) > PONG_GRACE_MS;
   }
 
-  /** Congestion voids the earlier measurements. */
+  /**
+   * Records that data has moved. Unless a pong is overdue, that resets the NATS client's count of unanswered pings. If
+   * a ping has been waiting for more than a second, the connection is congested, and both estimates start again from
+   * their lowest value.
+   */
   #progressed(): void {
     if (!this.#isPongOverdue()) forgetOpenPings(this.#connection);
     const [oldest] = this.#pings;

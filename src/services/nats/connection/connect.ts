@@ -1,4 +1,6 @@
-/** Connects to the broker with a credential: with its own inbox prefix, and with TLS if the mesh demands it. */
+/**
+ * Opens connections to the broker. Each credential has its own inbox prefix, and TLS is used if the mesh requires it.
+ */
 
 import { X509Certificate } from 'node:crypto';
 import { isIP } from 'node:net';
@@ -18,15 +20,20 @@ import { watchOf } from './connection-watch.ts';
 import { dialError, rewordDialFailure } from './dial-error.ts';
 import { isRefusedCredential } from './driver-errors.ts';
 
+/** The settings for opening a connection to the broker: its address, the credential and TLS. */
 export interface Dial {
-  /** One URL, or several with commas. */
+  /** The broker's URL, or several URLs separated by commas. */
   readonly url: string;
-  /** Name of the connection in the broker's monitoring. */
+  /** The name under which the broker's monitoring shows the connection. */
   readonly name: string;
-  /** Absent in open mode. */
+  /** The credential to log in with. An open mesh needs none. */
   readonly credential?: Credential;
-  /** Demands TLS: a broker without it is refused. A `tls://` URL alone does not do that. */
+  /**
+   * If set, TLS is required, and connecting to a broker without it fails. A `tls://` URL alone does not require TLS.
+   * `ca` is the certificate of an authority to trust, and `caFile` the path of a file with one.
+   */
   readonly tls?: { readonly caFile?: string; readonly ca?: string };
+  /** How long one attempt to connect may take, in milliseconds. The default is 5000. */
   readonly timeoutMs?: number;
 }
 
@@ -39,13 +46,14 @@ export const authenticatorOf =
     return { jwt, nkey: publicKey, sig: Buffer.from(signature).toString('base64url') };
   };
 
-/** The client's options for a dial, without those for reconnecting. */
+/** Returns the NATS client's options for a `Dial`. The caller adds the options for reconnecting. */
 export function connectOptions({ url, name, credential, tls, timeoutMs = 5_000 }: Dial): NodeConnectionOptions {
   return {
     servers: splitServers(url),
     name,
     timeout: timeoutMs,
-    // Capturing a stack trace for every request takes a tenth of a daemon's CPU time, and our own messages suffice.
+    // Stack traces are off: capturing one for every request takes a tenth of a daemon's CPU time, and our own error
+    // messages say enough.
     noAsyncTraces: true,
     ...(credential === undefined
       ? {}
@@ -54,7 +62,10 @@ export function connectOptions({ url, name, credential, tls, timeoutMs = 5_000 }
   };
 }
 
-/** The client checks a server that it dials by IP against "localhost". A certificate for a given IP must pass too. */
+/**
+ * Returns the TLS options. When the NATS client connects to an IP address, it checks the certificate against the name
+ * "localhost". These options also accept a certificate for one of the IP addresses in `url`.
+ */
 function tlsOptions(
   url: string,
   { caFile, ca }: NonNullable<Dial['tls']>,
@@ -86,13 +97,17 @@ function connect(options: NodeConnectionOptions): Promise<NatsConnection> {
     .then(clampDialTimes);
 }
 
-/** Refusals in a row that end a connection. The first may be of a credential that has been renewed since. */
+/**
+ * A connection is closed once the broker has refused its credential this many times in a row. One refusal is not
+ * enough, because the credential may have been renewed since.
+ */
 export const REFUSALS = 2;
 
 /**
- * Opens a connection that reconnects until it is closed, or until the broker refuses its credential twice in a row. The
- * client's own rule would also count authentication timeouts, and refusals that lie days apart.
- * @param isRenewing While this holds, refusals do not count.
+ * Opens a connection that reconnects until it is closed, or until the broker refuses its credential `mostRefusals`
+ * times in a row. The NATS client's own rule for giving up is switched off, because it also counts authentication
+ * timeouts, and refusals that are days apart.
+ * @param isRenewing Refusals are not counted while this returns true.
  */
 export async function connectLasting(
   dial: Dial,
@@ -112,18 +127,20 @@ export async function connectLasting(
     reconnectTimeWait: 250,
     ...more,
     ignoreAuthErrorAbort: true,
-    // A node names the others before it refuses a credential, so the client's first dial would go round forever.
+    // The first connect gets only as many attempts as `url` has servers. A cluster node announces the other nodes
+    // before it refuses a credential, so the NATS client would otherwise try them in turn forever.
     reconnectToServer: () => {
       if (!isOpen && ++dials > splitServers(dial.url).length) throw new Error('no server took the connection');
       return null;
     },
     authenticator: (nonce) => {
-      // The client closes the connection with the error that an authenticator throws.
+      // Throwing here makes the NATS client close the connection with that error.
       if (refusals.length >= mostRefusals) throw refusals.at(-1);
       return authenticate?.(nonce);
     },
   }).catch(async (error: unknown) => {
-    // The last server's error need not be the telling one.
+    // `error` is only about the last attempt, and may hide the real cause. `connectOnce` tries the servers again, and
+    // throws the most informative error.
     if (dials > 1) await (await connectOnce(dial)).close();
     throw error;
   });
@@ -139,12 +156,12 @@ export async function connectLasting(
   return connection;
 }
 
-/** How long a server has to itself before the next one is tried as well. */
+/** How long `connectOnce` waits for one server before it also tries the next. */
 const HEAD_START_MS = 300;
 
 /**
- * Opens a connection for a single task, to the first server that takes it. It does not reconnect. If none does, a
- * refusal is reported rather than a server that is down.
+ * Opens a connection for a single task, to the first server that accepts it. It does not reconnect. If all servers
+ * fail, an error such as a refused credential is thrown in preference to that of an unreachable server.
  */
 export async function connectOnce(dial: Dial, more: NodeConnectionOptions = {}): Promise<NatsConnection> {
   const [first = '', ...others] = splitServers(dial.url);

@@ -1,10 +1,13 @@
-/** Follows the events of a connection, once for all who need them: whether it is up, and which publishes were denied. */
+/**
+ * Reads a connection's status events in one place and passes them to listeners. It tracks whether the connection is up,
+ * and which publishes the broker has denied.
+ */
 import type { NatsConnection } from '@nats-io/nats-core';
 import { isAccountFull } from '../internals/refused-dials.ts';
 import { parseDriverError } from './driver-errors.ts';
 
 export interface ConnectionListener {
-  /** The connection is down, and the client is reconnecting. */
+  /** The connection is down, and the NATS client is reconnecting. */
   lost?(): void;
   /** The connection is back, possibly to another server. */
   reconnected?(): void;
@@ -16,7 +19,7 @@ export interface ConnectionListener {
 const DENIALS_KEPT = 64;
 const watches = new WeakMap<NatsConnection, ConnectionWatch>();
 
-/** The watch of a connection. It knows what has happened since the first call. */
+/** Returns the connection's `ConnectionWatch`. The first call creates it, so it knows nothing of earlier events. */
 export function watchOf(connection: NatsConnection): ConnectionWatch {
   const watch = watches.get(connection) ?? new ConnectionWatch(connection);
   watches.set(connection, watch);
@@ -45,20 +48,24 @@ export class ConnectionWatch {
     return this.#isRefused;
   }
 
-  /** Whether the broker has refused a reconnect at its limit of connections since the connection was last up. */
+  /**
+   * Whether, since the connection was last up, the broker has refused a reconnect because the account has too many
+   * connections.
+   */
   isFull(): boolean {
     return this.#isFull;
   }
 
-  /** @returns A function that removes the listener. */
+  /** Adds a listener for the connection's events. Returns a function that removes it. */
   hear(listener: ConnectionListener): () => void {
     this.#listeners.add(listener);
     return () => void this.#listeners.delete(listener);
   }
 
   /**
-   * Removes and returns the first of the latest denied publishes that went to one of these subjects. The broker drops a
-   * publish without permission, and reports that only as an error of the connection.
+   * Returns one of these subjects if a publish to it was recently denied, and forgets that denial (the oldest, if there
+   * are several). Callers have to ask, because the broker drops a publish that lacks permission, and reports that only
+   * as an error of the connection.
    */
   takeDenial(subjects: ReadonlySet<string>): string | undefined {
     const at = this.#denied.findIndex((subject) => subjects.has(subject));

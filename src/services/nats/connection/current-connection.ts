@@ -1,6 +1,6 @@
 /**
- * Holds the daemon's current connection and replaces it. The new one is opened first and the old one is used until
- * then, so a failed dial costs nothing.
+ * Holds the daemon's current connection, and replaces it on request. The old connection stays in use until the new one
+ * is open, so a failed attempt to connect interrupts nothing.
  */
 import type { Stoppable } from '../../ports.ts';
 import type { Dial } from './connect.ts';
@@ -11,7 +11,7 @@ export type NextOutcome =
   | { kind: 'opened'; connection: number; at: number }
   | { kind: 'unreachable'; connection: number; at: number; why: string };
 
-/** How long a replaced connection may take to send what it still has. */
+/** How long a replaced connection may take to flush its buffer before it is closed. */
 const FLUSH_TIMEOUT_MS = 1_000;
 
 export class CurrentConnection {
@@ -37,14 +37,14 @@ export class CurrentConnection {
     return this.#current?.isUp() === true;
   }
 
-  /** Opens the first connection. Rejects with the client's error. */
+  /** Opens the first connection. Rejects with the NATS client's error. */
   async open(dial: Dial): Promise<void> {
     this.#current = await DaemonConnection.open(dial, this.#setting, ++this.#count);
-    // A stop during the dial found nothing to close.
+    // If `close()` was called while connecting, it had no connection to close yet.
     if (this.#closed) await this.#current.close();
   }
 
-  /** Opens the next connection, which is used after `moveToNext`. It takes a new number even if the dial fails. */
+  /** Opens the connection that `moveToNext` will switch to. Each call uses up a connection number, even if it fails. */
   async dialNext(dial: () => Dial): Promise<NextOutcome> {
     this.#leaveNext();
     const connection = ++this.#count;
@@ -62,7 +62,7 @@ export class CurrentConnection {
     }
   }
 
-  /** Switches to the next connection. The old one sends what it still has and is closed. */
+  /** Switches to the connection that `dialNext` has opened. The old one is flushed and closed. */
   moveToNext(): void {
     const [old, next] = [this.#current, this.#next];
     if (next === undefined) return;
@@ -82,7 +82,7 @@ export class CurrentConnection {
     this.#next = undefined;
   }
 
-  /** Reports events of the current connection, whichever that is. */
+  /** Passes the current connection's events to the listener, and goes on doing so when the connection is replaced. */
   hear(listener: (news: ConnectionEvent) => void): Stoppable {
     this.#listener = listener;
     this.#unsubscribe = this.current.hear(listener);
@@ -94,7 +94,10 @@ export class CurrentConnection {
     };
   }
 
-  /** Sets something up on the current connection, and again on each one that replaces it. */
+  /**
+   * Runs the setup function `guest` on the current connection. Whenever the connection is replaced, it stops what
+   * `guest` has started, and runs it again on the new one.
+   */
   accompany(guest: (resident: DaemonConnection) => Stoppable): Stoppable {
     this.#companions.set(guest, guest(this.current));
     return {
@@ -112,7 +115,10 @@ export class CurrentConnection {
   }
 }
 
-/** If the connection was lost before the setup, setting up may throw. The connection itself reports the loss. */
+/**
+ * Runs the setup function `guest` on a new connection, and ignores its errors. It may throw if that connection is
+ * already lost, and the connection reports such a loss itself.
+ */
 function settled(guest: (resident: DaemonConnection) => Stoppable, resident: DaemonConnection): Stoppable {
   try {
     return guest(resident);

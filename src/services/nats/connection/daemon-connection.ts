@@ -1,8 +1,9 @@
 /**
- * A connection of the daemon that reconnects, and the only source of events about the broker. Connections are
- * numbered, so that events of a replaced one can be recognized. At every reconnect it presents the newest
- * credential of its key. It never presents an expired one; instead it reports `credential.expired` and closes for
- * good.
+ * The daemon's connection to the broker. It reconnects by itself, and is the daemon's only source of events about the
+ * broker. Each event carries the connection's number, so that events of a replaced connection can be recognized.
+ *
+ * At every reconnect it logs in with the newest credential for its public key. If that has expired, it does not log in:
+ * it reports `credential.expired` and closes for good.
  */
 import type { Authenticator, NatsConnection } from '@nats-io/nats-core';
 import { inboxPrefix } from '../../../domain/auth/permissions.ts';
@@ -19,7 +20,7 @@ export type ConnectionEvent =
   | { type: 'broker.closed'; connection: number; at: number }
   | { type: 'credential.expired'; connection: number; at: number };
 
-/** Decides which credential may be presented. */
+/** Supplies the credential with which the connection logs in. */
 export interface CredentialProvider {
   /** @throws if the newest credential of this key has expired. */
   freshestOf(publicKey: string): Credential;
@@ -31,7 +32,7 @@ export interface DaemonConnectionOptions {
   readonly clock: Clock;
   readonly pingIntervalMs: number;
   readonly maxPingOut: number;
-  /** Without it, the credential of the dial is always presented. */
+  /** Supplies the credential for each login. Without it, the credential of the `Dial` is always used. */
   readonly presenter?: CredentialProvider;
 }
 
@@ -43,7 +44,7 @@ export class DaemonConnection {
   #connection: NatsConnection | undefined;
   #presented: Credential | undefined;
   #listener: ((news: ConnectionEvent) => void) | undefined;
-  /** Events from the time when nobody listened. */
+  /** Events that occurred while there was no listener. */
   #unreported: ConnectionEvent[] = [];
 
   private constructor(dial: Dial, { clock, presenter }: DaemonConnectionOptions, number: number) {
@@ -53,7 +54,7 @@ export class DaemonConnection {
     this.#credentials = presenter;
   }
 
-  /** Opens a connection that reconnects until it is closed. Rejects with the client's error. */
+  /** Opens a connection that reconnects until it is closed. Rejects with the NATS client's error. */
   static async open(dial: Dial, setting: DaemonConnectionOptions, number: number): Promise<DaemonConnection> {
     const opened = new DaemonConnection(dial, setting, number);
     const { credential } = dial;
@@ -90,7 +91,10 @@ export class DaemonConnection {
     return watchOf(this.connection).isUp();
   }
 
-  /** Reports all events from now on, after those that nobody has heard yet. */
+  /**
+   * Sets the listener, which first gets the events that occurred while there was none. Returns a function that removes
+   * it.
+   */
   hear(listener: (news: ConnectionEvent) => void): () => void {
     this.#listener = listener;
     for (const news of this.#unreported.splice(0)) listener(news);

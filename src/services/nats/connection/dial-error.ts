@@ -1,17 +1,18 @@
-/** Names why a connection could not be opened, because each cause has another remedy. */
+/** Turns a failure to connect into an error that says its cause, because each cause has a different remedy. */
 import { Plane3Error } from '../../../domain/errors/catalogue.ts';
 import { isAccountFull } from '../internals/refused-dials.ts';
 import { parseDriverError, whyOf } from './driver-errors.ts';
 
 /**
- * Makes the error of a dial fit to print, and keeps its class and code.
- * @param isLoggingIn Whether a server had greeted, and was sent the credential.
+ * Edits the error of a failed connection attempt so that it is safe and useful to print. Its class and code stay.
+ * @param isLoggingIn Whether the attempt got as far as sending the credential to a server.
  */
 export function rewordDialFailure(error: unknown, isLoggingIn: boolean): unknown {
   if (!(error instanceof Error)) return error;
-  // Node.js attaches an invalid URL to its error, with any password.
+  // Node.js puts an invalid URL into the error's `input`, including any password in it.
   if ('input' in error) delete error.input;
-  // A server hangs up in the middle of a line that is too long, so its reason may be lost.
+  // If the protocol line with the credential is too long, the server closes the connection before it has read all of
+  // it. The server's own error message may then be lost, so a hint is added.
   if (isLoggingIn && /EPIPE|ECONNRESET|control line/.test(error.message))
     error.message += '; the cause may be a max_control_line of the server below the 16384 that a mesh needs';
   return error;
@@ -24,6 +25,7 @@ export function dialError(url: string, error: unknown): Plane3Error {
   const named = (code: 'credential.refused' | 'tls.untrusted' | 'broker.unreachable') =>
     new Plane3Error(code, facts, { cause: error });
   if (kind === 'unauthorized' || kind === 'expired') return named('credential.refused');
-  // The client keeps only the text of these errors: OpenSSL's, and its own for a CA file that is missing.
+  // TLS errors are recognized by their text, because the NATS client keeps nothing else of them. The first pattern
+  // matches OpenSSL's errors, and the second the client's own error for a missing CA file.
   return named(/certificate|doesn't exist/.test(facts.reason) ? 'tls.untrusted' : 'broker.unreachable');
 }

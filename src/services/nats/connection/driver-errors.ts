@@ -1,6 +1,7 @@
 /**
- * Translates errors of the NATS client into `DriverFailure`, so that no other module depends on the client's classes.
- * Errors are known by their names: a project may have installed the client twice, and then there are two of each class.
+ * Translates errors of the NATS client (the *driver*) into `DriverFailure`, so that no other module depends on the
+ * client's classes. Errors are recognized by their `name`, not by `instanceof`: a project may have installed the client
+ * twice, and then there are two of each class.
  */
 import { messageOf } from '../../../domain/errors/catalogue.ts';
 
@@ -54,7 +55,8 @@ const EMPTY: FailureFields = {};
 export const CONFLICT_CODES: readonly number[] = [10071, 10164];
 export const DUPLICATE_IN_BATCH = 10201;
 /**
- * Only on replicated streams: a message with this id was proposed, and it is not decided yet whether it will be stored.
+ * The error code for a message whose id is that of another message which the cluster is still replicating, and may or
+ * may not store. It occurs only on replicated streams.
  */
 export const ID_IN_PROCESS = 10158;
 export const STREAM_NOT_FOUND = 10059;
@@ -67,7 +69,7 @@ export const MESSAGE_NOT_FOUND = 10037;
  */
 const CONNECTION_CLOSED = 'connection closed';
 
-/** Translates an error of the client; errors that only wrap another one are unwrapped. */
+/** Translates an error of the NATS client. An error that only wraps another one is unwrapped. */
 export function parseDriverError(error: unknown): DriverFailure {
   if (!(error instanceof Error)) return { kind: 'unexpected', message: messageOf(error) };
   const { name, message, cause, subject = '', operation = 'publish', code } = error as Error & DriverFields;
@@ -87,7 +89,7 @@ export function parseDriverError(error: unknown): DriverFailure {
     case 'UserAuthenticationExpiredError':
       return { kind: 'expired' };
     case 'AuthorizationError':
-      // After an authentication timeout, the broker has not even seen the credential.
+      // An authentication timeout is no refusal, because the broker has not even seen the credential.
       return { kind: /authentication timeout/i.test(message) ? 'timeout' : 'unauthorized' };
     case 'ClosedConnectionError':
     case 'DrainingConnectionError':
@@ -101,7 +103,10 @@ export function parseDriverError(error: unknown): DriverFailure {
   return { kind: 'unexpected', message: messageOf(error) };
 }
 
-/** What some errors of the client have. `code`: that of JetStream's API, or a status (404, 408, 503 …). */
+/**
+ * The fields that some errors of the NATS client have. `code` is an error code of the JetStream API, or a status (404,
+ * 408, 503 …).
+ */
 interface DriverFields {
   readonly subject?: string;
   readonly operation?: 'publish' | 'subscription';
@@ -116,7 +121,7 @@ export function unresolvedName(error: unknown): { host: string; reason: string }
   return { host: String(host), reason: String(reason) };
 }
 
-/** Whether a reply of the JetStream API has the field of a refusal. */
+/** Whether a reply of the JetStream API has an `error` field, which means that the request was refused. */
 export const hasError = (reply: unknown): boolean => Object(reply).error !== undefined;
 
 export function isRefusedCredential(error: Error): boolean {

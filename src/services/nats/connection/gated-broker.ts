@@ -1,7 +1,8 @@
 /**
- * The broker behind a gate. Every publish, request and reply of the daemon's work goes through here, and the gate is
- * checked immediately before it is sent. A closed gate, a missing answer and a lost connection are all reported as
- * `silent`.
+ * Sends messages to the broker, but only while a *gate* is open. The gate is a check that runs immediately before each
+ * send; the daemon's gate includes the fence (`fence.ts`). Every publish, request and reply of the daemon's work goes
+ * through here. A closed gate, a timeout and a lost connection all give the outcome `silent`, which means that there is
+ * no answer from the broker.
  */
 import { setImmediate } from 'node:timers';
 import type { Msg, NatsConnection } from '@nats-io/nats-core';
@@ -27,11 +28,12 @@ import { WriteWindow } from './write-window.ts';
 const errorSchema = z.looseObject({ error: z.looseObject({ err_code: z.number(), description: z.string() }) });
 
 /**
- * Bytes of answers that may be on their way. The broker cuts a connection on which 64 MiB are pending, and counts all of a
- * write until its end, also the answers that have arrived. So twice this and a pull must fit.
+ * The most bytes of replies that may be outstanding at a time. The broker closes a connection for which it has 64 MiB
+ * pending. It counts a whole socket write as pending until that write ends, including the replies that have already
+ * arrived here. So twice this limit, plus one pull, must fit into 64 MiB.
  */
 const IN_FLIGHT_BYTES = 22 * 1024 * 1024;
-/** Requests in flight at a time. More would only wait in the broker until they time out. */
+/** The most requests that `inTurn` runs at a time. More would only wait in the broker until they time out. */
 const CONCURRENCY = 32;
 
 export class GatedBroker {
@@ -57,7 +59,7 @@ export class GatedBroker {
     this.timeoutMs = timeoutMs;
   }
 
-  /** Why nothing may be sent now; undefined while the gate is open. */
+  /** Checks the gate. Returns the reason why nothing may be sent now, or undefined if the gate is open. */
   shut(): Silent | undefined {
     const why = this.#gate();
     return why === undefined ? undefined : { kind: 'silent', why };
@@ -79,7 +81,10 @@ export class GatedBroker {
     return this.shut() ?? publishBatch({ connection: this.connection, messages, timeoutMs: this.timeoutMs });
   }
 
-  /** @param isBulk The messages may be many, and are sent only as fast as the broker stores them. */
+  /**
+   * Publishes the messages one by one, not as an atomic batch, and returns an outcome for each.
+   * @param isBulk Set it if there may be many messages. They are then sent only as fast as the broker stores them.
+   */
   async each(messages: readonly Outgoing[], { isBulk = false } = {}): Promise<EachOutcome[] | Silent> {
     const { connection, timeoutMs } = this;
     const isShut = () => this.shut() !== undefined;
@@ -106,8 +111,9 @@ export class GatedBroker {
   }
 
   /**
-   * Runs `work`, in the order of the calls, once there is room for its answer. Its time limit starts only then.
-   * @param answerBytes How large the answer can be.
+   * Runs the request `work` once its reply fits into `IN_FLIGHT_BYTES`, beside those that are outstanding. Calls start
+   * in the order in which they were made, and waiting here does not count toward a request's time limit.
+   * @param answerBytes The largest size that the reply can have.
    */
   async inTurn<T>(work: () => Promise<T>, answerBytes = this.maxPayload): Promise<T> {
     const bytes = Math.min(IN_FLIGHT_BYTES, Math.max(answerBytes, IN_FLIGHT_BYTES / CONCURRENCY));
@@ -125,7 +131,10 @@ export class GatedBroker {
     }
   }
 
-  /** As `setImmediate`, but all calls of one turn of the event loop run together, so their requests share a write. */
+  /**
+   * Calls `send` later, like `setImmediate`. All callbacks from one turn of the event loop run together, so that their
+   * requests go out in one socket write.
+   */
   afterTurn(send: () => void): void {
     this.#afterTurn.push(send);
     if (this.#afterTurn.length > 1) return;
@@ -150,8 +159,8 @@ export class GatedBroker {
   }
 
   /**
-   * Sends a request to the JetStream API and reads the reply through `schema`. Stream or consumer info from a server
-   * that knows no leader may be old, and counts as `silent`.
+   * Sends a request to the JetStream API, and parses the reply with `schema`. Stream or consumer info from a server
+   * that knows no leader may be out of date, so it gives the outcome `silent`.
    */
   async api<T>(
     subject: string,
@@ -173,7 +182,7 @@ export class GatedBroker {
   }
 }
 
-/** Translates an error of the client into an outcome of the ports. Unexpected errors are rethrown. */
+/** Translates an error of the NATS client into one of the outcomes of `ports.ts`. Unexpected errors are rethrown. */
 export function failureOf(error: unknown): Refused | Denied | Silent {
   const failure = parseDriverError(error);
   switch (failure.kind) {
@@ -188,7 +197,7 @@ export function failureOf(error: unknown): Refused | Denied | Silent {
   }
 }
 
-/** Translates the outcome of a publish that was not stored into an outcome of the ports. */
+/** Translates the result of a publish that was not stored into one of the outcomes of `ports.ts`. */
 export function notStored(outcome: NotStored): Refused | Denied | Silent {
   switch (outcome.kind) {
     case 'denied':
@@ -202,7 +211,7 @@ export function notStored(outcome: NotStored): Refused | Denied | Silent {
   }
 }
 
-/** Tells a person why there is no answer. */
+/** Returns the reason, in words for a person, why a request was refused or not answered. */
 export const describeOutcome = (outcome: Refused | Silent): string =>
   outcome.kind === 'silent' ? outcome.why : outcome.message;
 

@@ -1,6 +1,7 @@
 /**
- * Reads what a server says first, and does not log in. It uses a plain socket, which can be closed at any time: when a
- * server accepts a connection and stays silent, the NATS client keeps the socket of its dial open.
+ * Reads a server's *greeting*, the `INFO` line that it sends first, without logging in. It uses a plain socket, which
+ * can be closed at any time. The NATS client would leave its socket open if a server accepted the connection and then
+ * sent nothing.
  */
 import { createConnection } from 'node:net';
 import { connect } from 'node:tls';
@@ -40,7 +41,8 @@ export function greetingOf(url: string, timeoutMs: number, signal?: AbortSignal)
       const greeting = { line: line.split('\n')[0] ?? '' };
       heard = greeting;
       if (!infoOf(greeting.line)?.tls_required) return end(greeting);
-      // Such a server logs an error for a connection that ends before the handshake.
+      // The TLS handshake is completed first, because a server that requires TLS logs an error for a connection that
+      // ends before it.
       const secured = connect({ socket: socket.off('data', hear), rejectUnauthorized: false });
       secured.on('error', () => end(greeting)).once('secureConnect', () => secured.end(() => end(greeting)));
     };
@@ -66,15 +68,16 @@ export type ServerInfo = z.infer<typeof infoSchema>;
 const infoOf = (line: string): ServerInfo | undefined =>
   shaped(infoSchema, readJson(Buffer.from(line.replace(/^INFO /, ''))));
 
-/** Whether a nats-server greets that has shut JetStream down, or never had it. */
+/** Whether the greeting is from a nats-server without JetStream: it has shut JetStream down, or never had it. */
 export function lacksJetStream(greeting: Greeting): boolean {
   const info = 'line' in greeting ? infoOf(greeting.line) : undefined;
   return info !== undefined && !info.jetstream;
 }
 
 /**
- * @param otherLogin The code for a server that asks for a token or a password.
- * @throws Plane3Error `server.unfit` if no mesh can run on the server that greets with this line.
+ * Parses a server's greeting, checks that a mesh can run on that server, and returns the parsed `INFO`.
+ * @param otherLogin The error code to throw if the server asks for a token or a password.
+ * @throws Plane3Error `server.unfit` if no mesh can run on the server.
  */
 export function fitServer(
   url: string,
@@ -88,7 +91,8 @@ export function fitServer(
   if (!isAtLeast(info.version, NATS_SERVER_NEED))
     throw unfit(`is version ${info.version}, older than ${NATS_SERVER_NEED}`);
   if (!info.auth_required) throw unfit('has no operator: it lets everybody in');
-  // A server with an operator always sends a nonce, for the client to sign. So does one with nkey users.
+  // A server with an operator always sends a nonce for the client to sign, so one without a nonce has no operator. A
+  // server with nkey users also sends one, and passes this check.
   if (info.nonce) return info;
   const reason = 'has no operator: it asks for another login, such as a token or a password';
   throw otherLogin === 'server.unfit' ? unfit(reason) : new Plane3Error(otherLogin, { url, reason: `it ${reason}` });

@@ -1,6 +1,6 @@
 /**
- * Subscribes to subjects. Whatever ends this (a denied subscription, a connection that closes) is reported to `lost`
- * once. It is never thrown, and not reported after `stop`.
+ * Subscribes to several subjects. If a subscription fails, because it is denied or the connection closes, all of them
+ * end and `lost` is called once. Such a failure is never thrown, and is not reported after `stop`.
  */
 import type { Msg } from '@nats-io/nats-core';
 import { messageOf } from '../../../domain/errors/catalogue.ts';
@@ -8,13 +8,16 @@ import type { GatedBroker } from './gated-broker.ts';
 
 export interface Listener {
   readonly to: readonly { readonly subject: string; message(message: Msg): void }[];
-  /** The broker has registered every subscription: it answered a ping that was sent after them. */
+  /**
+   * Called once the broker has registered every subscription, which it shows by answering a ping that was sent after
+   * them.
+   */
   bound?(): void;
   lost(why: string): void;
 }
 
 export interface Listening {
-  /** Whether it was stopped or lost. */
+  /** Whether the subscriptions have ended, by `stop` or by a failure. */
   isOver(): boolean;
   stop(): void;
 }

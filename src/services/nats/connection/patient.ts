@@ -1,6 +1,7 @@
 /**
- * A connection for commands, whose requests to JetStream outlast a cluster's elections. Each is sent again for
- * `ELECTIONS_MS` while nobody takes it, and after a lost answer if it may be done twice.
+ * A *patient* connection retries its requests to JetStream while a cluster elects new leaders. It is mainly for
+ * commands. For up to `ELECTIONS_MS`, it sends a request again if no server was ready to handle it, or if the request
+ * timed out and is idempotent.
  */
 import type { Msg, NatsConnection, Payload, RequestOptions } from '@nats-io/nats-core';
 import { z } from 'zod';
@@ -11,16 +12,26 @@ import { parseDriverError } from './driver-errors.ts';
 import { ELECTIONS_MS, electionsOn } from './elections.ts';
 import { repeated } from './retry.ts';
 
-/** Throws if no election can succeed. */
+/** Throws if no election can succeed, for example because too few nodes are up. */
 export type QuorumCheck = () => Promise<void>;
 
-/** A request that an election swallows is never answered. Each silence adds this much, for an answer that is only slow. */
+/**
+ * The time limit of the first attempt. It is short, because a request that is lost during an election is never
+ * answered. The limit grows by this much after each attempt that used more than half of it, in case the broker is only
+ * slow.
+ */
 const ATTEMPT_MS = 3_000;
 const NO_LEADER = 10008;
-/** JetStream is not enabled yet for the account, or on the node; the stream or consumer is offline. */
+/**
+ * The error codes which say that JetStream is not enabled yet, for the account or on the node, or that the stream or
+ * consumer is offline.
+ */
 const NOT_READY: readonly number[] = [10039, 10076, 10118, 10119];
 const TO_JETSTREAM = /^\$(JS\.API|KV)\./;
-/** Those who delete take "not found" for success. */
+/**
+ * Matches the requests that are safe to send twice. Deletions are among them, because their callers treat "not found"
+ * as success.
+ */
 const IDEMPOTENT =
   /^\$JS\.API\.(DIRECT\.GET|STREAM\.(INFO|CREATE|UPDATE|DELETE|PURGE|MSG)|CONSUMER\.(INFO|CREATE|DELETE))\./;
 const INFO = /^\$JS\.API\.(STREAM|CONSUMER)\.INFO\./;
@@ -30,7 +41,10 @@ const checks = new WeakMap<NatsConnection, QuorumCheck>();
 
 export const isPatient = (connection: NatsConnection): boolean => checks.has(connection);
 
-/** A view of the connection, which itself stays as it is. On a single server, nothing is repeated. */
+/**
+ * Returns a patient wrapper of the connection, and leaves the original unchanged. For a single server, which has no
+ * elections, it returns the connection itself.
+ */
 export function patient(connection: NatsConnection, check: QuorumCheck = async () => {}): NatsConnection {
   if (electionsOn(connection) === 0 || isPatient(connection)) return connection;
   const view: NatsConnection = Object.create(connection);
@@ -55,13 +69,14 @@ export function patient(connection: NatsConnection, check: QuorumCheck = async (
 }
 
 function mayPass(subject: string, outcome: PromiseSettledResult<Msg>): boolean {
-  // Presence is kept in memory, and may have no leader for as long as a node is away.
+  // A request to the presence bucket does not wait for a leader, unless it creates something. That bucket is kept in
+  // memory, and may have no leader for as long as a node is down.
   const getsLeader = subject.includes('.CREATE.') || !subject.split('.').some(isPresence);
   if (outcome.status === 'rejected') {
     const { kind } = parseDriverError(outcome.reason);
     return getsLeader && (kind === 'no-responders' || (kind === 'timeout' && IDEMPOTENT.test(subject)));
   }
-  // The answer to a direct get is a stored message, which may look like anything.
+  // The reply to a direct get is a stored message, which could look like an error, so it is not inspected.
   if (subject.startsWith('$JS.API.DIRECT.')) return false;
   const reply = readJson(outcome.value.data);
   const code = shaped(refusalSchema, reply)?.error.err_code;
@@ -70,8 +85,9 @@ function mayPass(subject: string, outcome: PromiseSettledResult<Msg>): boolean {
 }
 
 /**
- * On a patient connection, repeats `attempt`, which must be safe to repeat, while `isUnanswered` holds of its outcome.
- * On any other, it is made once, with `timeoutMs`. Returns the last outcome.
+ * Runs `attempt`, and returns its last outcome. On a patient connection, it repeats the attempt while `isUnanswered` is
+ * true for the outcome, so the attempt must be safe to repeat. On any other connection, it makes one attempt, with the
+ * time limit `timeoutMs`.
  */
 export function untilAnswered<T>(
   connection: NatsConnection,

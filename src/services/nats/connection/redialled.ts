@@ -1,4 +1,7 @@
-/** A connection that is dialled when it is needed: at first, after it has closed or timed out, and when it is old. */
+/**
+ * A connection that is opened on demand. It is opened at its first use, and again if it has closed, has stopped
+ * answering, or is older than `renewAfterMs`.
+ */
 import type { NatsConnection } from '@nats-io/nats-core';
 import { inboxPrefix } from '../../../domain/auth/permissions.ts';
 import { messageOf } from '../../../domain/errors/catalogue.ts';
@@ -18,7 +21,9 @@ interface Open<Parts> {
   readonly until: number;
 }
 
-/** `Parts`: what its user builds on each connection. */
+/**
+ * `Parts` is what `partsOf` builds on each new connection, such as a store's adapter. `use` passes it to its callback.
+ */
 export class Redialled<Parts> {
   readonly #setting: RedialOptions;
   readonly #partsOf: (broker: GatedBroker) => Parts;
@@ -31,14 +36,15 @@ export class Redialled<Parts> {
   }
 
   async use<T extends { kind: string }>(work: (parts: Parts) => Promise<T>): Promise<T | Silent> {
-    // Concurrent callers share one dial.
+    // Concurrent callers share one attempt to connect.
     this.#opening ??= this.#opened().finally(() => {
       this.#opening = undefined;
     });
     const open = await this.#opening;
     if ('kind' in open) return open;
     const outcome = await work(open.parts);
-    // On a line that is dead, no repeat can succeed.
+    // If neither the work nor a ping was answered, the connection is dead, and a retry on it would fail too. Closing it
+    // makes the next call open a new one.
     if (outcome.kind === 'silent' && !(await this.#answersPing(open)) && this.#open === open) void this.close();
     return outcome;
   }

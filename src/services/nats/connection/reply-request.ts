@@ -1,4 +1,7 @@
-/** A request whose sender chooses the reply subject. It fails like `connection.request`, but within a `TimeLimit`. */
+/**
+ * Sends a request with a reply subject that the caller chooses. It throws the same errors as `connection.request`, but
+ * a `TimeLimit` decides when it has timed out.
+ */
 import {
   ClosedConnectionError,
   type Msg,
@@ -18,10 +21,16 @@ export interface ReplyOptions {
   readonly reply: string;
   readonly timeout: number;
   readonly headers?: MsgHdrs;
-  /** Other messages on the reply subject are ignored. Default: the first message is the answer. */
+  /**
+   * Recognizes the answer; other messages on the reply subject are ignored. By default, the first message is the
+   * answer.
+   */
   readonly isAnswer?: (message: Msg) => boolean;
   readonly place?: PlaceInOrder | undefined;
-  /** Watches the work until the returned function is called. Each call of `advanced` starts the time limit again. */
+  /**
+   * Lets the caller extend the time limit while the request makes progress. It is called once with `advanced`, and each
+   * call of `advanced` restarts the limit. The function that it returns is called when the request ends.
+   */
   readonly watch?: ((advanced: () => void) => () => void) | undefined;
 }
 
@@ -74,7 +83,10 @@ type Fail = (error: unknown) => void;
 
 const openRequests = new WeakMap<NatsConnection, Set<Fail>>();
 
-/** The requests that fail when the connection is closed. The client library then drops their subscriptions without telling them. */
+/**
+ * Returns the connection's open requests, all of which are rejected when it closes. That is done here because the NATS
+ * client drops their subscriptions without calling their callbacks.
+ */
 function openRequestsOf(connection: NatsConnection): Set<Fail> {
   const known = openRequests.get(connection);
   if (known !== undefined) return known;

@@ -1,4 +1,6 @@
-/** A request that fails like `connection.request`, but within a `TimeLimit`. */
+/**
+ * Sends a request. It throws the same errors as `connection.request`, but a `TimeLimit` decides when it has timed out.
+ */
 import { type Msg, type MsgHdrs, type NatsConnection, type Payload, TimeoutError } from '@nats-io/nats-core';
 import { openRequest } from '../internals/open-requests.ts';
 import type { PlaceInOrder } from './answer-order.ts';

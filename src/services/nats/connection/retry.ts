@@ -1,11 +1,12 @@
-/** Repeats work whose failure may pass, within a time limit. */
+/** Retries work after a temporary failure, within a time limit. */
 import { setTimeout as pause } from 'node:timers/promises';
 import { errorCatalogue, Plane3Error } from '../../../domain/errors/catalogue.ts';
 
 export const RETRY_MS = 250;
 
 /**
- * Repeats `work`, which must be safe to repeat, while `mayPass` holds of its outcome. Returns the last outcome.
+ * Repeats `work` for up to `limitMs`, and returns its last outcome. The work must be safe to repeat.
+ * @param mayPass Whether an outcome is a temporary failure, after which the work is repeated.
  * @param firstCountsMs The first attempt uses up at most this much of the limit, however long it takes.
  */
 export async function repeated<T>(
@@ -24,7 +25,9 @@ export async function repeated<T>(
   return outcome;
 }
 
-/** The same for work that throws. By default it is repeated after errors of kind `retry`. */
+/**
+ * Like `repeated`, for work that fails by throwing. By default it retries after a `Plane3Error` of the kind `retry`.
+ */
 export async function patiently<T>(limitMs: number, work: () => Promise<T>, mayPass = isRetry): Promise<T> {
   const [outcome] = await repeated(
     limitMs,

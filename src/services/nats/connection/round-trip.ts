@@ -1,6 +1,7 @@
 /**
- * A connection's round trip, without the time that the broker takes for a write. No answer is quicker than the line, so each
- * one can lower the figure. Only pings raise it, since the broker answers them without its disk.
+ * Estimates a connection's round-trip time, without the time that the broker needs to write to its disk. No answer
+ * arrives sooner than the network allows, so any answer can lower the estimate. Only pings can raise it, because a ping
+ * needs no write.
  */
 import { performance as loop } from 'node:perf_hooks';
 import type { NatsConnection } from '@nats-io/nats-core';
@@ -18,12 +19,15 @@ export class RoundTrip {
     this.#connection = connection;
   }
 
-  /** 0 until the first answer. */
+  /** The estimated round-trip time. It is 0 until the first answer. */
   get ms(): number {
     return this.#ms ?? 0;
   }
 
-  /** The part of the round trip that is due to distance. To a busy process, every broker would seem far. */
+  /**
+   * The part of the round-trip time that is network latency. It counts only the time for which this process was idle
+   * during a ping, because to a busy process every broker would seem far away.
+   */
   get distanceMs(): number {
     const median = this.#idleMs.toSorted((a, b) => a - b)[this.#idleMs.length >> 1];
     return Math.min(this.ms, median ?? 0);
@@ -33,7 +37,10 @@ export class RoundTrip {
     this.#ms = Math.min(this.#ms ?? tookMs, tookMs);
   }
 
-  /** Takes the quickest of a few pings, since each may meet a pause of either process. */
+  /**
+   * Measures the round-trip time again. It takes the quickest of a few pings, since a pause of this process or of the
+   * broker may delay any one of them.
+   */
   async measure(): Promise<void> {
     if (this.#isMeasuring) return;
     this.#isMeasuring = true;
@@ -42,7 +49,7 @@ export class RoundTrip {
       while (times.length < PINGS) times.push(await this.#ping());
       this.#ms = Math.min(...times);
     } catch {
-      // The connection is lost. The next late answer has it measured again.
+      // The connection was lost. A later slow answer can start another measurement (`write-window.ts`).
     } finally {
       this.#isMeasuring = false;
     }

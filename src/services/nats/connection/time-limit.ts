@@ -1,9 +1,11 @@
 /**
- * The time limit for an answer. Where the connection's traffic is watched, as an agent's is, the time that request and answer
- * spend on a slow line does not count. A ping at half time finds out when the request has arrived, and the second half
- * begins then. A ping at its end arrives behind the answer, if there is one. An answer in the first half costs no ping.
+ * Decides when a request has timed out. Time that the request and its answer spend on a slow network should not count,
+ * so pings are used: a pong shows that everything sent before it, in both directions, has arrived.
  *
- * On the daemon's connection, the limit is extended only if the line was seen to be congested meanwhile.
+ * - If `traffic.ts` watches the connection, as it does an agent's, the limit has two halves. After the first half, a
+ *   ping waits until the request has reached the broker, and only then does the second half begin. After the second
+ *   half, another ping waits for an answer that may still be on its way. An answer in the first half costs no ping.
+ * - On the daemon's connection, the limit is extended only if `bandwidth.ts` has seen congestion during the wait.
  */
 import type { NatsConnection } from '@nats-io/nats-core';
 import type { PlaceInOrder } from './answer-order.ts';
@@ -17,12 +19,15 @@ export class TimeLimit {
   readonly #ms: number;
   readonly #place: PlaceInOrder | undefined;
   readonly #late: () => void;
-  /** Undefined once the wait is over. */
+  /** The current timer. It is undefined once the wait is over. */
   #timer: NodeJS.Timeout | undefined;
-  /** Whether the timer of the first half is running. Refreshing it is cheaper than making a new one. */
+  /** Whether the first timer is still running. `restart` then refreshes it, which is cheaper than making a new one. */
   #isEarly = false;
 
-  /** @param limit `bytes`: the size of the request. */
+  /**
+   * Starts the time limit. `late` is called if it expires.
+   * @param limit `ms` is the length of the limit, and `bytes` the size of the request.
+   */
   constructor(
     connection: NatsConnection,
     limit: { ms: number; bytes?: number | undefined; place?: PlaceInOrder | undefined },
@@ -49,12 +54,16 @@ export class TimeLimit {
     else this.#waitHalf(this.#traffic, 'first');
   }
 
-  /** The answer has come, or is no longer awaited. */
+  /** Cancels the time limit, because the answer has come or is no longer awaited. */
   clear(): void {
     if (this.#timer !== undefined) this.#end({ isLate: false });
   }
 
-  /** The first ping arrives behind the request. The broker then gets its time, and the second arrives behind the answer. */
+  /**
+   * Times the request out, unless the connection was congested during the wait. In that case, a first ping waits until
+   * the request has reached the broker. The broker then gets the full limit again, and if the connection is still
+   * congested, a second ping waits for an answer that may be on its way.
+   */
   #outwaitCongestion(ping: 'first' | 'second' = 'first'): void {
     const congestedAt = bandwidthOf(this.#connection)?.congestedAt ?? Number.NEGATIVE_INFINITY;
     if (performance.now() - congestedAt > this.#ms) {

@@ -1,22 +1,30 @@
 /**
- * Tells a slow connection from a dead one for the machine `connection`. The driver's own pings cannot: they queue behind a
- * large message, and the driver reports no byte of a message before it is whole.
+ * Watches a connection's traffic, so that the machine `connection` can tell a slow connection from a dead one. The NATS
+ * client's own pings cannot do that: they queue behind a large message, and the client reports nothing of a message
+ * until all of it has arrived.
  *
- * Incoming bytes are seen at the socket. Outgoing bytes vanish into buffers, so an upload is given time by its size.
+ * Incoming bytes are seen at the socket. Outgoing bytes disappear into buffers, so a large request (an *upload*) is
+ * allowed extra time according to its size.
  */
 import { setImmediate } from 'node:timers';
 import type { NatsConnection } from '@nats-io/nats-core';
 import { socketOf } from '../internals/socket.ts';
 import { watchOf } from './connection-watch.ts';
 
-/** Options for a connection whose traffic is watched. The driver has no switch for its pings. */
+/**
+ * Connection options that in effect turn off the NATS client's own pings, for which it has no switch. A connection
+ * whose traffic is watched needs them.
+ */
 export const NO_DRIVER_PINGS = { pingInterval: 2 ** 31 - 1, maxPingOut: Number.POSITIVE_INFINITY } as const;
 
-/** The line is in doubt when no byte has come for this long. */
+/** When no byte has arrived for this long, the listeners of `onDoubt` are told that the connection may be dead. */
 const QUIET_MS = 5_000;
-/** The slowest upload that is waited for: 128 kbit/s. */
+/** The lowest upload speed that the time limits allow for: 128 kbit/s. */
 const LEAST_BYTES_PER_MS = 16;
-/** A backlog arrives in full packets. A heartbeat is smaller, and shows nothing that an answer could be waiting behind. */
+/**
+ * Incoming data counts as progress only in chunks of at least this size. Queued data arrives in full packets, and an
+ * answer may be waiting behind it. A heartbeat is smaller, and does not explain a late answer.
+ */
 const PACKET_BYTES = 512;
 
 /** A request that has no answer yet. */
@@ -43,7 +51,7 @@ export class Traffic {
   readonly #quiet: NodeJS.Timeout;
   /** When the last byte came. */
   #heardAt = performance.now();
-  /** When the last answer or full packet came. */
+  /** When the connection last made progress: an answer arrived, or a chunk of at least `PACKET_BYTES`. */
   #movedAt = this.#heardAt;
   readonly #doubters = new Set<() => void>();
 
@@ -54,7 +62,10 @@ export class Traffic {
     watchOf(connection).hear({ reconnected: () => this.#listen(), closed: () => clearInterval(this.#quiet) });
   }
 
-  /** The driver reports a reconnect once more for each dial that was refused before it. */
+  /**
+   * Listens to the current socket. It first removes the listener, so that it is not added twice: the NATS client
+   * reports a reconnect once more for each attempt that was refused before it.
+   */
   #listen(): void {
     socketOf(this.#connection)?.off('data', this.#hear).on('data', this.#hear);
   }
@@ -69,16 +80,20 @@ export class Traffic {
     if (upload.bytes >= PACKET_BYTES) this.#uploads.add(upload);
   }
 
-  /** If the request was answered, then by the last bytes that came. */
+  /**
+   * Records that a request has ended. Unless it timed out, the last bytes that arrived were its answer, and count as
+   * progress.
+   */
   ended(upload: Upload, { isLate }: { isLate: boolean }): void {
     this.#uploads.delete(upload);
     if (!isLate) this.#movedAt = this.#heardAt;
   }
 
   /**
-   * Pings the broker. When it answers, everything that either side had sent before the ping has arrived.
+   * Pings the broker. When it answers, everything that either side had sent before the ping has arrived. The outcome is
+   * `stalled` if there is still no pong when both limits have passed. Open uploads extend the limits.
    * @param leastMs How long to wait in any case.
-   * @param stillMs For how long the connection may stand still, beside the time of an upload.
+   * @param stillMs How long the connection may go without progress.
    */
   async ping(leastMs: number, stillMs: number): Promise<PingOutcome> {
     if (!watchOf(this.#connection).isUp()) return 'disconnected';
@@ -96,7 +111,8 @@ export class Traffic {
         const deadline = Math.max(sentAt + leastMs, this.#movedAt + stillMs) + this.#uploadMs();
         const leftMs = deadline - performance.now();
         if (leftMs <= 0) end('stalled');
-        // After a pause of this process, timers run before the socket is read, and immediates after that.
+        // After a pause of this process, timers run before the socket is read. `setImmediate` puts the check off until
+        // the data that arrived meanwhile has been read.
         else timer = setTimeout(() => setImmediate(check), Math.min(leftMs, leastMs)).unref();
       };
       check();
@@ -107,20 +123,23 @@ export class Traffic {
     });
   }
 
-  /** Each request is answered before the next one has arrived, so the largest one causes the longest silence. */
+  /**
+   * Returns the extra time for the open uploads, which is that of the largest one. Their times are not added up,
+   * because the broker answers each request before the next has fully arrived, and each answer is progress.
+   */
   #uploadMs(): number {
     let largest = 0;
     for (const { bytes } of this.#uploads) largest = Math.max(largest, bytes);
     return largest / LEAST_BYTES_PER_MS;
   }
 
-  /** @returns A function that removes the listener. */
+  /** Calls the listener whenever the connection may be dead. Returns a function that removes the listener. */
   onDoubt(listener: () => void): () => void {
     this.#doubters.add(listener);
     return () => void this.#doubters.delete(listener);
   }
 
-  /** Says that the line may be dead. */
+  /** Tells the listeners of `onDoubt` that the connection may be dead. */
   doubt(): void {
     for (const listener of this.#doubters) listener();
   }

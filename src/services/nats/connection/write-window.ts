@@ -1,34 +1,41 @@
 /**
- * How many writes of one kind may be in flight. A strict broker syncs them one after the other, so those beyond what the line
- * holds only wait there, in front of everybody else's. Like TCP's congestion window, this one doubles in a round trip of
- * quick answers, and halves in one of late answers.
+ * Limits how many writes of one kind are in flight; that limit is the *window*. With strict durability, the broker
+ * syncs writes to disk one after the other. Any more writes than are needed to cover the network's latency only queue
+ * in the broker, where they delay everybody else's. Like TCP's congestion window, this one doubles after a round trip
+ * of quick answers, and halves after a round trip of late ones.
  */
 import type { RoundTrip } from './round-trip.ts';
 
-/** `first` is for a broker nearby. */
+/** The smallest, initial and largest size of the window. `first` applies if the network has no noticeable latency. */
 export const WRITES = { least: 2, first: 4, most: 128 } as const;
 /**
- * The first window doubles with each such part of the distance. Nearby, growing takes no time worth saving, and the figure is
- * mostly noise. From 60 ms on, the window begins at its largest.
+ * The initial window doubles for every 12 ms of network latency, so from 60 ms on it begins at its largest. At a low
+ * latency it begins small, because it then grows quickly anyway, and the measured latency is mostly noise.
  */
 const DOUBLING_MS = 12;
-/** An answer is late if it takes this much longer than a round trip. A far line may also vary by its distance. */
+/**
+ * An answer is late if it takes this much longer than a round trip. The network's latency is allowed once more on top,
+ * because the round trip to a distant broker may vary by that much.
+ */
 const QUEUED_MS = 50;
 
 export type Line = Pick<RoundTrip, 'ms' | 'distanceMs' | 'answered' | 'measure'>;
 
 export class WriteWindow {
   readonly #line: Line;
-  /** Undefined until an answer has changed it. */
+  /** The window's size. It is undefined until an answer has changed the initial size. */
   #size: number | undefined;
-  /** The calls of `sendAll` that have not ended. */
+  /** How many calls of `sendAll` are running. */
   #senders = 0;
 
   constructor(line: Line) {
     this.#line = line;
   }
 
-  /** The window outlasts a pause. Starting small again would split each burst, and every part costs its readers requests. */
+  /**
+   * How many writes may be in flight now. The window keeps its size while nothing is written. Starting small again
+   * would split each burst of writes into parts, and every part costs the readers of those messages extra requests.
+   */
   get size(): number {
     const first = WRITES.first * 2 ** (this.#line.distanceMs / DOUBLING_MS);
     return Math.floor(this.#size ?? Math.min(WRITES.most, first));
@@ -38,7 +45,10 @@ export class WriteWindow {
     return this.#line.ms + this.#line.distanceMs + QUEUED_MS;
   }
 
-  /** @param wasFull Whether the window had no room for a further write. */
+  /**
+   * Adjusts the window after the broker has answered a write.
+   * @param wasFull Whether the window had no room for a further write.
+   */
   answered(sentAt: number, wasFull: boolean): void {
     const [tookMs, size] = [performance.now() - sentAt, this.#size ?? this.size];
     this.#line.answered(tookMs);

@@ -1,15 +1,18 @@
 /**
- * Nobody reads what they may not. `Access` answers two questions about a member's pending and parked posts and kept outcomes:
- * what may be released, and what must be taken back. While a row cannot be read, a post is neither, and waits.
- * `history-view.ts` answers the first question for the history.
- * Copies and answers are built only from what is `Released` (`released.ts`).
+ * Enforces that a member gets only the posts that it may read. For a member's pending and parked posts, and the stored
+ * outcomes of its child jobs, `Access` answers two questions: may the post be *released* (given to the member), and
+ * must it be taken back? While a row that decides this cannot be read, both answers are no, and the post waits. For the
+ * history, `history-view.ts` answers the first question. Copies and answers are built only from values of the type
+ * `Released` (`released.ts`).
  *
- * An `Access` is as old as its rows, so read it after the posts are chosen, and do not keep it. Each read goes to the broker,
- * never to the writer's index. Rows are cached below the port: if many are read at once, the broker may be asked only for
- * their bucket's version, and the cached rows are used if that is unchanged (`src/services/nats/streams/kept-lasts.ts`).
- * A caller's lifecycle, whose grant opens the history, is cached and validated in the same way.
+ * An `Access` is a snapshot of the member's grant and memberships. So read it after the posts are chosen, and do not
+ * keep it. Each read goes to the broker, never to the writer's index. The adapter behind `Rows` does cache rows: if
+ * many are read at once, it may ask the broker only for their bucket's version, and use the cached rows if that is
+ * unchanged (`src/services/nats/streams/kept-lasts.ts`). A request for history first looks up the caller's *lifecycle*,
+ * the agent that has the caller's name now, and its grant. That lookup is cached and validated in the same way.
  *
- * `test/integration/reader/access.test.ts` has the table of all ways out, and `npm run probe -- promises` plants a fault in each.
+ * `test/integration/reader/access.test.ts` lists every way in which a post leaves the daemon. `npm run probe --
+ * promises` plants a fault in each, to check that the tests notice.
  */
 import type { Member } from '../../../domain/names.ts';
 import { type Disposition, disposition, type MembershipState } from '../../../domain/reader/disposition.ts';
@@ -18,7 +21,7 @@ import { type AclState, bars } from '../../../domain/wire/rows.ts';
 import type { HeldCopy, HeldEntry, Rows } from '../../ports.ts';
 import type { Released, ReleasedEntry } from './released.ts';
 
-/** What the access to a post depends on. */
+/** The fields of an entry that decide whether a member may read its post. */
 type PostRef = Pick<Entry, 'channel' | 'seq' | 'generation'>;
 
 export const postRefOf = ({ channel, post, generation }: HeldCopy): PostRef => ({ channel, seq: post, generation });
@@ -50,7 +53,10 @@ export class Access {
     return new Access(granted.acl, memberships);
   }
 
-  /** The stored post, if the member may read it now. A foreign message has no entry, and is never released. */
+  /**
+   * Returns the stored post as `Released` if the member may read it now, and otherwise undefined. A foreign message in
+   * INBOX, one that is no valid entry, is never released.
+   */
   release<T extends { readonly entry: Entry | undefined }>(stored: T): Released<T & { entry: Entry }> | undefined {
     const entry = stored.entry && this.#withGeneration(stored.entry);
     if (entry === undefined || this.#verdict(entry) !== 'release') return undefined;
@@ -58,8 +64,9 @@ export class Access {
   }
 
   /**
-   * The stored post, for a copy that is to replace one of these. A post that has a copy was released before, and stays so
-   * until it must be taken back. Any other is judged anew: the sequence of a lost entry may have gone to another post.
+   * Like `release`, for a new copy that is to replace one of `copies`. If one of them is a copy of this post, the post
+   * was released before, and is released again unless it must be taken back. Any other post is checked like a new one,
+   * because the broker may have lost an entry and reused its sequence for another post.
    */
   releaseAgain(stored: HeldEntry, copies: readonly HeldCopy[]): ReleasedEntry | undefined {
     const { seq, entry } = stored;
@@ -80,7 +87,10 @@ export class Access {
     return bars(this.#acl, channel);
   }
 
-  /** False if the member is retired, or its ACL row is missing or unreadable. */
+  /**
+   * Whether the member has a grant. It has none if it is retired, or if its grant's row (the ACL row) is missing or
+   * unreadable.
+   */
   get hasGrant(): boolean {
     return this.#acl.kind === 'grant';
   }
@@ -100,7 +110,10 @@ export class Access {
     return disposition(post, this.#acl, this.#memberships.get(post.channel) ?? UNKNOWN).kind;
   }
 
-  /** Fills in the generation, the number of the join that a post belongs to, if that was unknown when it was stored. */
+  /**
+   * Fills in the post's generation from the membership row, if it was unknown when the entry was stored. The generation
+   * tells which of the member's joins of the channel the entry belongs to.
+   */
   #withGeneration<T extends PostRef>(post: T): T {
     const state = post.generation === ANY_GENERATION ? this.#memberships.get(post.channel) : undefined;
     return state?.kind === 'row' ? { ...post, generation: state.row.generation } : post;

@@ -45,8 +45,8 @@ export interface MembersPorts extends Omit<MemberPorts, 'changed' | 'broadcast' 
 }
 
 /**
- * A queue of members that wait for work. Its listener is called once, in a microtask, and not again until it has called
- * `take`.
+ * A queue of members that wait for work. `announce` calls the listener in a microtask. Further calls of `announce` do
+ * nothing until `take` has been called.
  */
 class Queue {
   readonly members: Set<MemberState> = new Set();
@@ -88,7 +88,10 @@ export class Members {
   #settledCount = 0;
   readonly #states = new Map<string, Usage & { readonly state: MemberState; readonly settled: number }>();
   readonly #usage: Usage = { copies: 0, entries: 0, bytes: 0 };
-  /** The members that most recently became idle while the states held more copies than their limit. */
+  /**
+   * The candidates for losing their state: the members that most recently became idle while all states together held
+   * more copies than the memory limit allows.
+   */
   readonly #surplus = new Set<string>();
   readonly #waitingForMemory: (() => void)[] = [];
 
@@ -128,7 +131,8 @@ export class Members {
     const [usage, most] = [this.#usage, this.#most];
     if (gapBelow !== undefined) {
       for (const { state } of this.#states.values()) {
-        // A store that has lost its end has given the sequences of waiting entries to others.
+        // If entries that wait for a purge are not all below the new batch, the broker has lost its latest writes and
+        // reused their sequences. The member's state must then be recovered.
         if (state.settled.waitingTo >= gapBelow) state.doubt();
         else state.listInvalid();
       }
@@ -148,7 +152,10 @@ export class Members {
     for (const key of unlisted) this.of(key).entriesUnlisted();
   }
 
-  /** Records that a member has confirmed or terminated a copy. Returns whether its state knew that copy. */
+  /**
+   * Records that a member has confirmed a copy, or terminated it (JetStream's `term()`). Returns whether its state knew
+   * that copy.
+   */
   settled({ key, copySeq, how }: { key: string; copySeq: number; how: HowSettled }): boolean {
     if (how === 'confirmed') this.#ports.demand.confirmed(key);
     this.#broadcast.confirmed(key, this.#ports.clock.now().monotonicMs);
@@ -157,7 +164,8 @@ export class Members {
   }
 
   /**
-   * Whether the member's next copy is still to be handed off, or the broker is busy delivering a post to many members.
+   * Whether a copy for the member may still be on its way: it has yet to be handed off, or the broker is busy
+   * delivering a post to many members.
    */
   isDelivering(key: string): boolean {
     const state = this.known(key);
@@ -203,9 +211,10 @@ export class Members {
   }
 
   /**
-   * Lists a member that became idle while memory is short. The list holds `restingLimit` members; when it overflows,
-   * its first member loses its state. Members that were idle before the shortage keep theirs. Evicting the least
-   * recently used would drop every state in turn, because each post reaches all members in the same order.
+   * Adds a member that became idle while memory is short to `#surplus`. If that list then exceeds `restingLimit`, the
+   * state of its oldest member is dropped. Members that were idle before the shortage keep their states. Evicting the
+   * least recently used of all members would drop every state in turn, because each post reaches all members in the
+   * same order.
    */
   #addSurplus(key: string): void {
     this.#surplus.delete(key);

@@ -1,16 +1,20 @@
 /**
  * Decides when a member's settled entries are removed from INBOX. One write can remove many entries, so they are
- * *collected* for as long as more are likely to follow.
+ * *collected* for as long as more are likely to follow. Meanwhile they take up slots in the member's window.
  *
- * A backlog is *deep* if INBOX is so large that a purge of the usual batch of settled entries hardly pays. A member that
- * goes on reading then lets its settled entries *wait*, outside of its window, until it has enough for a purge.
+ * A *purge* removes a member's entries up to a sequence in one write, but gets slower as INBOX grows. The backlog is
+ * *deep* if INBOX is so large that purging the usual batch (`removalBatch`) saves little over removing each entry. The
+ * settled entries of a member that keeps reading are then *deferred*: they give up their slots, and *wait* in INBOX
+ * until there are enough for a purge. Handing off new copies into the freed slots is a *refill*.
  *
- *   D1  only entries at or below the member's stored mark wait, so after a crash they count as confirmed (`lane-plan.ts`)
+ *   D1  only entries at or below the member's stored mark wait, so after a crash they count as confirmed
+ *       (`lane-plan.ts`)
  *   D2  only entries below the member's first pending one wait, so one purge removes them all
- *   D3  they wait only while their member confirms *fast*, eight posts within `laneRestMs`, and the store has room
- *   D4  settled entries wait only while they are fewer than the pending ones. The batch grows with INBOX, so hundreds of
- *       members would otherwise fill INBOX faster than any of them reaches its batch
- *   D5  the entry of a hosted message never waits: the link acknowledges the message once its entry is gone
+ *   D3  entries wait only while the store has room and their member confirms *fast*: eight posts within `laneRestMs`
+ *   D4  entries wait only while INBOX has fewer settled entries than pending ones. The batch for a purge grows with
+ *       INBOX, so hundreds of members would otherwise fill INBOX faster than any of them completes its batch
+ *   D5  the entry of a hosted message never waits, because the link acknowledges the message only once its entry is
+ *       gone
  */
 import type { Numbers } from '../../../domain/daemon/numbers.ts';
 import type { MemberPhase } from '../../../domain/inspector/overview.ts';
@@ -38,7 +42,7 @@ export interface SchedulePorts {
   readonly owed: Pick<OwedCounts, 'total'>;
   readonly broadcast: Pick<Broadcast, 'isUnderWay'>;
   readonly members: { readonly settledCount: number };
-  /** Default: the store has no limit. */
+  /** Whether the store is running out of space. Without this function, the store is taken to have no limit. */
   readonly isShortOfRoom?: () => boolean;
 }
 
@@ -51,8 +55,8 @@ const PAUSE_MS = 500;
  */
 const BUSY_STREAK = 8;
 /**
- * How long after its last confirmation a member still counts as confirming in quick succession. That is long enough for
- * its collected entries to be removed.
+ * How long after its last confirmation a member still counts as busy. That is long enough for its collected entries to
+ * be removed.
  */
 const BUSY_MS = 4 * PAUSE_MS;
 /** The longest that a removal is put off for *broadcasts*: posts to many members, whose delivery it would slow down. */
@@ -63,17 +67,20 @@ export class RemovalSchedule {
   readonly #state: ScheduledMember;
   readonly #ports: SchedulePorts;
   /**
-   * How many slots are freed at a time in a deep backlog. It falls if the member pauses short of that with a full window,
-   * since it may need further copies before it confirms more.
+   * The size of a refill: how many slots are freed at a time in a deep backlog. It is lowered if the member pauses with
+   * a full window before it has confirmed that many copies, since it may need further copies before it confirms more.
    */
   #refill: number;
-  /** The times of the latest confirmations, as many as show the member's pace. */
+  /** The times of the member's last `#paceCount` confirmations, which show whether it confirms fast (D3). */
   readonly #confirmations: number[] = [];
   #removedAt = 0;
   #streak = 0;
   /** How many removals in a row the broker has refused. */
   #refusals = 0;
-  /** Until when the removal may be put off for a broadcast. The member's first confirmation during one sets it. */
+  /**
+   * The time until which the removal may be put off for a broadcast. It is set when the member first confirms a copy
+   * during a broadcast.
+   */
   #yieldsUntil: number | undefined;
 
   constructor(state: ScheduledMember, ports: SchedulePorts) {
@@ -139,7 +146,7 @@ export class RemovalSchedule {
     if (settled.waiting > 0 && !this.#mayWait(0, now)) return true;
     if (settled.inWindow === 0) return false;
     if (this.#isBatchFull(now)) return true;
-    // The next hand-off of a held member waits for this removal.
+    // A broadcast puts the removal off, except in the phase `held`, in which the member's next hand-off waits for it.
     if (now < (this.#yieldsUntil ?? now) && phase !== 'held' && broadcast.isUnderWay(now)) return false;
     const quietMs = now - this.#confirmedAt;
     if (copies.size > 0) return quietMs >= numbers.removalDelayMs;
@@ -147,8 +154,9 @@ export class RemovalSchedule {
   }
 
   /**
-   * Whether there are enough entries for a removal. Entries that will only wait for a purge are collected for longer:
-   * each *refill* of the window takes a page and a hand-off step, behind which the posts of other members wait.
+   * Whether the member has collected enough settled entries to remove or defer them. Entries that will be deferred are
+   * collected for longer, up to a whole refill. Each refill has to load a page of the backlog and run a step, and the
+   * posts of other members wait behind that.
    */
   #isBatchFull(now: number): boolean {
     const { inWindow, waiting } = this.#state.settled;
@@ -157,19 +165,23 @@ export class RemovalSchedule {
     return this.#beforePending < inWindow;
   }
 
-  // When entries wait for a purge, and who shares a refill.
+  // Deferring entries in a deep backlog, and sharing refills.
 
   get isDeep(): boolean {
     return purgeBatch(this.#ports.owed.total) > this.#ports.numbers.removalBatch;
   }
-  /** Whether the next removal takes the entries that wait for a purge, because the later ones cannot join them. */
+  /**
+   * Whether the next removal includes the entries that wait for a purge. It does if they may not go on waiting once the
+   * newly settled entries are added to them.
+   */
   get endsWaiting(): boolean {
     return this.#state.settled.waiting > 0 && !this.#mayWait(this.#beforePending, this.#now());
   }
 
   /**
-   * Lets the entries that are due wait, where they may. A member that needs a refill takes up to `mostAlong` others along,
-   * those with the most settled entries first: their copies then share steps, and other posts meet fewer of those.
+   * In a deep backlog, defers the settled entries of each member whose removal is due, as far as D1 to D5 allow. If one
+   * of these members needs a refill, up to `mostAlong` other members are deferred early, those with the most settled
+   * entries first. Their refills then share steps, so other posts have fewer steps to wait behind.
    */
   static deferDue(collecting: Iterable<{ readonly schedule: RemovalSchedule }>, mostAlong: number): void {
     const deep = [...collecting].filter(({ schedule }) => schedule.isDeep).map(({ schedule }) => schedule);
@@ -192,7 +204,7 @@ export class RemovalSchedule {
     this.#state.removalDeferred(upTo);
   }
 
-  /** Whether the waiting entries may go on waiting, with so many more. */
+  /** Whether the member's entries may go on waiting for a purge if `more` entries are added to them. */
   #mayWait(more: number, now: number): boolean {
     const { owed, numbers, members, isShortOfRoom } = this.#ports;
     const { settled } = this.#state;
@@ -212,11 +224,17 @@ export class RemovalSchedule {
   get #usualBatch(): number {
     return Math.min(this.#ports.numbers.removalBatch, this.#ports.window);
   }
-  /** The usual batch that is left keeps the member at work during its refill. */
+  /**
+   * The initial size of a refill: the window less one usual batch, but at least one batch. The copies that are left
+   * keep the member busy during the refill.
+   */
   get #fullRefill(): number {
     return Math.max(this.#usualBatch, this.#ports.window - this.#usualBatch);
   }
-  /** Few enough that a member which a slow disk or a busy host holds back still counts as fast. */
+  /**
+   * How many confirmations within `laneRestMs` make a member fast (D3). The number is low, so that a member that is
+   * slowed by its disk or a busy host still counts as fast.
+   */
   get #paceCount(): number {
     return Math.min(BUSY_STREAK, this.#usualBatch);
   }
