@@ -1,7 +1,7 @@
 /**
  * Estimates a connection's round-trip time, without the time that the broker needs to write to its disk. No answer
  * arrives sooner than the network allows, so any answer can lower the estimate. Only pings can raise it, because a ping
- * needs no write.
+ * needs no write. A ping can still wait for the broker's disk, behind a direct get on the same connection.
  */
 import { performance as loop } from 'node:perf_hooks';
 import type { NatsConnection } from '@nats-io/nats-core';
