@@ -262,7 +262,8 @@ export class Agent implements AsyncDisposable {
    * that was already sent.
    * @throws Plane3Error
    *
-   * - `post.malformed`, `name.channel` or `name.channel.wildcard` for an invalid request.
+   * - `post.malformed`, `name.channel`, `name.channel.wildcard`, `name.token` or `name.principal` for an invalid
+   *   request.
    * - `post.denied` if the agent's grant does not cover the channel. The post is not stored.
    * - `post.refused` if the post is too large, or the broker does not store it.
    * - `post.unanswered` if it is unknown whether the post was stored.
@@ -297,7 +298,7 @@ export class Agent implements AsyncDisposable {
   /**
    * Posts a reply to a post: on the post's channel, or for a direct post to its sender. The reply has the post's id as
    * `replyTo`, keeps its `contextId`, and mentions its sender. An `@name` in the reply's text addresses that agent too,
-   * unless you pass `mentions`.
+   * unless you pass `mentions` or the reply is a direct post.
    *
    * If the daemon or the broker is offline, the call retries until `waitMs` has passed, `signal` aborts or
    * `agent.close()` is called.
@@ -676,8 +677,9 @@ export class Agent implements AsyncDisposable {
    *
    * The loop gets three kinds of posts, and each post once: the agent's durable copies, in order; older posts that
    * `agent.join()` fetched as `backfill`; and live posts of joined channels, unless the daemon is making a durable copy
-   * of them. It does not get a reply that this client's `ask({ to })` has already returned. It does get replies that
-   * come after `agent.ask()` has given up, and replies to questions of the agent's other processes.
+   * of them. It does not get a reply that this client's `ask({ to })` has already returned, unless that call had
+   * `keepPending`. It does get replies that come after `agent.ask()` has given up, and replies to questions of the
+   * agent's other processes.
    * @throws Plane3Error `client.reading` if this client is already reading or working; `client.option` for an invalid
    *   option; `client.no-durable` if the broker has lost the agent's consumer; `client.pull-lost` if the broker stops
    *   answering during the read; `client.closed`.

@@ -39,7 +39,8 @@ export type ThreadPage = DataOf<'readThread'>;
 /**
  * The result of `agent.pendingCount()`.
  *
- * - `pending` counts the agent's unconfirmed posts, and `handedOff` those of them that already have a copy.
+ * - `pending` counts the agent's unconfirmed posts, except parked ones and those in `givenUp`. `handedOff` counts the
+ *   pending posts that already have a copy.
  * - `oldestAgeMs` is the age of the oldest pending post.
  * - `givenUp` counts the posts that the daemon has stopped delivering because it found no grant for the agent.
  * - `blocked` is set if the agent has read so many posts without confirming them that it gets no later ones.
@@ -62,7 +63,8 @@ export type ParkedPage = DataOf<'listParked'>;
 /**
  * A parked post, with the reason why it was parked. Pass its `key` to `agent.retryParked()` or `agent.dropParked()`.
  * `msg` is missing if the post is too large for a reply of the daemon. `orphan` is set for a child job whose parent has
- * ended. `silentChildren` lists the child jobs that ended without a reply, and whose error the last run did not catch.
+ * ended. `silentChildren` lists up to eight child jobs that ended without a reply, and whose error the last run did not
+ * catch.
  */
 export type ParkedPost = ParkedPage['items'][number];
 /**

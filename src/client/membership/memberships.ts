@@ -44,7 +44,7 @@ export interface Standing {
 /** The result of `agent.leave()`. */
 export interface Left {
   readonly channel: string;
-  /** Whether the daemon has ended the membership, or there was none. */
+  /** True if the daemon has ended the membership, and also if there was none. */
   readonly left: boolean;
   /** Set if the agent was not a member, so that there was nothing to leave. */
   readonly already?: true;

@@ -19,7 +19,7 @@ const ANSWERING: LeaseStatus = { kind: 'ready', incarnation: 'answering' };
 
 /** How often the client polls the state of the daemon and of its channels. See the option `watch` of `connectAgent`. */
 export interface WatchIntervals {
-  /** Polling interval while a membership is not durable yet, in milliseconds. */
+  /** Polling interval while a membership is not durable yet or is being left, in milliseconds. */
   readonly urgentMs: number;
   /** Polling interval at all other times, in milliseconds. */
   readonly calmMs: number;

@@ -42,7 +42,7 @@ export interface PostRequest {
   readonly replyTo?: string;
   /** @internal The principal of the author of that post, which a command has looked up. */
   readonly replyAuthor?: string | undefined;
-  /** An id of your choice for the conversation that the post belongs to. Replies keep it. */
+  /** An id of your choice for the post's conversation. `agent.reply()` and workers copy it to their replies. */
   readonly contextId?: string;
   /**
    * How many replies of workers have led to this post, counting the post itself. Workers set it, and check it against

@@ -11,7 +11,7 @@ export interface WorkRules {
   readonly backoffMs: number;
   /**
    * How long the worker pauses after three posts in a row have used up their attempts, in milliseconds. The pause
-   * doubles while runs keep failing. Default: 1 minute.
+   * doubles while runs keep failing, up to 15 times this value. Default: 1 minute.
    */
   readonly pauseMs: number;
   /** How long runs may go on once the worker is asked to stop, in milliseconds. Default: 0. */
@@ -33,8 +33,8 @@ export interface WorkRules {
   readonly onlyMine: boolean;
   /**
    * If true, the worker runs only direct posts, posts that mention the agent (also within a thread), and questions that
-   * name it. It confirms all other posts without a run, and also the replies of workers and the answers to the agent's
-   * own questions. It cannot be combined with `onlyMine`. Default: false.
+   * name it. It confirms all other posts without a run, and also direct replies, the replies of workers and the answers
+   * to the agent's own questions. It cannot be combined with `onlyMine`. Default: false.
    */
   readonly addressed: boolean;
 }
