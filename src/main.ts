@@ -60,7 +60,7 @@ export interface DaemonOptions {
   readonly space: string;
   /**
    * The workspace that has the daemon's credentials. Default: the nearest one, from the working directory upwards. It
-   * is not used together with `store`.
+   * is ignored if `store` is set.
    */
   readonly root?: string;
   /**

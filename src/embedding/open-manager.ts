@@ -47,9 +47,9 @@ export interface Manager extends ManagedAgents, AsyncDisposable {
    * the call adds it first, after finishing any interrupted retirement.
    * @param grant What the agent may read and post to. Without it, an existing agent keeps its rights, and a new one has
    *   none.
-   * @throws Plane3Error `agent.other-grant` if the agent exists with a different grant, which only
-   *   `manager.grantAgent()` changes; `manager.no-keys` if the workspace has no credential of an existing agent; the
-   *   errors of `manager.addAgent()` and `connectAgent`.
+   * @throws Plane3Error `agent.other-grant` if the agent exists with a different grant (change it with
+   *   `manager.grantAgent()`); `manager.no-keys` if the workspace has no credential of an existing agent; the errors
+   *   of `manager.addAgent()` and `connectAgent`.
    */
   agent(name: string, grant?: Patterns, options?: OwnAgentOptions): Promise<Agent>;
   /**
@@ -79,8 +79,8 @@ const OUTLIVED_MS = 2_000;
  * delivery daemon too. It does not wait until they serve, and the broker need not run yet; `manager.ready()` waits.
  * @throws Plane3Error `manager.option`, `name.space`, `server.address`, `config.value` or `config.unknown` if an option
  *   or a setting is invalid; `start.root` or `place.root` if the workspace is not found; `auth.missing` if it has no
- *   keys for the space; `place.no-broker` if no broker is known; `mesh.open` for an open mesh. Nothing was started
- *   then.
+ *   keys for the space; `place.no-broker` if no broker is known; `place.other-root` if the space is recorded for
+ *   another workspace; `mesh.open` for an open mesh. Nothing was started then.
  * @example
  * ```ts
  * // Run this in a workspace, after `cotal up --detach --no-delivery --no-manager`.

@@ -20,9 +20,9 @@ export const callbackEffect = <Fact extends EventObject, Input>(name: string) =>
   });
 
 /**
- * Declares a delay whose length is set by the machine's `bind-*.ts` file, for example because it differs between
- * programs. The generated charts and tables show it without a time. If nothing sets it, it is the longest timer that
- * the platform supports.
+ * Declares a delay whose length is set later, with `provide`, for example because it differs between programs. The
+ * generated charts and tables show it without a time. If nothing sets it, it is the longest timer that the platform
+ * supports.
  */
 export const providedDelay = (): number => 2 ** 31 - 1;
 

@@ -150,8 +150,8 @@ export function register(
 }
 
 /**
- * Removes an agent for good: revokes its credentials, closes its connections, and removes its memberships and pending
- * posts. The agent is gone if the result's `end` is `retired` or `already`.
+ * Removes an agent for good: revokes its credentials, closes its connections, and removes its consumer and memberships.
+ * The daemon removes its pending posts later. The agent is gone if the result's `end` is `retired` or `already`.
  *
  * A repeated call continues where the last one stopped; once everything is removed, its counts are zero. With the ports
  * of a workstation, it also revokes any other credential of that name that it finds the broker still accepting.
@@ -187,7 +187,8 @@ export function renewCredentials(
  * resolves.
  *
  * Once it has run, keep it running. While nothing trims the history, the broker refuses a sender whose posts on a
- * channel exceed `--history` by more than the slack (`COTAL_MANAGER_HISTORY_SLACK`).
+ * channel have reached `--history` plus a slack. The slack is `--history` again, but at least the setting
+ * `historySlack`.
  * @throws The reason of `signal` or of `ports.lost`, when one of them aborts.
  */
 export function keepStoreLimit(

@@ -20,8 +20,8 @@ import {
 /** The options of `resignAgents`. */
 export interface ResignRequest {
   /**
-   * Creates a new signing key first, and signs every agent with it. Any credential that the mesh has no record of is
-   * refused afterwards.
+   * Creates a new signing key first, and signs every agent of this workspace with it. Any credential that the mesh has
+   * no record of is refused afterwards.
    */
   readonly all?: boolean | undefined;
   /**

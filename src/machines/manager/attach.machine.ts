@@ -31,7 +31,8 @@ export type RemoveHolderFact = { type: 'holder.removed' } | StoreTrouble;
 
 /**
  * How a session has ended. `ended` is the normal end. `taken` means that a session of that name was already attached.
- * `kept` means that its record stays, because its connections are not verified as closed.
+ * `kept` means that its record stays, because its connections are not verified as closed, or because revoking its
+ * credential or removing the record has failed.
  */
 export interface AttachOutcome {
   readonly type: 'attach.ended';

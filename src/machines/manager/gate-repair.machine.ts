@@ -32,7 +32,7 @@ export type ForgottenFact = { type: 'cursor.forgotten' } | StoreTrouble;
 
 /** How `repairGate` has ended. The lock was released if this is `repaired` or `completed`. */
 export type RepairEnd =
-  /** The lock was released, and the abandoned registration has no effect. Only the lock's generation has risen. */
+  /** The abandoned registration had stored no new epoch. The lock was released with the old one, and a new generation. */
   | 'repaired'
   /** The abandoned registration had already stored its new epoch, so it was completed, and the lock released. */
   | 'completed'

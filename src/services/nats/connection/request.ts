@@ -1,5 +1,6 @@
 /**
  * Sends a request. It throws the same errors as `connection.request`, but a `TimeLimit` decides when it has timed out.
+ * A patient connection (`patient.ts`) uses its own time limits instead.
  */
 import { type Msg, type MsgHdrs, type NatsConnection, type Payload, TimeoutError } from '@nats-io/nats-core';
 import { openRequest } from '../internals/open-requests.ts';

@@ -81,8 +81,8 @@ export class Traffic {
   }
 
   /**
-   * Records that a request has ended. Unless it timed out, the last bytes that arrived were its answer, and count as
-   * progress.
+   * Records that a request has ended. Unless it timed out, the last bytes that arrived are taken to be its answer, and
+   * count as progress.
    */
   ended(upload: Upload, { isLate }: { isLate: boolean }): void {
     this.#uploads.delete(upload);
