@@ -114,7 +114,7 @@ export interface DeliveryDaemon {
   readonly tally: Tally;
   /** The id of this run of the daemon: the option `incarnation`, or a random one. */
   readonly incarnation: string;
-  /** The source of metrics and health checks. `exhibit.ready()` says whether the daemon is serving. */
+  /** The daemon's metrics and health checks. `exhibit.ready()` says whether the daemon is serving. */
   readonly exhibit: Exhibit;
   /**
    * Starts the daemon, and resolves when it has ended, for whatever reason. A failed start, such as with a missing

@@ -58,14 +58,16 @@ export interface AgentOptions {
   /** @internal The default of `timeoutMs` for a `cotal` command, in place of 5000. */
   readonly defaultTimeoutMs?: number;
   /**
-   * How long to wait for a post's durable copy while no daemon makes copies, in milliseconds. After that, a read gets
-   * the post live instead. While a daemon runs, a post on a durable channel is normally read as its copy. Default: 0.
+   * How long a read holds back a post that arrived live while no daemon makes copies, in milliseconds. If the post's
+   * durable copy has not come by then, the read gets the live post instead. While a daemon runs, a post on a durable
+   * channel is normally read as its copy. Default: 0.
    */
   readonly preferDurableMs?: number;
   /**
    * How often the client polls whether a daemon is ready, and whether each joined channel is durable or live. Default:
-   * every second while a membership is not durable yet, otherwise every 10 s. While the agent is reading, the daemon's
-   * answers carry the same information, so the slower poll is skipped if its interval is 10 s or more.
+   * every second while a membership is not durable yet, otherwise every 10 s. While the agent is reading, the daemon
+   * tells it the same things anyway. The poll that defaults to 10 s is then skipped, unless you have set it to a
+   * shorter interval.
    */
   readonly watch?: WatchIntervals;
   /**

@@ -43,7 +43,10 @@ const toEffectFailed = ({ event }: { event: EventObject }): EffectFailed => {
   return { type: 'effect.failed', effect: actorId, message, ...(stack === undefined ? {} : { stack }) };
 };
 
-/** A transition that raises a fact. Its type names no events, so that every machine can use it. */
+/**
+ * A transition that raises an effect's result as an event of the machine. Its type mentions no particular event, so
+ * that it fits every machine.
+ */
 type Raising = { readonly actions: () => void };
 const raising = (toFact: (args: { event: EventObject }) => EventObject): Raising => ({
   actions: raise(toFact) as () => void,
@@ -77,18 +80,18 @@ export const effect = invoking({ onDone, onError });
 export const ongoing = invoking({ onError });
 
 /**
- * An effect's input that was made by `traced`. Given this object, `invokerOf` returns the actor that invoked the
- * effect.
+ * The type of an effect's input that was wrapped with `traced()`. Pass such an input to `invokerOf` to get the actor
+ * that invoked the effect.
  */
 export type Traced = object;
 
 const invokers = new WeakMap<Traced, AnyActorRef>();
 
 /**
- * Wraps an effect's input, so that the effect can find the actor that invoked it: `effect('name', traced(input))`. An
- * implementation that serves many actors can then keep data for each of them that does not belong in a context, which
- * is plain JSON. This is needed because XState gives an effect no reference to its parent, and an input that held the
- * actor would not be plain data.
+ * Wraps an effect's input, so that the effect can find the actor that invoked it with `invokerOf`:
+ * `effect('name', traced(input))`. XState gives an effect no reference to that actor, and the input cannot hold one,
+ * because it has to be plain data. An effect needs the reference in order to keep data for each actor outside the
+ * actor's context, which may hold only plain JSON.
  */
 export function traced(): () => Traced;
 export function traced<Args, Input extends Traced>(input: (args: Args) => Input): (args: Args) => Input;
@@ -110,14 +113,15 @@ export function invokerOf(input: Traced): AnyActorRef {
 export const fact = <E>({ event }: { event: E }): E => event;
 
 /**
- * Returns the message from XState's error event of a failed long-running effect. The machine puts it into the fact that
- * it raises next.
+ * Returns the error message from the event that XState sends when a long-running effect fails. A machine uses it to
+ * raise an event of its own that says why, such as `posts.lost`.
  */
 export const reasonOf = ({ event }: { event: EventObject }): string => toEffectFailed({ event }).message;
 
 /**
  * Ignores the failure of an effect whose state was already left; XState would otherwise stop the machine. Spread it
- * into the `on` of every root state. A child that is still running has its own `onError`, which the path tests check.
+ * into the `on` of every root state. It hides no failure of an effect that is still running: each of those has its own
+ * `onError`, and the path tests check that.
  */
 export const ignoreLateErrors: Readonly<Record<never, never>> = { 'xstate.error.actor.*': {} };
 

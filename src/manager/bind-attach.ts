@@ -12,15 +12,23 @@ import { bindRailWait } from './bind-rail.ts';
 import { askAs } from './per-actor.ts';
 import type { ManagerPorts } from './ports.ts';
 
-/** The ports that `attach()` needs. */
+/** What `attach()` needs in order to create a session, a named temporary credential. */
 export interface AttachPorts extends ManagerPorts {
-  /** The manager that the sessions belong to. Their credentials are revoked together with its own. */
+  /**
+   * The manager that owns the sessions (temporary credentials) which `attach()` creates. They are revoked together with
+   * that manager's own credentials.
+   */
   readonly family: Family;
-  /** The uid that is recorded with each session's credential in the ledger, the list of all issued credentials. */
+  /**
+   * The uid that is recorded with each credential from `attach()` in the ledger, the list of all issued credentials.
+   */
   readonly lifecycleUid: string;
-  /** Signs a session's credential. The caller of `attach()` gets it only after it was recorded in the ledger. */
+  /**
+   * Signs the temporary credential that `attach()` creates. The caller of `attach()` gets it only after it was recorded
+   * in the ledger, the list of all issued credentials.
+   */
   issue(of: { session: string; principal: string }): Promise<Credential>;
-  /** Is not called: `attach()` resolves with the credential instead. */
+  /** This function is never called: `attach()` resolves with the credential instead. */
   issued(credential: Credential): void;
 }
 

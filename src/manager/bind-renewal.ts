@@ -13,9 +13,15 @@ import type { Journal } from '../services/ports.ts';
 import { bindRailWait } from './bind-rail.ts';
 import type { ManagerPorts } from './ports.ts';
 
-/** The ports that `renewCredentials` needs. `standingCredentials` implements `standing` and `sign`. */
+/**
+ * What `renewCredentials` needs in order to renew the daemon's credentials. `standingCredentials()` returns
+ * implementations of the methods `standing` and `sign`.
+ */
 export interface RenewalPorts extends Pick<ManagerPorts, 'rows' | 'line' | 'clock' | 'numbers' | 'inspect' | 'lost'> {
-  /** The principal of this manager. It is written to the lease that lets only one process renew at a time. */
+  /**
+   * The principal of this manager. It is recorded as the holder of a lock, which lets only one process at a time renew
+   * the daemon's credentials.
+   */
   readonly holder: string;
   readonly journal: Journal;
   /**

@@ -98,7 +98,8 @@ export function proveStore(
 /**
  * Has the daemon close the connections of `holders`, the principals whose credentials were revoked, and verifies that
  * none is left. A request names at most 256 holders, and its result is recorded before the next one is sent, so that an
- * interrupted call can be resumed. No new credentials may be issued to them meanwhile: see `Freeze`.
+ * interrupted call can be resumed. No new credentials may be issued to the holders meanwhile; `Freeze` describes the
+ * lock that prevents it.
  * @throws The reason of `signal` or of `ports.lost`, if one of them aborts.
  */
 export function evictHolders(
@@ -111,7 +112,7 @@ export function evictHolders(
 
 /**
  * Revokes all credentials of one agent or manager (a *family*), and then closes their connections with `evictHolders`.
- * The family must be frozen: see `Freeze`.
+ * That agent or manager must already be locked against getting new credentials: see `Freeze`.
  * @throws The reason of `signal` or of `ports.lost`, if one of them aborts.
  */
 export function evictFamily(
@@ -123,8 +124,9 @@ export function evictFamily(
 }
 
 /**
- * Releases the registration lock (the *gate*) if an earlier manager took it and is no longer connected. If releasing it
- * is not safe, the lock stays as it is, and the result says why.
+ * Releases a lock that an earlier manager has left behind. A manager holds this lock (the *gate*) during `register()`,
+ * and no other can register meanwhile. It is released only if its holder is no longer connected. If releasing it is not
+ * safe, the lock stays as it is, and the result says why.
  * @throws The reason of `signal` or of `ports.lost`, if one of them aborts.
  */
 export function repairGate(
@@ -136,9 +138,9 @@ export function repairGate(
 }
 
 /**
- * Registers this process as the manager, so that its predecessor cannot act again. It takes the registration lock,
- * revokes the previous manager's credentials and closes their connections, increments the process epoch (a count of
- * registrations), and releases the lock.
+ * Registers this process as the manager, so that its predecessor cannot act again. It takes a lock that allows one
+ * registration at a time, revokes the previous manager's credentials and closes their connections, increments the
+ * process epoch (a count of registrations), and releases the lock.
  * @throws The reason of `signal` or of `ports.lost`, if one of them aborts.
  */
 export function register(
@@ -153,8 +155,9 @@ export function register(
  * Removes an agent for good: revokes its credentials, closes its connections, and removes its consumer and memberships.
  * The daemon removes its pending posts later. The agent is gone if the result's `end` is `retired` or `already`.
  *
- * A repeated call continues where the last one stopped; once everything is removed, its counts are zero. With the ports
- * of a workstation, it also revokes any other credential of that name that it finds the broker still accepting.
+ * A repeated call continues where the last one stopped; once everything is removed, its counts are zero. If `ports`
+ * come from `openWorkstation`, the call also looks for other credentials of that name that the broker still accepts,
+ * and revokes them.
  * @throws Plane3Error `keys.full` if there is no room for more revocations; the reason of `signal` or of `ports.lost`,
  *   if one of them aborts.
  */

@@ -27,7 +27,8 @@ type AskedEviction = Patience & Freeze & { holders: readonly string[] };
 type AskedRegistration = Patience & Family & { incarnation: string; opId?: string };
 
 /**
- * A manager's steps as state machines to `invoke`. Each has the input and the output of the function of the same name.
+ * A manager's operations, such as `waitForRail`, as state machines to `invoke`. Each has the input and the output of
+ * the exported function of the same name.
  */
 export interface Handshakes {
   readonly waitForRail: Invocable<typeof railWaitMachine, AskedOfRail | undefined>;
@@ -39,8 +40,9 @@ export interface Handshakes {
 }
 
 /**
- * Returns a manager's steps, such as `waitForRail`, as state machines to invoke in your own XState system. Pass a
- * workstation, or ports and a secret store of your own. A machine sends nothing more once its invoking state is left.
+ * Returns a manager's operations, such as `waitForRail`, as state machines to invoke in your own XState system. Pass
+ * the result of `openWorkstation`, or ports and a secret store of your own. A machine sends nothing more once its
+ * invoking state is left.
  */
 export function bindHandshakes({ ports, store }: { ports: EmbeddedPorts; store: SecretStore }): Handshakes {
   return {
@@ -77,8 +79,9 @@ export const railBounds = ({ numbers }: WithNumbers, waitMs = numbers.railWaitMs
 });
 
 /**
- * Returns the result of `railBounds`, and as `batch` how many holders one eviction request may name. They are part of
- * the input of the machines that close connections, such as `evictionMachine`.
+ * Returns the result of `railBounds`, with the added field `batch`: how many principals the daemon may be asked to
+ * disconnect in one request. These values are part of the input of the machines that close connections, such as
+ * `evictionMachine`.
  */
 export const clearingBounds = (ports: WithNumbers, waitMs?: number) => ({
   ...railBounds(ports, waitMs),

@@ -9,7 +9,10 @@ import type { Clock } from '../services/ports.ts';
 import { ManagerRows, type Trouble } from './auth-rows.ts';
 import { RailLine } from './rail-line.ts';
 
-/** What a manager's steps need from the outside world. `openWorkstation` and `managerPorts` create it. */
+/**
+ * What a manager's operations, such as `waitForRail`, need from the outside world. `openWorkstation` and `managerPorts`
+ * create it.
+ */
 export interface ManagerPorts {
   readonly space: string;
   /** Reads and writes the manager's records in the broker's key-value buckets. */
@@ -37,8 +40,8 @@ export interface ManagerPorts {
     signal?: AbortSignal;
   }): Promise<{ type: 'revoked' } | Trouble>;
   /**
-   * The signing keys of the workspace. Without them, a retirement relies on `revoke` alone, and no signing key is
-   * dropped.
+   * The signing keys of the workspace. Without them, retiring an agent only revokes its credentials with `revoke`, and
+   * old signing keys are never removed.
    */
   readonly keyring?: Keyring | undefined;
   /** Receives the XState inspection events of every machine that runs on these ports. */
@@ -86,8 +89,9 @@ export type EmbeddedPorts = ManagerPorts & {
 };
 
 /**
- * Creates the ports that a manager's steps need, from a connection of your own. Requests to the daemon use a second
- * connection, which is opened when it is first needed. The result's `close` closes that one.
+ * Creates the `ports` argument of a manager's operations, such as `waitForRail`, from a connection of your own.
+ * Requests to the daemon use a second connection, which is opened when it is first needed. The result's `close` closes
+ * that one.
  */
 export function managerPorts(of: ManagerPortsOptions): EmbeddedPorts {
   const { space, principal, connection, dial, revoke, keyring, numbers = managerNumbers, clock = systemClock } = of;

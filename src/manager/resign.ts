@@ -25,8 +25,9 @@ export interface ResignRequest {
    */
   readonly all?: boolean | undefined;
   /**
-   * Runs only one of the two steps: `sign` signs the agents again, and `drop` drops the older keys. `drop` fails while
-   * an agent's credential in this workspace has an older key, or an agent is connected with one.
+   * Runs only one half of the call: `sign` signs the agents' credentials again, and `drop` removes the older signing
+   * keys. `drop` fails while an agent's credential in this workspace has an older key, or an agent is connected with
+   * one.
    */
   readonly step?: 'sign' | 'drop' | undefined;
 }
@@ -38,7 +39,10 @@ export interface Resigned {
    * dropped.
    */
   readonly signed: readonly { readonly principal: string; readonly credsPath: string }[];
-  /** Agents that had an old key and have no valid file in this workspace. They need `rotateAgent`. */
+  /**
+   * The agents that could not be signed again: their credential was signed with an older key, and this workspace has no
+   * valid credential file of theirs. Give each a new credential with `rotateAgent`.
+   */
   readonly withoutFile: readonly string[];
   /** How many older signing keys were dropped. */
   readonly droppedKeys: number;

@@ -17,7 +17,7 @@ export interface RevokerOptions {
   readonly space: string;
   /** The key of the broker's system account, such as `keys.operator` of a workstation. */
   readonly operator: Pick<OperatorKeys, 'system'>;
-  /** How to connect to the broker. Each revocation uses a new credential. */
+  /** How to connect to the broker. It needs no credential, because a new one is signed for each revocation. */
   readonly dial: Omit<Dial, 'credential' | 'name'>;
   /** Returns the current time, in milliseconds since 1970. */
   readonly nowMs: () => number;

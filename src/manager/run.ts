@@ -3,10 +3,10 @@ import { type AnyStateMachine, createActor, type InputFrom, type OutputFrom } fr
 import type { Inspect } from '../services/bind-effects.ts';
 import type { ManagerPorts } from './ports.ts';
 
-/** The last argument of each of a manager's steps, such as `waitForRail`. */
+/** The last argument of each of a manager's operations, such as `waitForRail`. */
 export interface Cancellable {
   /**
-   * Aborts the step: its state machine stops, its pending effects are cancelled, and the promise rejects with the
+   * Aborts the call: its state machine stops, its pending effects are cancelled, and the promise rejects with the
    * signal's reason.
    */
   readonly signal?: AbortSignal;
@@ -15,7 +15,8 @@ export interface Cancellable {
 }
 
 /**
- * The fields of the ports that apply to every step: an inspector, and the signal that the connection is lost for good.
+ * The fields of `ManagerPorts` that every operation of a manager uses: `inspect`, which receives XState's inspection
+ * events, and `lost`, the signal that the connection is lost for good.
  */
 export type Oversight = Pick<ManagerPorts, 'inspect' | 'lost'>;
 

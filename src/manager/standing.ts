@@ -54,7 +54,8 @@ export function standingCredentials(of: {
 /**
  * Renews the daemon's credentials in the secret store if they have expired, as after a long shutdown. Credentials of
  * another mesh are left alone. Call it before `waitForRail`, because the daemon cannot start with an expired
- * credential. It needs neither a daemon nor `proveStore`, since nobody can be using such a credential.
+ * credential. It needs no running daemon, nor the check of `proveStore` that the daemon reads this store: nobody can be
+ * using an expired credential, so replacing it is always safe.
  * @returns The names of the credentials that were renewed.
  * @throws Plane3Error `credential.unreadable` if the store has a damaged credential.
  */

@@ -55,7 +55,7 @@ export interface WorkstationOptions {
 export interface Workstation {
   /** The workspace's folder. */
   readonly root: string;
-  /** The first argument of a manager's steps, such as `waitForRail` and `retire()`. */
+  /** The first argument of a manager's operations, such as `waitForRail` and `retire()`. */
   readonly ports: EmbeddedPorts;
   readonly connection: NatsConnection;
   readonly keys: MeshKeys;

@@ -109,7 +109,7 @@ export function isSignedBy(publicKey: string, text: string, signature: string, k
 /** A NATS user credential. */
 export interface Credential {
   /**
-   * The user's public key (a NATS nkey). It also identifies the connection in the subjects on which the user gets
+   * The public key (a NATS nkey) of the credential's user. It is also part of the subjects on which that user gets
    * replies.
    */
   readonly publicKey: string;

@@ -26,8 +26,8 @@ export interface PostRequest {
   readonly mentions?: readonly string[];
   /**
    * Further mentions, which the caller found by scanning the text for `@`. Some, such as `@dataclass`, may not be names
-   * of agents. So a worker with `onlyMine` skips the post because of such a mention only if it names another member of
-   * the channel.
+   * of agents. That matters to a worker with the option `onlyMine`, which skips posts that mention only other agents:
+   * it counts one of these mentions only if it names a member of the channel.
    */
   readonly foundMentions?: readonly string[];
   /**

@@ -34,10 +34,10 @@ import { digestOf, type Parent } from './parent.ts';
 /**
  * A question that a run asks as a child job.
  *
- * A repeated run finds the same children again by their requests. Identical requests in one run are told apart by their
- * order, or by `id`, which is a name of your choice for this step. To resume waiting for an existing child, pass the id
- * that an error has reported for it as `id`; no text is then needed. The default `contextId` is derived from the parent
- * job's sender and `contextId`.
+ * If the job is run again and asks the same question, it gets the existing child job instead of a new one. Identical
+ * questions in one run are told apart by their order, or by `id`, which is a name of your choice for the question. To
+ * resume waiting for an existing child, pass the id that an error has reported for it as `id`; no text is then needed.
+ * The default `contextId` is derived from the parent job's sender and `contextId`.
  */
 export type ChildRequest = Pick<DirectRequest, 'to' | 'id' | 'text' | 'parts' | 'mentions' | 'contextId'>;
 

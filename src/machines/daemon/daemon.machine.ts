@@ -443,7 +443,8 @@ export const daemonMachine = daemon.createMachine({
           actions: [keepsWhy, { type: 'report', params: ({ event }) => ({ type: 'daemon.quiesced', why: event.why }) }],
         },
         /**
-         * Putting the lease in doubt restarts the writer and the reader, and the lease row says "not ready" meanwhile.
+         * The daemon recovers from this failure as it does when it is unsure of its lease: it stops the writer and the
+         * reader, checks the lease, and starts them again. The lease row says "not ready" meanwhile.
          */
         'stores.lost': doubtedByFact,
         'broker.disconnected': doubted('the connection to the broker was lost'),
@@ -473,7 +474,10 @@ export const daemonMachine = daemon.createMachine({
         'broker.gone': drained('broker-gone', 'the broker is gone'),
         'credential.lapsed': drained('credential-lapsed', 'the credential expired without renewal'),
         'start.refused': { target: '.Draining', actions: refusedBy },
-        /** If the lease machine itself has failed, it cannot release the lease, so `Draining` is skipped. */
+        /**
+         * If the lease machine itself has failed, it cannot release the lease, so the daemon skips `Draining`, the
+         * state that waits for the release.
+         */
         'effect.failed': [
           {
             guard: { type: 'hasLeaseMachineFailed', params: fact },

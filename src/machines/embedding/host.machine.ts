@@ -49,11 +49,12 @@ export interface HostContext extends HostInput, Ending {
 
 /** How an embedded manager has ended, as `manager.run()` and `manager.stop()` report it. */
 export interface HostEnded extends Ending {
-  /** The part whose failure ended everything, or null if no part failed. */
+  /** Names the part, the daemon or the manager, that has failed and so caused the end. Null if neither has failed. */
   readonly failed: PartName | null;
   /**
-   * The exit code that `cotal manager` uses: 0 after a stop, 2 if the registration lock of an earlier manager could not
-   * be released, otherwise 1.
+   * The exit code that `cotal manager` uses: 0 after a stop, and 1 or 2 after a failure. A starting manager takes a
+   * lock, separate from its lease, while it revokes its predecessor's credentials. The code is 2 if an earlier manager
+   * has left that lock behind, and this one could not release it.
    */
   readonly code: 0 | 1 | 2;
 }

@@ -30,9 +30,9 @@ export type RevokeHolderFact = { type: 'holder.revoked' } | StoreTrouble;
 export type RemoveHolderFact = { type: 'holder.removed' } | StoreTrouble;
 
 /**
- * How a session has ended. `ended` is the normal end. `taken` means that a session of that name was already attached.
- * `kept` means that its record stays, because its connections are not verified as closed, or because revoking its
- * credential or removing the record has failed.
+ * How a session, a named temporary credential from `attach()`, has ended. `ended` is the normal end. `taken` means that
+ * a session of that name already existed. `kept` means that the session's record stays in the store, because its
+ * connections are not verified as closed, or because revoking its credential or removing the record has failed.
  */
 export interface AttachOutcome {
   readonly type: 'attach.ended';

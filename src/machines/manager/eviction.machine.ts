@@ -34,7 +34,9 @@ export interface Freeze {
 }
 
 export type CursorFact =
-  /** `remaining` lists the holders that are not yet verified as disconnected, sorted. */
+  /**
+   * `remaining` lists, in sorted order, the holders of revoked credentials that are not yet verified as disconnected.
+   */
   | { type: 'cursor.opened'; revision: number; remaining: readonly string[]; verified: number }
   | { type: 'cursor.foreign'; opId: string }
   | { type: 'cursor.unreadable' }
@@ -50,15 +52,15 @@ export type RecordFact =
 export interface EvictionOutcome {
   readonly type: 'eviction.ended';
   /**
-   * `verified` means that all holders are proved to be disconnected, and `unverified` that some are not. `raced` means
-   * that another process has written the row in which the eviction records its progress.
+   * `verified` means that all holders of the revoked credentials are proved to be disconnected, and `unverified` that
+   * some are not. `raced` means that another process has written the row in which the eviction records its progress.
    */
   readonly end: 'verified' | 'unverified' | 'raced';
   /** Why the eviction did not end as `verified`. It is empty if it did. */
   readonly reason: string;
-  /** How many holders are recorded as disconnected. */
+  /** How many holders of revoked credentials are recorded as disconnected. */
   readonly verified: number;
-  /** How many requests the daemon has answered. */
+  /** How many requests to disconnect clients the daemon has answered. */
   readonly requests: number;
 }
 

@@ -21,8 +21,9 @@ export type ListFact =
 export type RevokeFact = { type: 'family.revoked' } | StoreTrouble;
 
 /**
- * The result of `evictFamily`. The end `cleared` means that every credential is revoked and disconnected, and `raced`
- * that another process is doing the same eviction. `requests` counts the eviction requests that a daemon answered.
+ * The result of `evictFamily`, which revokes all credentials of one agent or manager. The end `cleared` means that all
+ * are revoked and their connections closed, and `raced` that another process is doing the same eviction. `requests`
+ * counts the eviction requests that a daemon answered.
  */
 export interface FamilyOutcome {
   readonly type: 'family.ended';

@@ -30,14 +30,26 @@ export type JudgeFact =
 export type ReopenFact = { type: 'gate.written'; revision: number } | { type: 'gate.raced' } | StoreTrouble;
 export type ForgottenFact = { type: 'cursor.forgotten' } | StoreTrouble;
 
-/** How `repairGate` has ended. The lock was released if this is `repaired` or `completed`. */
+/**
+ * How `repairGate` has ended. That call releases the lock which a manager takes while it registers, if that manager is
+ * gone and has left it behind. The lock was released if the end is `repaired` or `completed`.
+ */
 export type RepairEnd =
-  /** The abandoned registration had stored no new epoch. The lock was released with the old one, and a new generation. */
+  /**
+   * The earlier manager had not yet recorded itself as registered. Its lock was released, and the count of
+   * registrations (the epoch) is unchanged; only the lock's own counter, its generation, has risen.
+   */
   | 'repaired'
-  /** The abandoned registration had already stored its new epoch, so it was completed, and the lock released. */
+  /**
+   * The earlier manager had already recorded itself as registered, so its registration was completed, and its lock
+   * released.
+   */
   | 'completed'
   | RepairRefusal;
-/** Why `repairGate` has left the lock as it is. `no-gate` and `not-frozen` mean that there was nothing to release. */
+/**
+ * Why `repairGate` has not released the lock that a manager takes while it registers. `no-gate` and `not-frozen` mean
+ * that there was nothing to release.
+ */
 export type RepairRefusal =
   | 'no-gate'
   | 'not-frozen'

@@ -39,9 +39,10 @@ export type CommitFact =
 export type ForgetFact = { type: 'cursor.forgotten' } | StoreTrouble;
 
 /**
- * The result of `register()`. Only the end `registered` is a success. `frozen` means that another registration holds
- * the lock, `unverified` that an earlier manager may still be connected, `raced` that another process wrote first, and
- * `cut-short` that the time ran out.
+ * The result of `register()`, with which a manager takes over from its predecessor. Only the end `registered` is a
+ * success. `frozen` means that another manager holds the lock that allows one registration at a time, `unverified` that
+ * an earlier manager may still be connected, `raced` that another process wrote first, and `cut-short` that the time
+ * ran out.
  */
 export interface RegistrationOutcome {
   readonly type: 'registration.ended';

@@ -38,12 +38,14 @@ import {
 } from '../effects.ts';
 
 export interface Failure {
-  /** The failure's stable error code: either the peer's code, or a `LinkErrorCode`. */
+  /**
+   * The failure's stable error code: either the code that the provider plane's server has sent, or a `LinkErrorCode`.
+   */
   readonly code: string;
   readonly message: string;
 }
 
-/** The codes of failures that the link detects itself, as opposed to those that the peer reports. */
+/** The codes of failures that the link detects itself, as opposed to those that the server reports. */
 export type LinkErrorCode =
   | 'connect_timeout'
   | 'register_timeout'
@@ -60,25 +62,29 @@ export type LinkErrorCode =
 export type SocketFact =
   | { type: 'transport.opened' }
   | ({ type: 'dial.failed' } & Failure)
-  /** The peer answered the WebSocket upgrade with 401: the node's token is wrong, or no longer valid. */
+  /** The server answered the WebSocket upgrade with 401: the node's token is wrong, or no longer valid. */
   | { type: 'dial.unauthorized' }
   /** The node's token cannot be obtained, and a retry would not change that. */
   | ({ type: 'token.refused' } & Failure)
   /**
-   * The register was written to the socket. This fact always comes before the fact of its reply: if the reply arrives
-   * before the write's callback, it is taken as proof of the write.
+   * The link's request to register was written to the socket. This event always comes before `register.accepted` or
+   * `register.refused`. If the server's reply arrives before the socket has reported the write, the reply proves the
+   * write, and this event is sent first.
    */
   | { type: 'register.written' }
   | { type: 'register.accepted' }
   | ({ type: 'register.refused'; guidanceMs: number | null } & Failure)
   /**
-   * A `deliver` frame arrived for an agent whose cursor (its last acknowledged delivery) this connection has not
-   * learned yet. The link did not acknowledge the frame.
+   * The server has sent a message for an agent, but has not yet told the link on this connection where the agent's
+   * cursor (its last acknowledged delivery) stands. The link did not acknowledge the message.
    */
   | { type: 'deliver.uncertified'; agentId: string; seq: number }
-  /** A `deliver` frame arrived whose number is not the agent's next one. The link did not acknowledge the frame. */
+  /**
+   * The server has sent a message for an agent out of order: its number `seq` is not the `expected` next one. The link
+   * did not acknowledge the message.
+   */
   | { type: 'gap.met'; agentId: string; expected: number; seq: number }
-  /** The peer has replied to a request on this connection. Only a reply proves that the peer is alive. */
+  /** The server has replied to a request on this connection. Only a reply proves that the server is alive. */
   | { type: 'reply.came' }
   | { type: 'transport.closed'; code: number; reason: string };
 
@@ -87,7 +93,8 @@ export type RegisterFact = { type: 'register.written' } | WriteFailed;
 export type HeartbeatFact = { type: 'heartbeat.written' } | WriteFailed;
 export type InventoryFact =
   /**
-   * The server has answered the link's list of agents. `gaps` counts the agents whose next delivery is still missing.
+   * The link has sent the server its list of agents (the *inventory*), and the server has replied. `gaps` counts the
+   * agents for which a message arrived out of order, and whose missing message has still not come.
    */
   | { type: 'inventory.replied'; agents: number; rejected: number; gaps: number }
   | ({ type: 'inventory.refused' } & Failure)
@@ -119,15 +126,15 @@ export interface LinkInput {
 
 export interface LinkContext extends LinkInput {
   /**
-   * How many connection attempts in a row have failed. The count is reset when the server answers the link's list of
-   * agents.
+   * How many connection attempts in a row have failed. The count is reset once a connection works: the link has sent
+   * the server its list of agents, and has got a reply.
    */
   readonly failures: number;
   /** How many 401 responses the link has had since a socket last opened. */
   readonly unauthorized: number;
   readonly end: LinkEnd['end'];
   readonly failure: Failure | null;
-  /** How long the peer, in its latest refusal, asked the link to wait before the next attempt. */
+  /** How long the server, in its latest refusal, asked the link to wait before the next attempt. */
   readonly guidanceMs: number | null;
   readonly waitMs: number;
 }
@@ -142,8 +149,8 @@ const link = setup({
   },
   actors: {
     /**
-     * Owns the socket of one attempt: reads the token, connects, and reports what arrives. Leaving the state closes the
-     * socket.
+     * Owns the socket of one connection attempt: reads the node's token, connects, and reports what arrives. The socket
+     * is closed when the machine leaves the state `Attempt`.
      */
     holdSocket: callbackEffect<SocketFact, { renewToken: boolean }>('holdSocket'),
     writeRegister: promiseEffect<RegisterFact, undefined>('writeRegister'),

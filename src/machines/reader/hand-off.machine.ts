@@ -26,7 +26,10 @@ import {
 } from '../effects.ts';
 
 export type DueFact = { type: 'copies.due' } | { type: 'removals.due' };
-/** The result of one part of a step. `count` is the number of members that go on to the next part. */
+/**
+ * The result of authorizing a step's entries, or of storing their copies. `count` is the number of members for which
+ * the step goes on.
+ */
 export type StepFact<Type extends string> = { type: Type; count: number };
 /**
  * A removal has ended. `collecting` is the number of members whose confirmed entries still wait for a later removal.

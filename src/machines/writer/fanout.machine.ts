@@ -37,7 +37,10 @@ export type RouteFact =
   | { type: 'round.routed'; posts: number; entries: number }
   /** The round is put off for a moment to collect more posts: they keep arriving, but are still too few for a batch. */
   | { type: 'round.deferred' }
-  /** No post is left to route. `handled` is subtracted from the machine's count of waiting posts. */
+  /**
+   * No post is left to fan out. `handled` is the machine's count of waiting posts as it was when this round began. It
+   * is subtracted from that count, so that posts which have arrived since still count.
+   */
   | { type: 'round.empty'; handled: number }
   | { type: 'broker.silent' };
 export type StoreFact =

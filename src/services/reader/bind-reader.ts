@@ -110,9 +110,10 @@ export function bindReader(services: DeliveryServices) {
     actions: {
       handBack: (_, { member }) => {
         const { members, survey } = period();
-        // The periodic check of the stores (`survey.ts`) starts a lane only if a member's counts have changed since the
-        // last check. It is made to forget this member's counts, so that it starts another lane if work is left. The
-        // exception is a lane that has given up retrying, because another one would fail in the same way.
+        // If the lane has left work undone, the periodic check of the stores (`survey.ts`) should start another lane.
+        // But that check skips a member whose numbers of entries and copies are the same as when the check last gave it
+        // a lane, so it is made to forget this member's numbers. That is not done if the lane has given up retrying,
+        // because another lane would fail in the same way.
         if (members.of(member).position.mark.givenUp === undefined) survey.forget(member);
         members.of(member).endLane();
       },

@@ -77,8 +77,8 @@ export class EntryWriter {
   }
 
   /**
-   * Returns the entries that are not in INBOX yet. The reader is notified of those that already are, in case it never
-   * learned of their earlier write.
+   * Returns those of the entries that are not in INBOX yet. The others were stored by an earlier attempt. The reader is
+   * notified of them, in case it was not told then.
    */
   missing(entries: readonly EntryToStore[], before: StoredBefore): EntryToStore[] {
     const stored = new Set(entries.filter((entry) => before.has(entry)));
@@ -143,9 +143,10 @@ export class EntryWriter {
   /**
    * Notifies the reader of a stored batch, with each entry's sequence.
    *
-   * The reader continues after the highest entry that it knows, and may purge confirmed entries below that. So it may
-   * be given an entry only if it knows all earlier entries of that member. That is not certain if two writes for the
-   * member overlapped, or if another process has written to INBOX; the reader then has to search.
+   * The reader assumes that it knows all of a member's entries up to the latest one that it was given. It would never
+   * hand off an earlier entry that it had missed, and might delete it along with the confirmed ones. It may have missed
+   * one if two writes for the member overlapped, or if another process has written to INBOX. In those cases it is told
+   * to search INBOX.
    */
   #notifyStored(batch: readonly ToStore[], firstSeq: number, alone: ReadonlySet<string>): void {
     const storedAt = this.#ports.clock.now().wallMs;

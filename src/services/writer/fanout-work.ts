@@ -43,8 +43,9 @@ export interface FanoutPorts extends RoutingPorts, KeepPorts, OutcomeRoomPorts {
 }
 
 /**
- * The writer does not wait for more posts if it has at most this many child jobs, or replies to them, with one
- * recipient each. So few probably belong to one parent job, which waits for all of them, so no more would come.
+ * A busy writer normally waits a moment for more posts, to fill its next round. It does not wait if it has at most this
+ * many child jobs, or replies to them, with one recipient each. Such a small group probably belongs to one parent job.
+ * That parent sends nothing more until all of them are answered, so waiting would gain nothing.
  */
 const FEW_CHILDREN = 5;
 const AUDIT_EVERY_MS = 5_000;
@@ -59,7 +60,7 @@ const EMPTY_ROUND: Round = { posts: [], kept: [], entries: [], reports: [] };
 
 /**
  * What one serving period hands to the next: the posts that the writer has received but not acknowledged, the highest
- * sequence that it has received, and the ranges below that which never arrived.
+ * sequence that it has received, and the ranges of lower sequences whose posts it never received.
  */
 export interface Unsettled {
   readonly posts: readonly DeliveredPost[];
@@ -68,7 +69,8 @@ export interface Unsettled {
 }
 
 /**
- * How the machine is notified: `waiting` when more posts have arrived, and `lost` when the pull from CHAT has ended.
+ * The callbacks that notify the writer's state machine: `waiting` when more posts have arrived, and `lost` when the
+ * pull from CHAT has ended.
  */
 export interface FanoutListener {
   waiting(count: number): void;
@@ -88,11 +90,15 @@ export class FanoutWork {
   #shouldLinger = false;
   /** Highest sequence that was delivered to the writer's durable consumer, by this daemon or an earlier one. */
   #position = 0;
-  /** No daemon has routed a post above this sequence. The value is valid only while the writer pulls posts. */
+  /**
+   * No daemon has chosen the recipients of any post above this sequence. The value is valid only while the writer pulls
+   * posts.
+   */
   #routedTo = 0;
   /**
-   * The writer knows every grant that is older than the posts up to this sequence. A post whose routing depends on a
-   * grant, as that of a mention does, can be routed only up to here.
+   * The sequence of the last post for which the writer's index of grants is known to be up to date: the index has every
+   * grant that was stored before that post. A later post has to wait if its recipients depend on a grant, as they can
+   * with a mention.
    */
   #grantsKnownTo = 0;
   readonly #storedBefore = new StoredBefore();
@@ -115,8 +121,9 @@ export class FanoutWork {
   }
 
   /**
-   * The state that the next serving period takes over. It leaves out posts that the writer has read directly from CHAT
-   * because their delivery was lost (`early-posts.ts`); the next period reads those again.
+   * Returns the writer's unfinished work, for the next serving period to take over. It leaves out the posts that the
+   * broker's delivery never brought, and that the writer therefore read from CHAT itself (`early-posts.ts`). The next
+   * period reads those again.
    */
   unsettled(): Unsettled {
     const posts = this.#buffer.filter(({ seq }) => !this.#early.has(seq));
@@ -124,8 +131,8 @@ export class FanoutWork {
   }
 
   /**
-   * The highest sequence that the writer has received. Later posts are routed with the current memberships, so a join
-   * has to fetch missed posts for its new member only up to here.
+   * The sequence of the latest post that the writer has received. A member that has just joined gets all later posts by
+   * the normal fan-out. So its join has to make up only for the posts up to this sequence.
    */
   get position(): number {
     return this.#position;
@@ -173,10 +180,10 @@ export class FanoutWork {
   }
 
   /**
-   * Drops the buffered posts that another daemon fanned out while this one was paused. They are those that CHAT still
-   * has at or below the consumer's *ack floor*, the sequence up to which all posts are acknowledged. The ack floor also
-   * moves past a post that retention has removed. Such a post may never have been fanned out, so it stays in the
-   * buffer.
+   * Drops the buffered posts that another daemon fanned out while this one was paused. `floor` is the sequence up to
+   * which the broker counts all posts as acknowledged. A post up to there is dropped only if it is still in CHAT. The
+   * broker also moves `floor` past a post that was deleted from CHAT, for example by the history's limit. Such a post
+   * may never have been fanned out, so it stays in the buffer.
    */
   async #dropCopied(floor: number): Promise<{ kind: 'read' } | Silent> {
     const passed = this.#buffer.map(({ seq }) => seq).filter((seq) => seq <= floor);
@@ -188,8 +195,8 @@ export class FanoutWork {
   }
 
   /**
-   * Where the writer's consumer starts if no ack floor was stored: at the earliest join, since no member gets older
-   * posts.
+   * Returns the sequence in CHAT after which the writer begins if no row records how far it has come. That is the
+   * sequence of the earliest join, since no member gets older posts.
    */
   #smallestJoin(): number {
     let smallest = Number.POSITIVE_INFINITY;
@@ -230,15 +237,17 @@ export class FanoutWork {
   /** How many more posts fit into the buffer, even if each has the largest size that the broker accepts. */
   #freeCapacity(): number {
     const bytes = this.#buffer.reduce((sum, { data }) => sum + data.length, 0);
-    // The buffer is full at twice what the connection can send in one batch. On a slow network, further posts would
-    // wait here beyond their ack deadline, and be delivered again.
+    // The buffer also counts as full once it holds two batches, whose size follows the connection's bandwidth. On a
+    // slow network, further posts would wait here so long that the broker, lacking an acknowledgement, would deliver
+    // them again.
     if (bytes >= 2 * this.#ports.batchBytes()) return 0;
     return Math.ceil((BUFFER_BYTES - bytes) / this.#ports.maxPayload());
   }
 
   /**
-   * The writer's position, or a lower sequence while posts whose delivery was lost still have to be read from CHAT
-   * (`early-posts.ts`).
+   * The sequence up to which the writer has received every post. Normally that is its position, the highest sequence
+   * that it has received. It is lower while some earlier posts, whose delivery was lost, still have to be read from
+   * CHAT (`early-posts.ts`).
    */
   get #wholeTo(): number {
     return Math.min(this.#position, this.#early.checkedTo);
@@ -259,8 +268,8 @@ export class FanoutWork {
   }
 
   /**
-   * Whether the writer should gather more posts before the next round. Each round is deferred at most once, and a
-   * single post never waits.
+   * Whether the writer should gather more posts before the next round. After it has returned true, it returns false
+   * until another round has ended, so each round waits at most once. A single post never waits.
    */
   defers(): boolean {
     if (!this.#shouldLinger) return false;
@@ -272,7 +281,7 @@ export class FanoutWork {
   /**
    * Builds the next round: takes as many buffered posts as fit into one batch, and decides which members get an entry.
    * A post can arrive before the writer has seen the grant of an agent that it mentions, although the grant was stored
-   * first. Such a post waits until the routing index has every older grant.
+   * first. Such a post waits until the writer's index has every grant that was stored before it.
    */
   async route(): Promise<{ posts: number; entries: number } | undefined | Silent> {
     const call = ++this.#routeCalls;
@@ -305,8 +314,8 @@ export class FanoutWork {
     }
     if (ready === undefined) return undefined;
     if (ready.kept.some(isLarge)) ready = { ...ready, kept: await withinRoom(this.#ports, ready.kept) };
-    // If the pull was lost while this call waited, a later call may have begun a round. That round must not be
-    // replaced.
+    // While this call was waiting, the writer may have lost its pull from CHAT, started over, and called `route` again.
+    // The round of that later call must not be overwritten.
     if (call !== this.#routeCalls) return { kind: 'silent', why: 'a later round was begun' };
     this.#round = ready;
     return { posts: ready.posts.length, entries: ready.entries.length + ready.kept.length };
@@ -323,9 +332,9 @@ export class FanoutWork {
    * Builds a round from the buffered posts, starting at the index `from`. The round ends before the first post whose
    * routing depends on a grant that the writer may not know yet.
    *
-   * Returns undefined if the round would be empty. It also does so if a member has reached its quota of pending posts,
-   * and those are not yet counted by sender. The caller must count them first, because only the senders that filled the
-   * quota are refused.
+   * Returns undefined if the round would be empty, or if counts are missing. A member at its quota still gets posts
+   * from senders that have few posts pending for it. So for such a member, the caller must first count the pending
+   * posts of each sender, and then call again.
    */
   #buildRound(from: number, admission: Admission): Round | undefined {
     const posts: DeliveredPost[] = [];
@@ -355,7 +364,8 @@ export class FanoutWork {
   }
 
   /**
-   * Cancels the given direct posts that are not routed yet. Returns their sequences once the cancellation is stored.
+   * Cancels those of the given direct posts whose fan-out has not begun. Returns their sequences once the cancellation
+   * is stored.
    */
   async cancel(prints: readonly PostPrint[]): Promise<ReadonlySet<number> | 'silent'> {
     const { cancelled, posts } = this.#ports;
@@ -415,9 +425,9 @@ export class FanoutWork {
       this.#ports.entryWriter.missing(this.#round.entries, this.#storedBefore),
       this.#round.kept,
     );
-    // The next round is routed while the broker stores this one. A join or leave in the meantime is safe: a join gives
-    // its new member the posts that the writer has already received, and after a leave the reader removes the member's
-    // entries.
+    // The next round's recipients are chosen while the broker stores this round. A join or leave in the meantime makes
+    // that choice outdated, but does no harm. A join itself gives the new member the posts that the writer has already
+    // received, and after a leave the reader removes the member's entries.
     this.#next = this.#buildRound(this.#round.posts.length, this.#admission(this.#storedBefore, this.#round.entries));
     return storing;
   }
@@ -444,8 +454,9 @@ export class FanoutWork {
     this.#ports.posts.settle({ posts: this.#early.settle(posts) });
     const waiting = this.#buffer.length;
     const isSmall = Math.max(entries.length, (waiting * entries.length) / posts.length) < this.#ports.batchSize / 2;
-    // The writer does not wait for more posts if it has only two, with one recipient each. They are often a reply and
-    // the next question, and the wait would delay both senders to save one write.
+    // A busy writer normally waits a moment for more posts before the next round. It does not wait if this round and
+    // the buffer together have only two posts, with one recipient each. Those are often a reply and the next question,
+    // and waiting would delay both senders only to save one write.
     const few = kept.length > 0 ? FEW_CHILDREN : 2;
     const isCrowded = posts.length + waiting > (entries.length > posts.length ? 1 : few);
     this.#shouldLinger = entries.length > 0 && isCrowded && isSmall && this.#freeCapacity() > 0;
@@ -458,7 +469,8 @@ export class FanoutWork {
 
   /**
    * Fetches posts that the broker counts as delivered but that never reached this daemon, and reports posts that were
-   * removed before their fan-out. Also saves the consumer's ack floor in a row, in case the consumer is deleted.
+   * removed before their fan-out. It also saves in a row the sequence up to which all posts are acknowledged, so that
+   * the writer can resume there if its JetStream consumer is deleted.
    */
   async audit(): Promise<{ kind: 'looked' } | Silent> {
     const { posts, clock } = this.#ports;
@@ -493,9 +505,11 @@ export class FanoutWork {
   }
 
   /**
-   * Whether a post up to `seq` still has to be fanned out. It also returns true if it has to ask CHAT and gets no
-   * answer. Unlike `isSettled`, it ignores posts that were deleted before the writer got them: the writer's position
-   * moves past their sequences only when the next post arrives.
+   * Whether a post up to `seq` still has to be fanned out. If the writer has not received all those posts, it looks in
+   * CHAT, and returns true if the broker does not answer.
+   *
+   * This is not simply the opposite of `isSettled`. If the latest posts were deleted before the writer got them,
+   * nothing is left to fan out, but `isSettled` stays false until the next post arrives.
    */
   async isBehind(seq: number): Promise<boolean> {
     const includesPost = (posts: readonly StoredPost[]): boolean => posts.some((post) => post.seq <= seq);

@@ -29,8 +29,8 @@ export interface RoutingPorts {
 }
 
 /**
- * A metric or log line about a post. It is emitted only once the round has succeeded, because a post can be routed more
- * than once.
+ * A metric or log line about a post. It is emitted only once the post's round has succeeded. A failed round is
+ * repeated, and would otherwise report the post twice.
  */
 export interface DeferredReport {
   /** The member's key, if the report is about one member's entry. */
@@ -45,11 +45,12 @@ export interface Routed {
 }
 
 /**
- * Returns the post's entries. Returns undefined if the post has to wait: its recipients depend on a grant, and its
- * sequence is above `grantsKnownTo`, so the writer may not have seen that grant yet.
+ * Returns the post's entries. Returns undefined if the post has to wait, because its recipients depend on a grant that
+ * the writer may not have seen yet.
+ * @param grantsKnownTo The writer's index has every grant that was stored before the post with this sequence.
  * @param check Returns why the entry exceeds the member's quota of pending posts, or undefined if it fits.
  * @param isForJoin If true, a member gets its entry even if its grant in the writer's index bars the channel. A join
- *   has read the grant from the store, and the index may be behind.
+ *   sets this, because it has just checked the grant in the store, and the index may be out of date.
  */
 export function routePost(
   ports: RoutingPorts,
@@ -69,7 +70,8 @@ export function routePost(
   }
   const { principal: sender, channel, message, data } = read;
   const route = index.route(message, sender, post.seq);
-  // A member that may not read the channel gets no entry, because that would count as pending and use up its quota.
+  // A member that may not read the channel gets no entry, because the entry would count as pending, and use up the
+  // member's quota.
   const targets = route.targets.filter(({ isBarred }) => isForJoin || !isBarred);
   if ((route.isByName || targets.length < route.targets.length) && post.seq > grantsKnownTo) return undefined;
   const reports: DeferredReport[] = route.misses.map(({ why }) => ({ emit: () => tally.add('mentions.missed', why) }));
@@ -136,7 +138,8 @@ export function entriesOf({
     let body = bodies.get(form);
     if (body === undefined) {
       const entry = { channel, seq, reason, generation };
-      // The bytes are copied because the reader holds on to them: a view would keep the whole network buffer in memory.
+      // The post's bytes are copied, because the reader keeps them in memory. `data` may be only a view into a large
+      // network buffer, and keeping the view would keep that whole buffer.
       body = { entry, data: encodeEntry(data, entry), post: new Uint8Array(data) };
       bodies.set(form, body);
     }

@@ -1,7 +1,7 @@
 /**
- * A request's place among requests that the broker answers in order, each after a disk sync: an agent's posts, or its
- * confirmations. As long as the broker answers earlier requests, it is only slow. So the time limit of a later request
- * counts from the latest of those answers.
+ * A request's place in a queue of requests that the broker answers in order, each after a disk sync. An agent's posts
+ * form such a queue, and so do its confirmations. While the broker still answers earlier requests, it is slow but not
+ * dead. So a request's time limit counts from the latest answer to an earlier request.
  */
 export interface PlaceInOrder {
   /**

@@ -4,9 +4,9 @@
  * renewal of the lease.
  *
  * Incoming bytes are counted at the socket. Outgoing bytes disappear into buffers, so pings are sent between them: a
- * pong shows that the bytes before its ping have arrived. Progress in either direction shows that the connection is
- * alive. Unlike `traffic.ts`, this file allows an upload no extra time for its size, because that would hide a frozen
- * broker.
+ * pong shows that the bytes before its ping have arrived. Bytes that arrive in either direction show that the
+ * connection is alive. A large request gets no extra time merely for its size, because the daemon would then be slow to
+ * notice a frozen broker. (An agent's connection does allow such extra time: see `traffic.ts`.)
  */
 import type { NatsConnection } from '@nats-io/nats-core';
 import { KIB, MIB } from '../../../domain/sizes.ts';
@@ -17,24 +17,29 @@ import { socketOf } from '../internals/socket.ts';
 import { watchOf } from './connection-watch.ts';
 
 const SECOND_MS = 1_000;
-/** The initial and lowest estimate, in bytes per second. A full batch of short posts fits into it. */
+/**
+ * The initial and lowest estimate of the bandwidth, in bytes per second. The estimate limits the size of a batch, and
+ * even this value allows a full batch of short posts.
+ */
 const LEAST_BYTES = MIB;
 /**
- * Traffic is measured in steps of this many bytes, and each step counts as progress. Less traffic is too little to
- * explain why an answer is late.
+ * The unit in which traffic is measured, in bytes. Each time that this much has crossed the connection, the bandwidth
+ * estimate is updated, and the connection counts as alive. Smaller amounts are ignored, because they cross too quickly
+ * to hold up the broker's reply to a request.
  */
 const STRIDE_BYTES = 128 * KIB;
 /**
- * How long incoming bytes keep the connection alive while a pong is missing. The time is limited, because incoming
- * bytes do not prove that outgoing ones still reach the broker.
+ * How long a ping may go unanswered while incoming bytes still count as a sign that the connection is alive. The time
+ * is limited, because incoming bytes do not prove that outgoing ones still reach the broker.
  */
 const PONG_GRACE_MS = 20_000;
 /** Matches the subjects of messages that the daemon has asked for: replies, and the posts that it pulls from CHAT. */
 const ANSWER_SUBJECT = /^(_INBOX|cotal\.[^.]+\.chat\.)/;
 
 /**
- * Returns the bandwidth estimate `bound`, raised if a sample of `bytes` in `tookMs` shows more. Buffers make a short
- * burst look too fast, so a sample counts for at most eight times its size.
+ * Returns the new bandwidth estimate, in bytes per second: the old estimate `bound`, or the speed of `bytes` in
+ * `tookMs` if that is higher. Buffers make a short burst look too fast, so the speed is capped at eight times `bytes`
+ * per second.
  */
 function raised(bound: number, bytes: number, tookMs: number): number {
   const perSecond = Math.floor(bytes * Math.min(SECOND_MS / tookMs, LEAST_BYTES / STRIDE_BYTES));
@@ -49,8 +54,8 @@ export const measureBandwidth = (connection: NatsConnection): void =>
 export const bandwidthOf = (connection: NatsConnection): Bandwidth | undefined => measured.get(connection);
 
 /**
- * Returns how many bytes of posts to receive or send at once: the estimate for one second, or `BATCH_BYTES` if the
- * connection is not measured.
+ * Returns how many bytes of posts to receive or send at once: as many as the connection is estimated to carry in one
+ * second, or `BATCH_BYTES` if its bandwidth is not measured.
  */
 export const bytesAtOnce = (connection: NatsConnection, direction: 'in' | 'out'): number =>
   bandwidthOf(connection)?.bounds[direction] ?? BATCH_BYTES;
@@ -74,10 +79,10 @@ class Bandwidth {
     this.#connection = connection;
     this.#listen();
     watchOf(connection).hear({ reconnected: () => this.#listen() });
-    // Answers to the daemon's requests keep the connection alive even when a pong is overdue: after a sudden slowdown,
-    // the pong can wait behind them for longer than `PONG_GRACE_MS`. They cannot hide a dead connection, because they
-    // stop when requests no longer reach the broker. The broker's heartbeats would go on, so messages without a payload
-    // do not count.
+    // While a ping has gone unanswered for longer than `PONG_GRACE_MS`, replies to the daemon's requests still count as
+    // a sign that the connection is alive. After a sudden slowdown, the pong may simply be queued behind them. A reply
+    // proves that its request has reached the broker. A heartbeat does not, because the broker sends heartbeats
+    // unasked. Heartbeats have no payload, so messages without one are ignored here.
     hearAllMessages(connection, ({ subject, size, hdr }) => {
       if (!this.#isPongOverdue() || size <= Math.max(hdr, 0)) return;
       if (ANSWER_SUBJECT.test(Buffer.from(subject).toString())) forgetOpenPings(connection);
@@ -121,7 +126,7 @@ class Bandwidth {
       this.#progressed();
       this.bounds.out = raised(this.bounds.out, ahead, performance.now() - ping.sentAt);
     } catch {
-      // The connection was lost. Measuring starts again after the reconnect.
+      // The connection was lost. The bandwidth is measured anew after the reconnect.
     } finally {
       this.#pings.delete(ping);
     }
@@ -133,9 +138,12 @@ class Bandwidth {
   }
 
   /**
-   * Records that data has moved. Unless a pong is overdue, that resets the NATS client's count of unanswered pings. If
-   * a ping has been waiting for more than a second, the connection is congested, and both estimates start again from
-   * their lowest value.
+   * Records that data has crossed the connection, which shows that it is alive. The NATS client drops a connection
+   * after too many unanswered pings, so its count of them is reset, unless a ping has gone unanswered for longer than
+   * `PONG_GRACE_MS`.
+   *
+   * If a ping has been waiting for more than a second, the connection is congested. The estimates of the incoming and
+   * the outgoing bandwidth then both fall back to their minimum, `LEAST_BYTES`.
    */
   #progressed(): void {
     if (!this.#isPongOverdue()) forgetOpenPings(this.#connection);

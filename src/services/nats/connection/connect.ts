@@ -1,5 +1,6 @@
 /**
- * Opens connections to the broker. Each credential has its own inbox prefix, and TLS is used if the mesh requires it.
+ * Opens connections to the broker. Each credential gets its replies on subjects of its own (its NATS inbox prefix). TLS
+ * is used if the mesh requires it.
  */
 
 import { X509Certificate } from 'node:crypto';
@@ -37,7 +38,10 @@ export interface Dial {
   readonly timeoutMs?: number;
 }
 
-/** Signs the broker's nonce with the credential that `current` returns at that moment. */
+/**
+ * Returns the function with which the NATS client logs in. At each login, it calls `current` for the credential, and
+ * signs the broker's random challenge (the nonce) with it.
+ */
 export const authenticatorOf =
   (current: () => Credential): Authenticator =>
   (nonce) => {
@@ -46,7 +50,10 @@ export const authenticatorOf =
     return { jwt, nkey: publicKey, sig: Buffer.from(signature).toString('base64url') };
   };
 
-/** Returns the NATS client's options for a `Dial`. The caller adds the options for reconnecting. */
+/**
+ * Turns our connection settings (a `Dial`) into the NATS client's options. The caller adds the options for
+ * reconnecting.
+ */
 export function connectOptions({ url, name, credential, tls, timeoutMs = 5_000 }: Dial): NodeConnectionOptions {
   return {
     servers: splitServers(url),
@@ -105,8 +112,8 @@ export const REFUSALS = 2;
 
 /**
  * Opens a connection that reconnects until it is closed, or until the broker refuses its credential `mostRefusals`
- * times in a row. The NATS client's own rule for giving up is switched off, because it also counts authentication
- * timeouts, and refusals that are days apart.
+ * times in a row. The NATS client's own rule for giving up is switched off, because it gives up too easily: it also
+ * counts logins that merely timed out, and refusals that are days apart.
  * @param isRenewing Refusals are not counted while this returns true.
  */
 export async function connectLasting(
@@ -127,8 +134,9 @@ export async function connectLasting(
     reconnectTimeWait: 250,
     ...more,
     ignoreAuthErrorAbort: true,
-    // The first connect gets only as many attempts as `url` has servers. A cluster node announces the other nodes
-    // before it refuses a credential, so the NATS client would otherwise try them in turn forever.
+    // Until the connection has opened once, it gets only as many attempts as `url` has servers. Without that limit, a
+    // refused credential would be tried forever: a cluster node tells the NATS client of the other nodes before it
+    // refuses the login, and the client would go on trying them in turn.
     reconnectToServer: () => {
       if (!isOpen && ++dials > splitServers(dial.url).length) throw new Error('no server took the connection');
       return null;
@@ -139,8 +147,8 @@ export async function connectLasting(
       return authenticate?.(nonce);
     },
   }).catch(async (error: unknown) => {
-    // `error` is only about the last attempt, and may hide the real cause. `connectOnce` tries the servers again, and
-    // throws the most informative error.
+    // After several attempts to connect, `error` is only that of the last one, and may hide the real cause. So
+    // `connectOnce` tries the servers again, in order to throw the most informative of their errors.
     if (dials > 1) await (await connectOnce(dial)).close();
     throw error;
   });

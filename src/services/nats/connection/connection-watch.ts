@@ -63,9 +63,9 @@ export class ConnectionWatch {
   }
 
   /**
-   * Returns one of these subjects if a publish to it was recently denied, and forgets that denial (the oldest, if there
-   * are several). Callers have to ask, because the broker drops a publish that lacks permission, and reports that only
-   * as an error of the connection.
+   * Checks whether the broker has recently denied a publish to one of these subjects. If so, it returns the subject and
+   * forgets that denial (the oldest, if there are several). A publisher learns of a denial only by asking here: the
+   * broker drops the message, and reports the missing permission as an error of the whole connection.
    */
   takeDenial(subjects: ReadonlySet<string>): string | undefined {
     const at = this.#denied.findIndex((subject) => subjects.has(subject));

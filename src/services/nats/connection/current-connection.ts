@@ -44,7 +44,10 @@ export class CurrentConnection {
     if (this.#closed) await this.#current.close();
   }
 
-  /** Opens the connection that `moveToNext` will switch to. Each call uses up a connection number, even if it fails. */
+  /**
+   * Opens the connection that `moveToNext` will switch to. Connections are numbered, so that their events can be told
+   * apart. Each call takes the next number, even if it fails to connect.
+   */
   async dialNext(dial: () => Dial): Promise<NextOutcome> {
     this.#leaveNext();
     const connection = ++this.#count;
@@ -116,8 +119,8 @@ export class CurrentConnection {
 }
 
 /**
- * Runs the setup function `guest` on a new connection, and ignores its errors. It may throw if that connection is
- * already lost, and the connection reports such a loss itself.
+ * Runs the setup function `guest` on a new connection, and ignores any error that it throws. `guest` may throw if the
+ * connection is already lost. That needs no handling here, because the connection reports its own loss.
  */
 function settled(guest: (resident: DaemonConnection) => Stoppable, resident: DaemonConnection): Stoppable {
   try {

@@ -1,6 +1,7 @@
 /**
  * The daemon's connection to the broker. It reconnects by itself, and is the daemon's only source of events about the
- * broker. Each event carries the connection's number, so that events of a replaced connection can be recognized.
+ * broker. The daemon numbers the connections that it opens, and each event carries that number, so that events of a
+ * replaced connection can be recognized.
  *
  * At every reconnect it logs in with the newest credential for its public key. If that has expired, it does not log in:
  * it reports `credential.expired` and closes for good.
@@ -32,7 +33,10 @@ export interface DaemonConnectionOptions {
   readonly clock: Clock;
   readonly pingIntervalMs: number;
   readonly maxPingOut: number;
-  /** Supplies the credential for each login. Without it, the credential of the `Dial` is always used. */
+  /**
+   * Supplies the credential for each login. Without it, every login uses the credential with which the connection was
+   * opened.
+   */
   readonly presenter?: CredentialProvider;
 }
 

@@ -11,8 +11,9 @@ export function rewordDialFailure(error: unknown, isLoggingIn: boolean): unknown
   if (!(error instanceof Error)) return error;
   // Node.js puts an invalid URL into the error's `input`, including any password in it.
   if ('input' in error) delete error.input;
-  // If the protocol line with the credential is too long, the server closes the connection before it has read all of
-  // it. The server's own error message may then be lost, so a hint is added.
+  // The credential is sent in one line of the NATS protocol. If that line is longer than the server's setting
+  // `max_control_line`, the server closes the connection without reading the rest. Its own error message may then be
+  // lost, so a hint at that setting is added.
   if (isLoggingIn && /EPIPE|ECONNRESET|control line/.test(error.message))
     error.message += '; the cause may be a max_control_line of the server below the 16384 that a mesh needs';
   return error;

@@ -41,22 +41,24 @@ export const whyOf = (error: unknown): string =>
   error instanceof Error && error.name === 'ConnectionError' ? error.message : describeFailure(parseDriverError(error));
 interface FailureFields {
   readonly message?: string;
-  /** The reason of a `silent` or `unanswered` outcome. */
+  /** Why the broker gave no answer. It is set on failures of the kinds `silent` and `unanswered`. */
   readonly why?: string;
   readonly code?: number | string;
   readonly subject?: string;
   readonly operation?: string;
-  /** Set on an outcome that only wraps a failure of the broker. */
+  /** The underlying failure, if this object is only a wrapper around a failure of the broker. */
   readonly failure?: { readonly kind: string };
 }
 const EMPTY: FailureFields = {};
 
-/** A failed compare-and-set has one of these two codes. */
+/**
+ * JetStream's two error codes for a failed compare-and-set: a write that was refused because another write came first.
+ */
 export const CONFLICT_CODES: readonly number[] = [10071, 10164];
 export const DUPLICATE_IN_BATCH = 10201;
 /**
- * The error code for a message whose id is that of another message which the cluster is still replicating, and may or
- * may not store. It occurs only on replicated streams.
+ * JetStream's error code for a message that has the same id as an earlier one, while the cluster is still replicating
+ * the earlier one. That earlier message may or may not end up stored. The code occurs only on replicated streams.
  */
 export const ID_IN_PROCESS = 10158;
 export const STREAM_NOT_FOUND = 10059;
@@ -64,8 +66,8 @@ export const CONSUMER_NOT_FOUND = 10014;
 export const MESSAGE_NOT_FOUND = 10037;
 
 /**
- * Message of the `RequestError` that pending requests get when their connection is closed. Other errors of this class
- * only wrap a cause.
+ * The message of the NATS client's `RequestError` when a request fails because its connection was closed. Any other
+ * `RequestError` only wraps the real error, which is its `cause`.
  */
 const CONNECTION_CLOSED = 'connection closed';
 

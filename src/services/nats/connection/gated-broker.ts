@@ -28,9 +28,12 @@ import { WriteWindow } from './write-window.ts';
 const errorSchema = z.looseObject({ error: z.looseObject({ err_code: z.number(), description: z.string() }) });
 
 /**
- * The most bytes of replies that may be outstanding at a time. The broker closes a connection for which it has 64 MiB
- * pending. It counts a whole socket write as pending until that write ends, including the replies that have already
- * arrived here. So twice this limit, plus one pull, must fit into 64 MiB.
+ * The most bytes of replies that may be awaited from the broker at a time. The limit exists because the broker closes a
+ * connection once 64 MiB wait to be sent on it.
+ *
+ * The broker's count can reach twice this limit. It counts all bytes of a socket write until that write ends, even
+ * replies that have already arrived here and made room for new requests. So twice this limit, plus one pulled batch of
+ * posts, must fit into 64 MiB.
  */
 const IN_FLIGHT_BYTES = 22 * 1024 * 1024;
 /** The most requests that `inTurn` runs at a time. More would only wait in the broker until they time out. */
@@ -59,7 +62,10 @@ export class GatedBroker {
     this.timeoutMs = timeoutMs;
   }
 
-  /** Checks the gate. Returns the reason why nothing may be sent now, or undefined if the gate is open. */
+  /**
+   * Returns the reason why nothing may be sent to the broker now, or undefined if sending is allowed. It asks the
+   * *gate*, the check that was passed to the constructor, such as whether the daemon still holds its lease.
+   */
   shut(): Silent | undefined {
     const why = this.#gate();
     return why === undefined ? undefined : { kind: 'silent', why };
@@ -94,8 +100,9 @@ export class GatedBroker {
   }
 
   /**
-   * Writes a row by compare-and-set. Any refusal other than a conflict leaves the row's state unknown, so it is
-   * reported as `silent`.
+   * Writes a row by compare-and-set, and returns `conflict` if another write came first. If the broker refuses the
+   * write for any other reason, the row's state is unknown. The outcome is then `silent`, as if the broker had not
+   * answered.
    */
   async guarded(
     message: Outgoing & { readonly expectLastSubjectSeq: number },
@@ -111,8 +118,9 @@ export class GatedBroker {
   }
 
   /**
-   * Runs the request `work` once its reply fits into `IN_FLIGHT_BYTES`, beside those that are outstanding. Calls start
-   * in the order in which they were made, and waiting here does not count toward a request's time limit.
+   * Runs the request `work`, but first waits until its reply and all other awaited replies together fit into
+   * `IN_FLIGHT_BYTES`. Calls start in the order in which they were made, and waiting here does not count toward a
+   * request's time limit.
    * @param answerBytes The largest size that the reply can have.
    */
   async inTurn<T>(work: () => Promise<T>, answerBytes = this.maxPayload): Promise<T> {
@@ -159,8 +167,9 @@ export class GatedBroker {
   }
 
   /**
-   * Sends a request to the JetStream API, and parses the reply with `schema`. Stream or consumer info from a server
-   * that knows no leader may be out of date, so it gives the outcome `silent`.
+   * Sends a request to the JetStream API, and parses the reply with `schema`. A cluster node that knows no leader may
+   * report outdated information about a stream or consumer. Such a reply counts as no answer, and gives the outcome
+   * `silent`.
    */
   async api<T>(
     subject: string,
@@ -182,7 +191,10 @@ export class GatedBroker {
   }
 }
 
-/** Translates an error of the NATS client into one of the outcomes of `ports.ts`. Unexpected errors are rethrown. */
+/**
+ * Translates an error of the NATS client into an outcome: `refused` by JetStream, `denied` for lack of permission, or
+ * `silent` if there is no answer. Unexpected errors are rethrown.
+ */
 export function failureOf(error: unknown): Refused | Denied | Silent {
   const failure = parseDriverError(error);
   switch (failure.kind) {
@@ -197,7 +209,10 @@ export function failureOf(error: unknown): Refused | Denied | Silent {
   }
 }
 
-/** Translates the result of a publish that was not stored into one of the outcomes of `ports.ts`. */
+/**
+ * Translates the result of a publish that was not stored into an outcome: `refused` by JetStream, `denied` for lack of
+ * permission, or `silent` if there is no answer.
+ */
 export function notStored(outcome: NotStored): Refused | Denied | Silent {
   switch (outcome.kind) {
     case 'denied':
@@ -215,6 +230,9 @@ export function notStored(outcome: NotStored): Refused | Denied | Silent {
 export const describeOutcome = (outcome: Refused | Silent): string =>
   outcome.kind === 'silent' ? outcome.why : outcome.message;
 
-/** Turns a refusal or denial into `silent`, for ports that do not distinguish them. */
+/**
+ * Turns a refusal or a denial by the broker into the outcome `silent` (no answer), for callers that treat all three
+ * alike.
+ */
 export const silence = (outcome: Refused | Denied | Silent): Silent =>
   outcome.kind === 'silent' ? outcome : { kind: 'silent', why: describeFailure(outcome) };

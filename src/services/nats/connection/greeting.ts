@@ -1,7 +1,7 @@
 /**
  * Reads a server's *greeting*, the `INFO` line that it sends first, without logging in. It uses a plain socket, which
- * can be closed at any time. The NATS client would leave its socket open if a server accepted the connection and then
- * sent nothing.
+ * can be closed at any time. The NATS client is not used, because it would leave its socket open if a server accepted
+ * the connection and then sent nothing.
  */
 import { createConnection } from 'node:net';
 import { connect } from 'node:tls';
@@ -91,8 +91,9 @@ export function fitServer(
   if (!isAtLeast(info.version, NATS_SERVER_NEED))
     throw unfit(`is version ${info.version}, older than ${NATS_SERVER_NEED}`);
   if (!info.auth_required) throw unfit('has no operator: it lets everybody in');
-  // A server with an operator always sends a nonce for the client to sign, so one without a nonce has no operator. A
-  // server with nkey users also sends one, and passes this check.
+  // A server with a NATS operator always sends a nonce, a random challenge that the client signs to log in. So a server
+  // that sends none has no operator. The check is not exact: a server without an operator also sends a nonce if its
+  // users log in with keys (nkeys), and then passes.
   if (info.nonce) return info;
   const reason = 'has no operator: it asks for another login, such as a token or a password';
   throw otherLogin === 'server.unfit' ? unfit(reason) : new Plane3Error(otherLogin, { url, reason: `it ${reason}` });

@@ -1,5 +1,5 @@
 /**
- * A *patient* connection retries its requests to JetStream while a cluster elects new leaders. It is mainly for
+ * A *patient* connection retries its requests to JetStream while a cluster elects new leaders. It is mainly for `cotal`
  * commands. For up to `ELECTIONS_MS`, it sends a request again if no server was ready to handle it, or if the request
  * timed out and is idempotent.
  */
@@ -12,13 +12,13 @@ import { parseDriverError } from './driver-errors.ts';
 import { ELECTIONS_MS, electionsOn } from './elections.ts';
 import { repeated } from './retry.ts';
 
-/** Throws if no election can succeed, for example because too few nodes are up. */
+/** A check that throws if the cluster cannot elect a leader, for example because too few nodes are up. */
 export type QuorumCheck = () => Promise<void>;
 
 /**
- * The time limit of the first attempt. It is short, because a request that is lost during an election is never
- * answered. The limit grows by this much after each attempt that used more than half of it, in case the broker is only
- * slow.
+ * The time limit of a request's first attempt. It is short, because a request that is lost while a cluster elects a
+ * leader is never answered, and has to be sent again. In case the broker is only slow, the limit grows by this much
+ * after each attempt that took more than half of its limit.
  */
 const ATTEMPT_MS = 3_000;
 const NO_LEADER = 10008;
@@ -42,8 +42,9 @@ const checks = new WeakMap<NatsConnection, QuorumCheck>();
 export const isPatient = (connection: NatsConnection): boolean => checks.has(connection);
 
 /**
- * Returns a patient wrapper of the connection, and leaves the original unchanged. For a single server, which has no
- * elections, it returns the connection itself.
+ * Returns a *patient* wrapper of the connection: one that retries JetStream requests while a cluster elects new
+ * leaders. The original connection is unchanged. For a single server, which has no elections, it returns the connection
+ * itself.
  */
 export function patient(connection: NatsConnection, check: QuorumCheck = async () => {}): NatsConnection {
   if (electionsOn(connection) === 0 || isPatient(connection)) return connection;
@@ -69,14 +70,16 @@ export function patient(connection: NatsConnection, check: QuorumCheck = async (
 }
 
 function mayPass(subject: string, outcome: PromiseSettledResult<Msg>): boolean {
-  // A request to the presence bucket does not wait for a leader, unless it creates something. That bucket is kept in
-  // memory, and may have no leader for as long as a node is down.
+  // Whether it is worth retrying the request until the cluster has elected a leader. For the presence bucket, which
+  // records who is online, it is not, unless the request creates something. That bucket is kept in memory, and may have
+  // no leader for as long as a node is down.
   const getsLeader = subject.includes('.CREATE.') || !subject.split('.').some(isPresence);
   if (outcome.status === 'rejected') {
     const { kind } = parseDriverError(outcome.reason);
     return getsLeader && (kind === 'no-responders' || (kind === 'timeout' && IDEMPOTENT.test(subject)));
   }
-  // The reply to a direct get is a stored message, which could look like an error, so it is not inspected.
+  // `$JS.API.DIRECT` reads a stored message, and the reply is that message itself. Its content could look like an error
+  // of JetStream, so it is not inspected.
   if (subject.startsWith('$JS.API.DIRECT.')) return false;
   const reply = readJson(outcome.value.data);
   const code = shaped(refusalSchema, reply)?.error.err_code;
@@ -85,9 +88,9 @@ function mayPass(subject: string, outcome: PromiseSettledResult<Msg>): boolean {
 }
 
 /**
- * Runs `attempt`, and returns its last outcome. On a patient connection, it repeats the attempt while `isUnanswered` is
- * true for the outcome, so the attempt must be safe to repeat. On any other connection, it makes one attempt, with the
- * time limit `timeoutMs`.
+ * Runs `attempt`, and returns its last outcome. If `patient()` has wrapped the connection, so that it waits out a
+ * cluster's elections, the attempt is repeated while `isUnanswered` is true for its outcome. So it must be safe to
+ * repeat. On any other connection there is one attempt, with the time limit `timeoutMs`.
  */
 export function untilAnswered<T>(
   connection: NatsConnection,

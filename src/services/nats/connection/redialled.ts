@@ -22,7 +22,9 @@ interface Open<Parts> {
 }
 
 /**
- * `Parts` is what `partsOf` builds on each new connection, such as a store's adapter. `use` passes it to its callback.
+ * A connection that is opened on demand. Callers do not use it directly, but through objects that `partsOf` builds on
+ * each new connection, such as a client of a key-value bucket. `Parts` is their type, and `use` passes them to its
+ * callback.
  */
 export class Redialled<Parts> {
   readonly #setting: RedialOptions;

@@ -1,6 +1,6 @@
 /**
  * Sends a request with a reply subject that the caller chooses. It throws the same errors as `connection.request`, but
- * a `TimeLimit` decides when it has timed out.
+ * its timeout is a `TimeLimit`, which allows for a slow network.
  */
 import {
   ClosedConnectionError,
@@ -28,8 +28,9 @@ export interface ReplyOptions {
   readonly isAnswer?: (message: Msg) => boolean;
   readonly place?: PlaceInOrder | undefined;
   /**
-   * Lets the caller extend the time limit while the request makes progress. It is called once with `advanced`, and each
-   * call of `advanced` restarts the limit. The function that it returns is called when the request ends.
+   * A hook with which the caller can extend the request's time limit. It is called once, and is given the function
+   * `advanced`. The caller calls `advanced` whenever it sees progress, which restarts the limit. The hook returns a
+   * cleanup function, which is called when the request ends.
    */
   readonly watch?: ((advanced: () => void) => () => void) | undefined;
 }
@@ -84,8 +85,9 @@ type Fail = (error: unknown) => void;
 const openRequests = new WeakMap<NatsConnection, Set<Fail>>();
 
 /**
- * Returns the connection's open requests, all of which are rejected when it closes. That is done here because the NATS
- * client drops their subscriptions without calling their callbacks.
+ * Returns the connection's unanswered requests, each as the function that rejects it. When the connection closes, all
+ * of them are rejected here. The NATS client would not do that: it drops their subscriptions without calling their
+ * callbacks.
  */
 function openRequestsOf(connection: NatsConnection): Set<Fail> {
   const known = openRequests.get(connection);

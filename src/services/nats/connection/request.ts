@@ -1,6 +1,7 @@
 /**
- * Sends a request. It throws the same errors as `connection.request`, but a `TimeLimit` decides when it has timed out.
- * A patient connection (`patient.ts`) uses its own time limits instead.
+ * Sends a request. It throws the same errors as `connection.request`, but its timeout is a `TimeLimit`, which allows
+ * for a slow network. The exception is a connection that retries requests during a cluster's elections (`patient.ts`),
+ * which has time limits of its own.
  */
 import { type Msg, type MsgHdrs, type NatsConnection, type Payload, TimeoutError } from '@nats-io/nats-core';
 import { openRequest } from '../internals/open-requests.ts';

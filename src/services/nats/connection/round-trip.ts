@@ -1,7 +1,10 @@
 /**
- * Estimates a connection's round-trip time, without the time that the broker needs to write to its disk. No answer
- * arrives sooner than the network allows, so any answer can lower the estimate. Only pings can raise it, because a ping
- * needs no write. A ping can still wait for the broker's disk, behind a direct get on the same connection.
+ * Estimates a connection's round-trip time, leaving out as far as possible the time that the broker spends on its disk.
+ * Any answer from the broker can lower the estimate, since none arrives sooner than the network allows. Only pings can
+ * raise it, since the broker answers them without writing to its disk.
+ *
+ * The estimate can still be too high. If a read of stored messages (a JetStream "direct get") is ahead of a ping on the
+ * same connection, the ping waits while that read waits for the disk.
  */
 import { performance as loop } from 'node:perf_hooks';
 import type { NatsConnection } from '@nats-io/nats-core';
@@ -26,7 +29,8 @@ export class RoundTrip {
 
   /**
    * The part of the round-trip time that is network latency. It counts only the time for which this process was idle
-   * during a ping, because to a busy process every broker would seem far away.
+   * while it waited for a ping's answer. A busy process reads answers late, and would otherwise mistake its own delay
+   * for latency.
    */
   get distanceMs(): number {
     const median = this.#idleMs.toSorted((a, b) => a - b)[this.#idleMs.length >> 1];
@@ -49,7 +53,8 @@ export class RoundTrip {
       while (times.length < PINGS) times.push(await this.#ping());
       this.#ms = Math.min(...times);
     } catch {
-      // The connection was lost. A later slow answer can start another measurement (`write-window.ts`).
+      // The connection was lost. `write-window.ts` may start another measurement later, when the broker answers a write
+      // slowly.
     } finally {
       this.#isMeasuring = false;
     }

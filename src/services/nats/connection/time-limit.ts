@@ -2,9 +2,10 @@
  * Decides when a request has timed out. Time that the request and its answer spend on a slow network should not count,
  * so pings are used: a pong shows that everything sent before it, in both directions, has arrived.
  *
- * - If `traffic.ts` watches the connection, as it does an agent's, the limit has two halves. After the first half, a
- *   ping waits until the request has reached the broker, and only then does the second half begin. After the second
- *   half, another ping waits for an answer that may still be on its way. An answer in the first half costs no ping.
+ * - On a connection that `traffic.ts` watches, such as an agent's, the time limit has two halves. After the first half,
+ *   a ping is sent. Its pong shows that the request has reached the broker, and only then does the second half begin.
+ *   After that half, another ping is sent, and the request times out if the pong arrives before the answer. A request
+ *   that is answered in the first half needs no ping.
  * - On the daemon's connection, the limit is extended only if `bandwidth.ts` has seen congestion during the wait.
  */
 import type { NatsConnection } from '@nats-io/nats-core';
@@ -21,7 +22,10 @@ export class TimeLimit {
   readonly #late: () => void;
   /** The current timer. It is undefined once the wait is over. */
   #timer: NodeJS.Timeout | undefined;
-  /** Whether the first timer is still running. `restart` then refreshes it, which is cheaper than making a new one. */
+  /**
+   * Whether the timer that `restart` has set is still running. If so, the next `restart` only refreshes that timer,
+   * which is cheaper than making a new one.
+   */
   #isEarly = false;
 
   /**
@@ -60,9 +64,10 @@ export class TimeLimit {
   }
 
   /**
-   * Times the request out, unless the connection was congested during the wait. In that case, a first ping waits until
-   * the request has reached the broker. The broker then gets the full limit again, and if the connection is still
-   * congested, a second ping waits for an answer that may be on its way.
+   * Times the request out, unless the connection was congested during the wait. In that case the request may not have
+   * reached the broker yet, so a ping is sent behind it, and the full time limit starts again at the pong. If the
+   * connection was congested during that time too, the answer may still be on its way. A second ping is then sent, and
+   * the request times out at its pong.
    */
   #outwaitCongestion(ping: 'first' | 'second' = 'first'): void {
     const congestedAt = bandwidthOf(this.#connection)?.congestedAt ?? Number.NEGATIVE_INFINITY;

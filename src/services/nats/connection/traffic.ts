@@ -12,8 +12,8 @@ import { socketOf } from '../internals/socket.ts';
 import { watchOf } from './connection-watch.ts';
 
 /**
- * Connection options that in effect turn off the NATS client's own pings, for which it has no switch. A connection
- * whose traffic is watched needs them.
+ * Connection options that turn off the NATS client's own pings. The client has no switch for that, so their interval is
+ * made as long as possible. Pass them when you open a connection for `watchTraffic`.
  */
 export const NO_DRIVER_PINGS = { pingInterval: 2 ** 31 - 1, maxPingOut: Number.POSITIVE_INFINITY } as const;
 
@@ -22,8 +22,9 @@ const QUIET_MS = 5_000;
 /** The lowest upload speed that the time limits allow for: 128 kbit/s. */
 const LEAST_BYTES_PER_MS = 16;
 /**
- * Incoming data counts as progress only in chunks of at least this size. Queued data arrives in full packets, and an
- * answer may be waiting behind it. A heartbeat is smaller, and does not explain a late answer.
+ * The smallest chunk of incoming data that extends the wait for an answer from the broker. Chunks of this size suggest
+ * that data is queued on the network, and the answer may be behind it. A smaller chunk, such as a heartbeat, is no
+ * reason for an answer to be late.
  */
 const PACKET_BYTES = 512;
 
@@ -63,8 +64,9 @@ export class Traffic {
   }
 
   /**
-   * Listens to the current socket. It first removes the listener, so that it is not added twice: the NATS client
-   * reports a reconnect once more for each attempt that was refused before it.
+   * Listens for incoming data on the current socket. It first removes the listener, so that it is not added twice. That
+   * could happen because the NATS client may report one reconnect several times: once more for each refused attempt
+   * before it.
    */
   #listen(): void {
     socketOf(this.#connection)?.off('data', this.#hear).on('data', this.#hear);
@@ -81,8 +83,8 @@ export class Traffic {
   }
 
   /**
-   * Records that a request has ended. Unless it timed out, the last bytes that arrived are taken to be its answer, and
-   * count as progress.
+   * Records that a request has ended. Unless it timed out, the last bytes that arrived are taken to be its answer. An
+   * answer shows that data is moving, however small it is, so other requests may go on waiting.
    */
   ended(upload: Upload, { isLate }: { isLate: boolean }): void {
     this.#uploads.delete(upload);
@@ -91,9 +93,10 @@ export class Traffic {
 
   /**
    * Pings the broker. When it answers, everything that either side had sent before the ping has arrived. The outcome is
-   * `stalled` if there is still no pong when both limits have passed. Open uploads extend the limits.
+   * `stalled` if there is still no pong when both `leastMs` and `stillMs` have run out. While a large request is
+   * unanswered, both are extended by the time that it may take to send.
    * @param leastMs How long to wait in any case.
-   * @param stillMs How long the connection may go without progress.
+   * @param stillMs How long to wait after the last answer or large chunk of data has arrived.
    */
   async ping(leastMs: number, stillMs: number): Promise<PingOutcome> {
     if (!watchOf(this.#connection).isUp()) return 'disconnected';
@@ -124,8 +127,9 @@ export class Traffic {
   }
 
   /**
-   * Returns the extra time for the open uploads, which is that of the largest one. Their times are not added up,
-   * because the broker answers each request before the next has fully arrived, and each answer is progress.
+   * Returns the extra time to allow for sending the unanswered requests: the time that the largest one takes at the
+   * lowest upload speed. Their times need not be added up. The broker answers each request before the next has fully
+   * arrived, and each answer restarts the wait.
    */
   #uploadMs(): number {
     let largest = 0;

@@ -6,16 +6,21 @@
  */
 import type { RoundTrip } from './round-trip.ts';
 
-/** The smallest, initial and largest size of the window. `first` applies if the network has no noticeable latency. */
+/**
+ * The smallest, initial and largest limit on the number of writes in flight. The initial limit is `first` if the
+ * network has no noticeable latency, and higher otherwise.
+ */
 export const WRITES = { least: 2, first: 4, most: 128 } as const;
 /**
- * The initial window doubles for every 12 ms of network latency, so from 60 ms on it begins at its largest. At a low
- * latency it begins small, because it then grows quickly anyway, and the measured latency is mostly noise.
+ * The initial limit on writes in flight doubles for every 12 ms of network latency, so from 60 ms on it begins at its
+ * maximum. At a low latency, a small initial limit is enough: it grows with every round trip, and those are short.
+ * Besides, a low measured latency is mostly noise.
  */
 const DOUBLING_MS = 12;
 /**
- * An answer is late if it takes this much longer than a round trip. The network's latency is allowed once more on top,
- * because the round trip to a distant broker may vary by that much.
+ * How long a write may queue in the broker before its answer counts as late, which lowers the limit on writes in
+ * flight. An answer is late if it takes longer than the sum of this time, a round trip, and the network's latency. The
+ * latency is added because the round trip to a distant broker may vary by that much.
  */
 const QUEUED_MS = 50;
 
@@ -23,7 +28,10 @@ export type Line = Pick<RoundTrip, 'ms' | 'distanceMs' | 'answered' | 'measure'>
 
 export class WriteWindow {
   readonly #line: Line;
-  /** The window's size. It is undefined until an answer has changed the initial size. */
+  /**
+   * The limit on writes in flight. It is undefined while the initial limit applies, until the broker's answers change
+   * it.
+   */
   #size: number | undefined;
   /** How many calls of `sendAll` are running. */
   #senders = 0;
@@ -33,8 +41,9 @@ export class WriteWindow {
   }
 
   /**
-   * How many writes may be in flight now. The window keeps its size while nothing is written. Starting small again
-   * would split each burst of writes into parts, and every part costs the readers of those messages extra requests.
+   * How many writes may be in flight now. This limit is deliberately not reset while nothing is written. If it were,
+   * each burst of writes would begin with a low limit and be stored in several parts, and whoever reads those messages
+   * would need extra requests for each part.
    */
   get size(): number {
     const first = WRITES.first * 2 ** (this.#line.distanceMs / DOUBLING_MS);
@@ -46,8 +55,9 @@ export class WriteWindow {
   }
 
   /**
-   * Adjusts the window after the broker has answered a write.
-   * @param wasFull Whether the window had no room for a further write.
+   * Adjusts the limit on writes in flight, after the broker has answered a write. A late answer lowers the limit, and a
+   * timely one raises it if `wasFull` is true.
+   * @param wasFull Whether the limit was reached, so that no further write could be sent.
    */
   answered(sentAt: number, wasFull: boolean): void {
     const [tookMs, size] = [performance.now() - sentAt, this.#size ?? this.size];
@@ -58,8 +68,8 @@ export class WriteWindow {
   }
 
   /**
-   * Sends the items in order, and resolves when none is in flight. Concurrent calls divide the window among themselves, and
-   * each may have at least one write in flight, so none waits behind another.
+   * Sends the items in order, and resolves when none is in flight. Concurrent calls share the limit on writes in flight
+   * equally. Each call may always have one write in flight, so no call waits behind another.
    * @param send Resolves with false if the write has failed. No further item is sent then.
    */
   async sendAll<T>(items: readonly T[], send: (item: T, index: number) => Promise<boolean>): Promise<void> {

@@ -8,8 +8,8 @@
  * An `Access` is a snapshot of the member's grant and memberships. So read it after the posts are chosen, and do not
  * keep it. Each read goes to the broker, never to the writer's index. The adapter behind `Rows` does cache rows: if
  * many are read at once, it may ask the broker only for their bucket's version, and use the cached rows if that is
- * unchanged (`src/services/nats/streams/kept-lasts.ts`). A request for history first looks up the caller's *lifecycle*,
- * the agent that has the caller's name now, and its grant. That lookup is cached and validated in the same way.
+ * unchanged (`src/services/nats/streams/kept-lasts.ts`). A request for history first looks up which agent has the
+ * caller's name now, and that agent's grant. That lookup is cached and validated in the same way.
  *
  * `test/integration/reader/access.test.ts` lists every way in which a post leaves the daemon. `npm run probe --
  * promises` plants a fault in each, to check that the tests notice.
@@ -54,8 +54,9 @@ export class Access {
   }
 
   /**
-   * Returns the stored post as `Released` if the member may read it now, and otherwise undefined. A foreign message in
-   * INBOX, one that is no valid entry, is never released.
+   * Checks whether the member may read the stored post now. If so, it returns the post with the type `Released`, which
+   * marks it as checked; otherwise it returns undefined. It also returns undefined for a message in INBOX that is not a
+   * valid entry.
    */
   release<T extends { readonly entry: Entry | undefined }>(stored: T): Released<T & { entry: Entry }> | undefined {
     const entry = stored.entry && this.#withGeneration(stored.entry);
@@ -64,9 +65,12 @@ export class Access {
   }
 
   /**
-   * Like `release`, for a new copy that is to replace one of `copies`. If one of them is a copy of this post, the post
-   * was released before, and is released again unless it must be taken back. Any other post is checked like a new one,
-   * because the broker may have lost an entry and reused its sequence for another post.
+   * Checks whether a post may be copied again, to replace one of the member's existing `copies`. It returns the post if
+   * so, and otherwise undefined.
+   *
+   * If one of `copies` is of this very post, the post has passed the check before. It then passes again, unless the
+   * member has provably lost the right to read it. Any other post gets the full check of `release`. A matching entry
+   * sequence alone is not trusted, because the broker may have lost an entry and reused its sequence for another post.
    */
   releaseAgain(stored: HeldEntry, copies: readonly HeldCopy[]): ReleasedEntry | undefined {
     const { seq, entry } = stored;
@@ -76,7 +80,7 @@ export class Access {
     return this.mustTakeBack(copied) ? undefined : ({ ...stored, entry: copied } as ReleasedEntry);
   }
 
-  /** Whether the rows prove that the member may no longer read the post. */
+  /** Whether the member's grant or membership proves that the member may no longer read the post. */
   mustTakeBack(post: PostRef): boolean {
     const verdict = this.#verdict(this.#withGeneration(post));
     return verdict === 'refuse' || verdict === 'retired';

@@ -133,8 +133,8 @@ export class HandOff {
   }
 
   /**
-   * Runs `work` for every member concurrently, and returns the results. A member leaves the step if its work throws, or
-   * returns an `End`.
+   * Runs `work` for every member concurrently, and returns the results. A member leaves the step, and has no result, if
+   * its work throws or returns an `End`: a string that says why the step is over for that member.
    */
   async #each<In, Out extends object>(
     turns: readonly Turn<In>[],

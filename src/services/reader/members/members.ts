@@ -3,8 +3,8 @@
  * copies; for the removal of confirmed entries; or for a *lane*, the machine that does slow work for one member. New
  * entries and confirmations enter the reader here.
  *
- * An idle member's state stays in memory. Otherwise each post to an offline member would read that member's whole
- * backlog.
+ * An idle member's state stays in memory. If it were dropped, each post to an offline member would make the reader read
+ * that member's whole backlog again, to rebuild the state.
  */
 import type { MemberPhase } from '../../../domain/inspector/overview.ts';
 import type { HeldEntry, Stoppable } from '../../ports.ts';
@@ -15,7 +15,10 @@ import type { HowSettled } from './copy-window.ts';
 import { type MemberPorts, MemberState } from './member-state.ts';
 import type { ReaderDemand } from './reader-demand.ts';
 
-/** The memory that member states use, or may use. A post counts once for each member whose state holds it. */
+/**
+ * The memory that the states of all members use. The same type also gives the limits on that memory. A post counts once
+ * for each member whose state holds it.
+ */
 export interface Usage {
   /** Unconfirmed copies. Each takes about 110 bytes. */
   copies: number;
@@ -30,11 +33,16 @@ const MEMORY_LIMITS: Usage = { copies: 500_000, entries: 1_000_000, bytes: 32 * 
 export interface Stored {
   /** New entries, with their sequences. The reader has been notified of all earlier entries of their members. */
   readonly entries?: readonly { readonly key: string; readonly held: HeldEntry }[];
-  /** The keys of members that got entries whose sequences are unknown. */
+  /**
+   * The keys of members that got new entries whose sequences the writer cannot give. The reader has to search INBOX.
+   */
   readonly unlisted?: Iterable<string>;
   /** The keys of members for whom a write has failed, perhaps only in part. The writer will repeat it. */
   readonly uncertain?: Iterable<string>;
-  /** Set if INBOX has messages below this sequence that the writer did not report. */
+  /**
+   * Set if INBOX may have got messages that the writer has not reported, such as another process's. It is the first
+   * sequence of the newly stored batch; those messages are below it.
+   */
   readonly gapBelow?: number | undefined;
 }
 
@@ -45,8 +53,8 @@ export interface MembersPorts extends Omit<MemberPorts, 'changed' | 'broadcast' 
 }
 
 /**
- * A queue of members that wait for work. `announce` calls the listener in a microtask. Further calls of `announce` do
- * nothing until `take` has been called.
+ * A queue of members that wait for a step, a removal or a lane. `announce` tells the queue's listener, in a microtask,
+ * that members are waiting. The listener is told only once, until it has fetched the members with `take`.
  */
 class Queue {
   readonly members: Set<MemberState> = new Set();
@@ -89,8 +97,8 @@ export class Members {
   readonly #states = new Map<string, Usage & { readonly state: MemberState; readonly settled: number }>();
   readonly #usage: Usage = { copies: 0, entries: 0, bytes: 0 };
   /**
-   * The candidates for losing their state: the members that most recently became idle while all states together held
-   * more copies than the memory limit allows.
+   * The keys of the members whose state may be dropped to save memory, oldest first. A member is added if it becomes
+   * idle while the states of all members together track more copies than the memory limit allows.
    */
   readonly #surplus = new Set<string>();
   readonly #waitingForMemory: (() => void)[] = [];
@@ -104,7 +112,10 @@ export class Members {
     this.#most = { ...MEMORY_LIMITS, ...ports.most };
   }
 
-  /** Returns the member's state, or a new one. A new state is kept only if the caller then gives it work. */
+  /**
+   * Returns the member's state, or a new one. A new state is not remembered until the caller reports an event to it
+   * that needs work, such as a new entry.
+   */
   of(key: string): MemberState {
     return this.find(key) ?? new MemberState(key, this.#ports);
   }
@@ -131,8 +142,10 @@ export class Members {
     const [usage, most] = [this.#usage, this.#most];
     if (gapBelow !== undefined) {
       for (const { state } of this.#states.values()) {
-        // If entries that wait for a purge are not all below the new batch, the broker has lost its latest writes and
-        // reused their sequences. The member's state must then be recovered.
+        // `waitingTo` is the member's last settled entry that was set aside for a bulk delete, and `gapBelow` the first
+        // sequence of the new batch. A new batch normally has higher sequences than any older entry. If it has not, the
+        // broker has lost its latest writes and reused their sequences, so the member's state must be recovered from
+        // the store.
         if (state.settled.waitingTo >= gapBelow) state.doubt();
         else state.listInvalid();
       }
@@ -181,7 +194,8 @@ export class Members {
   }
 
   /**
-   * Resolves once there is memory for another page of a backlog. Loaded pages must not pile up while steps are slow.
+   * Resolves once there is memory to load another page of a member's backlog. Loaded posts stay in memory until a step
+   * hands them off, so without this wait they would pile up while steps are slow.
    */
   async memoryForPage(): Promise<void> {
     if (!this.#hasMemoryForPage) await new Promise<void>((wake) => this.#waitingForMemory.push(wake));
@@ -211,10 +225,13 @@ export class Members {
   }
 
   /**
-   * Adds a member that became idle while memory is short to `#surplus`. If that list then exceeds `restingLimit`, the
-   * state of its oldest member is dropped. Members that were idle before the shortage keep their states. Evicting the
-   * least recently used of all members would drop every state in turn, because each post reaches all members in the
-   * same order.
+   * Saves memory by dropping the states of idle members. It is called for a member that becomes idle while memory is
+   * short, and adds it to the list `#surplus`. If the list is then longer than `restingLimit`, the member that has been
+   * on it longest loses its state. Members that were already idle before memory ran short are not on the list, and keep
+   * their states.
+   *
+   * The usual rule, to drop the least recently used of all states, is deliberately not used. Each post reaches the
+   * members in the same order, so that rule would drop every state before its next use.
    */
   #addSurplus(key: string): void {
     this.#surplus.delete(key);
@@ -240,7 +257,8 @@ export class Members {
 }
 
 /**
- * Whether the member has no work in progress. Its state can then be dropped: its next post or confirmation recovers it.
+ * Whether the member has no work in progress. Its state can then be dropped, because a lane rebuilds it from the store
+ * at the member's next post or confirmation.
  */
 const isAtRest = ({ phase, settled }: MemberState): boolean =>
   (phase === 'idle' || phase === 'held') && settled.count === 0;

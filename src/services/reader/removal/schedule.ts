@@ -49,17 +49,20 @@ export interface SchedulePorts {
 /** A member counts as paused once it has confirmed nothing for this long. */
 const PAUSE_MS = 500;
 /**
- * A member counts as *busy* after this many removals without a pause. A busy member's entries are collected even when
- * it has no unconfirmed copy. Otherwise the broker would still be removing one post's entries when the next post
- * arrives.
+ * A member counts as *busy* once its settled entries were removed this many times with no pause in its confirmations.
+ * Normally they are removed as soon as the member has confirmed all its copies. For a busy member they are left to
+ * accumulate even then, or the broker would still be removing one post's entries when the next post arrives.
  */
 const BUSY_STREAK = 8;
 /**
- * How long after its last confirmation a member still counts as busy. That is long enough for its collected entries to
- * be removed.
+ * How long after its last confirmation a member still counts as busy, that is, as confirming steadily. The settled
+ * entries of a busy member are left to accumulate, and this time is long enough for them to be removed.
  */
 const BUSY_MS = 4 * PAUSE_MS;
-/** The longest that a removal is put off for *broadcasts*: posts to many members, whose delivery it would slow down. */
+/**
+ * The longest time for which the removal of settled entries is put off while a post to many members (a *broadcast*) is
+ * being delivered. The removal would slow that delivery down.
+ */
 const YIELD_MS = 10_000;
 
 /** All times in this class are monotonic milliseconds. */
@@ -67,19 +70,24 @@ export class RemovalSchedule {
   readonly #state: ScheduledMember;
   readonly #ports: SchedulePorts;
   /**
-   * The size of a refill: how many slots are freed at a time in a deep backlog. It is lowered if the member pauses with
-   * a full window before it has confirmed that many copies, since it may need further copies before it confirms more.
+   * How many settled entries to gather before they stop counting against the member's window, so that it gets that many
+   * new copies at once (a *refill*). It applies only while INBOX is very large (`isDeep`). It is lowered if the member
+   * stops confirming with a full window before it has confirmed that many, because the member may be waiting for
+   * further copies before it confirms more.
    */
   #refill: number;
-  /** The times of the member's last `#paceCount` confirmations, which show whether it confirms fast (D3). */
+  /**
+   * The times of the member's last `#paceCount` confirmations. They show whether it confirms fast. Only then may its
+   * settled entries stay in INBOX for a later bulk delete (invariant D3).
+   */
   readonly #confirmations: number[] = [];
   #removedAt = 0;
   #streak = 0;
   /** How many removals in a row the broker has refused. */
   #refusals = 0;
   /**
-   * The time until which the removal may be put off for a broadcast. It is set when the member first confirms a copy
-   * during a broadcast.
+   * The time until which the removal of the member's settled entries may be put off, so that it does not slow down the
+   * delivery of a post to many members. It is set when the member first confirms a copy during such a delivery.
    */
   #yieldsUntil: number | undefined;
 
@@ -121,7 +129,10 @@ export class RemovalSchedule {
   get isRefused(): boolean {
     return this.#refusals > 0;
   }
-  /** Whether the broker has refused the removal too often. It is tried again after the member's next confirmation. */
+  /**
+   * Whether the broker has refused too often in a row to remove the member's settled entries. The removal is tried
+   * again after the member's next confirmation.
+   */
   get isGivenUp(): boolean {
     return this.#refusals > this.#ports.numbers.giveUpRetries;
   }
@@ -146,7 +157,8 @@ export class RemovalSchedule {
     if (settled.waiting > 0 && !this.#mayWait(0, now)) return true;
     if (settled.inWindow === 0) return false;
     if (this.#isBatchFull(now)) return true;
-    // A broadcast puts the removal off, except in the phase `held`, in which the member's next hand-off waits for it.
+    // While a post to many members is being delivered, the removal is put off, so as not to slow that down. The
+    // exception is a member in the phase `held`, whose next hand-off waits for the removal.
     if (now < (this.#yieldsUntil ?? now) && phase !== 'held' && broadcast.isUnderWay(now)) return false;
     const quietMs = now - this.#confirmedAt;
     if (copies.size > 0) return quietMs >= numbers.removalDelayMs;
@@ -154,9 +166,10 @@ export class RemovalSchedule {
   }
 
   /**
-   * Whether the member has collected enough settled entries to remove or defer them. Entries that will be deferred are
-   * collected for longer, up to a whole refill. Each refill has to load a page of the backlog and run a step, and the
-   * posts of other members wait behind that.
+   * Whether the member has enough settled entries to act on them. If they are to be removed now, `#usualBatch` is
+   * enough. If they are to be set aside for a later bulk delete, the larger number `#refill` is needed. The reason is
+   * that setting them aside makes room for new copies. Each time, the reader then loads a page of the backlog and runs
+   * a step, and the posts of other members wait behind that.
    */
   #isBatchFull(now: number): boolean {
     const { inWindow, waiting } = this.#state.settled;
@@ -165,23 +178,28 @@ export class RemovalSchedule {
     return this.#beforePending < inWindow;
   }
 
-  // Deferring entries in a deep backlog, and sharing refills.
+  // Setting settled entries aside for a later bulk delete, which is done while INBOX is very large.
 
   get isDeep(): boolean {
     return purgeBatch(this.#ports.owed.total) > this.#ports.numbers.removalBatch;
   }
   /**
-   * Whether the next removal includes the entries that wait for a purge. It does if they may not go on waiting once the
-   * newly settled entries are added to them.
+   * Whether the next removal also takes the settled entries that were set aside for a later bulk delete (a JetStream
+   * purge). It does if `#mayWait` no longer allows them to stay, for example because, with the newly settled entries,
+   * there are now enough for that delete.
    */
   get endsWaiting(): boolean {
     return this.#state.settled.waiting > 0 && !this.#mayWait(this.#beforePending, this.#now());
   }
 
   /**
-   * In a deep backlog, defers the settled entries of each member whose removal is due, as far as D1 to D5 allow. If one
-   * of these members needs a refill, up to `mostAlong` other members are deferred early, those with the most settled
-   * entries first. Their refills then share steps, so other posts have fewer steps to wait behind.
+   * While INBOX is very large, *defers* settled entries instead of removing them: they stay in INBOX for a later bulk
+   * delete, and no longer count against their member's window. This is done for each member whose removal is due, as
+   * far as the invariants D1 to D5 at the top of this file allow.
+   *
+   * If that makes room for a full batch of new copies for one member, up to `mostAlong` members whose removal is not
+   * due yet have their entries deferred too, those with the most settled entries first. The same steps can then make
+   * new copies for all of them, so other posts have fewer steps to wait behind.
    */
   static deferDue(collecting: Iterable<{ readonly schedule: RemovalSchedule }>, mostAlong: number): void {
     const deep = [...collecting].filter(({ schedule }) => schedule.isDeep).map(({ schedule }) => schedule);
@@ -204,7 +222,10 @@ export class RemovalSchedule {
     this.#state.removalDeferred(upTo);
   }
 
-  /** Whether the member's entries may go on waiting for a purge if `more` entries are added to them. */
+  /**
+   * Whether the member's settled entries may stay in INBOX for a later bulk delete (a JetStream purge), if `more`
+   * entries are added to those that were already set aside for it.
+   */
   #mayWait(more: number, now: number): boolean {
     const { owed, numbers, members, isShortOfRoom } = this.#ports;
     const { settled } = this.#state;
@@ -217,7 +238,10 @@ export class RemovalSchedule {
   get #canShareRefill(): boolean {
     return this.#state.settled.inWindow >= this.#usualBatch;
   }
-  /** How many settled entries of the window precede the member's first pending one. */
+  /**
+   * How many of the member's settled entries are older than its first pending entry. Entries that are being removed, or
+   * were already set aside for a later bulk delete, are not counted.
+   */
   get #beforePending(): number {
     return this.#state.settled.inWindowUpTo(this.#state.settledTo);
   }
@@ -225,15 +249,17 @@ export class RemovalSchedule {
     return Math.min(this.#ports.numbers.removalBatch, this.#ports.window);
   }
   /**
-   * The initial size of a refill: the window less one usual batch, but at least one batch. The copies that are left
-   * keep the member busy during the refill.
+   * The initial value of `#refill`, the number of new copies that a member gets at once while INBOX is very large. It
+   * is the window size minus `#usualBatch`, but at least `#usualBatch`. It is less than the whole window so that the
+   * member still has copies to read while the new ones are made.
    */
   get #fullRefill(): number {
     return Math.max(this.#usualBatch, this.#ports.window - this.#usualBatch);
   }
   /**
-   * How many confirmations within `laneRestMs` make a member fast (D3). The number is low, so that a member that is
-   * slowed by its disk or a busy host still counts as fast.
+   * How many confirmations within `laneRestMs` make a member count as fast. Only a fast member's settled entries may
+   * stay in INBOX for a later bulk delete (invariant D3). The number is low, so that a member still counts as fast if
+   * its disk or a busy host slows it down.
    */
   get #paceCount(): number {
     return Math.min(BUSY_STREAK, this.#usualBatch);
