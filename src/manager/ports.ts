@@ -40,8 +40,8 @@ export interface ManagerPorts {
     signal?: AbortSignal;
   }): Promise<{ type: 'revoked' } | Trouble>;
   /**
-   * The signing keys of the workspace. Without them, retiring an agent only revokes its credentials with `revoke`, and
-   * old signing keys are never removed.
+   * The signing keys of the workspace. Without them, `retire()` relies on `revoke` alone to revoke the agent's
+   * credentials, and removes no old signing key.
    */
   readonly keyring?: Keyring | undefined;
   /** Receives the XState inspection events of every machine that runs on these ports. */

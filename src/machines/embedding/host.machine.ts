@@ -54,7 +54,7 @@ export interface HostEnded extends Ending {
   /**
    * The exit code that `cotal manager` uses: 0 after a stop, and 1 or 2 after a failure. A starting manager takes a
    * lock, separate from its lease, while it revokes its predecessor's credentials. The code is 2 if an earlier manager
-   * has left that lock behind, and this one could not release it.
+   * still holds that lock or has left it behind, and this one could not release it.
    */
   readonly code: 0 | 1 | 2;
 }

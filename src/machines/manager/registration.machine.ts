@@ -40,9 +40,9 @@ export type ForgetFact = { type: 'cursor.forgotten' } | StoreTrouble;
 
 /**
  * The result of `register()`, with which a manager takes over from its predecessor. Only the end `registered` is a
- * success. `frozen` means that another manager holds the lock that allows one registration at a time, `unverified` that
- * an earlier manager may still be connected, `raced` that another process wrote first, and `cut-short` that the time
- * ran out.
+ * success. `frozen` means that another registration, perhaps an abandoned one, holds the lock that allows only one at a
+ * time, `unverified` that an earlier manager may still be connected, `raced` that another process wrote first, and
+ * `cut-short` that the time ran out.
  */
 export interface RegistrationOutcome {
   readonly type: 'registration.ended';

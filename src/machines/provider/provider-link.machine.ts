@@ -127,7 +127,7 @@ export interface LinkInput {
 export interface LinkContext extends LinkInput {
   /**
    * How many connection attempts in a row have failed. The count is reset once a connection works: the link has sent
-   * the server its list of agents, and has got a reply.
+   * the server its list of agents, the server has accepted it, and no agent's next message is missing.
    */
   readonly failures: number;
   /** How many 401 responses the link has had since a socket last opened. */

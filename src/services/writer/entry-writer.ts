@@ -77,8 +77,8 @@ export class EntryWriter {
   }
 
   /**
-   * Returns those of the entries that are not in INBOX yet. The others were stored by an earlier attempt. The reader is
-   * notified of them, in case it was not told then.
+   * Returns those of the entries that are not in INBOX yet. The others were stored earlier, for example by an attempt
+   * that failed halfway. The reader is notified of them, in case it was not told then.
    */
   missing(entries: readonly EntryToStore[], before: StoredBefore): EntryToStore[] {
     const stored = new Set(entries.filter((entry) => before.has(entry)));

@@ -195,8 +195,8 @@ export class FanoutWork {
   }
 
   /**
-   * Returns the sequence in CHAT after which the writer begins if no row records how far it has come. That is the
-   * sequence of the earliest join, since no member gets older posts.
+   * Returns the sequence in CHAT after which the writer begins if its JetStream consumer has to be created, and no row
+   * records how far it has come. That is the sequence of the earliest join, since no member gets older posts.
    */
   #smallestJoin(): number {
     let smallest = Number.POSITIVE_INFINITY;

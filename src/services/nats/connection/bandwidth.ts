@@ -23,9 +23,9 @@ const SECOND_MS = 1_000;
  */
 const LEAST_BYTES = MIB;
 /**
- * The unit in which traffic is measured, in bytes. Each time that this much has crossed the connection, the bandwidth
- * estimate is updated, and the connection counts as alive. Smaller amounts are ignored, because they cross too quickly
- * to hold up the broker's reply to a request.
+ * The unit in which traffic is measured, in bytes. Each time that this much has been received within one second, or has
+ * been sent and confirmed by a pong, the bandwidth estimate is updated. That also counts as a sign that the connection
+ * is alive. Smaller amounts are ignored, because they cross too quickly to hold up the broker's reply to a request.
  */
 const STRIDE_BYTES = 128 * KIB;
 /**
@@ -39,7 +39,7 @@ const ANSWER_SUBJECT = /^(_INBOX|cotal\.[^.]+\.chat\.)/;
 /**
  * Returns the new bandwidth estimate, in bytes per second: the old estimate `bound`, or the speed of `bytes` in
  * `tookMs` if that is higher. Buffers make a short burst look too fast, so the speed is capped at eight times `bytes`
- * per second.
+ * per second. The result is at most `BATCH_BYTES`.
  */
 function raised(bound: number, bytes: number, tookMs: number): number {
   const perSecond = Math.floor(bytes * Math.min(SECOND_MS / tookMs, LEAST_BYTES / STRIDE_BYTES));

@@ -64,8 +64,8 @@ export class ConnectionWatch {
 
   /**
    * Checks whether the broker has recently denied a publish to one of these subjects. If so, it returns the subject and
-   * forgets that denial (the oldest, if there are several). A publisher learns of a denial only by asking here: the
-   * broker drops the message, and reports the missing permission as an error of the whole connection.
+   * forgets that denial (the oldest, if there are several). A publisher has to ask, because the publish itself does not
+   * fail: the broker drops the message, and reports the missing permission as an error of the whole connection.
    */
   takeDenial(subjects: ReadonlySet<string>): string | undefined {
     const at = this.#denied.findIndex((subject) => subjects.has(subject));

@@ -100,9 +100,9 @@ export class GatedBroker {
   }
 
   /**
-   * Writes a row by compare-and-set, and returns `conflict` if another write came first. If the broker refuses the
-   * write for any other reason, the row's state is unknown. The outcome is then `silent`, as if the broker had not
-   * answered.
+   * Writes a row by compare-and-set, and returns `conflict` if another write came first, or `denied` for lack of
+   * permission. If the broker refuses the write for any other reason, the row's state is unknown. The outcome is then
+   * `silent`, as if the broker had not answered.
    */
   async guarded(
     message: Outgoing & { readonly expectLastSubjectSeq: number },

@@ -72,7 +72,7 @@ export function patient(connection: NatsConnection, check: QuorumCheck = async (
 function mayPass(subject: string, outcome: PromiseSettledResult<Msg>): boolean {
   // Whether it is worth retrying the request until the cluster has elected a leader. For the presence bucket, which
   // records who is online, it is not, unless the request creates something. That bucket is kept in memory, and may have
-  // no leader for as long as a node is down.
+  // no leader for as long as a node is down. The error `NO_LEADER` is retried for every bucket.
   const getsLeader = subject.includes('.CREATE.') || !subject.split('.').some(isPresence);
   if (outcome.status === 'rejected') {
     const { kind } = parseDriverError(outcome.reason);

@@ -4,8 +4,9 @@
  *
  * - On a connection that `traffic.ts` watches, such as an agent's, the time limit has two halves. After the first half,
  *   a ping is sent. Its pong shows that the request has reached the broker, and only then does the second half begin.
- *   After that half, another ping is sent, and the request times out if the pong arrives before the answer. A request
- *   that is answered in the first half needs no ping.
+ *   After that half, another ping is sent, and the request times out if the pong arrives before the answer. It waits
+ *   longer if the broker is still answering earlier requests (`answer-order.ts`). It also times out if either ping gets
+ *   no pong in time. A request that is answered in the first half needs no ping.
  * - On the daemon's connection, the limit is extended only if `bandwidth.ts` has seen congestion during the wait.
  */
 import type { NatsConnection } from '@nats-io/nats-core';

@@ -166,10 +166,10 @@ export class RemovalSchedule {
   }
 
   /**
-   * Whether the member has enough settled entries to act on them. If they are to be removed now, `#usualBatch` is
-   * enough. If they are to be set aside for a later bulk delete, the larger number `#refill` is needed. The reason is
-   * that setting them aside makes room for new copies. Each time, the reader then loads a page of the backlog and runs
-   * a step, and the posts of other members wait behind that.
+   * Whether the member has enough settled entries to act on them. Normally `#usualBatch` is enough. It takes `#refill`,
+   * which may be more, if they can be set aside for a later bulk delete or earlier ones already were, and all of them
+   * are older than the member's first pending entry. The reason is that each batch makes room for new copies. The
+   * reader then loads a page of the backlog and runs a step, and the posts of other members wait behind that.
    */
   #isBatchFull(now: number): boolean {
     const { inWindow, waiting } = this.#state.settled;
@@ -197,9 +197,10 @@ export class RemovalSchedule {
    * delete, and no longer count against their member's window. This is done for each member whose removal is due, as
    * far as the invariants D1 to D5 at the top of this file allow.
    *
-   * If that makes room for a full batch of new copies for one member, up to `mostAlong` members whose removal is not
-   * due yet have their entries deferred too, those with the most settled entries first. The same steps can then make
-   * new copies for all of them, so other posts have fewer steps to wait behind.
+   * If that makes room for at least `#fullRefill` new copies for one member, up to `mostAlong` members whose removal is
+   * not due yet have their entries deferred too. Each needs at least `#usualBatch` settled entries, and those with the
+   * most go first. The same steps can then make new copies for all of them, so other posts have fewer steps to wait
+   * behind.
    */
   static deferDue(collecting: Iterable<{ readonly schedule: RemovalSchedule }>, mostAlong: number): void {
     const deep = [...collecting].filter(({ schedule }) => schedule.isDeep).map(({ schedule }) => schedule);
@@ -250,8 +251,8 @@ export class RemovalSchedule {
   }
   /**
    * The initial value of `#refill`, the number of new copies that a member gets at once while INBOX is very large. It
-   * is the window size minus `#usualBatch`, but at least `#usualBatch`. It is less than the whole window so that the
-   * member still has copies to read while the new ones are made.
+   * is the window size minus `#usualBatch`, but at least `#usualBatch`. Unless the window holds just one such batch,
+   * that is less than the whole window, so that the member still has copies to read while the new ones are made.
    */
   get #fullRefill(): number {
     return Math.max(this.#usualBatch, this.#ports.window - this.#usualBatch);
