@@ -189,12 +189,12 @@ export async function grantAgent(
 }
 
 /**
- * Gives an agent a new key and credential, even if this workspace has no credential of it. The broker refuses all its
+ * Gives an agent a new key and credential, even if this workspace lacks the agent's credential file. The broker refuses all its
  * earlier credentials from then on. Its memberships and pending posts stay.
  * @param asked.post The patterns that the agent may post to. Default: the same as before.
  * @throws Plane3Error `rail.bad-args`, which names the invalid field; `agent.unknown` if the agent is not active;
- *   `agent.post-unknown` if `post` is missing and the earlier patterns are unknown; `keys.full`; `agent.step`, which
- *   names the step that failed.
+ *   `agent.post-unknown` if `post` is missing and the earlier patterns are unknown; `keys.full` if the broker takes no
+ *   more revocations; `agent.step`, which names the step that failed.
  */
 export async function rotateAgent(
   station: Omit<Workstation, 'connection'>,

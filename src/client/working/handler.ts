@@ -21,7 +21,7 @@ export interface WorkItem {
   readonly channel: string;
   /** The post's sequence. */
   readonly seq: number | null;
-  /** The number of this attempt, starting at 1. Only runs of this post that failed in this worker increase it. */
+  /** The number of this attempt, starting at 1. It rises only when a run of this post fails in this worker. */
   readonly attempt: number;
   /**
    * Aborts when the handler's result is no longer wanted. The reason is a Plane3Error: `work.withdrawn` after a cancel or a

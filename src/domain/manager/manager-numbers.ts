@@ -1,6 +1,6 @@
 /**
- * The defaults of the manager's settings. Times are in milliseconds. Each can be set in the environment as
- * `COTAL_MANAGER_<NAME>`.
+ * The defaults of the manager's settings. Times are in milliseconds. An environment variable overrides each setting, such as
+ * `COTAL_MANAGER_LEASE_TTL_MS` for `leaseTtlMs`.
  */
 export const managerNumbers = {
   /** The manager's lease: it expires this long after a write, is renewed this often, and is trusted by us this long. */

@@ -443,8 +443,9 @@ export const daemonMachine = daemon.createMachine({
           actions: [keepsWhy, { type: 'report', params: ({ event }) => ({ type: 'daemon.quiesced', why: event.why }) }],
         },
         /**
-         * The daemon recovers from this failure as it does when it is unsure of its lease: it stops the writer and the
-         * reader, checks the lease, and starts them again. The lease row says "not ready" meanwhile.
+         * The updates of grants and memberships have stopped, or the machine `hand-off` has failed. The daemon recovers as
+         * it does when it is unsure of its lease: it stops the writer and the reader, checks the lease, and starts them again.
+         * The lease row says "not ready" meanwhile.
          */
         'stores.lost': doubtedByFact,
         'broker.disconnected': doubted('the connection to the broker was lost'),

@@ -86,8 +86,8 @@ export class RemovalSchedule {
   /** How many removals in a row the broker has refused. */
   #refusals = 0;
   /**
-   * The time until which the removal of the member's settled entries may be put off, so that it does not slow down the
-   * delivery of a post to many members. It is set when the member first confirms a copy during such a delivery.
+   * Until when the removal of the member's settled entries may be put off. Removals would slow down the delivery of a post
+   * to many members, so this time is set when the member first confirms a copy during such a delivery.
    */
   #yieldsUntil: number | undefined;
 
