@@ -54,7 +54,7 @@ interface Agent {
   isAbandoned: boolean;
   /**
    * The time of the agent's last report, by the wall clock. Once no reader is left, it says when the last one vanished. It is
-   * undefined after a report with `ended`, and after any sign of a reader that sends no reports.
+   * undefined after a report with `ended`, and once a reader that sends no reports is noticed.
    */
   readingAt?: number | undefined;
   /** When a reader last said that it reads no more. */
@@ -200,6 +200,7 @@ export class ReaderReports {
   /**
    * A run that is put off, or has no note, counts as unchanged since its reader got the post. From the second retry on, the
    * same holds during an attempt's first five minutes, because a job that is retried for ever may repeat the same notes.
+   * A note with a wait never counts, even once the wait is over, because its text is that of a failed attempt.
    */
   #progressOf(agent: Agent, runs: readonly Run[]): Activity['progress'] {
     const [notes, { wallMs }] = [agent.notes.bySeq(), this.#clock.now()];
