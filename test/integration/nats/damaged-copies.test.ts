@@ -29,10 +29,10 @@ async function meshWithCopies(members: Record<string, { posts: number; bytes: nu
     const agent = await Agent.add(mesh, name);
     agents[name] = agent;
     await agent.join(name);
-    await Promise.all(labels(name, posts).map((text) => sender.post(name, { text: text.padEnd(bytes, 'x') })));
-    const isHandedOff = async () =>
-      (await owedTo(mesh, connection, agent.member)).copies === posts && hasMark(mesh, connection, agent.member);
-    await until(isHandedOff, running.state, PATIENCE_MS);
+    const send = (text: string) => sender.post(name, { text: text.padEnd(bytes, 'x') });
+    const last = Math.max(...(await Promise.all(labels(name, posts).map(send))));
+    await until(() => hasMark(mesh, connection, agent.member, last), running.state, PATIENCE_MS);
+    expect((await owedTo(mesh, connection, agent.member)).copies).toBe(posts);
   }
   await running.stop();
 

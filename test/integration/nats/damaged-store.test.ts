@@ -98,9 +98,10 @@ it.each([
     running = await startInProcess(mesh);
     const [alice, bob] = [await Agent.add(mesh, 'alice'), await Agent.add(mesh, 'bob')];
     await bob.join('news');
-    for (const text of ['one', 'two']) await alice.post('news', { text });
-    await until(async () => (await countIn(broker.connection, dlv, copiesOf(space, bob.member))) === 2, running.state);
-    await until(() => hasMark(mesh, broker.connection, bob.member), running.state);
+    await alice.post('news', { text: 'one' });
+    const last = await alice.post('news', { text: 'two' });
+    await until(() => hasMark(mesh, broker.connection, bob.member, last), running.state);
+    expect(await countIn(broker.connection, dlv, copiesOf(space, bob.member))).toBe(2);
     await flipBit(dlv, `"text":"${text}`);
 
     running = await startInProcess(mesh, env);

@@ -151,10 +151,14 @@ export async function membershipOf(mesh: Mesh, connection: NatsConnection, chann
   return read.kind === 'found' ? (JSON.parse(Buffer.from(read.data).toString()) as Record<string, unknown>) : undefined;
 }
 
-/** The mark of a hand-off is stored: after it, what was handed off is not handed off again. */
-export async function hasMark(mesh: Mesh, connection: NatsConnection, member: Member): Promise<boolean> {
+/**
+ * The mark of a hand-off is stored: after it, what was handed off is not handed off again.
+ * @param post The sequence in CHAT of a post that the mark must cover. Several posts can take several hand-offs, and a
+ *   daemon that stops does not wait for the mark of the last one.
+ */
+export async function hasMark(mesh: Mesh, connection: NatsConnection, member: Member, post = 0): Promise<boolean> {
   const read = await readRow({ connection, bucket: buckets(mesh.space).lanes, key: memberKey(member) });
-  return read.kind === 'found';
+  return read.kind === 'found' && (JSON.parse(Buffer.from(read.data).toString()).post ?? 0) >= post;
 }
 
 /**
