@@ -134,7 +134,10 @@ describe('one mesh, of which one part after the other fails', () => {
   });
 
   it('what doctor and status advise for a dead daemon of a detached mesh starts it in the background', async () => {
-    const { stderr } = await doctorWhen((ran) => ran.stderr.includes('start the delivery daemon'));
+    // If a busy broker answers too late, doctor also advises a restart.
+    const { stderr } = await doctorWhen(
+      (ran) => ran.stderr.includes('start the delivery daemon') && !ran.stderr.includes('restart the mesh'),
+    );
     const advised = stderr.match(/(?<=")cotal up[^"]*/g);
     expect(advised).toEqual(['cotal up --detach', 'cotal up --detach --standby']);
     expect((await ws.shell(advised[1], ws.root)).code).toBe(0);

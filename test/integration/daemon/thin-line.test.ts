@@ -159,8 +159,12 @@ describe.concurrent("the daemon's connection", { timeout: 2 * PATIENCE_MS }, () 
     const { connection } = resident;
     const agent = await Agent.add(mesh, 'agent');
     const requests = connection.subscribe(railSubjects(mesh.space, 'delivery'), { callback() {} });
-    const send = () =>
-      agent.connection.publish(railSubject(mesh.space, 'delivery', agent.principal), 'x'.repeat(20_000));
+    // A late tick sends all requests that are due, so a busy machine does not lower the rate.
+    let dueAt = performance.now();
+    const send = () => {
+      for (; dueAt <= performance.now(); dueAt += 100)
+        agent.connection.publish(railSubject(mesh.space, 'delivery', agent.principal), 'x'.repeat(20_000));
+    };
     const sending = setInterval(send, 100);
     context.onTestFinished(() => clearInterval(sending));
     await until(() => requests.getReceived() > 10, 'the requests arrive');
