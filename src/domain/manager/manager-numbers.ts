@@ -1,6 +1,6 @@
 /**
- * The defaults of the manager's settings. Times are in milliseconds. An environment variable overrides each setting, such as
- * `COTAL_MANAGER_LEASE_TTL_MS` for `leaseTtlMs`.
+ * The defaults of the manager's settings. Times are in milliseconds. Environment variables override them, such as
+ * `COTAL_MANAGER_RAIL_WAIT_MS` for `railWaitMs`. Only `leaseTtlMs` is fixed.
  */
 export const managerNumbers = {
   /** The manager's lease: it expires this long after a write, is renewed this often, and is trusted by us this long. */

@@ -5,9 +5,10 @@
  *
  * Incoming bytes are counted at the socket. Outgoing bytes disappear into buffers, so pings are sent between them: a
  * pong shows that the bytes before its ping have arrived. Bytes that arrive in either direction show that the
- * connection is alive, though incoming ones only for `PONG_GRACE_MS` without a pong.
- * A large request gets no extra time merely for its size, because the daemon would then be slow to
- * notice a frozen broker. (An agent's connection does allow such extra time: see `traffic.ts`.)
+ * connection is alive. After `PONG_GRACE_MS` without a pong, only replies to the daemon's requests do.
+ *
+ * A large request gets no extra time merely for its size, because the daemon would then be slow to notice a frozen
+ * broker. (An agent's connection does allow such extra time: see `traffic.ts`.)
  */
 import type { NatsConnection } from '@nats-io/nats-core';
 import { KIB, MIB } from '../../../domain/sizes.ts';
