@@ -1,6 +1,6 @@
 /**
- * The defaults of the manager's settings. Times are in milliseconds. Environment variables override them, such as
- * `COTAL_MANAGER_RAIL_WAIT_MS` for `railWaitMs`. Only `leaseTtlMs` is fixed.
+ * The defaults of the manager's settings. Times are in milliseconds. Environment variables override most of them, such as
+ * `COTAL_MANAGER_RAIL_WAIT_MS` for `railWaitMs`.
  */
 export const managerNumbers = {
   /** The manager's lease: it expires this long after a write, is renewed this often, and is trusted by us this long. */

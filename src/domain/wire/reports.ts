@@ -86,7 +86,7 @@ export const reportAnswerSchema = z.object({
   allDurable: z.boolean().optional(),
   takesStalled: z.literal(true).optional(),
   takesNotes: z.literal(true).optional(),
-  /** Clients may send notes for a channel's post. A daemon before 0.15.0 would take them for progress, and miss an endless retry. */
+  /** Clients may send notes for a channel's post. With them, a daemon before 0.15.0 would not warn of an endless retry. */
   takesChannelNotes: z.literal(true).optional(),
   takesPaused: z.literal(true).optional(),
 });

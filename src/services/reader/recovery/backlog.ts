@@ -41,8 +41,8 @@ export async function readBacklog(
   if ((await copies.barrier()).kind === 'silent') return undefined;
   const [held, marked] = await Promise.all([copies.held({ member }), rows.mark({ member })]);
   if (held.kind === 'silent' || marked.kind === 'silent') return undefined;
-  // A confirmation during the read lowers the broker's count, and so can hide a damaged copy. If the numbers leave room
-  // for one, the lane reads again, instead of taking that copy for confirmed.
+  // A confirmation during the read lowers the broker's count, and so can hide a damaged copy. If that may have
+  // happened, the lane reads again, instead of taking that copy for confirmed.
   if (held.countAfter !== undefined && held.countAfter + state.settledAmong(held.copies) > held.copies.length)
     return undefined;
   if (held.damaged) ports.journal.tell('copies.damaged', { member: key });
