@@ -69,8 +69,8 @@ export class WriteBarrier {
 
   /**
    * Removes the empty messages. If that fails, the next barrier removes them. The purge leaves out the last one,
-   * which is then deleted by its sequence. Once a damaged message is a file's oldest, a write hides the file's earlier
-   * messages. A purge of all the rest then makes nats-server 2.15.1 delete the file.
+   * which is then deleted by its sequence. If a file's oldest message is damaged, the barrier's write hides everything
+   * that the file held before. Purging all the empty messages would then make nats-server 2.15.1 delete the file.
    */
   async #removeUpTo(seq: number): Promise<void> {
     await this.#broker.api(`STREAM.PURGE.${this.#stream}`, { filter: this.#subject, seq }, doneSchema);

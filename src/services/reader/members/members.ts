@@ -31,7 +31,10 @@ const MEMORY_LIMITS: Usage = { copies: 500_000, entries: 1_000_000, bytes: 32 * 
 
 /** The writer's notification to the reader about a write to INBOX. */
 export interface Stored {
-  /** New entries, with their sequences. Unless `gapBelow` is set, the reader has missed no earlier entry of these members. */
+  /**
+   * New entries, with their sequences. Unless `gapBelow` is set, every earlier entry of their members was reported, if
+   * only as `unlisted` or `uncertain`.
+   */
   readonly entries?: readonly { readonly key: string; readonly held: HeldEntry }[];
   /**
    * The keys of members that got new entries whose sequences the writer cannot give. The reader has to search INBOX.
