@@ -16,6 +16,7 @@ export const RELEASES = [
   'a377027',
   '92c0438',
   '1e68fec',
+  '7303694',
 ] as const;
 
 export const samplePath = (name: string): string => join(import.meta.dirname, name);
