@@ -214,6 +214,16 @@ describe('receiving posts', () => {
     expect(takeAll().map(({ message }) => message.id)).toEqual(['c']);
   });
 
+  it('a parked post surfaces again as a first attempt when it is retried, instead of being confirmed unseen', async () => {
+    const { receiver, takeAll } = receiverOf({ park: async () => true });
+    const [parked, retried] = [copyOf(1), copyOf(2, { seq: 101 })];
+    receiver.offerCopy(post('a'), parked);
+    expect(await receiver.take('none').park('no luck')).toBe(true);
+    receiver.offerCopy(post('a'), retried);
+    expect(takeAll().map(({ message, attempt }) => [message.id, attempt])).toEqual([['a', 1]]);
+    expect([parked.confirmed, retried.confirmed]).toEqual([1, 0]);
+  });
+
   it('the client returns a copy to the broker without surfacing it while a leave of its channel is in progress', () => {
     let isLeaving = true;
     const { receiver, takeAll } = receiverOf({ isLeaving: ({ generation }) => isLeaving && generation === 1 });
