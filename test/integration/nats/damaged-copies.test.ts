@@ -29,6 +29,7 @@ async function meshWithCopies(members: Record<string, { posts: number; bytes: nu
     const agent = await Agent.add(mesh, name);
     agents[name] = agent;
     await agent.join(name);
+    if (posts === 0) continue;
     const send = (text: string) => sender.post(name, { text: text.padEnd(bytes, 'x') });
     const last = Math.max(...(await Promise.all(labels(name, posts).map(send))));
     await until(() => hasMark(mesh, connection, agent.member, last), running.state, PATIENCE_MS);
@@ -60,6 +61,19 @@ async function meshWithCopies(members: Record<string, { posts: number; bytes: nu
   return {
     agents,
     read,
+    connectCopies,
+    /** Posts to the member, and waits for the copies and the mark of their hand-off. */
+    async post(name: string, count: number) {
+      let last = 0;
+      for (const text of labels(name, count)) last = await sender.post(name, { text });
+      members[name].posts = count;
+      await until(() => hasMark(mesh, connection, agents[name].member, last), running.state, PATIENCE_MS);
+    },
+    async restart() {
+      await running.stop();
+      await this.damage([]);
+      return this.start();
+    },
     async confirm(name: string, copy) {
       const stored = async () => (await owedTo(mesh, connection, agents[name].member)).copies;
       const before = await stored();
@@ -122,12 +136,43 @@ it('a damaged copy in the first, a middle or the last part of a page, or in a la
   await scene.expectAllPosts();
 });
 
-it('a daemon that starts while the oldest message in DLV is damaged loses none of the copies behind it', async () => {
-  const scene = await meshWithCopies({ hurt: { posts: 5, bytes: 100 }, healthy: { posts: 3, bytes: 100 } });
-  await scene.damage([label('hurt', 2)]);
-  await scene.read('hurt', 2);
+it.each([
+  ['its lanes', {}],
+  ['the startup scan', { COTAL_DELIVERY_INVENTORY_FROM: '1' }],
+])(
+  'a daemon that starts with %s while the oldest message in DLV is damaged loses no copy behind it',
+  async (_, env) => {
+    const scene = await meshWithCopies({ hurt: { posts: 5, bytes: 100 }, healthy: { posts: 3, bytes: 100 } });
+    await scene.damage([label('hurt', 2)]);
+    await scene.read('hurt', 2);
+    await scene.start(env);
+    await scene.expectAllPosts();
+  },
+);
+
+it('copies that are made two starts after a damaged one are not lost at the third', async () => {
+  const scene = await meshWithCopies({ bob: { posts: 3, bytes: 100 }, carol: { posts: 0, bytes: 100 } });
+  await scene.damage([label('bob', 1)]);
   await scene.start();
   await scene.expectAllPosts();
+  await scene.restart();
+  await scene.post('carol', 5);
+  await scene.restart();
+  await scene.expectAllPosts();
+});
+
+it('a copy that is stored between the read and the count is not taken for a damaged one', async () => {
+  const scene = await meshWithCopies({ bob: { posts: 2, bytes: 100 } });
+  const { member } = scene.agents.bob;
+  const { copies } = await scene.connectCopies();
+  const { subjects } = StreamStore.prototype;
+  const counting = vi.spyOn(StreamStore.prototype, 'subjects').mockImplementationOnce(async function (filter) {
+    await copies.storeAll({ member, copies: [{ entrySeq: 3, channel: 'bob', data: new Uint8Array(1) }] });
+    return subjects.call(this, filter);
+  });
+  onTestFinished(() => counting.mockRestore());
+  const held = await copies.held({ member });
+  expect([held.damaged, held.copies.length]).toEqual([undefined, 3]);
 });
 
 it('a healthy member whose copy is confirmed between two parts of a page is read only once', async () => {

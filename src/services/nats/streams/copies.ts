@@ -1,6 +1,7 @@
 /** The port `Copies` on the stream DLV, including the events that tell when a member confirmed or terminated a copy. */
 import type { Msg } from '@nats-io/nats-core';
 import { z } from 'zod';
+import type { Member } from '../../../domain/names.ts';
 import { copyHeaders, isCopyUpTo } from '../../../domain/wire/copy.ts';
 import { readJson, shaped } from '../../../domain/wire/message.ts';
 import { heldCopy } from '../../../domain/wire/stored.ts';
@@ -12,7 +13,7 @@ import {
   readDeliveryConsumer,
   streams,
 } from '../../../domain/wire/subjects.ts';
-import type { Copies, HeldCopy } from '../../ports.ts';
+import type { Copies, HeldCopy, Silent } from '../../ports.ts';
 import { CONSUMER_NOT_FOUND } from '../connection/driver-errors.ts';
 import { type GatedBroker, silence } from '../connection/gated-broker.ts';
 import { listen } from '../connection/listening.ts';
@@ -47,6 +48,26 @@ export function natsCopies({
   const store = new StreamStore(broker, stream);
   const barrier = new WriteBarrier({ broker, stream, subject: barrierSubject(space) });
   const batcher = new WriteBatcher(barrier);
+
+  /** Reads the member's copies above a sequence. `expected` is how many the broker announced, including any that it skipped. */
+  async function readAbove(
+    member: Member,
+    seq: number,
+  ): Promise<{ kind: 'read'; copies: HeldCopy[]; expected: number } | Silent> {
+    const copies: HeldCopy[] = [];
+    let expected = 0;
+    for (let after = seq; ; ) {
+      const page = await store.page({ filter: copiesOf(space, member), after, limit: PAGE });
+      if (page.kind !== 'read' && page.damaged === true) break;
+      if (page.kind !== 'read') return page;
+      copies.push(...page.messages.map((message) => heldCopy(space, member, message)));
+      expected = Math.max(expected, copies.length + page.pending);
+      if (page.pending === 0 || page.messages.length === 0) break;
+      after = page.messages.at(-1)?.seq ?? after;
+    }
+    return { kind: 'read', copies, expected };
+  }
+
   return {
     storeAll: ({ member, copies }) =>
       batcher.store(
@@ -64,22 +85,19 @@ export function natsCopies({
       ),
     barrier: () => barrier.barrier(),
     async held({ member }) {
-      const copies: HeldCopy[] = [];
-      let expected = 0;
-      for (let after = 0; ; ) {
-        const page = await store.page({ filter: copiesOf(space, member), after, limit: PAGE });
-        if (page.kind !== 'read' && page.damaged === true) break;
-        if (page.kind !== 'read') return page;
-        copies.push(...page.messages.map((message) => heldCopy(space, member, message)));
-        expected = Math.max(expected, copies.length + page.pending);
-        // A copy that the broker skipped counts as pending, so a single page without any is complete.
-        if (page.pending === 0 && after === 0) return { kind: 'read', copies };
-        if (page.pending === 0 || page.messages.length === 0) break;
-        after = page.messages.at(-1)?.seq ?? after;
-      }
+      const read = await readAbove(member, 0);
+      if (read.kind !== 'read') return read;
+      const { copies, expected } = read;
+      // Only the count reveals copies that the broker hides without announcing them, as in a file that begins with damage.
       const stored = await countsOf(store, space, 'dlv', member);
       if (stored.kind !== 'read') return stored;
       const [count = 0] = stored.counts.values();
+      if (count > copies.length && expected === copies.length) {
+        // A hand-off after the read raises the count too.
+        const later = await readAbove(member, copies.at(-1)?.seq ?? 0);
+        if (later.kind !== 'read') return later;
+        copies.push(...later.copies);
+      }
       if (count > copies.length) return { kind: 'read', copies, damaged: true };
       return expected > copies.length ? { kind: 'read', copies, countAfter: count } : { kind: 'read', copies };
     },

@@ -63,18 +63,12 @@ export class WriteBarrier {
     if (outcome.kind === 'duplicate') return { kind: 'silent', why: 'no outcome' };
     if (outcome.kind !== 'stored') return outcome;
     this.#last = outcome.lastSeq;
-    void this.#removeUpTo(outcome.lastSeq);
+    // Removes the empty messages; if that fails, the next barrier does. The purge must include the last one. If their
+    // file begins with a damaged message, nats-server 2.15.1 then deletes that file. Otherwise later copies would be
+    // stored behind the damage, where the broker's next start drops them.
+    const query = { filter: this.#subject, seq: outcome.lastSeq + 1 };
+    void this.#broker.api(`STREAM.PURGE.${this.#stream}`, query, doneSchema);
     return STANDS;
-  }
-
-  /**
-   * Removes the empty messages. If that fails, the next barrier removes them. The purge leaves out the last one,
-   * which is then deleted by its sequence. If a file's oldest message is damaged, the barrier's write hides everything
-   * that the file held before. Purging all the empty messages would then make nats-server 2.15.1 delete the file.
-   */
-  async #removeUpTo(seq: number): Promise<void> {
-    await this.#broker.api(`STREAM.PURGE.${this.#stream}`, { filter: this.#subject, seq }, doneSchema);
-    await this.#broker.api(`STREAM.MSG.DELETE.${this.#stream}`, { seq, no_erase: true }, doneSchema);
   }
 
   async batch(messages: readonly Outgoing[]): Promise<BatchOutcome | Silent> {
