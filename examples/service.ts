@@ -73,7 +73,7 @@ async function connectWorker(): Promise<Agent> {
     return await manager.agent('worker', { direct: true });
   } catch (error) {
     if (!(error instanceof Plane3Error && error.is('manager.no-keys'))) throw error;
-    await manager.retireAgent({ principal: 'local.worker' });
+    await manager.retireAgent({ principal: 'worker' });
     return manager.agent('worker', { direct: true });
   }
 }

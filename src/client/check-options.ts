@@ -76,8 +76,7 @@ export function checkOptions(options: object, expectations: Expectations): void 
 }
 
 /** @throws Plane3Error `client.unknown-option`. */
-export function refuseUnknown(options: object, expectations: Expectations): void {
-  const known = Object.keys(expectations);
+export function refuseUnknown(options: object, known: readonly string[]): void {
   const option = Object.keys(options).find((name) => !known.includes(name));
   if (option !== undefined) throw new Plane3Error('client.unknown-option', { option, known: known.join(', ') });
 }

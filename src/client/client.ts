@@ -67,7 +67,7 @@ import { type WorkOptions, work } from './working/work.ts';
 export { isReply } from '../domain/client/direct.ts';
 export type { HistoryFilters } from '../domain/client/history-query.ts';
 export { Plane3Error } from '../domain/errors/catalogue.ts';
-export { type Message, type Part, textOf } from '../domain/wire/message.ts';
+export { dataOf, type Message, type Part, textOf } from '../domain/wire/message.ts';
 export { type JournalOptions, openJournal } from '../services/log.ts';
 export type { AskOptions } from './asking/call.ts';
 export type { Cancelled, Job, JobRequest } from './asking/jobs.ts';
@@ -282,7 +282,7 @@ export class Agent implements AsyncDisposable {
    * console.log(seq, delivery); // such as: 1 durable
    *
    * // JSON for one agent. The id makes it safe to repeat the call.
-   * await alice.post({ to: 'bob', id: 'order-17', parts: [{ kind: 'data', data: { count: 2 } }] });
+   * await alice.post({ to: 'bob', id: 'order-17', data: { count: 2 } });
    * await alice.close();
    * ```
    */

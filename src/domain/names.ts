@@ -92,6 +92,9 @@ export interface Member {
 export const memberKey = (member: Member): string => `${member.owner}.${member.actor}.${member.uid}`;
 export const isSameMember = (a: Member, b: Member): boolean =>
   a.uid === b.uid && a.actor === b.actor && a.owner === b.owner;
+/** Takes a bare name as that of an agent of the default owner: `bob` is `local.bob`. Anything else stays as it is. */
+export const withOwner = <T>(name: T): T | string => (tokenSchema.safeParse(name).success ? `local.${name}` : name);
+
 export const principalOf = (member: Member): string => `${member.owner}.${member.actor}`;
 
 /** Reads `owner.actor.uid`; undefined if it is not a member. */

@@ -25,7 +25,7 @@ type Call<Name extends keyof AgentWork> = (
 /**
  * The methods that manage agents, like the `cotal agent` commands. Each waits until the manager serves or is a standby,
  * and rejects with Plane3Error `manager.ended` if the manager ends first. At most four calls run at a time. To be able
- * to abort the wait, pass `{ signal }` as the last argument.
+ * to abort the wait, pass `{ signal }` as the last argument. A `principal` may be a bare name: `bob` is `local.bob`.
  */
 export interface ManagedAgents {
   /**

@@ -11,6 +11,7 @@
  */
 
 import { createActor } from 'xstate';
+import { withOwner } from '../domain/names.ts';
 import { plainCopy } from '../domain/plain-copy.ts';
 import type { AttachInput, AttachOutcome } from '../machines/manager/attach.machine.ts';
 import type { EvictionOutcome, Freeze } from '../machines/manager/eviction.machine.ts';
@@ -167,7 +168,7 @@ export function retire(
   cancel: Cancellable = {},
 ): Promise<Retired> {
   const run = (input: RetirementInput) => runToEnd(bindRetirement(ports), input, ports, cancel);
-  return retireBy(run, ports, { principal, ...clearingBounds(ports, waitMs) }, cancel);
+  return retireBy(run, ports, { principal: withOwner(principal), ...clearingBounds(ports, waitMs) }, cancel);
 }
 
 /**

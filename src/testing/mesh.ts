@@ -18,7 +18,8 @@ import { temporaryRoot } from './temporary-root.ts';
  * The options of `startMesh`, which mean the same as for `openManager`.
  *
  * - `space` is the name of the space. Default: `main`.
- * - `journal` is the logger. Default: nothing is logged.
+ * - `journal` is the logger of the mesh, and of the clients from `mesh.agent()`. Default: the mesh logs nothing, and
+ *   those clients write their warnings and errors to stderr.
  * - `inspect` receives the XState inspection events of the manager, of the daemon, and of the clients from
  *   `mesh.agent()`.
  * - `inspectorPort` allows `cotal inspect` on this port.
@@ -121,7 +122,7 @@ export async function startMesh(options: MeshOptions = {}): Promise<TestMesh> {
   setMaxListeners(0, signal);
   const connect = async (name: string, grant?: Patterns): Promise<Agent> => {
     signal.throwIfAborted();
-    const shared = { signal, ...(inspect && { inspect }) };
+    const shared = { signal, ...(inspect && { inspect }), ...(options.journal && { journal: options.journal }) };
     // Without a grant, connect with the saved credential. `manager.agent` would add a missing agent instead of failing,
     // and needs a running manager, which the test may have stopped.
     if (!grant) return connectAgent({ ...shared, url, creds: keptCreds({ root, space }, `local.${name}`) });

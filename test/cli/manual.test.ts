@@ -5,7 +5,7 @@ import { createServer } from 'node:http';
 import { join } from 'node:path';
 import { text as bodyOf } from 'node:stream/consumers';
 import { expect, it, onTestFinished } from 'vitest';
-import { textOf as textOfMessage } from '../../src/client/client.ts';
+import { dataOf, textOf as textOfMessage } from '../../src/client/client.ts';
 import { addAgent } from '../../src/manager/embed.ts';
 import { readAll, textOf } from '../support/agents.ts';
 import { blocksOf, examplesOn } from '../support/examples.ts';
@@ -73,7 +73,14 @@ it('the worker in worker.md outlasts a rate limit, parks a hopeless job, and dra
 it('the workers in agents.md answer JSON and a text, and print what the page shows', async () => {
   const direct = async (name) => mesh.connect(await addAgent(mesh.station, { name, direct: true }));
   const [alice, bob, printed] = [await direct('buyer'), await direct('seller'), []];
-  const scope = { alice, bob, agent: bob, textOf: textOfMessage, console: { log: (...all) => printed.push(all) } };
+  const scope = {
+    alice,
+    bob,
+    agent: bob,
+    dataOf,
+    textOf: textOfMessage,
+    console: { log: (...all) => printed.push(all) },
+  };
   const run = (excerpt) => {
     const code = blocksOf('docs/agents.md', 'js').find((block) => block.includes(excerpt));
     return new Function(...Object.keys(scope), `return (async () => { ${code} })();`)(...Object.values(scope));

@@ -14,7 +14,7 @@ import { chatOfChannel } from '../../domain/wire/subjects.ts';
 import { mustNotBeAborted, orAborted } from '../abort.ts';
 import { bindCallbacks } from '../call-context.ts';
 import { LONGEST_TIMER_MS } from '../options.ts';
-import { POST_FIELDS } from '../posting/compose.ts';
+import { hasContent, POST_FIELDS } from '../posting/compose.ts';
 import { type DirectRequest, isDirectRequest } from '../posting/direct.ts';
 import type { PostRequest } from '../posting/posting.ts';
 import { ASK_OPTIONS } from '../unused.ts';
@@ -127,8 +127,9 @@ function check(asker: Asker, request: PostRequest | DirectRequest, options: AskO
 
   const hasRandomId = request.id === undefined;
   const named = !hasRandomId && !options.isNewId;
-  const onlyWaits = named && !request.text && !request.parts?.length;
-  const message = onlyWaits ? undefined : direct.compose({ ...plainCopy(request, POST_FIELDS), id });
+  const fields = plainCopy(request, POST_FIELDS);
+  const onlyWaits = named && !hasContent(fields);
+  const message = onlyWaits ? undefined : direct.compose({ ...fields, id });
   const question: QuestionMark = recipient === undefined ? {} : { to: nameOf(recipient) };
   return {
     message: isDirect || message === undefined ? message : { ...message, question },

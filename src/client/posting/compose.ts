@@ -10,12 +10,17 @@ import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { parseChannel } from '../../domain/names.ts';
 import { errorOfPart, firstIssue, type Message, messageSchema, type Part, textOf } from '../../domain/wire/message.ts';
 
-/** A post to a channel. It needs `text`, `parts`, or both. */
+/** A post to a channel. It needs `text`, `parts`, both of them, or else `data`. */
 export interface PostRequest {
   /** The full name of a channel, without wildcards. */
   readonly channel: string;
   /** Shorthand for one text part. */
   readonly text?: string;
+  /**
+   * Shorthand for one part of the kind `data`: any JSON value, including `0`, `false` and `null`. It counts only if
+   * `text` and `parts` are undefined. `dataOf` reads it.
+   */
+  readonly data?: unknown;
   /** The parts of the post. They are sent as JSON, so a Date becomes ISO text, and a value such as a Map or NaN is refused. */
   readonly parts?: readonly (Part | { kind: string; [field: string]: unknown })[];
   /**
@@ -54,6 +59,7 @@ export interface PostRequest {
 /** The names of all fields of a request to post, to a channel or to an agent. The compiler checks that none is missing. */
 export const POST_FIELDS: readonly string[] = Object.keys({
   text: true,
+  data: true,
   parts: true,
   mentions: true,
   foundMentions: true,
@@ -65,6 +71,20 @@ export const POST_FIELDS: readonly string[] = Object.keys({
   replyTo: true,
   replyAuthor: true,
 } satisfies Record<keyof PostRequest | 'to', true>);
+
+type Content = Pick<PostRequest, 'text' | 'data' | 'parts'>;
+
+/** Whether `data` is the content. Beside `text` or `parts` it is not sent, because released programs may pass it there. */
+export const sendsData = (request: Content): boolean =>
+  request.text === undefined && request.parts === undefined && request.data !== undefined;
+
+/** Whether the request has a `data` of its own beside `text` or `parts`. */
+export const ignoresData = (request: Content): boolean =>
+  Object.hasOwn(Object(request), 'data') && (request.text !== undefined || request.parts !== undefined);
+
+/** Whether the request has anything to send. A question without content only waits for the reply to its id. */
+export const hasContent = (request: Content): boolean =>
+  Boolean(request.text || request.parts?.length) || sendsData(request);
 
 export interface Sender {
   readonly space: string;
@@ -101,6 +121,7 @@ export function compose({ space, principal, name }: Sender, request: PostRequest
     const invalid = errorOfPart(part);
     return invalid === undefined ? part : refuse(`parts.${at}: ${firstIssue(invalid)}`);
   });
+  if (sendsData(request)) given.push({ kind: 'data', data: plainJson(request.data, 'data', refuse) });
   const { text = '', id = randomUUID(), replyTo, contextId, hops } = request;
   if (replyTo && isHostedDirect(channel)) throw new Plane3Error('post.one-way', { channel });
   const parts = [...(text === '' ? [] : [{ kind: 'text' as const, text }]), ...given];

@@ -27,6 +27,7 @@ import {
 } from '../check-options.ts';
 import { LONGEST_TIMER_MS } from '../options.ts';
 import { isMeshAway } from '../patience.ts';
+import { hasContent, ignoresData } from '../posting/compose.ts';
 import type { DirectRequest } from '../posting/direct.ts';
 import { ChildSearch, isUnanswered, type Question } from './child-search.ts';
 import { digestOf, type Parent } from './parent.ts';
@@ -39,7 +40,7 @@ import { digestOf, type Parent } from './parent.ts';
  * resume waiting for an existing child, pass the id that an error has reported for it as `id`; no text is then needed.
  * The default `contextId` is derived from the parent job's sender and `contextId`.
  */
-export type ChildRequest = Pick<DirectRequest, 'to' | 'id' | 'text' | 'parts' | 'mentions' | 'contextId'>;
+export type ChildRequest = Pick<DirectRequest, 'to' | 'id' | 'text' | 'data' | 'parts' | 'mentions' | 'contextId'>;
 
 /** The options of `job.ask()`. */
 export interface ChildOptions extends Omit<AskOptions, 'isNewId' | 'from' | 'keepPending' | 'waitMs'> {
@@ -50,7 +51,7 @@ export interface ChildOptions extends Omit<AskOptions, 'isNewId' | 'from' | 'kee
 const aString: Expected = { words: 'a string', accepts: (value) => typeof value === 'string' };
 const anArray: Expected = { words: 'an array', accepts: Array.isArray };
 
-const REQUEST_FIELDS: Readonly<Record<keyof ChildRequest, Expected>> = {
+const CHECKED_FIELDS: Readonly<Record<Exclude<keyof ChildRequest, 'data'>, Expected>> = {
   to: aString,
   id: aString,
   text: aString,
@@ -58,6 +59,7 @@ const REQUEST_FIELDS: Readonly<Record<keyof ChildRequest, Expected>> = {
   mentions: anArray,
   contextId: aString,
 };
+const REQUEST_FIELDS = [...Object.keys(CHECKED_FIELDS), 'data'];
 const CHILD_OPTIONS: Readonly<Record<keyof ChildOptions, Expected>> = {
   waitMs: aNumber(0, LONGEST_TIMER_MS),
   signal: aSignal,
@@ -128,7 +130,7 @@ export class Children {
     foundMentions: readonly string[] = [],
   ): Promise<Message> {
     checkOptions(options, CHILD_OPTIONS);
-    refuseUnknown(options, CHILD_OPTIONS);
+    refuseUnknown(options, Object.keys(CHILD_OPTIONS));
     const meanings = this.#meaningsOf(request, foundMentions);
     const call = new AbortController();
     const listeners = [this.#run, options.signal].map((each) => onAbort(each, () => call.abort(each?.reason)));
@@ -164,15 +166,18 @@ export class Children {
   #meaningsOf(request: ChildRequest, foundMentions: readonly string[]): Meanings {
     checkArgument('the request', request, anObject);
     checkArgument('to', request.to, aString);
-    const fields = plainCopy(request, Object.keys(REQUEST_FIELDS));
-    checkOptions(fields, REQUEST_FIELDS);
+    const fields = plainCopy(request, REQUEST_FIELDS);
+    checkOptions(fields, CHECKED_FIELDS);
     refuseUnknown(request, REQUEST_FIELDS);
+    if (ignoresData(request) && fields.data !== undefined) {
+      throw new Plane3Error('client.unknown-option', { option: 'data', known: 'in place of text and parts' });
+    }
     const { member, seed, link } = this.#parent;
     const { id: label, ...rest } = fields;
     const to = agentNamed(request.to);
     mustBeBelow(link, to);
     const child = label && readChildId(label) ? { to, id: label } : undefined;
-    if (child !== undefined && !fields.text && !fields.parts?.length) {
+    if (child !== undefined && !hasContent(fields)) {
       const unsent = this.#unsent.get(child.id);
       if (unsent === undefined || nameOf(unsent.to) !== nameOf(to)) return { child, step: undefined };
       return { child: { ...unsent, ...child }, step: unsent };

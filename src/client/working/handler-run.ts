@@ -100,7 +100,7 @@ export class HandlerRun implements Run {
       const returned = await this.#span.enter(() => handler(item));
       this.#result = contentOf(returned);
       if (typeof returned === 'object' && !(this.#result && 'unfit' in this.#result)) {
-        ignored.fields("a handler's result", returned, ['text', 'parts']);
+        ignored.fields("a handler's result", returned, this.#result?.data === undefined ? ['text', 'parts'] : ['data']);
       }
       return { type: 'run.succeeded' };
     } catch (error) {

@@ -3,7 +3,9 @@
 import { plainJson } from '../../domain/client/plain-json.ts';
 import { brand } from '../../domain/errors/brand.ts';
 import { messageOf } from '../../domain/errors/catalogue.ts';
+import { plainCopy } from '../../domain/plain-copy.ts';
 import type { Message } from '../../domain/wire/message.ts';
+import { sendsData } from '../posting/compose.ts';
 import type { ChildOptions, ChildRequest } from './children.ts';
 import type { ReplyContent, Unfit } from './reply.ts';
 
@@ -103,7 +105,13 @@ export function contentOf(returned: unknown): ReplyContent | Unfit | undefined {
   try {
     const { text, parts } = Object(returned);
     if (text === undefined && parts === undefined) {
-      return { unfit: `its handler must return a text, { parts } or nothing, not this ${typeof returned}` };
+      const fields = 'data' in Object(returned) ? plainCopy(returned as ReplyContent) : {};
+      // Beside other fields, `data` may be part of a failure, as in `{ data: null, error }`.
+      if (sendsData(fields) && Object.keys(fields).length === 1)
+        return plainJson(fields, 'reply', refuse) as ReplyContent;
+      return {
+        unfit: `its handler must return a text, { parts }, only { data } or nothing, not this ${typeof returned}`,
+      };
     }
     const hasNoText = text === undefined || text === '';
     const hasNoParts = parts === undefined || (Array.isArray(parts) && parts.length === 0);

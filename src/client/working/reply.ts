@@ -5,8 +5,8 @@ import { hopsOf } from '../../domain/client/reply.ts';
 import type { PostRequest } from '../posting/posting.ts';
 import type { Surfaced } from '../reading/receiver.ts';
 
-/** The content of a worker's reply: a text, parts, or both. */
-export type ReplyContent = Pick<PostRequest, 'text' | 'parts'>;
+/** The content of a worker's reply: a text, parts, both of them, or `data` as the only field. */
+export type ReplyContent = Pick<PostRequest, 'text' | 'data' | 'parts'>;
 
 /** Why a result cannot be posted. */
 export interface Unfit {

@@ -52,7 +52,7 @@ const WORK_OPTIONS: Readonly<Record<keyof WorkOptions, Expected>> = {
 export async function work(client: Assembly, handler: JobHandler, options: WorkOptions): Promise<void> {
   checkArgument('the handler', handler, aFunction);
   checkOptions(options, WORK_OPTIONS);
-  refuseUnknown(options, WORK_OPTIONS);
+  refuseUnknown(options, Object.keys(WORK_OPTIONS));
   if (options.addressed && options.onlyMine) {
     throw new Plane3Error('client.option', {
       option: 'onlyMine',

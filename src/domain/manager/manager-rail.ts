@@ -1,11 +1,12 @@
 /** The manager's rail, `ctl.manager.<owner>.<actor>`. Messages have the daemon's rail format. Added by plane3. */
 import { z } from 'zod';
 import { Plane3Error } from '../errors/catalogue.ts';
-import { patternSchema, principalSchema, tokenSchema } from '../names.ts';
+import { patternSchema, principalSchema, tokenSchema, withOwner } from '../names.ts';
 import { firstIssue } from '../wire/message.ts';
 import { requestSchema } from '../wire/rail.ts';
 
 const session = z.string().regex(/^[A-Za-z0-9_]{1,48}$/, 'not 1 to 48 of A-Z a-z 0-9 _');
+const principal = z.preprocess(withOwner, principalSchema);
 
 export const managerOps = {
   provision: z.strictObject({
@@ -16,7 +17,7 @@ export const managerOps = {
     direct: z.boolean().optional(),
   }),
   grant: z.strictObject({
-    principal: principalSchema,
+    principal,
     read: z.array(patternSchema).optional(),
     post: z.array(patternSchema).optional(),
     addRead: z.array(patternSchema).optional(),
@@ -24,7 +25,7 @@ export const managerOps = {
     direct: z.boolean().optional(),
   }),
   /** `lifecycleUid`: retire this lifecycle only, so that a late request spares a new agent of the same name. */
-  retire: z.strictObject({ principal: principalSchema, lifecycleUid: z.string().min(1).optional() }),
+  retire: z.strictObject({ principal, lifecycleUid: z.string().min(1).optional() }),
   attach: z.strictObject({ session }),
   detach: z.strictObject({ session }),
   reconcileGate: z.strictObject({}),

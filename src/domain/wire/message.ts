@@ -107,6 +107,12 @@ export type Message = z.infer<typeof messageSchema>;
 export const textOf = ({ parts }: Message): string =>
   parts.flatMap((part) => (part.kind === 'text' ? [part.text] : [])).join('\n');
 
+/**
+ * Returns the JSON value of a post: that of its first part of the kind `data`, or undefined if it has none. The sender
+ * chose the value, so check its shape before you use it.
+ */
+export const dataOf = ({ parts }: Message): unknown => parts.find((part) => part.kind === 'data')?.data;
+
 /** Names that a post mentions: trimmed, lower-case, without duplicates or empty names. */
 export const mentionsOf = (message: Message): string[] => [
   ...new Set((message.mentions ?? []).map(mentionName).filter((name) => name !== '')),
