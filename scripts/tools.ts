@@ -19,6 +19,7 @@ const TOOLS: Readonly<Record<string, Readonly<Record<string, Tool>>>> = {
     commands: { about: 'docs/reference/commands.md, from the help', always: true },
     libraries: { about: 'docs/reference/plane3*.md, from the type declarations', always: true },
     errors: { about: 'docs/reference/errors.md', always: true },
+    checks: { about: 'docs/reference/checks.md, from the checks of doctor', always: true },
     'log-events': { about: 'docs/reference/log-events.md', always: true },
     metrics: { about: 'docs/reference/metrics.md and deploy/grafana.json', always: true },
     golden: { about: 'test/golden/, after an intended change of a machine; only by name' },

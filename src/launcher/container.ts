@@ -10,18 +10,11 @@ const MARKS = ['COTAL_ENTRYPOINT=1', 'COTAL_INIT=1'];
 /** @param pid Of a running `cotal` command. */
 export const isContainerCommand = (pid: number): boolean => environmentOf(pid).some((each) => MARKS.includes(each));
 
-const RESTART = '"docker restart CONTAINER"';
+export const RESTART_CONTAINER = '"docker restart CONTAINER"';
 
 /** For an `up` that was refused. Undefined unless the command of a container has the workspace. */
 export function containerHelp(root: string): string | undefined {
   const holder = holderOf(upLockPath(root));
   if (holder === undefined || holder.host !== undefined || !isContainerCommand(holder.pid)) return undefined;
-  return `Nothing was changed. That is the command of this container, so restart it from outside: ${RESTART}. To change an option, add it to the container's command, and create the container again: "docker compose up --detach mesh".`;
+  return `Nothing was changed. That is the command of this container, so restart it from outside: ${RESTART_CONTAINER}. To change an option, add it to the container's command, and create the container again: "docker compose up --detach mesh".`;
 }
-
-/** Replaces the commands that stop and start a mesh. */
-export const forContainer = (advice: string): string =>
-  advice
-    .replace(/ \([^()]*"cotal (down|up --standby)"[^()]*\)/g, '')
-    .replace(/("cotal down[^"]*"( and|, then) )?"cotal up( --detach)?"/g, RESTART)
-    .replace(/"cotal up(?: --detach)? (--[^"]+)"/g, `"$1" in the container's command`);

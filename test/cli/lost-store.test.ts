@@ -65,7 +65,7 @@ function lossesOf(isAlone: (name: string) => boolean): [string, Part[]][] {
 const url = (): string => findMesh(place)?.url ?? expect.fail('the mesh is not recorded');
 const credsOf = (name: string): string => ws.file(`space.KEY/agents/local.${name}.creds`);
 const anybody = async () => connectAsAnybody({ url: url(), keys: await spaceKeys({ ...place, create: false }) });
-const failing = async () => (await factsOf(place)).filter(({ ok }) => ok !== true);
+const failing = async () => (await factsOf({ ...place, way: { kind: 'background' } })).filter(({ ok }) => ok !== true);
 
 async function ran(code: number, ...words: string[]): Promise<Ran> {
   const done = await ws.run(words);

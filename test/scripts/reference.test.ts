@@ -1,5 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
+import { madeOfChecks } from '../../scripts/checks.ts';
 import { madeOfErrors } from '../../scripts/errors.ts';
 import { madeOfLogEvents } from '../../scripts/log-events.ts';
 import { numbers } from '../../src/domain/daemon/numbers.ts';
@@ -64,9 +65,12 @@ describe('the reference pages', () => {
     expect(frames.filter((frame) => !listed.includes(frame.replace('v, id?, type, ', '')))).toEqual([]);
   });
 
-  it.each([...madeOfErrors, ...madeOfLogEvents])('%s is up to date (npm run generate)', (file, make) => {
-    expect(readFileSync(file, 'utf8')).toBe(make());
-  });
+  it.each([...madeOfChecks, ...madeOfErrors, ...madeOfLogEvents])(
+    '%s is up to date (npm run generate)',
+    (file, make) => {
+      expect(readFileSync(file, 'utf8')).toBe(make());
+    },
+  );
 
   it('docs/reference/protocol.md lists each operation of the rails with its arguments', () => {
     const listed = operations(2);

@@ -7,8 +7,8 @@ import { existsSync } from 'node:fs';
 import { addressPath } from '../../inspector/address.ts';
 import { adviceFor } from '../../launcher/doctor/advice.ts';
 import { factsOf } from '../../launcher/doctor/facts.ts';
-import { forDetached, isDetached } from '../../launcher/doctor/foreground.ts';
-import { afterRepair, repair } from '../../launcher/doctor/repair.ts';
+import { commandsInWords, confirmedWay } from '../../launcher/doctor/mesh-commands.ts';
+import { repair } from '../../launcher/doctor/repair.ts';
 import { syncFacts } from '../../launcher/doctor/sync-fact.ts';
 import { underWayFact } from '../../launcher/doctor/under-way.ts';
 import { finishAdds } from '../agents/finish-adds.ts';
@@ -25,20 +25,18 @@ export const define: Define = (command, frame) => {
   command.action(
     frame.action(async (call, { fix }: { fix?: boolean }) => {
       const workspace = call.workspace();
-      const asked = factOptionsOf(workspace);
-      const underWay = fix && underWayFact(asked);
+      const underWay = fix && underWayFact(workspace);
+      const asked = { ...factOptionsOf(workspace), isRepaired: fix === true && !underWay };
       if (underWay) call.out.remark(`! nothing was repaired, because ${underWay.words}`);
-      for (const mend of fix && !underWay ? [repair, finishAdds, finishRotations] : []) {
+      for (const mend of asked.isRepaired ? [repair, finishAdds, finishRotations] : []) {
         for (const done of await mend(workspace)) call.out.remark(`• ${done}`);
       }
       const facts = await factsOf(asked);
-      const start = isDetached(facts, workspace.root) ? forDetached : (text: string) => text;
-      const reword = (text: string): string => start(fix && !underWay ? afterRepair(text) : text);
       // The disk's speed is only shown: it changes neither the advice nor the exit code.
-      const shown = [...facts, ...syncFacts(workspace.root)].map((each) => ({ ...each, words: reword(each.words) }));
+      const shown = [...facts, ...syncFacts(workspace.root, commandsInWords(confirmedWay(asked.way, facts)))];
       const checks = (process.stdout.isTTY ? problemsText : checksText)(call.out, shown);
       printFacts(call.out, shown, checks + agentsText(call.out, facts, call.shared));
-      const advice = adviceFor(facts, asked).map(reword);
+      const advice = adviceFor(facts, asked);
       const isInspected = existsSync(addressPath({ ...workspace, what: 'delivery' }));
       if (advice.some((line) => line.includes('"cotal up')) && isInspected)
         advice.push('give each start --inspect again, or its inspector is off');

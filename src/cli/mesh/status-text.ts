@@ -5,6 +5,7 @@ import { sizeText } from '../../domain/sizes.ts';
 import { agentOf, hasQueue, type Judged, judged, needsLook, worstFirst } from '../../domain/verdict.ts';
 import { listeningText } from '../../domain/wire/reports.ts';
 import { AGENTS_FACT } from '../../launcher/doctor/agents-fact.ts';
+import type { CheckName } from '../../launcher/doctor/checks.ts';
 import { type Fact, hostIn } from '../../launcher/doctor/fact.ts';
 import { inWorkspace } from '../shared/command-text.ts';
 import type { Output } from '../shared/output.ts';
@@ -13,7 +14,7 @@ import { verdictCells } from '../shared/verdict-text.ts';
 import type { SharedOptions } from '../shared/workspace.ts';
 import { warningsOf, withoutAgents } from './named-once.ts';
 
-type Line = Pick<Fact, 'name' | 'ok' | 'words'> & { readonly isWarning?: boolean };
+type Line = Pick<Fact, 'ok' | 'words'> & { readonly name: string; readonly isWarning?: boolean };
 type Painter = Pick<Output, 'paint'>;
 
 /** Agents that are named, of those that need a look and of the others; `cotal pending` has them all. */
@@ -47,9 +48,9 @@ export function problemsText(out: Painter, facts: readonly Fact[]): string {
 export function statusText(out: Painter, checks: readonly Fact[], shared: SharedOptions = {}): string {
   const roll = rollOf(checks);
   const facts = checks.map((fact) => withoutAgents(fact, roll.named));
-  const of = (name: string) => facts.find((each) => each.name === name);
-  const summed = new Map<string, Line>();
-  const sumUp = (check: string, name: string, brief?: (fact: Fact) => string | undefined): void => {
+  const of = (name: CheckName) => facts.find((each) => each.name === name);
+  const summed = new Map<CheckName, Line>();
+  const sumUp = (check: CheckName, name: string, brief?: (fact: Fact) => string | undefined): void => {
     const fact = of(check);
     if (fact !== undefined && fact.ok !== null) {
       summed.set(check, { name, ok: fact.ok, words: brief?.(fact) ?? fact.words });
@@ -79,13 +80,15 @@ export function statusText(out: Painter, checks: readonly Fact[], shared: Shared
   return `${text}\n${more}"cotal doctor" says what to do.`;
 }
 
-function deliveryLine(of: (name: string) => Fact | undefined, host: string | undefined): Line {
+function deliveryLine(of: (name: CheckName) => Fact | undefined, host: string | undefined): Line {
   const line = (ok: boolean | null, words: string): Line => ({ name: 'delivery', ok, words });
   if (of('broker.answers')?.ok === false) return line(false, 'not delivering: the broker does not answer');
   const mode = of('mode');
   if (mode?.value === 'open') return line(true, mode.words);
   // The folder of a standby knows only the lease.
-  const serving = ['delivery.lease', 'delivery.responder', 'delivery.rail'].flatMap((name) => of(name) ?? []);
+  const serving = (['delivery.lease', 'delivery.responder', 'delivery.rail'] as const).flatMap(
+    (name) => of(name) ?? [],
+  );
   if (serving.some(({ ok }) => ok === false)) return line(false, 'not delivering: no daemon is ready');
   if (of('store.writes')?.ok === false) return line(false, 'disrupted: the broker cannot write');
   if (serving.length === 0 || serving.some(({ ok }) => ok === null)) return line(null, 'unknown');

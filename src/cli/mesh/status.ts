@@ -4,7 +4,7 @@ import type { Command } from 'commander';
 import { readNumbers } from '../../domain/config.ts';
 import type { Fact, FactOptions } from '../../launcher/doctor/fact.ts';
 import { factsOf } from '../../launcher/doctor/facts.ts';
-import { forDetached, isDetached } from '../../launcher/doctor/foreground.ts';
+import { wayOf } from '../../launcher/doctor/mesh-commands.ts';
 import { duration } from '../shared/flags.ts';
 import { type Define, examples } from '../shared/frame.ts';
 import type { Output } from '../shared/output.ts';
@@ -21,6 +21,7 @@ export function printFacts(out: Output, facts: readonly Fact[], text: string): v
 export const factOptionsOf = (workspace: { root: string; space: string }): FactOptions => ({
   ...workspace,
   numbers: readNumbers(process.env),
+  way: wayOf(workspace),
 });
 
 export const define: Define = (command: Command, frame) => {
@@ -32,12 +33,8 @@ export const define: Define = (command: Command, frame) => {
   command.action(
     frame.action(async (call, { watch }: { watch?: number | true }) => {
       const workspace = call.workspace();
-      const print = (facts: readonly Fact[]): void => {
-        const shown = isDetached(facts, workspace.root)
-          ? facts.map((each) => ({ ...each, words: forDetached(each.words) }))
-          : facts;
-        printFacts(call.out, facts, statusText(call.out, shown, call.shared));
-      };
+      const print = (facts: readonly Fact[]): void =>
+        printFacts(call.out, facts, statusText(call.out, facts, call.shared));
       if (watch === undefined) {
         print(await factsOf(factOptionsOf(workspace)));
         return 0;

@@ -3,12 +3,13 @@ import type { UserClaims } from '../../domain/auth/claims.ts';
 import type { ScanResult } from '../../domain/daemon/sweep.ts';
 import { NO_LIMIT } from '../../domain/launcher/connection-limit.ts';
 import type { Keyring } from '../../services/keys/keyring.ts';
+import type { CheckName } from './checks.ts';
 import { type Fact, fact } from './fact.ts';
 
 const WARN_SHARE = 0.8;
 
 export async function connectionsFact(
-  name: string,
+  name: CheckName,
   ring: Keyring,
   scanning: Promise<ScanResult<UserClaims>>,
 ): Promise<Fact> {

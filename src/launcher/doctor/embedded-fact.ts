@@ -3,7 +3,10 @@ import { hostOf, type ProcessName, type RecordReading } from '../../services/loc
 import { type Fact, fact } from './fact.ts';
 
 /** Undefined if no program embeds the part, or if a command serves in its place. */
-export function embeddedFact(name: ProcessName, record: RecordReading): Fact | undefined {
+export function embeddedFact(
+  name: ProcessName & { what: 'delivery' | 'manager' },
+  record: RecordReading,
+): Fact | undefined {
   const pid = record.kind === 'running' ? undefined : hostOf(name);
   if (pid === undefined) return undefined;
   const isWaiting = record.kind !== 'embedded';

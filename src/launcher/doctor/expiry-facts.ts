@@ -6,15 +6,21 @@ import { messageOf } from '../../domain/errors/catalogue.ts';
 import type { MeshSettings } from '../../domain/launcher/mesh-settings.ts';
 import { AUTHORITY_RENEW_DAYS, authorityPath, lifeOf, RENEW_DAYS } from '../../services/local/keys/certificates.ts';
 import { askCertificates, type ServedCertificate } from '../../services/nats/system/expiry.ts';
+import type { CheckName } from './checks.ts';
 import { type Fact, fact } from './fact.ts';
 
 const DAY_MS = 86_400_000;
 /** Share of its lifetime that a credential, or a short-lived certificate, must have left. */
 export const LEAST_LEFT = 0.25;
+export const CREDENTIALS = ['delivery', 'observer', 'evictor'] as const;
 
 const dateOf = (ms: number): string => new Date(ms).toISOString();
 
-export function credentialFact(name: string, claims: UserClaims | undefined, whyStale: string | undefined): Fact {
+export function credentialFact(
+  name: (typeof CREDENTIALS)[number],
+  claims: UserClaims | undefined,
+  whyStale: string | undefined,
+): Fact {
   const expiresAt = claims?.exp === undefined ? null : dateOf(claims.exp * 1000);
   const value = { ageMs: claims === undefined ? null : Date.now() - claims.iat * 1000, expiresAt };
   const words = whyStale ?? (expiresAt === null ? 'valid' : `valid until ${expiresAt}`);
@@ -64,7 +70,7 @@ function authorityFact(path: string, days: number): Fact {
   return fact(name, life.to - Date.now() >= aheadMs, { expiresAt: dateOf(life.to) }, describeExpiry(life.to, aheadMs));
 }
 
-function servedFacts(name: string, served: readonly ServedCertificate[], aheadMs: number): Fact[] {
+function servedFacts(name: CheckName, served: readonly ServedCertificate[], aheadMs: number): Fact[] {
   if (served.length === 0) return [];
   const ends = served.flatMap(({ expiresAt }) => expiresAt ?? []);
   const value = served.map(({ expiresAt, ...each }) => ({ ...each, expiresAt: expiresAt ? dateOf(expiresAt) : null }));

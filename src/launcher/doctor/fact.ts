@@ -2,9 +2,11 @@
 import type { NatsConnection } from '@nats-io/nats-core';
 import type { Numbers } from '../../domain/daemon/numbers.ts';
 import type { DataOf } from '../../domain/wire/rail.ts';
+import type { CheckName } from './checks.ts';
+import type { Way } from './mesh-commands.ts';
 
 export interface Fact {
-  readonly name: string;
+  readonly name: CheckName;
   readonly value: unknown;
   /** Milliseconds since the epoch. */
   readonly askedAt: number;
@@ -20,9 +22,12 @@ export interface FactOptions {
   readonly root: string;
   readonly space: string;
   readonly numbers: Numbers;
+  readonly way: Way;
+  /** Whether `cotal doctor --fix` has just run, so that it is not advised again. */
+  readonly isRepaired?: boolean;
 }
 
-export const fact = (name: string, ok: boolean | null, value: unknown, words: string): Fact => ({
+export const fact = (name: CheckName, ok: boolean | null, value: unknown, words: string): Fact => ({
   name,
   value,
   askedAt: Date.now(),
@@ -30,9 +35,13 @@ export const fact = (name: string, ok: boolean | null, value: unknown, words: st
   words,
 });
 
+/** The fields of a check's value; none if it has no value, or was not made. */
+export const valueIn = <Value>(facts: readonly Fact[], name: CheckName): Partial<Value> =>
+  facts.find((each) => each.name === name)?.value ?? {};
+
 /** The host name of another container in which the mesh runs, according to these checks. */
 export const hostIn = (facts: readonly Fact[]): string | undefined =>
-  (facts.find(({ name }) => name === 'broker.process')?.value as { host?: string } | null | undefined)?.host;
+  valueIn<{ host: string }>(facts, 'broker.process').host;
 
 /** An open connection. `publicKey` is that of its credential; undefined in open mode. */
 export type Opened = { connection: NatsConnection; publicKey: string | undefined };

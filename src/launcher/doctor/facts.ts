@@ -8,7 +8,6 @@ import { standingProfiles, whyStale } from '../../domain/auth/credential-plan.ts
 import { COMMAND_LIFE_S, type Profile } from '../../domain/auth/profiles.ts';
 import { describeError } from '../../domain/errors/catalogue.ts';
 import type { MeshSettings } from '../../domain/launcher/mesh-settings.ts';
-import type { RecordedProcess } from '../../domain/launcher/process-record.ts';
 import { riskOfServer } from '../../domain/launcher/versions.ts';
 import { MANAGER_TTL_MS } from '../../domain/wire/layout.ts';
 import { readJson, shaped } from '../../domain/wire/message.ts';
@@ -16,12 +15,12 @@ import { managerSubject, railSubject, streams } from '../../domain/wire/subjects
 import type { Credential } from '../../services/credential.ts';
 import { compareClocks } from '../../services/keys/wrong-clock.ts';
 import { portsOf } from '../../services/local/broker/broker.ts';
-import { brokerUrl, isStandby, readSettings, trustOf } from '../../services/local/broker/saved-settings.ts';
+import { brokerUrl, readSettings, trustOf } from '../../services/local/broker/saved-settings.ts';
 import { claimsOnce } from '../../services/local/keys/agent-files.ts';
 import { accountsOf, type MeshKeys, meshKeys } from '../../services/local/keys/auth-store.ts';
 import { credsPath, mint } from '../../services/local/keys/mint.ts';
 import { lockState } from '../../services/local/processes/kernel-lock.ts';
-import { storeLockPath, upLockPath } from '../../services/local/processes/mesh-locks.ts';
+import { storeLockPath } from '../../services/local/processes/mesh-locks.ts';
 import {
   hasProcess,
   isStopped,
@@ -30,26 +29,26 @@ import {
   unrecordedProcesses,
 } from '../../services/local/processes/process-record.ts';
 import { inspectProcess } from '../../services/local/processes/processes.ts';
-import { holderNow } from '../../services/local/processes/reservation.ts';
 import { connectOnce } from '../../services/nats/connection/connect.ts';
 import { describeFailure, parseDriverError, whyOf } from '../../services/nats/connection/driver-errors.ts';
 import { requestOnRail } from '../../services/nats/rails/rail-client.ts';
 import { probeLease, probePlane } from '../../services/nats/rails/serving-probe.ts';
 import { owedQuery, owedSchema } from '../../services/nats/streams/entries.ts';
 import { isLeaderless } from '../../services/nats/streams/leaderless.ts';
-import { brokerOfRoot, meshElsewhere } from '../broker-of-root.ts';
+import { brokerOfRoot } from '../broker-of-root.ts';
 import { findCredential } from '../credentials.ts';
 import { lossFacts } from '../rebuild/losses.ts';
 import { accountsFact } from '../two-accounts.ts';
+import type { CheckName } from './checks.ts';
 import { clockFacts } from './clock-fact.ts';
 import { clusterFacts } from './cluster-facts.ts';
 import { embeddedFact } from './embedded-fact.ts';
-import { certificateFacts, credentialFact, LEAST_LEFT } from './expiry-facts.ts';
+import { CREDENTIALS, certificateFacts, credentialFact, LEAST_LEFT } from './expiry-facts.ts';
 import { type Fact, type FactOptions, fact, type Opened } from './fact.ts';
-import { startAlone } from './foreground.ts';
 import { keyFacts } from './key-facts.ts';
 import { leaseFact } from './lease-fact.ts';
 import { linkFacts } from './link-fact.ts';
+import { commandsInWords, confirmedWay, startAlone } from './mesh-commands.ts';
 import { OUTCOMES_FACT, outcomesFact, withHolders } from './outcomes-fact.ts';
 import { parkedFact } from './parked-fact.ts';
 import { pendingFact, withoutConfirmed } from './pending-fact.ts';
@@ -74,14 +73,15 @@ export async function factsOf(options: FactOptions): Promise<Fact[]> {
 }
 
 async function checkAll(options: FactOptions): Promise<Fact[]> {
-  const { root, space } = options;
+  const { root, space, way } = options;
   const settings = readSettings(root);
-  if (settings && isStandby(root)) return standbyFacts(options, settings, (each) => owedFact(each, space));
-  const host = meshElsewhere(root);
+  if (settings && way.kind === 'standby') return standbyFacts(options, settings, (each) => owedFact(each, space));
+  const host = way.kind === 'elsewhere' ? way.host : undefined;
   const running = host === undefined ? brokerOfRoot(root) : undefined;
   const recorded = recordFact({ root, space, isUp: running !== undefined });
   // The processes of another container cannot be seen. Its broker and the leases say whether they serve.
-  const ofProcess = (what: RecordedProcess): Fact[] => (host === undefined ? processFacts(options, what) : []);
+  const ofProcess = (what: 'delivery' | 'manager'): Fact[] =>
+    host === undefined ? processFacts(options, what, facts) : [];
   const facts: Fact[] = [
     ...(settings?.servers ? await clusterFacts({ root, space, settings }) : [brokerFact(root, running?.pid, host)]),
     settings === undefined
@@ -147,7 +147,7 @@ async function checkAll(options: FactOptions): Promise<Fact[]> {
       }),
       ...(await ofRoom()),
       await layoutFact({
-        options,
+        options: { ...options, way: confirmedWay(way, facts) },
         settings,
         provisioner: () => open({ address: address ?? '', tls, keys, space, profile: 'provisioner' }),
       }),
@@ -223,11 +223,16 @@ function isManaged({ root, space }: FactOptions, settings: MeshSettings | undefi
   return readProcess(name).kind !== 'none' || hasProcess(name);
 }
 
-function processFacts({ root, space }: FactOptions, what: RecordedProcess): Fact[] {
+function processFacts(
+  { root, space, way, isRepaired }: FactOptions,
+  what: 'delivery' | 'manager',
+  earlier: readonly Fact[],
+): Fact[] {
   const name = { root, what, space };
+  const { start } = commandsInWords(confirmedWay(way, earlier));
   const { record, starting: known } = knownProcesses(name);
   const starting = known.map(({ pid }) => pid);
-  const up = holderNow(upLockPath(root));
+  const up = 'pid' in way ? way.pid : undefined;
   const [unrecorded] = record.kind === 'running' ? [] : unrecordedProcesses(name);
   if (unrecorded !== undefined) {
     return [
@@ -255,7 +260,7 @@ function processFacts({ root, space }: FactOptions, what: RecordedProcess): Fact
       : record.kind === 'stale'
         ? `not running; its record is stale: ${record.reason}`
         : isStopped(name)
-          ? `was stopped with "cotal down" or Ctrl-C; ${up === undefined ? '"cotal up"' : startAlone(what)} starts it`
+          ? `was stopped with "cotal down" or Ctrl-C; ${up === undefined ? start : startAlone(what, isRepaired)} starts it`
           : 'not running';
   return [
     fact(
@@ -286,7 +291,7 @@ const PLANE_FACTS = [
   OUTCOMES_FACT,
 ] as const;
 const MANAGER_FACTS = ['manager.lease', 'manager.rail'] as const;
-const unknownFacts = (names: readonly string[]): Fact[] =>
+const unknownFacts = (names: readonly CheckName[]): Fact[] =>
   names.map((name) => fact(name, null, null, 'unknown: the broker does not answer'));
 
 async function planeFacts(options: FactOptions, { connection, publicKey = '' }: Opened): Promise<Fact[]> {
@@ -348,7 +353,7 @@ async function managerFacts(
 /** Any reply proves that the rail is served, even a refusal. */
 async function railFact(
   connection: NatsConnection,
-  { name, rail, ...request }: { name: string; rail: string; subject: string; op: string; args: object },
+  { name, rail, ...request }: { name: CheckName; rail: string; subject: string; op: string; args: object },
 ): Promise<Fact> {
   try {
     await requestOnRail({ connection, ...request, principal: PRINCIPAL, timeoutMs: ASK_MS });
@@ -381,13 +386,12 @@ async function owedFact(connection: NatsConnection, space: string): Promise<Fact
 }
 
 function credentialFacts({ root, space }: FactOptions, keys: MeshKeys | undefined): Fact[] {
-  const names = ['delivery', 'observer', 'evictor'] as const;
   if (keys === undefined)
-    return names.map((name) => fact(`credential.${name}`, null, null, 'unknown: this workspace has no keys'));
+    return CREDENTIALS.map((name) => fact(`credential.${name}`, null, null, 'unknown: this workspace has no keys'));
   const accounts = accountsOf(keys.space);
   const profiles = standingProfiles({ space, accounts });
   const asked = { accounts, system: keys.operator.system.publicKey, nowMs: Date.now(), least: LEAST_LEFT };
-  return names.map((name) => {
+  return CREDENTIALS.map((name) => {
     const { found } = findCredential(credsPath(root, space, name));
     return credentialFact(
       name,

@@ -20,6 +20,7 @@ import { interruptedRotations, RotationNote, resigning } from '../../services/lo
 import { describeFailure } from '../../services/nats/connection/driver-errors.ts';
 import { livingHeads, retiringAmong } from '../../services/nats/rows/heads.ts';
 import { readGuardedRow } from '../../services/nats/rows/rows.ts';
+import type { CheckName } from './checks.ts';
 import { connectionsFact } from './connections-fact.ts';
 import { type Fact, fact } from './fact.ts';
 
@@ -48,28 +49,28 @@ export function keyFacts(
   const checks = {
     'revocations.room': roomFact,
     'revocations.sent': sentFact,
-    'agents.known': (name: string, ring: Keyring, ledger: Ledger) =>
+    'agents.known': (name: CheckName, ring: Keyring, ledger: Ledger) =>
       knownFact(name, scan(ring, ledger), ledger, verdicts),
-    'agents.connections': (name: string, ring: Keyring, ledger: Ledger) =>
+    'agents.connections': (name: CheckName, ring: Keyring, ledger: Ledger) =>
       connectionsFact(name, ring, scan(ring, ledger)),
     'agents.added': addedFact,
     'agents.rotated': rotatedFact,
     'agents.retired': retiredFact,
-    'agents.accepted': (name: string, ring: Keyring, ledger: Ledger) => acceptedFact(name, ring, ledger, fileClaims),
+    'agents.accepted': (name: CheckName, ring: Keyring, ledger: Ledger) => acceptedFact(name, ring, ledger, fileClaims),
     'agents.resigned': resignedFact,
   };
   return Promise.all(
-    Object.entries(checks).map(async ([name, check]) => {
+    (Object.keys(checks) as (keyof typeof checks)[]).map(async (name) => {
       if (asked === undefined) return fact(name, null, null, 'unknown: the broker does not answer');
       const ledger = { space: asked.space, connection: () => asked.connection };
-      return check(name, keyring(asked), ledger).catch((error: unknown) =>
+      return checks[name](name, keyring(asked), ledger).catch((error: unknown) =>
         fact(name, null, null, `unknown: ${messageOf(error)}`),
       );
     }),
   );
 }
 
-async function roomFact(name: string, ring: Keyring): Promise<Fact> {
+async function roomFact(name: CheckName, ring: Keyring): Promise<Fact> {
   const { space: keys } = await ring.keys();
   const [revocations, used] = [Object.keys(keys.revoked).length, 1 - roomIn(keys) / ACCOUNT_JWT_LIMIT];
   const value = { revocations, signingKeys: keys.signingKeys.length, percent: Math.floor(used * 100) };
@@ -92,7 +93,7 @@ export async function missingRevocations(ring: Keyring): Promise<number | undefi
   );
 }
 
-async function sentFact(name: string, ring: Keyring): Promise<Fact> {
+async function sentFact(name: CheckName, ring: Keyring): Promise<Fact> {
   const missing = await missingRevocations(ring);
   if (missing === undefined) return fact(name, null, null, 'unknown: the broker does not say which it has');
   const words = missing === 0 ? 'the broker has them all' : `the broker lacks ${missing}: revoked agents can get in`;
@@ -100,7 +101,7 @@ async function sentFact(name: string, ring: Keyring): Promise<Fact> {
 }
 
 async function knownFact(
-  name: string,
+  name: CheckName,
   scanning: Scanning,
   ledger: Ledger,
   verdicts: Map<string, Promise<boolean>>,
@@ -115,19 +116,19 @@ async function knownFact(
   return fact(name, true, { strays }, 'the ledger has every agent that is connected');
 }
 
-async function addedFact(name: string, { root }: Keyring, ledger: Ledger): Promise<Fact> {
+async function addedFact(name: CheckName, { root }: Keyring, ledger: Ledger): Promise<Fact> {
   const interrupted = (await interruptedAdds(root, ledger)).map(({ principal }) => principal).sort();
   const words = interrupted.length > 0 ? `interrupted: ${interrupted.join(', ')}` : 'no add is unfinished';
   return fact(name, interrupted.length === 0, { interrupted }, words);
 }
 
-async function rotatedFact(name: string, { root }: Keyring, { space }: Ledger): Promise<Fact> {
+async function rotatedFact(name: CheckName, { root }: Keyring, { space }: Ledger): Promise<Fact> {
   const interrupted = interruptedRotations({ root, space });
   const words = interrupted.length > 0 ? `interrupted: ${interrupted.join(', ')}` : 'no rotation is unfinished';
   return fact(name, interrupted.length === 0, { interrupted }, words);
 }
 
-async function retiredFact(name: string, _: Keyring, { space, connection }: Ledger): Promise<Fact> {
+async function retiredFact(name: CheckName, _: Keyring, { space, connection }: Ledger): Promise<Fact> {
   const look = async (): Promise<ReturnType<typeof retiringAmong>> => {
     const listed = await livingHeads({ connection: connection(), space });
     if (listed.kind === 'failed') throw new Error(describeFailure(listed.failure));
@@ -145,7 +146,7 @@ async function retiredFact(name: string, _: Keyring, { space, connection }: Ledg
 
 /** The files of retired agents, which an older copy of the workspace still has, are rightly refused. */
 async function acceptedFact(
-  name: string,
+  name: CheckName,
   ring: Keyring,
   { space, connection }: Ledger,
   fileClaims?: () => ClaimsByPath,
@@ -175,7 +176,7 @@ async function acceptedFact(
   return fact(name, false, { refused }, `the servers refuse this workspace's file of ${refused.join(', ')}`);
 }
 
-async function resignedFact(name: string, ring: Keyring): Promise<Fact> {
+async function resignedFact(name: CheckName, ring: Keyring): Promise<Fact> {
   const { space: keys } = await ring.keys();
   const dropped = resigning(ring.root, keys) && (await ring.held()).map(({ revocations }) => revocations);
   const begun = dropped && resigning(ring.root, { ...keys, ...dropped.reduce(merge, keys) });

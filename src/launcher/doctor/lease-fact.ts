@@ -2,13 +2,14 @@
 import { terminalText } from '../../domain/terminal-text.ts';
 import { version } from '../../services/local/processes/version.ts';
 import type { Plane } from '../../services/nats/rails/serving-probe.ts';
+import type { CheckName } from './checks.ts';
 import { type Fact, fact } from './fact.ts';
 
 /**
  * A row that is older than its lifetime proves nothing, so `ok` is null. A store that accepts no writes keeps expired
  * rows.
  */
-export function leaseFact(name: string, lease: Plane['lease'], usualTtlMs: number): Fact {
+export function leaseFact(name: CheckName, lease: Plane['lease'], usualTtlMs: number): Fact {
   if (lease.kind === 'unknown') return fact(name, null, null, `unknown: ${lease.why}`);
   if (lease.kind === 'absent') return fact(name, false, null, 'no lease: nobody is serving');
   if (lease.kind === 'unreadable') return fact(name, false, lease, 'the lease is invalid');

@@ -59,12 +59,3 @@ export async function repair({ root, space }: { root: string; space: string }): 
   if (missing) await ring.sync().then(() => done.push(`sent the broker the revocations that it lacked: ${missing}`));
   return done;
 }
-
-/** Rewords advice that `cotal doctor --fix` prints itself, so that it does not advise the repair that was just tried. */
-export const afterRepair = (advice: string): string =>
-  advice
-    .replace('"cotal doctor --fix" followed by ', '')
-    .replace('that of the workspace with "cotal doctor --fix", ', '')
-    .replace(', or finish it with "cotal doctor --fix"', '')
-    .replace(', or "cotal doctor --fix",', '')
-    .replace(/^(.*) with "cotal doctor --fix"$/, 'the repair could not $1');

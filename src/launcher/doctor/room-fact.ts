@@ -7,21 +7,25 @@ import { describeRoom } from '../../domain/storage/room-words.ts';
 import { type StorageAccess, withStorage } from '../../services/storage/storage-connection.ts';
 import { diskOf, type Measurement, StoreLimit } from '../../services/storage/store-limit.ts';
 import { sendersAbove } from '../../services/storage/store-size.ts';
-import { type Fact, type FactOptions, fact } from './fact.ts';
+import { type Fact, type FactOptions, fact, valueIn } from './fact.ts';
 import { HISTORY_FACTS, historyFacts } from './history-facts.ts';
 
 const NAME = 'store.space';
 
+type RoomValue = ReturnType<typeof judgeRoom>['value'];
+
 /** `store.space` and the checks of the history, from one measurement. No `access`: the broker does not answer. */
 export async function roomFacts(workspace: FactOptions, hasManager: boolean, access?: StorageAccess): Promise<Fact[]> {
   const unknown = (why: string, value: object | null = null): Fact[] =>
-    [NAME, ...HISTORY_FACTS].map((name) => fact(name, null, name === NAME ? value : null, `unknown: ${why}`));
+    ([NAME, ...HISTORY_FACTS] as const).map((name) =>
+      fact(name, null, name === NAME ? value : null, `unknown: ${why}`),
+    );
   if (access === undefined) return unknown('the broker does not answer');
   try {
     return await withStorage(access, async (link) => {
       const measured = await new StoreLimit(workspace).measure(link);
       const full = await sendersAbove(link, { space: workspace.space, chat: measured.chat });
-      const { ok, value, words } = judgeRoom(measured);
+      const { ok, value, words } = judgeRoom(measured, workspace.isRepaired);
       return [fact(NAME, ok, value, words), ...historyFacts(measured, full, hasManager)];
     });
   } catch (error) {
@@ -31,7 +35,7 @@ export async function roomFacts(workspace: FactOptions, hasManager: boolean, acc
 }
 
 /** What gives the limit that binds more room. */
-function remedyOf({ by, node }: Partial<ReturnType<typeof judgeRoom>['value']>): string {
+function remedyOf({ by, node }: Partial<RoomValue>): string {
   if (by === 'max-store') return 'raise --max-store';
   if (!node) return 'free some space on the disk of .cotal/broker/store';
   const size = `${node.name}, whose size is ${sizeText(node.size)}`;
@@ -40,13 +44,13 @@ function remedyOf({ by, node }: Partial<ReturnType<typeof judgeRoom>['value']>):
 
 /** What to do about the failed check. */
 export function roomAdvice(facts: readonly Fact[]): string {
-  const value = (facts.find(({ name }) => name === NAME)?.value ?? {}) as Parameters<typeof remedyOf>[0];
+  const value = valueIn<RoomValue>(facts, NAME);
   const { cause } = value;
   if (cause === 'removed') return 'wait two minutes, and check again';
   const raise = remedyOf(value);
   if (cause === 'members')
     return `${raise}: each member of the largest channel needs room for two posts of the largest size`;
-  const { entries = 0 } = (facts.find(({ name }) => name === 'delivery.owed')?.value ?? {}) as { entries?: number };
+  const { entries = 0 } = valueIn<{ entries: number }>(facts, 'delivery.owed');
   if (entries > 0) {
     const waiting =
       'pending posts free their room once they are confirmed, but a worker cannot confirm one while its reply has no room';
@@ -56,7 +60,7 @@ export function roomAdvice(facts: readonly Fact[]): string {
 }
 
 /** The state of the room in figures and in words. */
-export function judgeRoom({ use, room, limits, chat }: Measurement) {
+export function judgeRoom({ use, room, limits, chat }: Measurement, isRepaired = false) {
   const { used, disk } = use;
   const reserve = disk && (limits.reserve ?? defaultReserve(disk));
   const value = {
@@ -81,6 +85,7 @@ export function judgeRoom({ use, room, limits, chat }: Measurement) {
   // While posts are being copied, the room is renewed in a moment.
   const isRefusing = takenNow(chat) < use.maxPayload;
   const isStuck = isRefusing && chat.ts - Date.parse(chat.state.last_ts) > 5_000;
-  const stuck = `posts are refused until a delivery daemon has fanned out the earlier ones and a manager, or "cotal doctor --fix", has renewed the limit (${figures})`;
+  const renewer = isRepaired ? 'a manager' : 'a manager, or "cotal doctor --fix",';
+  const stuck = `posts are refused until a delivery daemon has fanned out the earlier ones and ${renewer} has renewed the limit (${figures})`;
   return { ok: !isStuck, value, words: isStuck ? stuck : figures };
 }

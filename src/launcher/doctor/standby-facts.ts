@@ -18,7 +18,7 @@ import { describeOff } from '../../services/nats/system/nodes.ts';
 import { findCredential } from '../credentials.ts';
 import { clockFacts } from './clock-fact.ts';
 import { embeddedFact } from './embedded-fact.ts';
-import { certificateFacts, credentialFact, LEAST_LEFT } from './expiry-facts.ts';
+import { CREDENTIALS, certificateFacts, credentialFact, LEAST_LEFT } from './expiry-facts.ts';
 import { type Fact, type FactOptions, fact } from './fact.ts';
 import { leaseFact } from './lease-fact.ts';
 
@@ -66,7 +66,7 @@ export async function standbyFacts(
     processFact(options),
     ...(await brokerFacts()),
     ...(await ofClocks),
-    ...['delivery', 'observer', 'evictor'].flatMap((name) => {
+    ...CREDENTIALS.flatMap((name) => {
       const { found } = findCredential(credsPath(root, space, name));
       if (found.kind === 'found')
         return credentialFact(name, found.claims, whyEnding(found.claims, Date.now(), LEAST_LEFT));

@@ -17,10 +17,12 @@ import { askRail, whyNot } from '../../services/nats/rails/rail-client.ts';
 import { compareStore } from '../../services/nats/streams/provision.ts';
 import { askStoreHealth, type StoppedStore } from '../../services/nats/system/store-health.ts';
 import { agentsFacts } from './agents-fact.ts';
+import type { CheckName } from './checks.ts';
 import { type Fact, type FactOptions, fact, type Opened } from './fact.ts';
 import { floodFacts } from './flood-fact.ts';
 import { hopsFact } from './hops-fact.ts';
 import { listeningFact } from './listening-fact.ts';
+import { commandsInWords } from './mesh-commands.ts';
 import { pausedFact } from './paused-fact.ts';
 import { stalledFact } from './stalled-fact.ts';
 
@@ -65,7 +67,7 @@ export async function layoutFact(of: {
   provisioner(): Promise<Opened | string>;
 }): Promise<Fact> {
   const name = 'store.layout';
-  const { space, numbers } = of.options;
+  const { space, numbers, way } = of.options;
   if (of.settings?.mode !== 'auth') return fact(name, null, null, 'unknown: this workspace has no keys');
   const opened = await of.provisioner();
   if (typeof opened === 'string') return fact(name, null, null, `unknown: ${opened}`);
@@ -76,7 +78,8 @@ export async function layoutFact(of: {
     if (seen.kind === 'failed') return fact(name, null, null, `unknown: ${seen.what}: ${seen.failure.kind}`);
     const differences = seen.differences.map((each) => leaseConflictOf(each) ?? describeDifference(each));
     const wrong = [...seen.missing.map((what) => `${what} is missing`), ...differences];
-    const fine = seen.outdated.length === 0 ? 'up to date' : 'of an earlier version; "cotal up" updates it';
+    const fine =
+      seen.outdated.length === 0 ? 'up to date' : `of an earlier version; ${commandsInWords(way).start} updates it`;
     return fact(name, wrong.length === 0, wrong, wrong.length === 0 ? fine : wrong.join('; '));
   } catch (error) {
     return fact(name, null, null, `unknown: ${describeError(error).message}`);
@@ -170,7 +173,7 @@ export async function shortfallFacts(of: {
   ];
 }
 
-function invalidFact(name: string, invalid: readonly InvalidPost[]): Fact {
+function invalidFact(name: CheckName, invalid: readonly InvalidPost[]): Fact {
   if (invalid.length === 0) return fact(name, true, [], 'no invalid post was sent');
   const lines = invalid.map(
     ({ sender, reason, count, lastSeq, last }) =>
@@ -180,7 +183,7 @@ function invalidFact(name: string, invalid: readonly InvalidPost[]): Fact {
   return fact(name, isPast, invalid, `invalid posts reached nobody:${lines.join('')}`);
 }
 
-function discardedFact(name: string, discarded: Discarded | undefined): Fact {
+function discardedFact(name: CheckName, discarded: Discarded | undefined): Fact {
   if (discarded === undefined) return fact(name, true, null, 'no post was discarded before it was fanned out');
   const { count, firstSeq, lastSeq, last } = discarded;
   const when = new Date(last).toISOString();

@@ -6,6 +6,7 @@ import { readSettings } from '../../services/local/broker/saved-settings.ts';
 import { brokerFolder } from '../../services/local/workspace/workspace.ts';
 import { openSync, rmSync, withOpen } from '../../services/local/workspace/workspace-fs.ts';
 import { type Fact, fact } from './fact.ts';
+import type { MeshCommands } from './mesh-commands.ts';
 
 const SYNC_FACT = 'store.sync';
 
@@ -14,23 +15,23 @@ const SYNCS = 7;
 const SLOW_MS = 2;
 
 /** Empty unless the mesh is strict and has its store in this workspace. */
-export function syncFacts(root: string): Fact[] {
+export function syncFacts(root: string, commands: MeshCommands): Fact[] {
   const settings = readSettings(root);
   if (settings?.mode !== 'auth' || settings.durability !== 'strict' || settings.servers) return [];
   try {
-    return [syncFact(timeSyncs(join(brokerFolder(root), 'store')))];
+    return [syncFact(timeSyncs(join(brokerFolder(root), 'store')), commands)];
   } catch (error) {
     return [fact(SYNC_FACT, null, null, `unknown: ${messageOf(error)}`)];
   }
 }
 
-export function syncFact(timesMs: readonly number[]): Fact {
+export function syncFact(timesMs: readonly number[], { startWith }: MeshCommands): Fact {
   const medianMs = Number(timesMs.toSorted((a, b) => a - b)[timesMs.length >> 1]?.toFixed(2));
   const words = `a sync takes ${medianMs} ms`;
   if (medianMs < SLOW_MS) return fact(SYNC_FACT, true, { medianMs, copiesPerSecond: null }, words);
   const copiesPerSecond = Math.ceil(1_000 / medianMs);
   const ceiling = `so all members together confirm at most ${copiesPerSecond} copies a second`;
-  const way = 'if that is too few, stop the mesh and start it with "cotal up --durability relaxed"';
+  const way = `if that is too few, stop the mesh and start it with ${startWith('--durability relaxed')}`;
   const risk = 'a power cut can then lose the posts of the last two minutes';
   return fact(SYNC_FACT, true, { medianMs, copiesPerSecond }, `${words}, ${ceiling}\n! ${way}; ${risk}`);
 }

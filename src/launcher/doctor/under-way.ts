@@ -3,12 +3,12 @@ import { existsSync } from 'node:fs';
 import { startLockPath } from '../../services/local/processes/mesh-locks.ts';
 import { holderNow } from '../../services/local/processes/reservation.ts';
 import { restorePath } from '../backup/workspace.ts';
-import { type Fact, type FactOptions, fact } from './fact.ts';
+import { type Fact, fact } from './fact.ts';
 
 export const UNDER_WAY_FACT = 'mesh.starting';
 
 /** Undefined if nothing is under way. */
-export function underWayFact(workspace: FactOptions): Fact | undefined {
+export function underWayFact(workspace: { root: string; space: string }): Fact | undefined {
   const pid = holderNow(startLockPath(workspace));
   if (pid === undefined) return undefined;
   const work = existsSync(restorePath(workspace, 'backup')) ? 'a backup is being restored' : 'the mesh is starting';

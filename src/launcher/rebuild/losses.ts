@@ -10,6 +10,7 @@ import { mint } from '../../services/local/keys/mint.ts';
 import { readJsonFile, SECRET_FILE, SECRET_FOLDER, writeAtomic } from '../../services/local/workspace/files.ts';
 import { cotalFolder } from '../../services/local/workspace/workspace.ts';
 import { certainConsumers } from '../../services/nats/system/consumer-names.ts';
+import type { CheckName } from '../doctor/checks.ts';
 import { type Fact, fact } from '../doctor/fact.ts';
 import { emptiedStreams, lostConsumers } from './damage.ts';
 import { PRINCIPAL, type StoreAccess, withStore } from './store.ts';
@@ -75,7 +76,7 @@ async function listedConsumers({ keys, dial, timeoutMs }: StoreAccess): Promise<
   return certainConsumers({ connection, account, stream, timeoutMs }).finally(() => connection.close());
 }
 
-async function check(name: string, good: string, find: () => Promise<string[]>): Promise<Fact> {
+async function check(name: CheckName, good: string, find: () => Promise<string[]>): Promise<Fact> {
   try {
     const wrong = await find();
     return fact(name, wrong.length === 0, wrong, wrong.join('; ') || good);

@@ -35,7 +35,10 @@ it('doctor fails on a node that holds more than its size, and advises nothing el
     });
   expect(of(399).ok).toBe(true);
   expect(of(401)).toMatchObject({ ok: false, words: expect.stringContaining('nothing can be written on a:') });
-  const advice = adviceFor([of(401), { name: 'delivery.rail', ok: false }], servers);
+  const advice = adviceFor([of(401), { name: 'delivery.rail', ok: false }], {
+    ...servers,
+    way: { kind: 'background' },
+  });
   expect(advice).toEqual([expect.stringContaining('#a-nodes-disk-is-full')]);
 });
 

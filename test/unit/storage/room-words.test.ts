@@ -35,7 +35,10 @@ function told(more: object, limits = {}): string[] {
   const { notice, ...limit } = limitFor(room);
   const chat = { config: { ...limit, metadata: { [ROOM_METADATA]: JSON.stringify(notice) } }, state: { bytes: 0 } };
   const fact = { name: 'store.space', ...judgeRoom({ use, room, limits, chat }) };
-  return [roomFor(chat, MIB).refusal, [fact.words, ...adviceFor([fact], { root: '/nowhere', space: 'main' })].join()];
+  return [
+    roomFor(chat, MIB).refusal,
+    [fact.words, ...adviceFor([fact], { root: '/nowhere', space: 'main', way: { kind: 'background' } })].join(),
+  ];
 }
 
 it.each([

@@ -1,0 +1,223 @@
+/** The advice for each check, in the order in which it is to be followed. Checks with the same advice share one line. */
+import { brokerLog } from '../../services/local/broker/broker.ts';
+import { isStopped, logPath } from '../../services/local/processes/process-record.ts';
+import { lossesPath } from '../rebuild/losses.ts';
+import type { CheckName } from './checks.ts';
+import { type Fact, type FactOptions, valueIn } from './fact.ts';
+import { commandsOf, type MeshCommands, startAlone } from './mesh-commands.ts';
+import { roomAdvice } from './room-fact.ts';
+
+/** The part of a name before its dot, such as `broker`. It stands for all checks that begin so. */
+type Area<Name = CheckName> = Name extends `${infer Head}.${string}` ? Head : never;
+
+export interface Advice {
+  readonly say: string;
+  /** Hide this advice while one of these checks fails too, because fixing that one comes first. */
+  readonly after?: readonly (CheckName | Area)[];
+  /** Give no other advice, because the other failures follow from this one. */
+  readonly isAlone?: true;
+}
+
+const CLOCK: Advice = {
+  say: 'set the clock that is wrong, and check again: the machines of a mesh may differ by five minutes',
+  isAlone: true,
+};
+export const NODES: Advice = {
+  say: 'start the nodes that do not answer: "nats-server -c nats.conf" in their folders; an election takes up to 10 s; for one that is lost for good, see docs/repairing.md#a-node-is-down',
+};
+const RENEW_NODES =
+  'renew the certificates in the workspace with "cotal cluster init --out nodes", copy the files, and restart one node at a time (docs/repairing.md#something-expires)';
+const MORE_FILES = 'raise the hard limit of open files (ulimit -n, LimitNOFILE)';
+const LEDGER = ['broker', 'cluster', 'store.layout', 'store.content'] as const;
+
+/** The folder of a standby has fewer checks, and no keys to repair anything with. */
+export function standbyAdvice({ start }: MeshCommands): Partial<Record<CheckName, Advice>> {
+  const rewrite = { say: 'write this folder again in the workspace, with "cotal cluster standby", and copy it here' };
+  const daemon = { say: `unless it is running, start the daemon: ${start}` };
+  return {
+    'broker.clock': CLOCK,
+    'certificate.nodes': { say: RENEW_NODES, after: ['credential'] },
+    'cluster.nodes': NODES,
+    'credential.delivery': rewrite,
+    'credential.observer': rewrite,
+    'credential.evictor': rewrite,
+    'certificate.authority': rewrite,
+    'delivery.process': daemon,
+    'delivery.lease': daemon,
+  };
+}
+
+/** Null for a check that never fails. */
+export function workspaceAdvice(
+  facts: readonly Fact[],
+  { root, space, way, isRepaired }: FactOptions,
+  commands: MeshCommands,
+): Record<CheckName, Advice | null> {
+  const { start, restart, startWith, stopFirst } = commands;
+  const isContainer = way.kind === 'container';
+  const detached = isContainer ? commands : commandsOf({ kind: 'background' });
+  const log = (what: 'delivery' | 'manager') => logPath({ root, what, space });
+  const fix = (work: string): string =>
+    isRepaired ? `the repair could not ${work}` : `${work} with "cotal doctor --fix"`;
+  const reissue = { say: fix('issue the credentials again') };
+  /** A process needs no second start if it is starting, or if an `up` in the foreground is about to replace it. */
+  const unlessStarting = (what: 'delivery' | 'manager', how: string): string => {
+    const { record, starting = [] } = valueIn<{ record: string; starting: number[] }>(facts, `${what}.process`);
+    if (starting.length > 0)
+      return `${what} is starting (pid ${starting.join(', ')}), and may have to wait for a lease: check again; if that lasts, the reason is in ${log(what)}`;
+    const say = `${how}; if it ended by itself, the reason is in ${log(what)}${stopFirst}`;
+    if (!('pid' in way) || record === undefined) return say;
+    if (!isStopped({ root, what, space }))
+      return `if the mesh in the foreground (pid ${way.pid}) ran ${what}, it starts it again once the old lease has expired: check again; otherwise ${say}`;
+    if (isContainer) return say;
+    return `run ${startAlone(what, isRepaired)} in another terminal, or restart the mesh with ${restart}`;
+  };
+  const daemonIdle: Advice = {
+    say: `the delivery daemon is running but not serving; the reason is in ${log('delivery')}`,
+    after: ['broker.process', 'delivery.process'],
+  };
+  const managerIdle: Advice = {
+    say: `the manager is running but not serving; the reason is in ${log('manager')}`,
+    after: ['broker.process', 'manager.process'],
+  };
+  const rebuild = {
+    say: `run ${start} to create what is missing and rebuild its content; settings that differ are never changed automatically: use the original options, or a new workspace${stopFirst}`,
+  };
+  const lacksFiles = facts.some(({ name, words }) => name === 'store.writes' && words.includes('too many open files'));
+  return {
+    'broker.clock': CLOCK,
+    'cluster.disks': {
+      say: 'restart no further node; give those that cannot write more room, and restart them: docs/repairing.md#a-nodes-disk-is-full',
+      isAlone: true,
+    },
+    'broker.process': { say: `start the mesh with ${start}${stopFirst}` },
+    'certificate.authority': {
+      say: `renew the authority: ${isRepaired ? '' : 'that of the workspace with "cotal doctor --fix", '}your own in the file of --tls-ca (docs/repairing.md#something-expires)`,
+    },
+    'certificate.server': {
+      say: `renew the certificate with ${start}; if it is your own, replace its files, then ${restart}`,
+      after: ['broker.process'],
+    },
+    'certificate.nodes': { say: RENEW_NODES },
+    'cluster.nodes': NODES,
+    'cluster.replicas': NODES,
+    'broker.answers': {
+      say: `restart the mesh with ${restart}; the broker's log is ${brokerLog(root, space)}`,
+      after: ['broker.process', 'cluster.nodes', 'certificate.server'],
+    },
+    'timers.firing': {
+      say: `unless its machine has just woken, restart the broker: ${restart}, or one node of a cluster at a time`,
+    },
+    'mesh.record': {
+      say: `run ${start} to record this mesh again; if a file under meshes/ is damaged, move it away first${stopFirst}`,
+    },
+    'space.accounts': {
+      say: `move the space to two accounts: stop its broker, daemon and manager${isContainer ? '' : ' ("cotal down", for every space of this workspace)'}, then ${start}; for a broker that you start yourself, see docs/reference/upgrades.md#to-020`,
+    },
+    'store.space': { say: roomAdvice(facts), after: ['broker'] },
+    'store.history': {
+      say: `unless the daemon is still fanning out a burst, restart the manager with this version: ${isContainer ? '' : '"cotal down manager", then '}${start}${stopFirst}`,
+      after: ['broker', 'delivery.process', 'manager.process'],
+    },
+    'revocations.room': {
+      say: 'make room with "cotal agent resign"; it names the files to export again',
+      after: ['broker'],
+    },
+    'revocations.sent': { say: fix('send them to the broker'), after: ['broker'] },
+    'agents.known': {
+      say: 'shut each of them out with "cotal agent retire NAME", or with "cotal agent rotate NAME" if "cotal agent list" has that name as active',
+      after: LEDGER,
+    },
+    'agents.retired': {
+      say: 'a manager finishes retirements while a daemon serves; "cotal agent retire NAME" does it now, or says why it cannot',
+      after: LEDGER,
+    },
+    'agents.connections': {
+      say: `at the limit, no further agent can connect: restart the program that leaks connections, or shut it out with "cotal agent retire NAME"; if all are needed, ${MORE_FILES}, and restart the mesh with ${restart}`,
+      after: ['broker', 'cluster'],
+    },
+    'agents.added': {
+      say: `repeat that "cotal agent add"${isRepaired ? '' : `, or ${fix('finish it')}`}`,
+      after: LEDGER,
+    },
+    'agents.rotated': { say: fix('finish the rotation'), after: ['broker', 'cluster'] },
+    'agents.accepted': {
+      say: 'if this is an older copy of the workspace, use the current one; otherwise repeat the "cotal agent grant" that was interrupted, or issue a new credential with "cotal agent rotate NAME"',
+      after: ['broker', 'cluster', 'agents.rotated'],
+    },
+    'agents.resigned': {
+      say: 'restart the agents with their new files, then refuse the earlier ones with "cotal agent resign --drop-old"',
+      after: ['broker', 'cluster'],
+    },
+    'store.writes': {
+      say: `${lacksFiles ? `${MORE_FILES} or close connections, then` : 'once there is free space on the disk,'} restart the mesh with ${detached.restart} (in a cluster, that node): a stopped stream accepts writes again only after that`,
+    },
+    'store.layout': rebuild,
+    'store.content': rebuild,
+    'store.lost': {
+      say: `this could not be rebuilt; it is reported for 24 hours, or until you delete ${lossesPath({ root, space })}`,
+      after: ['store.content'],
+    },
+    'credential.delivery': { ...reissue, after: ['broker.process', 'delivery.process'] },
+    'credential.observer': reissue,
+    'credential.evictor': reissue,
+    'delivery.process': {
+      say: unlessStarting(
+        'delivery',
+        `start the delivery daemon with ${start}${isContainer ? '' : ` (after a crash, or while a standby serves: ${startWith('--standby')})`}`,
+      ),
+      after: ['broker.process'],
+    },
+    'delivery.lease': daemonIdle,
+    'delivery.responder': daemonIdle,
+    'delivery.rail': daemonIdle,
+    'manager.process': {
+      say: unlessStarting(
+        'manager',
+        `start the manager with ${start} (or do without one: ${startWith('--no-manager')})`,
+      ),
+      after: ['broker.process'],
+    },
+    'manager.lease': managerIdle,
+    'manager.rail': managerIdle,
+    'delivery.shortfall': {
+      say: `these members have too many pending posts: stop the sender that filled their quota, let them read their inbox ("cotal inbox"), or raise the quota (${detached.startWith('--quota N')}); "cotal history" shows what they missed; this is reported until they have caught up${stopFirst}`,
+    },
+    'delivery.blocked': {
+      say: 'these members get no later post until they confirm what they have read: repair their handlers, or print and confirm the posts with "cotal inbox --as NAME"',
+    },
+    'delivery.stalled': {
+      say: 'these workers go on by themselves once the reason is gone; if it is not the store or a limit, restart the worker, which may run that post again',
+    },
+    'delivery.paused': {
+      say: '"cotal parked" shows why their posts fail: mend that, and restart the worker if it is not to wait for the end of its pause',
+    },
+    'delivery.outcomes': {
+      say: 'these requests go on, and this is reported until they end; to have later outcomes kept, give the store more room, or split the work into several jobs',
+      after: ['broker', 'cluster', 'delivery.process', 'delivery.lease', 'delivery.responder', 'delivery.rail'],
+    },
+    'delivery.parked': {
+      say: 'the work on these posts has failed: "cotal parked" shows why, and retries or drops them',
+    },
+    'hosted.links': {
+      say: 'the hosted server keeps the messages; docs/provider-plane.md#a-link-is-down-or-stuck says what to do. If a link has ended for good, delete its note',
+    },
+    'delivery.invalid': {
+      say: 'correct these fields in the senders (docs/reference/protocol.md has their types), and post again; this check fails for an hour after the last invalid post',
+    },
+    'delivery.discarded': {
+      say: `these posts are lost to members that were offline, because their sender got a whole --history ahead of the daemon while no manager of this version kept them; send them again, and run a manager (${start}), or raise --history${stopFirst}`,
+    },
+    'broker.durability': null,
+    'delivery.agents': null,
+    'delivery.flood': null,
+    'delivery.hops': null,
+    'delivery.listening': null,
+    'delivery.owed': null,
+    'delivery.waiting': null,
+    'mesh.starting': null,
+    mode: null,
+    'store.sync': null,
+    'up.process': null,
+  };
+}

@@ -1,0 +1,73 @@
+/** How a mesh runs, and the commands that start and restart it then. Advice and the words of checks are built from these. */
+import type { RecordedProcess } from '../../domain/launcher/process-record.ts';
+import { isStandby } from '../../services/local/broker/saved-settings.ts';
+import { upLockPath } from '../../services/local/processes/mesh-locks.ts';
+import { hostOf } from '../../services/local/processes/process-record.ts';
+import { holderNow } from '../../services/local/processes/reservation.ts';
+import { meshElsewhere } from '../broker-of-root.ts';
+import { isContainerCommand, RESTART_CONTAINER } from '../container.ts';
+
+export type Way =
+  /** `background` is also a mesh that is stopped. `embedded`: another program runs its daemon. */
+  | { readonly kind: 'background' | 'embedded' | 'standby' }
+  /** The `cotal up` with this pid runs it. */
+  | { readonly kind: 'foreground' | 'container'; readonly pid: number }
+  /** It runs in the container `host`, or this command is all that its own container runs. */
+  | { readonly kind: 'elsewhere'; readonly host?: string };
+
+export function wayOf({ root, space }: { root: string; space: string }): Way {
+  if (isStandby(root)) return { kind: 'standby' };
+  const host = meshElsewhere(root);
+  if (host !== undefined) return { kind: 'elsewhere', host };
+  const pid = holderNow(upLockPath(root));
+  if (pid !== undefined) return { kind: isContainerCommand(pid) ? 'container' : 'foreground', pid };
+  if (isContainerCommand(process.pid)) return { kind: 'elsewhere' };
+  return { kind: hostOf({ root, what: 'delivery', space }) === undefined ? 'background' : 'embedded' };
+}
+
+/** Parts of a sentence, with each command in double quotes. */
+export interface MeshCommands {
+  readonly start: string;
+  readonly restart: string;
+  /** Starts the mesh with another option, such as `--quota N`. */
+  startWith(option: string): string;
+  /** Ends advice that has a start but no stop. Empty, except beside an `up` in the foreground, which refuses a second one. */
+  readonly stopFirst: string;
+}
+
+/** A `cotal up` without `--detach` stops the whole mesh when its terminal is closed, so it is advised only where one runs it. */
+export function commandsOf(way: Way): MeshCommands {
+  if (way.kind === 'container') {
+    const startWith = (option: string): string => `"${option}" in the container's command`;
+    return { start: RESTART_CONTAINER, restart: RESTART_CONTAINER, startWith, stopFirst: '' };
+  }
+  const isDetached = way.kind === 'background' || way.kind === 'embedded';
+  const command = way.kind === 'standby' ? 'cotal deliver --standby' : `cotal up${isDetached ? ' --detach' : ''}`;
+  return {
+    start: `"${command}"`,
+    restart: `"cotal down" and "${command}"`,
+    startWith: (option) => `"${command} ${option}"`,
+    stopFirst:
+      way.kind === 'foreground'
+        ? `; before any "cotal up", stop the one in the foreground (pid ${way.pid}) with Ctrl-C`
+        : '',
+  };
+}
+
+/** How to run a stopped daemon or manager alone. `cotal down` removes the daemon's credential, and a repair issues it. */
+export function startAlone(what: RecordedProcess, isRepaired = false): string {
+  if (what === 'manager') return '"cotal manager"';
+  return `${isRepaired ? '' : '"cotal doctor --fix" followed by '}"cotal deliver"`;
+}
+
+/** Leaves `cotal up` plain unless the checks confirm the way: by an `up`, or by a broker with no embedded part. */
+export function confirmedWay(way: Way, facts: readonly { name: string; ok: boolean | null; value: unknown }[]): Way {
+  if (way.kind === 'standby' || way.kind === 'elsewhere') return way;
+  if ('pid' in way) return facts.some(({ name }) => name === 'up.process') ? way : { kind: 'elsewhere' };
+  const hasBroker = facts.some(({ name, ok }) => ok && /^broker\.(process|answers)$/.test(name));
+  return hasBroker && !facts.some(({ value }) => Object(value).embedded) ? way : { kind: 'elsewhere' };
+}
+
+/** The commands for the words of a check, which name `cotal up` in a container too. */
+export const commandsInWords = (way: Way): MeshCommands =>
+  commandsOf(way.kind === 'background' ? way : { kind: 'elsewhere' });
