@@ -1,14 +1,15 @@
 /** `cotal status` names an agent once: if it has a line of its own, what the checks say of it goes there. */
 import type { Evidence } from '../../domain/verdict.ts';
 import { type ListeningAgent, listenerText } from '../../domain/wire/reports.ts';
-import type { Fact } from '../../launcher/doctor/fact.ts';
+import type { CheckName } from '../../launcher/doctor/checks.ts';
+import { type Fact, withWarnings } from '../../launcher/doctor/fact.ts';
 import { plural } from '../shared/table.ts';
 
 /**
  * The checks whose words are a heading, a colon and a list of agents, each with the evidence that makes a verdict say the same.
  * An older daemon gives less of it.
  */
-const LISTS: Readonly<Record<string, keyof Evidence>> = {
+const LISTS: Readonly<Partial<Record<CheckName, keyof Evidence>>> = {
   'delivery.parked': 'parked',
   'delivery.shortfall': 'behind',
   'delivery.blocked': 'blocked',
@@ -25,8 +26,9 @@ function principalIn(item: Listed): string {
 
 /** The checks' warnings that begin with this agent, without its name. */
 export function warningsOf(facts: readonly Fact[], principal: string): string[] {
-  const rests = facts.flatMap(({ words }) => words.split(`\n! ${principal} `).slice(1));
-  return rests.map((rest) => `it ${rest.split('\n')[0]}`);
+  return facts.flatMap(({ warnings = [] }) =>
+    warnings.flatMap(({ agent, text }) => (agent === principal ? `it ${text}` : [])),
+  );
 }
 
 /** @param named The agents that have a line of their own. */
@@ -38,16 +40,19 @@ export function withoutAgents(fact: Fact, named: readonly Evidence[]): Fact {
     const all = (fact.value as Listed[]).map(principalIn);
     const kept = all.filter((agent) => !below.includes(agent));
     if (kept.length === all.length) return fact;
-    return { ...fact, words: `${fact.words.split(':')[0]}: ${listed(kept, all.length - kept.length)}` };
+    return { ...fact, words: `${fact.heading}: ${listed(kept, all.length - kept.length)}` };
   }
-  let [head = '', ...lines] = fact.words.split('\n');
+  const { warnings, unlisted = 0 } = fact;
+  if (warnings === undefined) return fact;
+  let { heading = '' } = fact;
   if (fact.name === 'delivery.listening') {
-    const left = (fact.value as ListeningAgent[])
-      .filter(({ agent }) => below.includes(agent) || warningsOf([fact], agent).length > 0)
+    const all = fact.value as ListeningAgent[];
+    const kept = all
+      .filter(({ agent }) => !below.includes(agent) && warningsOf([fact], agent).length === 0)
       .map((each) => listenerText(each.agent, each));
-    const kept = head.split(/, | and /).filter((name) => !left.includes(name));
-    if (left.length > 0) head = listed(kept, left.length);
+    const more = unlisted > 0 ? [`${unlisted} more`] : [];
+    if (kept.length < all.length) heading = listed([...kept, ...more], all.length - kept.length);
   }
-  lines = lines.filter((line) => !below.some((agent) => line.startsWith(`! ${agent} `)));
-  return { ...fact, words: [head, ...lines].join('\n') };
+  const others = warnings.filter(({ agent }) => agent === undefined || !below.includes(agent));
+  return withWarnings({ ...fact, words: heading }, others);
 }

@@ -15,7 +15,7 @@ const DAY_S = 86_400;
 
 /** With `--json`, every check, whatever `text` shows. */
 export function printFacts(out: Output, facts: readonly Fact[], text: string): void {
-  out.answer({ facts: facts.map(({ words, members, ...fact }) => fact) }, text);
+  out.answer({ facts: facts.map(({ name, value, askedAt, ok }) => ({ name, value, askedAt, ok })) }, text);
 }
 
 export const factOptionsOf = (workspace: { root: string; space: string }): FactOptions => ({

@@ -16,7 +16,16 @@ export interface Fact {
   readonly words: string;
   /** What the daemon told of each member on the way, for `cotal status`. Like `words`, it is not in the JSON. */
   readonly members?: DataOf<'owed'>['members'];
+  /** Of a check that names agents: what `words` begins with. `cotal status` builds its own lines from this and `value`. */
+  readonly heading?: string;
+  /** How many agents `value` leaves out. */
+  readonly unlisted?: number;
+  /** The lines of `words` after its heading. */
+  readonly warnings?: readonly Warning[];
 }
+
+/** With an `agent`, the text continues a sentence that begins with its name. */
+export type Warning = { readonly agent?: string; readonly text: string };
 
 export interface FactOptions {
   readonly root: string;
@@ -34,6 +43,18 @@ export const fact = (name: CheckName, ok: boolean | null, value: unknown, words:
   ok,
   words,
 });
+
+/** A check whose words are a heading, a colon and a list of agents. */
+export const listFact = (name: CheckName, ok: boolean, value: unknown, heading: string, list: string): Fact => ({
+  ...fact(name, ok, value, `${heading}:${list}`),
+  heading,
+});
+
+/** Adds a line for each warning to the words of a check that has only a heading. */
+export function withWarnings(headed: Fact, warnings: readonly Warning[]): Fact {
+  const lines = warnings.map(({ agent, text }) => `\n! ${agent === undefined ? text : `${agent} ${text}`}`);
+  return { ...headed, heading: headed.words, warnings, words: headed.words + lines.join('') };
+}
 
 /** The fields of a check's value; none if it has no value, or was not made. */
 export const valueIn = <Value>(facts: readonly Fact[], name: CheckName): Partial<Value> =>

@@ -4,7 +4,7 @@ import { memberOf, principalOf } from '../../domain/names.ts';
 import { isMajority, shareText } from '../../domain/storage/sender-share.ts';
 import type { ArgsOf, DataOf } from '../../domain/wire/rail.ts';
 import type { RailAnswer } from '../../services/nats/rails/rail-client.ts';
-import { type Fact, fact } from './fact.ts';
+import { type Fact, fact, withWarnings } from './fact.ts';
 
 const NAME = 'delivery.flood';
 /** A member with so many pending posts counts as flooded. */
@@ -36,12 +36,13 @@ export async function floodFacts(
     if (answer.kind === 'silent') break;
   }
   const rest = flooded.length - floods.length;
-  const lines = [...floods.map(lineOf), ...(rest > 0 ? [`and ${rest} more: "cotal pending NAME"`] : [])];
-  return [fact(NAME, true, floods, `long backlogs:${lines.map((line) => `\n! ${line}`).join('')}`)];
+  const named = floods.map((flood) => ({ agent: flood.member, text: backlogText(flood) }));
+  const more = rest > 0 ? [{ text: `and ${rest} more: "cotal pending NAME"` }] : [];
+  return [withWarnings(fact(NAME, true, floods, 'long backlogs:'), [...named, ...more])];
 }
 
-function lineOf({ member, pending, channel, sender }: Flood): string {
-  const head = `${member} has ${pending} posts pending`;
+function backlogText({ pending, channel, sender }: Flood): string {
+  const head = `has ${pending} posts pending`;
   if (channel === null) return `${head}; the daemon does not say on which channels`;
   const who = sender === null ? '' : `; ${shareText(sender)}`;
   return `${head}, ${channel.pending} of them on ${channel.channel}${who}`;

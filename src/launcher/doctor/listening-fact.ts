@@ -2,7 +2,7 @@
 import { untilText } from '../../domain/client/job.ts';
 import type { DataOf } from '../../domain/wire/rail.ts';
 import { listenerText } from '../../domain/wire/reports.ts';
-import { type Fact, fact } from './fact.ts';
+import { type Fact, fact, withWarnings } from './fact.ts';
 
 export function listeningFact({ agents, count }: NonNullable<DataOf<'owed'>['listeners']>): Fact {
   const now = Date.now();
@@ -10,16 +10,16 @@ export function listeningFact({ agents, count }: NonNullable<DataOf<'owed'>['lis
     ...rest,
     ...(limitedMs && { limitedUntil: now + limitedMs }),
   }));
-  const more = count > agents.length ? ` and ${count - agents.length} more` : '';
+  const unlisted = count - agents.length;
   const warnings = value.flatMap(({ agent, limitedUntil }) =>
     limitedUntil
-      ? `\n! ${agent} has reached its --max-wakes, and is not woken ${untilText(limitedUntil, now)}; its posts stay pending`
+      ? {
+          agent,
+          text: `has reached its --max-wakes, and is not woken ${untilText(limitedUntil, now)}; its posts stay pending`,
+        }
       : [],
   );
-  return fact(
-    'delivery.listening',
-    true,
-    value,
-    `${value.map((each) => listenerText(each.agent, each)).join(', ')}${more}${warnings.join('')}`,
-  );
+  const words =
+    value.map((each) => listenerText(each.agent, each)).join(', ') + (unlisted > 0 ? ` and ${unlisted} more` : '');
+  return { ...withWarnings(fact('delivery.listening', true, value, words), warnings), unlisted };
 }

@@ -7,7 +7,7 @@ import { keptIn, keptSubject } from '../../domain/wire/kept.ts';
 import { readJson, shaped } from '../../domain/wire/message.ts';
 import { parkedByMember, totalOf } from '../../domain/wire/parked.ts';
 import { streams } from '../../domain/wire/subjects.ts';
-import { type Fact, fact } from './fact.ts';
+import { type Fact, fact, listFact } from './fact.ts';
 
 const NAME = 'delivery.parked';
 const infoSchema = z.object({
@@ -36,8 +36,11 @@ export async function parkedFact(
     const { parked = [] } = parkedByMember(subjects);
     const value = [...parked].map(([key, count]) => ({ member: key.slice(0, key.lastIndexOf('.')), count }));
     const each = value.map(({ member, count }) => `${count} of ${member}`).join(', ');
-    const words = value.length === 0 ? 'no posts are parked' : `parked posts: ${each}`;
-    return { fact: fact(NAME, value.length === 0, value, words), total: totalOf(value) + keptIn(subjects) };
+    const checked =
+      value.length === 0
+        ? fact(NAME, true, value, 'no posts are parked')
+        : listFact(NAME, false, value, 'parked posts', ` ${each}`);
+    return { fact: checked, total: totalOf(value) + keptIn(subjects) };
   } catch (error) {
     return unknown(messageOf(error));
   }

@@ -2,7 +2,7 @@
 import { terminalText } from '../../domain/terminal-text.ts';
 import type { StalledWorker } from '../../domain/wire/reports.ts';
 import type { CheckName } from './checks.ts';
-import { type Fact, fact } from './fact.ts';
+import { type Fact, fact, listFact } from './fact.ts';
 
 export function stalledFact(name: CheckName, workers: readonly StalledWorker[]): Fact {
   if (workers.length === 0) return fact(name, true, [], 'no worker reports that it stands still');
@@ -11,5 +11,5 @@ export function stalledFact(name: CheckName, workers: readonly StalledWorker[]):
     // Host and reason are the agent's own words.
     return `\n    ${terminalText(line).replaceAll('\n', ' ')}`;
   });
-  return fact(name, false, workers, `these workers cannot settle a post:${lines.join('')}`);
+  return listFact(name, false, workers, 'these workers cannot settle a post', lines.join(''));
 }

@@ -18,7 +18,7 @@ import { compareStore } from '../../services/nats/streams/provision.ts';
 import { askStoreHealth, type StoppedStore } from '../../services/nats/system/store-health.ts';
 import { agentsFacts } from './agents-fact.ts';
 import type { CheckName } from './checks.ts';
-import { type Fact, type FactOptions, fact, type Opened } from './fact.ts';
+import { type Fact, type FactOptions, fact, listFact, type Opened } from './fact.ts';
 import { floodFacts } from './flood-fact.ts';
 import { hopsFact } from './hops-fact.ts';
 import { listeningFact } from './listening-fact.ts';
@@ -145,24 +145,21 @@ export async function shortfallFacts(of: {
   const words = short
     .map(({ member, count, filledBy }) => `${count} for ${member}${filledBy ? ` (filled by ${filledBy})` : ''}`)
     .join(', ');
+  const since = isBehind ? '' : '; these members have caught up since';
   return [
-    fact(
-      TROUBLE_FACTS[0],
-      !isBehind,
-      short,
-      total === 0
-        ? 'no member has reached its quota'
-        : `posts missed because a quota was reached: ${words}${isBehind ? '' : '; these members have caught up since'}`,
-    ),
+    total === 0
+      ? fact(TROUBLE_FACTS[0], !isBehind, short, 'no member has reached its quota')
+      : listFact(TROUBLE_FACTS[0], !isBehind, short, 'posts missed because a quota was reached', ` ${words}${since}`),
     { ...discardedFact(TROUBLE_FACTS[1], discarded), members: all },
-    fact(
-      TROUBLE_FACTS[2],
-      stuck.length === 0,
-      stuck,
-      stuck.length === 0
-        ? 'no member is blocked by unconfirmed posts'
-        : `blocked by posts that were read and not confirmed: ${stuck.join(', ')}`,
-    ),
+    stuck.length === 0
+      ? fact(TROUBLE_FACTS[2], true, stuck, 'no member is blocked by unconfirmed posts')
+      : listFact(
+          TROUBLE_FACTS[2],
+          false,
+          stuck,
+          'blocked by posts that were read and not confirmed',
+          ` ${stuck.join(', ')}`,
+        ),
     ...(invalid === undefined ? [] : [invalidFact(TROUBLE_FACTS[3], invalid)]),
     ...(stalled === undefined ? [] : [stalledFact(TROUBLE_FACTS[4], stalled)]),
     ...(paused === undefined ? [] : [pausedFact(TROUBLE_FACTS[5], paused)]),

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { agentsText, problemsText, statusText } from '../../../src/cli/mesh/status-text.ts';
-import { fact } from '../../../src/launcher/doctor/fact.ts';
+import { fact, listFact } from '../../../src/launcher/doctor/fact.ts';
 import { hopsFact } from '../../../src/launcher/doctor/hops-fact.ts';
 import { listeningFact } from '../../../src/launcher/doctor/listening-fact.ts';
 
@@ -123,13 +123,14 @@ it('status names each agent once, and keeps what the checks say of it', () => {
   ];
   const text = status(
     withMembers(bob),
-    fact(
+    listFact(
       'delivery.parked',
       false,
       [{ member: 'local.bob' }, { member: 'local.kim' }],
-      'parked posts: 2 of local.bob, 1 of local.kim',
+      'parked posts',
+      ' 2 of local.bob, 1 of local.kim',
     ),
-    fact('delivery.blocked', false, [bob.member], `blocked: ${bob.member}`),
+    listFact('delivery.blocked', false, [bob.member], 'blocked', ` ${bob.member}`),
     listeningFact({ agents, count: 3 }),
     hopsFact([{ agent: 'local.bob', posts: 1 }]),
   ).join('\n');
@@ -137,6 +138,7 @@ it('status names each agent once, and keeps what the checks say of it', () => {
     (name) => text.split('\n').filter((line) => line.includes(name)).length,
   );
   expect(counts).toEqual([1, 1, 1, 1]);
+  expect(text).toContain('parked posts: local.kim, 1 agent below');
   expect(text).toMatch(/✗ bob .*2 parked.*\n.*cannot be woken\n.*! it has 1 post that wakes nobody/);
 });
 
