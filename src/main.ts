@@ -135,7 +135,9 @@ export interface DeliveryDaemon {
  *   setting in the environment is invalid. Nothing was started then.
  * @example
  * ```ts
- * // Run this in a workspace, after `cotal up --detach --no-delivery`.
+ * // Run this in a workspace, after `cotal up --detach --no-delivery --no-manager`.
+ * // While it runs, `cotal up --detach --no-delivery` adds the manager, which renews the daemon's credential.
+ * // Without a manager, that credential expires after a day.
  * import { createDaemon, openJournal } from 'plane3';
  *
  * const journal = openJournal({ process: 'delivery', level: 'warn' });
@@ -219,7 +221,9 @@ export type BindDaemonOptions = Pick<
  * @throws The errors of `createDaemon`, and Plane3Error `server.address` if `server` is invalid.
  * @example
  * ```ts
- * // Run this in a workspace, after `cotal up --detach --no-delivery`.
+ * // Run this in a workspace, after `cotal up --detach --no-delivery --no-manager`.
+ * // While it runs, `cotal up --detach --no-delivery` adds the manager, which renews the daemon's credential.
+ * // Without a manager, that credential expires after a day.
  * import { bindDaemon, openJournal } from 'plane3';
  * import { createActor, sendTo, setup } from 'xstate';
  *
