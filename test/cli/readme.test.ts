@@ -41,6 +41,12 @@ it('the README’s examples run one after the other: the post to an absent membe
   expect(await answer).toMatchObject({ code: 0, stdout: 'IS ANYBODY THERE?\n' });
 });
 
+it('the README’s program that asks and answers prints the reply, and ends', async () => {
+  const program = blocksOf('README.md', 'js').find((block) => block.includes('plane3/testing'));
+  const words = ['--conditions=plane3-source', '--input-type=module', '--eval', program];
+  expect((await promisify(execFile)(process.execPath, words)).stdout).toBe('HELLO\n');
+});
+
 it('the README’s embedded daemon stands by, takes over from the mesh’s own, and ends on Ctrl-C', async () => {
   const [sender, member] = [await mesh.member('author'), await mesh.member('audience', 'team.news')];
   const daemon = start('README.md', 'plane3/manager', mesh.url, mesh.ws.root);
