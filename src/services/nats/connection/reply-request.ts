@@ -1,6 +1,6 @@
 /**
- * Sends a request with a reply subject that the caller chooses. It throws the same errors as `connection.request`, but
- * its timeout is a `TimeLimit`, which allows for a slow network.
+ * Sends a request with a reply subject that the caller chooses. Unlike `connection.request`, it wraps no error in a
+ * `RequestError`, and its timeout is a `TimeLimit`, which allows for a slow network.
  */
 import {
   ClosedConnectionError,
