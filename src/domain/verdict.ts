@@ -14,6 +14,8 @@ export const WARN_AFTER_MS: number = 5 * 60_000;
 /** So many of the posts that may kill a worker are named. */
 const SUSPECTS_NAMED = 10;
 
+const START_READER = 'start a worker or reader for this agent';
+
 export type Evidence = DataOf<'owed'>['members'][number];
 
 /** The level of each state, the worst first. `failing`: a check of `doctor` fails for the same reason. */
@@ -130,10 +132,11 @@ function* delays(evidence: Evidence): Generator<Finding> {
     const text = `connected, but has confirmed nothing for ${ageText(unconfirmedMs)}`;
     yield { state: 'unconfirmed', text, command: peekOf(evidence) };
   } else if (directAgeMs >= WARN_AFTER_MS) {
-    const text = `${listening ? listeningText(evidence) : 'no reader'}; a direct post has waited for ${ageText(directAgeMs)}`;
+    const waited = `a direct post has waited for ${ageText(directAgeMs)}`;
+    const text = listening ? `${listeningText(evidence)}; ${waited}` : `no reader; ${waited}; ${START_READER}`;
     yield { state: 'unattended', text, command: `cotal job --to ${agentOf(evidence)}` };
   } else if (evidence.abandoned && evidence.readers === 0 && !listening && oldestAgeMs >= WARN_AFTER_MS) {
-    const text = `its last reader vanished during a run; ${pending} pending${oldestText(evidence)}; start a worker or reader for this agent`;
+    const text = `its last reader vanished during a run; ${pending} pending${oldestText(evidence)}; ${START_READER}`;
     yield { state: 'unattended', text, command: `cotal pending ${agentOf(evidence)}` };
   }
 }

@@ -44,7 +44,7 @@ export interface ChildrenOptions {
   readonly space: string;
   readonly numbers: Numbers;
   readonly journal: Journal;
-  /** Where the child's stderr goes: to ours, or to its log file. */
+  /** Where the child's stderr goes: to ours, or to its log file if `up` is detached. */
   readonly output: 'inherit' | 'log';
   /** Keeps the caller's descriptors from the child. */
   readonly mask?: StdioMask | undefined;
@@ -205,7 +205,7 @@ export function childServices(options: ChildrenOptions): ChildServices {
         cause,
         reason:
           said?.end === 'lease-refused' && name === 'delivery'
-            ? heldReason(readProcess(record).kind === 'running' || isAnswered(seen), expiresInMs)
+            ? heldReason(readProcess(record).kind === 'running' || isAnswered(seen), expiresInMs, options)
             : (said?.message ?? `it ended (${cause}) without giving a reason; log: ${logPath(record)}`),
         waitMs: restartWait({ expiresInMs, most: numbers.restartWaitMs }),
       };
@@ -214,10 +214,11 @@ export function childServices(options: ChildrenOptions): ChildServices {
 }
 
 /** Either another daemon is serving, or a crashed one left its lease row behind. */
-function heldReason(isServed: boolean, expiresInMs: number | undefined): string {
-  if (isServed) return 'another delivery daemon holds the lease of this space; "cotal up --standby" runs beside it';
+function heldReason(isServed: boolean, expiresInMs: number | undefined, { output }: ChildrenOptions): string {
+  const standby = `"cotal up${output === 'log' ? ' --detach' : ''} --standby"`;
+  if (isServed) return `another delivery daemon holds the lease of this space; ${standby} runs beside it`;
   const rest = expiresInMs === undefined ? '' : `; it ends in ${Math.ceil(expiresInMs / 1000)} s at the latest`;
-  return `the lease of a crashed holder has not expired yet${rest}; "cotal up --standby" waits for that`;
+  return `the lease of a crashed holder has not expired yet${rest}; ${standby} waits for that`;
 }
 
 const isAnswered = (seen: Plane | undefined): boolean => seen?.responder !== undefined;

@@ -41,7 +41,12 @@ const STUCK = [
     /^its last reader vanished during a run; 600 pending; the oldest is \d\d min old; start a worker or reader for this agent$/,
     'cotal pending killed',
   ],
-  ['!', 'frozen', /^no reader; a direct post has waited for \d\d min$/, 'cotal job --to frozen'],
+  [
+    '!',
+    'frozen',
+    /^no reader; a direct post has waited for \d\d min; start a worker or reader for this agent$/,
+    'cotal job --to frozen',
+  ],
   ['!', 'hung', /^running #1 for \d\d min( \("secret \\u001b\[31mnote"\))?; 2 waiting$/, "cotal job '#1'"],
   ['!', 'builder', /^running #10 for \d\d min$/, "cotal job '#10'"],
   ['!', 'looping', /^running #612 for \d\d min( \("\w+"\))?$/, "cotal job '#612'"],

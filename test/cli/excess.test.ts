@@ -2,6 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { setTimeout as pause } from 'node:timers/promises';
 import { expect, it, onTestFinished, vi } from 'vitest';
+import { commandsOf } from '../../src/launcher/doctor/mesh-commands.ts';
 import { judgeRoom, roomAdvice } from '../../src/launcher/doctor/room-fact.ts';
 import { keepStoreLimit } from '../../src/manager/embed.ts';
 import { logPath } from '../../src/services/local/processes/process-record.ts';
@@ -87,5 +88,7 @@ it('a limit that is too small for the members is named with the one that is need
   const { message } = await sender.post({ channel: 'team.many', text: 'x'.repeat(1_000_000) }).catch((error) => error);
   const { words, value } = judgeRoom(measured);
   for (const text of [message, words]) expect(text).toMatch(/8 MiB are kept free .* needs --max-store 9M or more/);
-  expect([message, words, roomAdvice([{ name: 'store.space', value }])].join()).not.toMatch(/purge|is full/);
+  expect(
+    [message, words, roomAdvice([{ name: 'store.space', value }], commandsOf({ kind: 'background' }))].join(),
+  ).not.toMatch(/purge|is full/);
 });

@@ -139,8 +139,8 @@ describe('one mesh, of which one part after the other fails', () => {
       (ran) => ran.stderr.includes('start the delivery daemon') && !ran.stderr.includes('restart the mesh'),
     );
     const advised = stderr.match(/(?<=")cotal up[^"]*/g);
-    expect(advised).toEqual(['cotal up --detach', 'cotal up --detach --standby']);
-    expect((await ws.shell(advised[1], ws.root)).code).toBe(0);
+    expect(advised).toEqual(['cotal up --detach --standby']);
+    expect((await ws.shell(advised[0], ws.root)).code).toBe(0);
     await healthy();
     await ws.run(['down', 'delivery']);
     for (const command of ['status', 'doctor']) {

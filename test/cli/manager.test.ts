@@ -128,7 +128,7 @@ it('cotal doctor exits 1 for a manager that exited or hangs, and expects no mana
   expect((await ws.run(['down', 'manager'])).code).toBe(0);
   const stopped = await ws.run(['doctor']);
   expect(stopped.code).toBe(1);
-  expect(stopped.stdout).toMatch(/✗ manager\.process +was stopped with "cotal down"/);
+  expect(stopped.stdout).toMatch(/✗ manager\.process +was stopped; /);
   expect((await ws.run(['up', '--detach', '--no-manager'])).code).toBe(0);
   await doctorSays(0, (ok) => Object.keys(ok).length === 0);
 });

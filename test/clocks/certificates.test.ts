@@ -20,7 +20,9 @@ async function startExpired() {
 
 it('without a manager, the error and "doctor" say that "cotal up" renews the certificate, and it does', async () => {
   const { station } = await startExpired();
-  expect(await station.cotal('channel list', 1)).toMatch(/certificate has expired.*single broker with "cotal up"/s);
+  expect(await station.cotal('channel list', 1)).toMatch(
+    /certificate has expired.*single broker with "cotal up --detach"/s,
+  );
   expect(await station.cotal('doctor', 1)).toContain('renew the certificate with "cotal up --detach"');
   expect(await station.cotal('up --detach')).toContain(RENEWED);
   await station.eventually('doctor');

@@ -28,7 +28,7 @@ it('"up --standby" serves after all parts have crashed and the clock has come ba
   await station.crash('broker', 'delivery', 'manager');
 
   station.clock.step(-HOUR_S);
-  expect(await station.cotal(UP, 1)).toContain('has not expired yet; "cotal up --standby" waits');
+  expect(await station.cotal(UP, 1)).toContain('has not expired yet; "cotal up --detach --standby" waits');
   await station.cotal(`${UP} --standby`);
   await station.cotal('post --to bob after --as alice');
   for (const text of ['before', 'after'])

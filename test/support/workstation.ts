@@ -95,6 +95,12 @@ export class Workstation {
     return this.#ended(this.#spawn('sh', ['-ec', script], { cwd, env }));
   }
 
+  /** Runs lines of shell in a terminal, with `cotal` on PATH. SIGKILL closes that terminal. */
+  terminal(script: string): Running {
+    const env = { PATH: `${dirname(this.#cotal)}:${this.#env.PATH}`, SHELL: '/bin/sh' };
+    return this.#spawn('script', ['-qfc', script, '/dev/null'], { cwd: this.root, env });
+  }
+
   async #ended(running: Running): Promise<Ran> {
     const { code } = await running.ended;
     return ranOf({ code, stdout: running.stdout(), stderr: running.stderr() });

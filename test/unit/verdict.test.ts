@@ -14,6 +14,11 @@ it.each([
   [{ ...running({ ms: LONG }), pending: 0 }, 'fine', 'up to date'],
   [{ readers: 0, shortfall: { count: 2 } }, 'fine', 'away; 3 pending'],
   [running({ ms: LONG, note: 'a\nb' }), 'warning', 'running #7 for 5 min ("a\\nb"); 2 waiting'],
+  [
+    { readers: 0, directAgeMs: LONG },
+    'warning',
+    'no reader; a direct post has waited for 5 min; start a worker or reader for this agent',
+  ],
   [{ readers: 0, listening: true, directAgeMs: LONG }, 'warning', 'listening; a direct post has waited for 5 min'],
   [{ pending: 0, givenUp: 2 }, 'warning', '2 kept until its permissions can be found'],
   [{ ...running({ ms: LONG }), parked: 4 }, 'failing', '4 parked; running #7 for 5 min; 2 waiting'],

@@ -44,7 +44,7 @@ export const define: Define = (command, frame) => {
           [
             `✓ adopted space ${space} on ${servers.join()} in ${root}, with the keys of ${startedAt}`,
             `  agents: ${agents.length}${named('issued') && `; added or changed since the backup: ${named('issued')}`}`,
-            '  Start daemon and manager with "cotal up --standby", and renew a standby with "cotal cluster standby".',
+            '  Start daemon and manager with "cotal up --detach --standby", and renew a standby with "cotal cluster standby".',
           ].join('\n'),
         );
         if (named('missing')) {
@@ -55,5 +55,8 @@ export const define: Define = (command, frame) => {
         return 0;
       }),
     );
-  examples(command, 'cotal adopt main.backup --server 10.0.0.1:4222,10.0.0.2:4222,10.0.0.3:4222 && cotal up --standby');
+  examples(
+    command,
+    'cotal adopt main.backup --server 10.0.0.1:4222,10.0.0.2:4222,10.0.0.3:4222 && cotal up --detach --standby',
+  );
 };

@@ -32,7 +32,7 @@ export const define: Define = (command, frame) => {
                 : `• ${addressText(lost)} is no node of the cluster`,
               '  Every stream and consumer has all its replicas.',
               `  The servers are ${servers}`,
-              '  Restart daemon and manager ("cotal up"), and write the files of standbys and exported agents again.',
+              '  Restart daemon and manager ("cotal up --detach --standby"), and write the files of standbys and exported agents again.',
             ].join('\n'),
           );
           return 0;

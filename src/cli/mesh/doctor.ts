@@ -7,7 +7,7 @@ import { existsSync } from 'node:fs';
 import { addressPath } from '../../inspector/address.ts';
 import { adviceFor } from '../../launcher/doctor/advice.ts';
 import { factsOf } from '../../launcher/doctor/facts.ts';
-import { commandsInWords, confirmedWay } from '../../launcher/doctor/mesh-commands.ts';
+import { commandsOf } from '../../launcher/doctor/mesh-commands.ts';
 import { repair } from '../../launcher/doctor/repair.ts';
 import { syncFacts } from '../../launcher/doctor/sync-fact.ts';
 import { underWayFact } from '../../launcher/doctor/under-way.ts';
@@ -33,7 +33,7 @@ export const define: Define = (command, frame) => {
       }
       const facts = await factsOf(asked);
       // The disk's speed is only shown: it changes neither the advice nor the exit code.
-      const shown = [...facts, ...syncFacts(workspace.root, commandsInWords(confirmedWay(asked.way, facts)))];
+      const shown = [...facts, ...syncFacts(workspace.root, commandsOf(asked.way))];
       const checks = (process.stdout.isTTY ? problemsText : checksText)(call.out, shown);
       printFacts(call.out, shown, checks + agentsText(call.out, facts, call.shared));
       const advice = adviceFor(facts, asked);

@@ -186,7 +186,7 @@ export const define: Define = (command, frame) => {
       progress.stop();
       if (ended.code !== 0 && ended.end !== 'unbound') {
         const help = (ended.end === 'refused' && containerHelp(root)) || ended.help;
-        if (help !== '') call.out.remark(`  ${adviceInWorkspace(help, call.shared)}`);
+        if (help !== '') call.out.remark(`  ${adviceInWorkspace(help, call.shared, flags.detach)}`);
         if (call.out.json) call.out.answer({ healthy: false, end: ended.end, reason: ended.message }, '');
       }
       return ended.code;
@@ -200,7 +200,7 @@ export const define: Define = (command, frame) => {
     command,
     'cotal up                          # in the foreground; Ctrl-C stops it',
     'cotal up --detach                 # in the background; "cotal down" stops it',
-    'cotal up --standby                # after a crash, or while a daemon elsewhere serves',
+    'cotal up --detach --standby       # after a crash, or while a daemon elsewhere serves',
     'cotal up --detach --no-delivery --no-manager   # only the broker, for a program that embeds the rest',
     'cotal up --tls --host 0.0.0.0 --advertise mesh.example.com',
     'cotal up --server 10.0.0.1:4222,10.0.0.2:4222,10.0.0.3:4222 --replicas 3',

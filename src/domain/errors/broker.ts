@@ -35,7 +35,7 @@ export const brokerErrors = defineErrors({
   'auth.missing': {
     kind: 'refuse',
     template: 'there are no keys for {what} in {path}',
-    help: 'Nothing was changed. Start the mesh with "cotal up" first, or name another workspace with --root.',
+    help: 'Nothing was changed. Start the mesh with "cotal up --detach" first, or name another workspace with --root.',
   },
   'file.unreadable': {
     kind: 'refuse',

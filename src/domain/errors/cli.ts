@@ -45,12 +45,12 @@ export const cliErrors = defineErrors({
   'place.root': {
     kind: 'refuse',
     template: '{directory} is not a workspace: no mesh was started there',
-    help: 'Start a mesh there with "cotal up --root {directory}", or name another directory with --root.',
+    help: 'Start a mesh there with "cotal up --detach --root {directory}", or name another directory with --root.',
   },
   'place.other-root': {
     kind: 'refuse',
     template: 'the mesh of space {space} on this machine belongs to {recorded}, not to {root}',
-    help: 'Nothing was changed. Use --root {recorded}, or start the mesh of this workspace with "cotal up".',
+    help: 'Nothing was changed. Use --root {recorded}, or start the mesh of this workspace with "cotal up --detach".',
   },
   'place.other-user': {
     kind: 'refuse',
@@ -60,7 +60,7 @@ export const cliErrors = defineErrors({
   'place.no-broker': {
     kind: 'refuse',
     template: 'the address of the broker of space {space} is not recorded on this machine (workspace {root})',
-    help: 'Nothing was sent. No running broker of this workspace was found: start it with "cotal up --root {root} --space {space}".',
+    help: 'Nothing was sent. No running broker of this workspace was found: start it with "cotal up --detach --root {root} --space {space}".',
   },
   'mesh.open': {
     kind: 'refuse',

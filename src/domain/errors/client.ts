@@ -10,7 +10,7 @@ export const clientErrors = defineErrors({
   'broker.unreachable': {
     kind: 'retry',
     template: 'cannot connect to the broker at {url}: {reason}',
-    help: 'Nothing was sent. Start the mesh with "cotal up", or find the problem with "cotal doctor".',
+    help: 'Nothing was sent. Start the mesh with "cotal up --detach", or find the problem with "cotal doctor".',
   },
   'broker.full': {
     kind: 'retry',
@@ -20,7 +20,7 @@ export const clientErrors = defineErrors({
   'client.no-durable': {
     kind: 'refuse',
     template: 'cannot use the consumer {durable} of this agent in space {space}: {reason}',
-    help: 'Check that the credential belongs to this space. If the consumer is missing, "cotal up" creates it again.',
+    help: 'Check that the credential belongs to this space. If the consumer is missing, "cotal up --detach" creates it again.',
   },
   'client.reading': {
     kind: 'refuse',
@@ -122,7 +122,7 @@ export const clientErrors = defineErrors({
   'rail.silent': {
     kind: 'retry',
     template: 'no delivery daemon answered {op} on {rail} ({reason})',
-    help: 'Whether posts are pending is unknown. Start the daemon with "cotal up", or find the problem with "cotal doctor".',
+    help: 'Whether posts are pending is unknown. "cotal doctor" finds the problem, and says how to start the daemon.',
   },
   'rail.unreadable': {
     kind: 'refuse',

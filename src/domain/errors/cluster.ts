@@ -67,8 +67,8 @@ export const clusterErrors = defineErrors({
   },
   'start.no-store': {
     kind: 'refuse',
-    template: 'the broker at {url} has no streams of space {space}; "cotal up --server {url}" creates them',
-    help: 'Nothing was changed. For the broker of this workspace, "cotal up" is enough.',
+    template: 'the broker at {url} has no streams of space {space}; "cotal up --detach --server {url}" creates them',
+    help: 'Nothing was changed. For the broker of this workspace, "cotal up --detach" is enough.',
   },
   'clock.behind': {
     kind: 'refuse',
@@ -84,7 +84,7 @@ export const clusterErrors = defineErrors({
   'tls.untrusted': {
     kind: 'refuse',
     template: 'cannot verify the broker at {url}, because the CA is missing or the certificate is wrong: {reason}',
-    help: 'Nothing was sent. If the certificate has expired or is not yet valid, check the clock, then renew it in the workspace: that of a single broker with "cotal up", those of nodes with "cotal cluster init --out nodes" and their restart, your own with new files, "cotal down" and "cotal up". Otherwise name the CA: tls.caFile in a program, --tls-ca for "cotal up"; the file of "cotal agent export" includes it, unless your copy is cut off or damaged.',
+    help: 'Nothing was sent. If the certificate has expired or is not yet valid, check the clock, then renew it in the workspace: that of a single broker with "cotal up --detach", those of nodes with "cotal cluster init --out nodes" and their restart, your own with new files, "cotal down" and "cotal up --detach". Otherwise name the CA: tls.caFile in a program, --tls-ca for "cotal up"; the file of "cotal agent export" includes it, unless your copy is cut off or damaged.',
   },
   'tls.unusable': {
     kind: 'refuse',

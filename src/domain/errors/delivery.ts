@@ -83,22 +83,22 @@ export const deliveryErrors = defineErrors({
   'start.root': {
     kind: 'refuse',
     template: 'there is no workspace (.cotal) in {directory} or above it',
-    help: 'Start a mesh here with "cotal up", or name its workspace with --root.',
+    help: 'Start a mesh here with "cotal up --detach", or name its workspace with --root.',
   },
   'start.credential': {
     kind: 'refuse',
     template: 'the delivery credential cannot be used: {reason}',
-    help: 'No connection was made. "cotal up" issues a new credential and starts the daemon; "cotal doctor --fix" only issues it.',
+    help: 'No connection was made. "cotal up --detach" issues a new credential and starts the daemon; "cotal doctor --fix" only issues it.',
   },
   'start.open-mesh': {
     kind: 'refuse',
     template: 'space {space} is an open mesh, which stores nothing and has no delivery daemon',
-    help: 'For durable delivery, run "cotal up" without --open in another folder.',
+    help: 'For durable delivery, run "cotal up --detach" without --open in another folder.',
   },
   'start.unauthorized': {
     kind: 'refuse',
     template: 'the broker at {url} does not accept the delivery credential {path}: {reason}',
-    help: 'The credential was revoked, or signed with a key that the broker does not know. "cotal up" issues a new one.',
+    help: 'The credential was revoked, or signed with a key that the broker does not know. "cotal up --detach" issues a new one.',
   },
   'credential.expired': {
     kind: 'retry',
@@ -134,7 +134,7 @@ export const deliveryErrors = defineErrors({
   'start.unreachable': {
     kind: 'refuse',
     template: 'cannot connect to the broker at {url}: {reason}',
-    help: 'Start the broker with "cotal up", or correct its address. If that broker is not the one of this mesh, "cotal up --port PORT" starts its own beside it.',
+    help: 'Start the broker with "cotal up --detach", or correct its address. If that broker is not the one of this mesh, "cotal up --detach --port PORT" starts its own beside it.',
   },
   'start.nameless': {
     kind: 'retry',
@@ -144,7 +144,7 @@ export const deliveryErrors = defineErrors({
   'start.observer': {
     kind: 'refuse',
     template: 'the observer credential cannot be used: {reason}',
-    help: 'The daemon did not start. "cotal up" issues new observer and evictor credentials.',
+    help: 'The daemon did not start. "cotal up --detach" issues new observer and evictor credentials.',
   },
   'start.layout': {
     kind: 'refuse',

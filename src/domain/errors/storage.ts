@@ -22,7 +22,7 @@ export const storageErrors = defineErrors({
   'purge.no-daemon': {
     kind: 'retry',
     template: 'cannot take posts from their members: {reason}',
-    help: 'Nothing was removed. Start the delivery daemon of this version with "cotal up".',
+    help: 'Nothing was removed. Start the delivery daemon of this version with "cotal up --detach".',
   },
   'purge.unfinished': {
     kind: 'retry',

@@ -4,7 +4,7 @@ import { isStopped, logPath } from '../../services/local/processes/process-recor
 import { lossesPath } from '../rebuild/losses.ts';
 import type { CheckName } from './checks.ts';
 import { type Fact, type FactOptions, valueIn } from './fact.ts';
-import { commandsOf, type MeshCommands, startAlone } from './mesh-commands.ts';
+import { type MeshCommands, startAlone } from './mesh-commands.ts';
 import { roomAdvice } from './room-fact.ts';
 
 /** The part of a name before its dot, such as `broker`. It stands for all checks that begin so. */
@@ -55,7 +55,6 @@ export function workspaceAdvice(
 ): Record<CheckName, Advice | null> {
   const { start, restart, startWith, stopFirst } = commands;
   const isContainer = way.kind === 'container';
-  const detached = isContainer ? commands : commandsOf({ kind: 'background' });
   const log = (what: 'delivery' | 'manager') => logPath({ root, what, space });
   const fix = (work: string): string =>
     isRepaired ? `the repair could not ${work}` : `${work} with "cotal doctor --fix"`;
@@ -114,7 +113,7 @@ export function workspaceAdvice(
     'space.accounts': {
       say: `move the space to two accounts: stop its broker, daemon and manager${isContainer ? '' : ' ("cotal down", for every space of this workspace)'}, then ${start}; for a broker that you start yourself, see docs/reference/upgrades.md#to-020`,
     },
-    'store.space': { say: roomAdvice(facts), after: ['broker'] },
+    'store.space': { say: roomAdvice(facts, commands), after: ['broker'] },
     'store.history': {
       say: `unless the daemon is still fanning out a burst, restart the manager with this version: ${isContainer ? '' : '"cotal down manager", then '}${start}${stopFirst}`,
       after: ['broker', 'delivery.process', 'manager.process'],
@@ -150,7 +149,7 @@ export function workspaceAdvice(
       after: ['broker', 'cluster'],
     },
     'store.writes': {
-      say: `${lacksFiles ? `${MORE_FILES} or close connections, then` : 'once there is free space on the disk,'} restart the mesh with ${detached.restart} (in a cluster, that node): a stopped stream accepts writes again only after that`,
+      say: `${lacksFiles ? `${MORE_FILES} or close connections, then` : 'once there is free space on the disk,'} restart the mesh with ${restart} (in a cluster, that node): a stopped stream accepts writes again only after that`,
     },
     'store.layout': rebuild,
     'store.content': rebuild,
@@ -162,10 +161,7 @@ export function workspaceAdvice(
     'credential.observer': reissue,
     'credential.evictor': reissue,
     'delivery.process': {
-      say: unlessStarting(
-        'delivery',
-        `start the delivery daemon with ${start}${isContainer ? '' : ` (after a crash, or while a standby serves: ${startWith('--standby')})`}`,
-      ),
+      say: unlessStarting('delivery', `start the delivery daemon with ${start}`),
       after: ['broker.process'],
     },
     'delivery.lease': daemonIdle,
@@ -181,7 +177,7 @@ export function workspaceAdvice(
     'manager.lease': managerIdle,
     'manager.rail': managerIdle,
     'delivery.shortfall': {
-      say: `these members have too many pending posts: stop the sender that filled their quota, let them read their inbox ("cotal inbox"), or raise the quota (${detached.startWith('--quota N')}); "cotal history" shows what they missed; this is reported until they have caught up${stopFirst}`,
+      say: `these members have too many pending posts: stop the sender that filled their quota, let them read their inbox ("cotal inbox"), or raise the quota (${startWith('--quota N')}); "cotal history" shows what they missed; this is reported until they have caught up${stopFirst}`,
     },
     'delivery.blocked': {
       say: 'these members get no later post until they confirm what they have read: repair their handlers, or print and confirm the posts with "cotal inbox --as NAME"',

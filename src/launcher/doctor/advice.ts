@@ -2,7 +2,7 @@
 import { NODES, standbyAdvice, workspaceAdvice } from './advice-table.ts';
 import { type Fact, type FactOptions, hostIn, valueIn } from './fact.ts';
 import { floodAdvice } from './flood-fact.ts';
-import { commandsOf, confirmedWay } from './mesh-commands.ts';
+import { commandsOf } from './mesh-commands.ts';
 import { UNDER_WAY_FACT } from './under-way.ts';
 
 const NODES_OFF =
@@ -17,11 +17,21 @@ const UNKNOWN =
 type NodeStates = { size: number; online: string[]; off: string[] };
 
 /**
+ * A daemon that was killed, or has lost its broker, leaves its lease behind. An open mesh has no daemon, and beside an
+ * embedded one `--standby` would start a second.
+ */
+function awaitsLease(facts: readonly Fact[], { way }: FactOptions): boolean {
+  const isEmbedded = way.kind === 'embedded' || valueIn<{ embedded: true }>(facts, 'delivery.process').embedded;
+  if (isEmbedded || facts.some(({ name, value }) => name === 'mode' && value === 'open')) return false;
+  return facts.some(({ name, ok }) => ok === false && (name === 'broker.process' || name === 'delivery.process'));
+}
+
+/**
  * Only failed checks get advice. They usually explain the unknown ones, which otherwise get one common line.
  * A flood fails no check, and gets advice all the same.
  */
 export function adviceFor(facts: readonly Fact[], options: FactOptions): string[] {
-  const way = confirmedWay(options.way, facts);
+  const { way } = options;
   const failed = facts.filter(({ ok }) => ok === false).map(({ name }) => name);
   const isUnknown = failed.length === 0 && facts.some(({ ok }) => ok === null);
   const underWay = facts.find(({ name }) => name === UNDER_WAY_FACT);
@@ -29,9 +39,8 @@ export function adviceFor(facts: readonly Fact[], options: FactOptions): string[
   if (underWay && (isUnknown || failed.length > 0) && !failed.includes('broker.clock'))
     return [`${underWay.words}: ${WAIT}`];
 
-  const commands = commandsOf(way);
-  const table =
-    way.kind === 'standby' ? standbyAdvice(commands) : workspaceAdvice(facts, { ...options, way }, commands);
+  const commands = commandsOf(way, awaitsLease(facts, options));
+  const table = way.kind === 'standby' ? standbyAdvice(commands) : workspaceAdvice(facts, options, commands);
   const fails = (checks: string): boolean => failed.some((name) => name === checks || name.startsWith(`${checks}.`));
   const due = Object.entries(table).flatMap(([name, advice]) =>
     advice && fails(name) && !advice.after?.some(fails) ? [advice] : [],

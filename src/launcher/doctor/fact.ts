@@ -16,6 +16,8 @@ export interface Fact {
   readonly words: string;
   /** What the daemon told of each member on the way, for `cotal status`. Like `words`, it is not in the JSON. */
   readonly members?: DataOf<'owed'>['members'];
+  /** Of `store.space`: a `--max-store` at which it would pass. */
+  readonly wantedBytes?: number;
   /** Of a check that names agents: what `words` begins with. `cotal status` builds its own lines from this and `value`. */
   readonly heading?: string;
   /** How many agents `value` leaves out. */

@@ -48,7 +48,7 @@ import { type Fact, type FactOptions, fact, type Opened } from './fact.ts';
 import { keyFacts } from './key-facts.ts';
 import { leaseFact } from './lease-fact.ts';
 import { linkFacts } from './link-fact.ts';
-import { commandsInWords, confirmedWay, startAlone } from './mesh-commands.ts';
+import { commandsOf, startAlone } from './mesh-commands.ts';
 import { OUTCOMES_FACT, outcomesFact, withHolders } from './outcomes-fact.ts';
 import { parkedFact } from './parked-fact.ts';
 import { pendingFact, withoutConfirmed } from './pending-fact.ts';
@@ -80,8 +80,7 @@ async function checkAll(options: FactOptions): Promise<Fact[]> {
   const running = host === undefined ? brokerOfRoot(root) : undefined;
   const recorded = recordFact({ root, space, isUp: running !== undefined });
   // The processes of another container cannot be seen. Its broker and the leases say whether they serve.
-  const ofProcess = (what: 'delivery' | 'manager'): Fact[] =>
-    host === undefined ? processFacts(options, what, facts) : [];
+  const ofProcess = (what: 'delivery' | 'manager'): Fact[] => (host === undefined ? processFacts(options, what) : []);
   const facts: Fact[] = [
     ...(settings?.servers ? await clusterFacts({ root, space, settings }) : [brokerFact(root, running?.pid, host)]),
     settings === undefined
@@ -147,7 +146,7 @@ async function checkAll(options: FactOptions): Promise<Fact[]> {
       }),
       ...(await ofRoom()),
       await layoutFact({
-        options: { ...options, way: confirmedWay(way, facts) },
+        options,
         settings,
         provisioner: () => open({ address: address ?? '', tls, keys, space, profile: 'provisioner' }),
       }),
@@ -223,13 +222,8 @@ function isManaged({ root, space }: FactOptions, settings: MeshSettings | undefi
   return readProcess(name).kind !== 'none' || hasProcess(name);
 }
 
-function processFacts(
-  { root, space, way, isRepaired }: FactOptions,
-  what: 'delivery' | 'manager',
-  earlier: readonly Fact[],
-): Fact[] {
+function processFacts({ root, space, way, isRepaired }: FactOptions, what: 'delivery' | 'manager'): Fact[] {
   const name = { root, what, space };
-  const { start } = commandsInWords(confirmedWay(way, earlier));
   const { record, starting: known } = knownProcesses(name);
   const starting = known.map(({ pid }) => pid);
   const up = 'pid' in way ? way.pid : undefined;
@@ -260,7 +254,7 @@ function processFacts(
       : record.kind === 'stale'
         ? `not running; its record is stale: ${record.reason}`
         : isStopped(name)
-          ? `was stopped with "cotal down" or Ctrl-C; ${up === undefined ? start : startAlone(what, isRepaired)} starts it`
+          ? `was stopped; ${up === undefined ? commandsOf(way).start : startAlone(what, isRepaired)} starts it`
           : 'not running';
   return [
     fact(

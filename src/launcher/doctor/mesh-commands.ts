@@ -13,13 +13,13 @@ export type Way =
   /** The `cotal up` with this pid runs it. */
   | { readonly kind: 'foreground' | 'container'; readonly pid: number }
   /** It runs in the container `host`, or this command is all that its own container runs. */
-  | { readonly kind: 'elsewhere'; readonly host?: string };
+  | { readonly kind: 'elsewhere'; readonly host?: string; readonly isDetached?: boolean };
 
 export function wayOf({ root, space }: { root: string; space: string }): Way {
   if (isStandby(root)) return { kind: 'standby' };
   const host = meshElsewhere(root);
-  if (host !== undefined) return { kind: 'elsewhere', host };
   const pid = holderNow(upLockPath(root));
+  if (host !== undefined) return { kind: 'elsewhere', host, isDetached: pid === undefined };
   if (pid !== undefined) return { kind: isContainerCommand(pid) ? 'container' : 'foreground', pid };
   if (isContainerCommand(process.pid)) return { kind: 'elsewhere' };
   return { kind: hostOf({ root, what: 'delivery', space }) === undefined ? 'background' : 'embedded' };
@@ -35,14 +35,18 @@ export interface MeshCommands {
   readonly stopFirst: string;
 }
 
-/** A `cotal up` without `--detach` stops the whole mesh when its terminal is closed, so it is advised only where one runs it. */
-export function commandsOf(way: Way): MeshCommands {
+/**
+ * A `cotal up` without `--detach` stops the whole mesh when its terminal is closed, so it is advised only where one runs it.
+ * @param awaitsLease Whether a start may find the lease of another daemon, crashed or serving. It needs `--standby` then.
+ */
+export function commandsOf(way: Way, awaitsLease = false): MeshCommands {
   if (way.kind === 'container') {
     const startWith = (option: string): string => `"${option}" in the container's command`;
     return { start: RESTART_CONTAINER, restart: RESTART_CONTAINER, startWith, stopFirst: '' };
   }
-  const isDetached = way.kind === 'background' || way.kind === 'embedded';
-  const command = way.kind === 'standby' ? 'cotal deliver --standby' : `cotal up${isDetached ? ' --detach' : ''}`;
+  const isDetached = way.kind === 'elsewhere' ? way.isDetached : way.kind !== 'foreground';
+  const up = `cotal up${isDetached ? ' --detach' : ''}${awaitsLease ? ' --standby' : ''}`;
+  const command = way.kind === 'standby' ? 'cotal deliver --standby' : up;
   return {
     start: `"${command}"`,
     restart: `"cotal down" and "${command}"`,
@@ -59,15 +63,3 @@ export function startAlone(what: RecordedProcess, isRepaired = false): string {
   if (what === 'manager') return '"cotal manager"';
   return `${isRepaired ? '' : '"cotal doctor --fix" followed by '}"cotal deliver"`;
 }
-
-/** Leaves `cotal up` plain unless the checks confirm the way: by an `up`, or by a broker with no embedded part. */
-export function confirmedWay(way: Way, facts: readonly { name: string; ok: boolean | null; value: unknown }[]): Way {
-  if (way.kind === 'standby' || way.kind === 'elsewhere') return way;
-  if ('pid' in way) return facts.some(({ name }) => name === 'up.process') ? way : { kind: 'elsewhere' };
-  const hasBroker = facts.some(({ name, ok }) => ok && /^broker\.(process|answers)$/.test(name));
-  return hasBroker && !facts.some(({ value }) => Object(value).embedded) ? way : { kind: 'elsewhere' };
-}
-
-/** The commands for the words of a check, which name `cotal up` in a container too. */
-export const commandsInWords = (way: Way): MeshCommands =>
-  commandsOf(way.kind === 'background' ? way : { kind: 'elsewhere' });

@@ -1,6 +1,6 @@
 /** The check `store.space`: whether the store has room for posts, and for how long. */
 import { describeError } from '../../domain/errors/catalogue.ts';
-import { sizeText } from '../../domain/sizes.ts';
+import { MIB, sizeText } from '../../domain/sizes.ts';
 import { takenNow } from '../../domain/storage/chat-limit.ts';
 import { defaultReserve, keptFree } from '../../domain/storage/room.ts';
 import { describeRoom } from '../../domain/storage/room-words.ts';
@@ -9,6 +9,7 @@ import { diskOf, type Measurement, StoreLimit } from '../../services/storage/sto
 import { sendersAbove } from '../../services/storage/store-size.ts';
 import { type Fact, type FactOptions, fact, valueIn } from './fact.ts';
 import { HISTORY_FACTS, historyFacts } from './history-facts.ts';
+import type { MeshCommands } from './mesh-commands.ts';
 
 const NAME = 'store.space';
 
@@ -26,7 +27,10 @@ export async function roomFacts(workspace: FactOptions, hasManager: boolean, acc
       const measured = await new StoreLimit(workspace).measure(link);
       const full = await sendersAbove(link, { space: workspace.space, chat: measured.chat });
       const { ok, value, words } = judgeRoom(measured, workspace.isRepaired);
-      return [fact(NAME, ok, value, words), ...historyFacts(measured, full, hasManager)];
+      return [
+        { ...fact(NAME, ok, value, words), wantedBytes: wantedLimit(measured) },
+        ...historyFacts(measured, full, hasManager),
+      ];
     });
   } catch (error) {
     const disk = diskOf(workspace.root);
@@ -34,29 +38,34 @@ export async function roomFacts(workspace: FactOptions, hasManager: boolean, acc
   }
 }
 
+/** Twice the present limit, or more if that would not leave the store half empty. */
+const wantedLimit = ({ use, limits }: Measurement): number =>
+  Math.max(2 * (limits.maxStore ?? 0), 2 * use.used + keptFree(use));
+
 /** What gives the limit that binds more room. */
-function remedyOf({ by, node }: Partial<RoomValue>): string {
-  if (by === 'max-store') return 'raise --max-store';
+function remedyOf({ by, node }: Partial<RoomValue>, wantedBytes: number, { startWith }: MeshCommands): string {
+  if (by === 'max-store') return `raise --max-store (${startWith(`--max-store ${Math.ceil(wantedBytes / MIB)}M`)})`;
   if (!node) return 'free some space on the disk of .cotal/broker/store';
   const size = `${node.name}, whose size is ${sizeText(node.size)}`;
   return `give node ${size}, a larger disk or max_file_store and restart it, and likewise the others (docs/running.md#cluster)`;
 }
 
 /** What to do about the failed check. */
-export function roomAdvice(facts: readonly Fact[]): string {
+export function roomAdvice(facts: readonly Fact[], commands: MeshCommands): string {
   const value = valueIn<RoomValue>(facts, NAME);
   const { cause } = value;
   if (cause === 'removed') return 'wait two minutes, and check again';
-  const raise = remedyOf(value);
+  const raise = remedyOf(value, facts.find(({ name }) => name === NAME)?.wantedBytes ?? 0, commands);
+  const stopFirst = value.by === 'max-store' ? commands.stopFirst : '';
   if (cause === 'members')
-    return `${raise}: each member of the largest channel needs room for two posts of the largest size`;
+    return `${raise}: each member of the largest channel needs room for two posts of the largest size${stopFirst}`;
   const { entries = 0 } = valueIn<{ entries: number }>(facts, 'delivery.owed');
   if (entries > 0) {
     const waiting =
       'pending posts free their room once they are confirmed, but a worker cannot confirm one while its reply has no room';
-    return `${raise}: ${waiting}; "cotal usage" shows what else takes it, and "cotal purge" would remove pending posts too`;
+    return `${raise}: ${waiting}; "cotal usage" shows what else takes it, and "cotal purge" would remove pending posts too${stopFirst}`;
   }
-  return `find what takes the room with "cotal usage" and remove it with "cotal purge"; or ${raise}`;
+  return `find what takes the room with "cotal usage" and remove it with "cotal purge"; or ${raise}${stopFirst}`;
 }
 
 /** The state of the room in figures and in words. */

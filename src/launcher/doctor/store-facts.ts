@@ -22,7 +22,7 @@ import { type Fact, type FactOptions, fact, listFact, type Opened } from './fact
 import { floodFacts } from './flood-fact.ts';
 import { hopsFact } from './hops-fact.ts';
 import { listeningFact } from './listening-fact.ts';
-import { commandsInWords } from './mesh-commands.ts';
+import { commandsOf } from './mesh-commands.ts';
 import { pausedFact } from './paused-fact.ts';
 import { stalledFact } from './stalled-fact.ts';
 
@@ -79,7 +79,7 @@ export async function layoutFact(of: {
     const differences = seen.differences.map((each) => leaseConflictOf(each) ?? describeDifference(each));
     const wrong = [...seen.missing.map((what) => `${what} is missing`), ...differences];
     const fine =
-      seen.outdated.length === 0 ? 'up to date' : `of an earlier version; ${commandsInWords(way).start} updates it`;
+      seen.outdated.length === 0 ? 'up to date' : `of an earlier version; ${commandsOf(way).start} updates it`;
     return fact(name, wrong.length === 0, wrong, wrong.length === 0 ? fine : wrong.join('; '));
   } catch (error) {
     return fact(name, null, null, `unknown: ${describeError(error).message}`);

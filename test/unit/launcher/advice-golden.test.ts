@@ -6,24 +6,20 @@ import { CHECKS } from '../../../src/launcher/doctor/checks.ts';
 import { fact } from '../../../src/launcher/doctor/fact.ts';
 import { commandsOf } from '../../../src/launcher/doctor/mesh-commands.ts';
 
-const broker = fact('broker.process', true, { pid: 70 }, '');
-const up = fact('up.process', true, { pid: 71 }, '');
-const embedded = fact('delivery.process', true, { pid: 72, embedded: true }, '');
 const SITUATIONS = {
-  background: [{ way: { kind: 'background' } }],
-  '--fix': [{ way: { kind: 'background' }, isRepaired: true }],
-  foreground: [{ way: { kind: 'foreground', pid: 71 } }, up],
-  container: [{ way: { kind: 'container', pid: 71 } }, up],
-  embedded: [{ way: { kind: 'embedded' } }, embedded],
-  standby: [{ way: { kind: 'standby' } }],
+  background: { way: { kind: 'background' } },
+  '--fix': { way: { kind: 'background' }, isRepaired: true },
+  foreground: { way: { kind: 'foreground', pid: 71 } },
+  container: { way: { kind: 'container', pid: 71 } },
+  embedded: { way: { kind: 'embedded' } },
+  standby: { way: { kind: 'standby' } },
 };
-const VALUES = { 'store.space': { by: 'max-store' } };
+const DETAILS = { 'store.space': { value: { by: 'max-store' }, wantedBytes: 48 * 2 ** 20 } };
 
 /** The advice in the background, then that of each situation in which it is another one. */
 function paragraphOf(name) {
-  const failed = fact(name, false, VALUES[name] ?? null, '');
-  const lines = Object.entries(SITUATIONS).flatMap(([situation, [options, ...passed]]) => {
-    const facts = [failed, ...[broker, ...passed].filter((each) => each.name !== name)];
+  const facts = [{ ...fact(name, false, null, ''), ...DETAILS[name] }];
+  const lines = Object.entries(SITUATIONS).flatMap(([situation, options]) => {
     return adviceFor(facts, { root: '/mesh', space: 'main', ...options }).map((line) => [situation, line]);
   });
   const distinct = lines.filter(([, line], n) => n === 0 || line !== lines[0][1]);

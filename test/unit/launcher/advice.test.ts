@@ -11,11 +11,13 @@ const advice = (...names: string[]) =>
   );
 const DELIVERY = ['delivery.process', 'delivery.lease', 'delivery.rail', 'credential.delivery'];
 
-it('cotal doctor advises only "cotal up" when a stopped broker or daemon makes several checks fail', () => {
+it('cotal doctor advises only a start when a stopped broker or daemon makes several checks fail', () => {
   expect(advice('broker.process', 'broker.answers', 'manager.process', ...DELIVERY)).toEqual([
-    'start the mesh with "cotal up"',
+    'start the mesh with "cotal up --detach --standby"',
   ]);
-  expect(advice(...DELIVERY)).toEqual([expect.stringContaining('start the delivery daemon with "cotal up"')]);
+  expect(advice(...DELIVERY)).toEqual([
+    expect.stringContaining('start the delivery daemon with "cotal up --detach --standby"'),
+  ]);
 });
 
 it.each(['delivery', 'manager'])('cotal doctor advises no second start of a %s process that is starting', (what) => {
@@ -62,6 +64,34 @@ it('checks that could not be made get one common line, and never the advice for 
   const names = ['delivery.discarded', 'delivery.shortfall', 'store.space', 'store.layout', 'broker.clock'];
   const facts = names.map((name) => fact(name, null, null, 'unknown: timeout'));
   expect(adviceFor(facts, place)).toEqual([expect.stringMatching(/^the checks with "\?" could not be made/)]);
+});
+
+it.each([
+  ['an embedded daemon', { kind: 'embedded' }, [], '"cotal up --detach"'],
+  ['an open mesh', { kind: 'background' }, [fact('mode', true, 'open', '')], '"cotal up --detach"'],
+  ['a foreground "up"', { kind: 'foreground', pid: 71 }, [], '"cotal up --standby"; before any'],
+  [
+    'a foreground "up" and an embedded daemon',
+    { kind: 'foreground', pid: 71 },
+    [fact('delivery.process', true, { embedded: true }, '')],
+    '"cotal up"; before any',
+  ],
+  ['a container that runs only this command', { kind: 'elsewhere' }, [], '"cotal up --standby"'],
+])('without a broker, the start that is advised fits %s', (_, way, facts, command) => {
+  const [first] = adviceFor([fact('broker.process', false, null, ''), ...facts], { ...place, way });
+  expect(first).toContain(`start the mesh with ${command}`);
+});
+
+it.each([
+  [true, '"cotal up --detach --quota N"'],
+  [false, '"cotal up --quota N"'],
+])('a mesh in another container, detached there: %s, is advised %s', (isDetached, command) => {
+  const way = { kind: 'elsewhere', host: 'mesh', isDetached };
+  expect(adviceFor([fact('delivery.shortfall', false, [], '')], { ...place, way })[0]).toContain(command);
+});
+
+it('while the daemon is dead, a start that is advised for another check waits for its lease too', () => {
+  expect(advice('mesh.record', 'delivery.process')[0]).toMatch(/^run "cotal up --detach --standby" to record/);
 });
 
 it.each(['certificate.authority', 'revocations.sent', 'agents.added', 'agents.rotated', 'credential.observer'])(

@@ -4,6 +4,7 @@ import { NO_SIZE, shareOf } from '../../../src/domain/storage/node-room.ts';
 import { streams } from '../../../src/domain/wire/subjects.ts';
 import { adviceFor } from '../../../src/launcher/doctor/advice.ts';
 import { disksFact, nodesFact } from '../../../src/launcher/doctor/cluster-facts.ts';
+import { commandsOf } from '../../../src/launcher/doctor/mesh-commands.ts';
 import { roomAdvice } from '../../../src/launcher/doctor/room-fact.ts';
 import { readNodes } from '../../../src/services/nats/system/nodes.ts';
 import { NodeDisks } from '../../../src/services/storage/node-disks.ts';
@@ -77,9 +78,12 @@ it('doctor advises what helps against the limit that binds', async () => {
     servers,
     0,
   );
-  const advice = (value) => roomAdvice([{ name: 'store.space', value }]);
+  const advice = (value) =>
+    roomAdvice([{ name: 'store.space', value, wantedBytes: 2 ** 30 }], commandsOf({ kind: 'background' }));
   expect(advice({ by: 'disk', node: disk.node })).toMatch(/node c, whose size is 400.* MiB, a larger disk/);
   expect(advice({ by: 'disk', node: disk.node })).not.toMatch(/--max-store|\.cotal/);
   expect(advice({ by: 'disk', node: null })).toMatch(/or free some space on the disk of/);
-  expect(advice({ by: 'max-store', node: disk.node })).toMatch(/or raise --max-store$/);
+  expect(advice({ by: 'max-store', node: disk.node })).toMatch(
+    /or raise --max-store \("cotal up --detach --max-store 1024M"\)$/,
+  );
 });
