@@ -28,7 +28,7 @@ export function healthSite({ metrics, tap }: { metrics: Metrics; tap: Tap }): Si
   return {
     answer: async (path) => {
       const { exhibit } = metrics;
-      switch (path) {
+      switch (path.split('?')[0]) {
         case '/metrics':
           return { status: 200, type: metrics.type, body: await metrics.text() };
         case '/healthz':

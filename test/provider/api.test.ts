@@ -126,6 +126,17 @@ describe.each([
     expect(await site.dump()).toBe(before);
   });
 
+  it('a HEAD is answered as a GET is, with the same check of the token and without a body', async () => {
+    const head = async (path, headers = {}) => {
+      const response = await fetch(`${site.stage.url}${path}`, { method: 'HEAD', headers });
+      return [response.status, await response.text()];
+    };
+    expect(await head('/health?x=1')).toEqual([200, '']);
+    expect(await head('/v1/workspace', as(site.key))).toEqual([200, '']);
+    expect(await head('/v1/workspace')).toEqual([401, '']);
+    expect(await head('/v1/dm', as(site.key))).toEqual([405, '']);
+  });
+
   it('an agent added to a node is assigned to the provider named "default" only if the node has no other provider', async () => {
     for (const name of ['ann', 'bob', 'cy']) await create(name);
     const peer = await site.open();

@@ -61,7 +61,9 @@ export async function answer(api: Api, request: Request): Promise<Response> {
     const match = path.exec(pathname);
     return match === null ? [] : [{ method, handler, part: match[1] ?? '' }];
   });
-  const route = matches.find(({ method }) => method === request.method);
+  // Both servers leave out the body of the answer to a HEAD.
+  const asked = request.method === 'HEAD' ? 'GET' : request.method;
+  const route = matches.find(({ method }) => method === asked);
   // For any other request there is nothing at a path that only removes.
   if (route === undefined && matches.every(({ method }) => method === 'DELETE'))
     return fault(404, 'not_found', 'there is nothing at this path');

@@ -70,6 +70,14 @@ const becomes = (name: string, is: (value: number | undefined) => boolean) =>
   );
 
 describe('metrics and health', () => {
+  it('a query changes neither the answer nor who may ask', async () => {
+    for (const [path, status] of Object.entries({ '/metrics': 200, '/healthz': 503, '/readyz': 503, '/other': 404 })) {
+      expect(await statusOf(`${path}?x=1`), path).toBe(status);
+      expect((await fetch(`${url}${path}?x=1`, { method: 'HEAD' })).status, path).toBe(status);
+      expect((await fetch(`${url}${path}?x=1`, { headers: { origin: 'http://other.test' } })).status).toBe(403);
+    }
+  });
+
   it('/readyz is 200 only while the daemon serves, and /healthz only while it runs', async () => {
     expect([await statusOf('/healthz'), await statusOf('/readyz')]).toEqual([503, 503]);
     const ended = start();
