@@ -11,6 +11,7 @@ import type { Patterns } from '../manager/agents.ts';
 import type { Inspect } from '../services/bind-effects.ts';
 import { hasOtherListener, stopSignals } from '../services/daemon/stop-signals.ts';
 import { meshKeys } from '../services/local/keys/auth-store.ts';
+import { checkNodeGlobals } from '../services/local/node-globals.ts';
 import { agentsOf, type ManagedAgents, type Waiting, whenHost } from './agents.ts';
 import { bindHost, hostInput } from './bind-host.ts';
 import { hostExhibit } from './host-exhibit.ts';
@@ -80,7 +81,8 @@ const OUTLIVED_MS = 2_000;
  * @throws Plane3Error `manager.option`, `name.space`, `server.address`, `config.value` or `config.unknown` if an option
  *   or a setting is invalid; `start.root` or `place.root` if the workspace is not found; `auth.missing` if it has no
  *   keys for the space; `place.no-broker` if no broker is known; `place.other-root` if the space is recorded for
- *   another workspace; `mesh.open` for an open mesh. Nothing was started then.
+ *   another workspace; `mesh.open` for an open mesh; `start.globals` in a test environment such as jsdom. Nothing was
+ *   started then.
  * @example
  * ```ts
  * // Run this in a workspace, after `cotal up --detach --no-delivery --no-manager`.
@@ -98,6 +100,7 @@ const OUTLIVED_MS = 2_000;
  * ```
  */
 export async function openManager(options: ManagerOptions = {}): Promise<Manager> {
+  checkNodeGlobals();
   const setting = readHostSetting(options);
   await meshKeys({ root: setting.root, space: setting.space, create: false });
   const watch = await watchOf(setting, options);

@@ -7,6 +7,7 @@ import { describeError, Plane3Error } from '../domain/errors/catalogue.ts';
 import type { Ending, PartName, RunEnded, RunFact } from '../machines/embedding/part.machine.ts';
 import type { DeliveryDaemon } from '../main.ts';
 import { type ManagerProcess, openManagerProcess } from '../manager/process.ts';
+import { checkNodeGlobals } from '../services/local/node-globals.ts';
 import { dialError } from '../services/nats/connection/dial-error.ts';
 import { type Broker, currentBroker, type ResolvedHostOptions } from './options.ts';
 import { reviveCredentials } from './revival.ts';
@@ -98,6 +99,8 @@ async function runManager(request: RunRequest, broker: Broker): Promise<RunEnded
   const { signal } = request.stop;
   const options = { root, space, journal, env, standby, store, inspect, incarnation, parent, signal, ...broker };
   try {
+    // Otherwise a TypeError would count as an unreachable broker, which is retried for ever.
+    checkNodeGlobals();
     await reviveCredentials(request.setting);
     runs.manager = await openManagerProcess(options);
   } catch (error) {

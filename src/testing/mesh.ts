@@ -10,6 +10,7 @@ import { type Manager, type ManagerOptions, openManager } from '../embedding/ope
 import { keptCreds } from '../embedding/own-agent.ts';
 import { createUp } from '../launcher/up.ts';
 import { fieldsOf, type Patterns } from '../manager/agents.ts';
+import { checkNodeGlobals } from '../services/local/node-globals.ts';
 import { guardedJournal } from '../services/log/guarded-journal.ts';
 import type { Journal } from '../services/ports.ts';
 import { temporaryRoot } from './temporary-root.ts';
@@ -65,8 +66,8 @@ const QUICK_START = { COTAL_MANAGER_RAIL_FIRST_GAP_MS: '50' };
  * Starts a real mesh for a test, in a temporary folder and on a free port of 127.0.0.1. The broker is a process of its
  * own; the daemon and the manager run in this one. It resolves once posts are being delivered. Call `mesh.stop()` when
  * you are done.
- * @throws Plane3Error `name.space` for an invalid space; `up.not-started` or `manager.ended`, with the cause, if the
- *   mesh does not start. Nothing is left behind then.
+ * @throws Plane3Error `name.space` for an invalid space; `start.globals` in a test environment such as jsdom;
+ *   `up.not-started` or `manager.ended`, with the cause, if the mesh does not start. Nothing is left behind then.
  * @example
  * ```ts
  * import { textOf } from 'plane3/client';
@@ -88,6 +89,7 @@ const QUICK_START = { COTAL_MANAGER_RAIL_FIRST_GAP_MS: '50' };
  * ```
  */
 export async function startMesh(options: MeshOptions = {}): Promise<TestMesh> {
+  checkNodeGlobals();
   const { inspect } = options;
   const space = parseSpace(options.space ?? 'main');
   const journal = guardedJournal(options.journal ?? SILENT, space);

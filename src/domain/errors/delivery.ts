@@ -85,6 +85,12 @@ export const deliveryErrors = defineErrors({
     template: 'there is no workspace (.cotal) in {directory} or above it',
     help: 'Start a mesh here with "cotal up --detach", or name its workspace with --root.',
   },
+  'start.globals': {
+    kind: 'refuse',
+    template:
+      'the global {name} is not that of Node.js, as in jsdom or happy-dom; a mesh needs the test environment "node"',
+    help: 'Nothing was started. In Vitest, begin the test file with the line "// @vitest-environment node".',
+  },
   'start.credential': {
     kind: 'refuse',
     template: 'the delivery credential cannot be used: {reason}',
