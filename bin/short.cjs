@@ -64,7 +64,10 @@ function keepCode(exitCode) {
 function load(file) {
   if (modules.has(file)) return modules.get(file).module.exports;
   const descriptor = fs.openSync(file);
-  const [at, text] = [fs.fstatSync(descriptor).ctimeMs, fs.readFileSync(descriptor).toString()];
+  const { ctimeMs: at, size } = fs.fstatSync(descriptor);
+  // `readFileSync` cannot read the descriptor of a file in one of Yarn's archives.
+  const bytes = Buffer.allocUnsafe(size);
+  const text = bytes.toString('utf8', 0, fs.readSync(descriptor, bytes, 0, size, 0));
   fs.closeSync(descriptor);
   const cachedData = kept.get(file)?.at === at ? kept.get(file).code : undefined;
   const script = new Script(`(function (exports, require, module, __filename, __dirname) {${text}\n})`, {

@@ -1,6 +1,8 @@
 // npm's `prepare` step: builds the package when it is packed or installed from git. npm also runs this step for
 // `npm ci` and `npm install` in a checkout, which runs from its source and needs no build.
 //
+// It is also the step `prepack`, for pnpm: to install from git, that runs a plain `npm install` and then this step by name.
+//
 // npm puts the pinned Node.js first on PATH, also where it cannot start. So all of this runs on the node that runs npm.
 import { execFileSync, spawnSync } from 'node:child_process';
 import { existsSync, realpathSync } from 'node:fs';
@@ -16,7 +18,13 @@ const inherited = /^(npm_config_(dry_run|global|location|prefix|omit)|NODE_ENV)$
 const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !inherited.test(name)));
 const options = { env, stdio: ['ignore', 2, 2] };
 
-if (!isCheckout || ['pack', 'publish'].includes(command)) {
+// Where npm runs `prepack` by itself, `prepare` follows and builds.
+const builds =
+  process.env.npm_lifecycle_event === 'prepack'
+    ? [undefined, 'run', 'run-script'].includes(command)
+    : !isCheckout || ['pack', 'publish'].includes(command);
+
+if (builds) {
   if (!existsSync('node_modules/.bin/tsc')) execFileSync('npm', ['install', '--no-save', '--ignore-scripts'], options);
   execFileSync(process.execPath, ['scripts/build.mjs'], options);
 } else if (isPlainInstall) {

@@ -32,10 +32,17 @@ const idleBefore = idleSeconds();
 
 const say = (line: string): void => void process.stdout.write(`${line}\n`);
 
+/** A SIGTERM, as npm passes it on, reaches only this process. */
+const terminated = new AbortController();
+process.once('SIGTERM', () => {
+  terminated.abort();
+  process.kill(process.pid, 'SIGTERM');
+});
+
 /** Runs a command with inherited output. Resolves with undefined if it exited with 0, or else with how it ended. */
 function ended([command = '', ...args]: readonly string[]): Promise<string | undefined> {
   return new Promise((done) => {
-    const child = spawn(command, args, { stdio: 'inherit' });
+    const child = spawn(command, args, { stdio: 'inherit', signal: terminated.signal });
     child.once('error', (error) => done(error.message));
     child.once('exit', (code, signal) => done(code === 0 ? undefined : signal === null ? `exit ${code}` : signal));
   });

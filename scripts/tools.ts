@@ -2,7 +2,8 @@
  * `npm run generate [-- NAME ARGUMENTS…]` writes the files that are made from the source.
  * `npm run probe -- NAME [ARGUMENTS…]` runs a search or measurement that is too long or too special for the tests.
  */
-import { spawnSync } from 'node:child_process';
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
 
 interface Tool {
   readonly about: string;
@@ -57,8 +58,15 @@ if (chosen.length === 0) {
   process.stderr.write(`${problem}npm run ${kind} -- NAME\n${list}`);
   process.exit(isHelp ? 0 : 64);
 }
+// A SIGTERM, as npm passes it on, reaches only this process.
+const terminated = new AbortController();
+process.once('SIGTERM', () => {
+  terminated.abort();
+  process.kill(process.pid, 'SIGTERM');
+});
 for (const [each, { line = `node --conditions=plane3-source scripts/${each}.ts`, env }] of chosen) {
   const [command = '', ...words] = line.split(' ');
-  const { status } = spawnSync(command, [...words, ...args], { stdio: 'inherit', env: { ...process.env, ...env } });
+  const options = { stdio: 'inherit', env: { ...process.env, ...env }, signal: terminated.signal } as const;
+  const [status] = await once(spawn(command, [...words, ...args], options), 'exit');
   if (status !== 0) process.exitCode = status ?? 1;
 }

@@ -7,11 +7,13 @@ import { Frame } from './shared/frame.ts';
 import { logFormat, SERVICES } from './shared/log-settings.ts';
 import { Output } from './shared/output.ts';
 import type { SharedOptions } from './shared/workspace.ts';
+import { stopWithWrapper } from './shared/wrapper.ts';
 
 async function main(argv: readonly string[]): Promise<number> {
   const out = new Output({ json: optionWords(argv).includes('--json') });
   const program = createProgram();
   const frame = new Frame({ out, shared: () => program.opts<SharedOptions>(), commands });
+  stopWithWrapper(() => frame.isStopping);
   addCommands(program, frame);
   checkValues(program, frame.warn);
   try {

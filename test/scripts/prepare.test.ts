@@ -46,6 +46,13 @@ it('the prepare script builds the package on npm pack in a fresh clone, but not 
   expect(readFileSync(join(root, 'built'), 'utf8')).toBe('once');
 });
 
+it('the steps of pnpm’s install from git build the package once', () => {
+  project();
+  npm('install');
+  npm('run', 'prepack');
+  expect(readFileSync(join(root, 'built'), 'utf8')).toBe('once');
+});
+
 it('the dependencies count as installed after npm install, but not after a run that installs nothing', () => {
   const stamp = join(root, 'node_modules/.plane3-lock');
   project();

@@ -62,6 +62,11 @@ export class Frame {
 
   readonly warn = (line: string): void => this.#out.remark(line);
 
+  /** Whether the signal of `call.stopped()` has aborted. */
+  get isStopping(): boolean {
+    return this.#stop?.signal.aborted === true;
+  }
+
   /** Creates commander's action for a command. `Given` is its arguments in order, followed by its options. */
   action<Given extends readonly unknown[]>(work: Work<Given>): (...given: unknown[]) => Promise<void> {
     return async (...given) => {

@@ -2,9 +2,12 @@
 
 export const LOOK_MS = 500;
 
-/** Aborts when the parent has ended. `bin/cotal` names it in COTAL_PARENT, because it may end while Node.js is still starting. */
-export function parentEnded(): AbortSignal {
-  const [parent, starter, ended] = [process.ppid, Number(process.env.COTAL_PARENT), new AbortController()];
+/**
+ * Aborts when the parent has ended.
+ * @param starter The parent that `bin/cotal` saw. It may end while Node.js is still starting.
+ */
+export function parentEnded(starter = Number(process.env.COTAL_PARENT)): AbortSignal {
+  const [parent, ended] = [process.ppid, new AbortController()];
   const look = (): void => {
     if (process.ppid !== parent || (starter > 0 && isGone(starter))) ended.abort('parent');
   };

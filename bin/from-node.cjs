@@ -1,0 +1,21 @@
+// Runs `bin/cotal` in a shell, for a tool that has given that file to Node.js, as Yarn does. This process stays as the
+// command's parent: it passes signals on, and ends as the command does.
+const { spawn } = require('node:child_process');
+const { constants } = require('node:os');
+const { join } = require('node:path');
+
+const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT', 'SIGUSR1', 'SIGUSR2'];
+
+const passOn = (signal) => child.kill(signal);
+for (const signal of SIGNALS) process.on(signal, passOn);
+const child = spawn('/bin/sh', [join(__dirname, 'cotal'), ...process.argv.slice(2)], {
+  env: { ...process.env, COTAL_FROM_NODE: process.execPath },
+  stdio: 'inherit',
+});
+// With the command's arguments, `cotal status` and `down` would take this process for a second daemon.
+process.title = 'cotal';
+child.once('exit', (code, signal) => {
+  process.exitCode = code ?? 128 + constants.signals[signal];
+  for (const each of SIGNALS) process.off(each, passOn);
+  if (signal !== null) process.kill(process.pid, signal);
+});

@@ -1,0 +1,137 @@
+/** The package in projects that use pnpm, Yarn, or a browser's test environment. Those tools come from npm. */
+import { execFile } from 'node:child_process';
+import { cpSync, mkdirSync, mkdtempSync, realpathSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { delimiter, join } from 'node:path';
+import { promisify } from 'node:util';
+import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
+import { commitWorkingTree, pathOfUser } from '../support/installs.ts';
+import { Workstation } from '../support/workstation.ts';
+
+const TOOLS = ['pnpm@10.34.11', '@yarnpkg/cli-dist@4.19.0', 'vitest@5.1.2', 'jsdom@31.3.0', 'happy-dom@21.0.4'];
+const INSTALL_MS = 900_000;
+
+const folder = mkdtempSync(join(tmpdir(), 'plane3-managers-'));
+const tarball = join(folder, 'plane3.tgz');
+const tool = (name: string) => join(folder, 'tools/node_modules/.bin', name);
+const settings = {
+  PATH: [tool(''), pathOfUser(process.execPath)].join(delimiter),
+  // At Go's default, tsc spends a third of its time collecting garbage.
+  GOGC: '400',
+  npm_config_store_dir: join(folder, 'store'),
+  npm_config_update_notifier: 'false',
+  YARN_GLOBAL_FOLDER: join(folder, 'yarn'),
+  YARN_ENABLE_TELEMETRY: 'false',
+  YARN_NPM_REGISTRY_SERVER: '',
+};
+
+function run(cwd: string, program: string, ...words: string[]) {
+  // Those of `npm test` would tell the other package managers about this checkout.
+  const own = Object.entries(process.env).filter(([name]) => !/^npm_(?!config_(registry|cache)$)/.test(name));
+  const env = { ...Object.fromEntries(own), ...settings };
+  // pnpm, Yarn and Vitest report a failure on stdout.
+  return promisify(execFile)(program, words, { cwd, env }).catch((error) => {
+    error.message += error.stdout;
+    throw error;
+  });
+}
+
+function project(name: string, files: Record<string, string> = {}): string {
+  const path = join(folder, name);
+  mkdirSync(path);
+  for (const [file, text] of Object.entries({ 'package.json': '{ "type": "module" }', ...files })) {
+    writeFileSync(join(path, file), text);
+  }
+  return path;
+}
+
+const PROGRAM = `
+  import 'plane3';
+  import 'plane3/manager';
+  import { dataOf } from 'plane3/client';
+  import { startMesh } from 'plane3/testing';
+  const mesh = await startMesh();
+  try {
+    const [ann, bob] = [await mesh.agent('ann', { direct: true }), await mesh.agent('bob', { direct: true })];
+    void bob.work(({ message }) => ({ data: dataOf(message) + 1 }));
+    console.log(dataOf(await ann.ask({ to: 'bob', data: 1 })));
+  } finally {
+    await mesh.stop();
+  }`;
+
+beforeAll(async () => {
+  const tools = project('tools');
+  await run(tools, 'npm', 'install', '--prefer-offline', '--no-audit', ...TOOLS);
+  settings.YARN_NPM_REGISTRY_SERVER = (await run(tools, 'npm', 'config', 'get', 'registry')).stdout.trim();
+  const url = `git+file://${commitWorkingTree(folder)}`;
+  const pnpm = project('pnpm', { 'main.js': PROGRAM });
+  const refused = await run(pnpm, 'pnpm', 'add', url).catch((error) => error);
+  const [advice] = /^onlyBuiltDependencies:\n.*/m.exec(refused.stdout);
+  writeFileSync(join(pnpm, 'pnpm-workspace.yaml'), advice);
+  await run(pnpm, 'pnpm', 'add', url);
+  // One build serves all: pnpm has installed the files that a tarball has.
+  const installed = realpathSync(join(pnpm, 'node_modules/plane3'));
+  cpSync(installed, join(folder, 'package'), {
+    recursive: true,
+    filter: (path) => path !== join(installed, 'node_modules'),
+  });
+  await run(folder, 'tar', 'czf', tarball, 'package');
+}, INSTALL_MS);
+afterAll(() => rmSync(folder, { recursive: true, force: true }));
+
+/** Uses the libraries and the command of the project in `cwd`, through its package manager. */
+async function worksWith(manager: string, cwd: string) {
+  expect((await run(cwd, manager, 'exec', 'node', 'main.js')).stdout).toBe('2\n');
+  const ws = new Workstation(settings, { manager: true, cotal: tool(manager) });
+  onTestFinished(async () => void (await ws.dispose()));
+  const cotal = (words: string) => `${manager} cotal --root ${ws.root} ${words}`;
+  const began = await ws.shell(
+    `${cotal('up -d --port 0')}
+     ${cotal('agent add ann --direct')}
+     ${cotal('agent add bob --direct')}
+     echo piped | ${cotal('post --to bob - --as ann --id job')}
+     ${cotal('down')}
+     ${cotal('up -d')}`,
+    cwd,
+  );
+  expect(began.code, began.stderr).toBe(0);
+  const command = ['sh', '-c', 'echo "$0 $(cat)"', 'two  words'];
+  const worker = ws.start(['cotal', 'work', '--root', ws.root, '--as', 'bob', '--reply', '--', ...command], { cwd });
+  expect(await ws.shell(cotal('ask --to bob --id job --as ann --wait 2m'), cwd)).toMatchObject({
+    code: 0,
+    stdout: 'two  words piped\n',
+  });
+  worker.kill('SIGTERM');
+  await ws.said(worker, 'stopping (SIGTERM)');
+  expect((await ws.shell(cotal('no-such-command'), cwd)).code).toBe(64);
+  expect((await ws.shell(cotal('down'), cwd)).code).toBe(0);
+  await ws.quiet();
+}
+
+it('pnpm installs it from git', () => worksWith('pnpm', join(folder, 'pnpm')), INSTALL_MS);
+
+it.each(['pnp', 'node-modules'])(
+  'Yarn installs its tarball with the layout %s',
+  async (layout) => {
+    const cwd = project(layout, { '.yarnrc.yml': `nodeLinker: ${layout}\n`, 'yarn.lock': '', 'main.js': PROGRAM });
+    await run(cwd, 'yarn', 'add', tarball);
+    await worksWith('yarn', cwd);
+  },
+  INSTALL_MS,
+);
+
+it('a mesh refuses jsdom and happy-dom at once, and its advice works', async () => {
+  const test = (environment: string, line: string) => `// @vitest-${'environment'} ${environment}
+    import { openManager } from 'plane3/manager';
+    import { startMesh } from 'plane3/testing';
+    import { expect, test } from 'vitest';
+    test('mesh', { timeout: 120_000 }, async () => { ${line} });`;
+  const refuses = `for (const start of [startMesh, openManager]) await expect(start()).rejects.toThrow('environment "node"');`;
+  const cwd = join(folder, 'tools');
+  writeFileSync(join(cwd, 'jsdom.test.js'), test('jsdom', refuses));
+  writeFileSync(join(cwd, 'happy.test.js'), test('happy-dom', refuses));
+  writeFileSync(join(cwd, 'node.test.js'), test('node', 'await (await startMesh()).stop();'));
+  symlinkSync(realpathSync(join(folder, 'pnpm/node_modules/plane3')), join(cwd, 'node_modules/plane3'));
+  const { stdout } = await run(cwd, 'vitest', 'run', '--no-color', '--environment', 'jsdom');
+  expect(stdout).toMatch(/Tests +3 passed/);
+});
