@@ -73,7 +73,8 @@ export async function backlogCurve(of: {
   return curve;
 }
 
-async function owe(space: SpaceAtHand, members: readonly Member[], each: number): Promise<void> {
+/** Stores `each` pending entries for every member. */
+export async function owe(space: SpaceAtHand, members: readonly Member[], each: number): Promise<void> {
   const [post] = posts(space.mesh.space, { channel: CHANNEL, count: 1, bytes: 200 });
   const body = post?.data ?? new Uint8Array();
   for (let from = 0; from < each; from += ROUND) {

@@ -189,6 +189,7 @@ export const supervision: readonly Program[] = [
       },
       certificate,
       { name: 'preload', restart: 'never', about: 'fills the store before the broker starts' },
+      { name: 'store-check', restart: 'never', about: 'sets damaged files aside before the broker starts' },
       { name: 'restore', restart: 'never', about: 'loads the streams of a backup' },
       { name: 'rebuild', restart: 'never', about: 'brings back lost parts of the store' },
       each('stop', 'leftover process', 'before a rebuild, or after a move'),

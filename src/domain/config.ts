@@ -69,6 +69,16 @@ export function readManagerNumbers(env: Environment): ManagerNumbers {
   return { ...set, leaseTtlMs: MANAGER_TTL_MS, leaseFenceMs, leaseRenewMs };
 }
 
+export const STORE_CHECK = 'COTAL_STORE_CHECK';
+
+/** Whether `cotal up` checks the broker's files for damage. @throws Plane3Error `config.switch` */
+export function readStoreCheck(env: Environment): boolean {
+  const input = env[STORE_CHECK] ?? '';
+  if (/^(|on|true|yes|1)$/i.test(input.trim())) return true;
+  if (/^(off|false|no|0)$/i.test(input.trim())) return false;
+  throw new Plane3Error('config.switch', { variable: STORE_CHECK, input });
+}
+
 function readWhole(variable: string, text: string): number {
   const value = /^\d{1,10}$/.test(text) ? Number(text) : Number.NaN;
   if (!(value >= 1 && value <= LONGEST_MS)) {

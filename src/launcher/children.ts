@@ -54,6 +54,8 @@ export interface ChildrenOptions {
   readonly brokerBefore?: BrokerAddress | undefined;
   /** Whether the daemon waits for a lease that another one holds. */
   readonly standby?: boolean;
+  /** Whether this run has stopped a daemon before it started the broker. */
+  hasStoppedDaemon?(): boolean;
   readonly progress?: (line: string) => void;
   /** Called before each start: issues credentials that are missing or about to expire. */
   prepare(what: ChildName): Promise<unknown>;
@@ -116,7 +118,7 @@ export function childServices(options: ChildrenOptions): ChildServices {
       const addresses = { now: options.broker(), before: options.brokerBefore };
       const wasAstray = await stopIfMisdirected(options, what, addresses);
       const survivor = survivorOf(nameOf(what));
-      awaitsLease ||= what === 'delivery' && (wasAstray || hasLooked);
+      awaitsLease ||= what === 'delivery' && (wasAstray || hasLooked || options.hasStoppedDaemon?.() === true);
       hasLooked ||= what === 'delivery';
       if (survivor === undefined) return undefined;
       const { pid, argv } = survivor;

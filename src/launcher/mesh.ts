@@ -63,6 +63,7 @@ import { checkClock, keysForBroker, limitOnRunning, shareKeys } from './keys.ts'
 import { limitStore } from './limit-store.ts';
 import { createOrRebuild } from './rebuild/rebuild.ts';
 import type { StoreAccess } from './rebuild/store.ts';
+import { awaitingRebuild, checkStore, type StoreCheck } from './rebuild/store-check.ts';
 import { dependantsOf } from './stopper.ts';
 import { moveToTwoAccounts } from './two-accounts.ts';
 import { updateSpace } from './update-space.ts';
@@ -77,6 +78,8 @@ export interface MeshOptions {
   /** Receives one short line for each step that takes time. */
   readonly progress: (line: string, done?: number) => void;
   readonly mask?: StdioMask | undefined;
+  /** Whether to look for damage in the broker's files before the broker starts. */
+  readonly checksStore: boolean;
 }
 
 export class Mesh {
@@ -88,6 +91,7 @@ export class Mesh {
   #url = '';
   #process: ChildProcess | undefined;
   #loader: StreamLoader | undefined;
+  #checked: StoreCheck | undefined;
 
   constructor(options: MeshOptions) {
     this.#options = options;
@@ -103,6 +107,10 @@ export class Mesh {
   }
   get url(): string {
     return this.#url;
+  }
+  /** Whether the check of the broker's files has stopped this space's daemon, which could not release its lease then. */
+  get hasStoppedDaemon(): boolean {
+    return this.#checked?.stoppedDaemons.includes(this.#space) === true;
   }
   get #space(): string {
     return this.#options.asked.space;
@@ -208,6 +216,14 @@ export class Mesh {
         { ...this.#options, space: this.#space, keys: this.#keys, timeoutMs: STORE_MS, start },
         loader,
       );
+    if (this.#options.checksStore && 'auth' in auth) {
+      this.#checked ??= await checkStore({
+        ...this.#options,
+        spaces: auth.auth.spaces,
+        version: binary.version,
+        signal,
+      });
+    }
     if (signal.aborted) throw new Error('asked to stop');
     progress(`starting nats-server ${binary.version}`);
     const outcome = await startBroker({
@@ -271,54 +287,71 @@ export class Mesh {
    * changes nothing. The settings are saved only once they are in effect.
    */
   async provision(): Promise<void> {
-    const { root, numbers, journal, progress } = this.#options;
+    const { root, journal } = this.#options;
     const [space, keys] = [this.#space, this.#keys];
     if (keys !== undefined) {
-      progress(`preparing space ${space}`);
-      await this.#over(await this.#provisioner(), async (connection) => {
-        const layout = { connection, space, ...this.settings.spaces[space], leaseTtlMs: numbers.chosenLeaseTtlMs };
-        const { settings } = this;
-        const store = {
-          ...this.#access(keys),
-          journal,
-          create: async () => this.#mustBeReady(await provision(layout)),
-        };
-        // A backup is loaded with its own limits, which the options then change as those of any space.
-        const { history: _history, quota: _quota, ...asked } = settings.spaces[space] ?? {};
-        const restored = { ...readSettings(root)?.spaces[space], ...asked };
-        const load = {
-          ...store,
-          create: async () =>
-            this.#mustBeReady(
-              await provision({ connection, space, ...restored, leaseTtlMs: numbers.chosenLeaseTtlMs }),
-            ),
-          target: { ...settings, replicas: layout.replicas ?? 1 },
-          save: () => saveSettings(root, { ...settings, spaces: { ...settings.spaces, [space]: restored } }),
-        };
-        const loader = this.#openBackup();
-        if (loader !== undefined) await loadBackup(load, loader);
-        const seen = await compareStore(layout);
-        if (seen.kind === 'failed' && settings.servers) throw unready(`${seen.what}: ${describeFailure(seen)}`);
-        if (seen.kind === 'failed') return this.#mustBeReady({ ...seen, created: [] });
-        // Only an option of this command changes a limit: a lower history removes posts.
-        const differences = seen.differences.filter(
-          (each) => !Object.hasOwn(this.#options.asked.layout, limitOf(each) ?? ''),
-        );
-        if (differences.length > 0) return this.#mustBeReady({ kind: 'differs', differences });
-        const due = [...seen.outdated, ...seen.differences];
-        if (due.length > 0) this.#mustBeReady(await updateSpace(store, due, layout.quota));
-        await createOrRebuild({
-          ...{ ...store, numbers, missing: seen.missing },
-          wasCreated: Object.hasOwn(readSettings(root)?.spaces ?? {}, space),
-          ...(settings.servers && { confirm: () => confirmLoss({ root, space, settings }, seen.missing) }),
-        });
-      });
+      for (const other of awaitingRebuild(root)) if (other !== space) await this.#rebuildOther(other);
+      await this.#prepareStore(keys);
     }
     saveSettings(root, this.settings);
     const { advertise } = this.#options.asked;
     if (advertise !== undefined) saveAdvertised(root, advertise);
     const hasManager = this.#isEmbedded('manager') || this.settings.managers?.[space];
     if (keys !== undefined) await limitStore({ ...this.#access(keys), hasManager }, journal);
+  }
+
+  async #prepareStore(keys: MeshKeys): Promise<void> {
+    const { root, numbers, journal, progress } = this.#options;
+    const space = this.#space;
+    progress(`preparing space ${space}`);
+    await this.#over(await this.#provisioner(), async (connection) => {
+      const layout = { connection, space, ...this.settings.spaces[space], leaseTtlMs: numbers.chosenLeaseTtlMs };
+      const { settings } = this;
+      const store = {
+        ...this.#access(keys),
+        journal,
+        create: async () => this.#mustBeReady(await provision(layout)),
+      };
+      // A backup is loaded with its own limits, which the options then change as those of any space.
+      const { history: _history, quota: _quota, ...asked } = settings.spaces[space] ?? {};
+      const restored = { ...readSettings(root)?.spaces[space], ...asked };
+      const load = {
+        ...store,
+        create: async () =>
+          this.#mustBeReady(await provision({ connection, space, ...restored, leaseTtlMs: numbers.chosenLeaseTtlMs })),
+        target: { ...settings, replicas: layout.replicas ?? 1 },
+        save: () => saveSettings(root, { ...settings, spaces: { ...settings.spaces, [space]: restored } }),
+      };
+      const loader = this.#openBackup();
+      if (loader !== undefined) await loadBackup(load, loader);
+      const seen = await compareStore(layout);
+      if (seen.kind === 'failed' && settings.servers) throw unready(`${seen.what}: ${describeFailure(seen)}`);
+      if (seen.kind === 'failed') return this.#mustBeReady({ ...seen, created: [] });
+      // Only an option of this command changes a limit: a lower history removes posts.
+      const differences = seen.differences.filter(
+        (each) => !Object.hasOwn(this.#options.asked.layout, limitOf(each) ?? ''),
+      );
+      if (differences.length > 0) return this.#mustBeReady({ kind: 'differs', differences });
+      const due = [...seen.outdated, ...seen.differences];
+      if (due.length > 0) this.#mustBeReady(await updateSpace(store, due, layout.quota));
+      await createOrRebuild({
+        ...{ ...store, numbers, missing: seen.missing },
+        wasCreated: Object.hasOwn(readSettings(root)?.spaces ?? {}, space),
+        ...(settings.servers && { confirm: () => confirmLoss({ root, space, settings }, seen.missing) }),
+      });
+    });
+  }
+
+  /** The broker serves all spaces, so none may stay as the check of its files has left it. It keeps its saved settings. */
+  async #rebuildOther(space: string): Promise<void> {
+    const { root, asked, journal } = this.#options;
+    const { chosenLeaseTtlMs: _chosen, ...numbers } = this.#options.numbers;
+    const other = new Mesh({ ...this.#options, numbers, asked: { ...asked, space, layout: {} } });
+    other.#settings = this.#settings;
+    other.#url = this.#url;
+    other.#keys = await meshKeys({ root, space, create: false });
+    await other.#prepareStore(other.#keys);
+    journal.tell('up.rebuilt-other', { other: space });
   }
 
   #access(keys: MeshKeys): StoreAccess {

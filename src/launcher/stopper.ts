@@ -4,6 +4,7 @@
  */
 import { type Actor, createActor } from 'xstate';
 import type { Numbers } from '../domain/daemon/numbers.ts';
+import { Plane3Error } from '../domain/errors/catalogue.ts';
 import { isSame, type RecordedIdentity, type RecordedProcess } from '../domain/launcher/process-record.ts';
 import type { StopOutcome } from '../machines/launcher/stop.machine.ts';
 import { isStandby } from '../services/local/broker/saved-settings.ts';
@@ -115,6 +116,14 @@ export function dependantsOf(root: string): string[] {
     }
     return [...spaces].map(([pid, space]) => `${what} of space ${space} (process ${pid})`);
   });
+}
+
+/** Stops the daemon and the manager of a space, so that `up` may start them again. @throws Plane3Error `down.failed` */
+export async function stopParts(options: StopperOptions): Promise<void> {
+  for (const what of ['delivery', 'manager'] as const) {
+    const { end, message } = await stopOf(options, what, { staysStopped: false });
+    if (end !== 'stopped' && end !== 'absent') throw new Plane3Error('down.failed', { target: what, reason: message });
+  }
 }
 
 /** Stops one target, and resolves with the outcome. `staysStopped`: false leaves no stop mark. */

@@ -3,7 +3,7 @@
  * code.
  */
 import { createActor, type InspectionEvent } from 'xstate';
-import { readManagerNumbers, readNumbers } from '../domain/config.ts';
+import { readManagerNumbers, readNumbers, readStoreCheck } from '../domain/config.ts';
 import { Plane3Error } from '../domain/errors/catalogue.ts';
 import type { AskedSettings } from '../domain/launcher/mesh-settings.ts';
 import type { ChildName } from '../machines/launcher/child.machine.ts';
@@ -96,12 +96,13 @@ export function createUp(options: UpOptions) {
   const numbers = readNumbers(process.env);
   // Only the manager uses its numbers, but it starts last: a wrong one would stop everything again.
   readManagerNumbers(process.env);
+  const checksStore = readStoreCheck(process.env);
   refuseLostFiles({ ...options, space });
   // A mesh that was started as an open one stays open without the option.
   const before = readSettings(root);
   const isOpen = asked.open || before?.mode === 'open';
   if (isOpen && asked.tls) throw new Plane3Error('up.open-tls', {});
-  const mesh = new Mesh({ root, home: options.home, asked, numbers, journal, progress, mask });
+  const mesh = new Mesh({ root, home: options.home, asked, numbers, journal, progress, mask, checksStore });
   const plane = planeProbe({ mesh, space, timeoutMs: numbers.effectTimeoutMs });
   const lock = new RootLock(root, space);
   let brokerPid = 0;
@@ -157,6 +158,7 @@ export function createUp(options: UpOptions) {
         broker: () => ({ url: readSettings(root)?.servers?.join() ?? mesh.url, tls: mesh.settings.tls }),
         brokerBefore: before && { url: brokerUrl(before), tls: before.tls },
         standby: options.standby === true,
+        hasStoppedDaemon: () => mesh.hasStoppedDaemon,
         progress,
         prepare: (what) => Promise.all([mesh.prepareCredentials(), warnIfTaken(what)]),
         ...(options.wordsFor === undefined ? {} : { wordsFor: options.wordsFor }),

@@ -28,6 +28,7 @@ import { rebuildMachine } from './launcher/rebuild.machine.ts';
 import { replacementMachine } from './launcher/replacement.machine.ts';
 import { restoreMachine } from './launcher/restore.machine.ts';
 import { stopMachine } from './launcher/stop.machine.ts';
+import { storeCheckMachine } from './launcher/store-check.machine.ts';
 import { listenerMachine } from './listen/listener.machine.ts';
 import { attachMachine } from './manager/attach.machine.ts';
 import { certificateMachine } from './manager/certificate.machine.ts';
@@ -114,6 +115,7 @@ const parts: Readonly<Record<string, readonly AnyStateMachine[]>> = {
     childMachine,
     stopMachine,
     preloadMachine,
+    storeCheckMachine,
     restoreMachine,
     rebuildMachine,
     adoptionMachine,

@@ -1,8 +1,9 @@
 /** `cotal` on a full disk: a workspace on a disk of its own, which the test fills. */
 import { execFileSync } from 'node:child_process';
-import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync } from 'node:fs';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { reuseProcess } from '../support/reused-process.ts';
+import { blocksOf, flipBit } from '../support/store-files.ts';
 import { until } from '../support/until.ts';
 import { Workstation } from '../support/workstation.ts';
 
@@ -45,6 +46,29 @@ async function facts(
 }
 
 describe('a full disk', () => {
+  it('keeps up from mending a damaged file, which stays as it is until there is room', async () => {
+    const done = async (line: string) => expect(await ws.run(line.split(' '))).toMatchObject({ code: 0 });
+    await done('up --port 0 --detach');
+    await done('agent add alice --read team --post team');
+    await done('agent add bob --read team');
+    await done('join team --as bob');
+    for (const text of ['first', 'second']) expect((await post(text.padEnd(60_000, '.'))).code).toBe(0);
+    await until(() => readFileSync(blocksOf(ws.root, 'INBOX_main')[0]).includes('second'), 'the entries');
+    await done('down');
+    const { path, bytes } = flipBit(ws.root, 'INBOX_main', 'first');
+    fill();
+    // Room for the small files of a start and the copy of the old file, but not for the new one.
+    truncateSync(filler(), statSync(filler()).size - 160_000);
+    const refused = await ws.run(['up', '--detach']);
+    expect([refused.code, refused.stderr]).toEqual([1, expect.stringMatching(/INBOX_main\/msgs\/1.blk.*ENOSPC/)]);
+    expect(readFileSync(path)).toEqual(bytes);
+
+    rmSync(filler());
+    await done('up --detach');
+    const { stdout } = await ws.run(['inbox', '--as', 'bob', '--json', '--limit', 2, '--wait', '60s']);
+    expect(stdout.match(/first|second/g)?.sort()).toEqual(['first', 'second']);
+  });
+
   it('cotal status, doctor and up report a full disk until the broker is restarted with free space, and down works on it', async () => {
     expect((await ws.run(['up', '--port', 0, '--detach'])).code).toBe(0);
     expect((await ws.run(['agent', 'add', 'alice', '--post', 'team'])).code).toBe(0);

@@ -3,10 +3,13 @@ import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
+import { spaceKeys } from '../../src/services/local/keys/auth-store.ts';
 import { writeAtomic } from '../../src/services/local/workspace/files.ts';
 import { Disk } from '../../src/torture/disk.ts';
 import { powerUp } from '../support/power.ts';
 import { reuseProcess } from '../support/reused-process.ts';
+import { findDamage } from '../support/store-files.ts';
+import { busyStore } from '../support/store-load.ts';
 import { until } from '../support/until.ts';
 import { Workstation } from '../support/workstation.ts';
 
@@ -60,6 +63,16 @@ it('keys, agents, memberships and acknowledged posts survive a power cut', async
   );
   const inbox = await ws.run(['inbox', '--as', 'bob', '--json']);
   expect(inbox.json()).toMatchObject({ channel: 'team', parts: [{ kind: 'text', text: 'hello' }] });
+});
+
+it('power cuts under load leave no file that the check of up takes for damaged', async () => {
+  for (let round = 0; round < 5; round++) {
+    const up = await ws.run(['up', '--port', 0, '--detach', '--no-delivery', '--json']);
+    expect([up.code, up.stderr]).toEqual([0, expect.not.stringContaining('damaged')]);
+    const keys = await spaceKeys({ root: ws.root, space: 'main', create: false });
+    await busyStore({ url: up.json().broker.url, keys }, round, failPower);
+    expect(await findDamage(ws.root)).toEqual({});
+  }
 });
 
 it('the audit log of a repair survives a power cut', async () => {

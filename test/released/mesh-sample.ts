@@ -57,6 +57,7 @@ export class MeshSample {
   async up(flags = '--port 0'): Promise<string> {
     const ran = await this.cotal(`up --detach --json ${flags}`.trim());
     this.url = ran.json<{ broker: { url: string } }>().broker.url;
+    expect(ran.stderr).not.toMatch(/damaged|cannot check/);
     return ran.stderr;
   }
 

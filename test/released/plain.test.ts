@@ -21,4 +21,7 @@ it('the backup of release 7303694 is restored, and its exported agent reads', as
   await mesh.up();
   await mesh.expectRecords();
   await mesh.expectPending('bob.agent.json');
+  // Only this start checks the restored files.
+  await mesh.cotal('down');
+  await mesh.up();
 });

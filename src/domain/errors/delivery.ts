@@ -74,6 +74,12 @@ export const deliveryErrors = defineErrors({
     template: 'the option "quota" must be a number of at least 1, not {input}',
     help: 'Nothing was started. For no limit, pass Infinity.',
   },
+  'config.switch': {
+    kind: 'refuse',
+    exit: 64,
+    template: '{variable} must be "on" or "off", not "{input}"',
+    help: 'Nothing was started.',
+  },
   'config.value': {
     kind: 'refuse',
     exit: 64,

@@ -56,7 +56,13 @@ export const launcherErrors = defineErrors({
   'up.rebuild-served': {
     kind: 'refuse',
     template: 'cannot rebuild the store while another delivery daemon of space {space} is connected',
-    help: 'The store was not changed. Stop the daemons outside this workspace, standbys and programs that embed a part too, then run "cotal up" again.',
+    help: 'Nothing was rebuilt. Stop the daemons outside this workspace, standbys and programs that embed a part too, then run "cotal up" again.',
+  },
+  'up.damaged-embedded': {
+    kind: 'refuse',
+    template:
+      'files of {streams} are damaged, and cannot be mended while process {pid} embeds a daemon or manager of space {space}',
+    help: 'Nothing was changed. Stop that program, and repeat this command. To start on the damaged files instead, set {variable}=off; posts may then be lost, and narrowed grants may come back.',
   },
   'up.differs': {
     kind: 'refuse',

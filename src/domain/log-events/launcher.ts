@@ -38,6 +38,17 @@ export const launcherEvents = defineEvents({
     line: '! manager (pid {pid}) is running, but does not serve yet: until it does, agents cannot be added or retired; log: {log}',
     meaning: 'The manager is running but does not serve yet.',
   },
+  'up.damaged': {
+    level: 'warn',
+    line: '! up: files of {streams} are damaged or missing; check the disk. The old files are kept in {folder}',
+    meaning:
+      'A rebuild follows. Delete that folder when you no longer need it: `cotal purge` does not reach its posts.',
+  },
+  'up.damaged-unmended': {
+    level: 'warn',
+    line: '! up: files of {streams} look damaged, but are not mended for nats-server {version}; it may drop posts and changes of grants',
+    meaning: 'plane3 knows only the files of nats-server 2.15. Check the disk.',
+  },
   'up.rebuilding': {
     level: 'warn',
     line: '! up: the store has lost {parts}; rebuilding from what is left. Confirmed posts may be delivered again',
@@ -57,6 +68,11 @@ export const launcherEvents = defineEvents({
     level: 'warn',
     line: '! up: lost for good with {part}: {what}',
     meaning: '`cotal doctor` reports it for 24 hours.',
+  },
+  'up.rebuilt-other': {
+    level: 'warn',
+    line: '! up: rebuilt space {other} too; its daemon and manager are stopped until "cotal up --detach --standby --space {other}"',
+    meaning: 'Another space of the workspace had damaged files.',
   },
   'up.child-left': {
     level: 'warn',

@@ -15,11 +15,23 @@ import { type Fact, fact } from '../doctor/fact.ts';
 import { emptiedStreams, lostConsumers } from './damage.ts';
 import { PRINCIPAL, type StoreAccess, withStore } from './store.ts';
 
+/**
+ * The parts whose files were damaged and are set aside. One that has kept its whole records has `lastSeq`, the last sequence
+ * that it had then.
+ */
+const damagedSchema = z.record(z.string(), z.object({ lastSeq: z.number().optional() }));
+type Damaged = z.infer<typeof damagedSchema>;
+
 const lossesSchema = z.object({
   version: z.literal(1),
   /** Written before a part is created again: from then on, the store does not show that it was lost. `found` had their content. */
   rebuilding: z
-    .object({ parts: z.array(z.string()), at: z.number(), found: z.array(z.string()).optional() })
+    .object({
+      parts: z.array(z.string()),
+      at: z.number(),
+      found: z.array(z.string()).optional(),
+      damaged: damagedSchema.optional(),
+    })
     .optional(),
   /** What could not be rebuilt. */
   lost: z.array(z.object({ part: z.string(), what: z.string(), at: z.number() })),
@@ -33,6 +45,22 @@ export const readLosses = (workspace: Workspace): Losses =>
   readJsonFile(lossesPath(workspace), lossesSchema) ?? { version: 1, lost: [] };
 export const keepLosses = (workspace: Workspace, losses: Losses): void =>
   writeAtomic(lossesPath(workspace), `${JSON.stringify(losses, undefined, 2)}\n`, SECRET_FILE, SECRET_FOLDER);
+
+/** Adds a damaged part to the rebuild that the next `up` carries out. What an unfinished one has recorded for it stays. */
+export function noteDamage(workspace: Workspace, part: string, kept: Damaged[string]): void {
+  const losses = readLosses(workspace);
+  const { parts = [], at = Date.now(), found = [], damaged = {} } = losses.rebuilding ?? {};
+  const wasLost = parts.includes(part) && !found.includes(part);
+  keepLosses(workspace, {
+    ...losses,
+    rebuilding: {
+      parts: [...new Set([...parts, part])],
+      at,
+      found: found.filter((each) => each !== part),
+      damaged: { ...damaged, [part]: damaged[part] ?? (wasLost ? {} : kept) },
+    },
+  });
+}
 
 /** How long the check fails after a loss. */
 const REPORT_FOR_MS = 24 * 3_600_000;

@@ -12,7 +12,7 @@ import { ANY_GENERATION, carriedSize, isMention, readEntry } from '../../domain/
 import { readJson, readPost, shaped } from '../../domain/wire/message.ts';
 import { readParked } from '../../domain/wire/parked.ts';
 import { aclRowSchema, type MemberRow } from '../../domain/wire/rows.ts';
-import { buckets, FANOUT_CONSUMER, memberRowKey, streams } from '../../domain/wire/subjects.ts';
+import { buckets, FANOUT_CONSUMER, memberRowKey, partSubject, streams } from '../../domain/wire/subjects.ts';
 import { endingAt } from '../../domain/writer/classes.ts';
 import { RoutingIndex } from '../../domain/writer/routing.ts';
 import { JoinedChannels } from '../../services/local/workspace/joined-channels.ts';
@@ -30,15 +30,16 @@ const BATCH = 256;
  * CHAT assigns sequences again. Moves the cursors back to the last post that is left, or later posts would count as
  * older than the join, the agent, or a change of class.
  * @param noticedAt Posts from this time on are new: agents may post as soon as the stream exists.
+ * @param keptTo If CHAT has lost only damaged records: its last sequence then. Posts after that are new too.
  */
-export async function lowerCursors(store: Store, noticedAt: number): Promise<void> {
+export async function lowerCursors(store: Store, noticedAt: number, keptTo: number = Infinity): Promise<void> {
   const { chat } = streams(store.space);
   const { last_seq } = await store.state(chat);
   const first = await store.messages(chat).next();
   const { ts } = must(await new StreamStore(store.daemon, chat).info(), 'reply').value;
   // Each age is by the clock of its own machine.
   const isNew = !first.done && ts - first.value.storedAt <= Date.now() - noticedAt;
-  const end = isNew ? first.value.seq - 1 : last_seq;
+  const end = isNew ? first.value.seq - 1 : Math.min(last_seq, keptTo);
   for (const { row, ...address } of await store.memberships()) {
     if (Math.max(row.joinCursor, row.leaveCursor ?? 0) <= end) continue;
     const lowered = {
@@ -171,10 +172,11 @@ export async function restoreEntries(store: Store): Promise<void> {
     if (entries.length > 0) must(await storeEntries(store.entries, entries.splice(0)), 'stored');
   };
   // The broker forgets ids sooner than a rebuild may end, or be repeated.
-  const known = new Set<string>();
-  for await (const { header } of store.messages(streams(store.space).inbox)) known.add(header('Nats-Msg-Id'));
+  const { known, withoutBody } = await storedIds(store);
   for (const source of [entriesOfCopies, entriesOfPosts]) {
-    for await (const entry of source(store)) {
+    for await (const found of source(store)) {
+      // The copy may be the last record of such a post. With the old entry's id, the broker could drop the new one.
+      const entry = source === entriesOfCopies && withoutBody.has(found.id) ? { ...found, id: undefined } : found;
       if (entry.id !== undefined && known.has(entry.id)) continue;
       if (entry.id !== undefined && source === entriesOfCopies) known.add(entry.id);
       bytes += entry.data.length;
@@ -184,6 +186,21 @@ export async function restoreEntries(store: Store): Promise<void> {
   await flush();
   must(await store.daemon.api(`STREAM.PURGE.${streams(store.space).dlv}`, {}, z.object({})), 'reply');
   await resetMarks(store, 'kept');
+}
+
+/** The ids of the messages in INBOX, and among them those of the entries whose body is gone (`domain/wire/body.ts`). */
+async function storedIds(store: Store): Promise<{ known: Set<string>; withoutBody: Set<string | undefined> }> {
+  const known = new Set<string>();
+  const withoutBody = new Set<string | undefined>();
+  let lastBody = 0;
+  for await (const { seq, subject, header, data } of store.messages(streams(store.space).inbox)) {
+    const id = header('Nats-Msg-Id');
+    known.add(id);
+    if (subject === partSubject(store.space, 'body')) lastBody = seq;
+    const read = readEntry(store.space, subject, header, data);
+    if (read.kind === 'entry' && read.body !== undefined && seq - read.body.back !== lastBody) withoutBody.add(id);
+  }
+  return { known, withoutBody };
 }
 
 async function* entriesOfCopies(store: Store): AsyncGenerator<EntryToStore> {

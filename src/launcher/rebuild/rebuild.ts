@@ -9,7 +9,7 @@ import { askLiveness } from '../../services/nats/rails/liveness.ts';
 import type { Journal } from '../../services/ports.ts';
 import { withBackupLink } from '../backup/access.ts';
 import { Steps } from '../steps.ts';
-import { stopOf } from '../stopper.ts';
+import { stopParts } from '../stopper.ts';
 import {
   completeAgents,
   grantedMembers,
@@ -59,16 +59,35 @@ function rebuild(store: Store, options: RebuildOptions): Promise<void> {
     [`stream ${stream.timers}`, 'all armed timers'],
     [`stream ${stream.timerRequests}`, 'timers that were requested and not yet armed'],
   ];
+  /** For the streams that keep their whole records after damage. */
+  const withDamagedRecords: [string, string][] = [
+    [
+      named.chat,
+      'their posts are gone from the history, and reach nobody if they were not yet fanned out; purged posts may return',
+    ],
+    [
+      named.inbox,
+      'parked posts, outcomes of child jobs, and pending posts that have left the history may be gone; cancelled or skipped posts may return',
+    ],
+    [named.members, 'a join or a leave may be undone; compare "cotal members" with what you expect'],
+  ];
   const { rebuilding, lost } = readLosses(store);
+  const damaged = rebuilding?.damaged;
   let parts: string[] = [];
   let at = 0;
   const isLost = (part: RefilledPart): boolean => parts.includes(named[part]);
   let found: string[] = [];
-  const record = (): void => keepLosses(store, { version: 1, lost, rebuilding: { parts, at, found } });
-  const lostForGood = (part: string, what: string): void => {
-    if (found.includes(part)) return;
+  /** Whether the part has lost only its damaged records. */
+  const isMended = (part: string): boolean =>
+    damaged?.[part]?.lastSeq !== undefined && (!options.missing.includes(part) || found.includes(part));
+  const nameOf = (part: string): string => (isMended(part) ? `damaged records of ${part}` : part);
+  const record = (): void => keepLosses(store, { version: 1, lost, rebuilding: { parts, at, found, damaged } });
+  const report = (part: string, what: string): void => {
     journal.tell('up.lost', { part, what });
     lost.push({ part, what, at: Date.now() });
+  };
+  const lostForGood = (part: string, what: string): void => {
+    if (!found.includes(part) && !isMended(part)) report(part, what);
   };
   const steps = new Steps();
   return steps.run(
@@ -93,7 +112,7 @@ function rebuild(store: Store, options: RebuildOptions): Promise<void> {
         recordLoss: steps.do(() => {
           at = rebuilding?.at ?? Date.now();
           record();
-          journal.tell('up.rebuilding', { parts: parts.join(', ') });
+          journal.tell('up.rebuilding', { parts: parts.map(nameOf).join(', ') });
         }),
         stopWriters: steps.do(() => stopWriters(store, options)),
         restoreLifecycles: steps.do(async () => {
@@ -109,7 +128,7 @@ function rebuild(store: Store, options: RebuildOptions): Promise<void> {
           if (unknown) lostForGood(named.acl, `the permissions of ${unknown}; retire and add them again`);
         }),
         lowerCursors: steps.do(async () => {
-          await lowerCursors(store, at);
+          await lowerCursors(store, at, damaged?.[named.chat]?.lastSeq);
           lostForGood(
             named.chat,
             'the history of the channels or its end, and posts that were not yet fanned out to their members',
@@ -137,6 +156,7 @@ function rebuild(store: Store, options: RebuildOptions): Promise<void> {
         finish: steps.do(async () => {
           if (isLost('chat') || isLost('inbox') || isLost('dlv')) await beginEpoch(store, options);
           for (const [part, what] of withoutSource) if (parts.includes(part)) lostForGood(part, what);
+          for (const [part, what] of withDamagedRecords) if (isMended(part)) report(nameOf(part), what);
           keepLosses(store, { version: 1, lost });
         }),
       },
@@ -171,10 +191,7 @@ async function lostParts(store: Store, { missing, wasCreated, journal }: Rebuild
 }
 
 async function stopWriters({ root, space, manager }: Store, { numbers, journal }: RebuildOptions): Promise<void> {
-  for (const what of ['delivery', 'manager'] as const) {
-    const { end, message } = await stopOf({ root, space, numbers, journal }, what, { staysStopped: false });
-    if (end !== 'stopped' && end !== 'absent') throw new Plane3Error('down.failed', { target: what, reason: message });
-  }
+  await stopParts({ root, space, numbers, journal });
   const others = await askLiveness({
     connection: manager.connection,
     space,

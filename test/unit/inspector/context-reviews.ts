@@ -54,6 +54,7 @@ export const contextReviews: Readonly<Record<string, ContextReview>> = {
   stop: { shown: ['target', 'pid', 'start', 'end', 'message'] },
   restore: { shown: ['streams', 'reason'] },
   preload: { shown: ['reason'] },
+  'store-check': { shown: ['reason'] },
   adoption: { shown: ['state', 'reason'] },
   replacement: { shown: ['isDue', 'reason'] },
   rebuild: { shown: ['lost', 'reason'] },

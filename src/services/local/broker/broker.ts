@@ -16,7 +16,7 @@ import { takeLock } from '../processes/kernel-lock.ts';
 import { storeLockPath } from '../processes/mesh-locks.ts';
 import { isAlive, namesIn, openLog, readIfThere, SECRET_FILE, SECRET_FOLDER, writeAtomic } from '../workspace/files.ts';
 import { brokerFolder, configPath, cotalFolder, loadingConfigPath } from '../workspace/workspace.ts';
-import { makeFolder, openSync, rmSync } from '../workspace/workspace-fs.ts';
+import { makeFolder, openSync, rmSync, truncateSync } from '../workspace/workspace-fs.ts';
 import { type BrokerSettings, renderConfig } from './broker-config.ts';
 import { brokerEnv } from './broker-env.ts';
 import type { NatsServer } from './nats-binary.ts';
@@ -76,6 +76,7 @@ export async function startBroker(start: BrokerStart): Promise<BrokerOutcome> {
     const answer = await untilAnswered(child, start);
     if (answer.kind === 'answered') {
       child.unref();
+      if (!start.isLoading) forgetCrashes(start.root, child.pid);
       return { kind: 'started', pid: child.pid ?? 0, url: answer.url, child };
     }
     if (answer.kind === 'silent') {
@@ -208,10 +209,20 @@ export async function stopBroker(child: ChildProcess, graceMs = 15_000): Promise
   clearTimeout(kill);
 }
 
-/** Removes the ports files of dead brokers. Otherwise a reused pid would lead to an old port. */
+/** Empties the ports files of dead brokers. Otherwise a reused pid would lead to an old port. */
 function clearPorts(root: string): void {
   for (const { pid, path } of portsFiles(root)) {
-    if (pid > 0 && !isAlive(pid)) rmSync(path, { force: true });
+    if (pid > 0 && !isAlive(pid)) truncateSync(path);
+  }
+}
+
+/** Whether the store is as a crash has left it. A broker removes its ports file at a clean stop. No broker may run. */
+export const hasCrashed = (root: string): boolean => portsFiles(root).some(({ pid }) => pid > 0);
+
+/** Removes the ports files of earlier brokers, once the broker with the pid `own` has read the whole store. */
+function forgetCrashes(root: string, own: number | undefined): void {
+  for (const { pid, path } of portsFiles(root)) {
+    if (pid > 0 && pid !== own) rmSync(path, { force: true });
   }
 }
 

@@ -1,0 +1,148 @@
+/** Binds the machine `store-check` to the broker's files, for all spaces of a workspace. */
+import { join } from 'node:path';
+import { STORE_CHECK } from '../../domain/config.ts';
+import { messageOf, Plane3Error } from '../../domain/errors/catalogue.ts';
+import { bucketStream, buckets, streams } from '../../domain/wire/subjects.ts';
+import { storeCheckMachine } from '../../machines/launcher/store-check.machine.ts';
+import { hasCrashed } from '../../services/local/broker/broker.ts';
+import {
+  damagedFolder,
+  hasKnownFiles,
+  type StreamDamage,
+  StreamFiles,
+} from '../../services/local/broker/store-files/stream-files.ts';
+import { accountsOf, type SpaceKeys, spacesOf } from '../../services/local/keys/auth-store.ts';
+import { hasProcess, hostOf } from '../../services/local/processes/process-record.ts';
+import { readRestoring } from '../backup/workspace.ts';
+import { Steps } from '../steps.ts';
+import { type StopperOptions, stopParts } from '../stopper.ts';
+import { noteDamage, readLosses } from './losses.ts';
+
+interface StoreCheckOptions extends Omit<StopperOptions, 'space'> {
+  readonly spaces: readonly SpaceKeys[];
+  /** Of the broker that is about to start. */
+  readonly version: string;
+  readonly signal: AbortSignal;
+  progress(line: string, done?: number): void;
+}
+
+export interface StoreCheck {
+  /** The spaces whose daemon was running, and was stopped. */
+  readonly stoppedDaemons: readonly string[];
+}
+
+interface Found {
+  readonly space: string;
+  readonly files: StreamFiles;
+  readonly damage: StreamDamage;
+  readonly keepsRecords: boolean;
+}
+
+/**
+ * The streams that are checked, and whether each keeps its whole records after damage. DLV cannot, because a missing copy
+ * means "confirmed". In a bucket, the row that a damaged one had replaced would count again, and could give a right back.
+ * That is accepted for memberships, which give no right, and most of which nothing else could bring back.
+ */
+function checkedStreams(space: string): { stream: string; keepsRecords: boolean }[] {
+  const { chat, inbox, dlv } = streams(space);
+  const { acl, auth, members, channels, lanes } = buckets(space);
+  return [
+    ...[chat, inbox, bucketStream(members)].map((stream) => ({ stream, keepsRecords: true })),
+    ...[dlv, ...[acl, auth, channels, lanes].map(bucketStream)].map((stream) => ({ stream, keepsRecords: false })),
+  ];
+}
+
+/** No broker of the workspace may run. @throws Plane3Error `up.damaged-embedded`, before anything is changed. */
+export async function checkStore(options: StoreCheckOptions): Promise<StoreCheck> {
+  const { root, version, journal, signal } = options;
+  let found: Found[] = [];
+  let stoppedDaemons: string[] = [];
+  const steps = new Steps();
+  const step = (work: () => unknown) =>
+    steps.do<undefined>(() => {
+      signal.throwIfAborted();
+      return work();
+    });
+  await steps.run(
+    storeCheckMachine.provide({
+      actors: {
+        readFiles: steps.ask(async () => {
+          found = await findDamage(options);
+          if (found.length === 0) return { type: 'files.sound' };
+          return { type: 'files.damaged', isKnown: hasKnownFiles(version) };
+        }),
+        warn: step(() => journal.tell('up.damaged-unmended', { streams: namesOf(found), version })),
+        stopWriters: step(async () => {
+          stoppedDaemons = await stopWriters(options, found);
+        }),
+        recordDamage: step(() => {
+          for (const { space, files, damage, keepsRecords } of found)
+            noteDamage({ root, space }, `stream ${files.stream}`, keepsRecords ? { lastSeq: damage.lastSeq } : {});
+        }),
+        setAside: step(async () => {
+          const folder = damagedFolder(root);
+          journal.tell('up.damaged', { streams: namesOf(found), folder });
+          const aside = join(folder, new Date().toISOString().replaceAll(':', '-'));
+          for (const { files, damage, keepsRecords } of found) {
+            signal.throwIfAborted();
+            if (keepsRecords) await files.dropBadRecords(damage, aside, signal);
+            else files.moveTo(aside);
+          }
+        }),
+      },
+    }),
+  );
+  return { stoppedDaemons };
+}
+
+/** The spaces whose files were set aside, and whose rebuild has not ended. */
+export const awaitingRebuild = (root: string): string[] =>
+  spacesOf(root).filter((space) => {
+    const { damaged = {} } = readLosses({ root, space }).rebuilding ?? {};
+    return Object.keys(damaged).length > 0 && readRestoring({ root, space }) === undefined;
+  });
+
+const namesOf = (found: readonly Found[]): string => found.map(({ files }) => files.stream).join(', ');
+
+async function findDamage({ root, spaces, journal, signal, progress }: StoreCheckOptions): Promise<Found[]> {
+  const found: Found[] = [];
+  for (const keys of spaces) {
+    const { space } = keys;
+    // A restore loads again what it has not finished, and a rebuild would get in its way.
+    if (readRestoring({ root, space }) !== undefined) continue;
+    for (const { stream, keepsRecords } of checkedStreams(space)) {
+      try {
+        const isChat = stream === streams(space).chat;
+        const files = new StreamFiles({ root, account: accountsOf(keys).plane, stream, isChat });
+        const damage = await files.findDamage({
+          hasCrashed: hasCrashed(root),
+          signal,
+          progress: (done) => progress(`checking the files of ${stream}`, done),
+        });
+        if (damage !== undefined) found.push({ space, files, damage, keepsRecords });
+      } catch (error) {
+        signal.throwIfAborted();
+        // What cannot be read is not known to be damaged.
+        journal.tell('up.unchecked', { reason: `cannot check the files of ${stream}: ${messageOf(error)}` });
+      }
+    }
+  }
+  return found;
+}
+
+/**
+ * Stops the daemons and managers that have outlived the broker. They would serve the changed streams as soon as it is back,
+ * before the rebuild. Returns the spaces that had a daemon.
+ */
+async function stopWriters(options: StoreCheckOptions, found: readonly Found[]): Promise<string[]> {
+  const { root } = options;
+  const spaces = new Set(found.map(({ space }) => space));
+  for (const space of spaces) {
+    const pid = hostOf({ root, what: 'delivery', space }) ?? hostOf({ root, what: 'manager', space });
+    if (pid !== undefined)
+      throw new Plane3Error('up.damaged-embedded', { streams: namesOf(found), space, pid, variable: STORE_CHECK });
+  }
+  const withDaemon = [...spaces].filter((space) => hasProcess({ root, what: 'delivery', space }));
+  for (const space of spaces) await stopParts({ ...options, space });
+  return withDaemon;
+}

@@ -1,0 +1,152 @@
+/**
+ * Finds damage in the files of a stream, and moves it out of the broker's way. No broker may run meanwhile.
+ *
+ * nats-server cuts a block off at its first bad record and logs nothing, so the damage can only be seen before it starts.
+ * This folder has all that plane3 knows about the content of those files. The formats are those of the broker's
+ * `server/filestore.go`, which it does not document.
+ */
+import { existsSync, statSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { namesIn, SECRET_FILE, SECRET_FOLDER, syncFolders, writeAtomic } from '../../workspace/files.ts';
+import { accountStores } from '../../workspace/workspace.ts';
+import { makeFolder, readFileSync, renameSync } from '../../workspace/workspace-fs.ts';
+import { type BlockContent, readBlock } from './block.ts';
+import { CHECKSUM_BYTES, checksumFor } from './checksum.ts';
+import { readIndex, type StreamIndex } from './stream-index.ts';
+
+const INDEX = 'index.db';
+
+/** Whether this folder's formats were compared with those of a nats-server of this version. */
+export const hasKnownFiles = (version: string): boolean => version.startsWith('2.15.');
+
+/** Where old files are kept. It is beside the store, so that a rename can move a stream there. */
+export const damagedFolder = (root: string): string => join(dirname(accountStores(root)), 'damaged');
+
+export interface StreamDamage {
+  /** The numbers of the blocks with bad records. Empty if blocks are only short or missing. */
+  readonly blocks: readonly number[];
+  /** The last sequence that the stream will have without those records. */
+  readonly lastSeq: number;
+}
+
+export class StreamFiles {
+  readonly stream: string;
+  readonly #folder: string;
+  readonly #isChat: boolean;
+  /** The numbers of the blocks, in ascending order. */
+  readonly #blocks: readonly number[];
+
+  /** @param isChat CHAT is the only large stream, and the only one that agents write to. */
+  constructor(of: { root: string; account: string; stream: string; isChat: boolean }) {
+    this.stream = of.stream;
+    this.#folder = join(accountStores(of.root), of.account, 'streams', of.stream);
+    this.#isChat = of.isChat;
+    this.#blocks = namesIn(join(this.#folder, 'msgs'))
+      .filter((name) => /^\d+\.blk$/.test(name))
+      .map((name) => Number.parseInt(name, 10))
+      .sort((a, b) => a - b);
+  }
+
+  /**
+   * Undefined if nothing is wrong. Changes nothing, and holds one block in memory at a time.
+   * @param hasCrashed After a crash, the index may list blocks that the broker has since removed or shortened.
+   * @throws if a file cannot be read, or has another format.
+   */
+  async findDamage(of: {
+    hasCrashed: boolean;
+    signal: AbortSignal;
+    progress(done: number): void;
+  }): Promise<StreamDamage | undefined> {
+    // The broker crashed while it emptied the stream, and will finish that.
+    if (namesIn(join(this.#folder, '__new_msgs__')).length > 0) return undefined;
+    if (existsSync(join(this.#folder, 'meta.key'))) throw new Error('it is encrypted');
+    const index = existsSync(this.#path(INDEX))
+      ? readIndex(readFileSync(this.#path(INDEX)), await checksumFor(this.stream))
+      : undefined;
+    const newest = await this.#read(this.#newest);
+    const isCurrent = !of.hasCrashed && index !== undefined && this.#isCurrent(index, newest.bytes);
+    const isShort = isCurrent ? this.#lacksBytes(index) : index !== undefined && this.#lacksEnd(index, newest);
+    // The broker trusts a current index, and reads no older block at its start either.
+    if (this.#isChat && isCurrent && !isShort && !newest.isDamaged) return undefined;
+
+    const blocks: number[] = [];
+    let lastSeq = index?.lastSeq ?? 0;
+    for (const [nth, block] of this.#blocks.entries()) {
+      of.progress(nth / this.#blocks.length);
+      await nextTurn(undefined, { signal: of.signal });
+      const read = block === this.#newest ? newest : await this.#read(block);
+      const isEmptied = read.bytes.length === 0 && !isCurrent && this.#hadRecords(block, index);
+      if (read.isDamaged || isEmptied) blocks.push(block);
+      lastSeq = Math.max(lastSeq, read.lastSeq);
+    }
+    return blocks.length > 0 || isShort ? { blocks, lastSeq } : undefined;
+  }
+
+  /** Moves the whole stream, with its consumers, into the folder `aside`. */
+  moveTo(aside: string): void {
+    const made = makeFolder(aside, SECRET_FOLDER);
+    syncFolders(aside, dirname(made ?? aside));
+    renameSync(this.#folder, join(aside, this.stream));
+    for (const folder of [aside, dirname(this.#folder)]) syncFolders(folder, folder);
+  }
+
+  /** Replaces each damaged block by its whole records, after the old file is safe in the folder `aside`. */
+  async dropBadRecords({ blocks }: StreamDamage, aside: string, signal: AbortSignal): Promise<void> {
+    const keep = (name: string, bytes: Buffer): void =>
+      writeAtomic(join(aside, this.stream, 'msgs', name), bytes, SECRET_FILE, SECRET_FOLDER);
+    if (existsSync(this.#path(INDEX))) keep(INDEX, readFileSync(this.#path(INDEX)));
+    // A further block outdates the index. The broker then reads all blocks, but still takes its last sequence from the index.
+    writeAtomic(this.#path(`${this.#newest + 1}.blk`), '', SECRET_FILE);
+    for (const block of blocks) {
+      await nextTurn(undefined, { signal });
+      const { bytes, whole } = await this.#read(block);
+      keep(`${block}.blk`, bytes);
+      writeAtomic(this.#path(`${block}.blk`), Buffer.concat(whole), SECRET_FILE);
+    }
+  }
+
+  /** 0 if there is no block. */
+  get #newest(): number {
+    return this.#blocks.at(-1) ?? 0;
+  }
+
+  #path(name: string): string {
+    return join(this.#folder, 'msgs', name);
+  }
+
+  async #read(block: number): Promise<BlockContent & { bytes: Buffer }> {
+    if (block === 0) return { bytes: Buffer.of(), isDamaged: false, whole: [], lastSeq: 0 };
+    const bytes = readFileSync(this.#path(`${block}.blk`));
+    if (bytes.toString('latin1', 0, 3) === 'cmp') throw new Error('it is compressed');
+    const checksum = await checksumFor(`${this.stream}-${block}`);
+    return { bytes, ...readBlock({ bytes, checksum, isNewest: block === this.#newest, hasRawHeaders: this.#isChat }) };
+  }
+
+  /** Whether nothing was appended since the index was written. */
+  #isCurrent({ newest, lastChecksum }: StreamIndex, bytes: Buffer): boolean {
+    const end = bytes.length === 0 ? Buffer.alloc(CHECKSUM_BYTES) : bytes.subarray(-CHECKSUM_BYTES);
+    return newest === this.#newest && lastChecksum.equals(end);
+  }
+
+  /** Whether a block is missing, or smaller than the messages that a current index counts in it. */
+  #lacksBytes({ messageBytes }: StreamIndex): boolean {
+    const sizeOf = (block: number): number =>
+      statSync(this.#path(`${block}.blk`), { throwIfNoEntry: false })?.size ?? 0;
+    return [...messageBytes].some(([block, bytes]) => sizeOf(block) < bytes);
+  }
+
+  /** Whether the stream ends before the last record that the index knows. This holds for an outdated index too. */
+  #lacksEnd(index: StreamIndex, newest: { bytes: Buffer; lastSeq: number }): boolean {
+    const wasEmpty = index.lastChecksum.every((byte) => byte === 0);
+    if (wasEmpty || this.#newest > index.newest) return false;
+    return newest.lastSeq < index.lastSeq && !newest.bytes.includes(index.lastChecksum);
+  }
+
+  /** Whether an empty block has lost its records. The broker begins a new block only after it has written to the last one. */
+  #hadRecords(block: number, index: StreamIndex | undefined): boolean {
+    if (block === this.#newest) return false;
+    // An exception: if the broker finds no block at all, it begins two, and leaves the first one empty.
+    return index === undefined || block >= index.newest || index.messageBytes.has(block);
+  }
+}
