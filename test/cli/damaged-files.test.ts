@@ -185,6 +185,19 @@ it('a damaged post and a damaged leave cost only themselves, and are reported as
   expect(await failingChecks()).toMatchObject([{ name: 'store.lost', value: { length: 2 } }]);
 });
 
+it('a damaged post that was fanned out is not called discarded', async () => {
+  copyOf('stopped');
+  await up();
+  await post('solo', ['carol-3']);
+  expect(await inbox('carol', 'solo')).toEqual([...CAROLS, 'carol-3']);
+  await cotal('down');
+  flipBit(ws.root, 'CHAT_main', 'carol-3');
+  await up();
+  await inbox('carol', 'solo');
+  const { facts } = (await ws.run(['doctor', '--json'])).json();
+  expect(facts).toContainEqual(expect.objectContaining({ name: 'delivery.discarded', ok: true }));
+});
+
 it('a large post whose shared body is damaged, and that has left the history, comes from its copy', async () => {
   copyOf('stopped');
   await up();

@@ -30,9 +30,9 @@ const BATCH = 256;
  * CHAT assigns sequences again. Moves the cursors back to the last post that is left, or later posts would count as
  * older than the join, the agent, or a change of class.
  * @param noticedAt Posts from this time on are new: agents may post as soon as the stream exists.
- * @param keptTo If CHAT has lost only damaged records: its last sequence then. Posts after that are new too.
+ * @param keptTo If CHAT has lost only damaged records: its last sequence then, otherwise Infinity. Later posts are new too.
  */
-export async function lowerCursors(store: Store, noticedAt: number, keptTo: number = Infinity): Promise<void> {
+export async function lowerCursors(store: Store, noticedAt: number, keptTo: number): Promise<void> {
   const { chat } = streams(store.space);
   const { last_seq } = await store.state(chat);
   const first = await store.messages(chat).next();
@@ -78,6 +78,10 @@ export async function resumeWriter(store: Store): Promise<void> {
   );
   must(await store.posts.open({ floor: row?.floor ?? 0 }), 'opened');
 }
+
+/** Whether the writer's consumer has got no post after the sequence `last`. */
+export const isWriterWithin = async (store: Store, last: number): Promise<boolean> =>
+  must(await store.posts.consumerInfo(), 'info').position <= last;
 
 interface Joined {
   readonly member: Member;

@@ -20,7 +20,14 @@ import {
 } from './agents.ts';
 import { emptiedStreams, foundAgain, lostConsumers } from './damage.ts';
 import { keepLosses, readLosses } from './losses.ts';
-import { lowerCursors, resetMarks, restoreEntries, restoreMemberships, resumeWriter } from './pending.ts';
+import {
+  isWriterWithin,
+  lowerCursors,
+  resetMarks,
+  restoreEntries,
+  restoreMemberships,
+  resumeWriter,
+} from './pending.ts';
 import { PRINCIPAL, type Store, type StoreAccess, withStore } from './store.ts';
 
 export interface RebuildOptions extends StoreAccess {
@@ -73,6 +80,7 @@ function rebuild(store: Store, options: RebuildOptions): Promise<void> {
   ];
   const { rebuilding, lost } = readLosses(store);
   const damaged = rebuilding?.damaged;
+  const chatKeptTo = damaged?.[named.chat]?.lastSeq ?? Infinity;
   let parts: string[] = [];
   let at = 0;
   const isLost = (part: RefilledPart): boolean => parts.includes(named[part]);
@@ -128,13 +136,17 @@ function rebuild(store: Store, options: RebuildOptions): Promise<void> {
           if (unknown) lostForGood(named.acl, `the permissions of ${unknown}; retire and add them again`);
         }),
         lowerCursors: steps.do(async () => {
-          await lowerCursors(store, at, damaged?.[named.chat]?.lastSeq);
+          await lowerCursors(store, at, chatKeptTo);
           lostForGood(
             named.chat,
             'the history of the channels or its end, and posts that were not yet fanned out to their members',
           );
         }),
-        resumeWriter: steps.do(() => resumeWriter(store)),
+        resumeWriter: steps.do(async () => {
+          // A new consumer would begin at the stored floor, which lags, and take a damaged post after it for a discarded one.
+          if (isMended(named.chat) && !isLost('fanout') && (await isWriterWithin(store, chatKeptTo))) return;
+          await resumeWriter(store);
+        }),
         restoreMemberships: steps.do(async () => {
           if (found.includes(named.members)) return;
           await restoreMemberships(store);
