@@ -136,7 +136,7 @@ export interface DeliveryDaemon {
  * @example
  * ```ts
  * // Run this in a workspace, after `cotal up --detach --no-delivery --no-manager`.
- * // While it runs, `cotal up --detach --no-delivery` adds the manager, which renews the daemon's credential.
+ * // While this runs, `cotal up --detach --no-delivery` adds the manager, which renews the daemon's credential.
  * // Without a manager, that credential expires after a day.
  * import { createDaemon, openJournal } from 'plane3';
  *
@@ -222,7 +222,7 @@ export type BindDaemonOptions = Pick<
  * @example
  * ```ts
  * // Run this in a workspace, after `cotal up --detach --no-delivery --no-manager`.
- * // While it runs, `cotal up --detach --no-delivery` adds the manager, which renews the daemon's credential.
+ * // While this runs, `cotal up --detach --no-delivery` adds the manager, which renews the daemon's credential.
  * // Without a manager, that credential expires after a day.
  * import { bindDaemon, openJournal } from 'plane3';
  * import { createActor, sendTo, setup } from 'xstate';

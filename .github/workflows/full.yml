@@ -17,9 +17,9 @@ jobs:
       # The long tests mount disks and enter namespaces. --init reaps the processes that they orphan.
       options: --privileged --init
       volumes:
-        # Loop devices that are made after the container's start.
+        # Otherwise the container does not see the loop devices that the tests create.
         - /dev:/dev
-        # The runner's Compose, because that of Debian 12 is too old.
+        # .ci/run uses the runner's Compose, because Debian 12's is too old.
         - /usr/libexec/docker/cli-plugins:/usr/libexec/docker/cli-plugins:ro
     steps:
       - uses: actions/checkout@v5

@@ -29,8 +29,8 @@ export interface RoutingPorts {
 }
 
 /**
- * A metric or log line about a post. A round emits it only once it has succeeded, because a failed round is repeated,
- * and would report the post twice. A join emits the reports about its member before its entries are stored.
+ * A metric or log line about a post. A round emits its reports only after it has succeeded, because a failed round is
+ * repeated, and would report the post twice. A join emits its member's reports before the entries are stored.
  */
 export interface DeferredReport {
   /** The member's key, if the report is about one member's entry. */
