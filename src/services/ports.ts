@@ -385,7 +385,7 @@ export interface Copies extends MemberMessages {
   /**
    * The member's readable copies. `damaged`: there are further ones, which the broker cannot read, so a missing copy proves
    * no confirmation. `countAfter` is the number of stored copies after the read. It is set only if fewer copies were read than
-   * the broker had announced, because the missing ones may be damaged, or may have been confirmed during the read.
+   * the broker had announced or counted, because the missing ones may be damaged, or may have been confirmed during the read.
    */
   held(of: {
     member: Member;

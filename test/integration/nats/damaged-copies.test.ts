@@ -175,6 +175,25 @@ it('a copy that is stored between the read and the count is not taken for a dama
   expect([held.damaged, held.copies.length]).toEqual([undefined, 3]);
 });
 
+it('nor is one that is also removed before it can be read', async () => {
+  const scene = await meshWithCopies({ bob: { posts: 2, bytes: 100 } });
+  const { member } = scene.agents.bob;
+  const { copies } = await scene.connectCopies();
+  const { subjects } = StreamStore.prototype;
+  const counting = vi.spyOn(StreamStore.prototype, 'subjects').mockImplementationOnce(async function (filter) {
+    const { lastSeq } = await copies.storeAll({
+      member,
+      copies: [{ entrySeq: 3, channel: 'bob', data: new Uint8Array(1) }],
+    });
+    const counted = await subjects.call(this, filter);
+    await copies.remove({ seqs: [lastSeq] });
+    return counted;
+  });
+  onTestFinished(() => counting.mockRestore());
+  const held = await copies.held({ member });
+  expect([held.damaged, held.copies.length, held.countAfter]).toEqual([undefined, 2, 2]);
+});
+
 it('a healthy member whose copy is confirmed between two parts of a page is read only once', async () => {
   const scene = await meshWithCopies({ bob: { posts: 15, bytes: 100_000 } });
   const taken = await scene.agents.bob.take(15);

@@ -68,6 +68,16 @@ export function natsCopies({
     return { kind: 'read', copies, expected };
   }
 
+  /** A copy that was counted and not read is damaged, unless it was handed off and confirmed between the two reads. */
+  async function recount(member: Member, copies: HeldCopy[]): ReturnType<Copies['held']> {
+    const stored = await countsOf(store, space, 'dlv', member);
+    if (stored.kind !== 'read') return stored;
+    const [count = 0] = stored.counts.values();
+    return count > copies.length
+      ? { kind: 'read', copies, damaged: true }
+      : { kind: 'read', copies, countAfter: count };
+  }
+
   return {
     storeAll: ({ member, copies }) =>
       batcher.store(
@@ -97,6 +107,7 @@ export function natsCopies({
         const later = await readAbove(member, copies.at(-1)?.seq ?? 0);
         if (later.kind !== 'read') return later;
         copies.push(...later.copies);
+        if (count > copies.length) return recount(member, copies);
       }
       if (count > copies.length) return { kind: 'read', copies, damaged: true };
       return expected > copies.length ? { kind: 'read', copies, countAfter: count } : { kind: 'read', copies };
