@@ -63,7 +63,7 @@ import { checkClock, keysForBroker, limitOnRunning, shareKeys } from './keys.ts'
 import { limitStore } from './limit-store.ts';
 import { createOrRebuild } from './rebuild/rebuild.ts';
 import type { StoreAccess } from './rebuild/store.ts';
-import { awaitingRebuild, checkStore, type StoreCheck } from './rebuild/store-check.ts';
+import { checkStore, othersAwaitingRebuild, type StoreCheck } from './rebuild/store-check.ts';
 import { dependantsOf } from './stopper.ts';
 import { moveToTwoAccounts } from './two-accounts.ts';
 import { updateSpace } from './update-space.ts';
@@ -108,7 +108,7 @@ export class Mesh {
   get url(): string {
     return this.#url;
   }
-  /** Whether the check of the broker's files has stopped this space's daemon, which could not release its lease then. */
+  /** Whether the check of the files has stopped this space's daemon. Without a broker, that daemon could not release its lease. */
   get hasStoppedDaemon(): boolean {
     return this.#checked?.stoppedDaemons.includes(this.#space) === true;
   }
@@ -290,7 +290,7 @@ export class Mesh {
     const { root, journal } = this.#options;
     const [space, keys] = [this.#space, this.#keys];
     if (keys !== undefined) {
-      for (const other of awaitingRebuild(root)) if (other !== space) await this.#rebuildOther(other);
+      for (const other of othersAwaitingRebuild({ root, space, journal })) await this.#rebuildOther(other);
       await this.#prepareStore(keys);
     }
     saveSettings(root, this.settings);
@@ -342,7 +342,7 @@ export class Mesh {
     });
   }
 
-  /** The broker serves all spaces, so none may stay as the check of its files has left it. It keeps its saved settings. */
+  /** Rebuilds another space whose files the check has changed. That space keeps its saved settings, whatever this command asks for. */
   async #rebuildOther(space: string): Promise<void> {
     const { root, asked, journal } = this.#options;
     const { chosenLeaseTtlMs: _chosen, ...numbers } = this.#options.numbers;

@@ -159,7 +159,7 @@ it('after a crash, a damaged entry loses no post, and up and doctor say what may
   const said = await up();
   expect(await inbox('bob', 'team')).toEqual(BOBS);
   expect(await inbox('carol', 'solo')).toEqual(CAROLS);
-  const warning = /damaged records of stream INBOX_main.*cancelled or skipped posts may return/;
+  const warning = /stream INBOX_main.*cancelled or skipped posts may return/;
   expect(said).toMatch(warning);
   expect((await cotal('doctor', { code: 1 })).stdout).toMatch(warning);
   expect(globSync(ws.file('broker/store/damaged/*/INBOX_main/msgs/1.blk')).map((path) => readFileSync(path))).toEqual([
@@ -167,20 +167,19 @@ it('after a crash, a damaged entry loses no post, and up and doctor say what may
   ]);
 });
 
-it('a damaged post and a damaged leave cost only themselves, and are reported as that', async () => {
+it('damaged posts and a damaged leave cost only themselves, and are reported as that', async () => {
   copyOf('crashed');
-  flipBit(ws.root, 'CHAT_main', 'bob-2');
-  flipBit(ws.root, 'CHAT_main', 'carol-2');
+  for (const text of ['bob-2', 'bob-3', 'carol-2']) flipBit(ws.root, 'CHAT_main', text);
   flipBit(ws.root, 'KV_cotal_members_main', '"left"');
   const said = await up();
   const { items } = await as('bob', (bob) => bob.history('team'));
-  expect(items.map(({ msg }) => textOf(msg))).toEqual(BOBS.filter((text) => text !== 'bob-2'));
+  expect(items.map(({ msg }) => textOf(msg))).toEqual(BOBS.toSpliced(1, 2));
   // The broker gives this post the sequence of the lost last one.
   await post('solo', ['carol-3']);
   expect(await inbox('carol', 'solo')).toEqual([...CAROLS, 'carol-3']);
   expect(await inbox('bob', 'team')).toEqual(BOBS);
-  expect(said).toContain('damaged records of stream CHAT_main: their posts are gone from the history');
-  expect(said).toContain('a join or a leave may be undone');
+  expect(said).toContain('stream CHAT_main has lost some records: the damaged posts');
+  expect(said).toContain('joins or leaves may be undone');
   expect(said).not.toMatch(/the history of the channels|have to join again/);
   expect(await failingChecks()).toMatchObject([{ name: 'store.lost', value: { length: 2 } }]);
 });
@@ -196,6 +195,20 @@ it('a damaged post that was fanned out is not called discarded', async () => {
   await inbox('carol', 'solo');
   const { facts } = (await ws.run(['doctor', '--json'])).json();
   expect(facts).toContainEqual(expect.objectContaining({ name: 'delivery.discarded', ok: true }));
+});
+
+it('a mended stream is not damaged again after a crash that follows at once', async () => {
+  copyOf('stopped');
+  flipBit(ws.root, 'CHAT_main', 'bob-2');
+  flipBit(ws.root, 'INBOX_main', 'carol-2');
+  // Nor does another space's unreadable file keep this one from starting.
+  writeFileSync(ws.file('space.KEY/losses.json', 'other'), '{"version":1,"lost":[');
+  expect(await up('--no-delivery --no-manager')).toMatch(/are damaged.*space other: cannot read/s);
+  await crashBroker('main');
+  expect(await up('--no-delivery --no-manager')).not.toContain('damaged');
+  await post('team', ['later']);
+  await cotal('down');
+  expect(await up('--no-delivery --no-manager')).not.toContain('damaged');
 });
 
 it('a large post whose shared body is damaged, and that has left the history, comes from its copy', async () => {
@@ -292,9 +305,9 @@ it('an up that is killed or interrupted at any step of the check loses nothing, 
   const preload = join(import.meta.dirname, '../support/kill-in-check.cjs');
   for (const [KILL_AFTER, KILL_WITH] of [
     ['losses.json$', 'SIGKILL'],
-    ['streams/INBOX_main/msgs/\\d+.blk$', 'SIGINT'],
     ['damaged/.*/INBOX_main/msgs/1.blk$', 'SIGKILL'],
-    ['streams/INBOX_main/msgs/1.blk$', 'SIGKILL'],
+    ['streams/INBOX_main/msgs/1.blk$', 'SIGINT'],
+    ['streams/KV_cotal_members_main/msgs/1.blk$', 'SIGKILL'],
     [`${ACL}$`, 'SIGKILL'],
   ]) {
     const env = { NODE_OPTIONS: `--require ${preload}`, KILL_AFTER, KILL_WITH };
@@ -305,5 +318,5 @@ it('an up that is killed or interrupted at any step of the check loses nothing, 
   await post('secret', ['not for bob']);
   expect(await inbox('bob', 'team')).toEqual(BOBS);
   expect(await inbox('carol', 'solo')).toEqual(CAROLS);
-  expect(said).toContain('damaged records of stream INBOX_main');
+  expect(said).toContain('stream INBOX_main has lost some records');
 });

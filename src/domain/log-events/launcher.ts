@@ -69,6 +69,11 @@ export const launcherEvents = defineEvents({
     line: '! up: lost for good with {part}: {what}',
     meaning: '`cotal doctor` reports it for 24 hours.',
   },
+  'up.mended': {
+    level: 'warn',
+    line: '! up: {part} has lost some records: {what}',
+    meaning: 'The stream has kept its other records. `cotal doctor` reports this for 24 hours.',
+  },
   'up.rebuilt-other': {
     level: 'warn',
     line: '! up: rebuilt space {other} too; its daemon and manager are stopped until "cotal up --detach --standby --space {other}"',

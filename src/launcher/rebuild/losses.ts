@@ -15,10 +15,7 @@ import { type Fact, fact } from '../doctor/fact.ts';
 import { emptiedStreams, lostConsumers } from './damage.ts';
 import { PRINCIPAL, type StoreAccess, withStore } from './store.ts';
 
-/**
- * The parts whose files were damaged and are set aside. One that has kept its whole records has `lastSeq`, the last sequence
- * that it had then.
- */
+/** The parts whose files were damaged. `lastSeq`: the part has kept its whole records, and ended at this sequence. */
 const damagedSchema = z.record(z.string(), z.object({ lastSeq: z.number().optional() }));
 type Damaged = z.infer<typeof damagedSchema>;
 

@@ -30,7 +30,7 @@ const BATCH = 256;
  * CHAT assigns sequences again. Moves the cursors back to the last post that is left, or later posts would count as
  * older than the join, the agent, or a change of class.
  * @param noticedAt Posts from this time on are new: agents may post as soon as the stream exists.
- * @param keptTo If CHAT has lost only damaged records: its last sequence then, otherwise Infinity. Later posts are new too.
+ * @param keptTo The last sequence of a CHAT that has kept its whole records; Infinity for one that was lost. Posts above it are new.
  */
 export async function lowerCursors(store: Store, noticedAt: number, keptTo: number): Promise<void> {
   const { chat } = streams(store.space);
@@ -79,9 +79,11 @@ export async function resumeWriter(store: Store): Promise<void> {
   must(await store.posts.open({ floor: row?.floor ?? 0 }), 'opened');
 }
 
-/** Whether the writer's consumer has got no post after the sequence `last`. */
-export const isWriterWithin = async (store: Store, last: number): Promise<boolean> =>
-  must(await store.posts.consumerInfo(), 'info').position <= last;
+/** Whether the writer's consumer has got no post beyond the end of CHAT, or above the sequence `keptTo`. */
+export async function isWriterWithin(store: Store, keptTo: number): Promise<boolean> {
+  const { last_seq } = await store.state(streams(store.space).chat);
+  return must(await store.posts.consumerInfo(), 'info').position <= Math.min(last_seq, keptTo);
+}
 
 interface Joined {
   readonly member: Member;
@@ -179,7 +181,8 @@ export async function restoreEntries(store: Store): Promise<void> {
   const { known, withoutBody } = await storedIds(store);
   for (const source of [entriesOfCopies, entriesOfPosts]) {
     for await (const found of source(store)) {
-      // The copy may be the last record of such a post. With the old entry's id, the broker could drop the new one.
+      // If an entry has lost its body, only its copy may still have the post. That gets a new entry, without the id: the
+      // broker would drop it as a duplicate.
       const entry = source === entriesOfCopies && withoutBody.has(found.id) ? { ...found, id: undefined } : found;
       if (entry.id !== undefined && known.has(entry.id)) continue;
       if (entry.id !== undefined && source === entriesOfCopies) known.add(entry.id);

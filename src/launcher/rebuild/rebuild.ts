@@ -70,13 +70,13 @@ function rebuild(store: Store, options: RebuildOptions): Promise<void> {
   const withDamagedRecords: [string, string][] = [
     [
       named.chat,
-      'their posts are gone from the history, and reach nobody if they were not yet fanned out; purged posts may return',
+      'the damaged posts, and perhaps later ones of their file, have left the history, and are lost unless they were fanned out; purged posts may return',
     ],
     [
       named.inbox,
-      'parked posts, outcomes of child jobs, and pending posts that have left the history may be gone; cancelled or skipped posts may return',
+      'outcomes of child jobs may be lost, and posts that were parked, retried or backfilled, or have left the history; cancelled or skipped posts may return',
     ],
-    [named.members, 'a join or a leave may be undone; compare "cotal members" with what you expect'],
+    [named.members, 'joins or leaves may be undone; compare "cotal members" with what you expect'],
   ];
   const { rebuilding, lost } = readLosses(store);
   const damaged = rebuilding?.damaged;
@@ -88,14 +88,14 @@ function rebuild(store: Store, options: RebuildOptions): Promise<void> {
   /** Whether the part has lost only its damaged records. */
   const isMended = (part: string): boolean =>
     damaged?.[part]?.lastSeq !== undefined && (!options.missing.includes(part) || found.includes(part));
-  const nameOf = (part: string): string => (isMended(part) ? `damaged records of ${part}` : part);
+  const nameOf = (part: string): string => (isMended(part) ? `some records of ${part}` : part);
   const record = (): void => keepLosses(store, { version: 1, lost, rebuilding: { parts, at, found, damaged } });
-  const report = (part: string, what: string): void => {
-    journal.tell('up.lost', { part, what });
-    lost.push({ part, what, at: Date.now() });
+  const report = (event: 'up.lost' | 'up.mended', part: string, what: string): void => {
+    journal.tell(event, { part, what });
+    lost.push({ part: nameOf(part), what, at: Date.now() });
   };
   const lostForGood = (part: string, what: string): void => {
-    if (!found.includes(part) && !isMended(part)) report(part, what);
+    if (!found.includes(part) && !isMended(part)) report('up.lost', part, what);
   };
   const steps = new Steps();
   return steps.run(
@@ -143,7 +143,8 @@ function rebuild(store: Store, options: RebuildOptions): Promise<void> {
           );
         }),
         resumeWriter: steps.do(async () => {
-          // A new consumer would begin at the stored floor, which lags, and take a damaged post after it for a discarded one.
+          // Keep the consumer if it is still valid. A new one would begin at the stored floor, which lags. It would repeat
+          // posts, and report a damaged post as discarded although that was delivered.
           if (isMended(named.chat) && !isLost('fanout') && (await isWriterWithin(store, chatKeptTo))) return;
           await resumeWriter(store);
         }),
@@ -168,7 +169,7 @@ function rebuild(store: Store, options: RebuildOptions): Promise<void> {
         finish: steps.do(async () => {
           if (isLost('chat') || isLost('inbox') || isLost('dlv')) await beginEpoch(store, options);
           for (const [part, what] of withoutSource) if (parts.includes(part)) lostForGood(part, what);
-          for (const [part, what] of withDamagedRecords) if (isMended(part)) report(nameOf(part), what);
+          for (const [part, what] of withDamagedRecords) if (isMended(part)) report('up.mended', part, what);
           keepLosses(store, { version: 1, lost });
         }),
       },

@@ -41,7 +41,7 @@ interface Found {
 /**
  * The streams that are checked, and whether each keeps its whole records after damage. DLV cannot, because a missing copy
  * means "confirmed". In a bucket, the row that a damaged one had replaced would count again, and could give a right back.
- * That is accepted for memberships, which give no right, and most of which nothing else could bring back.
+ * The bucket `members` keeps its records all the same: a membership gives no right, and a rebuild would lose most of them.
  */
 function checkedStreams(space: string): { stream: string; keepsRecords: boolean }[] {
   const { chat, inbox, dlv } = streams(space);
@@ -95,12 +95,20 @@ export async function checkStore(options: StoreCheckOptions): Promise<StoreCheck
   return { stoppedDaemons };
 }
 
-/** The spaces whose files were set aside, and whose rebuild has not ended. */
-export const awaitingRebuild = (root: string): string[] =>
-  spacesOf(root).filter((space) => {
-    const { damaged = {} } = readLosses({ root, space }).rebuilding ?? {};
-    return Object.keys(damaged).length > 0 && readRestoring({ root, space }) === undefined;
+/** The spaces besides `own` whose files were set aside, and whose rebuild has not ended. */
+export function othersAwaitingRebuild({ root, space: own, journal }: Omit<StopperOptions, 'numbers'>): string[] {
+  return spacesOf(root).filter((space) => {
+    try {
+      if (space === own) return false;
+      const { damaged = {} } = readLosses({ root, space }).rebuilding ?? {};
+      return Object.keys(damaged).length > 0 && readRestoring({ root, space }) === undefined;
+    } catch (error) {
+      // An unreadable file of one space must not keep the others from starting.
+      journal.tell('up.unchecked', { reason: `space ${space}: ${messageOf(error)}` });
+      return false;
+    }
   });
+}
 
 const namesOf = (found: readonly Found[]): string => found.map(({ files }) => files.stream).join(', ');
 
@@ -108,10 +116,10 @@ async function findDamage({ root, spaces, journal, signal, progress }: StoreChec
   const found: Found[] = [];
   for (const keys of spaces) {
     const { space } = keys;
-    // A restore loads again what it has not finished, and a rebuild would get in its way.
-    if (readRestoring({ root, space }) !== undefined) continue;
     for (const { stream, keepsRecords } of checkedStreams(space)) {
       try {
+        // A restore loads again what it has not finished, and a rebuild would get in its way.
+        if (readRestoring({ root, space }) !== undefined) break;
         const isChat = stream === streams(space).chat;
         const files = new StreamFiles({ root, account: accountsOf(keys).plane, stream, isChat });
         const damage = await files.findDamage({

@@ -35,7 +35,7 @@ it("after a clean stop, CHAT's older files are only looked for; after a crash th
   const whole = readFileSync(oldest);
 
   rmSync(oldest);
-  expect(await findDamage(mesh.root)).toEqual({ CHAT_main: { blocks: [], lastSeq: 24 } });
+  expect(await findDamage(mesh.root)).toEqual({ CHAT_main: { blocks: [], lastSeq: 24, hasLostEnd: false } });
   // After a crash, the broker may have removed it.
   expect(await findDamage(mesh.root, true)).toEqual({});
   writeFileSync(oldest, whole);

@@ -47,7 +47,7 @@ describe('a block', () => {
   let records: Buffer[];
   let checksum: Checksum;
   const read = (given: Buffer, more = {}) =>
-    readBlock({ bytes: given, checksum, isNewest: true, hasRawHeaders: false, ...more });
+    readBlock({ bytes: given, checksum, mayBeCut: true, hasRawHeaders: false, ...more });
   beforeAll(async () => {
     checksum = await checksumFor(`${ACL}-1`);
     records = recordsOf(readFileSync(fileOf(sampleOf('7303694'), ACL, '1.blk'))).slice(0, 3);
@@ -70,11 +70,11 @@ describe('a block', () => {
     expect(read(bytes)).toEqual({ isDamaged: false, whole: records, lastSeq: 3 });
   });
 
-  it('may end anywhere if it is the newest, and otherwise only after a record', () => {
+  it('may end anywhere if the broker may have been writing it, and otherwise only after a record', () => {
     const ends = [0, records[0].length, records[0].length + records[1].length];
     for (let length = 0; length < bytes.length; length++) {
       const cut = bytes.subarray(0, length);
-      expect([read(cut).isDamaged, read(cut, { isNewest: false }).isDamaged]).toEqual([false, !ends.includes(length)]);
+      expect([read(cut).isDamaged, read(cut, { mayBeCut: false }).isDamaged]).toEqual([false, !ends.includes(length)]);
     }
   });
 
@@ -83,10 +83,22 @@ describe('a block', () => {
     for (const from of [records[0].length, 512]) expect(read(Buffer.from(bytes).fill(0, from)).isDamaged).toBe(false);
   });
 
-  it('with a length that leads past its end is damaged if a whole record follows, which is not kept', () => {
-    const broken = Buffer.from(bytes);
-    broken.writeUInt32LE(0x00abcdef, records[0].length);
+  it('keeps a record whose length is wrong in many bits, wherever it is', () => {
+    for (const at of [0, records[0].length, bytes.length - records[2].length]) {
+      const broken = Buffer.from(bytes);
+      broken.writeUInt32LE(0x00abcdef, at);
+      expect(read(broken)).toMatchObject({ isDamaged: true, whole: records });
+    }
+  });
+
+  it('with a destroyed head is damaged if a whole record follows, which is not kept', () => {
+    const broken = Buffer.from(bytes).fill(0x55, records[0].length, records[0].length + 22);
     expect(read(broken)).toMatchObject({ isDamaged: true, whole: [records[0]] });
+  });
+
+  it('keeps the records behind several bad ones', () => {
+    const broken = flipped(flipped(bytes, 800), records[0].length * 8 + 800);
+    expect(read(broken)).toMatchObject({ isDamaged: true, whole: [records[2]] });
   });
 
   it('keeps no record that a post imitates, wherever a flipped bit in the length leads', () => {
@@ -101,6 +113,8 @@ describe('a block', () => {
       // Without headers, the subject's length only says where the content begins.
       expect([isDamaged || (bit >= 160 && bit < 176), lastSeq]).toEqual([true, 2]);
     }
+    block.writeUInt32LE(2 ** 31 + 64);
+    expect(read(block)).toMatchObject({ isDamaged: true, lastSeq: 2 });
   });
 
   it('takes any bytes as headers where agents write', () => {
@@ -138,6 +152,15 @@ describe('a stream', () => {
     const root = copy();
     harm(fileOf(root, ACL, '1.blk'));
     for (const hasCrashed of [false, true]) expect(Object.keys(await findDamage(root, hasCrashed))).toEqual([ACL]);
+  });
+
+  it('that ends as its index says has no half-written record', async () => {
+    const root = copy();
+    change(fileOf(root, ACL, '1.blk'), (bytes) => {
+      recordsOf(bytes).at(-1).fill(0x55, 0, 22);
+      return bytes;
+    });
+    expect(await findDamage(root)).toMatchObject({ [ACL]: { blocks: [1], hasLostEnd: true } });
   });
 
   it('is sound with a damaged index, or without one', async () => {

@@ -209,7 +209,7 @@ export async function stopBroker(child: ChildProcess, graceMs = 15_000): Promise
   clearTimeout(kill);
 }
 
-/** Empties the ports files of dead brokers. Otherwise a reused pid would lead to an old port. */
+/** Empties the ports files of dead brokers. Otherwise a reused pid would lead to an old port. The files stay for `hasCrashed`. */
 function clearPorts(root: string): void {
   for (const { pid, path } of portsFiles(root)) {
     if (pid > 0 && !isAlive(pid)) truncateSync(path);
@@ -219,7 +219,7 @@ function clearPorts(root: string): void {
 /** Whether the store is as a crash has left it. A broker removes its ports file at a clean stop. No broker may run. */
 export const hasCrashed = (root: string): boolean => portsFiles(root).some(({ pid }) => pid > 0);
 
-/** Removes the ports files of earlier brokers, once the broker with the pid `own` has read the whole store. */
+/** Removes the ports files of earlier brokers, once the broker with the pid `own` has opened the store of every space. */
 function forgetCrashes(root: string, own: number | undefined): void {
   for (const { pid, path } of portsFiles(root)) {
     if (pid > 0 && pid !== own) rmSync(path, { force: true });

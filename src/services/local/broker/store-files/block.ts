@@ -14,12 +14,14 @@ const SMALLEST_RECORD = HEAD_BYTES + CHECKSUM_BYTES;
 const HAS_HEADERS = 2 ** 31;
 const END_OF_HEADERS = Buffer.from('\r\n\r\n').readUInt32LE();
 const SECTOR_BYTES = 512;
+/** How many of the records behind a bad one are tried as its end. Each try takes a checksum of all bytes in between. */
+const ENDS_TO_TRY = 16;
 
 export interface Block {
   readonly bytes: Buffer;
   readonly checksum: Checksum;
-  /** Only the newest block of a stream is being written, and so may end in a half-written record. */
-  readonly isNewest: boolean;
+  /** The broker may have crashed while it wrote to this block, which may then end in a half-written record. */
+  readonly mayBeCut: boolean;
   /** Agents write to this stream. Their headers may be any bytes. */
   readonly hasRawHeaders: boolean;
 }
@@ -33,8 +35,8 @@ export interface BlockContent {
 }
 
 /**
- * Reads on behind a bad record only if it is certain where that ends. The bytes of a post can imitate a record, so one that is
- * found by searching proves the damage, but is not kept.
+ * Goes from record to record by their lengths, also past bad ones, and stops at a length that is impossible. The bytes of a
+ * post can imitate a record, so one that only a search finds proves the damage, but is not kept.
  */
 export function readBlock(block: Block): BlockContent {
   const { bytes } = block;
@@ -47,8 +49,9 @@ export function readBlock(block: Block): BlockContent {
       isDamaged ||= record !== undefined || !isHalfWritten(block, at);
     }
     if (record !== undefined) whole.push(record);
-    at += record?.length ?? sizeOf(lengthAt(bytes, at));
-    if (record === undefined && wholeRecord(block, at) === undefined) break;
+    const size = record?.length ?? sizeOf(lengthAt(bytes, at));
+    if (size < SMALLEST_RECORD) break;
+    at += size;
   }
   return { isDamaged, whole, lastSeq: whole.reduce((last, record) => Math.max(last, record.readUIntLE(4, 6)), 0) };
 }
@@ -80,10 +83,27 @@ function wholeRecord(block: Block, at: number, length: number = lengthAt(block.b
   return record.compare(checksum, 0, CHECKSUM_BYTES, dataEnd) === 0 ? record : undefined;
 }
 
-/** A corrected copy of the record at `at`, if one flipped bit in its length is all that is wrong with it. */
+/** Searches for the places after `at` where a whole record begins. */
+function* wholeRecordsAfter(block: Block, at: number): Generator<number> {
+  for (let next = at + 1; next < block.bytes.length; next++) if (wholeRecord(block, next) !== undefined) yield next;
+}
+
+/** The length fields that the record at `at` may have had: with one bit flipped, or reaching to a later record or the end. */
+function* otherLengths(block: Block, at: number): Generator<number> {
+  const stored = lengthAt(block.bytes, at);
+  for (let bit = 0; bit < 32; bit++) yield (stored ^ (1 << bit)) >>> 0;
+  const upTo = (end: number): number[] => [end - at, end - at + HAS_HEADERS];
+  yield* upTo(block.bytes.length);
+  let tries = 0;
+  for (const end of wholeRecordsAfter(block, at)) {
+    yield* upTo(end);
+    if (++tries === ENDS_TO_TRY) return;
+  }
+}
+
+/** A corrected copy of the record at `at`, if its checksum proves that only its length is wrong. */
 function withMendedLength(block: Block, at: number): Buffer | undefined {
-  for (let bit = 0; bit < 32; bit++) {
-    const length = (lengthAt(block.bytes, at) ^ (1 << bit)) >>> 0;
+  for (const length of otherLengths(block, at)) {
     const record = wholeRecord(block, at, length);
     if (record === undefined) continue;
     const mended = Buffer.from(record);
@@ -96,12 +116,11 @@ function withMendedLength(block: Block, at: number): Buffer | undefined {
 /** Whether a crash has interrupted the write of the record at `at`: it lacks its end, and no whole record follows. */
 function isHalfWritten(block: Block, at: number): boolean {
   const { bytes } = block;
-  if (!block.isNewest) return false;
+  if (!block.mayBeCut) return false;
   // After a power cut, a file can have its new size, and zeros in the sectors that were not written.
   const lastWritten = bytes.findLastIndex((byte) => byte !== 0);
   if (lastWritten < at) return true;
   const writtenEnd = Math.min(bytes.length, (Math.floor(lastWritten / SECTOR_BYTES) + 1) * SECTOR_BYTES);
   if (at + Math.max(SMALLEST_RECORD, sizeOf(lengthAt(bytes, at))) <= writtenEnd) return false;
-  for (let next = at + 1; next < writtenEnd; next++) if (wholeRecord(block, next) !== undefined) return false;
-  return true;
+  return wholeRecordsAfter(block, at).next().done === true;
 }

@@ -10,7 +10,7 @@ import { dirname, join } from 'node:path';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { namesIn, SECRET_FILE, SECRET_FOLDER, syncFolders, writeAtomic } from '../../workspace/files.ts';
 import { accountStores } from '../../workspace/workspace.ts';
-import { makeFolder, readFileSync, renameSync } from '../../workspace/workspace-fs.ts';
+import { makeFolder, readFileSync, renameSync, rmSync } from '../../workspace/workspace-fs.ts';
 import { type BlockContent, readBlock } from './block.ts';
 import { CHECKSUM_BYTES, checksumFor } from './checksum.ts';
 import { readIndex, type StreamIndex } from './stream-index.ts';
@@ -28,7 +28,12 @@ export interface StreamDamage {
   readonly blocks: readonly number[];
   /** The last sequence that the stream will have without those records. */
   readonly lastSeq: number;
+  /** Whether only the index knows that sequence, because the stream's last records are lost. */
+  readonly hasLostEnd: boolean;
 }
+
+/** Whether the newest block was empty when the index was written. */
+const wasEmpty = ({ lastChecksum }: StreamIndex): boolean => lastChecksum.every((byte) => byte === 0);
 
 export class StreamFiles {
   readonly stream: string;
@@ -64,14 +69,14 @@ export class StreamFiles {
     const index = existsSync(this.#path(INDEX))
       ? readIndex(readFileSync(this.#path(INDEX)), await checksumFor(this.stream))
       : undefined;
-    const newest = await this.#read(this.#newest);
+    const newest = await this.#read(this.#newest, index);
     const isCurrent = !of.hasCrashed && index !== undefined && this.#isCurrent(index, newest.bytes);
     const isShort = isCurrent ? this.#lacksBytes(index) : index !== undefined && this.#lacksEnd(index, newest);
     // The broker trusts a current index, and reads no older block at its start either.
     if (this.#isChat && isCurrent && !isShort && !newest.isDamaged) return undefined;
 
     const blocks: number[] = [];
-    let lastSeq = index?.lastSeq ?? 0;
+    let lastSeq = 0;
     for (const [nth, block] of this.#blocks.entries()) {
       of.progress(nth / this.#blocks.length);
       await nextTurn(undefined, { signal: of.signal });
@@ -80,7 +85,9 @@ export class StreamFiles {
       if (read.isDamaged || isEmptied) blocks.push(block);
       lastSeq = Math.max(lastSeq, read.lastSeq);
     }
-    return blocks.length > 0 || isShort ? { blocks, lastSeq } : undefined;
+    if (blocks.length === 0 && !isShort) return undefined;
+    const assigned = index?.lastSeq ?? 0;
+    return { blocks, lastSeq: Math.max(lastSeq, assigned), hasLostEnd: lastSeq < assigned };
   }
 
   /** Moves the whole stream, with its consumers, into the folder `aside`. */
@@ -92,12 +99,15 @@ export class StreamFiles {
   }
 
   /** Replaces each damaged block by its whole records, after the old file is safe in the folder `aside`. */
-  async dropBadRecords({ blocks }: StreamDamage, aside: string, signal: AbortSignal): Promise<void> {
+  async dropBadRecords({ blocks, hasLostEnd }: StreamDamage, aside: string, signal: AbortSignal): Promise<void> {
     const keep = (name: string, bytes: Buffer): void =>
       writeAtomic(join(aside, this.stream, 'msgs', name), bytes, SECRET_FILE, SECRET_FOLDER);
     if (existsSync(this.#path(INDEX))) keep(INDEX, readFileSync(this.#path(INDEX)));
-    // A further block outdates the index. The broker then reads all blocks, but still takes its last sequence from the index.
-    writeAtomic(this.#path(`${this.#newest + 1}.blk`), '', SECRET_FILE);
+    // The broker has to read all blocks again, which it does without an index. If only the index knows the last sequence, it
+    // stays, and a further block outdates it. The broker then writes that sequence into a new block.
+    if (hasLostEnd) writeAtomic(this.#path(`${this.#newest + 1}.blk`), '', SECRET_FILE);
+    else rmSync(this.#path(INDEX), { force: true });
+    syncFolders(this.#path(''), this.#path(''));
     for (const block of blocks) {
       await nextTurn(undefined, { signal });
       const { bytes, whole } = await this.#read(block);
@@ -115,12 +125,14 @@ export class StreamFiles {
     return join(this.#folder, 'msgs', name);
   }
 
-  async #read(block: number): Promise<BlockContent & { bytes: Buffer }> {
+  async #read(block: number, index?: StreamIndex): Promise<BlockContent & { bytes: Buffer }> {
     if (block === 0) return { bytes: Buffer.of(), isDamaged: false, whole: [], lastSeq: 0 };
     const bytes = readFileSync(this.#path(`${block}.blk`));
     if (bytes.toString('latin1', 0, 3) === 'cmp') throw new Error('it is compressed');
     const checksum = await checksumFor(`${this.stream}-${block}`);
-    return { bytes, ...readBlock({ bytes, checksum, isNewest: block === this.#newest, hasRawHeaders: this.#isChat }) };
+    const endsAsIndexed = index !== undefined && !wasEmpty(index) && this.#isCurrent(index, bytes);
+    const mayBeCut = block === this.#newest && !endsAsIndexed;
+    return { bytes, ...readBlock({ bytes, checksum, mayBeCut, hasRawHeaders: this.#isChat }) };
   }
 
   /** Whether nothing was appended since the index was written. */
@@ -138,15 +150,15 @@ export class StreamFiles {
 
   /** Whether the stream ends before the last record that the index knows. This holds for an outdated index too. */
   #lacksEnd(index: StreamIndex, newest: { bytes: Buffer; lastSeq: number }): boolean {
-    const wasEmpty = index.lastChecksum.every((byte) => byte === 0);
-    if (wasEmpty || this.#newest > index.newest) return false;
+    if (wasEmpty(index) || this.#newest > index.newest) return false;
     return newest.lastSeq < index.lastSeq && !newest.bytes.includes(index.lastChecksum);
   }
 
   /** Whether an empty block has lost its records. The broker begins a new block only after it has written to the last one. */
   #hadRecords(block: number, index: StreamIndex | undefined): boolean {
     if (block === this.#newest) return false;
-    // An exception: if the broker finds no block at all, it begins two, and leaves the first one empty.
-    return index === undefined || block >= index.newest || index.messageBytes.has(block);
+    // A broker that finds no block at all begins two, and leaves the first one empty. Its next index shows that.
+    const isKnownAsEmpty = index !== undefined && block < index.newest && !index.messageBytes.has(block);
+    return !isKnownAsEmpty;
   }
 }
