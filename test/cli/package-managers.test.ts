@@ -4,7 +4,7 @@ import { cpSync, mkdirSync, mkdtempSync, realpathSync, rmSync, symlinkSync, writ
 import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { promisify } from 'node:util';
-import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
+import { afterAll, beforeAll, expect, it } from 'vitest';
 import { commitWorkingTree, pathOfUser } from '../support/installs.ts';
 import { Workstation } from '../support/workstation.ts';
 
@@ -13,11 +13,14 @@ const INSTALL_MS = 900_000;
 
 const folder = mkdtempSync(join(tmpdir(), 'plane3-managers-'));
 const tarball = join(folder, 'plane3.tgz');
+const stations: Workstation[] = [];
 const tool = (name: string) => join(folder, 'tools/node_modules/.bin', name);
 const settings = {
   PATH: [tool(''), pathOfUser(process.execPath)].join(delimiter),
   // At Go's default, tsc spends a third of its time collecting garbage.
   GOGC: '400',
+  // Yarn's default layout loads modules ten times more slowly.
+  COTAL_DELIVERY_LAUNCH_PATIENCE_MS: '600000',
   npm_config_store_dir: join(folder, 'store'),
   npm_config_update_notifier: 'false',
   YARN_GLOBAL_FOLDER: join(folder, 'yarn'),
@@ -77,13 +80,16 @@ beforeAll(async () => {
   });
   await run(folder, 'tar', 'czf', tarball, 'package');
 }, INSTALL_MS);
-afterAll(() => rmSync(folder, { recursive: true, force: true }));
+afterAll(async () => {
+  for (const ws of stations) await ws.dispose();
+  rmSync(folder, { recursive: true, force: true });
+});
 
 /** Uses the libraries and the command of the project in `cwd`, through its package manager. */
 async function worksWith(manager: string, cwd: string) {
   expect((await run(cwd, manager, 'exec', 'node', 'main.js')).stdout).toBe('2\n');
   const ws = new Workstation(settings, { manager: true, cotal: tool(manager) });
-  onTestFinished(async () => void (await ws.dispose()));
+  stations.push(ws);
   const cotal = (words: string) => `${manager} cotal --root ${ws.root} ${words}`;
   const began = await ws.shell(
     `${cotal('up -d --port 0')}
@@ -95,6 +101,8 @@ async function worksWith(manager: string, cwd: string) {
     cwd,
   );
   expect(began.code, began.stderr).toBe(0);
+  // The second start checks the store's files with a library in WebAssembly, and only warns if that does not load.
+  expect(began.stdout + began.stderr).not.toContain('cannot check');
   const command = ['sh', '-c', 'echo "$0 $(cat)"', 'two  words'];
   const worker = ws.start(['cotal', 'work', '--root', ws.root, '--as', 'bob', '--reply', '--', ...command], { cwd });
   expect(await ws.shell(cotal('ask --to bob --id job --as ann --wait 2m'), cwd)).toMatchObject({
@@ -108,9 +116,9 @@ async function worksWith(manager: string, cwd: string) {
   await ws.quiet();
 }
 
-it('pnpm installs it from git', () => worksWith('pnpm', join(folder, 'pnpm')), INSTALL_MS);
+it.concurrent('pnpm installs it from git', () => worksWith('pnpm', join(folder, 'pnpm')), INSTALL_MS);
 
-it.each(['pnp', 'node-modules'])(
+it.concurrent.each(['pnp', 'node-modules'])(
   'Yarn installs its tarball with the layout %s',
   async (layout) => {
     const cwd = project(layout, { '.yarnrc.yml': `nodeLinker: ${layout}\n`, 'yarn.lock': '', 'main.js': PROGRAM });
@@ -120,7 +128,7 @@ it.each(['pnp', 'node-modules'])(
   INSTALL_MS,
 );
 
-it('a mesh refuses jsdom and happy-dom at once, and its advice works', async () => {
+it.concurrent('a mesh refuses jsdom and happy-dom at once, and its advice works', async () => {
   const test = (environment: string, line: string) => `// @vitest-${'environment'} ${environment}
     import { openManager } from 'plane3/manager';
     import { startMesh } from 'plane3/testing';
