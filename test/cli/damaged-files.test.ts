@@ -142,7 +142,7 @@ it('a damaged row that narrowed a grant gives no right back, and a retired agent
 it("a damaged copy loses no post, neither its member's nor another's, through a further post and a restart", async () => {
   copyOf('stopped');
   flipBit(ws.root, 'DLV_main', 'bob-2');
-  expect(await up()).toContain('files of DLV_main are damaged');
+  const said = await up();
   expect((await cotal('inbox --as bob --limit 1')).stdout).toContain('bob-1');
   await post('solo', ['carol-3']);
   await awaitPending('carol', 3);
@@ -150,6 +150,7 @@ it("a damaged copy loses no post, neither its member's nor another's, through a 
   expect(await up()).toBe('');
   expect(await inbox('bob', 'team')).toEqual(expect.arrayContaining(BOBS.slice(1)));
   expect(await inbox('carol', 'solo')).toEqual([...CAROLS, 'carol-3']);
+  expect(said).toContain('files of DLV_main are damaged');
   expect(await failingChecks()).toEqual([]);
 });
 

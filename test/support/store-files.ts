@@ -22,12 +22,12 @@ export function recordsOf(bytes: Buffer): Buffer[] {
   return records;
 }
 
-/** Flips a bit in the last occurrence of the text in a stream. Returns the file, with its new content. */
+/** Flips a bit in the first occurrence of the text in a stream. Returns the file, with its new content. */
 export function flipBit(root: string, stream: string, text: string): { path: string; bytes: Buffer } {
-  const path = blocksOf(root, stream).findLast((each) => readFileSync(each).includes(text));
+  const path = blocksOf(root, stream).find((each) => readFileSync(each).includes(text));
   expect(path, `${text} in ${stream}`).toBeDefined();
   const bytes = readFileSync(path);
-  bytes[bytes.lastIndexOf(text) + 1] ^= 1;
+  bytes[bytes.indexOf(text) + 1] ^= 1;
   writeFileSync(path, bytes);
   return { path, bytes };
 }
