@@ -17,10 +17,10 @@ afterAll(() => ws.dispose());
 const brokerUrl = () => `nats://127.0.0.1:${JSON.parse(ws.read('broker/mesh.json')).port}`;
 
 /** A busy machine may answer a check too late, so `doctor` is asked again. */
-function doctorWhen(isSaid) {
+function doctorWhen(isSaid, ...options) {
   let last: Ran | undefined;
   const ask = async () => {
-    last = await ws.run(['doctor']);
+    last = await ws.run(['doctor', ...options]);
     return isSaid(last) && last;
   };
   return until(ask, () => last, WAIT_MS);
@@ -28,8 +28,8 @@ function doctorWhen(isSaid) {
 const healthy = () => doctorWhen(({ code }) => code === 0);
 
 /** The first `cotal up` in the advice, once its first line is about this. */
-async function advised(about: RegExp) {
-  const { stderr } = await doctorWhen((ran) => about.test(/^→ .*/m.exec(ran.stderr)?.[0] ?? ''));
+async function advised(about: RegExp, ...options) {
+  const { stderr } = await doctorWhen((ran) => about.test(/^→ .*/m.exec(ran.stderr)?.[0] ?? ''), ...options);
   return /"(cotal up[^"]*)"/.exec(stderr)?.[1];
 }
 
@@ -52,7 +52,7 @@ async function kill(part: 'broker' | 'delivery') {
 it('after the broker was killed, the advised command starts the mesh in the background', LONG, async () => {
   await kill('broker');
   const command = await advised(/start the mesh/);
-  expect(command).toBe('cotal up --detach --standby');
+  expect(command).toBe(`cotal up --detach --standby --root ${ws.root}`);
   expect(await pasteAndClose(command)).toContain('exit 0');
   await healthy();
 });
@@ -60,7 +60,7 @@ it('after the broker was killed, the advised command starts the mesh in the back
 it('after the daemon was killed, the first advised command waits for its lease', LONG, async () => {
   await kill('delivery');
   const command = await advised(/start the delivery daemon/);
-  expect(command).toBe('cotal up --detach --standby');
+  expect(command).toBe(`cotal up --detach --standby --root ${ws.root}`);
   expect(await pasteAndClose(command)).toContain('exit 0');
   await healthy();
 });
@@ -91,13 +91,26 @@ it('for a full store, doctor advises a whole command, which makes room', LONG, a
   try {
     await flood(ann, 'logs');
     const command = await advised(/raise --max-store/);
-    expect(command).toMatch(/^cotal up --detach --max-store \d+M$/);
+    expect(command).toMatch(/^cotal up --detach --max-store \d+M --root \S+$/);
     expect(await pasteAndClose(command)).toContain('exit 0');
     await healthy();
     await ann.post({ channel: 'logs', text: 'x'.repeat(1_000_000) });
   } finally {
     await ann.close();
   }
+});
+
+it('the advice of "doctor --space" acts on that space, and leaves the default one alone', LONG, async () => {
+  const limits = () => Object.values(JSON.parse(ws.read('broker/mesh.json')).spaces).map(({ maxStore }) => maxStore);
+  const setUp = await ws.shell(`cotal up --detach --no-manager --max-store 2M --space two
+    cotal agent add ann --read logs --join logs --space two
+    head -c 700000 /dev/zero | tr '\\0' x | cotal post logs - --as ann --space two`);
+  expect(setUp.code, setUp.stderr).toBe(0);
+  const [main, two] = limits();
+  const command = await advised(/raise --max-store/, '--space', 'two');
+  expect((await ws.shell(`${command} --no-manager`)).code).toBe(0);
+  expect(limits()).toEqual([main, 2 * two]);
+  expect((await ws.run(['down', '--space', 'two'])).code).toBe(0);
 });
 
 it('after the terminal of a foreground "up" was closed, doctor claims no cause for the stop', LONG, async () => {

@@ -63,10 +63,10 @@ describe('cotal down delivery', () => {
     await ws.run(['down', 'delivery']);
     const { stdout, stderr } = await ws.run(['doctor']);
     expect(stdout).toContain('"cotal deliver" starts it');
-    expect(stderr).toContain('→ run "cotal doctor --fix" followed by "cotal deliver"');
+    expect(stderr).toMatch(/→ run "cotal doctor --fix --root \S+" followed by "cotal deliver --root \S+"/);
     expect(ws.log()).not.toContain('lost the broker');
     const fixed = await ws.run(['doctor', '--fix']);
-    expect(fixed.stderr).toContain('→ run "cotal deliver" in another terminal');
+    expect(fixed.stderr).toContain(`→ run "cotal deliver --root ${ws.root}" in another terminal`);
     expect(fixed.stdout + fixed.stderr).not.toMatch(/doctor --fix|--detach/);
     const daemon = ws.start(['deliver']);
     await ws.said(daemon, '✓ delivery: serving');

@@ -92,7 +92,7 @@ describe('a full disk', () => {
       true,
       { ok: false, value: { chat: false } },
     ]);
-    expect(stopped.stderr).toContain('"cotal down" and "cotal up --detach"');
+    expect(stopped.stderr).toMatch(/"cotal down --root \S+" and "cotal up --detach --root \S+"/);
     expect((await facts('status')).fact('store.writes')?.ok).toBe(false);
     const up = await ws.run(['up', '--detach']);
     expect([up.code, up.stdout]).toEqual([1, '']);

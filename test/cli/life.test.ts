@@ -65,7 +65,7 @@ describe('one mesh, of which one part after the other fails', () => {
     const missing = 'consumer timerw_main on EPT_REQ_main is missing';
     const doctor = await doctorWhen(({ stdout }) => stdout.includes(missing));
     expect(doctor.code).toBe(1);
-    expect(doctor.stderr).toContain('→ run "cotal up --detach" to create what is missing');
+    expect(doctor.stderr).toContain(`→ run "cotal up --detach --root ${ws.root}" to create what is missing`);
     expect((await ws.run(['up', '--detach'])).code).toBe(0);
     expect((await healthy()).stderr).not.toContain('→');
   });
@@ -139,7 +139,7 @@ describe('one mesh, of which one part after the other fails', () => {
       (ran) => ran.stderr.includes('start the delivery daemon') && !ran.stderr.includes('restart the mesh'),
     );
     const advised = stderr.match(/(?<=")cotal up[^"]*/g);
-    expect(advised).toEqual(['cotal up --detach --standby']);
+    expect(advised).toEqual([`cotal up --detach --standby --root ${ws.root}`]);
     expect((await ws.shell(advised[0], ws.root)).code).toBe(0);
     await healthy();
     await ws.run(['down', 'delivery']);

@@ -271,7 +271,7 @@ it('while cotal up starts and rebuilds, cotal doctor advises only to wait, and a
   expect(await advice()).toEqual([expect.stringContaining('the mesh is starting')]);
   starting.kill('SIGKILL');
   await starting.ended;
-  expect(await advice()).toContainEqual(expect.stringContaining('"cotal up --detach --standby"'));
+  expect(await advice()).toContainEqual(expect.stringContaining('"cotal up --detach --standby --root '));
   await up();
   await expectDelivery(pending);
 });

@@ -114,7 +114,7 @@ it('cotal doctor exits 1 for a manager that exited or hangs, and expects no mana
   process.kill(ended, 'SIGTERM');
   await until(() => !runs(ended), 'it lives', WAIT_MS);
   expect(ws.recorded('manager')).toBeUndefined();
-  expect((await doctorSays(1, all(false))).stderr).toContain('→ start the manager with "cotal up --detach"');
+  expect((await doctorSays(1, all(false))).stderr).toContain('→ start the manager with "cotal up --detach --root ');
 
   expect((await ws.run(['up', '--detach'])).code).toBe(0);
   await doctorSays(0, all(true));

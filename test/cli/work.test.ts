@@ -115,7 +115,7 @@ it('cotal work parks a post after --attempts failed runs, and cotal parked can l
   ]);
   const { stdout, stderr } = await ws.run(['doctor']);
   expect(stdout).toMatch(/no posts are pending\n✗ delivery.parked +parked posts: 2 of local.bea\n/);
-  expect(stderr).toContain('"cotal parked" shows why');
+  expect(stderr).toContain(`"cotal parked --root ${ws.root}" shows why`);
   const typo = await ws.run(['parked', '--as', 'bea', '--drop', `${broken},999`]);
   expect([typo.code, typo.stderr]).toEqual([1, expect.stringContaining('local.bea has no parked post #999')]);
   await ws.run(['parked', '--as', 'bea', '--drop', `#${wrong}`]);

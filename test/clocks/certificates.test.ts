@@ -23,7 +23,7 @@ it('without a manager, the error and "doctor" say that "cotal up" renews the cer
   expect(await station.cotal('channel list', 1)).toMatch(
     /certificate has expired.*single broker with "cotal up --detach"/s,
   );
-  expect(await station.cotal('doctor', 1)).toContain('renew the certificate with "cotal up --detach --standby"');
+  expect(await station.cotal('doctor', 1)).toContain('renew the certificate with "cotal up --detach --standby --root ');
   expect(await station.cotal('up --detach --standby')).toContain(RENEWED);
   await station.eventually('doctor');
 });

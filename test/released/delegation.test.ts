@@ -25,7 +25,7 @@ it('the killed rebuild of release a377027 is completed without a loss, and the l
   const mesh = new MeshSample('a377027', { manager: true }).withWorkspace();
   const locks = () => readdirSync(join(mesh.ws.root, '.cotal')).filter((name) => name.startsWith('start.'));
   expect(locks()).toHaveLength(2);
-  expect((await mesh.cotal('doctor', 1)).stderr).toContain('"cotal up --detach --standby"');
+  expect((await mesh.cotal('doctor', 1)).stderr).toContain('"cotal up --detach --standby --root ');
   await mesh.expireCredentials();
   const warnings = await mesh.up();
   expect(warnings).toContain('stream CHAT_main');

@@ -13,6 +13,7 @@ import { syncFacts } from '../../launcher/doctor/sync-fact.ts';
 import { underWayFact } from '../../launcher/doctor/under-way.ts';
 import { finishAdds } from '../agents/finish-adds.ts';
 import { finishRotations } from '../agents/finish-rotations.ts';
+import { adviceInWorkspace } from '../shared/command-text.ts';
 import { type Define, examples } from '../shared/frame.ts';
 import { factOptionsOf, printFacts } from './status.ts';
 import { agentsText, checksText, problemsText } from './status-text.ts';
@@ -40,7 +41,9 @@ export const define: Define = (command, frame) => {
       const isInspected = existsSync(addressPath({ ...workspace, what: 'delivery' }));
       if (advice.some((line) => line.includes('"cotal up')) && isInspected)
         advice.push('give each start --inspect again, or its inspector is off');
-      for (const line of advice) call.out.remark(`→ ${line}`);
+      // The advice in a standby's folder also has commands for the main workspace.
+      const shared = asked.way.kind === 'standby' ? {} : call.shared;
+      for (const line of advice) call.out.remark(`→ ${adviceInWorkspace(line, shared)}`);
       return facts.every(({ ok }) => ok === true) ? 0 : 1;
     }),
   );
