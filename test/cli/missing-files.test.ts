@@ -80,6 +80,12 @@ it('cotal up names DER, a byte order mark or a passphrase as the reason why it c
   }
 });
 
+it('an error of a foreground "up" advises no --detach, which the command of a container may not have', async () => {
+  const said = await cotal('up --port 0 --tls-cert cert.pem --tls-key key.pem --root untrusted', 1);
+  expect(said).toMatch(/cannot verify the broker.*single broker with "cotal up --root untrusted"/s);
+  expect(said).not.toContain('--detach');
+});
+
 it('off makes cotal up forget --tls-ca and --tls-cert, and TLS stays on', async () => {
   writeFileSync(at('ca.pem'), `\uFEFF${readFileSync(at('cert.pem'))}`);
   await cotal(`${UP} --tls-cert cert.pem --tls-key key.pem --tls-ca ca.pem`);

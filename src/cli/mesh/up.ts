@@ -186,7 +186,7 @@ export const define: Define = (command, frame) => {
       progress.stop();
       if (ended.code !== 0 && ended.end !== 'unbound') {
         const help = (ended.end === 'refused' && containerHelp(root)) || ended.help;
-        if (help !== '') call.out.remark(`  ${adviceInWorkspace(help, call.shared, flags.detach)}`);
+        if (help !== '') call.out.remark(`  ${adviceInWorkspace(help, call.shared, flags.detach === true)}`);
         if (call.out.json) call.out.answer({ healthy: false, end: ended.end, reason: ended.message }, '');
       }
       return ended.code;

@@ -18,10 +18,14 @@ export const optionWords = (options: Record<string, string | undefined>): string
 export const inWorkspace = (command: string, { root, space }: { root?: string; space?: string }): string =>
   [command, ...optionWords({ root, space })].join(' ');
 
-/** The same for each command that a text has in double quotes. A `cotal up` also gets the `--detach` that the user has given. */
-export const adviceInWorkspace = (text: string, shared: { root?: string; space?: string }, detach = false): string =>
+/**
+ * The same for each command that a text has in double quotes.
+ * @param detach For the errors of `up`: whether it has `--detach`. Each advised `cotal up` follows that.
+ */
+export const adviceInWorkspace = (text: string, shared: { root?: string; space?: string }, detach?: boolean): string =>
   text.replace(/"(cotal [^"]+)"/g, (_quoted, advised: string) => {
-    const command = detach ? advised.replace(/^cotal up\b(?! --detach)/, '$& --detach') : advised;
+    const up = detach ? 'cotal up --detach' : 'cotal up';
+    const command = detach === undefined ? advised : advised.replace(/^cotal up\b( --detach)?/, up);
     if (command.includes('--root')) return `"${command}"`;
     const { space: _, ...rootOnly } = shared;
     return `"${inWorkspace(command, command.includes('--space') ? rootOnly : shared)}"`;
