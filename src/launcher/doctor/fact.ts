@@ -16,9 +16,9 @@ export interface Fact {
   readonly words: string;
   /** What the daemon told of each member on the way, for `cotal status`. Like `words`, it is not in the JSON. */
   readonly members?: DataOf<'owed'>['members'];
-  /** Of `store.space`: a `--max-store` at which it would pass. */
+  /** Only in `store.space`: the `--max-store` to advise, in bytes. */
   readonly wantedBytes?: number;
-  /** Of a check that names agents: what `words` begins with. `cotal status` builds its own lines from this and `value`. */
+  /** The start of `words`, before the agents that it lists. `cotal status` builds its own lines from this and `value`. */
   readonly heading?: string;
   /** How many agents `value` leaves out. */
   readonly unlisted?: number;

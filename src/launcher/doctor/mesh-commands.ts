@@ -12,7 +12,7 @@ export type Way =
   | { readonly kind: 'background' | 'embedded' | 'standby' }
   /** The `cotal up` with this pid runs it. */
   | { readonly kind: 'foreground' | 'container'; readonly pid: number }
-  /** It runs in the container `host`, or this command is all that its own container runs. */
+  /** It runs in another container, `host`. Without `host`, this command is a container's own, so the mesh cannot be detached here. */
   | { readonly kind: 'elsewhere'; readonly host?: string; readonly isDetached?: boolean };
 
 export function wayOf({ root, space }: { root: string; space: string }): Way {
@@ -31,7 +31,7 @@ export interface MeshCommands {
   readonly restart: string;
   /** Starts the mesh with another option, such as `--quota N`. */
   startWith(option: string): string;
-  /** Ends advice that has a start but no stop. Empty, except beside an `up` in the foreground, which refuses a second one. */
+  /** A clause that says to stop the foreground `up` first, because a second `up` would be refused. Empty if none is running. */
   readonly stopFirst: string;
 }
 

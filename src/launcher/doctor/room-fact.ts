@@ -38,7 +38,7 @@ export async function roomFacts(workspace: FactOptions, hasManager: boolean, acc
   }
 }
 
-/** Twice the present limit, or more if that would not leave the store half empty. */
+/** The `--max-store` to advise: at least twice the present limit, and enough to leave the store half empty. */
 const wantedLimit = ({ use, limits }: Measurement): number =>
   Math.max(2 * (limits.maxStore ?? 0), 2 * use.used + keptFree(use));
 
