@@ -42,7 +42,7 @@ describe('what all commands share: help, usage errors and exit codes', () => {
 
   it.each([
     ...Object.entries({
-      start: 'up',
+      start: 'up --detach',
       stop: 'down',
       restart: 'down',
       logs: 'history',

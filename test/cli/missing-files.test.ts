@@ -50,9 +50,11 @@ it('with keys and settings lost, the advice of cotal up leads back to the mesh, 
   const { managers: _, ...before } = settings();
   for (const name of ['auth', 'broker/mesh.json']) rmSync(ws.file(name), { recursive: true });
   expect(await cotal(UP, 1)).toContain('"cotal restore FILE --root NEW"');
-  await cotal('restore saved --root new');
+  expect(await cotal('restore saved --root new')).not.toMatch(/"cotal up(?! --detach)/);
   cpSync(at('new/.cotal/auth'), ws.file('auth'), { recursive: true });
-  writeFileSync(ws.file('broker/mesh.json'), /\{.*\}/.exec(await cotal(UP, 1))[0]);
+  const refusal = await cotal(UP, 1);
+  expect(refusal).toContain('give the next "cotal up --detach"');
+  writeFileSync(ws.file('broker/mesh.json'), /\{.*\}/.exec(refusal)[0]);
   expect(settings()).toEqual(before);
   await cotal('up --detach --port 0');
   expect(await cotal('inbox --as bob --wait 60000 --limit 1')).toContain('kept');

@@ -35,7 +35,9 @@ export const define: Define = (command, frame) => {
           if (warning !== undefined) call.out.remark(warning);
         }
         if (/\/\/(127\.|localhost:|\[::1\])/.test(broker.url)) {
-          call.out.remark('! Only this machine reaches that address. For others: "cotal up --tls --host ADDRESS".');
+          call.out.remark(
+            '! Only this machine reaches that address. For others: "cotal up --detach --tls --host ADDRESS".',
+          );
         }
         call.out.answer(
           { name, principal, file, servers: broker.url, checked: unchecked === undefined },

@@ -53,7 +53,7 @@ export const define: Define = (command, frame) => {
           ...nodes.map(({ folder }) => `  ${folder}`),
           `  Copy each to its machine, and run in it:  nats-server -c ${NODE_CONFIG}`,
           kept === undefined
-            ? `  Then, here:  cotal up --server ${servers} --replicas ${Math.min(nodes.length, 3)}`
+            ? `  Then, here:  cotal up --detach --server ${servers} --replicas ${Math.min(nodes.length, 3)}`
             : '  For a lost node, start only the new one and run "cotal cluster replace". Otherwise restart one node at a time.',
         ].join('\n'),
       );

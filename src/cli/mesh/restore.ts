@@ -7,7 +7,7 @@ import { withBackup } from './backup-file.ts';
 
 const RIGHTS_RETURN = [
   '! Rights are those of the backup: agents that were retired, narrowed or rotated since have their old rights again.',
-  '  Repeat these commands after "cotal up". Agents that were added since can connect and are not listed:',
+  '  Repeat these commands after "cotal up --detach". Agents that were added since can connect and are not listed:',
   '  "cotal doctor" names those that are connected, and "cotal agent retire NAME" shuts such a one out.',
   '  "cotal agent resign --all" shuts out all of them; every exported file must then be written again.',
 ].join('\n');
@@ -23,11 +23,11 @@ export const define: Define = (command, frame) => {
       });
       call.out.answer(
         { root, space, startedAt },
-        `✓ restored space ${space} of ${startedAt} in ${root}\n  Start it there with "cotal up", or on a cluster with "cotal up --server URL,URL,URL --replicas 3".`,
+        `✓ restored space ${space} of ${startedAt} in ${root}\n  Start it there with "cotal up --detach", or on a cluster with "cotal up --detach --server URL,URL,URL --replicas 3".`,
       );
       call.out.remark(RIGHTS_RETURN);
       return 0;
     }),
   );
-  examples(command, 'cotal restore main.backup --root /srv/mesh && cotal up --root /srv/mesh');
+  examples(command, 'cotal restore main.backup --root /srv/mesh && cotal up --detach --root /srv/mesh');
 };

@@ -4,9 +4,9 @@ const RETIRE = 'to remove an agent, run "cotal agent retire NAME"';
 const LOGS = 'the logs are the files .cotal/*.log of the workspace; "cotal history" shows what was posted';
 
 const MEANT: Readonly<Record<string, string>> = {
-  'cotal start': 'to start the mesh, run "cotal up"',
+  'cotal start': 'to start the mesh, run "cotal up --detach"',
   'cotal stop': 'to stop the mesh, run "cotal down"',
-  'cotal restart': 'to restart the mesh, run "cotal down", then "cotal up"',
+  'cotal restart': 'to restart the mesh, run "cotal down", then "cotal up --detach"',
   'cotal log': LOGS,
   'cotal logs': LOGS,
   'cotal send': 'to send a post, run "cotal post"; "cotal ask" also waits for a reply',

@@ -30,7 +30,7 @@ export const brokerErrors = defineErrors({
   'up.settings-lost': {
     kind: 'refuse',
     template: 'this workspace has a mesh, but its settings are missing: {path}',
-    help: 'Nothing was changed. Put that file back. Or run "cotal down", write the following into it, and give the next "cotal up" all its former options, such as --server, --replicas, --tls-cert, --history, --quota and --retain: {known}',
+    help: 'Nothing was changed. Put that file back. Or run "cotal down", write the following into it, and give the next "cotal up --detach" all its former options, such as --server, --replicas, --tls-cert, --history, --quota and --retain: {known}',
   },
   'auth.missing': {
     kind: 'refuse',

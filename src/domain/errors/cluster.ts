@@ -16,7 +16,7 @@ export const clusterErrors = defineErrors({
   'server.unfit': {
     kind: 'refuse',
     template: 'the server at {url} {reason}',
-    help: 'Nothing was changed. A mesh cannot share a broker: "cotal up --port PORT" without --server starts its own beside yours. For servers that only the mesh uses, "cotal cluster init" in this workspace writes a configuration, which replaces their authentication.',
+    help: 'Nothing was changed. A mesh cannot share a broker: "cotal up --detach --port PORT" without --server starts its own beside yours. For servers that only the mesh uses, "cotal cluster init" in this workspace writes a configuration, which replaces their authentication.',
   },
   'cluster.node': {
     kind: 'refuse',

@@ -51,7 +51,7 @@ export const deliveryEvents = defineEvents({
     level: 'warn',
     line: '! delivery: cannot open its stores ({why}); until it can, no post is fanned out',
     meaning:
-      'The store does not answer, or denies something. The daemon keeps trying. If a permission is missing, run "cotal down delivery" and "cotal up": this issues the credential again.',
+      'The store does not answer, or denies something. The daemon keeps trying. If a permission is missing, run "cotal down delivery" and "cotal up --detach": this issues the credential again.',
   },
   'fanout.remade': {
     level: 'warn',

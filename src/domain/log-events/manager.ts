@@ -83,7 +83,7 @@ export const managerEvents = defineEvents({
     level: 'warn',
     line: "! the broker's certificate was not renewed: {message}",
     meaning:
-      'A manager tries again every 30 s. If it cannot see or signal the broker, run "cotal up" where the broker runs, as its user.',
+      'A manager tries again every 30 s. If it cannot see or signal the broker, run "cotal up --detach" where the broker runs, as its user.',
   },
   'manager.revived': {
     level: 'info',

@@ -32,7 +32,7 @@ export interface AdoptOptions {
 }
 
 const NO_RETENTION =
-  '! --retain is off: if it was raised since the backup, its old value would remove history. Set it with "cotal up --retain".';
+  '! --retain is off: if it was raised since the backup, its old value would remove history. Set it with "cotal up --detach --retain".';
 
 export async function adopt(options: AdoptOptions): Promise<void> {
   const { root, manifest, servers, progress } = options;

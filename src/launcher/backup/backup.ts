@@ -52,7 +52,7 @@ export async function backUp(options: BackupOptions): Promise<Manifest> {
       } as const;
       const floor = await withStore(options, async (store) => {
         if (readLosses(workspace).rebuilding || readRestoring(workspace) || (await emptiedStreams(store)).length > 0) {
-          throw new Error('the store is incomplete; "cotal up" completes it');
+          throw new Error('the store is incomplete; "cotal up --detach" completes it');
         }
         return awaitWriter(store, options.progress);
       });

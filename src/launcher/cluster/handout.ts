@@ -53,7 +53,7 @@ export function certificateWarning(of: HandoutOptions, url: string): string | un
   if (unnamed.length === 0) return undefined;
   const names = [...advertisedAddresses(of.root).map(advertisedText), ...unnamed].join();
   const remedy =
-    certificate === undefined ? `"cotal up --advertise ${names}" adds it` : `it is ${certificate.certFile}`;
+    certificate === undefined ? `"cotal up --detach --advertise ${names}" adds it` : `it is ${certificate.certFile}`;
   return `! The broker's certificate does not name ${unnamed.join(', ')}, so clients may refuse it; ${remedy}.`;
 }
 

@@ -43,7 +43,9 @@ export async function parkPost(
 ): Promise<DataOf<'parkPost'>> {
   const { parked, parkedCopies, space } = ports;
   if (ports.format() < FORMAT_OF_PARKED) {
-    throw new Plane3Error('park.refused', { reason: 'the store is of an earlier version; "cotal up" updates it' });
+    throw new Plane3Error('park.refused', {
+      reason: 'the store is of an earlier version; "cotal up --detach" updates it',
+    });
   }
   const address = { member, seq: copySeq };
   const [found, counts] = await allAnswered([parked.copy(address), parked.counts({ member })]);
