@@ -201,15 +201,28 @@ it('a damaged post that was fanned out is not called discarded', async () => {
 it('a mended stream is not damaged again after a crash that follows at once', async () => {
   copyOf('stopped');
   flipBit(ws.root, 'CHAT_main', 'bob-2');
-  flipBit(ws.root, 'INBOX_main', 'carol-2');
+  flipBit(ws.root, 'DLV_other', 'other-1');
+  const [entries] = blocksOf(ws.root, 'INBOX_main');
+  writeFileSync(entries, readFileSync(entries).fill(0, 0, 512));
   // Nor does another space's unreadable file keep this one from starting.
   writeFileSync(ws.file('space.KEY/losses.json', 'other'), '{"version":1,"lost":[');
-  expect(await up('--no-delivery --no-manager')).toMatch(/are damaged.*space other: cannot read/s);
+  expect(await up('--no-delivery --no-manager')).toMatch(
+    /space other: cannot read.*CHAT_main, INBOX_main are damaged/s,
+  );
   await crashBroker('main');
   expect(await up('--no-delivery --no-manager')).not.toContain('damaged');
   await post('team', ['later']);
   await cotal('down');
   expect(await up('--no-delivery --no-manager')).not.toContain('damaged');
+});
+
+it('a stream that has lost its end goes on after the last sequence that its index knew', async () => {
+  copyOf('stopped');
+  flipBit(ws.root, 'CHAT_main', 'carol-2');
+  await up();
+  const { seq } = await as('alice', (alice) => alice.post({ channel: 'solo', text: 'carol-3' }));
+  expect(seq).toBe(BOBS.length + CAROLS.length + 1);
+  expect(await inbox('carol', 'solo')).toEqual([...CAROLS, 'carol-3']);
 });
 
 it('a large post whose shared body is damaged, and that has left the history, comes from its copy', async () => {

@@ -15,7 +15,7 @@ import { type Fact, fact } from '../doctor/fact.ts';
 import { emptiedStreams, lostConsumers } from './damage.ts';
 import { PRINCIPAL, type StoreAccess, withStore } from './store.ts';
 
-/** The parts whose files were damaged. `lastSeq`: the part has kept its whole records, and ended at this sequence. */
+/** The parts whose files were damaged. Only one that has kept its whole records has `lastSeq`: the sequence at which it ended. */
 const damagedSchema = z.record(z.string(), z.object({ lastSeq: z.number().optional() }));
 type Damaged = z.infer<typeof damagedSchema>;
 

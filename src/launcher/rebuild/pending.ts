@@ -181,8 +181,8 @@ export async function restoreEntries(store: Store): Promise<void> {
   const { known, withoutBody } = await storedIds(store);
   for (const source of [entriesOfCopies, entriesOfPosts]) {
     for await (const found of source(store)) {
-      // If an entry has lost its body, only its copy may still have the post. That gets a new entry, without the id: the
-      // broker would drop it as a duplicate.
+      // If an entry has lost its body, only its copy may still have the post. So the copy becomes a new entry, without an id:
+      // with the old one, the broker would drop the entry as a duplicate.
       const entry = source === entriesOfCopies && withoutBody.has(found.id) ? { ...found, id: undefined } : found;
       if (entry.id !== undefined && known.has(entry.id)) continue;
       if (entry.id !== undefined && source === entriesOfCopies) known.add(entry.id);

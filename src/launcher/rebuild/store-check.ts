@@ -31,6 +31,8 @@ export interface StoreCheck {
   readonly stoppedDaemons: readonly string[];
 }
 
+type Workspace = Omit<StopperOptions, 'numbers'>;
+
 interface Found {
   readonly space: string;
   readonly files: StreamFiles;
@@ -95,20 +97,24 @@ export async function checkStore(options: StoreCheckOptions): Promise<StoreCheck
   return { stoppedDaemons };
 }
 
-/** The spaces besides `own` whose files were set aside, and whose rebuild has not ended. */
-export function othersAwaitingRebuild({ root, space: own, journal }: Omit<StopperOptions, 'numbers'>): string[] {
-  return spacesOf(root).filter((space) => {
-    try {
-      if (space === own) return false;
-      const { damaged = {} } = readLosses({ root, space }).rebuilding ?? {};
-      return Object.keys(damaged).length > 0 && readRestoring({ root, space }) === undefined;
-    } catch (error) {
-      // An unreadable file of one space must not keep the others from starting.
-      journal.tell('up.unchecked', { reason: `space ${space}: ${messageOf(error)}` });
-      return false;
-    }
-  });
+/**
+ * What a space's own files say about a rebuild. Undefined if none can follow: a restore is unfinished, and will load the streams
+ * again, or those files cannot be read. That must not keep the other spaces from starting.
+ */
+function rebuildOf({ root, space, journal }: Workspace): { isDue: boolean } | undefined {
+  try {
+    if (readRestoring({ root, space }) !== undefined) return undefined;
+    const { damaged = {} } = readLosses({ root, space }).rebuilding ?? {};
+    return { isDue: Object.keys(damaged).length > 0 };
+  } catch (error) {
+    journal.tell('up.unchecked', { reason: `space ${space}: ${messageOf(error)}` });
+    return undefined;
+  }
 }
+
+/** The spaces besides this one whose files were set aside, and whose rebuild has not ended. */
+export const othersAwaitingRebuild = (own: Workspace): string[] =>
+  spacesOf(own.root).filter((space) => space !== own.space && rebuildOf({ ...own, space })?.isDue);
 
 const namesOf = (found: readonly Found[]): string => found.map(({ files }) => files.stream).join(', ');
 
@@ -116,10 +122,9 @@ async function findDamage({ root, spaces, journal, signal, progress }: StoreChec
   const found: Found[] = [];
   for (const keys of spaces) {
     const { space } = keys;
+    if (rebuildOf({ root, space, journal }) === undefined) continue;
     for (const { stream, keepsRecords } of checkedStreams(space)) {
       try {
-        // A restore loads again what it has not finished, and a rebuild would get in its way.
-        if (readRestoring({ root, space }) !== undefined) break;
         const isChat = stream === streams(space).chat;
         const files = new StreamFiles({ root, account: accountsOf(keys).plane, stream, isChat });
         const damage = await files.findDamage({

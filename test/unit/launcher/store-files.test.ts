@@ -101,6 +101,17 @@ describe('a block', () => {
     expect(read(broken)).toMatchObject({ isDamaged: true, whole: [records[2]] });
   });
 
+  it('with thousands of bad records is read with a bounded number of checksums', () => {
+    const post = recordOf(checksum, 1, Buffer.alloc(4_000, 'post'));
+    const block = Buffer.concat(Array.from({ length: 1_000 }, () => [post, flipped(post, 800)]).flat());
+    let hashed = 0;
+    const counting = (...parts) => {
+      for (const part of parts) hashed += part.length;
+      return hashed > 2 ** 29 ? expect.fail('more than 512 MiB') : checksum(...parts);
+    };
+    expect(read(block, { checksum: counting }).whole).toHaveLength(1_000);
+  });
+
   it('keeps no record that a post imitates, wherever a flipped bit in the length leads', () => {
     const imitation = recordOf(checksum, 7, Buffer.from('forged'));
     // The post has 192 bytes. Without the bit for 128 it would end at 64, where the imitation begins.

@@ -68,7 +68,7 @@ export function natsCopies({
     return { kind: 'read', copies, expected };
   }
 
-  /** A copy that was counted and not read is damaged, unless it was handed off and confirmed between the two reads. */
+  /** A copy that was counted and not read is damaged, unless it was handed off and confirmed while `held` was reading. */
   async function recount(member: Member, copies: HeldCopy[]): ReturnType<Copies['held']> {
     const stored = await countsOf(store, space, 'dlv', member);
     if (stored.kind !== 'read') return stored;

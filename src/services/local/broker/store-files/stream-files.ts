@@ -12,7 +12,8 @@ import { namesIn, SECRET_FILE, SECRET_FOLDER, syncFolders, writeAtomic } from '.
 import { accountStores } from '../../workspace/workspace.ts';
 import { makeFolder, readFileSync, renameSync, rmSync } from '../../workspace/workspace-fs.ts';
 import { type BlockContent, readBlock } from './block.ts';
-import { CHECKSUM_BYTES, checksumFor } from './checksum.ts';
+import { CHECKSUM_BYTES, type Checksum, checksumFor } from './checksum.ts';
+import { tombstone } from './record.ts';
 import { readIndex, type StreamIndex } from './stream-index.ts';
 
 const INDEX = 'index.db';
@@ -99,14 +100,21 @@ export class StreamFiles {
   }
 
   /** Replaces each damaged block by its whole records, after the old file is safe in the folder `aside`. */
-  async dropBadRecords({ blocks, hasLostEnd }: StreamDamage, aside: string, signal: AbortSignal): Promise<void> {
+  async dropBadRecords(
+    { blocks, lastSeq, hasLostEnd }: StreamDamage,
+    aside: string,
+    signal: AbortSignal,
+  ): Promise<void> {
     const keep = (name: string, bytes: Buffer): void =>
       writeAtomic(join(aside, this.stream, 'msgs', name), bytes, SECRET_FILE, SECRET_FOLDER);
     if (existsSync(this.#path(INDEX))) keep(INDEX, readFileSync(this.#path(INDEX)));
-    // The broker has to read all blocks again, which it does without an index. If only the index knows the last sequence, it
-    // stays, and a further block outdates it. The broker then writes that sequence into a new block.
-    if (hasLostEnd) writeAtomic(this.#path(`${this.#newest + 1}.blk`), '', SECRET_FILE);
-    else rmSync(this.#path(INDEX), { force: true });
+    // A tombstone in a further block keeps the broker from assigning the lost sequences again.
+    if (hasLostEnd) {
+      const next = this.#newest + 1;
+      writeAtomic(this.#path(`${next}.blk`), tombstone(lastSeq, await this.#checksumOf(next)), SECRET_FILE);
+    }
+    // Without an index, the broker reads all blocks again.
+    rmSync(this.#path(INDEX), { force: true });
     syncFolders(this.#path(''), this.#path(''));
     for (const block of blocks) {
       await nextTurn(undefined, { signal });
@@ -125,11 +133,15 @@ export class StreamFiles {
     return join(this.#folder, 'msgs', name);
   }
 
+  #checksumOf(block: number): Promise<Checksum> {
+    return checksumFor(`${this.stream}-${block}`);
+  }
+
   async #read(block: number, index?: StreamIndex): Promise<BlockContent & { bytes: Buffer }> {
     if (block === 0) return { bytes: Buffer.of(), isDamaged: false, whole: [], lastSeq: 0 };
     const bytes = readFileSync(this.#path(`${block}.blk`));
     if (bytes.toString('latin1', 0, 3) === 'cmp') throw new Error('it is compressed');
-    const checksum = await checksumFor(`${this.stream}-${block}`);
+    const checksum = await this.#checksumOf(block);
     const endsAsIndexed = index !== undefined && !wasEmpty(index) && this.#isCurrent(index, bytes);
     const mayBeCut = block === this.#newest && !endsAsIndexed;
     return { bytes, ...readBlock({ bytes, checksum, mayBeCut, hasRawHeaders: this.#isChat }) };
@@ -157,7 +169,7 @@ export class StreamFiles {
   /** Whether an empty block has lost its records. The broker begins a new block only after it has written to the last one. */
   #hadRecords(block: number, index: StreamIndex | undefined): boolean {
     if (block === this.#newest) return false;
-    // A broker that finds no block at all begins two, and leaves the first one empty. Its next index shows that.
+    // A broker that has once found no block at all has left an empty one behind. That is no new damage.
     const isKnownAsEmpty = index !== undefined && block < index.newest && !index.messageBytes.has(block);
     return !isKnownAsEmpty;
   }
