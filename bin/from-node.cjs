@@ -6,12 +6,14 @@ const { join } = require('node:path');
 
 const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT', 'SIGUSR1', 'SIGUSR2'];
 
+const env = { ...process.env, COTAL_FROM_NODE: process.execPath };
+if (process.versions.pnp) {
+  env.NODE_OPTIONS = `${env.NODE_OPTIONS ?? ''} --require ${JSON.stringify(join(__dirname, 'yarn-loader.cjs'))}`;
+}
+
 const passOn = (signal) => child.kill(signal);
 for (const signal of SIGNALS) process.on(signal, passOn);
-const child = spawn('/bin/sh', [join(__dirname, 'cotal'), ...process.argv.slice(2)], {
-  env: { ...process.env, COTAL_FROM_NODE: process.execPath },
-  stdio: 'inherit',
-});
+const child = spawn('/bin/sh', [join(__dirname, 'cotal'), ...process.argv.slice(2)], { env, stdio: 'inherit' });
 // With the command's arguments, `cotal status` and `down` would take this process for a second daemon.
 process.title = 'cotal';
 child.once('exit', (code, signal) => {

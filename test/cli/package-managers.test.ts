@@ -19,8 +19,6 @@ const settings = {
   PATH: [tool(''), pathOfUser(process.execPath)].join(delimiter),
   // At Go's default, tsc spends a third of its time collecting garbage.
   GOGC: '400',
-  // Yarn's default layout loads modules ten times more slowly.
-  COTAL_DELIVERY_LAUNCH_PATIENCE_MS: '600000',
   npm_config_store_dir: join(folder, 'store'),
   npm_config_update_notifier: 'false',
   YARN_GLOBAL_FOLDER: join(folder, 'yarn'),
