@@ -102,6 +102,14 @@ it('given to Node.js, the command gets its arguments and stdin, and gives its ex
   expect(worker.said).toContain('stopping (SIGHUP)');
 });
 
+it('one Ctrl-C that arrives twice, directly and through a wrapper, lets ask say how to go on', async () => {
+  const asking = start([process.execPath, COTAL, 'ask', '--to', 'absent', 'hello', '--as', 'boss', ...root]);
+  await says(asking, 'no reader of absent is connected');
+  process.kill(-asking.child.pid, 'SIGINT');
+  expect(await asking.closed).toEqual([null, 'SIGINT']);
+  expect(asking.said).toContain('to wait again');
+});
+
 it('given to Node.js, a daemon counts as one, and stops when that process is killed', async () => {
   const standby = start([process.execPath, COTAL, 'deliver', '--standby', ...root]);
   await until(() => standby.said !== '', 'the standby starts', 120_000);

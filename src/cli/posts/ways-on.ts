@@ -8,6 +8,8 @@ import type { Call } from '../shared/frame.ts';
 
 /** Whoever has stopped waiting does not want to wait for a daemon that hangs. */
 const LOOK_MS = 3_000;
+/** One Ctrl-C may arrive twice within this time: from the terminal, and from a wrapper that passes signals on. */
+const SAME_SIGNAL_MS = 250;
 
 /** The stderr of a run goes into its worker's log and into a parked post, where no note may be. */
 export const showsNotes = (): boolean => process.env.COTAL_ID === undefined;
@@ -50,5 +52,16 @@ export function printWaysOn({ out, shared: { root, space } }: Call, { to, id, as
 
 /** Does this at Ctrl-C, and then ends by that signal, so that a shell stops its script. A second one ends it at once. */
 export function beforeInterrupt(work: () => Promise<void>): void {
-  process.once('SIGINT', () => void work().finally(() => process.kill(process.pid, 'SIGINT')));
+  let isInterrupted = false;
+  const stopHearing = (): void => void process.off('SIGINT', hear);
+  const hear = (): void => {
+    if (isInterrupted) return;
+    isInterrupted = true;
+    setTimeout(stopHearing, SAME_SIGNAL_MS);
+    void work().finally(() => {
+      stopHearing();
+      process.kill(process.pid, 'SIGINT');
+    });
+  };
+  process.on('SIGINT', hear);
 }
