@@ -47,12 +47,15 @@ async function stopsThroughNpx(runner = ['npx', 'cotal']) {
 beforeAll(async () => {
   mkdirSync(join(project, 'node_modules/.bin'), { recursive: true });
   symlinkSync(COTAL, join(project, 'node_modules/.bin/cotal'));
-  const scripts = { mesh: 'cotal', background: `cotal ${work('scripted', '--', 'cat').join(' ')} & sleep 1` };
+  const inBackground = (name: string) => `cotal ${work(name, '--', 'cat').join(' ')} & sleep 1`;
+  // As /bin/sh, bash replaces itself by the last command even without `exec`.
+  const scripts = { mesh: 'cotal', background: inBackground('scripted'), file: 'cotal --version; exec sh file.sh' };
+  writeFileSync(join(project, 'file.sh'), inBackground('filed'));
   writeFileSync(join(project, 'package.json'), JSON.stringify({ scripts }));
   // All tests use this mesh, and so show that what `up --detach` starts outlives npx.
   const up = await ws.shell(
     `npx cotal up --detach --port 0 --durability relaxed --no-manager --root ${ws.root}
-     for name in boss plain slow outer inner scripted given; do cotal agent add $name --direct --root ${ws.root}; done`,
+     for name in boss plain slow outer inner scripted filed given absent; do cotal agent add $name --direct --root ${ws.root}; done`,
     project,
   );
   expect(up.code, up.stderr).toBe(0);
@@ -81,13 +84,13 @@ it('a command that a job or a script starts below npm outlives its parent', asyn
   const [inner, parent] = [`cotal ${work('inner', '--', 'cat').join(' ')}`, join(ws.folder, 'parent')];
   const job = `setsid sh -c 'echo $$ > ${parent}; ${inner}; :' > /dev/null 2>&1 < /dev/null & sleep 1; echo started`;
   const outer = start(['npx', 'cotal', ...work('outer', '--limit', '1', '--', 'sh', '-c', job)]);
-  const script = start(['npm', 'run', 'background']);
+  const scripts = ['background', 'file'].map((name) => start(['npm', 'run', name]));
   expect((await ask('outer')).stdout).toBe('started\n');
   expect((await ask('inner')).stdout).toBe('hello\n');
   expect((await ws.shell(`kill -KILL $(cat ${parent})`)).code).toBe(0);
-  await Promise.all([outer.ended, script.ended]);
+  await Promise.all([outer, ...scripts].map(({ ended }) => ended));
   await stopsThroughNpx();
-  for (const name of ['inner', 'scripted']) expect((await ask(name, 'still')).stdout).toBe('still\n');
+  for (const name of ['inner', 'scripted', 'filed']) expect((await ask(name, 'still')).stdout).toBe('still\n');
 });
 
 it('given to Node.js, the command gets its arguments and stdin, and gives its exit code', async () => {
