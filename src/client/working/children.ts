@@ -170,7 +170,8 @@ export class Children {
     checkOptions(fields, CHECKED_FIELDS);
     refuseUnknown(request, REQUEST_FIELDS);
     if (ignoresData(request) && fields.data !== undefined) {
-      throw new Plane3Error('client.unknown-option', { option: 'data', known: 'in place of text and parts' });
+      const known = `${Object.keys(CHECKED_FIELDS).join(', ')}; "data" goes in place of text and parts`;
+      throw new Plane3Error('client.unknown-option', { option: 'data', known });
     }
     const { member, seed, link } = this.#parent;
     const { id: label, ...rest } = fields;

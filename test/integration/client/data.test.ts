@@ -56,9 +56,10 @@ it('data beside text or parts is not sent, even if those are empty', async () =>
   for (const empty of [{ text: '' }, { parts: [] }, { parts: null }]) {
     await expect(boss.post({ channel, ...empty, data: 1 })).rejects.toThrow('it is empty');
   }
-  void clerk.work(({ ask }) => ask({ to: 'nobody', text: 'go', data: 1 }).catch(({ code }) => code));
-  expect(textOf(await boss.ask({ to, id: 'job', text: 'go' }))).toBe('client.unknown-option');
-  expect(textOf(await boss.ask({ to, id: 'job', text: '', data: 1 }))).toBe('client.unknown-option');
+  void clerk.work(({ ask }) => ask({ to: 'nobody', text: 'go', data: 1 }).catch(({ message }) => message));
+  const refusal = 'only to, id, text, parts, mentions, contextId; "data" goes in place of text and parts';
+  expect(textOf(await boss.ask({ to, id: 'job', text: 'go' }))).toContain(refusal);
+  expect(textOf(await boss.ask({ to, id: 'job', text: '', data: 1 }))).toContain(refusal);
   expect(warningsOf(journal).map((line) => line.split(';')[0])).toEqual([
     'post() the field "data"',
     'ask() the field "data"',
