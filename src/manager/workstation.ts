@@ -13,6 +13,7 @@ import { keyring } from '../services/keys/keyring.ts';
 import { type MeshKeys, meshKeys } from '../services/local/keys/auth-store.ts';
 import { fsStore } from '../services/local/keys/fs-store.ts';
 import { mint } from '../services/local/keys/mint.ts';
+import { checkNodeGlobals } from '../services/local/node-globals.ts';
 import { systemClock } from '../services/local/processes/clock.ts';
 import { authenticatorOf, connectLasting, type Dial } from '../services/nats/connection/connect.ts';
 import { watchOf } from '../services/nats/connection/connection-watch.ts';
@@ -83,6 +84,7 @@ const executorPrincipal = (): string => `local.manager_${randomBytes(8).toString
  *   does not accept them; the NATS client's error if it cannot connect.
  */
 export async function openWorkstation(of: WorkstationOptions): Promise<Workstation> {
+  checkNodeGlobals();
   const { root, space, url, tls, principal = executorPrincipal(), numbers = managerNumbers, clock = systemClock } = of;
   const keys = await meshKeys({ root, space, create: false });
   const sign = (pair?: Credential['pair']) =>

@@ -57,7 +57,16 @@ export function pairFromSeed(text: string): SigningPair {
   return pairOf(read.kind, read.seed);
 }
 
+/**
+ * The library for NATS keys accepts a Buffer only if it is an instance of the global `Uint8Array`, which jsdom replaces.
+ * @throws Plane3Error `start.globals`.
+ */
+export function checkByteArrays(): void {
+  if (!(Buffer.alloc(0) instanceof Uint8Array)) throw new Plane3Error('start.globals', { name: 'Uint8Array' });
+}
+
 function pairOf(kind: KeyKind, raw: Uint8Array): SigningPair {
+  checkByteArrays();
   const secret = createPrivateKey({ key: Buffer.concat([PKCS8, raw]), format: 'der', type: 'pkcs8' });
   const open = createPublicKey(secret);
   const publicKey = textOf(keyCodec.encode(PREFIX[kind], open.export({ format: 'der', type: 'spki' }).subarray(-32)));

@@ -1,14 +1,14 @@
 /** Refuses to run where the globals of Node.js are replaced by a browser's, as in the test environments jsdom and happy-dom. */
 import { setMaxListeners } from 'node:events';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
+import { checkByteArrays } from '../credential.ts';
 
 /**
- * Tests what the mesh needs rather than for a `window`, which a program that works may also have.
+ * Checks the globals that a mesh needs. A global `window` is no reason to refuse: a program that works may have one.
  * @throws Plane3Error `start.globals`.
  */
 export function checkNodeGlobals(): void {
-  // The library for NATS keys accepts only instances of the global class.
-  if (!(Buffer.alloc(0) instanceof Uint8Array)) throw new Plane3Error('start.globals', { name: 'Uint8Array' });
+  checkByteArrays();
   try {
     setMaxListeners(0, new AbortController().signal);
   } catch (cause) {

@@ -1,7 +1,7 @@
 /** `data` as shorthand for one part of JSON, and what else a program's first test needs of the library. */
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import { dataOf, textOf } from '../../../src/client/client.ts';
-import { grantAgent, openWorkstation, retire, rotateAgent } from '../../../src/manager/embed.ts';
+import { grantAgent, openWorkstation, readCreds, retire, rotateAgent } from '../../../src/manager/embed.ts';
 import { TestJournal } from '../../support/delivery/daemon.ts';
 import { offices } from '../../support/office.ts';
 
@@ -113,4 +113,25 @@ it('the clients of mesh.agent() log to the journal of the mesh', async () => {
   const agents = [await mesh().agent('logger', { post: [channel] }), await mesh().agent('logger')];
   for (const [n, agent] of agents.entries()) await agent.post({ channel, text: 'go', [`odd${n}`]: 1 });
   expect(warningsOf(meshJournal)).toEqual(['post() the field "odd0"', 'post() the field "odd1"']);
+});
+
+it('a client’s credential and a workstation name the globals of jsdom and happy-dom as the cause', async () => {
+  const { manager, root, space, url } = mesh();
+  const { creds } = await manager.addAgent({ name: 'browser' });
+  // The mesh runs in this process, so a global is replaced only for the synchronous start of a call.
+  const withGlobal = async (name, value, call) => {
+    vi.stubGlobal(name, value);
+    try {
+      return call();
+    } finally {
+      vi.unstubAllGlobals();
+    }
+  };
+  const reading = withGlobal('Uint8Array', class extends Uint8Array {}, () => readCreds(creds, 'file'));
+  await expect(reading).rejects.toMatchObject({ code: 'start.globals' });
+  class OtherController {
+    signal = {};
+  }
+  const opening = withGlobal('AbortController', OtherController, () => openWorkstation({ root, space, url }));
+  await expect(opening).rejects.toMatchObject({ code: 'start.globals' });
 });
