@@ -1,7 +1,7 @@
 // npm's `prepare` step: builds the package when it is packed or installed from git. npm also runs this step for
 // `npm ci` and `npm install` in a checkout, which runs from its source and needs no build.
 //
-// It is also the step `prepack`, for pnpm: to install from git, that runs a plain `npm install` and then this step by name.
+// It is also the step `prepack`. To install from git, pnpm runs a plain `npm install`, and then `npm run prepack`.
 //
 // npm puts the pinned Node.js first on PATH, also where it cannot start. So all of this runs on the node that runs npm.
 import { execFileSync, spawnSync } from 'node:child_process';

@@ -32,7 +32,7 @@ const idleBefore = idleSeconds();
 
 const say = (line: string): void => void process.stdout.write(`${line}\n`);
 
-/** A SIGTERM, as npm passes it on, reaches only this process. */
+/** Ends the child at a SIGTERM, which npm passes on to this process only. */
 const terminated = new AbortController();
 process.once('SIGTERM', () => {
   terminated.abort();

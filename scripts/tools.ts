@@ -58,7 +58,7 @@ if (chosen.length === 0) {
   process.stderr.write(`${problem}npm run ${kind} -- NAME\n${list}`);
   process.exit(isHelp ? 0 : 64);
 }
-// A SIGTERM, as npm passes it on, reaches only this process.
+// Ends the child at a SIGTERM, which npm passes on to this process only.
 const terminated = new AbortController();
 process.once('SIGTERM', () => {
   terminated.abort();

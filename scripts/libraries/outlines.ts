@@ -44,6 +44,7 @@ done
         'post.isPending',
         'Message',
         'textOf',
+        'dataOf',
         'isReply',
         'agent.noReply',
         'agent.replyChannel',
