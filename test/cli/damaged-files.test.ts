@@ -201,13 +201,12 @@ it('a damaged post that was fanned out is not called discarded', async () => {
 it('a mended stream is not damaged again after a crash that follows at once', async () => {
   copyOf('stopped');
   flipBit(ws.root, 'CHAT_main', 'bob-2');
-  flipBit(ws.root, 'DLV_other', 'other-1');
   const [entries] = blocksOf(ws.root, 'INBOX_main');
   writeFileSync(entries, readFileSync(entries).fill(0, 0, 512));
   // Nor does another space's unreadable file keep this one from starting.
   writeFileSync(ws.file('space.KEY/losses.json', 'other'), '{"version":1,"lost":[');
   expect(await up('--no-delivery --no-manager')).toMatch(
-    /space other: cannot read.*CHAT_main, INBOX_main are damaged/s,
+    /CHAT_main, INBOX_main are damaged.*space other: cannot read/s,
   );
   await crashBroker('main');
   expect(await up('--no-delivery --no-manager')).not.toContain('damaged');
@@ -276,6 +275,19 @@ it('beside a program that embeds a part, up changes nothing, and the setting tha
   expect(await up('', { COTAL_STORE_CHECK: 'off' })).toBe('');
   expect(existsSync(ws.file('broker/store/damaged'))).toBe(false);
   host.remove();
+});
+
+it('nor does it start the broker on damaged files if it cannot record their rebuild', async () => {
+  copyOf('crashed');
+  flipBit(ws.root, 'CHAT_other', 'other-1');
+  const losses = ws.file('space.KEY/losses.json', 'other');
+  writeFileSync(losses, '{"version":1,"lost":[');
+  const before = storeNow();
+  const { stdout, stderr } = await cotal(UP, { code: 1 });
+  expect(stdout + stderr).toMatch(/CHAT_other are damaged.*losses.json.*delete that file/s);
+  expect(storeNow()).toEqual(before);
+  rmSync(losses);
+  expect(await up('--no-delivery --no-manager')).toContain('rebuilt space other too');
 });
 
 it('for a broker of another version, up only warns', async () => {

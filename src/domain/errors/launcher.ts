@@ -64,6 +64,11 @@ export const launcherErrors = defineErrors({
       'files of {streams} are damaged, and cannot be mended while process {pid} embeds a daemon or manager of space {space}',
     help: 'Nothing was changed. Stop that program, and repeat this command. To start on the damaged files instead, set {variable}=off; posts may then be lost, and narrowed grants may come back.',
   },
+  'up.damaged-unrecorded': {
+    kind: 'refuse',
+    template: 'files of {streams} are damaged, and their rebuild cannot be recorded: {reason}',
+    help: 'Nothing was changed. Correct or delete that file, and repeat this command. To start on the damaged files instead, set {variable}=off; posts may then be lost, and narrowed grants may come back.',
+  },
   'up.differs': {
     kind: 'refuse',
     template: 'space {space} was created with other settings: {differences}',

@@ -1,4 +1,5 @@
 /** Binds the machine `store-check` to the broker's files, for all spaces of a workspace. */
+import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { STORE_CHECK } from '../../domain/config.ts';
 import { messageOf, Plane3Error } from '../../domain/errors/catalogue.ts';
@@ -13,7 +14,7 @@ import {
 } from '../../services/local/broker/store-files/stream-files.ts';
 import { accountsOf, type SpaceKeys, spacesOf } from '../../services/local/keys/auth-store.ts';
 import { hasProcess, hostOf } from '../../services/local/processes/process-record.ts';
-import { readRestoring } from '../backup/workspace.ts';
+import { restorePath } from '../backup/workspace.ts';
 import { Steps } from '../steps.ts';
 import { type StopperOptions, stopParts } from '../stopper.ts';
 import { noteDamage, readLosses } from './losses.ts';
@@ -30,8 +31,6 @@ export interface StoreCheck {
   /** The spaces whose daemon was running, and was stopped. */
   readonly stoppedDaemons: readonly string[];
 }
-
-type Workspace = Omit<StopperOptions, 'numbers'>;
 
 interface Found {
   readonly space: string;
@@ -54,7 +53,7 @@ function checkedStreams(space: string): { stream: string; keepsRecords: boolean 
   ];
 }
 
-/** No broker of the workspace may run. @throws Plane3Error `up.damaged-embedded`, before anything is changed. */
+/** No broker of the workspace may run. @throws Plane3Error `up.damaged-embedded` or `up.damaged-unrecorded`, before anything is changed. */
 export async function checkStore(options: StoreCheckOptions): Promise<StoreCheck> {
   const { root, version, journal, signal } = options;
   let found: Found[] = [];
@@ -97,24 +96,22 @@ export async function checkStore(options: StoreCheckOptions): Promise<StoreCheck
   return { stoppedDaemons };
 }
 
-/**
- * What a space's own files say about a rebuild. Undefined if none can follow: a restore is unfinished, and will load the streams
- * again, or those files cannot be read. That must not keep the other spaces from starting.
- */
-function rebuildOf({ root, space, journal }: Workspace): { isDue: boolean } | undefined {
-  try {
-    if (readRestoring({ root, space }) !== undefined) return undefined;
-    const { damaged = {} } = readLosses({ root, space }).rebuilding ?? {};
-    return { isDue: Object.keys(damaged).length > 0 };
-  } catch (error) {
-    journal.tell('up.unchecked', { reason: `space ${space}: ${messageOf(error)}` });
-    return undefined;
-  }
+/** The spaces besides this one whose files were set aside, and whose rebuild has not ended. */
+export function othersAwaitingRebuild({ root, space: own, journal }: Omit<StopperOptions, 'numbers'>): string[] {
+  return spacesOf(root).filter((space) => {
+    if (space === own || isRestoring({ root, space })) return false;
+    try {
+      return Object.keys(readLosses({ root, space }).rebuilding?.damaged ?? {}).length > 0;
+    } catch (error) {
+      // An unreadable file of one space must not keep the others from starting.
+      journal.tell('up.unchecked', { reason: `space ${space}: ${messageOf(error)}` });
+      return false;
+    }
+  });
 }
 
-/** The spaces besides this one whose files were set aside, and whose rebuild has not ended. */
-export const othersAwaitingRebuild = (own: Workspace): string[] =>
-  spacesOf(own.root).filter((space) => space !== own.space && rebuildOf({ ...own, space })?.isDue);
+/** An unfinished restore loads its streams again, and a rebuild would get in its way. */
+const isRestoring = (workspace: { root: string; space: string }): boolean => existsSync(restorePath(workspace, 'json'));
 
 const namesOf = (found: readonly Found[]): string => found.map(({ files }) => files.stream).join(', ');
 
@@ -122,7 +119,7 @@ async function findDamage({ root, spaces, journal, signal, progress }: StoreChec
   const found: Found[] = [];
   for (const keys of spaces) {
     const { space } = keys;
-    if (rebuildOf({ root, space, journal }) === undefined) continue;
+    if (isRestoring({ root, space })) continue;
     for (const { stream, keepsRecords } of checkedStreams(space)) {
       try {
         const isChat = stream === streams(space).chat;
@@ -150,12 +147,20 @@ async function findDamage({ root, spaces, journal, signal, progress }: StoreChec
 async function stopWriters(options: StoreCheckOptions, found: readonly Found[]): Promise<string[]> {
   const { root } = options;
   const spaces = new Set(found.map(({ space }) => space));
-  for (const space of spaces) {
-    const pid = hostOf({ root, what: 'delivery', space }) ?? hostOf({ root, what: 'manager', space });
-    if (pid !== undefined)
-      throw new Plane3Error('up.damaged-embedded', { streams: namesOf(found), space, pid, variable: STORE_CHECK });
-  }
+  for (const space of spaces) refuseIfNoRebuildCanFollow({ root, space }, namesOf(found));
   const withDaemon = [...spaces].filter((space) => hasProcess({ root, what: 'delivery', space }));
   for (const space of spaces) await stopParts({ ...options, space });
   return withDaemon;
+}
+
+function refuseIfNoRebuildCanFollow(workspace: { root: string; space: string }, streams: string): void {
+  const pid = hostOf({ ...workspace, what: 'delivery' }) ?? hostOf({ ...workspace, what: 'manager' });
+  if (pid !== undefined)
+    throw new Plane3Error('up.damaged-embedded', { streams, space: workspace.space, pid, variable: STORE_CHECK });
+  try {
+    readLosses(workspace);
+  } catch (error) {
+    const facts = { streams, reason: messageOf(error), variable: STORE_CHECK };
+    throw new Plane3Error('up.damaged-unrecorded', facts, { cause: error });
+  }
 }

@@ -101,15 +101,21 @@ describe('a block', () => {
     expect(read(broken)).toMatchObject({ isDamaged: true, whole: [records[2]] });
   });
 
-  it('with thousands of bad records is read with a bounded number of checksums', () => {
-    const post = recordOf(checksum, 1, Buffer.alloc(4_000, 'post'));
-    const block = Buffer.concat(Array.from({ length: 1_000 }, () => [post, flipped(post, 800)]).flat());
+  it('with a half-written binary post is not damaged', () => {
+    const numbers = Buffer.from(Uint32Array.from({ length: 32_000 }, (_, n) => n).buffer);
+    expect(read(Buffer.concat([bytes, recordOf(checksum, 4, numbers).subarray(0, 115_000)])).isDamaged).toBe(false);
+  });
+
+  it('with thousands of bad records is read with a bounded number of checksums, and a later length is still mended', () => {
+    const post = recordOf(checksum, 500_000, Buffer.alloc(4_000, 'post'));
+    const damaged = Array.from({ length: 1_000 }, () => [post, flipped(post, 800)]).flat();
+    const block = Buffer.concat([...damaged, flipped(post, 9), post]);
     let hashed = 0;
     const counting = (...parts) => {
       for (const part of parts) hashed += part.length;
       return hashed > 2 ** 29 ? expect.fail('more than 512 MiB') : checksum(...parts);
     };
-    expect(read(block, { checksum: counting }).whole).toHaveLength(1_000);
+    expect(read(block, { checksum: counting }).whole).toHaveLength(1_002);
   });
 
   it('keeps no record that a post imitates, wherever a flipped bit in the length leads', () => {

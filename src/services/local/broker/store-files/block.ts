@@ -1,4 +1,5 @@
 /** Reads a block (`record.ts`), and tells damage from a write that a crash has interrupted. */
+import type { Checksum } from './checksum.ts';
 import { type Block, HAS_HEADERS, lengthAt, SMALLEST_RECORD, seqOf, sizeOf, wholeRecord } from './record.ts';
 
 const SECTOR_BYTES = 512;
@@ -6,9 +7,10 @@ const SECTOR_BYTES = 512;
 const LARGEST_RECORD = 2 * 2 ** 20;
 /** A bad record may end where a later one begins. This many of those places are tried. */
 const ENDS_TO_TRY = 16;
-/** How many bytes the guesses in one block may cover, and how many a guess counts at least. Heavy damage would take hours. */
+/** How many bytes one kind of guess may hash in a block. Without a limit, a heavily damaged block takes minutes. */
 const GUESSED_BYTES = 256 * 2 ** 20;
-const SMALLEST_GUESS = 16;
+/** What a guess counts as, besides the bytes that it hashes. */
+const BYTES_PER_GUESS = 8;
 
 export interface BlockContent {
   readonly isDamaged: boolean;
@@ -35,31 +37,58 @@ export function readBlock(block: Block): BlockContent {
     }
     if (record !== undefined) whole.push(record);
     const size = record?.length ?? sizeOf(lengthAt(bytes, at));
-    if (size < SMALLEST_RECORD) break;
+    if (size < SMALLEST_RECORD || (record === undefined && !bad.hasTriedAllFlips)) break;
     at += size;
   }
   return { isDamaged, whole, lastSeq: whole.reduce((last, record) => Math.max(last, seqOf(record)), 0) };
 }
 
-/** Examines the bad records of a block, by guessing where records begin and end. */
-class BadRecords {
+/** Tries whether a block has a whole record with a guessed place or length, until `GUESSED_BYTES` are spent. */
+class Guesses {
   readonly #block: Block;
   #bytesLeft = GUESSED_BYTES;
 
   constructor(block: Block) {
+    const checksum: Checksum = (...parts) => {
+      for (const part of parts) this.#bytesLeft -= part.length;
+      return block.checksum(...parts);
+    };
+    this.#block = { ...block, checksum };
+  }
+
+  get areSpent(): boolean {
+    return this.#bytesLeft <= 0;
+  }
+
+  recordAt(at: number, length: number): Buffer | undefined {
+    this.#bytesLeft -= BYTES_PER_GUESS;
+    return this.areSpent || sizeOf(length) > LARGEST_RECORD ? undefined : wholeRecord(this.#block, at, length);
+  }
+}
+
+/** Examines the bad records of a block. */
+class BadRecords {
+  readonly #block: Block;
+  /** Guesses of a length with one flipped bit. They are cheap, and have a limit of their own, so that searches cannot spend it. */
+  readonly #flips: Guesses;
+  readonly #searches: Guesses;
+
+  constructor(block: Block) {
     this.#block = block;
+    this.#flips = new Guesses(block);
+    this.#searches = new Guesses(block);
+  }
+
+  /** If not, the length of a bad record may have a flipped bit, and lead into a post. */
+  get hasTriedAllFlips(): boolean {
+    return !this.#flips.areSpent;
   }
 
   /** A corrected copy of the record at `at`, if its checksum proves that only its length is wrong. */
   withMendedLength(at: number): Buffer | undefined {
-    for (const length of this.#otherLengths(at)) {
-      const record = this.#guess(at, length);
-      if (record === undefined) continue;
-      const mended = Buffer.from(record);
-      mended.writeUInt32LE(length);
-      return mended;
-    }
-    return undefined;
+    return (
+      mended(this.#flips, at, this.#flippedLengths(at)) ?? mended(this.#searches, at, this.#lengthsToLaterRecords(at))
+    );
   }
 
   /** Whether a crash has interrupted the write of the record at `at`: it lacks its end, and no whole record follows. */
@@ -70,36 +99,50 @@ class BadRecords {
     const lastWritten = bytes.findLastIndex((byte) => byte !== 0);
     if (lastWritten < at) return true;
     const writtenEnd = Math.min(bytes.length, (Math.floor(lastWritten / SECTOR_BYTES) + 1) * SECTOR_BYTES);
-    if (at + Math.max(SMALLEST_RECORD, sizeOf(lengthAt(bytes, at))) <= writtenEnd) return false;
-    // A search that reaches its limit has gone through more than one record of JSON.
-    return this.#wholeRecordsAfter(at).next().done === true && this.#bytesLeft > 0;
+    const size = sizeOf(lengthAt(bytes, at));
+    if (at + Math.max(SMALLEST_RECORD, size) <= writtenEnd) return false;
+    if (this.#wholeRecordsAfter(at, bytes.length).next().done !== true) return false;
+    // A post with binary content can spend all guesses. Then only an impossible length shows damage.
+    return !this.#searches.areSpent || size <= LARGEST_RECORD;
   }
 
-  /** The length fields that the record at `at` may have had: with one bit flipped, or reaching to the end or a later record. */
-  *#otherLengths(at: number): Generator<number> {
-    const stored = lengthAt(this.#block.bytes, at);
-    for (let bit = 0; bit < 32; bit++) yield (stored ^ (1 << bit)) >>> 0;
+  /** The length of the record at `at` with each bit flipped, where it then leads to a possible length or to the block's end. */
+  *#flippedLengths(at: number): Generator<number> {
+    const { bytes } = this.#block;
+    for (let bit = 0; bit < 32; bit++) {
+      const length = (lengthAt(bytes, at) ^ (1 << bit)) >>> 0;
+      if (sizeOf(lengthAt(bytes, at + sizeOf(length))) <= LARGEST_RECORD) yield length;
+    }
+  }
+
+  /** The lengths, with and without headers, that lead from `at` to the block's end or to one of the next whole records. */
+  *#lengthsToLaterRecords(at: number): Generator<number> {
     const upTo = (end: number): number[] => [end - at, end - at + HAS_HEADERS];
     yield* upTo(this.#block.bytes.length);
     let tries = 0;
-    for (const end of this.#wholeRecordsAfter(at)) {
+    for (const end of this.#wholeRecordsAfter(at, at + LARGEST_RECORD)) {
       yield* upTo(end);
       if (++tries === ENDS_TO_TRY) return;
     }
   }
 
-  /** Searches for the places after `at` where a whole record begins. */
-  *#wholeRecordsAfter(at: number): Generator<number> {
+  /** Searches for the places between `at` and `before` where a whole record begins. */
+  *#wholeRecordsAfter(at: number, before: number): Generator<number> {
     const { bytes } = this.#block;
-    for (let next = at + 1; next < bytes.length && this.#bytesLeft > 0; next++) {
-      if (this.#guess(next, lengthAt(bytes, next)) !== undefined) yield next;
+    for (let next = at + 1; next < Math.min(before, bytes.length) && !this.#searches.areSpent; next++) {
+      if (this.#searches.recordAt(next, lengthAt(bytes, next)) !== undefined) yield next;
     }
   }
+}
 
-  #guess(at: number, length: number): Buffer | undefined {
-    const size = sizeOf(length);
-    const fits = size <= LARGEST_RECORD && at + size <= this.#block.bytes.length;
-    this.#bytesLeft -= Math.max(SMALLEST_GUESS, fits ? size : 0);
-    return fits && this.#bytesLeft > 0 ? wholeRecord(this.#block, at, length) : undefined;
+/** A copy of the record at `at` with the first of these lengths that makes it whole. */
+function mended(guesses: Guesses, at: number, lengths: Iterable<number>): Buffer | undefined {
+  for (const length of lengths) {
+    const record = guesses.recordAt(at, length);
+    if (record === undefined) continue;
+    const copy = Buffer.from(record);
+    copy.writeUInt32LE(length);
+    return copy;
   }
+  return undefined;
 }

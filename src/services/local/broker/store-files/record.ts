@@ -12,7 +12,7 @@ const HEAD_BYTES = 22;
 export const SMALLEST_RECORD: number = HEAD_BYTES + CHECKSUM_BYTES;
 export const HAS_HEADERS: number = 2 ** 31;
 const END_OF_HEADERS = Buffer.from('\r\n\r\n').readUInt32LE();
-/** A bit of the sequence. */
+/** The flag in the sequence field that marks a tombstone. */
 const IS_TOMBSTONE = 1n << 62n;
 
 /** One of the numbered files in which the broker keeps a stream: a row of records. */
