@@ -41,7 +41,7 @@ export const define: Define = (command, frame) => {
       const isInspected = existsSync(addressPath({ ...workspace, what: 'delivery' }));
       if (advice.some((line) => line.includes('"cotal up')) && isInspected)
         advice.push('give each start --inspect again, or its inspector is off');
-      // The advice in a standby's folder also has commands for the main workspace.
+      // In a standby's folder no option is added, because some of the advised commands are for the main workspace.
       const shared = asked.way.kind === 'standby' ? {} : call.shared;
       for (const line of advice) call.out.remark(`→ ${adviceInWorkspace(line, shared)}`);
       return facts.every(({ ok }) => ok === true) ? 0 : 1;

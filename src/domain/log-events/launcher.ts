@@ -117,7 +117,7 @@ export const launcherEvents = defineEvents({
   },
   'up.one-account': {
     level: 'warn',
-    line: '! up: space {space} keeps its single account, because {reason}. To upgrade it, run "cotal down" for every space of this workspace, then "cotal up --detach"',
+    line: '! up: space {space} keeps its single account, because {reason}. To upgrade it, run "cotal down" for every space of this workspace, then start the mesh again',
     meaning: 'The space works, but any of its agents can change or delete its streams.',
   },
   'up.unheeded': {
@@ -171,12 +171,12 @@ export const launcherEvents = defineEvents({
   },
   'up.format-raised': {
     level: 'warn',
-    line: '! up: space {space} now has store format {format}: standby daemons of older releases can no longer take over, and must be upgraded; if one runs in this workspace, run "cotal down delivery" and "cotal up --detach"',
+    line: '! up: space {space} now has store format {format}: standby daemons of older releases can no longer take over, and must be upgraded; if one runs in this workspace, run "cotal down delivery", and repeat this command',
     meaning: 'The store of an earlier release was upgraded. That release can no longer serve it.',
   },
   'up.format-waits': {
     level: 'warn',
-    line: '! up: a daemon of an older release holds the lease of space {space}, so the store keeps its old format; stop that daemon, upgrade every standby, and run "cotal up --detach" again',
+    line: '! up: a daemon of an older release holds the lease of space {space}, so the store keeps its old format; stop that daemon, upgrade every standby, and repeat this command',
     meaning: 'Until the format is raised, large posts are stored once for each member.',
   },
   'up.old-broker': {
