@@ -19,6 +19,8 @@ const settings = {
   PATH: [tool(''), pathOfUser(process.execPath)].join(delimiter),
   // At Go's default, tsc spends a third of its time collecting garbage.
   GOGC: '400',
+  // Beside four other test files, a daemon in Yarn's default layout can take longer than the usual 20 s to start.
+  COTAL_DELIVERY_LAUNCH_PATIENCE_MS: '90000',
   npm_config_store_dir: join(folder, 'store'),
   npm_config_update_notifier: 'false',
   YARN_GLOBAL_FOLDER: join(folder, 'yarn'),
