@@ -33,7 +33,7 @@ function recordOf(checksum, seq: number, content: Buffer): Buffer {
   const head = Buffer.alloc(22);
   head.writeUInt32LE(30 + content.length);
   head.writeUInt32LE(seq, 4);
-  return Buffer.concat([head, content, checksum(head.subarray(4, 20), content)]);
+  return Buffer.concat([head, content, checksum(Buffer.concat([head.subarray(4, 20), content]))]);
 }
 
 it.each(RELEASES)('the store of release %s has no damage', async (release) => {
@@ -111,9 +111,9 @@ describe('a block', () => {
     const damaged = Array.from({ length: 1_000 }, () => [post, flipped(post, 800)]).flat();
     const block = Buffer.concat([...damaged, flipped(post, 9), post]);
     let hashed = 0;
-    const counting = (...parts) => {
-      for (const part of parts) hashed += part.length;
-      return hashed > 2 ** 29 ? expect.fail('more than 512 MiB') : checksum(...parts);
+    const counting = (covered) => {
+      hashed += covered.length;
+      return hashed > 2 ** 29 ? expect.fail('more than 512 MiB') : checksum(covered);
     };
     expect(read(block, { checksum: counting }).whole).toHaveLength(1_002);
   });
@@ -138,7 +138,7 @@ describe('a block', () => {
     const [head, headers] = [Buffer.alloc(26), Buffer.from('no headers')];
     head.writeUInt32LE(2 ** 31 + 34 + headers.length);
     head.writeUInt32LE(headers.length, 22);
-    const block = Buffer.concat([head, headers, checksum(head.subarray(4, 20), headers)]);
+    const block = Buffer.concat([head, headers, checksum(Buffer.concat([head.subarray(4, 20), headers]))]);
     expect([read(block, { hasRawHeaders: true }).isDamaged, read(block).isDamaged]).toEqual([false, true]);
   });
 

@@ -49,9 +49,9 @@ class Guesses {
   #bytesLeft = GUESSED_BYTES;
 
   constructor(block: Block) {
-    const checksum: Checksum = (...parts) => {
-      for (const part of parts) this.#bytesLeft -= part.length;
-      return block.checksum(...parts);
+    const checksum: Checksum = (bytes) => {
+      this.#bytesLeft -= bytes.length;
+      return block.checksum(bytes);
     };
     this.#block = { ...block, checksum };
   }

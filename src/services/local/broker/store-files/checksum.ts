@@ -3,17 +3,12 @@ import { createHash } from 'node:crypto';
 
 export const CHECKSUM_BYTES = 8;
 
-/** Returns the checksum of the parts, taken together. */
-export type Checksum = (...parts: Uint8Array[]) => Uint8Array;
+export type Checksum = (bytes: Uint8Array) => Uint8Array;
 
 /** The library is loaded here, so that no other command pays for it. Its WebAssembly build runs on every system. */
 export async function checksumFor(name: string): Promise<Checksum> {
   const { WasmHighwayHash } = await import('highwayhasher');
   const hasher = await WasmHighwayHash.loadModule();
   const key = createHash('sha256').update(name).digest();
-  return (...parts) => {
-    const hash = hasher.create(key);
-    for (const part of parts) hash.append(part);
-    return hash.finalize64();
-  };
+  return (bytes) => hasher.hash64(key, bytes);
 }

@@ -46,12 +46,23 @@ export function wholeRecord(block: Block, at: number, length: number = lengthAt(
     if (headersEnd > dataEnd) return undefined;
     if (!block.hasRawHeaders && record.readUInt32LE(headersEnd - 4) !== END_OF_HEADERS) return undefined;
   }
-  const checksum = block.checksum(
-    record.subarray(4, 20),
-    record.subarray(HEAD_BYTES, subjectEnd),
-    record.subarray(dataStart, dataEnd),
-  );
-  return record.compare(checksum, 0, CHECKSUM_BYTES, dataEnd) === 0 ? record : undefined;
+  const checksum = block.checksum(coveredBytes(record, subjectEnd, dataStart));
+  return checksum.every((byte, nth) => byte === record[dataEnd + nth]) ? record : undefined;
+}
+
+let scratch = new Uint8Array();
+
+/**
+ * What the checksum of a record covers, valid until the next call. Subject, sequence and time are moved up to the data, over
+ * the lengths between them. Hashing the three parts one by one takes twice as long.
+ */
+function coveredBytes(record: Buffer, subjectEnd: number, dataStart: number): Uint8Array {
+  if (scratch.length < record.length) scratch = new Uint8Array(2 * record.length);
+  const subjectStart = HEAD_BYTES + dataStart - subjectEnd;
+  const start = subjectStart - 16;
+  scratch.set(record);
+  scratch.copyWithin(subjectStart, HEAD_BYTES, subjectEnd).copyWithin(start, 4, 20);
+  return scratch.subarray(start, record.length - CHECKSUM_BYTES);
 }
 
 export function tombstone(seq: number, checksum: Checksum): Buffer {
