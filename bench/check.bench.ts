@@ -1,7 +1,7 @@
 /**
  * What the check of the broker's files adds to `cotal up`, with 1 GB of history and 100,000 pending posts: after a clean
  * stop, and after a crash of the broker. The baseline is the same start with the check turned off. The runs are interleaved,
- * and start neither daemon nor manager.
+ * and start neither daemon nor manager. The broker's own start varies by seconds, so the processor time of `up` is given too.
  */
 import { spawnSync } from 'node:child_process';
 import { globSync, statSync } from 'node:fs';
@@ -30,7 +30,7 @@ const SETTINGS: MeshSettings = {
   tls: false,
   spaces: { main: {} },
 };
-const PRINT_PEAK = "process.on('exit',()=>console.error('peak',process.resourceUsage().maxRSS))";
+const PRINT_USAGE = "process.on('exit',()=>console.error(JSON.stringify(process.resourceUsage())))";
 
 const bytesOf = (root: string, streams: string): number =>
   globSync(`${root}/.cotal/broker/store/jetstream/*/streams/${streams}/msgs/*.blk`).reduce(
@@ -57,11 +57,13 @@ function cotal(root: string, line: string, more: Record<string, string> = {}): s
   return String(stderr);
 }
 
-function up(root: string, check: string): { s: number; peakMiB: number } {
-  const env = { COTAL_STORE_CHECK: check, NODE_OPTIONS: `--import=data:text/javascript,${PRINT_PEAK}` };
+function up(root: string, check: string): { s: number; cpuS: number; peakMiB: number } {
+  const env = { COTAL_STORE_CHECK: check, NODE_OPTIONS: `--import=data:text/javascript,${PRINT_USAGE}` };
   const began = performance.now();
   const said = cotal(root, 'up --detach --port 0 --durability relaxed --no-delivery --no-manager', env);
-  return { s: (performance.now() - began) / 1_000, peakMiB: Number(/peak (\d+)/.exec(said)?.[1]) / 1_024 };
+  const s = (performance.now() - began) / 1_000;
+  const usage: NodeJS.ResourceUsage = JSON.parse(said.trim().split('\n').at(-1) ?? '');
+  return { s, cpuS: (usage.userCPUTime + usage.systemCPUTime) / 1e6, peakMiB: usage.maxRSS / 1_024 };
 }
 
 async function crash(root: string): Promise<void> {
@@ -80,14 +82,14 @@ async function compare(root: string, end: () => unknown, rounds: number): Promis
       runs[check].push(up(root, check));
     }
   }
-  const [on, off] = [median(runs.on.map(({ s }) => s)), median(runs.off.map(({ s }) => s))];
+  const of = (check: 'on' | 'off', figure: 's' | 'cpuS' | 'peakMiB'): number =>
+    median(runs[check].map((run) => run[figure]));
   return {
-    withoutS: rounded(off),
-    addedS: rounded(on - off),
-    ratio: rounded(on / off),
-    addedMiB: Math.round(
-      median(runs.on.map(({ peakMiB }) => peakMiB)) - median(runs.off.map(({ peakMiB }) => peakMiB)),
-    ),
+    withoutS: rounded(of('off', 's')),
+    addedS: rounded(of('on', 's') - of('off', 's')),
+    ratio: rounded(of('on', 's') / of('off', 's')),
+    addedCpuS: rounded(of('on', 'cpuS') - of('off', 'cpuS')),
+    addedMiB: Math.round(of('on', 'peakMiB') - of('off', 'peakMiB')),
   };
 }
 
@@ -95,7 +97,7 @@ export const bench: Bench = {
   async run(asked) {
     const space = await openSpace({ durability: 'relaxed' });
     const { root } = space.mesh;
-    const rounds = asked.quick ? 1 : 3;
+    const rounds = asked.quick ? 1 : 5;
     try {
       await fill(space, asked);
       await space.mesh.stopBroker();
