@@ -49,7 +49,7 @@ beforeAll(async () => {
   symlinkSync(COTAL, join(project, 'node_modules/.bin/cotal'));
   const inBackground = (name: string) => `cotal ${work(name, '--', 'cat').join(' ')} & sleep 1`;
   // As /bin/sh, bash replaces itself by the last command even without `exec`.
-  const scripts = { mesh: 'cotal', background: inBackground('scripted'), file: 'cotal --version; exec sh file.sh' };
+  const scripts = { mesh: 'cotal', background: inBackground('scripted'), file: 'cotal --version; . ./file.sh' };
   writeFileSync(join(project, 'file.sh'), inBackground('filed'));
   writeFileSync(join(project, 'package.json'), JSON.stringify({ scripts }));
   // All tests use this mesh, and so show that what `up --detach` starts outlives npx.

@@ -4,7 +4,7 @@
  */
 import { parentEnded } from '../../connectors/listen/parent.ts';
 
-/** A signal to the whole process group ends the wrapper and reaches this process too. We wait this long for it. */
+/** A signal to the whole process group ends the wrapper and reaches this process too. We wait this long for that signal. */
 const OWN_SIGNAL_MS = 100;
 
 /** @param isStopping Whether a signal has stopped the command already. A second one would end a worker's drain. */

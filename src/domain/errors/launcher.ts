@@ -67,7 +67,7 @@ export const launcherErrors = defineErrors({
   'up.damaged-unrecorded': {
     kind: 'refuse',
     template: 'files of {streams} are damaged, and their rebuild cannot be recorded: {reason}',
-    help: 'Nothing was changed. Correct or delete that file, and repeat this command. To start on the damaged files instead, set {variable}=off; posts may then be lost, and narrowed grants may come back.',
+    help: 'Nothing was changed. Correct or delete that file, and repeat this command.',
   },
   'up.differs': {
     kind: 'refuse',

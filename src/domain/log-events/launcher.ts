@@ -117,7 +117,7 @@ export const launcherEvents = defineEvents({
   },
   'up.one-account': {
     level: 'warn',
-    line: '! up: space {space} keeps its single account, because {reason}. To upgrade it, run "cotal down" for every space of this workspace, then start the mesh again',
+    line: '! up: space {space} keeps its single account, because {reason}. To upgrade it, run "cotal down --space NAME" for every space of this workspace, then start the mesh again',
     meaning: 'The space works, but any of its agents can change or delete its streams.',
   },
   'up.unheeded': {
@@ -171,7 +171,7 @@ export const launcherEvents = defineEvents({
   },
   'up.format-raised': {
     level: 'warn',
-    line: '! up: space {space} now has store format {format}: standby daemons of older releases can no longer take over, and must be upgraded; if one runs in this workspace, run "cotal down delivery", and repeat this command',
+    line: '! up: space {space} now has store format {format}: standby daemons of older releases can no longer take over, and must be upgraded; if one runs in this workspace, run "cotal down delivery --space {space}", and repeat this command',
     meaning: 'The store of an earlier release was upgraded. That release can no longer serve it.',
   },
   'up.format-waits': {

@@ -12,7 +12,7 @@ export type Way =
   | { readonly kind: 'background' | 'embedded' | 'standby' }
   /** The `cotal up` with this pid runs it. */
   | { readonly kind: 'foreground' | 'container'; readonly pid: number }
-  /** It runs in another container, `host`. That is absent if this command is itself a container's first process, where nothing can be detached. */
+  /** It runs in another container, `host`. `host` is absent if this command is itself a container's first process, where nothing can be detached. */
   | { readonly kind: 'elsewhere'; readonly host?: string; readonly isDetached?: boolean };
 
 export function wayOf({ root, space }: { root: string; space: string }): Way {

@@ -160,7 +160,6 @@ function refuseIfNoRebuildCanFollow(workspace: { root: string; space: string }, 
   try {
     readLosses(workspace);
   } catch (error) {
-    const facts = { streams, reason: messageOf(error), variable: STORE_CHECK };
-    throw new Plane3Error('up.damaged-unrecorded', facts, { cause: error });
+    throw new Plane3Error('up.damaged-unrecorded', { streams, reason: messageOf(error) }, { cause: error });
   }
 }

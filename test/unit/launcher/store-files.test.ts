@@ -101,9 +101,11 @@ describe('a block', () => {
     expect(read(broken)).toMatchObject({ isDamaged: true, whole: [records[2]] });
   });
 
-  it('with a half-written binary post is not damaged', () => {
-    const numbers = Buffer.from(Uint32Array.from({ length: 32_000 }, (_, n) => n).buffer);
-    expect(read(Buffer.concat([bytes, recordOf(checksum, 4, numbers).subarray(0, 115_000)])).isDamaged).toBe(false);
+  it('with a binary post that defeats the search is damaged only if a whole record follows', () => {
+    const post = recordOf(checksum, 4, Buffer.from(new Uint32Array(32_000).fill(65_536).buffer));
+    expect(read(Buffer.concat([bytes, post.subarray(0, -9)])).isDamaged).toBe(false);
+    post.writeUInt32LE(post.length ^ 0x180000);
+    expect(read(Buffer.concat([post, bytes])).isDamaged).toBe(true);
   });
 
   it('with thousands of bad records is read with a bounded number of checksums, and a later length is still mended', () => {

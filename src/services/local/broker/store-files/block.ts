@@ -69,7 +69,7 @@ class Guesses {
 /** Examines the bad records of a block. */
 class BadRecords {
   readonly #block: Block;
-  /** Guesses of a length with one flipped bit. They are cheap, and have a limit of their own, so that searches cannot spend it. */
+  /** The cheap guesses, such as a length with one flipped bit. They have a limit of their own, so that searches cannot spend it. */
   readonly #flips: Guesses;
   readonly #searches: Guesses;
 
@@ -79,7 +79,7 @@ class BadRecords {
     this.#searches = new Guesses(block);
   }
 
-  /** If not, the length of a bad record may have a flipped bit, and lead into a post. */
+  /** False once the cheap guesses are spent. The length of a bad record may then have a flipped bit, and lead into a post. */
   get hasTriedAllFlips(): boolean {
     return !this.#flips.areSpent;
   }
@@ -102,11 +102,21 @@ class BadRecords {
     const size = sizeOf(lengthAt(bytes, at));
     if (at + Math.max(SMALLEST_RECORD, size) <= writtenEnd) return false;
     if (this.#wholeRecordsAfter(at, bytes.length).next().done !== true) return false;
-    // A post with binary content can spend all guesses. Then only an impossible length shows damage.
-    return !this.#searches.areSpent || size <= LARGEST_RECORD;
+    // The search through a post with binary content may give up before the block's end.
+    return !this.#searches.areSpent || (size <= LARGEST_RECORD && !this.#endsInWholeRecord(at));
   }
 
-  /** The length of the record at `at` with each bit flipped, where it then leads to a possible length or to the block's end. */
+  /** Whether a whole record begins after `at`, and reaches to the block's end. */
+  #endsInWholeRecord(at: number): boolean {
+    const { bytes } = this.#block;
+    for (let next = at + 1; next < bytes.length; next++) {
+      const length = lengthAt(bytes, next);
+      if (next + sizeOf(length) === bytes.length && this.#flips.recordAt(next, length) !== undefined) return true;
+    }
+    return false;
+  }
+
+  /** The lengths that differ in one bit from that of the record at `at`, except those behind which no record could begin. */
   *#flippedLengths(at: number): Generator<number> {
     const { bytes } = this.#block;
     for (let bit = 0; bit < 32; bit++) {

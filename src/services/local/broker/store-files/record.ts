@@ -53,8 +53,8 @@ export function wholeRecord(block: Block, at: number, length: number = lengthAt(
 let scratch = new Uint8Array();
 
 /**
- * What the checksum of a record covers, valid until the next call. Subject, sequence and time are moved up to the data, over
- * the lengths between them. Hashing the three parts one by one takes twice as long.
+ * The bytes that the checksum of a record covers, joined in one array: sequence and time, subject, data. Hashing them in
+ * three calls is slower. The result is valid until the next call.
  */
 function coveredBytes(record: Buffer, subjectEnd: number, dataStart: number): Uint8Array {
   if (scratch.length < record.length) scratch = new Uint8Array(2 * record.length);

@@ -169,7 +169,7 @@ export class StreamFiles {
   /** Whether an empty block has lost its records. The broker begins a new block only after it has written to the last one. */
   #hadRecords(block: number, index: StreamIndex | undefined): boolean {
     if (block === this.#newest) return false;
-    // If a stream has lost all its blocks, the broker creates an empty one before its newest. That one stays, and is no damage.
+    // If a stream has lost all its blocks, the broker creates two new ones. The first stays empty, which is no damage.
     const isKnownAsEmpty = index !== undefined && block < index.newest && !index.messageBytes.has(block);
     return !isKnownAsEmpty;
   }
