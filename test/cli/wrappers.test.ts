@@ -62,7 +62,7 @@ beforeAll(async () => {
 });
 afterAll(() => ws.dispose());
 
-it.each([['npx cotal'], ['npm run mesh --']])('a SIGTERM to "%s" stops its worker', (runner) =>
+it.each([['npx cotal'], ['npm run-script mesh --']])('a SIGTERM to "%s" stops its worker', (runner) =>
   stopsThroughNpx(runner.split(' ')),
 );
 
