@@ -79,7 +79,7 @@ class BadRecords {
     this.#searches = new Guesses(block);
   }
 
-  /** False once the cheap guesses are spent. The length of a bad record may then have a flipped bit, and lead into a post. */
+  /** False once the cheap guesses are spent. A flipped bit in a length may then go unnoticed, and lead into a post. */
   get hasTriedAllFlips(): boolean {
     return !this.#flips.areSpent;
   }
@@ -116,7 +116,7 @@ class BadRecords {
     return false;
   }
 
-  /** The lengths that differ in one bit from that of the record at `at`, except those behind which no record could begin. */
+  /** The lengths that differ in one bit from that of the record at `at`, and lead to a possible length or the block's end. */
   *#flippedLengths(at: number): Generator<number> {
     const { bytes } = this.#block;
     for (let bit = 0; bit < 32; bit++) {
