@@ -165,7 +165,7 @@ export const groups: readonly Group[] = [
     name: 'cli',
     long: true,
     bundled: true,
-    needs: [programs('git', 'openssl', 'prlimit', 'script', 'python3', 'strace')],
+    needs: [programs('git', 'jq', 'openssl', 'prlimit', 'script', 'python3', 'strace')],
     files: ['{cli,released}/**/*'],
   },
   { name: 'model', long: true, bundled: true, files: ['{model,torture}/**/*'] },

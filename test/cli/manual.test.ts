@@ -92,12 +92,15 @@ it('the workers in agents.md answer JSON and a text, and print what the page sho
   await Promise.all([bob.close(), working]);
 });
 
-it('the first example of workers.md has a script answer a private question', async () => {
+it('the first examples of workers.md have scripts answer a private question and a JSON job', async () => {
   const station = new Workstation();
   onTestFinished(async () => void (await station.dispose()));
-  const [block = ''] = blocksOf('docs/workers.md', 'sh');
-  const ran = await station.shell(`cotal up --detach --port 0\n${block}kill $!\nwait\ncotal down`);
-  expect(ran).toMatchObject({ code: 0, stdout: expect.stringContaining(`\n${block.split('# prints: ')[1]}`) });
+  const blocks = blocksOf('docs/workers.md', 'sh').slice(0, 2);
+  const script = blocks.map((block) => `${block}kill $!\nwait\n`).join('');
+  const ran = await station.shell(`cotal up --detach --port 0\n${script}cotal down`);
+  for (const block of blocks) {
+    expect(ran).toMatchObject({ code: 0, stdout: expect.stringContaining(`\n${block.split('# prints: ')[1]}`) });
+  }
 });
 
 it('the example manager in embedding.md adds, grants, lists and retires an agent', async () => {

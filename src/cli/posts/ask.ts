@@ -6,6 +6,7 @@ import {
   type Agent,
   type ChildOptions,
   type DirectRequest,
+  type Message,
   Plane3Error,
   type Posted,
   type PostRequest,
@@ -32,10 +33,12 @@ interface Options extends PostOptions {
 
 const REPLIES = `
 A reply is a post of another agent whose replyTo is the id of the question. Its
-text goes to stdout. The exit code is 124 if none comes in time; the same --id
-then waits again without asking twice. With --to it is 69 if none will come: the
-question was parked or is gone, or its run had no output. Such a reply or outcome
-is confirmed; no other pending post is used up. With --to and --id the text may
+text goes to stdout; a reply without text prints its data as a line of JSON.
+
+The exit code is 124 if none comes in time; the same --id then waits again
+without asking twice. With --to it is 69 if none will come: the question was
+parked or is gone, or its run had no output. Such a reply or outcome is
+confirmed; no other pending post is used up. With --to and --id the text may
 be left out, and "cotal job" shows or cancels the question.
 
 With --child, a repeated run that asks the same gets the same child; --id tells
@@ -79,7 +82,9 @@ export const define: Define = (command, frame) => {
           parent
             ? asWorker(call, { job: parent, as: options.as, waitMs: hasWait ? waitMs : undefined }, work, more)
             : asAgent(call, options.as, work, more);
-        const request = await requestOf(call, 'cotal ask', [isOnlyWaiting ? '' : first, second], options, withAgent);
+        const request = isOnlyWaiting
+          ? await requestOf(call, 'cotal ask', ['', second], { ...options, data: false }, withAgent)
+          : await requestOf(call, 'cotal ask', [first, second], options, withAgent);
         const noteFailure = noteAsk(process.env);
         const ask = async (agent: Agent) => {
           const [linked, ofTarget] = await withReplyTarget(agent, request);
@@ -134,9 +139,7 @@ export const define: Define = (command, frame) => {
           throw error;
         });
         out.remark(`• ${reply.from.id} answered`);
-        const isText = reply.parts.every(({ kind }) => kind === 'text');
-        if (!out.json && !isText) out.remark('! the reply has parts that are not text; --json shows them');
-        out.answer(reply, process.stdout.isTTY ? terminalText(textOf(reply)) : textOf(reply));
+        printReply(out, reply);
         return 0;
       }),
     );
@@ -144,9 +147,20 @@ export const define: Define = (command, frame) => {
   examples(
     command,
     'cotal ask --to bob "is this safe to merge?" --as alice --wait 5m',
+    `cotal ask --to bob '{"count":2}' --data --as alice`,
     'cotal ask team.review --file change.diff --as alice --from bob --id review-17 --json',
   );
 };
+
+/** Prints the reply's text. If it has none, prints each of its data parts as a line of JSON. */
+function printReply(out: Output, reply: Message): void {
+  const text = textOf(reply);
+  const lines = text ? [] : reply.parts.flatMap((part) => (part.kind === 'data' ? [JSON.stringify(part.data)] : []));
+  const isWhole = reply.parts.filter(({ kind }) => kind !== 'text').length === lines.length;
+  if (!out.json && !isWhole) out.remark('! the reply has parts that are not text; --json shows them');
+  const shown = text || lines.join('\n');
+  out.answer(reply, process.stdout.isTTY ? terminalText(shown) : shown);
+}
 
 /** Names the id, with which an interrupted wait can go on, and warns if nobody gets the question. */
 async function printQuestionId(

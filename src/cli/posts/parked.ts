@@ -4,11 +4,11 @@ import type { Agent, ParkedPost } from '../../client/client.ts';
 import { linkOf } from '../../domain/client/child.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { idText, terminalText } from '../../domain/terminal-text.ts';
-import { textOf } from '../../domain/wire/message.ts';
 import { namedOnce } from '../shared/agent-names.ts';
 import { integerIn, names } from '../shared/flags.ts';
 import { forAgent } from '../shared/for-agent.ts';
 import { type Call, type Define, examples } from '../shared/frame.ts';
+import { contentText } from '../shared/message-text.ts';
 import { withConnection } from '../shared/open-mesh.ts';
 import type { Output } from '../shared/output.ts';
 import { readOwed } from './pending.ts';
@@ -88,7 +88,7 @@ const oneLine = (text: string): string => terminalText(text).replace(/\s+/g, ' '
 
 function startOf(msg: ParkedPost['msg']): string {
   if (msg === undefined) return '';
-  const text = textOf(msg);
+  const text = contentText(msg);
   return ` of ${msg.from.id}: ${oneLine(text.slice(0, TEXT_CHARS))}${text.length > TEXT_CHARS ? '…' : ''}`;
 }
 

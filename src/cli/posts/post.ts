@@ -5,6 +5,7 @@ import type { Agent, DeliveryTier, DirectRequest, PostRequest } from '../../clie
 import { postWarnings } from '../../connectors/warnings/post-warnings.ts';
 import { replyAuthor } from '../../connectors/warnings/reply-target.ts';
 import { directChannel } from '../../domain/client/direct.ts';
+import { textOrData } from '../../domain/client/json-text.ts';
 import { mentionsIn } from '../../domain/client/mentions.ts';
 import { hopsInRun, idInRun } from '../../domain/client/reply.ts';
 import { agentNamed } from '../../domain/client/thread.ts';
@@ -20,6 +21,7 @@ export interface PostOptions {
   readonly to?: string;
   readonly mention?: readonly string[];
   readonly file?: string;
+  readonly data?: boolean;
   readonly id?: string;
   readonly replyTo?: string;
   readonly contextId?: string;
@@ -40,6 +42,7 @@ export const withPostOptions = (command: Command): Command =>
     .option('--to <name>', 'send it to this agent alone; both need "agent add --direct"', agentNamed)
     .option('--mention <names>', 'agents to mention, separated by commas; @name in the text does the same', names)
     .option('--file <file>', 'post the text of this file')
+    .option('--data', 'the text is JSON: send its value as data')
     .option(
       '--reply-to <id>',
       "id of the post that this one answers, or its number, such as '#5'",
@@ -51,7 +54,7 @@ export async function requestOf(
   call: Call,
   command: string,
   [first, second]: PostArguments,
-  { as, to, mention = [], file, id, replyTo, contextId, onlyFailures }: PostOptions,
+  { as, to, mention = [], file, data, id, replyTo, contextId, onlyFailures }: PostOptions,
   withAgent = <T>(work: (agent: Agent) => Promise<T>): Promise<T> => asAgent(call, as, work),
 ): Promise<PostRequest | DirectRequest> {
   const refuse = (reason: string): never => {
@@ -65,12 +68,12 @@ export async function requestOf(
       : { to, ...(onlyFailures && { onlyFailures }) };
   const typed = to === undefined ? second : first;
   const maxPayload = (): Promise<number> => withAgent(async (agent) => agent.maxPayload);
-  const text = await textToPost({ command, typed, file, maxPayload });
+  const content = textOrData(await textToPost({ command, typed, file, maxPayload }), data);
   return {
     ...where,
-    text,
+    ...content,
     mentions: mention,
-    foundMentions: mentionsIn(text),
+    foundMentions: mentionsIn(content.text ?? ''),
     ...(id !== undefined && { id }),
     ...(replyTo && { replyTo }),
     ...(replyTo !== undefined && hopsInRun(process.env)),

@@ -27,6 +27,7 @@ interface Options {
   readonly onlyMine?: true;
   readonly addressed?: true;
   readonly input?: (typeof INPUTS)[number];
+  readonly data?: true;
   readonly timeout?: number;
   readonly grace?: number;
   readonly attempts?: number;
@@ -62,6 +63,9 @@ export const define: Define = (command, frame) => {
     )
     .option('--only-mine', 'run all posts except replies and those that mention only others')
     .option('--input <form>', 'text, or json for the whole post (default: text)', oneOf('--input', INPUTS))
+    .addOption(
+      new Option('--data', "stdin is the post's data as JSON; with --reply, stdout is the reply's").conflicts('input'),
+    )
     .option('--attempts <n>', 'park a post after this many failed runs (default: 3)', integerIn('--attempts', 1))
     .option('--timeout <duration>', 'end a run after this time: 90s, 5m, or seconds (default: 30m)', time('--timeout'))
     .option('--grace <duration>', 'time between TERM and KILL (default: 5s)', time('--grace'))
@@ -120,6 +124,7 @@ export const define: Define = (command, frame) => {
     'cotal work --as bob --reply --addressed -- codex exec --skip-git-repo-check -',
     'cotal work --as bob --concurrency 4 --drain 10m --max-deliveries 5 -- ./handle.sh',
     'cotal work --as bob --input json --limit 1 -- jq .from',
+    `cotal work --as bob --reply --data -- jq '{total: (.count * 3)}'`,
   );
 };
 
@@ -148,7 +153,7 @@ function workAs(call: Call, agent: Agent, command: string[], options: Options, s
     command,
     origin: isAgentFile(as) ? { as, file: resolve(as) } : call.workspace(),
     ...stops,
-    input: options.input ?? 'text',
+    input: options.data ? 'data' : (options.input ?? 'text'),
     replies: options.reply === true,
     output: out.json ? stderr : stdout,
     rules: rulesOf(options),

@@ -28,7 +28,7 @@ export function textOf(out: Output, { message, channel, seq, durable, answers }:
   const mentions = message.mentions?.length ? ` → ${terminalText(message.mentions.join(', '))}` : '';
   const head = `${out.paint('dim', workspace)} ${out.paint('bold', terminalText(message.from.id))}${mentions}${threadOf(message, answers)}`;
   // Further lines are set off, so that none can pass for a post of somebody else.
-  return `${head}: ${message.parts.map(partText).join(' ')}`.replaceAll('\n', '\n  │ ');
+  return `${head}: ${contentText(message)}`.replaceAll('\n', '\n  │ ');
 }
 
 /** The ids are quoted, because their sender may have put anything into them. */
@@ -40,6 +40,9 @@ function threadOf({ replyTo, contextId }: Message, answers: number | undefined):
   ];
   return notes.length === 0 ? '' : ` (${notes.join(', ')})`;
 }
+
+/** All parts of a post as people see them, safe for a terminal. */
+export const contentText = ({ parts }: Message): string => parts.map(partText).join(' ');
 
 function partText(part: Part): string {
   if (part.kind === 'text') return terminalText(part.text);

@@ -1,8 +1,9 @@
 /** The tool `ask`. It hears the reply itself, so the agent need not be a member of the channel. */
 import { randomUUID } from 'node:crypto';
 import { z } from 'zod';
-import { type Agent, type Message, Plane3Error, type Posted, textOf } from '../../client/client.ts';
+import { type Agent, dataOf, type Message, Plane3Error, type Posted, textOf } from '../../client/client.ts';
 import { jobText } from '../../domain/client/job.ts';
+import { type TextOrData, textOrData } from '../../domain/client/json-text.ts';
 import { mentionsIn } from '../../domain/client/mentions.ts';
 import { isNamed } from '../../domain/client/thread.ts';
 import type { WithAgent } from '../connection.ts';
@@ -12,7 +13,7 @@ import type { ChildQuestions } from './child-questions.ts';
 import { CrossedPosts } from './crossed-posts.ts';
 import { waitingAdvice } from './instructions.ts';
 import { parameters, WRITES, within } from './parameters.ts';
-import { destination, destinationOf } from './post.ts';
+import { dataFlag, destination, destinationOf } from './post.ts';
 import { type Session, sentJob } from './session.ts';
 import { fitting, LONGEST_ID, pageOf, type Shown, shownSchema, shownTo } from './shown.ts';
 import type { ShownReplies } from './shown-replies.ts';
@@ -23,6 +24,7 @@ export const askTool = {
   inputSchema: parameters({
     ...destination,
     text: z.string().optional().describe('Not empty; not needed with id'),
+    data: dataFlag,
     from: z.string().optional().describe('With channel: take only the reply of this agent'),
     context_id: z.string().optional().describe('Names a conversation'),
     id: z.string().max(LONGEST_ID).optional().describe('Only for waiting again: the id of the earlier call'),
@@ -52,6 +54,8 @@ type Input = z.infer<typeof askTool.inputSchema>;
 
 interface Memory {
   input: Input;
+  /** What was asked under this id, if that is known. */
+  content: TextOrData | undefined;
   /** The questions in return that have ended a call. */
   readonly shown: Set<string>;
   /** Of a child: the name of its step, and once it is asked, its own id. */
@@ -92,16 +96,18 @@ export class McpAsk {
   async ask(given: Input, signal: AbortSignal): Promise<Answer> {
     let id = given.id || randomUUID();
     const known = this.#asked.get(id)?.input;
-    const input = given.to || given.channel ? given : { ...known, wait_seconds: given.wait_seconds, text: given.text };
+    const input = given.to || given.channel ? given : { ...known, wait_seconds: given.wait_seconds };
     const [from, contextId] = [given.from || input.from, input.context_id];
     refuseUnused(given, input);
     if (given.id && !input.to && !input.channel) throw new Plane3Error('mcp.which-question', { id });
     const where = destinationOf(input);
     const before = known !== undefined && known.to === input.to && known.channel === input.channel ? known : undefined;
-    const text = input.text || before?.text || '';
-    const request = { ...where, id, text, ...(contextId && { contextId }) };
-    const found = { foundMentions: mentionsIn(text) };
-    const memory = (before && this.#asked.get(id)) ?? this.#remember(id, { input, shown: new Set() });
+    const typed = given.text ? textOrData(given.text, given.data) : undefined;
+    const remembered = before && this.#asked.get(id)?.content;
+    const content = typed ?? remembered ?? { text: '' };
+    const request = { ...where, id, ...content, ...(contextId && { contextId }) };
+    const found = { foundMentions: mentionsIn(content.text ?? '') };
+    const memory = (before && this.#asked.get(id)) ?? this.#remember(id, { input, content: typed, shown: new Set() });
     if (this.#children && 'to' in request) memory.step ??= given.id || this.#children.nextStep(request);
 
     const ended = new AbortController();
@@ -134,9 +140,9 @@ export class McpAsk {
           const crossing = this.#crossed.next(agent, { id, of, isDirect: 'to' in where }, unheard);
           crossing.then(() => endEarly({ outcome: 'waiting', note: crossedNote(of) })).catch(() => {});
         }
-        const stored = hasThisText ? text : earlier ? textOf(earlier) : before?.text;
-        memory.input = { ...input, text: stored };
-        if (posted.duplicate) unsent = unsentNote(text, stored);
+        memory.content = hasThisText ? content : earlier ? contentOf(earlier) : remembered;
+        memory.input = input;
+        if (posted.duplicate) unsent = unsentNote(content, memory.content);
         else
           warned = postWarnings(agent, 'channel' in where ? where.channel : '', posted).then((all) =>
             warnings.push(...all),
@@ -166,7 +172,7 @@ export class McpAsk {
           : agent.ask({ ...request, ...found }, { ...options, ...wait })
         ).finally(() => heard.abort());
         // The kept reply of a child comes without a question.
-        if (children && !isAsked && !keepChildId(reply.replyTo ?? id)) unsent = unsentNote(text, before?.text);
+        if (children && !isAsked && !keepChildId(reply.replyTo ?? id)) unsent = unsentNote(content, remembered);
         return { outcome: 'answered', reply: await show(reply, 2 / 3, true) };
       } catch (error) {
         if (!(error instanceof Plane3Error && (error.is('ask.timeout') || error.is('ask.unanswered')))) throw error;
@@ -237,10 +243,20 @@ function refuseUnused({ from, context_id: contextId }: Input, asked: Input): voi
   }
 }
 
+/** The text of a question, or its data if it has no text. */
+function contentOf(question: Message): TextOrData {
+  const [text, data] = [textOf(question), dataOf(question)];
+  return text === '' && data !== undefined ? { data } : { text };
+}
+
+const quotedStart = (content: TextOrData): string =>
+  'data' in content
+    ? `with the data ${JSON.stringify(content.data).slice(0, QUOTED_CHARS)}`
+    : JSON.stringify(content.text.slice(0, QUOTED_CHARS));
+
 /** What a call is told whose id was used before. Nothing if it only waits again. */
-function unsentNote(text: string, earlier: string | undefined): string {
-  if (!text || text === earlier) return '';
-  const what =
-    earlier === undefined ? 'an earlier question' : `the question ${JSON.stringify(earlier.slice(0, QUOTED_CHARS))}`;
+function unsentNote(content: TextOrData, earlier: TextOrData | undefined): string {
+  if (content.text === '' || JSON.stringify(content) === JSON.stringify(earlier)) return '';
+  const what = earlier === undefined ? 'an earlier question' : `the question ${quotedStart(earlier)}`;
   return `This text was NOT sent: its id was used for ${what}, and this result is about that one. Ask without an id to send it.`;
 }

@@ -15,8 +15,8 @@ export class ChildQuestions {
   }
 
   /** Names the step of a new question. A repeated run gets the same names, and so the same children. */
-  nextStep({ to, text, contextId }: ChildRequest): string {
-    const content = digestOf(nameOf(agentNamed(to)), text, contextId);
+  nextStep({ to, text, data, contextId }: ChildRequest): string {
+    const content = digestOf(nameOf(agentNamed(to)), text, data, contextId);
     const count = (this.#counts.get(content) ?? 0) + 1;
     this.#counts.set(content, count);
     return `question ${count}`;

@@ -2,6 +2,7 @@
 import { z } from 'zod';
 import { type Agent, type Message, Plane3Error } from '../../client/client.ts';
 import { directChannel, isDirectChannelOf, isReply, markOf, recipientOf } from '../../domain/client/direct.ts';
+import { textOrData } from '../../domain/client/json-text.ts';
 import { mentionsIn } from '../../domain/client/mentions.ts';
 import { hopsInRun, hopsOf, idInRun } from '../../domain/client/reply.ts';
 import { isNamed, nameOf } from '../../domain/client/thread.ts';
@@ -20,6 +21,11 @@ export const destination = {
   channel: z.string().optional().describe('The full name, such as team.plan'),
   to: z.string().optional().describe('Instead of a channel: the one agent that is to get it, as bob or local.bob'),
 };
+
+export const dataFlag = z
+  .boolean('expected true or false; the JSON itself goes into text')
+  .optional()
+  .describe('True if text is JSON, to be sent as data to a program that expects it');
 
 /** Models fill in "" for what they do not mean. */
 export function destinationOf({
@@ -40,6 +46,7 @@ export const postTool = {
     {
       ...destination,
       text: z.string().describe('Not empty'),
+      data: dataFlag,
       reply_to: z
         .string('expected the id of a post, or its number from 1 on; omit it if this is no reply')
         .optional()
@@ -73,7 +80,8 @@ export async function post(
   { inbox, session }: { inbox: McpInbox; session: Session | undefined },
   given: z.infer<typeof postTool.inputSchema>,
 ): Promise<z.infer<typeof postTool.outputSchema>> {
-  const { text, mention = [], id } = given;
+  const { mention = [], id } = given;
+  const content = textOrData(given.text, given.data);
   const [typedName, contextId] = [given.reply_to, given.context_id].map(
     (typed) => typed && (idInRun(process.env, typed) ?? typed),
   );
@@ -89,9 +97,9 @@ export async function post(
   const answered = question?.head ?? (target && foundQuestion(agent, target, input.to));
   const asker = answered && nameOf(answered.from.id);
   const request = {
-    text,
+    ...content,
     mentions: mention,
-    foundMentions: mentionsIn(text),
+    foundMentions: mentionsIn(content.text ?? ''),
     ...(id && { id }),
     ...(contextId && { contextId }),
   };

@@ -3,15 +3,19 @@ import { createHash } from 'node:crypto';
 import type { Surfaced } from '../../client/client.ts';
 import { hopsOf } from '../../domain/client/reply.ts';
 import { traceOf } from '../../domain/client/trace.ts';
+import { dataOf } from '../../domain/wire/message.ts';
 
 export const INPUTS = ['text', 'json'] as const;
+/** A value of `--input`, or `data` for `--data`, which makes the command's reply JSON too. */
+export type InputForm = (typeof INPUTS)[number] | 'data';
 
 const LONGEST_VALUE = 200;
 /** As JSON. Linux takes 128 KiB for a variable. */
 const LONGEST_ID_BYTES = 40_000;
 
 /** The text with a line end; a part that is no text is a line of JSON. */
-export function stdinOf({ message, channel, seq }: Surfaced, input: (typeof INPUTS)[number]): string {
+export function stdinOf({ message, channel, seq }: Surfaced, input: InputForm): string {
+  if (input === 'data') return `${JSON.stringify(dataOf(message))}\n`;
   const text =
     input === 'json'
       ? JSON.stringify({ ...message, channel, seq })

@@ -4,12 +4,14 @@ import type { Surfaced } from '../../client/client.ts';
 import { REPLY_BYTES, type ReplyContent, tooLargeReason, type Unfit } from '../../client/working/reply.ts';
 import type { WorkRules } from '../../client/working/rules.ts';
 import type { Run, RunEnd } from '../../client/working/runner.ts';
+import { parseJson } from '../../domain/client/json-text.ts';
+import { messageOf } from '../../domain/errors/catalogue.ts';
 import type { Member } from '../../domain/names.ts';
 import { terminalText } from '../../domain/terminal-text.ts';
 import { type SilentChild, STDERR_CHARS } from '../../domain/wire/parked.ts';
 import type { EndCause } from '../../machines/work/worker.machine.ts';
 import { newAskLog, takeSilentChild } from './ask-log.ts';
-import { type INPUTS, stdinOf, variablesOf } from './command-input.ts';
+import { type InputForm, stdinOf, variablesOf } from './command-input.ts';
 import { jobVariable, type Origin } from './job-variable.ts';
 import type { Orphans } from './orphans.ts';
 import type { Outlet } from './outlet.ts';
@@ -30,7 +32,7 @@ export interface CommandOptions {
   readonly agent: { readonly member: Member };
   readonly origin: Origin;
   readonly command: readonly string[];
-  readonly input: (typeof INPUTS)[number];
+  readonly input: InputForm;
   readonly rules: WorkRules;
   /** Whether the command's stdout goes into a reply. */
   readonly replies: boolean;
@@ -59,6 +61,7 @@ export class CommandRun implements Run {
   #isTerminating = false;
   /** The end of the stdout of a failed run, which no reply shows. */
   #stdoutEnd = '';
+  #result: ReplyContent | Unfit | undefined;
 
   constructor(setting: CommandOptions, post: Surfaced, attempt: number) {
     const { command, input, rules, replies, output, stderr, orphans, openPipes } = setting;
@@ -84,14 +87,32 @@ export class CommandRun implements Run {
   }
 
   async #awaitEnd(): Promise<RunEnd> {
-    const end = runEndOf(await this.#process.ended);
+    const exit = runEndOf(await this.#process.ended);
     this.#endedAt = performance.now();
+    const end = exit.type === 'run.succeeded' ? this.#readResult(exit) : exit;
     const silent = takeSilentChild(this.#askLog);
     if (silent !== undefined && end.exitCode === EXIT_UNANSWERED) this.silentChildren = [silent];
     if (!this.#setting.replies) await this.#print('');
     await this.#setting.stderr.write();
     if (end.type === 'run.succeeded' && !this.#isTerminating) this.#unguard();
     return end;
+  }
+
+  /** Reads the reply from stdout, and returns how the run has ended: with `--data`, output that is no JSON fails it. */
+  #readResult(success: RunEnd): RunEnd {
+    const text = textIn(this.#process.stdout)?.replace(/\r?\n$/, '');
+    if (text?.trim() === '') return success;
+    if (this.#setting.input !== 'data') {
+      this.#result = text === undefined ? { unfit: 'its output is not text in UTF-8' } : { text };
+      return success;
+    }
+    if (text === undefined) return { ...success, type: 'run.failed', reason: 'its output is not JSON in UTF-8' };
+    try {
+      this.#result = { data: parseJson(text) };
+      return success;
+    } catch (error) {
+      return { ...success, type: 'run.failed', reason: `its output cannot be read as JSON at ${messageOf(error)}` };
+    }
   }
 
   get durationMs(): number {
@@ -122,9 +143,7 @@ export class CommandRun implements Run {
   }
 
   result(): ReplyContent | Unfit | undefined {
-    const text = textIn(this.#process.stdout)?.replace(/\r?\n$/, '');
-    if (text === undefined) return { unfit: 'its output is not text in UTF-8' };
-    return text.trim() === '' ? undefined : { text };
+    return this.#result;
   }
 
   unposted(refusal?: string): Promise<void> {

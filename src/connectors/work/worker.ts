@@ -2,9 +2,10 @@
 
 import type { Agent } from '../../client/client.ts';
 import type { WorkListener } from '../../client/working/outcome.ts';
-import type { Runner } from '../../client/working/runner.ts';
+import type { Run, Runner } from '../../client/working/runner.ts';
 import { postLabel } from '../../domain/client/addressed.ts';
 import { idText } from '../../domain/terminal-text.ts';
+import { dataOf } from '../../domain/wire/message.ts';
 import { type CommandOptions, CommandRun } from './command-run.ts';
 import { folderFollower } from './folder.ts';
 import { watchMesh } from './mesh-watch.ts';
@@ -19,6 +20,19 @@ export interface WorkerOptions extends Omit<CommandOptions, 'orphans' | 'openPip
   readonly drain: AbortSignal;
   readonly stdout: Outlet;
 }
+
+/** The run of a post that has no data for `--data`. It starts no process, and has the post parked at once. */
+const WITHOUT_DATA: Run = {
+  ended: Promise.resolve({ type: 'run.rejected', reason: 'it has no data, which a worker with --data needs' }),
+  durationMs: 0,
+  diagnostics: '',
+  silentChildren: [],
+  overdue: () => new Promise(() => {}),
+  terminate: async () => {},
+  kill: async () => {},
+  result: () => undefined,
+  unposted: async () => {},
+};
 
 /**
  * Resolves after a stop, a drain or the last post.
@@ -35,6 +49,7 @@ export async function work(setting: WorkerOptions): Promise<void> {
     ready: () => Promise.all([stdout.write(), stderr.write()]),
     start: (post, attempt) => {
       const { channel, seq, message } = post;
+      if (setting.input === 'data' && dataOf(message) === undefined) return WITHOUT_DATA;
       const label = postLabel({ channel, seq, sender: message.from.id });
       say(`• ${label} of ${message.from.id}: attempt ${attempt} starts (${idText(message.id)})`);
       followFolder();

@@ -77,6 +77,12 @@ export const clientErrors = defineErrors({
     template: "{source} is larger than a post can be: the broker's max_payload is {limit} bytes",
     help: 'Nothing was stored. Post it in parts, or post where it can be found.',
   },
+  'post.bad-json': {
+    kind: 'refuse',
+    exit: 64,
+    template: 'the data cannot be read as JSON at {reason}',
+    help: 'Nothing was sent.',
+  },
   'post.malformed': {
     kind: 'refuse',
     exit: 64,
