@@ -17,10 +17,10 @@ export class MeshSample {
   readonly expected;
   url = '';
 
-  constructor(release: string, { manager = false } = {}) {
+  constructor(release: string, { manager = false, kind = 'mesh' } = {}) {
     this.ws = new Workstation({}, { manager });
     onTestFinished(async () => void (await this.ws.dispose()));
-    unpack(`mesh-${release}.tgz`, this.ws.folder);
+    unpack(`${kind}-${release}.tgz`, this.ws.folder);
     this.expected = JSON.parse(readFileSync(this.file('expected.json'), 'utf8'));
   }
 

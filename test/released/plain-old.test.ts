@@ -1,12 +1,14 @@
-/** What release 1e68fec stored: a workspace, its backup and an exported agent. */
+/** What releases 1e68fec and 7303694 stored: a workspace, its backup and an exported agent. */
 import { it } from 'vitest';
 import { reuseProcess } from '../support/reused-process.ts';
 import { MeshSample } from './mesh-sample.ts';
 
 reuseProcess();
 
-it('the workspace of release 1e68fec opens whole, and delivers', async () => {
-  const mesh = new MeshSample('1e68fec').withWorkspace();
+const PLAIN = ['1e68fec', '7303694'];
+
+it.each(PLAIN)('the workspace of release %s opens whole, and delivers', async (release) => {
+  const mesh = new MeshSample(release).withWorkspace();
   await mesh.expireCredentials();
   await mesh.up();
   await mesh.expectRecords();
@@ -14,8 +16,8 @@ it('the workspace of release 1e68fec opens whole, and delivers', async () => {
   await mesh.expectDelivering();
 });
 
-it('the backup of release 1e68fec is restored, and its exported agent reads', async () => {
-  const mesh = new MeshSample('1e68fec');
+it.each(PLAIN)('the backup of release %s is restored, and its exported agent reads', async (release) => {
+  const mesh = new MeshSample(release);
   await mesh.cotal('restore mesh.backup');
   await mesh.expireCredentials();
   await mesh.up();

@@ -17,6 +17,7 @@ export const RELEASES = [
   '92c0438',
   '1e68fec',
   '7303694',
+  '9b8f58a',
 ] as const;
 
 export const samplePath = (name: string): string => join(import.meta.dirname, name);
