@@ -76,6 +76,15 @@ describe('daemon settings from the environment', () => {
   });
 
   it.each([
+    [{ TTL: '8000', FENCE: '6000' }, 3_000],
+    [{ RENEW: '25000' }, 12_500],
+    [{ RENEW: '24999' }, 24_999],
+  ])('with lease settings %j, a daemon renews every %i ms, before its fence ends', (set, renewMs) => {
+    const env = Object.entries(set).map(([name, value]) => [`COTAL_DELIVERY_LEASE_${name}_MS`, value]);
+    expect(readNumbers(Object.fromEntries(env)).leaseRenewMs).toBe(renewMs);
+  });
+
+  it.each([
     [{}, [10_000, 8_000, 3_000]],
     [{ TTL: '60000', FENCE: '50000', RENEW: '20000' }, [10_000, 9_000, 4_500]],
     [{ TTL: '2000', FENCE: '1000' }, [10_000, 1_000, 500]],
