@@ -4,7 +4,8 @@ import { existsSync, mkdtempSync, readFileSync, statSync, writeFileSync } from '
 import { join } from 'node:path';
 import { inspect } from 'node:util';
 import { decode } from '@nats-io/jwt';
-import { connectAgent } from 'plane3/client';
+import { connectAgent, Plane3Error } from 'plane3/client';
+import { openManager } from 'plane3/manager';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { newPair } from '../../src/services/credential.ts';
 import { findNatsServer } from '../../src/services/local/broker/nats-binary.ts';
@@ -164,6 +165,24 @@ it('no error of a command or library has the secret of an address', LONG, async 
   await hides('deliver', '--creds', hard);
   await hides('cluster', 'init', '--out', 'nodes', '--node', hard);
   await hides('provider', '--node-id', 'n', '--agent', 'A', '--url', hard.replace('nats', 'ws'));
+});
+
+it.each([
+  'up --port ann:s3cret@127.0.0.1',
+  'agent add bob --read nats://ann:s3cret,s3cret@127.0.0.1',
+  'agent add bob --join team,ann:s3cret,s3cret@127.0.0.1',
+])('cotal %s does not echo the password', LONG, async (line) => {
+  const { stdout, stderr } = await station.run([...line.split(' '), '--json']);
+  expect(stdout + stderr).not.toContain('s3cret');
+  expect(stderr).toContain('***@127.0.0.1');
+});
+
+it('the facts of an error hide the password of an address that was taken for a path, but keep an id whole', async () => {
+  const address = 'nats://ann:s3cret@127.0.0.1';
+  const error = await openManager({ root: address, signals: false }).catch((error) => error);
+  expect(error.code).toBe('place.root');
+  expect(inspect(error, { depth: null })).not.toContain('s3cret');
+  expect(new Plane3Error('ask.timeout', { id: address }).facts.id).toBe(address);
 });
 
 it('cotal up names what is wrong with a changed server: max_control_line, or a leaf link', LONG, async () => {

@@ -8,7 +8,7 @@ import { SECRET_FOLDER } from '../../services/local/workspace/files.ts';
 import { makeFolder } from '../../services/local/workspace/workspace-fs.ts';
 import { asAgent } from '../shared/as-agent.ts';
 import { askManager } from '../shared/ask-manager.ts';
-import { list, nonEmpty, patterns } from '../shared/flags.ts';
+import { channelList, nonEmpty, patterns } from '../shared/flags.ts';
 import { type Call, type Define, examples } from '../shared/frame.ts';
 import { principalNamed } from '../shared/open-mesh.ts';
 import { warnOfReaders } from './direct-readers.ts';
@@ -62,7 +62,7 @@ export const define: Define = (command, frame) => {
 };
 
 const channels = (text: string, before?: readonly string[]): string[] => [
-  ...new Set(list(nonEmpty('--join')(text.trim()), before).map(typedChannel)),
+  ...new Set(channelList(nonEmpty('--join')(text.trim()), before).map(typedChannel)),
 ];
 
 /** The patterns, and those of the channels that they do not cover. */
