@@ -127,6 +127,23 @@ it('the variables of Kubernetes Services and empty log settings are ignored, a m
   }
 });
 
+it(
+  'an error that advises "cotal up --detach" says that the mesh runs in the foreground, or in a container',
+  LONG,
+  async () => {
+    const beside = await ws.run(['inspect', '--no-open', '--json']);
+    expect(beside.stderr).toContain(`A "cotal up" in the foreground (pid ${mesh.pid}) runs this mesh`);
+    expect(beside.json().error.help).not.toContain('runs this mesh');
+    expect((await ws.run(['inbox', '--as', 'nobody'])).stderr).not.toContain('runs this mesh');
+    await stopMesh();
+    expect((await ws.run(['inspect', '--no-open'])).stderr).not.toContain('runs this mesh');
+    await startMesh([], { COTAL_ENTRYPOINT: '1' });
+    expect((await ws.run(['inspect', '--no-open'])).stderr).toMatch(
+      /command runs this mesh.*"docker restart CONTAINER"/,
+    );
+  },
+);
+
 it('with COTAL_LOG_FORMAT=json, each line of the mesh is one record, also in its log file', LONG, async () => {
   await stopMesh();
   const before = ws.log().length;
