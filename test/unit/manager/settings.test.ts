@@ -61,3 +61,24 @@ it.each([
   await ended;
   expect(asked).toEqual([0, 700, 1_400]);
 });
+
+it('the line to the daemon pings every COTAL_MANAGER_PING_INTERVAL_MS, and is closed after COTAL_MANAGER_MAX_PING_OUT', async () => {
+  const broker = await scriptedBroker();
+  onTestFinished(() => broker.close());
+  const ports = managerPorts({
+    space: 'main',
+    principal: 'local.manager',
+    connection: () => expect.fail('the line has a connection of its own'),
+    dial: () => ({ url: broker.url, name: 'manager', timeoutMs: 60_000 }),
+    revoke: async () => ({ type: 'revoked' }),
+    numbers: readManagerNumbers({ COTAL_MANAGER_PING_INTERVAL_MS: '60000', COTAL_MANAGER_MAX_PING_OUT: '5' }),
+  });
+  onTestFinished(() => ports.close());
+  broker.answers(false);
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'performance'] });
+  const attempt = { op: 'reloadStoreIdentity', args: {}, waitMs: 3_600_000, attemptMs: 3_600_000 };
+  const ended = ports.line.ask(attempt, new AbortController().signal).then(({ type }) => [type, performance.now()]);
+  while (!broker.lines.some((line) => line.includes('PUB '))) await new Promise(setImmediate);
+  await vi.advanceTimersByTimeAsync(360_000);
+  expect(await ended).toEqual(['rail.silent', 360_000]);
+});
