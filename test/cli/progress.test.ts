@@ -189,6 +189,8 @@ it('a job that waits keeps its slot and its note, and its sender sees the next r
   );
   const { stdout } = await cotal(['job', 'first', '--to', to, '--as', from]).ended;
   expect(stdout).toMatch(/: running since .*; next run in 3\d{3} s; "half"\n$/);
+  const list = await cotal(['job', '--to', to]).ended;
+  expect(list.stdout).toMatch(/first .* running .*waits for its next run until \S+ \(3\d{3} s\)/);
   expect(runs).toHaveLength(1);
 
   await boss.cancel({ to, id: 'first' });
