@@ -5,7 +5,16 @@
 import { jetstreamManager } from '@nats-io/jetstream';
 import type { NatsConnection } from '@nats-io/nats-core';
 import { z } from 'zod';
-import { frozenGate, type Gate, gateKey, gateSchema, headKey, headSchema } from '../domain/manager/auth-rows.ts';
+import {
+  frozenGate,
+  type Gate,
+  gateKey,
+  gateSchema,
+  headKey,
+  headSchema,
+  uidKey,
+  uidRowSchema,
+} from '../domain/manager/auth-rows.ts';
 import { AGENT_FAMILY } from '../domain/manager/eviction.ts';
 import { type Member, memberKey, readMember } from '../domain/names.ts';
 import { readJson } from '../domain/wire/message.ts';
@@ -33,13 +42,18 @@ export function bindRetirement(ports: RetirementPorts) {
   return retirementMachine.provide({
     actors: {
       family: bindFamily(ports),
-      lookAtLifecycle: ask(async ({ principal }, signal) => {
+      lookAtLifecycle: ask(async ({ principal, uid: asked }, signal) => {
         const read = await headOf(principal, signal);
         if (isTrouble(read)) return read;
         if (read.type === 'absent') return { type: 'lifecycle.absent' };
         if (read.type === 'unreadable') return { type: 'lifecycle.unreadable' };
         const { row: head, revision } = read;
         const uid = head.lifecycleUid;
+        if (asked && asked !== uid) {
+          const had = await hadUid(ports, { principal, uid: asked }, signal);
+          if (had === false) return { type: 'lifecycle.absent' };
+          if (had !== true) return had;
+        }
         if (head.state === 'retired') return { type: 'lifecycle.retired', uid };
         return head.state === 'active'
           ? { type: 'lifecycle.active', uid, revision }
@@ -177,6 +191,23 @@ async function frontierOf(connection: NatsConnection, stream: string): Promise<n
   } catch (error) {
     return troubleOf(parseDriverError(error));
   }
+}
+
+/** Whether the name has had this uid. Its tombstone and the uid's own row each show that, and a rebuild can lose either. */
+async function hadUid(
+  { rows }: RetirementPorts,
+  { principal, uid }: Pick<Retiring, 'principal' | 'uid'>,
+  signal: AbortSignal,
+): Promise<boolean | Trouble> {
+  const member = readMember(`${principal}.${uid}`);
+  if (member === undefined) return false;
+  const tombstone = await rows.read({ bucket: 'acl', key: memberKey(member), schema: aclRowSchema, signal });
+  if (isTrouble(tombstone)) return tombstone;
+  if (tombstone.type !== 'absent') return true;
+  const assigned = await rows.read({ key: uidKey(uid), schema: uidRowSchema, signal });
+  if (isTrouble(assigned)) return assigned;
+  if (assigned.type === 'unreadable') return { type: 'store.refused', reason: `${uidKey(uid)} cannot be read` };
+  return assigned.type === 'found' && assigned.row.principal === principal;
 }
 
 async function removeDurable(ports: RetirementPorts, member: Member, signal: AbortSignal): Promise<number | Trouble> {

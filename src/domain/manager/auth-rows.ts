@@ -14,6 +14,8 @@ export const endpointLedgerKey = (endpoint: string, instance: string, credential
 export const registrationKey = (endpoint: string, instance: string): string => `epreg.${endpoint}.${instance}`;
 export const ledgerKey = (uid: string, credentialId: string): string => `cred.${uid}.${credentialId}`;
 
+export const uidRowSchema = z.looseObject({ principal: z.string() });
+
 const headFields = {
   owner: z.string(),
   actor: z.string(),

@@ -28,6 +28,7 @@ export type LifecycleFact =
   /** Started before, by any process. */
   | { type: 'lifecycle.retiring'; uid: string; revision: number; opId: string }
   | { type: 'lifecycle.retired'; uid: string }
+  /** The name has no lifecycle, or never had the one that was asked for. */
   | { type: 'lifecycle.absent' }
   | { type: 'lifecycle.unreadable' }
   | StoreTrouble;
@@ -88,7 +89,7 @@ const retirement = setup({
     output: {} as RetirementOutcome,
   },
   actors: {
-    lookAtLifecycle: promiseEffect<LifecycleFact, { principal: string }>('lookAtLifecycle'),
+    lookAtLifecycle: promiseEffect<LifecycleFact, { principal: string; uid?: string }>('lookAtLifecycle'),
     markRetiring: promiseEffect<MarkFact, Retiring>('markRetiring'),
     family: familyMachine,
     removeResources: promiseEffect<RemoveFact, Retiring>('removeResources'),
@@ -178,7 +179,10 @@ export const retirementMachine = retirement.createMachine({
       },
       states: {
         Observing: {
-          invoke: effect('lookAtLifecycle', ({ context: { principal } }) => ({ principal })),
+          invoke: effect('lookAtLifecycle', ({ context: { principal, uid } }) => ({
+            principal,
+            ...(uid !== '' && { uid }),
+          })),
           on: {
             'lifecycle.active': [succeeded, { target: 'Marking', actions: { type: 'keepLifecycle', params: fact } }],
             'lifecycle.retiring': [succeeded, { target: 'Marking', actions: { type: 'keepLifecycle', params: fact } }],

@@ -9,6 +9,7 @@ import { agentCredsPath, openCreds } from '../../../src/services/local/keys/mint
 import { startInProcess, TestJournal } from '../../support/delivery/daemon.ts';
 import { deliverySuite } from '../../support/delivery/suite.ts';
 import { servingManager } from '../../support/manager/serving.ts';
+import { standOf } from '../../support/manager/stand.ts';
 import { until } from '../../support/until.ts';
 
 const suite = deliverySuite();
@@ -85,5 +86,42 @@ it('a request to retire an agent’s former lifecycle spares the new agent of th
   const credential = openCreds(agentCredsPath(suite.mesh, principal)) ?? expect.fail('its credential is gone');
   await (await suite.mesh.connect(credential)).close();
   expect(await manager.ask('retire', { principal })).toMatchObject({ end: 'retired', uid: next.lifecycleUid });
+  await manager.stop();
+});
+
+it('a request to retire a uid that the name never had ends as unknown, and changes nothing', async () => {
+  const manager = await servingManager(suite.mesh);
+  const { ports } = await standOf(suite.mesh);
+  const principal = 'local.eve';
+  const eve = await manager.ask('provision', { name: 'eve', ...patterns });
+  const other = await manager.ask('provision', { name: 'fay', ...patterns });
+  const endOf = async (lifecycleUid) => (await manager.ask('retire', { principal, lifecycleUid })).end;
+  for (const uid of ['a'.repeat(26), 'no uid.>', other.lifecycleUid]) expect(await endOf(uid), uid).toBe('unknown');
+
+  // A retirement also shuts out the credentials that the ledger lacks.
+  const credential = openCreds(agentCredsPath(suite.mesh, principal));
+  const key = `cred.${eve.lifecycleUid}.${credential.publicKey}`;
+  expect(await ports.rows.remove({ key })).toMatchObject({ type: 'removed' });
+  expect(await endOf(other.lifecycleUid)).toBe('unknown');
+  await (await suite.mesh.connect(credential)).close();
+
+  expect(await endOf(eve.lifecycleUid)).toBe('retired');
+  expect(await endOf(other.lifecycleUid)).toBe('unknown');
+  await manager.stop();
+});
+
+it.each([
+  ['acl', 'gil', 'local.gil'],
+  ['auth', 'hal', 'uid'],
+])('a former lifecycle still counts as retired after bucket %s has lost its row', async (bucket, name, prefix) => {
+  const manager = await servingManager(suite.mesh);
+  const { ports } = await standOf(suite.mesh);
+  const former = await manager.ask('provision', { name, ...patterns });
+  await manager.ask('retire', former);
+  await manager.ask('provision', { name, ...patterns });
+  expect(await ports.rows.remove({ bucket, key: `${prefix}.${former.lifecycleUid}` })).toMatchObject({
+    type: 'removed',
+  });
+  expect(await manager.ask('retire', former)).toMatchObject({ end: 'retired', uid: former.lifecycleUid });
   await manager.stop();
 });
