@@ -18,7 +18,6 @@ import {
 } from '../domain/launcher/mesh-settings.ts';
 import { isSame, type RecordedIdentity } from '../domain/launcher/process-record.ts';
 import { riskOfServer } from '../domain/launcher/versions.ts';
-import { describeForOperator, limitOf } from '../domain/wire/layout.ts';
 import type { StartFact } from '../machines/launcher/launcher.machine.ts';
 import type { Credential } from '../services/credential.ts';
 import { keepCertificateValid } from '../services/keys/bind-certificate.ts';
@@ -45,28 +44,24 @@ import { inspectProcess, startOf } from '../services/local/processes/processes.t
 import { isDenied } from '../services/local/workspace/files.ts';
 import { connectOnce } from '../services/nats/connection/connect.ts';
 import { dialError } from '../services/nats/connection/dial-error.ts';
-import { describeFailure } from '../services/nats/connection/driver-errors.ts';
 import { repeated } from '../services/nats/connection/retry.ts';
-import { compareStore, type ProvisionOutcome, provision } from '../services/nats/streams/provision.ts';
 import { askStoreHealth } from '../services/nats/system/store-health.ts';
 import type { Journal } from '../services/ports.ts';
-import { loadBackup, refuseOccupied } from './backup/load.ts';
+import { refuseOccupied } from './backup/load.ts';
 import { endLoadingBroker, preloadBackup } from './backup/preload.ts';
 import { StreamLoader } from './backup/stream-loader.ts';
 import { brokerOfRoot, refuseStrayBroker } from './broker-of-root.ts';
 import { admitServers } from './cluster/admit.ts';
 import { forCommand } from './cluster/command-connection.ts';
-import { confirmLoss, unready } from './cluster/leaders.ts';
 import { keepCredentials } from './credentials.ts';
 import { describeStopped } from './doctor/store-facts.ts';
 import { checkClock, keysForBroker, limitOnRunning, shareKeys } from './keys.ts';
 import { limitStore } from './limit-store.ts';
-import { createOrRebuild } from './rebuild/rebuild.ts';
+import { prepareStore } from './prepare-store.ts';
 import type { StoreAccess } from './rebuild/store.ts';
 import { checkStore, othersAwaitingRebuild, type StoreCheck } from './rebuild/store-check.ts';
 import { dependantsOf } from './stopper.ts';
 import { moveToTwoAccounts } from './two-accounts.ts';
-import { updateSpace } from './update-space.ts';
 
 export interface MeshOptions {
   readonly root: string;
@@ -291,7 +286,13 @@ export class Mesh {
     const [space, keys] = [this.#space, this.#keys];
     if (keys !== undefined) {
       for (const other of othersAwaitingRebuild({ root, space, journal })) await this.#rebuildOther(other);
-      await this.#prepareStore(keys);
+      await prepareStore({
+        ...this.#options,
+        ...this.#access(keys),
+        settings: this.settings,
+        asked: this.#options.asked.layout,
+        openBackup: () => this.#openBackup(),
+      });
     }
     saveSettings(root, this.settings);
     const { advertise } = this.#options.asked;
@@ -300,73 +301,17 @@ export class Mesh {
     if (keys !== undefined) await limitStore({ ...this.#access(keys), hasManager }, journal);
   }
 
-  async #prepareStore(keys: MeshKeys): Promise<void> {
-    const { root, numbers, journal, progress } = this.#options;
-    const space = this.#space;
-    progress(`preparing space ${space}`);
-    await this.#over(await this.#provisioner(), async (connection) => {
-      const layout = { connection, space, ...this.settings.spaces[space], leaseTtlMs: numbers.chosenLeaseTtlMs };
-      const { settings } = this;
-      const store = {
-        ...this.#access(keys),
-        journal,
-        create: async () => this.#mustBeReady(await provision(layout)),
-      };
-      // A backup is loaded with its own limits, which the options then change as those of any space.
-      const { history: _history, quota: _quota, ...asked } = settings.spaces[space] ?? {};
-      const restored = { ...readSettings(root)?.spaces[space], ...asked };
-      const load = {
-        ...store,
-        create: async () =>
-          this.#mustBeReady(await provision({ connection, space, ...restored, leaseTtlMs: numbers.chosenLeaseTtlMs })),
-        target: { ...settings, replicas: layout.replicas ?? 1 },
-        save: () => saveSettings(root, { ...settings, spaces: { ...settings.spaces, [space]: restored } }),
-      };
-      const loader = this.#openBackup();
-      if (loader !== undefined) await loadBackup(load, loader);
-      const seen = await compareStore(layout);
-      if (seen.kind === 'failed' && settings.servers) throw unready(`${seen.what}: ${describeFailure(seen)}`);
-      if (seen.kind === 'failed') return this.#mustBeReady({ ...seen, created: [] });
-      // Only an option of this command changes a limit: a lower history removes posts.
-      const differences = seen.differences.filter(
-        (each) => !Object.hasOwn(this.#options.asked.layout, limitOf(each) ?? ''),
-      );
-      if (differences.length > 0) return this.#mustBeReady({ kind: 'differs', differences });
-      const due = [...seen.outdated, ...seen.differences];
-      if (due.length > 0) this.#mustBeReady(await updateSpace(store, due, layout.quota));
-      await createOrRebuild({
-        ...{ ...store, numbers, missing: seen.missing },
-        wasCreated: Object.hasOwn(readSettings(root)?.spaces ?? {}, space),
-        ...(settings.servers && { confirm: () => confirmLoss({ root, space, settings }, seen.missing) }),
-      });
-    });
-  }
-
   /** Rebuilds another space whose files the check has changed. That space keeps its saved settings, whatever this command asks for. */
   async #rebuildOther(space: string): Promise<void> {
-    const { root, asked, journal } = this.#options;
+    const { root, journal, progress } = this.#options;
     const { chosenLeaseTtlMs: _chosen, ...numbers } = this.#options.numbers;
-    const other = new Mesh({ ...this.#options, numbers, asked: { ...asked, space, layout: {} } });
-    other.#settings = this.#settings;
-    other.#url = this.#url;
-    other.#keys = await meshKeys({ root, space, create: false });
-    await other.#prepareStore(other.#keys);
+    const access = this.#access(await meshKeys({ root, space, create: false }));
+    await prepareStore({ ...access, settings: this.settings, asked: {}, numbers, journal, progress });
     journal.tell('up.rebuilt-other', { other: space });
   }
 
   #access(keys: MeshKeys): StoreAccess {
-    return { root: this.#options.root, keys, timeoutMs: STORE_MS, dial: (each) => this.#open(each) };
-  }
-
-  #mustBeReady(outcome: ProvisionOutcome): void {
-    if (outcome.kind === 'differs') {
-      // Every stream has the replicas, so that option differs many times.
-      const differences = [...new Set(outcome.differences.map(describeForOperator))].join('; ');
-      throw new Plane3Error('up.differs', { space: this.#space, differences });
-    }
-    if (outcome.kind === 'failed') {
-      throw new Plane3Error('up.provision', { what: outcome.what, reason: describeFailure(outcome.failure) });
-    }
+    return { root: this.#options.root, keys, timeoutMs: STORE_MS, dial: (each) => this.#open(each, keys.space.space) };
   }
 
   /** Issues delivery, observer and evictor credentials as needed. Called again before every start of a daemon. */
@@ -470,8 +415,8 @@ export class Mesh {
     return mint(keys, { profile: { profile: 'provisioner', space: this.#space }, name: 'local.up' });
   }
 
-  async #open(credential: Credential | undefined): Promise<NatsConnection> {
-    return forCommand({ root: this.#options.root, space: this.#space }, await this.#dial(this.#url, credential));
+  async #open(credential: Credential | undefined, space = this.#space): Promise<NatsConnection> {
+    return forCommand({ root: this.#options.root, space }, await this.#dial(this.#url, credential));
   }
 
   #dial(url: string, credential: Credential | undefined): Promise<NatsConnection> {
