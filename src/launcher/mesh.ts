@@ -59,7 +59,7 @@ import { checkClock, keysForBroker, limitOnRunning, shareKeys } from './keys.ts'
 import { limitStore } from './limit-store.ts';
 import { prepareStore } from './prepare-store.ts';
 import type { StoreAccess } from './rebuild/store.ts';
-import { checkStore, othersAwaitingRebuild, type StoreCheck } from './rebuild/store-check.ts';
+import { checkStore, isHidden, othersAwaitingRebuild, type StoreCheck } from './rebuild/store-check.ts';
 import { dependantsOf } from './stopper.ts';
 import { moveToTwoAccounts } from './two-accounts.ts';
 
@@ -386,8 +386,9 @@ export class Mesh {
     const credential = await mint(keys, { profile: { profile: 'health' }, name: 'local.health' });
     const asked = { account: accountsOf(keys.space).plane, timeoutMs: this.#options.numbers.effectTimeoutMs };
     const health = await this.#over(credential, (connection) => askStoreHealth({ connection, ...asked }));
-    if (health.kind === 'unknown' || health.stopped.length === 0) return;
-    throw new Plane3Error('up.store-stopped', { pid, stopped: describeStopped(health.stopped) });
+    if (health.kind === 'unknown') return;
+    const stopped = health.stopped.filter((each) => !isHidden({ root: this.#options.root, space: this.#space }, each));
+    if (stopped.length > 0) throw new Plane3Error('up.store-stopped', { pid, stopped: describeStopped(stopped) });
   }
 
   /** Gives a running broker the accounts of the space, merged with those that it has. @param pid If it is the workspace's own. */

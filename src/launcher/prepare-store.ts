@@ -14,6 +14,7 @@ import type { StreamLoader } from './backup/stream-loader.ts';
 import { confirmLoss, unready } from './cluster/leaders.ts';
 import { createOrRebuild } from './rebuild/rebuild.ts';
 import { PRINCIPAL, type StoreAccess } from './rebuild/store.ts';
+import { whyUncreated } from './rebuild/uncreated.ts';
 import { updateSpace } from './update-space.ts';
 
 interface PrepareOptions extends StoreAccess {
@@ -52,7 +53,7 @@ async function finishRestore(options: PrepareOptions, connection: NatsConnection
   const layout = { connection, space, ...restored, leaseTtlMs: numbers.chosenLeaseTtlMs };
   const load = {
     ...options,
-    create: async () => mustBeReady(space, await provision(layout)),
+    create: async () => mustBeReady(options, await provision(layout)),
     target: { ...settings, replicas: asked.replicas ?? 1 },
     save: () => saveSettings(root, { ...settings, spaces: { ...settings.spaces, [space]: restored } }),
   };
@@ -65,28 +66,29 @@ async function completeStore(options: PrepareOptions, connection: NatsConnection
   const layout = { connection, space, ...settings.spaces[space], leaseTtlMs: numbers.chosenLeaseTtlMs };
   const seen = await compareStore(layout);
   if (seen.kind === 'failed' && settings.servers) throw unready(`${seen.what}: ${describeFailure(seen)}`);
-  if (seen.kind === 'failed') return mustBeReady(space, { ...seen, created: [] });
+  if (seen.kind === 'failed') return mustBeReady(options, { ...seen, created: [] });
   // Only an option of this command changes a limit: a lower history removes posts.
   const differences = seen.differences.filter((each) => !Object.hasOwn(asked, limitOf(each) ?? ''));
-  if (differences.length > 0) return mustBeReady(space, { kind: 'differs', differences });
+  if (differences.length > 0) return mustBeReady(options, { kind: 'differs', differences });
   const due = [...seen.outdated, ...seen.differences];
-  if (due.length > 0) mustBeReady(space, await updateSpace(options, due, layout.quota));
+  if (due.length > 0) mustBeReady(options, await updateSpace(options, due, layout.quota));
   await createOrRebuild({
     ...options,
     missing: seen.missing,
     wasCreated: Object.hasOwn(readSettings(root)?.spaces ?? {}, space),
-    create: async () => mustBeReady(space, await provision(layout)),
+    create: async () => mustBeReady(options, await provision(layout)),
     ...(settings.servers && { confirm: () => confirmLoss({ root, space, settings }, seen.missing) }),
   });
 }
 
-function mustBeReady(space: string, outcome: ProvisionOutcome): void {
+function mustBeReady(access: StoreAccess, outcome: ProvisionOutcome): void {
   if (outcome.kind === 'differs') {
     // Every stream has the replicas, so that option differs many times.
     const differences = [...new Set(outcome.differences.map(describeForOperator))].join('; ');
-    throw new Plane3Error('up.differs', { space, differences });
+    throw new Plane3Error('up.differs', { space: access.keys.space.space, differences });
   }
   if (outcome.kind === 'failed') {
-    throw new Plane3Error('up.provision', { what: outcome.what, reason: describeFailure(outcome.failure) });
+    const { what, failure } = outcome;
+    throw new Plane3Error('up.provision', { what, reason: whyUncreated(access, what, failure) });
   }
 }

@@ -222,6 +222,8 @@ export interface HeldEntry {
   /** The original JSON of the post, byte for byte; empty if the message is foreign, or has a `body`. */
   readonly post: Uint8Array;
   readonly body?: HeldBody;
+  /** Set if the post was parked and retried, so that its entry is behind those of newer posts. */
+  readonly isRetried?: true;
 }
 
 /** How many messages a store has for each member, by `owner.actor.uid`. */

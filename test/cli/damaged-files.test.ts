@@ -1,126 +1,44 @@
 /** `cotal up` on a store with flipped bits. Every test has a copy of one workspace, after a clean stop or after a crash. */
-import { cpSync, existsSync, globSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { existsSync, globSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, afterEach, beforeAll, expect, it } from 'vitest';
-import { type Agent, connectAgent, textOf } from '../../src/client/client.ts';
+import { expect, it } from 'vitest';
+import { connectAgent, textOf } from '../../src/client/client.ts';
 import { findNatsServer } from '../../src/services/local/broker/nats-binary.ts';
 import { processRecord } from '../../src/services/local/processes/process-record.ts';
+import {
+  ACL,
+  as,
+  awaitPending,
+  BOBS,
+  CAROLS,
+  copyOf,
+  cotal,
+  crashBroker,
+  EARLIER_POSTS,
+  expectNothingBack,
+  failingChecks,
+  findBroker,
+  inbox,
+  NARROWED,
+  post,
+  UP,
+  up,
+  useDamagedWorkspace,
+  ws,
+} from '../support/damaged-workspace.ts';
 import { reuseProcess } from '../support/reused-process.ts';
+import { Runbook } from '../support/runbook.ts';
 import { blocksOf, flipBit } from '../support/store-files.ts';
 import { until } from '../support/until.ts';
-import { runs, Workstation } from '../support/workstation.ts';
+import { runs } from '../support/workstation.ts';
 
 reuseProcess();
-
-const UP = 'up --detach --port 0 --json';
-/** With this window, most of bob's entries have no copy yet. */
-const ENV = { COTAL_DELIVERY_WINDOW_SIZE: '3' };
-const BOBS = ['bob-1', 'bob-2', 'bob-3', 'bob-4', 'bob-5', 'bob-6'];
-const CAROLS = ['carol-1', 'carol-2'];
-const NARROWED = '"allowSubscribe":["team"]';
-const ACL = 'KV_cotal_acl_main';
-
-const origin = new Workstation(ENV, { manager: true });
-let ws = origin;
-let url = '';
-
-async function cotal(line: string, { code = 0, env = undefined } = {}) {
-  const ran = await ws.run(line.split(' '), { env });
-  expect(ran.code, `${line}: ${ran.stdout}${ran.stderr}`).toBe(code);
-  return ran;
-}
-
-/** Returns the warnings. */
-async function up(flags = '', env = undefined): Promise<string> {
-  const ran = await cotal(`${UP} ${flags}`.trim(), { env });
-  url = ran.json().broker.url;
-  return ran.stderr;
-}
-
-async function as<T>(name: string, work: (agent: Agent) => Promise<T>, space = 'main'): Promise<T> {
-  const creds = ws.read(`space.KEY/agents/local.${name}.creds`, space);
-  const agent = await connectAgent({ url, creds, timeoutMs: 30_000 });
-  return work(agent).finally(() => agent.close());
-}
-
-const post = (channel: string, texts: string[], space = 'main') =>
-  as(
-    'alice',
-    async (alice) => {
-      for (const text of texts) await alice.post({ channel, text });
-    },
-    space,
-  );
-
-const awaitPending = (name: string, count: number, space = 'main') =>
-  as(
-    name,
-    (agent) => until(async () => (await agent.pendingCount()).pending === count, `${count} pending`, 60_000),
-    space,
-  );
-
-/** Posts `end` to the channel, and confirms the member's posts up to that one. Returns their texts, without repeats. */
-async function inbox(name: string, channel: string, space = 'main'): Promise<string[]> {
-  await post(channel, ['end'], space);
-  const texts = new Set<string>();
-  const read = async (agent: Agent) => {
-    for await (const each of agent.read({ idleMs: 30_000 })) {
-      await each.confirm();
-      if (textOf(each.message) === 'end') break;
-      texts.add(textOf(each.message).trimEnd());
-    }
-  };
-  await as(name, read, space);
-  return [...texts].sort();
-}
-
-const failingChecks = async () =>
-  (await ws.run(['doctor', '--json'])).json().facts.filter(({ name, ok }) => name.startsWith('store.') && ok === false);
+useDamagedWorkspace();
 
 const storeNow = () =>
   globSync(ws.file('broker/store/**'))
     .filter((path) => statSync(path).isFile())
     .map((path) => [path, readFileSync(path, 'base64')]);
-
-function copyOf(state: 'stopped' | 'crashed'): void {
-  ws = new Workstation(ENV, { manager: true });
-  cpSync(join(origin.folder, state), ws.root, { recursive: true });
-}
-
-async function crashBroker(space: string): Promise<void> {
-  const pid = ws.recorded('broker', space);
-  process.kill(pid, 'SIGKILL');
-  await until(() => !runs(pid), 'the end of the broker');
-}
-
-beforeAll(async () => {
-  await up('--space other');
-  for (const name of ['alice', 'bob']) await cotal(`agent add ${name} --read > --post > --space other`);
-  await as('bob', (bob) => bob.join('team'), 'other');
-  await post('team', ['other-1', 'other-2'], 'other');
-  await awaitPending('bob', 2, 'other');
-  for (const part of ['manager', 'delivery']) await cotal(`down ${part} --space other`);
-
-  await up('--space main');
-  for (const name of ['alice', 'bob', 'carol', 'gone']) await cotal(`agent add ${name} --read > --post > --space main`);
-  await as('bob', (bob) => Promise.all([bob.join('team'), bob.join('secret')]));
-  await as('carol', (carol) => Promise.all([carol.join('solo'), carol.join('old')]));
-  await post('team', BOBS);
-  await post('solo', CAROLS);
-  await Promise.all([awaitPending('bob', BOBS.length), awaitPending('carol', CAROLS.length)]);
-  await cotal('agent retire gone --space main');
-  await cotal('agent grant bob --read team --space main');
-  await as('carol', (carol) => carol.leave('old'));
-  await until(() => blocksOf(ws.root, 'DLV_main').some((path) => readFileSync(path).includes('carol-2')), 'the copies');
-  for (const part of ['manager', 'delivery']) await cotal(`down ${part} --space main`);
-  await crashBroker('main');
-  cpSync(ws.root, join(ws.folder, 'crashed'), { recursive: true });
-  expect(await up('--space main')).not.toContain('damaged');
-  await cotal('down --space main');
-  cpSync(ws.root, join(ws.folder, 'stopped'), { recursive: true });
-}, 300_000);
-afterEach(() => ws !== origin && ws.dispose());
-afterAll(() => origin.dispose());
 
 it('a damaged row that narrowed a grant gives no right back, and a retired agent stays retired', async () => {
   copyOf('crashed');
@@ -137,6 +55,22 @@ it('a damaged row that narrowed a grant gives no right back, and a retired agent
   expect(said).toContain(`files of ${ACL}, KV_cotal_auth_main are damaged or missing`);
   expect(said).toContain(`kept in ${folder}`);
   expect(globSync(`${folder}/*/${ACL}/msgs/1.blk`).map((path) => readFileSync(path))).toEqual([bytes]);
+  await expectNothingBack();
+});
+
+it('an agent that a rebuilt auth has forgotten is shut out as the manual says', async () => {
+  copyOf('stopped');
+  const file = ws.file('space.KEY/agents/local.carol.creds');
+  const creds = readFileSync(file, 'utf8');
+  rmSync(file);
+  flipBit(ws.root, 'KV_cotal_auth_main', '"retired"');
+  expect(await up()).toContain('the keys of local.carol');
+  const connect = () => connectAgent({ url: findBroker(), creds, timeoutMs: 30_000 });
+  await (await connect()).close();
+  await new Runbook('repairing.md#files-are-damaged').run('Files are damaged', ws);
+  await expect(connect()).rejects.toThrow(/authorization|refuse|accept/i);
+  expect(await inbox('bob', 'team')).toEqual(BOBS);
+  await expectNothingBack();
 });
 
 it("a damaged copy loses no post, neither its member's nor another's, through a further post and a restart", async () => {
@@ -152,6 +86,7 @@ it("a damaged copy loses no post, neither its member's nor another's, through a 
   expect(await inbox('carol', 'solo')).toEqual([...CAROLS, 'carol-3']);
   expect(said).toContain('files of DLV_main are damaged');
   expect(await failingChecks()).toEqual([]);
+  await expectNothingBack();
 });
 
 it('after a crash, a damaged entry loses no post, and up and doctor say what may return', async () => {
@@ -163,9 +98,14 @@ it('after a crash, a damaged entry loses no post, and up and doctor say what may
   const warning = /stream INBOX_main.*cancelled or skipped posts may return/;
   expect(said).toMatch(warning);
   expect((await cotal('doctor', { code: 1 })).stdout).toMatch(warning);
-  expect(globSync(ws.file('broker/store/damaged/*/INBOX_main/msgs/1.blk')).map((path) => readFileSync(path))).toEqual([
+  expect(globSync(ws.file('broker/store/damaged/*/INBOX_main/msgs/*.blk')).map((path) => readFileSync(path))).toEqual([
     bytes,
   ]);
+  const purged = await cotal(`purge --post ${EARLIER_POSTS + 1} --yes`);
+  expect(purged.stderr).toContain(`the damaged files in ${ws.file('broker/store/damaged')}`);
+  rmSync(ws.file('broker/store/damaged'), { recursive: true });
+  expect((await cotal(`purge --post ${EARLIER_POSTS + 2} --yes`)).stderr).not.toContain('damaged');
+  await expectNothingBack();
 });
 
 it('damaged posts and a damaged leave cost only themselves, and are reported as that', async () => {
@@ -183,6 +123,7 @@ it('damaged posts and a damaged leave cost only themselves, and are reported as 
   expect(said).toContain('joins or leaves may be undone');
   expect(said).not.toMatch(/the history of the channels|have to join again/);
   expect(await failingChecks()).toMatchObject([{ name: 'store.lost', value: { length: 2 } }]);
+  await expectNothingBack();
 });
 
 it('a damaged post that was fanned out is not called discarded', async () => {
@@ -196,6 +137,7 @@ it('a damaged post that was fanned out is not called discarded', async () => {
   await inbox('carol', 'solo');
   const { facts } = (await ws.run(['doctor', '--json'])).json();
   expect(facts).toContainEqual(expect.objectContaining({ name: 'delivery.discarded', ok: true }));
+  await expectNothingBack();
 });
 
 it('a mended stream is not damaged again after a crash that follows at once', async () => {
@@ -220,8 +162,9 @@ it('a stream that has lost its end goes on after the last sequence that its inde
   flipBit(ws.root, 'CHAT_main', 'carol-2');
   await up();
   const { seq } = await as('alice', (alice) => alice.post({ channel: 'solo', text: 'carol-3' }));
-  expect(seq).toBe(BOBS.length + CAROLS.length + 1);
+  expect(seq).toBe(EARLIER_POSTS + BOBS.length + CAROLS.length + 1);
   expect(await inbox('carol', 'solo')).toEqual([...CAROLS, 'carol-3']);
+  await expectNothingBack();
 });
 
 it('a large post whose shared body is damaged, and that has left the history, comes from its copy', async () => {
@@ -237,6 +180,7 @@ it('a large post whose shared body is damaged, and that has left the history, co
   for (const stream of ['INBOX_main', 'CHAT_main']) flipBit(ws.root, stream, 'large-1');
   await up();
   expect(await inbox('dave', 'large')).toEqual(['large-1']);
+  await expectNothingBack();
 });
 
 it('up stops the daemons and managers that outlived the broker, and mends every space', async () => {
@@ -258,6 +202,7 @@ it('up stops the daemons and managers that outlived the broker, and mends every 
   const [, advised] = /rebuilt space other too.*"cotal (up .*)"/.exec(said);
   expect((await cotal(advised)).stderr).not.toMatch(/rebuil|damaged|quota/);
   expect(await inbox('bob', 'team', 'other')).toEqual(['other-1', 'other-2']);
+  await expectNothingBack();
 });
 
 it('beside a program that embeds a part, up changes nothing, and the setting that it names turns the check off', async () => {
@@ -331,8 +276,8 @@ it('an up that is killed or interrupted at any step of the check loses nothing, 
   const preload = join(import.meta.dirname, '../support/kill-in-check.cjs');
   for (const [KILL_AFTER, KILL_WITH] of [
     ['losses.json$', 'SIGKILL'],
-    ['damaged/.*/INBOX_main/msgs/1.blk$', 'SIGKILL'],
-    ['streams/INBOX_main/msgs/1.blk$', 'SIGINT'],
+    ['damaged/.*/INBOX_main/msgs/.*blk$', 'SIGKILL'],
+    ['streams/INBOX_main/msgs/.*blk$', 'SIGINT'],
     ['streams/KV_cotal_members_main/msgs/1.blk$', 'SIGKILL'],
     [`${ACL}$`, 'SIGKILL'],
   ]) {
@@ -345,4 +290,5 @@ it('an up that is killed or interrupted at any step of the check loses nothing, 
   expect(await inbox('bob', 'team')).toEqual(BOBS);
   expect(await inbox('carol', 'solo')).toEqual(CAROLS);
   expect(said).toContain('stream INBOX_main has lost some records');
+  await expectNothingBack();
 });

@@ -16,6 +16,7 @@ import { findMesh } from '../../src/services/local/broker/mesh-registry.ts';
 import { spaceKeys } from '../../src/services/local/keys/auth-store.ts';
 import { answerLiveness } from '../../src/services/nats/rails/liveness.ts';
 import { TestJournal } from '../support/delivery/daemon.ts';
+import { finishJobs, jobsOf } from '../support/finished-jobs.ts';
 import { connectAsAnybody } from '../support/lease-history.ts';
 import { reuseProcess } from '../support/reused-process.ts';
 import { until } from '../support/until.ts';
@@ -122,15 +123,19 @@ const bobHas = (pending: number) =>
     ),
   );
 
-/** Leaves bob with posts that are handed off, and with others that wait behind them. */
+/** Leaves ida with finished jobs, and bob with posts that are handed off, and with others that wait behind them. */
 async function backlog(): Promise<string[]> {
   rmSync(ws.file('space.KEY/losses.json'), { force: true });
+  await finishJobs(as, 2);
   const ids = await post(WINDOW + 2);
   await bobHas(ids.length);
   return ids;
 }
 
-/** Posts once more, and expects the pending posts and that one, in order. */
+/**
+ * Posts once more, and expects the pending posts and that one, in order.
+ * @param mayRepeat For a new consumer `fanout`, which repeats the posts of the last seconds.
+ */
 async function expectDelivery(pending: readonly string[], { mayRepeat = false } = {}): Promise<void> {
   const wanted = [...pending, ...(await post(1))];
   const got: string[] = [];
@@ -144,6 +149,8 @@ async function expectDelivery(pending: readonly string[], { mayRepeat = false } 
   });
   expect(mayRepeat ? got.filter((id) => wanted.includes(id)) : got).toEqual(wanted);
   await bobHas(0);
+  const again = await jobsOf(as);
+  if (!mayRepeat) expect(again).toEqual([]);
 }
 
 async function loseRunning({ stream, consumer }: Part): Promise<void> {
@@ -172,7 +179,8 @@ async function loseFolders(pattern: string): Promise<number> {
 beforeAll(async () => {
   for (const [name, value] of Object.entries({ ...ENV, COTAL_HOME: ws.home })) vi.stubEnv(name, value);
   expect(await up()).toEqual([]);
-  for (const name of ['alice', 'bob']) await ran(0, 'agent', 'add', name, '--read', 'team.>', '--post', 'team.>');
+  for (const name of ['alice', 'bob', 'ida'])
+    await ran(0, 'agent', 'add', name, '--read', 'team.>', '--post', 'team.>', '--direct');
   await post(20);
   await as('bob', (bob) => bob.join(CHANNEL));
 });

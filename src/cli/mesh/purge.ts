@@ -1,4 +1,5 @@
 /** `cotal purge`: removes posts from the history and from every member. Without `--yes` it only shows them. */
+import { existsSync } from 'node:fs';
 import { LIFE_S } from '../../domain/auth/profiles.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { typedChannel } from '../../domain/names.ts';
@@ -7,6 +8,7 @@ import type { UsageTable } from '../../domain/storage/holding.ts';
 import type { Selection } from '../../domain/storage/purge-plan.ts';
 import type { ArgsOf } from '../../domain/wire/rail.ts';
 import { buckets, LEASE_KEY } from '../../domain/wire/subjects.ts';
+import { damagedFolder } from '../../services/local/workspace/workspace.ts';
 import { isPatient, untilAnswered } from '../../services/nats/connection/patient.ts';
 import { readRow } from '../../services/nats/rows/rows.ts';
 import { type PurgePorts, planPurge, purge } from '../../services/storage/purge.ts';
@@ -30,6 +32,11 @@ const MAY_HOLD_IT = [
   "the broker's files: as a copy that was confirmed earlier, until its file is rewritten, and in a cluster's logs",
   'the disk below the file system, and its snapshots',
 ];
+
+function mayHoldIt(root: string): string[] {
+  const folder = damagedFolder(root);
+  return existsSync(folder) ? [...MAY_HOLD_IT, `the damaged files in ${folder}, which you may delete`] : MAY_HOLD_IT;
+}
 
 export const define: Define = (command, frame) => {
   command
@@ -60,7 +67,8 @@ export const define: Define = (command, frame) => {
           return (yes ? remove : preview)(workspace, selection, progress);
         });
         const isErased = yes && post !== undefined;
-        const record = { removed: yes, ...total, rows, ...(isErased && { mayStillHold: MAY_HOLD_IT }) };
+        const holders = mayHoldIt(workspace.root);
+        const record = { removed: yes, ...total, rows, ...(isErased && { mayStillHold: holders }) };
         if (rows.length === 0) {
           out.answer(record, `${out.paint('yellow', '!')} no stored post matches`);
           return post === undefined ? 0 : 1;
@@ -70,7 +78,7 @@ export const define: Define = (command, frame) => {
           : `would remove ${sizeText(total.bytes)}; members would never get what is pending`;
         out.answer(record, `${usageText(out, rows)}\n${verdict}${outcomesText(total.outcomes, yes)}`);
         if (!yes) out.remark('! nothing was removed: add --yes');
-        if (isErased) out.remark(`! if it had a secret, change that. These may still hold it:${listed(MAY_HOLD_IT)}`);
+        if (isErased) out.remark(`! if it had a secret, change that. These may still hold it:${listed(holders)}`);
         return yes ? 0 : 1;
       }),
     );

@@ -40,7 +40,7 @@ export const launcherEvents = defineEvents({
   },
   'up.damaged': {
     level: 'warn',
-    line: '! up: files of {streams} are damaged or missing; check the disk. The old files are kept in {folder}',
+    line: '! up: files of {streams} are damaged or missing; the cause may be a power cut or a failing disk. The old files are kept in {folder}',
     meaning:
       'A rebuild follows. Delete that folder when you no longer need it: `cotal purge` does not reach its posts.',
   },

@@ -18,6 +18,13 @@ export type EntryReason = 'durable-channel' | 'live-mention';
 export const ANY_GENERATION = 999_999_999;
 /** Generation 0 marks a mention, which needs no membership. */
 export const isMention = (entry: Pick<Entry, 'generation'>): boolean => entry.generation === 0;
+/** False for a hosted post, whose `seq` is the number of its delivery, and no sequence of CHAT. */
+export const isOfChat = (entry: Pick<Entry, 'generation' | 'channel'>): boolean =>
+  !(isMention(entry) && entry.channel.startsWith('hosted.'));
+
+/** Begins the message id of the entry that the retry of a parked post stores. */
+export const RETRIED = 'retried.';
+export const isRetried = (messageId: string | undefined): boolean => messageId?.startsWith(RETRIED) === true;
 
 /** `seq`: the post's sequence in CHAT. `generation`: of the membership, or 0 for a mention. */
 export interface Entry {

@@ -16,8 +16,6 @@ export const PARKED_MAX = 10_000;
 export const REASON_CHARS = 500;
 export const STDERR_CHARS = 2_000;
 export const NOTE_HEADER = 'Plane3-Parked';
-/** Begins the message id of the entry that a retry stores. */
-export const RETRIED = 'retried.';
 
 export const SILENT_CHILDREN_MAX = 8;
 export const silentChildSchema = z.object({ to: tokenSchema, id: childIdSchema });

@@ -4,7 +4,7 @@
 
 import { isSameMember, type Member, readMember } from '../names.ts';
 import { readEnvelope } from './copy.ts';
-import { type Entry, type HeaderLookup, type Reference, readEntry } from './entry.ts';
+import { type Entry, type HeaderLookup, isRetried, type Reference, readEntry } from './entry.ts';
 
 /** A stored message. `storedAt`: milliseconds by the broker's clock. */
 export interface StoredMessage {
@@ -39,6 +39,7 @@ interface Held {
   readonly why?: string;
   readonly post: Uint8Array;
   readonly body?: HeldBody;
+  readonly isRetried?: true;
 }
 
 /** An entry of this member. If the message is not one, `entry` is undefined and `why` says why. */
@@ -47,7 +48,7 @@ export function heldEntry(space: string, member: Member, message: StoredMessage)
   const read = readEntry(space, subject, header, data);
   if (read.kind === 'entry' && isSameMember(read.member, member)) {
     const held = { seq, storedAt, entry: read.entry, post: read.post };
-    if (read.body === undefined) return held;
+    if (read.body === undefined) return isRetried(header('Nats-Msg-Id')) ? { ...held, isRetried: true } : held;
     const { back, ...body } = read.body;
     return { ...held, body: { ...body, seq: seq - back } };
   }

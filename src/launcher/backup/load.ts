@@ -8,6 +8,7 @@ import { mint } from '../../services/local/keys/mint.ts';
 import { parseDriverError } from '../../services/nats/connection/driver-errors.ts';
 import { streamOwners } from '../../services/nats/system/stream-owners.ts';
 import { grantedMembers, restoreConsumers } from '../rebuild/agents.ts';
+import { restoreMarks } from '../rebuild/marks.ts';
 import { resumeWriter } from '../rebuild/pending.ts';
 import type { RebuildOptions } from '../rebuild/rebuild.ts';
 import { must, type StoreAccess, withStore } from '../rebuild/store.ts';
@@ -53,6 +54,7 @@ function restore(options: LoadOptions, link: BackupLink, loader: StreamLoader): 
           withStore(options, async (store) => {
             must(await store.rows.writeFloor(manifest.floor), 'stored');
             await resumeWriter(store);
+            await restoreMarks(store);
             await restoreConsumers(store, await grantedMembers(store));
           }),
         ),

@@ -1,5 +1,5 @@
-import { MEMBER_HEADER, WRITER_HEADER } from '../../domain/wire/entry.ts';
-import { NOTE_HEADER, RETRIED } from '../../domain/wire/parked.ts';
+import { isRetried, MEMBER_HEADER, WRITER_HEADER } from '../../domain/wire/entry.ts';
+import { NOTE_HEADER } from '../../domain/wire/parked.ts';
 import type { Snapshot } from '../../services/nats/streams/snapshots.ts';
 import type { Store } from '../rebuild/store.ts';
 import type { SavedStream } from './archive.ts';
@@ -11,8 +11,8 @@ import type { SavedStream } from './archive.ts';
  */
 export async function readMoved(store: Store, { config, state }: Snapshot): Promise<SavedStream['later']> {
   const moved: SavedStream['later'] = [];
-  for await (const { seq, subject, header, data } of store.messages(config.name, state.last_seq)) {
-    if (header(NOTE_HEADER) === '' && !header('Nats-Msg-Id').startsWith(RETRIED)) continue;
+  for await (const { seq, subject, header, data } of store.messages(config.name, { from: state.last_seq })) {
+    if (header(NOTE_HEADER) === '' && !isRetried(header('Nats-Msg-Id'))) continue;
     const names = [WRITER_HEADER, MEMBER_HEADER, NOTE_HEADER].filter((name) => header(name) !== '');
     const headers = Object.fromEntries(names.map((name) => [name, header(name)]));
     moved.push({ seq, subject, headers, data: Buffer.from(data).toString('base64') });

@@ -6,6 +6,7 @@ import { z } from 'zod';
 import type { UserClaims } from '../../domain/auth/claims.ts';
 import { readIdentity } from '../../domain/client/agent-identity.ts';
 import { isDirectCredential } from '../../domain/client/direct.ts';
+import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import {
   type Gate,
   gateKey,
@@ -24,6 +25,7 @@ import { buckets, chatOfChannel } from '../../domain/wire/subjects.ts';
 import { type ClaimsByPath, validAgentFiles } from '../../services/local/keys/agent-files.ts';
 import { listKeys, readGuardedRow, writeRow } from '../../services/nats/rows/rows.ts';
 import { type MemberRows, must, PRINCIPAL, type Store } from './store.ts';
+import { whyUncreated } from './uncreated.ts';
 
 /** The agents that have a valid credential in the workspace. */
 export const localAgents = ({ root, keys }: Store): { member: Member; claims: UserClaims }[] =>
@@ -136,6 +138,9 @@ export async function restoreConsumers(store: Store, members: readonly Member[])
   for (const member of await withoutConsumer(store, members)) {
     const { stream, config } = memberConsumer(store.space, member);
     const subject = `CONSUMER.CREATE.${stream}.${config.durable_name}.${config.filter_subject}`;
-    must(await store.manager.api(subject, { stream_name: stream, config }, z.object({})), 'reply');
+    const created = await store.manager.api(subject, { stream_name: stream, config }, z.object({}));
+    if (created.kind === 'reply') continue;
+    const reason = whyUncreated(store, `consumer ${config.durable_name} on ${stream}`, created);
+    throw new Plane3Error('up.store-unread', { reason });
   }
 }

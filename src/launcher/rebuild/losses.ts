@@ -71,8 +71,8 @@ export async function lossFacts(
 ): Promise<Fact[]> {
   return [
     await check('store.content', 'no stream has lost its content, and no agent its consumer', async () => {
-      if (access === undefined) throw new Error('the broker does not answer');
-      const parts = readLosses(workspace).rebuilding?.parts ?? (await lostParts(access, fileClaims));
+      const parts = readLosses(workspace).rebuilding?.parts ?? (access && (await lostParts(access, fileClaims)));
+      if (parts === undefined) throw new Error('the broker does not answer');
       return parts.map((part) => `${part} has to be rebuilt`);
     }),
     await check('store.lost', 'no loss was recorded in the last 24 hours', async () =>

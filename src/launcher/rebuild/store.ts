@@ -129,11 +129,17 @@ export class Store {
     return new StreamStore(isAuth ? this.manager : this.daemon, stream).info();
   }
 
-  async *messages(stream: string, from = 0): AsyncGenerator<StoredMessage> {
+  /** @param endsAtDamage Ends without an error if the broker can read none of the remaining messages. */
+  async *messages(
+    stream: string,
+    { from = 0, filter = '>', endsAtDamage = false } = {},
+  ): AsyncGenerator<StoredMessage> {
     const reader = new StreamStore(this.daemon, stream);
     let { messages: pending } = await this.state(stream);
     for (let after = from; pending > 0; ) {
-      const page = must(await reader.page({ filter: '>', after, limit: PAGE }), 'read');
+      const read = await reader.page({ filter, after, limit: PAGE });
+      if (endsAtDamage && 'damaged' in read) return;
+      const page = must(read, 'read');
       yield* page.messages;
       after = page.messages.at(-1)?.seq ?? after;
       pending = page.pending;

@@ -2,6 +2,7 @@
  * Stores entries in INBOX, and passes them to the reader, which then need not read them back. They come from a round,
  * or from a *catch-up*, which gives a new member the posts that were fanned out during its join.
  */
+import { isRetried } from '../../domain/wire/entry.ts';
 import type { KeptToStore } from '../../domain/wire/kept.ts';
 import type { Clock, Entries, EntryToStore, HeldEntry, Journal } from '../ports.ts';
 import type { Stored } from '../reader/members/members.ts';
@@ -154,8 +155,9 @@ export class EntryWriter {
     const [entries, unlisted] = [[] as { key: string; held: HeldEntry }[], new Set<string>()];
     for (const [i, each] of batch.entries()) {
       if (!('key' in each)) continue;
-      const { key, entry, post } = each;
-      if (alone.has(key)) entries.push({ key, held: { seq: firstSeq + i, storedAt, entry, post } });
+      const { key, entry, post, id } = each;
+      const held = { seq: firstSeq + i, storedAt, entry, post };
+      if (alone.has(key)) entries.push({ key, held: isRetried(id) ? { ...held, isRetried: true } : held });
       else unlisted.add(key);
     }
     this.#ports.stored({ entries, unlisted, gapBelow: isContiguous ? undefined : firstSeq });

@@ -9,7 +9,7 @@ import { withGuard } from '../../../src/domain/storage/history-limit.ts';
 import { partsOf } from '../../../src/domain/wire/body.ts';
 import { encodeCopy } from '../../../src/domain/wire/copy.ts';
 import { chatSubject, railSubject, streams } from '../../../src/domain/wire/subjects.ts';
-import { restoreEntries } from '../../../src/launcher/rebuild/pending.ts';
+import { restoreEntries } from '../../../src/launcher/rebuild/refill.ts';
 import { type StoreAccess, withStore } from '../../../src/launcher/rebuild/store.ts';
 import { systemClock } from '../../../src/services/local/processes/clock.ts';
 import { connectOnce } from '../../../src/services/nats/connection/connect.ts';

@@ -83,3 +83,6 @@ export function workspaceRoot(root: string | undefined): string {
   if (found === undefined) throw new Plane3Error('start.root', { directory: process.cwd() });
   return found;
 }
+
+/** Where the broker's damaged files are kept. It is beside the store, so that a rename can move a stream there. */
+export const damagedFolder = (root: string): string => join(dirname(accountStores(root)), 'damaged');
