@@ -74,6 +74,14 @@ it('parked and ask show data in a terminal, without its control characters', asy
   }
 });
 
+it('parked shows the text of a post, even if long data comes before it', async () => {
+  const [user, clerk] = await team('user', 'clerk');
+  clerk.serve(() => Promise.reject(new ParkNowError('no')));
+  await user.post({ to: clerk.name, parts: [part('x'.repeat(200)), { kind: 'text', text: 'Refund order 17' }] });
+  await hasParked(clerk);
+  expect((await ws.run(['parked', clerk.name])).stdout).toContain(': Refund order 17\n');
+});
+
 it('post --data reads an argument, stdin or a file, sends no invalid JSON, and finds no mentions', async () => {
   const [user] = await team('user');
   const [channel, data] = ['team.files', { note: `é @${user.name} ` }];

@@ -4,6 +4,7 @@ import type { Agent, ParkedPost } from '../../client/client.ts';
 import { linkOf } from '../../domain/client/child.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { idText, terminalText } from '../../domain/terminal-text.ts';
+import { textOf } from '../../domain/wire/message.ts';
 import { namedOnce } from '../shared/agent-names.ts';
 import { integerIn, names } from '../shared/flags.ts';
 import { forAgent } from '../shared/for-agent.ts';
@@ -88,7 +89,8 @@ const oneLine = (text: string): string => terminalText(text).replace(/\s+/g, ' '
 
 function startOf(msg: ParkedPost['msg']): string {
   if (msg === undefined) return '';
-  const text = contentText(msg);
+  // A post with text shows only that, because its data could fill the short preview.
+  const text = textOf(msg) || contentText(msg);
   return ` of ${msg.from.id}: ${oneLine(text.slice(0, TEXT_CHARS))}${text.length > TEXT_CHARS ? '…' : ''}`;
 }
 
