@@ -63,14 +63,17 @@ it('ask prints data only if the reply has no text, and warns of what it leaves o
 
 it('parked and ask show data in a terminal, without its control characters', async () => {
   const [user, clerk] = await team('user', 'clerk');
-  const data = { note: '\x1b[2J\x9b2J\u202e' };
+  const data = { note: '\x1b[2J\x9b2J\u202e\u2028' };
   clerk.serve(({ message }) => (textOf(message) ? { data } : Promise.reject(new ParkNowError('no'))));
   await user.post({ to: clerk.name, data });
   await hasParked(clerk);
-  for (const line of [`parked ${clerk.name}`, `ask --to ${clerk.name} go --as ${user.name}`]) {
+  for (const [line, shown] of [
+    [`parked ${clerk.name}`, '{"note":"\\u001b[2J� "}'],
+    [`ask --to ${clerk.name} go --as ${user.name}`, '{"note":"\\u001b[2J\\u009b2J\\u202e\\u2028"}'],
+  ]) {
     const terminal = ws.terminal(`cotal ${line}`);
     await terminal.ended;
-    expect(terminal.stdout()).toContain('{"note":"\\u001b[2J�"}');
+    expect(terminal.stdout()).toContain(shown);
   }
 });
 

@@ -16,7 +16,7 @@ import { silentChildOf } from '../../client/working/children.ts';
 import { postWarnings } from '../../connectors/warnings/post-warnings.ts';
 import { noteAsk } from '../../connectors/work/ask-log.ts';
 import { agentNamed } from '../../domain/client/thread.ts';
-import { terminalLine, terminalText } from '../../domain/terminal-text.ts';
+import { terminalJson, terminalLine, terminalText } from '../../domain/terminal-text.ts';
 import { asAgent, inheritedTrace, warningsBesidesDaemon } from '../shared/as-agent.ts';
 import { duration } from '../shared/flags.ts';
 import { type Define, examples } from '../shared/frame.ts';
@@ -159,7 +159,8 @@ function printReply(out: Output, reply: Message): void {
   const isWhole = reply.parts.filter(({ kind }) => kind !== 'text').length === lines.length;
   if (!out.json && !isWhole) out.remark('! the reply has parts that are not text; --json shows them');
   const shown = text || lines.join('\n');
-  out.answer(reply, process.stdout.isTTY ? terminalText(shown) : shown);
+  const forTerminal = text ? terminalText : terminalJson;
+  out.answer(reply, process.stdout.isTTY ? forTerminal(shown) : shown);
 }
 
 /** Names the id, with which an interrupted wait can go on, and warns if nobody gets the question. */
