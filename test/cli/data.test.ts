@@ -180,7 +180,7 @@ it('a model posts JSON only with data, which mentions nobody', async () => {
   const [channel, text] = ['team.models', '"for @bob "'];
   for (const tool of ['post', 'ask']) {
     await expect(call(tool, { channel, text: '[1,]', data: true })).rejects.toThrow(/column 4.*Nothing was sent/s);
-    await expect(call(tool, { channel, text, data: { a: 1 } })).rejects.toThrow('the JSON itself goes into text');
+    await expect(call(tool, { channel, text, data: { a: 1 } })).rejects.toThrow('goes into text, as a string');
   }
   await call('ask', { channel, text, data: true, wait_seconds: 0 });
   for (const data of ['true', false]) await call('post', { channel, text, data });

@@ -23,7 +23,7 @@ export const destination = {
 };
 
 export const dataFlag = z
-  .boolean('expected true or false; the JSON itself goes into text')
+  .boolean('expected true or false; the JSON itself goes into text, as a string')
   .optional()
   .describe('True if text is JSON, to be sent as data to a program that expects it');
 
