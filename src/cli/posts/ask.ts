@@ -82,6 +82,7 @@ export const define: Define = (command, frame) => {
           parent
             ? asWorker(call, { job: parent, as: options.as, waitMs: hasWait ? waitMs : undefined }, work, more)
             : asAgent(call, options.as, work, more);
+        // A call that only waits has no text, so `--data` has nothing to parse.
         const request = isOnlyWaiting
           ? await requestOf(call, 'cotal ask', ['', second], { ...options, data: false }, withAgent)
           : await requestOf(call, 'cotal ask', [first, second], options, withAgent);

@@ -64,7 +64,7 @@ export const define: Define = (command, frame) => {
     .option('--only-mine', 'run all posts except replies and those that mention only others')
     .option('--input <form>', 'text, or json for the whole post (default: text)', oneOf('--input', INPUTS))
     .addOption(
-      new Option('--data', "stdin is the post's data as JSON; with --reply, stdout is the reply's").conflicts('input'),
+      new Option('--data', "stdin is the post's data as JSON; with --reply, stdout is sent as data").conflicts('input'),
     )
     .option('--attempts <n>', 'park a post after this many failed runs (default: 3)', integerIn('--attempts', 1))
     .option('--timeout <duration>', 'end a run after this time: 90s, 5m, or seconds (default: 30m)', time('--timeout'))

@@ -6,14 +6,14 @@ import { traceOf } from '../../domain/client/trace.ts';
 import { dataOf } from '../../domain/wire/message.ts';
 
 export const INPUTS = ['text', 'json'] as const;
-/** A value of `--input`, or `data` for `--data`, which makes the command's reply JSON too. */
+/** The form of a command's stdin. `data` stands for `--data`, with which its reply is read as JSON too. */
 export type InputForm = (typeof INPUTS)[number] | 'data';
 
 const LONGEST_VALUE = 200;
 /** As JSON. Linux takes 128 KiB for a variable. */
 const LONGEST_ID_BYTES = 40_000;
 
-/** The text with a line end; a part that is no text is a line of JSON. */
+/** The command's stdin, with a line end. In the form `text`, a part that is no text is a line of JSON. */
 export function stdinOf({ message, channel, seq }: Surfaced, input: InputForm): string {
   if (input === 'data') return `${JSON.stringify(dataOf(message))}\n`;
   const text =

@@ -98,7 +98,7 @@ export class CommandRun implements Run {
     return end;
   }
 
-  /** Reads the reply from stdout, and returns how the run has ended: with `--data`, output that is no JSON fails it. */
+  /** Keeps stdout as the run's result. Returns `success`, or a failure if `--data` is set and the output is not JSON. */
   #readResult(success: RunEnd): RunEnd {
     const text = textIn(this.#process.stdout)?.replace(/\r?\n$/, '');
     if (text?.trim() === '') return success;

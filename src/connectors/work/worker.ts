@@ -21,7 +21,7 @@ export interface WorkerOptions extends Omit<CommandOptions, 'orphans' | 'openPip
   readonly stdout: Outlet;
 }
 
-/** The run of a post that has no data for `--data`. It starts no process, and has the post parked at once. */
+/** With `--data`, a post without data gets this run. It starts no process and rejects the post, which parks it at once. */
 const WITHOUT_DATA: Run = {
   ended: Promise.resolve({ type: 'run.rejected', reason: 'it has no data, which a worker with --data needs' }),
   durationMs: 0,

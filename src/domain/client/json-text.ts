@@ -24,7 +24,10 @@ export function textOrData(text: string, isData: boolean | undefined): TextOrDat
   }
 }
 
-/** @throws SyntaxError with a line and a column. It quotes nothing of the text, so it may go into a log. */
+/**
+ * Parses one JSON value.
+ * @throws SyntaxError with a line and a column. The message quotes none of the text, so it is safe to log.
+ */
 export function parseJson(text: string): unknown {
   let at = 0;
   const refuse = (what: string, index = at): never => {
@@ -70,7 +73,10 @@ export function parseJson(text: string): unknown {
   return JSON.parse(text);
 }
 
-/** Whether a number is infinite as a double, or an integer beyond 2^53. One such as 6.02e23 is not meant to be exact. */
+/**
+ * Whether a number overflows a double, or is an integer beyond 2^53. A number with an exponent, such as 6.02e23, does not
+ * count as an integer, because it is not meant to be exact.
+ */
 function isTooLarge(number: string): boolean {
   const digits = /^-?(\d+)(?:\.0+)?$/.exec(number)?.[1] ?? '0';
   return !Number.isFinite(Number(number)) || BigInt(digits) > 2n ** 53n;
