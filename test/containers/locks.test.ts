@@ -98,6 +98,12 @@ describe.each([
     expect(await sidecar.ended, sidecar.output).toBe(0);
   });
 
+  it('an error that advises a start says where the mesh runs', async () => {
+    const inspect = container('sidecar', 'cotal inspect --no-open');
+    expect(await inspect.ended).toBe(1);
+    expect(inspect.stderr).toContain('This mesh runs in another container (host first)');
+  });
+
   it('doctor without the network of the mesh fails, and does not advise a second start', async () => {
     const doctor = container('sidecar', 'cotal doctor', '--net');
     expect(await doctor.ended).toBe(1);
