@@ -46,7 +46,7 @@ export interface DaemonServices extends DeliveryServices {
    */
   openStores(): Promise<{ kind: 'open' } | Silent>;
   closeStores(): void;
-  /** Purges the confirmed entries that were waiting when the stores were closed. It sends nothing once it is aborted. */
+  /** Stores the marks and makes the purges that were waiting when the stores were closed. It sends nothing once it is aborted. */
   purgeWaiting(signal: AbortSignal): Promise<void>;
   leaveRecord(): void;
   closeAll(): Promise<void>;

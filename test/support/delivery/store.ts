@@ -154,7 +154,7 @@ export async function membershipOf(mesh: Mesh, connection: NatsConnection, chann
 /**
  * The mark of a hand-off is stored: after it, what was handed off is not handed off again.
  * @param post The sequence in CHAT of a post that the mark must cover. Several posts can take several hand-offs, and a
- *   daemon that stops does not wait for the mark of the last one.
+ *   daemon that is killed may not have stored the mark of the last one.
  */
 export async function hasMark(mesh: Mesh, connection: NatsConnection, member: Member, post = 0): Promise<boolean> {
   const read = await readRow({ connection, bucket: buckets(mesh.space).lanes, key: memberKey(member) });

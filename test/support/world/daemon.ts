@@ -46,6 +46,7 @@ export class MemoryDaemon {
   readonly #numbers: Numbers;
   #period: { serving: ServingPeriod; gate: PeriodGate } | undefined;
   #unsettled: Unsettled | undefined;
+  #lastMarks: ReturnType<ServingPeriod['handOff']['openMarks']> | undefined;
   #lastPurges = [];
   #dead = false;
 
@@ -192,18 +193,20 @@ export class MemoryDaemon {
 
   #closeStores(): void {
     if (this.#period === undefined) return;
+    this.#lastMarks = this.mayAct ? this.#period.serving.handOff.openMarks() : undefined;
     this.#period.gate.close('this serving period has ended');
     this.#unsettled = this.#period.serving.close();
     this.#lastPurges = planLastPurges(this.#period.serving.members);
     this.#period = undefined;
   }
 
-  #purgeWaiting(signal: AbortSignal) {
+  async #purgeWaiting(signal: AbortSignal) {
     const { broker, incarnation } = this.#options;
     const { journal, tally } = this;
     const fenced = new PeriodGate({ fence: this.#fence, isConnected: () => broker.isUp && !signal.aborted });
     const gate = () => this.#why() ?? fenced.why();
-    const { entries } = memoryDeliveryPorts({ broker, incarnation, journal, tally, gate, ...this.#shared() });
+    const { entries, rows } = memoryDeliveryPorts({ broker, incarnation, journal, tally, gate, ...this.#shared() });
+    await Promise.all(((await this.#lastMarks) ?? []).map((mark) => rows.writeMark(mark)));
     return makeLastPurges({ entries, journal }, this.#lastPurges);
   }
 
