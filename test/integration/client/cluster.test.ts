@@ -6,6 +6,7 @@ import type { AddedAgent } from '../../../src/manager/lifecycle.ts';
 import { credsText } from '../../../src/services/credential.ts';
 import { startPull } from '../../../src/services/nats/streams/pull.ts';
 import { joinDurably, readAll, textOf, untilHandedOff } from '../../support/agents.ts';
+import { whileBusy } from '../../support/busy-dial.ts';
 import { SERVERS, type ServerName, startCluster } from '../../support/cluster.ts';
 import { startInProcess } from '../../support/delivery/daemon.ts';
 
@@ -22,7 +23,7 @@ it('a client reads its copies in order and without redelivery through each serve
   };
   const alice = await connect(await space.addAgent({ name: 'alice', read: [], post: ['>'] }), 'broker.1');
   const bob = await space.addAgent({ name: 'bob', read: ['>'] });
-  const first = await connect(bob, 'broker.1');
+  const first = await whileBusy(() => connect(bob, 'broker.1'));
   await joinDurably(first, 'team');
   const texts = Array.from({ length: 80 }, (_, n) => String(n));
   for (const text of texts) await alice.post({ channel: 'team', text });

@@ -58,6 +58,8 @@ export const LOOPBACK = '127.0.0.1';
 const DEFAULT_CONNECTIONS = 65_536;
 /** Longest protocol line in bytes: a subject with a channel name of 4096 characters, or a CONNECT with its JWT. */
 const MAX_CONTROL_LINE = 16 * 1024;
+/** Seconds for a client's TLS handshake, and for its login. The server's own 2 s are too few for a program that is busy loading. */
+const LOGIN_SECONDS = 10;
 
 export function renderConfig(settings: BrokerSettings, folder: string = brokerFolder(settings.root)): string {
   return `${JSON.stringify(
@@ -70,6 +72,7 @@ export function renderConfig(settings: BrokerSettings, folder: string = brokerFo
       max_connections: BROKER_CONNECTIONS,
       // The broker cuts off a client whose backlog takes longer to write, even if it moves. The default is 10 s.
       write_deadline: '60s',
+      authorization: { timeout: LOGIN_SECONDS },
       jetstream: {
         store_dir: join(folder, 'store'),
         ...(settings.tellsSize ? {} : { max_file_store: NO_SIZE }),
@@ -77,7 +80,7 @@ export function renderConfig(settings: BrokerSettings, folder: string = brokerFo
       },
       ...(settings.auth === undefined ? {} : authOf(folder, settings.auth, settings.cluster !== undefined)),
       ...(settings.isLoading && { resolver: 'MEMORY' }),
-      ...(settings.tls === undefined ? {} : { tls: { ...tlsOf(settings.tls), handshake_first: 'auto' } }),
+      ...(settings.tls && { tls: { ...tlsOf(settings.tls), handshake_first: 'auto', timeout: LOGIN_SECONDS } }),
       ...(settings.cluster === undefined ? {} : { cluster: clusterOf(settings.cluster, settings.host ?? LOOPBACK) }),
     },
     undefined,
