@@ -1,8 +1,10 @@
 /** `agent.work()`: what follows from a handler's result, its errors, its signal and each option. */
 import { once } from 'node:events';
+import { setTimeout as pause } from 'node:timers/promises';
 import { inspect } from 'node:util';
-import { expect, it } from 'vitest';
+import { expect, it, onTestFinished, vi } from 'vitest';
 import { connectAgent, NotNowError, ParkNowError, textOf } from '../../src/client/client.ts';
+import { Daemon } from '../../src/client/daemon.ts';
 import { addAgent } from '../../src/manager/embed.ts';
 import { joinDurably } from '../support/agents.ts';
 import { TestJournal } from '../support/delivery/daemon.ts';
@@ -318,4 +320,40 @@ it('a bad option is refused by its name, before a post is taken', async () => {
   expect(clerk.standings()).toEqual([]);
   expect((await clerk.take({ limit: 0, waitMs: -5 })).posts).toEqual([]);
   expect((await clerk.take({ limit: '1', waitMs: Number.POSITIVE_INFINITY })).posts).toMatchObject([{ attempt: 1 }]);
+});
+
+/** Holds back each request to park a post, which follows the notice to its asker, until `mayGo` resolves. */
+function delayParks(mayGo: () => Promise<unknown>): void {
+  const { request } = Daemon.prototype;
+  const spy = vi.spyOn(Daemon.prototype, 'request').mockImplementation(async function (op, ...rest) {
+    if (op === 'parkPost') await mayGo();
+    return request.call(this, op, ...rest);
+  });
+  onTestFinished(() => spy.mockRestore());
+}
+
+const parkNow = () => Promise.reject(new ParkNowError('no'));
+
+it('a job can be listed and retried as soon as its asker has heard that it is parked', async () => {
+  const { work, boss, clerk, to, answer } = await office();
+  // The asker's wait is stretched, so that a loaded machine cannot use it up.
+  const { timeout } = AbortSignal;
+  const stretch = vi.spyOn(AbortSignal, 'timeout').mockImplementation((ms) => timeout(10 * ms));
+  onTestFinished(() => stretch.mockRestore());
+  delayParks(() => pause(500));
+  const working = work(vi.fn(echo).mockImplementationOnce(parkNow), { limit: 2 });
+  await expect(boss.ask({ to, id: 'job', text: 'job' })).rejects.toMatchObject({ facts: { outcome: 'parked' } });
+  const { items } = await clerk.parked();
+  expect(items.map(({ msg }) => msg.id)).toEqual(['job']);
+  expect(await clerk.retryParked(items[0].key)).toBe(true);
+  expect(textOf(await answer('job'))).toBe('job');
+  await working;
+});
+
+it('an asker gets the outcome parked even if the park does not follow its notice', async () => {
+  const { work, boss, to } = await office();
+  const asked = boss.ask({ to, text: 'job' }).catch((error) => error);
+  delayParks(() => asked);
+  await work(parkNow, { limit: 1 });
+  expect(await asked).toMatchObject({ code: 'ask.unanswered', facts: { outcome: 'parked' } });
 });

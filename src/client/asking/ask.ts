@@ -94,6 +94,7 @@ async function answerTo(asker: Asker, call: Call): Promise<Message> {
     case 'Answered':
       return question.answer as Message;
     case 'Parked':
+      await question.search.awaitPark();
       throw unanswered('parked', 'has parked it');
     case 'NoReply':
       throw unanswered('no-reply', 'is done with it, and had no output');

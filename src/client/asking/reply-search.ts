@@ -4,6 +4,7 @@ import { nameOf } from '../../domain/client/thread.ts';
 import { messageOf, Plane3Error } from '../../domain/errors/catalogue.ts';
 import type { Message } from '../../domain/wire/message.ts';
 import type { PostState } from '../../domain/wire/ops/jobs.ts';
+import { orAborted, pauseUnlessAborted } from '../abort.ts';
 import { isSilence } from '../daemon.ts';
 import type { Epoch } from '../epochs.ts';
 import type { ThreadRead } from '../lookups.ts';
@@ -25,6 +26,8 @@ interface Look {
   /** The posts of the thread that the asker has not confirmed. */
   readonly pending: readonly Message[];
 }
+
+const PARK_WAIT_MS = 2_000;
 
 export class ReplySearch {
   /** When the sequences of the question and its thread were learnt. */
@@ -131,6 +134,25 @@ export class ReplySearch {
         if (!(await this.#findAgain(signal))) return undefined;
       }
     });
+  }
+
+  /**
+   * Waits briefly until the daemon has recorded the question as parked, so that the caller can list and retry it. A recipient
+   * sends its notice before it parks. Never throws, because the question has its outcome already.
+   */
+  async awaitPark(): Promise<void> {
+    const { call, findings } = this.#setting;
+    const { seq } = findings.thread;
+    if (seq == null) return;
+    const limit = AbortSignal.timeout(PARK_WAIT_MS);
+    const poll = async (): Promise<void> => {
+      for (let pauseMs = 10; !limit.aborted; pauseMs *= 1.5) {
+        const record = await this.#readRecord(seq, limit);
+        if (record?.state !== 'pending' && record?.state !== 'unknown') return;
+        await pauseUnlessAborted(pauseMs, limit);
+      }
+    };
+    await orAborted(poll(), call.options.signal).catch(() => {});
   }
 
   /**
