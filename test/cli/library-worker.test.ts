@@ -5,10 +5,12 @@ import { inspect } from 'node:util';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { connectAgent, NotNowError, ParkNowError, textOf } from '../../src/client/client.ts';
 import { Daemon } from '../../src/client/daemon.ts';
-import { addAgent } from '../../src/manager/embed.ts';
+import { addAgent, openWorkstation } from '../../src/manager/embed.ts';
 import { joinDurably } from '../support/agents.ts';
 import { TestJournal } from '../support/delivery/daemon.ts';
 import { RunningMesh } from '../support/running-mesh.ts';
+import { flipBit } from '../support/store-files.ts';
+import { hasPending } from '../support/teams.ts';
 import { until } from '../support/until.ts';
 
 const mesh = new RunningMesh();
@@ -357,3 +359,39 @@ it('an asker gets the outcome parked even if the park does not follow its notice
   await work(parkNow, { limit: 1 });
   expect(await asked).toMatchObject({ code: 'ask.unanswered', facts: { outcome: 'parked' } });
 });
+
+it('a mend of DLV stops a running handler, which keeps its own jobs and answers; a later cancel withdraws', async () => {
+  const { work, boss, clerk, to, answer, fates, stop } = await office(['mended-job']);
+  const expert = await office();
+  const step = { to: expert.to, text: 'step' };
+  const reasons = [];
+  const handler = vi.fn(async ({ message, signal }) => {
+    try {
+      return textOf(await clerk.ask({ ...step, id: message.id }, { signal }));
+    } finally {
+      if (signal.aborted) reasons.push(signal.reason.code);
+      if (signal.reason?.code === 'work.withdrawn') await clerk.cancel({ to: step.to, id: message.id });
+    }
+  });
+  const working = work(handler);
+  await hasPending(expert.clerk, 1);
+  await mesh.station.close();
+  await mesh.ws.run(['down']);
+  flipBit(mesh.ws.root, 'DLV_main', 'mended-job');
+  const up = await mesh.ws.run(['up', '--detach', '--port', new URL(mesh.url).port]);
+  expect(up.stderr).toContain('DLV');
+  mesh.station = await openWorkstation({ root: mesh.ws.root, space: 'main', url: mesh.url });
+  await until(() => reasons.length > 0, fates, 60_000);
+  expect(reasons).toEqual(['work.stopped']);
+  await expert.work(echo, { limit: 1 });
+  expect(textOf(await answer('mended-job'))).toBe('step');
+
+  await boss.post({ to, id: 'later', text: 'later' });
+  await until(() => handler.mock.lastCall[0].message.id === 'later', fates, 60_000);
+  await boss.cancel({ to, id: 'later' });
+  await until(() => fates().length === 3, fates, 60_000);
+  expect(reasons).toEqual(['work.stopped', 'work.withdrawn']);
+  expect(fates()).toEqual(['mended-job returned', 'mended-job confirmed', 'later withdrawn']);
+  stop.abort();
+  await working;
+}, 180_000);
