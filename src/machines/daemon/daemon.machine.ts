@@ -25,8 +25,8 @@
  *   D2  a start that is refused before the lease leaves no trace on the broker
  *   D3  after a fault, the daemon releases the lease and says why it ended
  *   D4  a stop has a fixed order: log it, end all work, mark the pid file as no longer serving, store the marks of
- *       the last hand-off, purge the confirmed entries that wait for a purge, release the lease, and close the rest.
- *       Each step has a time limit. `cotal down` can find the process until it ends
+ *       the last hand-off while purging the confirmed entries that wait for a purge, release the lease, and close the
+ *       rest. Each step has a time limit. `cotal down` can find the process until it ends
  *   D6  if the broker's host name does not resolve, the daemon retries with back-off and logs each attempt. The total
  *       time for this is bounded over the whole start; then the start is refused, naming the host
  *   D7  while the daemon does not serve, or its writer cannot open CHAT, the context keeps the latest reason, which

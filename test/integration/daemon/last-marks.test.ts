@@ -8,6 +8,7 @@ import { streams } from '../../../src/domain/wire/subjects.ts';
 import { Fence } from '../../../src/services/fence.ts';
 import { GatedBroker } from '../../../src/services/nats/connection/gated-broker.ts';
 import { HandOff } from '../../../src/services/reader/hand-off/hand-off.ts';
+import { MemberState } from '../../../src/services/reader/members/member-state.ts';
 import { TcpProxy } from '../../../src/torture/proxy.ts';
 import { Agent, texts } from '../../support/delivery/agent.ts';
 import { startInProcess } from '../../support/delivery/daemon.ts';
@@ -107,7 +108,7 @@ async function scene(env = {}) {
 
   const machine = running.daemon.actor.system.get('daemon');
   return {
-    ...{ proxy, running, post, reads },
+    ...{ proxy, running, bob, post, isMarked, owed, reads },
     stop: () => void running.stop(),
     doubt: () => machine.send({ type: 'stores.lost', why: 'a test' }),
     reaches: (state: string) => until(() => machine.getSnapshot().matches(`Leased.${state}`), running.state, WAIT_MS),
@@ -155,6 +156,25 @@ it('a stop gives up on a silent broker, and stores no mark when the answer comes
   await reaches('Draining.Releasing');
   proxy.release();
   expect(await reads()).toEqual(REPEATED);
+});
+
+it('a stop purges confirmed entries while it still waits for the answer to a copy', async () => {
+  // With so small a batch, any backlog counts as deep. A confirmed entry then waits while its member has another copy.
+  const deep = { COTAL_DELIVERY_REMOVAL_BATCH: '3', COTAL_DELIVERY_REMOVAL_DELAY_MS: '600000' };
+  const { bob, copy, stop, post, isMarked, owed, reads } = await scene(deep);
+  await post('confirmed');
+  const unread = await post('unread');
+  await until(() => isMarked(unread), 'the mark', WAIT_MS);
+  await Promise.all([intercept(MemberState, 'copySettled', (call) => call()), bob.read(1, WAIT_MS)]);
+  const answerAfterPurge = async (call) => {
+    const outcomes = await call();
+    expect(await owed()).toMatchObject({ entries: 3 });
+    stop();
+    await until(async () => (await owed()).entries === 2, 'the purge', WAIT_MS);
+    return outcomes;
+  };
+  await Promise.all([copy(answerAfterPurge), post('last')]);
+  expect(await reads()).toEqual({ meanwhile: ['unread', 'last'], later: [] });
 });
 
 it('a stop stores no mark once the fence has ended', async () => {

@@ -206,8 +206,8 @@ export class MemoryDaemon {
     const fenced = new PeriodGate({ fence: this.#fence, isConnected: () => broker.isUp && !signal.aborted });
     const gate = () => this.#why() ?? fenced.why();
     const { entries, rows } = memoryDeliveryPorts({ broker, incarnation, journal, tally, gate, ...this.#shared() });
-    await Promise.all(((await this.#lastMarks) ?? []).map((mark) => rows.writeMark(mark)));
-    return makeLastPurges({ entries, journal }, this.#lastPurges);
+    const marking = this.#lastMarks?.then((marks) => Promise.all(marks.map((mark) => rows.writeMark(mark))));
+    await Promise.all([marking, makeLastPurges({ entries, journal }, this.#lastPurges)]);
   }
 
   #hearConnection(tell: (news: ConnectionFact) => void) {
