@@ -6,6 +6,7 @@ import { memberKey } from '../../../src/domain/names.ts';
 import { EPOCH_METADATA, epochMark } from '../../../src/domain/wire/epoch.ts';
 import { streams } from '../../../src/domain/wire/subjects.ts';
 import { Fence } from '../../../src/services/fence.ts';
+import { watchOf } from '../../../src/services/nats/connection/connection-watch.ts';
 import { GatedBroker } from '../../../src/services/nats/connection/gated-broker.ts';
 import { HandOff } from '../../../src/services/reader/hand-off/hand-off.ts';
 import { MemberState } from '../../../src/services/reader/members/member-state.ts';
@@ -47,7 +48,7 @@ function intercept(owner, method: string, around, isIt = (..._args) => true) {
     const spy = vi.spyOn(owner.prototype, method).mockImplementation(function (...args) {
       if (!isIt(...args)) return real.apply(this, args);
       spy.mockRestore();
-      const result = around(() => real.apply(this, args));
+      const result = around(() => real.apply(this, args), this);
       resolve(result);
       return result;
     });
@@ -206,6 +207,23 @@ it('a stop stores no mark if the connection was lost since it began, though it i
   };
   await Promise.all([copy(after(stopThenDisconnect)), post('last')]);
   expect(await reads()).toEqual(REPEATED);
+});
+
+it('a stop stores no mark after a reconnect that the machines have not heard of', async () => {
+  const { proxy, running, copy, post, reads } = await scene();
+  const api = await jetstreamManager(admin, { checkAPI: false });
+  const loseCopy = async (call, { connection }) => {
+    const outcomes = await call();
+    // This event stops the daemon, and ends the reports about its connection.
+    running.daemon.actor.send({ type: 'connection.lost-track', why: 'a test' });
+    await api.streams.purge(streams(mesh.space).dlv);
+    const back = new Promise((reconnected) => watchOf(connection).hear({ reconnected, closed: reconnected }));
+    proxy.cut();
+    await back;
+    return outcomes;
+  };
+  await Promise.all([copy(loseCopy), post('last')]);
+  expect(await reads()).toEqual(LEFT);
 });
 
 it('a stop stores no mark while the lease is in doubt', async () => {
