@@ -92,7 +92,7 @@ async function scene(env = {}) {
   await bob.read(1, WAIT_MS);
   await until(async () => (await isMarked(first)) && (await owed()).entries === 0, running.state, WAIT_MS);
 
-  /** Once the daemon has ended: what bob confirms while none runs, and what he gets from the next one. */
+  /** Waits for the daemon's end. Returns what bob reads while no daemon runs, and what he reads after a new start. */
   async function reads() {
     expect(await running.ended).toMatchObject({ end: 'stopped' });
     vi.restoreAllMocks();
