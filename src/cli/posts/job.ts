@@ -11,7 +11,7 @@ import { idText } from '../../domain/terminal-text.ts';
 import { NAMED_MAX } from '../../domain/wire/ops/limits.ts';
 import { isAgentFile, warningsBesidesDaemon } from '../shared/as-agent.ts';
 import type { ExitCode } from '../shared/failure.ts';
-import { integerIn, names, nonEmpty } from '../shared/flags.ts';
+import { integerIn, names, nonEmpty, unlessAddress } from '../shared/flags.ts';
 import { forAgent } from '../shared/for-agent.ts';
 import { type Call, type Define, examples } from '../shared/frame.ts';
 import { LISTED_DEFAULT, listRequests } from './job-list.ts';
@@ -70,7 +70,11 @@ export const define: Define = (command, frame) => {
     .option('--as <name>', 'the agent that sent it (default: any of this workspace)')
     .option('--cancel', 'take it back, if it is queued, running or parked')
     .addOption(new Option('--retry', 'retry its parked jobs, from the bottom up').conflicts('cancel'))
-    .option('--anew <names>', 'with --retry: ask anew for all children that these agents ended without output', names)
+    .option(
+      '--anew <names>',
+      'with --retry: ask anew for all children that these agents ended without output',
+      unlessAddress(names),
+    )
     .option(
       '--limit <n>',
       `how many requests to list, oldest first (default: ${LISTED_DEFAULT})`,

@@ -6,7 +6,7 @@ import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { idText, terminalText } from '../../domain/terminal-text.ts';
 import { textOf } from '../../domain/wire/message.ts';
 import { namedOnce } from '../shared/agent-names.ts';
-import { integerIn, names } from '../shared/flags.ts';
+import { integerIn, names, unlessAddress } from '../shared/flags.ts';
 import { forAgent } from '../shared/for-agent.ts';
 import { type Call, type Define, examples } from '../shared/frame.ts';
 import { contentText } from '../shared/message-text.ts';
@@ -33,8 +33,12 @@ export const define: Define = (command, frame) => {
   command
     .argument('[name]', 'only the posts of this agent; needed to retry or drop')
     .option('--as <name>', 'the same as the argument')
-    .option('--retry <posts>', 'make these posts pending again: their numbers, separated by commas, or all', names)
-    .option('--drop <posts>', 'remove these posts for good: their numbers, or all', names)
+    .option(
+      '--retry <posts>',
+      'make these posts pending again: their numbers, separated by commas, or all',
+      unlessAddress(names),
+    )
+    .option('--drop <posts>', 'remove these posts for good: their numbers, or all', unlessAddress(names))
     .action(
       frame.action<[name: string | undefined, options: Options]>(async (call, name, options) => {
         const { retry, drop } = options;

@@ -19,7 +19,7 @@ import { hostedTokens } from '../../services/local/workspace/provider-files.ts';
 import type { Journal } from '../../services/ports.ts';
 import { Tally } from '../../services/tally.ts';
 import type { ExitCode } from '../shared/failure.ts';
-import { duration, list, portOf } from '../shared/flags.ts';
+import { duration, list, portOf, unlessAddress } from '../shared/flags.ts';
 import { type Call, type Define, examples } from '../shared/frame.ts';
 import { journalOf } from '../shared/journal.ts';
 import { httpAddress, httpFlag, inspectFlag, inspectPort, watched } from '../shared/watching.ts';
@@ -42,6 +42,10 @@ interface Flags {
   readonly http?: HostPort;
 }
 
+/** Reads `--map`. A hosted name may look like an address, so a text with "=" is always split. */
+const mappings = (text: string, before?: readonly string[]): string[] =>
+  text.includes('=') ? list(text, before) : unlessAddress(list)(text, before);
+
 export const define: Define = (command, frame) => {
   command
     .requiredOption('--url <address>', 'address of the provider plane')
@@ -50,7 +54,7 @@ export const define: Define = (command, frame) => {
     .option('--provider <name>', 'name of this provider on the node', 'broker')
     .option('--token <token>', 'token of the node (visible to other processes; prefer --token-file)')
     .option('--token-file <file>', 'file with the token of the node (default: COTAL_NODE_TOKEN)')
-    .option('--map <names>', 'agents to deliver to, as hostedName=owner.name, separated by commas', list)
+    .option('--map <names>', 'agents to deliver to, as hostedName=owner.name, separated by commas', mappings)
     .option('--agent <names>', 'further hosted agents, separated by commas, whose messages are printed', list)
     .option('--health-file <file>', 'write the state of the connection to this file, as JSON')
     .option(
