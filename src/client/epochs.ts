@@ -10,12 +10,14 @@ import type { NatsConnection } from '@nats-io/nats-core';
  */
 export interface Epoch {
   readonly value?: number;
+  /** The last value that a daemon had named on an earlier connection. */
+  readonly previous?: number | undefined;
 }
 
 export class Epochs {
   readonly #connection: () => Pick<NatsConnection, 'info'>;
   #line = '';
-  #now: { value?: number } = {};
+  #now: { value?: number; previous?: number | undefined } = {};
 
   constructor(connection: () => Pick<NatsConnection, 'info'>) {
     this.#connection = connection;
@@ -24,7 +26,7 @@ export class Epochs {
   get now(): Epoch {
     const { info } = this.#connection();
     const line = info === undefined ? this.#line : `${info.server_id} ${info.client_id}`;
-    if (line !== this.#line) [this.#line, this.#now] = [line, {}];
+    if (line !== this.#line) [this.#line, this.#now] = [line, { previous: this.#now.value ?? this.#now.previous }];
     return this.#now;
   }
 
@@ -42,5 +44,13 @@ export class Epochs {
   /** Also true if no daemon had named the epoch before its connection was lost. */
   mayBePast({ value }: Epoch): boolean {
     return (this.now.value ?? value) !== value;
+  }
+
+  /**
+   * Like `mayBePast`, but a reconnect alone does not count. An epoch that no daemon has named is taken to be the previous one,
+   * or else 0, with which every store begins.
+   */
+  seemsPast({ value, previous }: Epoch): boolean {
+    return this.isPast({ value: value ?? previous ?? 0 });
   }
 }

@@ -6,7 +6,7 @@ import { expect, it, onTestFinished, vi } from 'vitest';
 import { connectAgent, NotNowError, ParkNowError, textOf } from '../../src/client/client.ts';
 import { Daemon } from '../../src/client/daemon.ts';
 import { addAgent, openWorkstation } from '../../src/manager/embed.ts';
-import { joinDurably } from '../support/agents.ts';
+import { joinDurably, untilHandedOff } from '../support/agents.ts';
 import { TestJournal } from '../support/delivery/daemon.ts';
 import { RunningMesh } from '../support/running-mesh.ts';
 import { flipBit } from '../support/store-files.ts';
@@ -324,11 +324,11 @@ it('a bad option is refused by its name, before a post is taken', async () => {
   expect((await clerk.take({ limit: '1', waitMs: Number.POSITIVE_INFINITY })).posts).toMatchObject([{ attempt: 1 }]);
 });
 
-/** Holds back each request to park a post, which follows the notice to its asker, until `mayGo` resolves. */
-function delayParks(mayGo: () => Promise<unknown>): void {
+/** Holds back each request of this kind to the daemon until `mayGo` resolves. */
+function delayRequests(kind: string, mayGo: () => Promise<unknown>): void {
   const { request } = Daemon.prototype;
   const spy = vi.spyOn(Daemon.prototype, 'request').mockImplementation(async function (op, ...rest) {
-    if (op === 'parkPost') await mayGo();
+    if (op === kind) await mayGo();
     return request.call(this, op, ...rest);
   });
   onTestFinished(() => spy.mockRestore());
@@ -342,7 +342,7 @@ it('a job can be listed and retried as soon as its asker has heard that it is pa
   const { timeout } = AbortSignal;
   const stretch = vi.spyOn(AbortSignal, 'timeout').mockImplementation((ms) => timeout(10 * ms));
   onTestFinished(() => stretch.mockRestore());
-  delayParks(() => pause(500));
+  delayRequests('parkPost', () => pause(500));
   const working = work(vi.fn(echo).mockImplementationOnce(parkNow), { limit: 2 });
   await expect(boss.ask({ to, id: 'job', text: 'job' })).rejects.toMatchObject({ facts: { outcome: 'parked' } });
   const { items } = await clerk.parked();
@@ -355,10 +355,40 @@ it('a job can be listed and retried as soon as its asker has heard that it is pa
 it('an asker gets the outcome parked even if the park does not follow its notice', async () => {
   const { work, boss, to } = await office();
   const asked = boss.ask({ to, text: 'job' }).catch((error) => error);
-  delayParks(() => asked);
+  delayRequests('parkPost', () => asked);
   await work(parkNow, { limit: 1 });
   expect(await asked).toMatchObject({ code: 'ask.unanswered', facts: { outcome: 'parked' } });
 });
+
+/** Restarts the mesh at its address, and returns the warnings of `up`. */
+async function restart(whileDown = () => {}): Promise<string> {
+  await mesh.station.close();
+  await mesh.ws.run(['down']);
+  whileDown();
+  const up = await mesh.ws.run(['up', '--detach', '--port', new URL(mesh.url).port]);
+  mesh.station = await openWorkstation({ root: mesh.ws.root, space: 'main', url: mesh.url });
+  return up.stderr;
+}
+
+// This needs a store that was never rebuilt, so it comes before the mend.
+it('a cancel right after a restart withdraws a job that was taken while no daemon ran', async () => {
+  const { clerk, added, boss, to } = await office(['job']);
+  await untilHandedOff(clerk, 1);
+  await mesh.ws.run(['down', 'delivery']);
+  const cancelled = Promise.withResolvers();
+  delayRequests('checkCopy', () => cancelled.promise);
+  const handler = vi.fn(({ signal }) => once(signal, 'abort').then(() => {}));
+  const onOutcome = vi.fn();
+  const worker = await mesh.connect(added);
+  const working = worker.work(handler, { onOutcome });
+  await until(() => handler.mock.lastCall, 'the run', 60_000);
+  await restart();
+  await boss.cancel({ to, id: 'job' }).finally(cancelled.resolve);
+  await until(() => onOutcome.mock.lastCall, 'the outcome', 60_000);
+  await Promise.all([worker.close(), working]);
+  expect(handler.mock.lastCall[0].signal.reason.code).toBe('work.withdrawn');
+  expect(onOutcome.mock.lastCall[0].outcome).toBe('withdrawn');
+}, 180_000);
 
 it('a mend of DLV stops a running handler, which keeps its own jobs and answers; a later cancel withdraws', async () => {
   const { work, boss, clerk, to, answer, fates, stop } = await office(['mended-job']);
@@ -375,12 +405,7 @@ it('a mend of DLV stops a running handler, which keeps its own jobs and answers;
   });
   const working = work(handler);
   await hasPending(expert.clerk, 1);
-  await mesh.station.close();
-  await mesh.ws.run(['down']);
-  flipBit(mesh.ws.root, 'DLV_main', 'mended-job');
-  const up = await mesh.ws.run(['up', '--detach', '--port', new URL(mesh.url).port]);
-  expect(up.stderr).toContain('DLV');
-  mesh.station = await openWorkstation({ root: mesh.ws.root, space: 'main', url: mesh.url });
+  expect(await restart(() => flipBit(mesh.ws.root, 'DLV_main', 'mended-job'))).toContain('DLV');
   await until(() => reasons.length > 0, fates, 60_000);
   expect(reasons).toEqual(['work.stopped']);
   await expert.work(echo, { limit: 1 });

@@ -57,3 +57,22 @@ it('a client that is disconnected keeps the epoch of its last connection', () =>
   connection.info = undefined;
   expect(epochs.now.value).toBe(7);
 });
+
+it.each([
+  [7, 7, false],
+  [7, 8, true],
+  [undefined, 0, false],
+  [undefined, 8, true],
+])('an unnamed epoch between the answers %s and %s seems past: %s', (before, after, seemsPast) => {
+  const { connection, epochs } = client();
+  const reconnect = () => {
+    connection.info.client_id++;
+    return epochs.now;
+  };
+  if (before !== undefined) epochs.heard(before);
+  reconnect();
+  const unnamed = reconnect();
+  reconnect();
+  epochs.heard(after);
+  expect(epochs.seemsPast(unnamed)).toBe(seemsPast);
+});
