@@ -11,6 +11,7 @@ import {
   CAROLS,
   copyOf,
   cotal,
+  crashBroker,
   expectNothingBack,
   failingChecks,
   findBroker,
@@ -64,6 +65,16 @@ function cutBefore(stream: string, text: string): void {
   writeFileSync(path, Buffer.concat(records.slice(0, at)));
 }
 
+/** Flips a bit in the record that has removed the copy with this text, so that the copy is back. */
+function damageRemoval(text: string): void {
+  const path = blocksOf(ws.root, 'DLV_main').at(-1);
+  const bytes = readFileSync(path);
+  const records = recordsOf(bytes);
+  const seq = records.find((record) => record.includes(text)).readUInt32LE(4);
+  records.findLast((record) => record.length === 30 && record.readUInt32LE(4) === seq)[12] ^= 1;
+  writeFileSync(path, bytes);
+}
+
 function zeroState(consumer: string): string {
   const [path] = filesOf(`${consumer}/o.dat`);
   writeFileSync(path, Buffer.alloc(statSync(path).size));
@@ -86,6 +97,54 @@ it('the index of an empty stream that names a failed write, as after a full disk
   const said = await up();
   await expectNothingBack();
   expect(said).toBe('');
+});
+
+it('after a crash, an emptied file is damage, although the stream was empty when its index was written', async () => {
+  copyOf('stopped');
+  await up();
+  await expectWhole();
+  await cotal('down');
+  const [path] = filesOf('INBOX_main/msgs/index.db');
+  const index = readFileSync(path);
+  await up('--no-manager');
+  await post('team', BOBS);
+  await awaitPending('bob', BOBS.length);
+  await cotal('down delivery');
+  await crashBroker('main');
+  writeFileSync(path, index);
+  writeFileSync(blocksOf(ws.root, 'INBOX_main').at(-1), '');
+  await up();
+  expect(await inbox('bob', 'team')).toEqual(BOBS);
+  await expectNothingBack();
+});
+
+it("damage to INBOX repeats no job if the writer's consumer lags behind the marks, as after a crash", async () => {
+  copyOf('stopped');
+  const [path] = filesOf('CHAT_main/obs/fanout/o.dat');
+  const state = readFileSync(path);
+  await up();
+  await giveJobs(as, ['more']);
+  await awaitCopies('ida', 1);
+  await cotal('down');
+  writeFileSync(path, state);
+  await mendInbox('bob-4');
+  expect(await jobsOf(as)).toEqual(['more']);
+  await expectWhole();
+});
+
+it('a cancelled job stays cancelled if damage brings its copy back', async () => {
+  copyOf('stopped');
+  await up();
+  await as('alice', async (alice) => {
+    await alice.post({ to: 'ida', id: 'unwanted', text: 'unwanted' });
+    await awaitCopies('ida', 1);
+    await alice.cancel({ to: 'ida', id: 'unwanted' });
+  });
+  await cotal('down');
+  damageRemoval('"unwanted"');
+  flipBit(ws.root, 'INBOX_main', 'bob-4');
+  await up();
+  await expectWhole();
 });
 
 it.each(['its index', "the writer's consumer"])(
@@ -169,6 +228,23 @@ it('a retried job brings no later one back, through two mends of INBOX and one o
   await mendInbox('bob-5');
   expect(await jobsOf(as)).toEqual(['more-1']);
   await expectWhole();
+});
+
+it('a retried job without a copy is lost with its entry, and up says so', async () => {
+  copyOf('stopped');
+  await up();
+  await giveJobs(as, numbered('more', 4));
+  await as('ida', async (ida) => {
+    for await (const each of ida.read({ follow: true, limit: 4 })) await each.park('later');
+    for (const { key } of (await ida.parked()).items) await ida.retryParked(key);
+  });
+  await cotal('down');
+  const path = blocksOf(ws.root, 'INBOX_main').at(-1);
+  const bytes = readFileSync(path);
+  bytes[bytes.lastIndexOf('more-4')] ^= 1;
+  writeFileSync(path, bytes);
+  expect(await up()).toMatch(/may be lost, and posts that were parked, retried/);
+  expect(await jobsOf(as)).toEqual(numbered('more', 3));
 });
 
 it('an entry that was refilled behind newer ones does not bring those back at the next mend', async () => {
@@ -263,21 +339,11 @@ async function killedUp(preload: string, variables: Record<string, string>): Pro
   expect([variables, ran.code]).toEqual([variables, null]);
 }
 
-/** Flips a bit in the record that has removed bob's withdrawn copy, so that the copy is back. */
-function damageWithdrawal(): void {
-  const path = blocksOf(ws.root, 'DLV_main').at(-1);
-  const bytes = readFileSync(path);
-  const records = recordsOf(bytes);
-  const seq = records.find((record) => record.includes('"withdrawn"')).readUInt32LE(4);
-  records.findLast((record) => record.length === 30 && record.readUInt32LE(4) === seq)[12] ^= 1;
-  writeFileSync(path, bytes);
-}
-
 const storedMarks = () => readFileSync(blocksOf(ws.root, LANES).at(-1), 'latin1').split('handedTo').length;
 
 it('an up that is killed after any stream, with a daemon started by hand after it, loses no copy and shows no withdrawn one', async () => {
   copyOf('crashed');
-  damageWithdrawal();
+  damageRemoval('"withdrawn"');
   // Only its copy still has the first post, and only its entry the second.
   for (const stream of ['CHAT_main', 'DLV_main']) flipBit(ws.root, stream, 'bob-2');
   for (const stream of ['CHAT_main', 'INBOX_main']) flipBit(ws.root, stream, 'bob-1');

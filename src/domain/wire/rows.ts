@@ -167,8 +167,8 @@ export const bars = (acl: AclState | undefined, channel: string): boolean =>
  * The mark of a member. `handedTo`: entries up to this sequence of INBOX were handed off. `givenUp`: entries up to it
  * wait for an ACL row. `withheld`: channels whose membership row could not be read, each with the sequence from which
  * its entries wait. `post`: the sequence in CHAT up to which posts were handed off; a lost INBOX is rebuilt from there.
- * `orphans`: the member has copies whose entries were lost. `rebuilt`: left by a rebuild or a restore. Once the entries up to
- * `lastEntry` are handed off, so are all posts up to its `post`, since the member had finished the others.
+ * `orphans`: the member has copies whose entries were lost. `rebuilt`: left by a rebuild or a restore. Once the entry
+ * `rebuilt.lastEntry` is handed off, `post` rises to `rebuilt.post`, and so passes the posts that the member had finished.
  */
 export const laneMarkSchema = z.looseObject({
   handedTo: sequenceSchema,

@@ -42,8 +42,8 @@ export async function lowerMarks(store: Store): Promise<void> {
 }
 
 /**
- * Derives every member's mark from an INBOX that has all pending posts: they are handed off up to the oldest entry without a copy.
- * @param isRefilled Keeps a higher `post`, so that an interrupted refill gives the same entries when it is repeated.
+ * Derives every member's mark from an INBOX that has all pending posts. `post` is set just below the oldest one without a copy.
+ * @param isRefilled Does not lower the stored `post`, so that a refill that is repeated after a kill adds no finished posts.
  */
 export async function restoreMarks(store: Store, { isRefilled = false } = {}): Promise<void> {
   const floor = await fannedOutTo(store);
@@ -72,7 +72,7 @@ async function writeMark(store: Store, member: Member, fields: Partial<LaneMark>
 export async function fannedOutTo(store: Store): Promise<number> {
   const { floor, position, unsettled } = must(await store.posts.consumerInfo(), 'info');
   const { last_seq } = await store.state(streams(store.space).chat);
-  // A new consumer has a position, but no floor yet.
+  // If no post awaits its acknowledgement, the position counts: a new consumer may report a floor of 0, wherever it starts.
   return Math.min(unsettled === 0 ? position : floor, last_seq);
 }
 

@@ -5,7 +5,7 @@ import { type Member, memberKey } from '../../domain/names.ts';
 import { BATCH_BYTES } from '../../domain/wire/batches.ts';
 import { postOfCopy, readCopy } from '../../domain/wire/copy.ts';
 import { carriedSize, type Entry, isMention, isRetried, readEntry } from '../../domain/wire/entry.ts';
-import { messageSchema, readJson, readPost, shaped } from '../../domain/wire/message.ts';
+import { type Message, messageSchema, readJson, readPost, shaped } from '../../domain/wire/message.ts';
 import { readParked } from '../../domain/wire/parked.ts';
 import { chatOfChannel, partSubject, streams } from '../../domain/wire/subjects.ts';
 import { RoutingIndex } from '../../domain/writer/routing.ts';
@@ -30,8 +30,9 @@ export async function restoreEntries(store: Store): Promise<void> {
   };
   // The broker forgets ids sooner than a rebuild may end, or be repeated.
   const { known, withoutBody } = await storedIds(store);
+  const isCancelled = await readCancels(store);
   for (const source of [entriesOfCopies, entriesOfPosts]) {
-    for await (const found of source(store)) {
+    for await (const found of source(store, isCancelled)) {
       // If an entry has lost its body, only its copy may still have the post. So the copy becomes a new entry, without an id:
       // with the old one, the broker would drop the entry as a duplicate.
       const entry = source === entriesOfCopies && withoutBody.has(found.id) ? { ...found, id: undefined } : found;
@@ -42,7 +43,7 @@ export async function restoreEntries(store: Store): Promise<void> {
     }
   }
   await flush();
-  // Before the purge: if `up` is killed right after that, a daemon would take the missing copies for confirmed.
+  // The marks come first. Otherwise, after an `up` that is killed here, a daemon would take the purged copies for confirmed.
   await resetMarks(store, 'keep');
   must(await store.daemon.api(`STREAM.PURGE.${streams(store.space).dlv}`, {}, z.object({})), 'reply');
   await restoreMarks(store, { isRefilled: true });
@@ -72,12 +73,13 @@ function firstIdOf({ member, entry, post }: { member: Member; entry: Entry; post
   return message && entriesOf({ seq: entry.seq, message, data: post })({ ...entry, member, key: memberKey(member) }).id;
 }
 
-async function* entriesOfCopies(store: Store): AsyncGenerator<EntryToStore> {
+async function* entriesOfCopies(store: Store, isCancelled: IsCancelled): AsyncGenerator<EntryToStore> {
   for await (const { subject, header, data } of store.messages(streams(store.space).dlv)) {
     const read = readCopy(store.space, subject, header, data);
     if (read.kind === 'foreign') continue;
     const { member, copy } = read;
     const { seq, generation, msg: message } = copy;
+    if (isCancelled(member, seq, message)) continue;
     const reason = isMention(copy) ? 'live-mention' : 'durable-channel';
     yield entriesOf({ seq, message, data: postOfCopy(data, copy) })({
       member,
@@ -88,8 +90,10 @@ async function* entriesOfCopies(store: Store): AsyncGenerator<EntryToStore> {
   }
 }
 
-/** The sender, sequence and id of each direct post whose cancel is recorded in the history. */
-async function cancelledPosts(store: Store): Promise<Set<string>> {
+type IsCancelled = (member: Member, seq: number, message: Message) => boolean;
+
+/** Reads the cancels that are recorded in the history. A cancel takes a direct post back only from its recipient. */
+async function readCancels(store: Store): Promise<IsCancelled> {
   const cancelled = new Set<string>();
   const direct = { filter: chatOfChannel(store.space, DIRECT_CHANNELS), endsAtDamage: true };
   for await (const { subject, data } of store.messages(streams(store.space).chat, direct)) {
@@ -98,31 +102,31 @@ async function cancelledPosts(store: Store): Promise<Set<string>> {
     const seq = markOf(read.message)?.cancelled;
     if (seq !== undefined) cancelled.add(`${read.principal} ${seq} ${read.message.replyTo}`);
   }
-  return cancelled;
+  return ({ actor }, seq, { channel, from, id }) =>
+    isDirectChannelOf(channel, actor) && cancelled.has(`${from.id} ${seq} ${id}`);
 }
 
 /** Routes the posts again that the writer has passed. */
-async function* entriesOfPosts(store: Store): AsyncGenerator<EntryToStore> {
+async function* entriesOfPosts(store: Store, isCancelled: IsCancelled): AsyncGenerator<EntryToStore> {
   const index = new RoutingIndex();
   for (const { key, row, revision } of await store.channels()) index.applyChannel(key, row, revision);
   for (const { member, acl } of await store.acls()) index.applyAcl(member, acl, 0);
   for (const { channel, member, row } of await store.memberships())
     if (row.state !== 'left') index.applyMember(channel, member, row, 0);
   const { position } = must(await store.posts.consumerInfo(), 'info');
-  // A mark beyond the writer's position is of a CHAT that was lost.
+  // A mark beyond the end of CHAT is of a CHAT that was lost. The writer's position is no such bound: it lags after a crash.
+  const { last_seq } = await store.state(streams(store.space).chat);
   const handed = new Map(
-    (await store.marks()).map(({ member, mark: { post = 0 } }) => [memberKey(member), post > position ? 0 : post]),
+    (await store.marks()).map(({ member, mark: { post = 0 } }) => [memberKey(member), post > last_seq ? 0 : post]),
   );
-  const cancelled = await cancelledPosts(store);
   for await (const post of store.messages(streams(store.space).chat)) {
     if (post.seq > position) return;
     const read = readPost(store.space, post.subject, post.data);
     if (read.kind === 'poison' || carriedSize(read.data, read.channel) > store.daemon.maxPayload) continue;
     const { principal, message, data } = read;
     const entryFor = entriesOf({ seq: post.seq, message, data });
-    const isCancelled = cancelled.has(`${principal} ${post.seq} ${message.id}`);
     for (const target of index.route(message, principal, post.seq).targets) {
-      if (isCancelled && isDirectChannelOf(read.channel, target.member.actor)) continue;
+      if (isCancelled(target.member, post.seq, message)) continue;
       if (post.seq > (handed.get(target.key) ?? 0)) yield entryFor(target);
     }
   }
