@@ -1,4 +1,4 @@
-/** The bounds that the table in SECURITY.md states for the broker, and the limit of its secrecy. */
+/** The bounds that the table in docs/reference/permissions.md states for the broker, and the limit of its secrecy. */
 import { headers } from '@nats-io/nats-core';
 import { expect, it } from 'vitest';
 import { inboxPrefix } from '../../../src/domain/auth/permissions.ts';
