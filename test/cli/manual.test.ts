@@ -5,7 +5,7 @@ import { createServer } from 'node:http';
 import { join } from 'node:path';
 import { text as bodyOf } from 'node:stream/consumers';
 import { expect, it, onTestFinished } from 'vitest';
-import { dataOf, textOf as textOfMessage } from '../../src/client/client.ts';
+import { dataOf, ParkNowError, textOf as textOfMessage } from '../../src/client/client.ts';
 import { addAgent } from '../../src/manager/embed.ts';
 import { readAll, textOf } from '../support/agents.ts';
 import { blocksOf, examplesOn } from '../support/examples.ts';
@@ -70,7 +70,7 @@ it('the worker in worker.md outlasts a rate limit, parks a hopeless job, and dra
   expect(JSON.stringify(await same.parked())).toContain('no such order');
 });
 
-it('the workers in agents.md answer JSON and a text, and print what the page shows', async () => {
+it('the workers in agents.md answer JSON and a text, retry a dead letter, and print what the page shows', async () => {
   const direct = async (name) => mesh.connect(await addAgent(mesh.station, { name, direct: true }));
   const [alice, bob, printed] = [await direct('buyer'), await direct('seller'), []];
   const scope = {
@@ -78,6 +78,7 @@ it('the workers in agents.md answer JSON and a text, and print what the page sho
     bob,
     agent: bob,
     dataOf,
+    ParkNowError,
     textOf: textOfMessage,
     console: { log: (...all) => printed.push(all) },
   };
@@ -86,7 +87,9 @@ it('the workers in agents.md answer JSON and a text, and print what the page sho
     return new Function(...Object.keys(scope), `return (async () => { ${code} })();`)(...Object.values(scope));
   };
   await run('onOutcome');
-  expect(printed).toEqual([['confirmed', 1], [{ total: 6 }]]);
+  expect(printed.splice(0)).toEqual([['confirmed', 1], [{ total: 6 }]]);
+  await run('retryParked');
+  expect(printed).toEqual([['parked'], ['print it'], ['printed']]);
   const working = run('toUpperCase');
   expect(textOfMessage(await alice.ask({ to: 'seller', text: 'hello' }))).toBe('HELLO');
   await Promise.all([bob.close(), working]);
