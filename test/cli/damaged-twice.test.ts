@@ -1,9 +1,10 @@
 /** Damage to several parts of the store, at once or in turn: no pending post is lost, and no finished job comes again. */
 import { globSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import { expect, it } from 'vitest';
 import { textOf } from '../../src/client/client.ts';
 import { checksumFor } from '../../src/services/local/broker/store-files/checksum.ts';
+import { tombstone } from '../../src/services/local/broker/store-files/record.ts';
 import {
   as,
   awaitPending,
@@ -25,7 +26,7 @@ import {
 } from '../support/damaged-workspace.ts';
 import { giveJobs, jobsOf, numbered } from '../support/finished-jobs.ts';
 import { reuseProcess } from '../support/reused-process.ts';
-import { blocksOf, flipBit, recordsOf } from '../support/store-files.ts';
+import { blocksOf, findDamage, flipBit, recordsOf } from '../support/store-files.ts';
 import { until } from '../support/until.ts';
 
 reuseProcess();
@@ -88,15 +89,20 @@ it('the index of an empty stream that names a failed write, as after a full disk
   await cotal('down');
   for (const stream of ['INBOX_main', 'DLV_main']) {
     // To remove its last message, the broker has begun a new block, and has failed to write the removal there.
-    writeFileSync(blocksOf(ws.root, stream).at(-1), '');
+    const newest = blocksOf(ws.root, stream).at(-1);
+    const old = Number.parseInt(basename(newest), 10) - 1;
+    const lastSeq = readFileSync(newest).readUInt32LE(4);
+    writeFileSync(join(dirname(newest), `${old}.blk`), tombstone(lastSeq, await checksumFor(`${stream}-${old}`)));
+    writeFileSync(newest, '');
     const [index] = filesOf(`${stream}/msgs/index.db`);
     const body = readFileSync(index).subarray(0, -8);
     body.fill(0x55, body.length - 8);
     writeFileSync(index, Buffer.concat([body, (await checksumFor(stream))(body)]));
   }
+  const afterCrash = await findDamage(ws.root, true);
   const said = await up();
   await expectNothingBack();
-  expect(said).toBe('');
+  expect([said, afterCrash]).toEqual(['', {}]);
 });
 
 it('after a crash, an emptied file is damage, although the stream was empty when its index was written', async () => {
@@ -243,7 +249,7 @@ it('a retried job without a copy is lost with its entry, and up says so', async 
   const bytes = readFileSync(path);
   bytes[bytes.lastIndexOf('more-4')] ^= 1;
   writeFileSync(path, bytes);
-  expect(await up()).toMatch(/may be lost, and posts that were parked, retried/);
+  expect(await up()).toMatch(/may be lost: .* parked, retried/);
   expect(await jobsOf(as)).toEqual(numbered('more', 3));
 });
 
@@ -282,6 +288,22 @@ it('after CHAT was lost, an old entry with a high sequence hides no new post fro
   await awaitPending('bob', fresh.length);
   await mendInbox('"fresh-9"');
   expect(await inbox('bob', 'team')).toEqual(fresh.toSorted());
+  await expectNothingBack();
+});
+
+it('after CHAT was lost, a mark beyond the writer counts for nothing, although new posts have reached its sequence', async () => {
+  copyOf('stopped');
+  rmSync(filesOf('CHAT_main')[0], { recursive: true });
+  await up();
+  await cotal('inbox --as bob --limit 1 --wait 60s');
+  const fresh = numbered('fresh', 40);
+  await post('team', fresh.slice(0, 4));
+  await awaitPending('bob', BOBS.length - 1 + 4);
+  await awaitCopies('bob', 3);
+  await cotal('down delivery');
+  await post('team', fresh.slice(4));
+  await mendInbox('"fresh-2"');
+  expect(await inbox('bob', 'team')).toEqual([...BOBS.slice(1), ...fresh].sort());
   await expectNothingBack();
 });
 

@@ -168,7 +168,7 @@ export const bars = (acl: AclState | undefined, channel: string): boolean =>
  * wait for an ACL row. `withheld`: channels whose membership row could not be read, each with the sequence from which
  * its entries wait. `post`: the sequence in CHAT up to which posts were handed off; a lost INBOX is rebuilt from there.
  * `orphans`: the member has copies whose entries were lost. `rebuilt`: left by a rebuild or a restore. Once the entry
- * `rebuilt.lastEntry` is handed off, `post` rises to `rebuilt.post`, and so passes the posts that the member had finished.
+ * `rebuilt.lastEntry` is handed off, `post` rises to `rebuilt.post`. The member had finished the posts in between.
  */
 export const laneMarkSchema = z.looseObject({
   handedTo: sequenceSchema,

@@ -12,7 +12,7 @@ import { RoutingIndex } from '../../domain/writer/routing.ts';
 import type { EntryToStore } from '../../services/ports.ts';
 import { entriesOf } from '../../services/writer/route-post.ts';
 import { storeEntries } from '../../services/writer/store-entries.ts';
-import { resetMarks, restoreMarks } from './marks.ts';
+import { handedPosts, resetMarks, restoreMarks } from './marks.ts';
 import { must, type Store } from './store.ts';
 
 const BATCH = 256;
@@ -114,11 +114,7 @@ async function* entriesOfPosts(store: Store, isCancelled: IsCancelled): AsyncGen
   for (const { channel, member, row } of await store.memberships())
     if (row.state !== 'left') index.applyMember(channel, member, row, 0);
   const { position } = must(await store.posts.consumerInfo(), 'info');
-  // A mark beyond the end of CHAT is of a CHAT that was lost. The writer's position is no such bound: it lags after a crash.
-  const { last_seq } = await store.state(streams(store.space).chat);
-  const handed = new Map(
-    (await store.marks()).map(({ member, mark: { post = 0 } }) => [memberKey(member), post > last_seq ? 0 : post]),
-  );
+  const handed = await handedPosts(store, position);
   for await (const post of store.messages(streams(store.space).chat)) {
     if (post.seq > position) return;
     const read = readPost(store.space, post.subject, post.data);

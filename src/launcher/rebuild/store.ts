@@ -132,12 +132,12 @@ export class Store {
   /** @param endsAtDamage Ends without an error if the broker can read none of the remaining messages. */
   async *messages(
     stream: string,
-    { from = 0, filter = '>', endsAtDamage = false } = {},
+    { from = 0, filter = '>', limit = PAGE, endsAtDamage = false } = {},
   ): AsyncGenerator<StoredMessage> {
     const reader = new StreamStore(this.daemon, stream);
     let { messages: pending } = await this.state(stream);
     for (let after = from; pending > 0; ) {
-      const read = await reader.page({ filter, after, limit: PAGE });
+      const read = await reader.page({ filter, after, limit });
       if (endsAtDamage && 'damaged' in read) return;
       const page = must(read, 'read');
       yield* page.messages;
@@ -186,10 +186,10 @@ export class Store {
     return { memberships, marks };
   }
 
-  marks(): Promise<{ member: Member; mark: LaneMark }[]> {
-    return this.read('lanes', (key, { data }) => {
+  marks(): Promise<{ member: Member; mark: LaneMark; storedAt: number }[]> {
+    return this.read('lanes', (key, { data, storedAt }) => {
       const [member, mark] = [readMember(key), shaped(laneMarkSchema, readJson(data))];
-      return member && mark && { member, mark };
+      return member && mark && { member, mark, storedAt };
     });
   }
 }
