@@ -46,6 +46,9 @@ async function expectWhole(): Promise<void> {
   await expectNothingBack();
 }
 
+/** A job is long finished once its entry is removed. `usage` has the daemon do that now, and waits for it. */
+const removeConfirmed = () => cotal('usage');
+
 async function mendInbox(text: string): Promise<void> {
   await cotal('down');
   flipBit(ws.root, 'INBOX_main', text);
@@ -86,6 +89,7 @@ it('the index of an empty stream that names a failed write, as after a full disk
   copyOf('stopped');
   await up();
   await expectWhole();
+  await removeConfirmed();
   await cotal('down');
   for (const stream of ['INBOX_main', 'DLV_main']) {
     // To remove its last message, the broker has begun a new block, and has failed to write the removal there.
@@ -109,6 +113,7 @@ it('after a crash, an emptied file is damage, although the stream was empty when
   copyOf('stopped');
   await up();
   await expectWhole();
+  await removeConfirmed();
   await cotal('down');
   const [path] = filesOf('INBOX_main/msgs/index.db');
   const index = readFileSync(path);
@@ -195,6 +200,7 @@ it.each(PROGRESS)('damage to %s, and later to INBOX, repeats no job', async (str
   await up();
   expect((await cotal('inbox --as carol --limit 2 --wait 60s')).stdout).toContain('carol-2');
   await awaitPending('carol', 0);
+  await removeConfirmed();
   await mendInbox('bob-4');
   await expectNothingBack();
   expect(await inbox('bob', 'team')).toEqual(BOBS);
@@ -225,6 +231,7 @@ it('a retried job brings no later one back, through two mends of INBOX and one o
     expect(await as('ida', (ida) => ida.pendingCount())).toMatchObject({ pending: 1 });
   };
   await expectOnlyRetried();
+  await removeConfirmed();
   await mendInbox('bob-4');
   await expectOnlyRetried();
   await cotal('down');
@@ -244,6 +251,7 @@ it('a retried job without a copy is lost with its entry, and up says so', async 
     for await (const each of ida.read({ follow: true, limit: 4 })) await each.park('later');
     for (const { key } of (await ida.parked()).items) await ida.retryParked(key);
   });
+  await removeConfirmed();
   await cotal('down');
   const path = blocksOf(ws.root, 'INBOX_main').at(-1);
   const bytes = readFileSync(path);
@@ -259,6 +267,7 @@ it('an entry that was refilled behind newer ones does not bring those back at th
   await up();
   expect((await cotal('inbox --as bob --limit 6 --wait 60s')).stdout.match(/bob-\d/g).sort()).toEqual(BOBS);
   await awaitPending('bob', 0);
+  await removeConfirmed();
   await mendInbox('carol-1');
   expect(await inbox('bob', 'team')).toEqual([]);
   expect(await inbox('carol', 'solo')).toEqual(CAROLS);
@@ -286,6 +295,7 @@ it('after CHAT was lost, an old entry with a high sequence hides no new post fro
   const fresh = numbered('fresh', 40);
   await post('team', fresh);
   await awaitPending('bob', fresh.length);
+  await removeConfirmed();
   await mendInbox('"fresh-9"');
   expect(await inbox('bob', 'team')).toEqual(fresh.toSorted());
   await expectNothingBack();
@@ -300,8 +310,33 @@ it('after CHAT was lost, a mark beyond the writer counts for nothing, although n
   await post('team', fresh.slice(0, 4));
   await awaitPending('bob', BOBS.length - 1 + 4);
   await awaitCopies('bob', 3);
+  await removeConfirmed();
   await cotal('down delivery');
   await post('team', fresh.slice(4));
+  rmSync(ws.file('space.KEY/losses.json'));
+  await mendInbox('"fresh-2"');
+  expect(await inbox('bob', 'team')).toEqual([...BOBS.slice(1), ...fresh].sort());
+  await expectNothingBack();
+});
+
+it('nor does such a mark count if it was written after those posts', async () => {
+  copyOf('stopped');
+  rmSync(filesOf('CHAT_main')[0], { recursive: true });
+  await up();
+  const fresh = numbered('fresh', 40);
+  await post('team', fresh.slice(0, 4));
+  await awaitPending('bob', BOBS.length + 4);
+  await cotal('down');
+  const [path] = filesOf('CHAT_main/obs/fanout/o.dat');
+  const state = readFileSync(path);
+  await up();
+  await post('team', fresh.slice(4));
+  await cotal('inbox --as bob --limit 1 --wait 60s');
+  await awaitPending('bob', BOBS.length - 1 + fresh.length);
+  await awaitCopies('bob', 3);
+  await removeConfirmed();
+  await cotal('down');
+  writeFileSync(path, state);
   await mendInbox('"fresh-2"');
   expect(await inbox('bob', 'team')).toEqual([...BOBS.slice(1), ...fresh].sort());
   await expectNothingBack();

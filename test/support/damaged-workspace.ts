@@ -75,9 +75,10 @@ export async function inbox(name: string, channel: string, space = 'main'): Prom
   const read = async (agent: Agent) => {
     for await (const each of agent.read({ idleMs: 30_000 })) {
       await each.confirm();
-      if (textOf(each.message) === 'end') break;
+      if (textOf(each.message) === 'end') return;
       texts.add(textOf(each.message).trimEnd());
     }
+    expect.fail(`${name} got only ${[...texts]}`);
   };
   await as(name, read, space);
   return [...texts].sort();

@@ -43,7 +43,7 @@ export async function lowerMarks(store: Store): Promise<void> {
 
 /**
  * Derives every member's mark from an INBOX that has all pending posts. `post` is set just below the oldest one without a copy.
- * @param isRefilled Keeps a stored `post` that the writer has passed. A refill that is repeated after a kill then adds no finished posts.
+ * @param isRefilled Does not lower a stored `post` that the writer has passed, so that a repeated refill adds no finished posts.
  */
 export async function restoreMarks(store: Store, { isRefilled = false } = {}): Promise<void> {
   const floor = await fannedOutTo(store);
@@ -62,26 +62,6 @@ export async function restoreMarks(store: Store, { isRefilled = false } = {}): P
       ...(lastEntry !== undefined && { rebuilt: { lastEntry, post: floor } }),
     });
   }
-}
-
-/**
- * The `post` of each member's mark, by key. It can exceed the writer's `position` for two reasons. After a crash the position
- * lags, and the mark is valid. After a loss of CHAT the mark can name a post of the old stream, and then counts as 0.
- */
-export async function handedPosts(store: Store, position: number): Promise<Map<string, number>> {
-  const handed = new Map<string, number>();
-  for (const { member, mark, storedAt } of await store.marks()) {
-    const { post = 0 } = mark;
-    const isValid = post <= position || (await hadReached(store, post, storedAt));
-    handed.set(memberKey(member), isValid ? post : 0);
-  }
-  return handed;
-}
-
-/** Whether the present CHAT had reached this sequence at that time of the broker. */
-async function hadReached(store: Store, seq: number, time: number): Promise<boolean> {
-  const next = await store.messages(streams(store.space).chat, { ...READABLE, from: seq - 1, limit: 1 }).next();
-  return !next.done && next.value.storedAt <= time;
 }
 
 async function writeMark(store: Store, member: Member, fields: Partial<LaneMark>): Promise<void> {

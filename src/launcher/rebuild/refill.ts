@@ -12,7 +12,8 @@ import { RoutingIndex } from '../../domain/writer/routing.ts';
 import type { EntryToStore } from '../../services/ports.ts';
 import { entriesOf } from '../../services/writer/route-post.ts';
 import { storeEntries } from '../../services/writer/store-entries.ts';
-import { handedPosts, resetMarks, restoreMarks } from './marks.ts';
+import { readLosses } from './losses.ts';
+import { resetMarks, restoreMarks } from './marks.ts';
 import { must, type Store } from './store.ts';
 
 const BATCH = 256;
@@ -126,4 +127,27 @@ async function* entriesOfPosts(store: Store, isCancelled: IsCancelled): AsyncGen
       if (post.seq > (handed.get(target.key) ?? 0)) yield entryFor(target);
     }
   }
+}
+
+/**
+ * The `post` of each member's mark, by key. It can exceed the writer's `position` for two reasons. After a crash the position
+ * lags, and the mark is valid. After a loss of CHAT the mark can name a post of the old stream, and then counts as 0.
+ */
+async function handedPosts(store: Store, position: number): Promise<Map<string, number>> {
+  const { chat } = streams(store.space);
+  const hasLostChat = readLosses(store).lost.some(({ part }) => part.endsWith(`stream ${chat}`));
+  const handed = new Map<string, number>();
+  for (const { member, mark, storedAt } of await store.marks()) {
+    const { post = 0 } = mark;
+    // The record of a loss may have been deleted, so the mark must also be newer than its post.
+    const isValid = post <= position || (!hasLostChat && (await hadReached(store, post, storedAt)));
+    handed.set(memberKey(member), isValid ? post : 0);
+  }
+  return handed;
+}
+
+/** Whether CHAT has a post with at least this sequence that was stored by `time`, on the broker's clock. */
+async function hadReached(store: Store, seq: number, time: number): Promise<boolean> {
+  const next = await store.messages(streams(store.space).chat, { endsAtDamage: true, from: seq - 1, limit: 1 }).next();
+  return !next.done && next.value.storedAt <= time;
 }
