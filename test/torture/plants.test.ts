@@ -31,7 +31,8 @@ async function play(steps: Step[], plant?: Plant, durability: Durability = 'stri
   const crew = plant === 'deaf-after-reconnect';
   const script: Script = { version: 1, found: '', seed: 1, agents: 2, crew, servers: 1, steps: all };
   const planted = plant === undefined ? [] : [plantFile(plant)];
-  const drainMs = (plant === undefined || plant === 'surfaces-live-first') && durability === 'strict' ? 120_000 : 4_000;
+  const drains = [undefined, 'surfaces-live-first', 'purges-past-waiting'].includes(plant);
+  const drainMs = drains && durability === 'strict' ? 120_000 : 4_000;
   const result = await run({ script, folder, planted, durability, drainMs });
   rmSync(folder, { recursive: true, force: true });
   return result;
@@ -77,9 +78,9 @@ const scenes = {
   ],
   'deaf-after-reconnect': [{ at: 0, do: 'cut', target: 'worker.pair1' }],
   'purges-past-waiting': [
-    // The member comes back to a backlog of several windows.
-    { at: 4_000, do: 'kill', target: 'agent1', forMs: 2_000 },
-    ...posts(4_500, 5_700, 20),
+    // From 1,500 entries on, a purge waits for more than a window. So entries wait, however fast the member confirms.
+    { at: 4_000, do: 'kill', target: 'agent1', forMs: 8_000 },
+    ...posts(4_500, 8_500, 2),
   ],
 } satisfies Record<Plant, Step[]>;
 
