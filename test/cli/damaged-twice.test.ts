@@ -46,7 +46,7 @@ async function expectWhole(): Promise<void> {
   await expectNothingBack();
 }
 
-/** A job is long finished once its entry is removed. `usage` has the daemon do that now, and waits for it. */
+/** A job is long finished once its entry is removed. `usage` has the daemon do that now. */
 const removeConfirmed = () => cotal('usage');
 
 async function mendInbox(text: string): Promise<void> {
@@ -129,19 +129,23 @@ it('after a crash, an emptied file is damage, although the stream was empty when
   await expectNothingBack();
 });
 
-it("damage to INBOX repeats no job if the writer's consumer lags behind the marks, as after a crash", async () => {
-  copyOf('stopped');
-  const [path] = filesOf('CHAT_main/obs/fanout/o.dat');
-  const state = readFileSync(path);
-  await up();
-  await giveJobs(as, ['more']);
-  await awaitCopies('ida', 1);
-  await cotal('down');
-  writeFileSync(path, state);
-  await mendInbox('bob-4');
-  expect(await jobsOf(as)).toEqual(['more']);
-  await expectWhole();
-});
+it.each(['first', 'second'])(
+  "a %s repair repeats no job if the writer's consumer lags behind the marks, as after a crash",
+  async (nth) => {
+    copyOf('stopped');
+    if (nth === 'second') flipBit(ws.root, 'DLV_main', 'bob-2');
+    const [path] = filesOf('CHAT_main/obs/fanout/o.dat');
+    const state = readFileSync(path);
+    await up();
+    await giveJobs(as, ['more']);
+    await awaitCopies('ida', 1);
+    await cotal('down');
+    writeFileSync(path, state);
+    await mendInbox('bob-4');
+    expect(await jobsOf(as)).toEqual(['more']);
+    await expectWhole();
+  },
+);
 
 it('a cancelled job stays cancelled if damage brings its copy back', async () => {
   copyOf('stopped');
@@ -313,13 +317,12 @@ it('after CHAT was lost, a mark beyond the writer counts for nothing, although n
   await removeConfirmed();
   await cotal('down delivery');
   await post('team', fresh.slice(4));
-  rmSync(ws.file('space.KEY/losses.json'));
   await mendInbox('"fresh-2"');
   expect(await inbox('bob', 'team')).toEqual([...BOBS.slice(1), ...fresh].sort());
   await expectNothingBack();
 });
 
-it('nor does such a mark count if it was written after those posts', async () => {
+it('after CHAT was lost, a mark beyond the writer counts for nothing, although it is newer than the new posts', async () => {
   copyOf('stopped');
   rmSync(filesOf('CHAT_main')[0], { recursive: true });
   await up();
@@ -337,6 +340,7 @@ it('nor does such a mark count if it was written after those posts', async () =>
   await removeConfirmed();
   await cotal('down');
   writeFileSync(path, state);
+  rmSync(ws.file('space.KEY/losses.json'));
   await mendInbox('"fresh-2"');
   expect(await inbox('bob', 'team')).toEqual([...BOBS.slice(1), ...fresh].sort());
   await expectNothingBack();

@@ -78,7 +78,7 @@ const scenes = {
   ],
   'deaf-after-reconnect': [{ at: 0, do: 'cut', target: 'worker.pair1' }],
   'purges-past-waiting': [
-    // From 1,500 entries on, a purge waits for more than a window. So entries wait, however fast the member confirms.
+    // Above 1,500 entries, a purge collects more than the window of 8, so confirmed entries always wait.
     { at: 4_000, do: 'kill', target: 'agent1', forMs: 8_000 },
     ...posts(4_500, 8_500, 2),
   ],

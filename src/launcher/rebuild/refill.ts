@@ -12,7 +12,7 @@ import { RoutingIndex } from '../../domain/writer/routing.ts';
 import type { EntryToStore } from '../../services/ports.ts';
 import { entriesOf } from '../../services/writer/route-post.ts';
 import { storeEntries } from '../../services/writer/store-entries.ts';
-import { readLosses } from './losses.ts';
+import { handedPosts } from './handed-posts.ts';
 import { resetMarks, restoreMarks } from './marks.ts';
 import { must, type Store } from './store.ts';
 
@@ -21,8 +21,9 @@ const BATCH = 256;
 /**
  * Fills INBOX with the posts that were handed off and not confirmed, then with those that were not handed off yet. The
  * entries have the writer's ids, so none is stored twice. The old copies name entries that are gone, and are removed.
+ * @param isMended INBOX has lost only some records.
  */
-export async function restoreEntries(store: Store): Promise<void> {
+export async function restoreEntries(store: Store, { isMended = false } = {}): Promise<void> {
   const entries: EntryToStore[] = [];
   let bytes = 0;
   const flush = async (): Promise<void> => {
@@ -33,7 +34,7 @@ export async function restoreEntries(store: Store): Promise<void> {
   const { known, withoutBody } = await storedIds(store);
   const isCancelled = await readCancels(store);
   for (const source of [entriesOfCopies, entriesOfPosts]) {
-    for await (const found of source(store, isCancelled)) {
+    for await (const found of source(store, isCancelled, isMended)) {
       // If an entry has lost its body, only its copy may still have the post. So the copy becomes a new entry, without an id:
       // with the old one, the broker would drop the entry as a duplicate.
       const entry = source === entriesOfCopies && withoutBody.has(found.id) ? { ...found, id: undefined } : found;
@@ -108,14 +109,18 @@ async function readCancels(store: Store): Promise<IsCancelled> {
 }
 
 /** Routes the posts again that the writer has passed. */
-async function* entriesOfPosts(store: Store, isCancelled: IsCancelled): AsyncGenerator<EntryToStore> {
+async function* entriesOfPosts(
+  store: Store,
+  isCancelled: IsCancelled,
+  isMended: boolean,
+): AsyncGenerator<EntryToStore> {
   const index = new RoutingIndex();
   for (const { key, row, revision } of await store.channels()) index.applyChannel(key, row, revision);
   for (const { member, acl } of await store.acls()) index.applyAcl(member, acl, 0);
   for (const { channel, member, row } of await store.memberships())
     if (row.state !== 'left') index.applyMember(channel, member, row, 0);
   const { position } = must(await store.posts.consumerInfo(), 'info');
-  const handed = await handedPosts(store, position);
+  const handed = await handedPosts(store, position, isMended);
   for await (const post of store.messages(streams(store.space).chat)) {
     if (post.seq > position) return;
     const read = readPost(store.space, post.subject, post.data);
@@ -127,27 +132,4 @@ async function* entriesOfPosts(store: Store, isCancelled: IsCancelled): AsyncGen
       if (post.seq > (handed.get(target.key) ?? 0)) yield entryFor(target);
     }
   }
-}
-
-/**
- * The `post` of each member's mark, by key. It can exceed the writer's `position` for two reasons. After a crash the position
- * lags, and the mark is valid. After a loss of CHAT the mark can name a post of the old stream, and then counts as 0.
- */
-async function handedPosts(store: Store, position: number): Promise<Map<string, number>> {
-  const { chat } = streams(store.space);
-  const hasLostChat = readLosses(store).lost.some(({ part }) => part.endsWith(`stream ${chat}`));
-  const handed = new Map<string, number>();
-  for (const { member, mark, storedAt } of await store.marks()) {
-    const { post = 0 } = mark;
-    // The record of a loss may have been deleted, so the mark must also be newer than its post.
-    const isValid = post <= position || (!hasLostChat && (await hadReached(store, post, storedAt)));
-    handed.set(memberKey(member), isValid ? post : 0);
-  }
-  return handed;
-}
-
-/** Whether CHAT has a post with at least this sequence that was stored by `time`, on the broker's clock. */
-async function hadReached(store: Store, seq: number, time: number): Promise<boolean> {
-  const next = await store.messages(streams(store.space).chat, { endsAtDamage: true, from: seq - 1, limit: 1 }).next();
-  return !next.done && next.value.storedAt <= time;
 }

@@ -1,0 +1,49 @@
+/**
+ * Reads from the marks up to which post each member was served. A mark can be ahead of the writer for two reasons: the
+ * writer's position lags after a crash, or the mark names a post of a CHAT that was lost since. Trusting the second kind
+ * would lose posts, so a mark that is ahead counts as 0 unless it is proven to be of the first.
+ */
+import { type Member, memberKey } from '../../domain/names.ts';
+import { readPost } from '../../domain/wire/message.ts';
+import type { StoredMessage } from '../../domain/wire/stored.ts';
+import { streams } from '../../domain/wire/subjects.ts';
+import { RestoreMark } from '../../services/nats/streams/restore-mark.ts';
+import { sha256 } from '../../services/writer/route-post.ts';
+import { must, type Store } from './store.ts';
+
+/**
+ * Returns sequences of CHAT, by the member's key.
+ * @param isMended INBOX still has its metadata, which shows an earlier rebuild or restore.
+ */
+export async function handedPosts(store: Store, position: number, isMended: boolean): Promise<Map<string, number>> {
+  const earlier = new RestoreMark();
+  must(await earlier.read(store.daemon, store.space), 'read');
+  const isFirstRepair = isMended && earlier.epoch === 0;
+  const handed = new Map<string, number>();
+  for (const { member, mark, storedAt } of await store.marks()) {
+    const { post = 0, handedTo } = mark;
+    if (post > position) {
+      const named = await postAt(store, post);
+      if (named === undefined) continue;
+      const isProven = isFirstRepair ? named.storedAt <= storedAt : await isEntryOf(store, member, handedTo, named);
+      if (!isProven) continue;
+    }
+    handed.set(memberKey(member), post);
+  }
+  return handed;
+}
+
+async function postAt(store: Store, seq: number): Promise<StoredMessage | undefined> {
+  const next = await store.messages(streams(store.space).chat, { from: seq - 1, limit: 1, endsAtDamage: true }).next();
+  return !next.done && next.value.seq === seq ? next.value : undefined;
+}
+
+/** Whether the member's entry with this sequence exists, and is for this very post. */
+async function isEntryOf(store: Store, member: Member, entrySeq: number, post: StoredMessage): Promise<boolean> {
+  if (entrySeq === 0) return false;
+  const found = await store.entries.at({ member, seqs: [entrySeq] });
+  const [held] = found.kind === 'read' ? found.entries : [];
+  const read = readPost(store.space, post.subject, post.data);
+  if (held?.entry?.seq !== post.seq || read.kind === 'poison') return false;
+  return (held.body?.sha256 ?? sha256(held.post)) === sha256(read.data);
+}
