@@ -1,7 +1,7 @@
 /**
- * Reads from the marks up to which post each member was served. A mark can be ahead of the writer for two reasons: the
- * writer's position lags after a crash, or the mark names a post of a CHAT that was lost since. Trusting the second kind
- * would lose posts, so a mark that is ahead counts as 0 unless it is proven to be of the first.
+ * Finds the last post that each member was handed, by its mark. A mark can be ahead of the writer for two reasons: the
+ * writer's position lags after a crash, or the mark names a post of a CHAT that was lost since. Trusting such a stale mark
+ * would lose posts, so a mark that is ahead counts only if it provably names a post of the present CHAT.
  */
 import { type Member, memberKey } from '../../domain/names.ts';
 import { readPost } from '../../domain/wire/message.ts';
@@ -9,16 +9,18 @@ import type { StoredMessage } from '../../domain/wire/stored.ts';
 import { streams } from '../../domain/wire/subjects.ts';
 import { RestoreMark } from '../../services/nats/streams/restore-mark.ts';
 import { sha256 } from '../../services/writer/route-post.ts';
+import { readLosses } from './losses.ts';
 import { must, type Store } from './store.ts';
 
 /**
- * Returns sequences of CHAT, by the member's key.
- * @param isMended INBOX still has its metadata, which shows an earlier rebuild or restore.
+ * Returns that post's sequence, by the member's key.
+ * @param isMended INBOX has lost only some records, so it still has its epoch.
  */
 export async function handedPosts(store: Store, position: number, isMended: boolean): Promise<Map<string, number>> {
   const earlier = new RestoreMark();
   must(await earlier.read(store.daemon, store.space), 'read');
-  const isFirstRepair = isMended && earlier.epoch === 0;
+  // Before the first repair, no CHAT was replaced. Old releases began no epoch, but recorded their losses.
+  const isFirstRepair = isMended && earlier.epoch === 0 && readLosses(store).lost.length === 0;
   const handed = new Map<string, number>();
   for (const { member, mark, storedAt } of await store.marks()) {
     const { post = 0, handedTo } = mark;
@@ -41,7 +43,7 @@ async function postAt(store: Store, seq: number): Promise<StoredMessage | undefi
 /** Whether the member's entry with this sequence exists, and is for this very post. */
 async function isEntryOf(store: Store, member: Member, entrySeq: number, post: StoredMessage): Promise<boolean> {
   if (entrySeq === 0) return false;
-  const found = await store.entries.at({ member, seqs: [entrySeq] });
+  const found = must(await store.entries.at({ member, seqs: [entrySeq] }), 'read', 'given-anew');
   const [held] = found.kind === 'read' ? found.entries : [];
   const read = readPost(store.space, post.subject, post.data);
   if (held?.entry?.seq !== post.seq || read.kind === 'poison') return false;

@@ -43,7 +43,7 @@ export async function lowerMarks(store: Store): Promise<void> {
 
 /**
  * Derives every member's mark from an INBOX that has all pending posts. `post` is set just below the oldest one without a copy.
- * @param isRefilled Does not lower the field `post` if it is within the writer's floor, so that a repeated refill adds no finished posts.
+ * @param isRefilled Does not lower the field `post` if it is at or below the writer's floor, so that a repeated refill adds no finished posts.
  */
 export async function restoreMarks(store: Store, { isRefilled = false } = {}): Promise<void> {
   const floor = await fannedOutTo(store);
