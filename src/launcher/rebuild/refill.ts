@@ -21,9 +21,8 @@ const BATCH = 256;
 /**
  * Fills INBOX with the posts that were handed off and not confirmed, then with those that were not handed off yet. The
  * entries have the writer's ids, so none is stored twice. The old copies name entries that are gone, and are removed.
- * @param isMended INBOX has lost only some records.
  */
-export async function restoreEntries(store: Store, { isMended = false } = {}): Promise<void> {
+export async function restoreEntries(store: Store): Promise<void> {
   const entries: EntryToStore[] = [];
   let bytes = 0;
   const flush = async (): Promise<void> => {
@@ -34,7 +33,7 @@ export async function restoreEntries(store: Store, { isMended = false } = {}): P
   const { known, withoutBody } = await storedIds(store);
   const isCancelled = await readCancels(store);
   for (const source of [entriesOfCopies, entriesOfPosts]) {
-    for await (const found of source(store, isCancelled, isMended)) {
+    for await (const found of source(store, isCancelled)) {
       // If an entry has lost its body, only its copy may still have the post. So the copy becomes a new entry, without an id:
       // with the old one, the broker would drop the entry as a duplicate.
       const entry = source === entriesOfCopies && withoutBody.has(found.id) ? { ...found, id: undefined } : found;
@@ -109,18 +108,14 @@ async function readCancels(store: Store): Promise<IsCancelled> {
 }
 
 /** Routes the posts again that the writer has passed. */
-async function* entriesOfPosts(
-  store: Store,
-  isCancelled: IsCancelled,
-  isMended: boolean,
-): AsyncGenerator<EntryToStore> {
+async function* entriesOfPosts(store: Store, isCancelled: IsCancelled): AsyncGenerator<EntryToStore> {
   const index = new RoutingIndex();
   for (const { key, row, revision } of await store.channels()) index.applyChannel(key, row, revision);
   for (const { member, acl } of await store.acls()) index.applyAcl(member, acl, 0);
   for (const { channel, member, row } of await store.memberships())
     if (row.state !== 'left') index.applyMember(channel, member, row, 0);
   const { position } = must(await store.posts.consumerInfo(), 'info');
-  const handed = await handedPosts(store, position, isMended);
+  const handed = await handedPosts(store, position);
   for await (const post of store.messages(streams(store.space).chat)) {
     if (post.seq > position) return;
     const read = readPost(store.space, post.subject, post.data);

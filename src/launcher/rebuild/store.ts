@@ -186,10 +186,10 @@ export class Store {
     return { memberships, marks };
   }
 
-  marks(): Promise<{ member: Member; mark: LaneMark; storedAt: number }[]> {
-    return this.read('lanes', (key, { data, storedAt }) => {
+  marks(): Promise<{ member: Member; mark: LaneMark }[]> {
+    return this.read('lanes', (key, { data }) => {
       const [member, mark] = [readMember(key), shaped(laneMarkSchema, readJson(data))];
-      return member && mark && { member, mark, storedAt };
+      return member && mark && { member, mark };
     });
   }
 }
