@@ -18,6 +18,7 @@ export const RELEASES = [
   '1e68fec',
   '7303694',
   '9b8f58a',
+  '17c3602',
 ] as const;
 
 export const samplePath = (name: string): string => join(import.meta.dirname, name);
