@@ -15,7 +15,16 @@ import type { Entry } from '../domain/wire/entry.ts';
 import type { KeptChild, KeptOutcome, KeptToStore } from '../domain/wire/kept.ts';
 import type { Note, ParkedCount, ParkedGroup, ParkedPost } from '../domain/wire/parked.ts';
 import type { RailReply } from '../domain/wire/rail.ts';
-import type { AclState, ChannelRow, FloorRow, Grant, LaneMark, LeaseRow, MemberRow } from '../domain/wire/rows.ts';
+import type {
+  AclState,
+  ChannelRow,
+  FloorRow,
+  Grant,
+  LaneMark,
+  LeaseRow,
+  MemberRow,
+  StreamEnds,
+} from '../domain/wire/rows.ts';
 import type { HeldBody, StoredMessage } from '../domain/wire/stored.ts';
 import type { RailName } from '../domain/wire/subjects.ts';
 
@@ -156,6 +165,8 @@ export interface Posts {
     /** How many walks share the bytes of one page. Default: 1. */
     among?: number;
   }): Walk;
+  /** Where CHAT and INBOX end now. */
+  ends(): Promise<{ kind: 'read'; ends: StreamEnds } | Silent>;
   /** The first post of a channel or pattern that the broker has stored at or after this time. */
   firstSince(of: {
     channel: string;

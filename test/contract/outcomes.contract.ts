@@ -146,6 +146,7 @@ const calls: readonly Call[] = [
     denied: 'denied',
     missing: 'silent',
   },
+  read('reading where CHAT and INBOX end', ({ posts }) => posts.ends()),
   read('reading the writer’s saved floor', ({ rows }) => rows.floor()),
   {
     verb: 'saving the writer’s floor',

@@ -105,7 +105,7 @@ export async function expectNothingBack(): Promise<void> {
 }
 
 /** Waits until the daemon has stored that it has fanned out the post with this sequence. */
-const awaitFloor = (seq: number) =>
+export const awaitFloor = (seq: number) =>
   until(
     () => blocksOf(ws.root, LANES).some((path) => readFileSync(path).includes(`"floor":${seq}`)),
     'the floor',

@@ -59,6 +59,12 @@ export const launcherEvents = defineEvents({
     line: '! up: {reason}; whether its content is complete is unknown',
     meaning: 'The mesh starts and serves what it can read. `cotal doctor` repeats the check.',
   },
+  'up.replaying': {
+    level: 'warn',
+    line: '! up: {part} has lost its position, and resuming at the saved one could skip posts. The daemon will fan out the history again, so finished, cancelled and parked jobs can run again',
+    meaning:
+      'INBOX or CHAT may be older than the saved position. To keep finished jobs from running twice, stop their workers and look at `cotal pending`.',
+  },
   'up.found': {
     level: 'warn',
     line: '! up: found the content of {parts} again; it needs no restore',

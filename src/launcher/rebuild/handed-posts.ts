@@ -6,7 +6,6 @@
 import { type Member, memberKey } from '../../domain/names.ts';
 import { readPost } from '../../domain/wire/message.ts';
 import type { StoredMessage } from '../../domain/wire/stored.ts';
-import { streams } from '../../domain/wire/subjects.ts';
 import { sha256 } from '../../services/writer/route-post.ts';
 import { must, type Store } from './store.ts';
 
@@ -16,17 +15,12 @@ export async function handedPosts(store: Store, position: number): Promise<Map<s
   for (const { member, mark } of await store.marks()) {
     const { post = 0, handedTo } = mark;
     if (post > position) {
-      const named = await postAt(store, post);
-      if (named === undefined || !(await isEntryOf(store, member, handedTo, named))) continue;
+      const named = await store.postAfter(post - 1);
+      if (named?.seq !== post || !(await isEntryOf(store, member, handedTo, named))) continue;
     }
     handed.set(memberKey(member), post);
   }
   return handed;
-}
-
-async function postAt(store: Store, seq: number): Promise<StoredMessage | undefined> {
-  const next = await store.messages(streams(store.space).chat, { from: seq - 1, limit: 1, endsAtDamage: true }).next();
-  return !next.done && next.value.seq === seq ? next.value : undefined;
 }
 
 /** Whether the member's entry with this sequence exists, and is for this very post. */

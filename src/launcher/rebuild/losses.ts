@@ -13,6 +13,7 @@ import { certainConsumers } from '../../services/nats/system/consumer-names.ts';
 import type { CheckName } from '../doctor/checks.ts';
 import { type Fact, fact } from '../doctor/fact.ts';
 import { emptiedStreams, lostConsumers } from './damage.ts';
+import { olderParts } from './older-parts.ts';
 import { PRINCIPAL, type StoreAccess, withStore } from './store.ts';
 
 /** The parts whose files were damaged. Only one that has kept its whole records has `lastSeq`: the sequence at which it ended. */
@@ -61,7 +62,6 @@ export function noteDamage(workspace: Workspace, part: string, kept: Damaged[str
 
 /** How long the check fails after a loss. */
 const REPORT_FOR_MS = 24 * 3_600_000;
-/** The life of the credential that lists the consumers. */
 
 /** `store.content`: whether something has to be rebuilt. `store.lost`: what a rebuild could not bring back. */
 export async function lossFacts(
@@ -90,7 +90,8 @@ function lostParts(access: StoreAccess, fileClaims: () => ClaimsByPath): Promise
     const rows = await store.memberRows();
     const emptied = await emptiedStreams(store, rows);
     if (emptied.length > 0) return emptied;
-    return lostConsumers(store, { rows, fileClaims: fileClaims(), consumers: await listing });
+    const consumers = await lostConsumers(store, { rows, fileClaims: fileClaims(), consumers: await listing });
+    return [...consumers, ...(await olderParts(store, rows, []))];
   });
 }
 

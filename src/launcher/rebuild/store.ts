@@ -16,7 +16,7 @@ import {
   membershipIn,
 } from '../../domain/wire/rows.ts';
 import type { StoredMessage } from '../../domain/wire/stored.ts';
-import { bucketStream, buckets, keySubject, readMemberRowKey } from '../../domain/wire/subjects.ts';
+import { bucketStream, buckets, keySubject, readMemberRowKey, streams } from '../../domain/wire/subjects.ts';
 import type { Credential } from '../../services/credential.ts';
 import type { MeshKeys } from '../../services/local/keys/auth-store.ts';
 import { mint } from '../../services/local/keys/mint.ts';
@@ -107,6 +107,11 @@ export class Store {
     this.rows = natsRows(of);
   }
 
+  /** On a cluster, two streams cannot be compared reliably: a node may answer with an older state, and each has its own clock. */
+  get isOnCluster(): boolean {
+    return this.daemon.connection.info?.cluster !== undefined;
+  }
+
   /** A missing stream has the state of a new one. */
   async state(stream: string): Promise<{ messages: number; last_seq: number }> {
     const info = await this.#info(stream);
@@ -146,6 +151,12 @@ export class Store {
     }
   }
 
+  /** The first readable post of CHAT above this sequence. */
+  async postAfter(seq: number): Promise<StoredMessage | undefined> {
+    const next = await this.messages(streams(this.space).chat, { from: seq, limit: 1, endsAtDamage: true }).next();
+    return next.done ? undefined : next.value;
+  }
+
   /** The rows of a bucket for which `read` has a result. */
   async read<T>(
     name: 'members' | 'acl' | 'lanes' | 'channels',
@@ -160,24 +171,25 @@ export class Store {
     return rows;
   }
 
-  channels(): Promise<{ key: string; row: ChannelRow; revision: number }[]> {
-    return this.read('channels', (key, { data, seq }) => {
+  channels(): Promise<{ key: string; row: ChannelRow; revision: number; storedAt: number }[]> {
+    return this.read('channels', (key, { data, seq, storedAt }) => {
       const row = shaped(channelRowSchema, readJson(data));
-      return row && { key, row, revision: seq };
+      return row && { key, row, revision: seq, storedAt };
     });
   }
 
-  memberships(): Promise<{ channel: string; member: Member; row: MemberRow; revision: number }[]> {
+  memberships(): Promise<{ channel: string; member: Member; row: MemberRow; revision: number; storedAt: number }[]> {
     return this.read('members', (key, message) => {
       const [address, read] = [readMemberRowKey(key), membershipIn(message)];
-      return address && read.kind === 'row' ? { ...address, row: read.row, revision: message.seq } : undefined;
+      const { seq: revision, storedAt } = message;
+      return address && read.kind === 'row' ? { ...address, row: read.row, revision, storedAt } : undefined;
     });
   }
 
-  acls(): Promise<{ member: Member; acl: AclState }[]> {
+  acls(): Promise<{ member: Member; acl: AclState; storedAt: number }[]> {
     return this.read('acl', (key, message) => {
       const member = readMember(key);
-      return member && { member, acl: aclIn(message) };
+      return member && { member, acl: aclIn(message), storedAt: message.storedAt };
     });
   }
 

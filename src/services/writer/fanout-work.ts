@@ -163,6 +163,7 @@ export class FanoutWork {
     const quota = await this.#ports.quota.read();
     if (quota.kind === 'silent') return quota;
     this.#losses.discarded = floor.row?.discarded;
+    this.#losses.newestAt = floor.row?.newestAt;
     this.#ports.invalid.resume(floor.row?.invalid);
     this.#ports.cancelled.resume(floor.row?.cancelled);
     const opened = await posts.open({ floor: floor.row?.floor ?? this.#smallestJoin() });

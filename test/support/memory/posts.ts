@@ -14,6 +14,12 @@ export function memoryPosts(wire: Wire): Posts {
   return {
     frontier: () => wire.look('posts.frontier', () => ({ kind: 'frontier', seq: chat.lastSeq })),
 
+    ends: () =>
+      wire.look('posts.ends', () => ({
+        kind: 'read',
+        ends: { post: chat.lastSeq, postAt: chat.get(chat.lastSeq)?.storedAt ?? 0, entry: broker.inbox.lastSeq },
+      })),
+
     async consumerInfo() {
       const info = await wire.look('posts.consumerInfo', () => broker.fanout?.info());
       if (info === undefined) return { kind: 'silent', why: 'refused' };

@@ -3,6 +3,7 @@
 import type { Msg } from '@nats-io/nats-core';
 import { z } from 'zod';
 import { historyIn, trimmedIn } from '../../../domain/storage/history-limit.ts';
+import { EPOCH_METADATA } from '../../../domain/wire/epoch.ts';
 import type { StoredMessage } from '../../../domain/wire/stored.ts';
 import { chatOfChannel, chatSubject, FANOUT_CONSUMER, streams } from '../../../domain/wire/subjects.ts';
 import type { ConsumerInfo, DeliveredPost, Posts, Silent, StoredPost } from '../../ports.ts';
@@ -42,6 +43,19 @@ export function natsPosts({ broker, space }: { broker: GatedBroker; space: strin
     async frontier() {
       const info = await store.info();
       return info.kind === 'reply' ? { kind: 'frontier', seq: info.value.state.last_seq } : silence(info);
+    },
+
+    async ends() {
+      const [chat, inbox] = await Promise.all([store.info(), new StreamStore(broker, streams(space).inbox).info()]);
+      if (chat.kind !== 'reply') return silence(chat);
+      if (inbox.kind !== 'reply') return silence(inbox);
+      const ends = {
+        post: chat.value.state.last_seq,
+        postAt: Date.parse(chat.value.state.last_ts ?? '') || 0,
+        entry: inbox.value.state.last_seq,
+        epoch: inbox.value.config.metadata[EPOCH_METADATA],
+      };
+      return { kind: 'read', ends };
     },
 
     async consumerInfo() {

@@ -1,0 +1,245 @@
+/** A part of the store is whole, but older than the rest: `up` notices that, and raises no false alarm. */
+import { rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, it } from 'vitest';
+import {
+  as,
+  awaitFloor,
+  awaitPending,
+  BOBS,
+  CAROLS,
+  copyOf,
+  cotal,
+  crashBroker,
+  expectNothingBack,
+  failingChecks,
+  inbox,
+  post,
+  UP,
+  up,
+  useDamagedWorkspace,
+  ws,
+} from '../support/damaged-workspace.ts';
+import { giveJobs, jobsOf, numbered } from '../support/finished-jobs.ts';
+import {
+  emptyWriter,
+  keep,
+  LAST_POST,
+  pathOf,
+  REPLAYED,
+  RESUMED,
+  startBroker,
+  WRITER,
+} from '../support/older-parts.ts';
+import { reuseProcess } from '../support/reused-process.ts';
+import { flipBit } from '../support/store-files.ts';
+import { until } from '../support/until.ts';
+
+reuseProcess();
+useDamagedWorkspace();
+
+const SHORT = 'the end of stream DLV_main';
+const MAIN = '--space main';
+const BACKLOG = numbered('backlog', 9);
+
+async function expectQuietRestart(): Promise<void> {
+  await cotal('down');
+  expect(await up(MAIN)).toBe('');
+}
+
+/** Ida finishes four jobs of a backlog. Then the part is put back as it was before the backlog. */
+async function shortenDlv(part = 'DLV_main'): Promise<void> {
+  copyOf('stopped');
+  const putBack = keep(part);
+  await up();
+  await giveJobs(as, BACKLOG);
+  await as('ida', async (ida) => {
+    for await (const each of ida.read({ follow: true, limit: 4 })) await each.confirm();
+    await until(async () => (await ida.pendingCount()).handedOff >= 2, 'further copies', 60_000);
+  });
+  // This has the daemon remove the entries of the finished jobs.
+  await cotal('usage');
+  await cotal('down');
+  putBack();
+}
+
+/** Ida finishes 20 jobs, and carol then joins `team`. Then the part is put back as it was before those jobs. */
+async function shortenChat(part = 'CHAT_main'): Promise<void> {
+  copyOf('stopped');
+  const putBack = keep(part);
+  await up();
+  await giveJobs(as, numbered('lost', 19));
+  await jobsOf(as);
+  await as('carol', (carol) => carol.join('team'));
+  await awaitFloor(LAST_POST + 20);
+  await cotal('down');
+  putBack();
+}
+
+it.each(['DLV_main', 'DLV_main/msgs'])(
+  'an older %s loses no pending job, and repeats no finished one',
+  async (part) => {
+    await shortenDlv(part);
+    const said = await up();
+    expect(await jobsOf(as)).toEqual(BACKLOG.slice(4));
+    expect(said).toContain(`the store has lost ${SHORT}`);
+    expect(await up()).not.toContain('!');
+    await expectQuietRestart();
+    expect(await inbox('bob', 'team')).toEqual(BOBS);
+    await expectNothingBack();
+    expect(await failingChecks()).toEqual([]);
+  },
+);
+
+it('doctor names an older DLV and an emptied writer, backup works, and an up that is killed is finished by the next', async () => {
+  await shortenDlv();
+  emptyWriter();
+  await startBroker();
+  const { stdout } = await cotal(`doctor ${MAIN}`, { code: 1 });
+  for (const part of [SHORT, 'consumer fanout on CHAT_main']) expect(stdout).toContain(`${part} has to be rebuilt`);
+  await cotal(`backup ${join(ws.folder, 'backup')} ${MAIN}`);
+  const NODE_OPTIONS = `--require ${join(import.meta.dirname, '../support/kill-in-rebuild.cjs')}`;
+  for (const KILL_BEFORE of ['CONSUMER.CREATE', 'handedTo', 'plane3-epoch']) {
+    const env = { NODE_OPTIONS, KILL_ARMED: 'CONSUMER.DELETE', KILL_BEFORE };
+    await cotal(`${UP} ${MAIN}`, { code: null, env });
+  }
+  await up(MAIN);
+  const jobs = await jobsOf(as);
+  expect(jobs).toEqual(expect.arrayContaining(BACKLOG.slice(4)));
+  // The stored floor lags, so the jobs of the daemon's last seconds may come again.
+  expect(BACKLOG).toEqual(expect.arrayContaining(jobs));
+});
+
+it('with an older DLV and a lost INBOX, the marks still keep finished jobs from returning', async () => {
+  await shortenDlv();
+  rmSync(pathOf('INBOX_main'), { recursive: true });
+  const said = await up();
+  const jobs = await jobsOf(as);
+  expect(jobs).toEqual(expect.arrayContaining(BACKLOG.slice(7)));
+  expect(BACKLOG.slice(4)).toEqual(expect.arrayContaining(jobs));
+  expect(await inbox('bob', 'team')).toEqual(BOBS);
+  expect(said).toContain(`lost for good with ${SHORT}`);
+});
+
+it('with an older DLV and a mended INBOX, no post is lost, and none returns', async () => {
+  await shortenDlv();
+  flipBit(ws.root, 'INBOX_main', 'backlog-9');
+  await up();
+  expect(await jobsOf(as)).toEqual(BACKLOG.slice(4));
+  expect(await inbox('bob', 'team')).toEqual(BOBS);
+});
+
+it.each(['stopped', 'crashed'])('an emptied writer of a %s mesh resumes at its floor', async (state) => {
+  copyOf(state);
+  emptyWriter();
+  const said = await up();
+  // The new consumer has delivered nothing yet, like an emptied one.
+  await expectQuietRestart();
+  await expectNothingBack();
+  expect(await inbox('bob', 'team')).toEqual(BOBS);
+  expect(said).toContain(RESUMED);
+  expect(said).not.toContain(REPLAYED);
+});
+
+it('an emptied writer fans the history out again if INBOX is older, although no mark shows that', async () => {
+  copyOf('stopped');
+  const putBack = keep('INBOX_main');
+  await up();
+  // Bob's window is full, so his mark stays.
+  await post('team', ['late']);
+  await awaitFloor(LAST_POST + 1);
+  await cotal('down');
+  putBack();
+  emptyWriter();
+  const said = await up();
+  expect(await inbox('bob', 'team')).toEqual([...BOBS, 'late']);
+  expect(said).toContain(REPLAYED);
+});
+
+it('it does so after a mend of INBOX too, even if no daemon has served before the next up', async () => {
+  copyOf('stopped');
+  flipBit(ws.root, 'INBOX_main', 'bob-5');
+  emptyWriter();
+  const said = [await up('--no-delivery --no-manager'), await up()];
+  expect(await inbox('bob', 'team')).toEqual(BOBS);
+  for (const each of said) expect(each).toContain(REPLAYED);
+});
+
+it('it does so if new posts hide that CHAT is older', async () => {
+  await shortenChat();
+  emptyWriter();
+  await startBroker();
+  await giveJobs(as, numbered('new', 25));
+  const said = await up(MAIN);
+  expect(await jobsOf(as)).toEqual(expect.arrayContaining(numbered('new', 25)));
+  expect(said).toContain(REPLAYED);
+});
+
+it.each([
+  ['CHAT_main', 'nothing else'],
+  ['CHAT_main', 'an emptied writer'],
+  ['CHAT_main/msgs', 'nothing else'],
+  ['CHAT_main/msgs', 'a restart of the broker'],
+])('posts to an older %s, with %s, also reach a member that joined during the lost ones', async (part, other) => {
+  await shortenChat(part);
+  if (other === 'an emptied writer') emptyWriter();
+  await startBroker();
+  const news = numbered('new', 5);
+  await post('team', news);
+  if (other === 'a restart of the broker') await crashBroker('other');
+  expect(await up(MAIN)).toContain('lost for good with stream CHAT_main');
+  expect(await inbox('carol', 'solo')).toEqual([...CAROLS, ...news]);
+  expect(await inbox('bob', 'team')).toEqual([...BOBS, ...news]);
+  await expectNothingBack();
+});
+
+it('up, doctor and backup raise no alarm under traffic, nor after a restore', async () => {
+  copyOf('stopped');
+  await up();
+  const [daemon, backup] = [ws.recorded('delivery'), join(ws.folder, 'backup')];
+  let isBusy = true;
+  const traffic = async () => {
+    while (isBusy) await Promise.all([giveJobs(as, numbered('busy', 10)), jobsOf(as)]);
+  };
+  const checks = async () => {
+    for (let round = 0; round < 4; round++) {
+      expect(await up()).not.toContain('!');
+      expect(await failingChecks()).toEqual([]);
+    }
+    await cotal(`backup ${backup}`);
+  };
+  await Promise.all([traffic(), checks().finally(() => (isBusy = false))]);
+  expect(ws.recorded('delivery')).toBe(daemon);
+
+  await cotal('down');
+  rmSync(ws.file(''), { recursive: true });
+  await cotal(`restore ${backup}`);
+  expect(await up('--no-delivery --no-manager')).not.toContain('has lost');
+  await expectQuietRestart();
+  await expectQuietRestart();
+});
+
+it('a recreated writer raises no alarm after a purge, nor once the history has expired', async () => {
+  copyOf('stopped');
+  rmSync(pathOf(WRITER), { recursive: true });
+  await up();
+  await cotal('purge --channel team --yes');
+  await awaitPending('bob', 0);
+  await expectQuietRestart();
+  await up('--retain 1s');
+  await as('alice', (alice) =>
+    until(async () => (await alice.history('solo')).items.length === 0, 'the expiry', 90_000),
+  );
+  await expectQuietRestart();
+  expect(await failingChecks()).toEqual([]);
+});
+
+it('an emptied writer resumes although the last post was purged', async () => {
+  copyOf('stopped');
+  await up();
+  await cotal(`purge --post ${LAST_POST} --yes`);
+  await cotal('down');
+  emptyWriter();
+  expect(await up()).toContain(RESUMED);
+  await expectNothingBack();
+});
