@@ -2,8 +2,9 @@
  * A read-only HTTP server for this machine. It protects itself against other machines and other web pages:
  *
  *   - it listens only on 127.0.0.1, unless it is given another address;
- *   - on 127.0.0.1 it refuses a `Host` other than its own address, which stops DNS rebinding;
- *   - it refuses an `Origin` other than its own address, for requests and for WebSockets;
+ *   - on 127.0.0.1 it refuses a `Host` that is no loopback name, which stops DNS rebinding. Any port passes, because
+ *     a tunnel such as `ssh -L` has its own;
+ *   - it refuses an `Origin` other than the address at which it was reached, for requests and for WebSockets;
  *   - it refuses every method except GET and HEAD;
  *   - connections, headers and times are limited, so that a slow client cannot block others.
  */
@@ -30,6 +31,7 @@ export interface Site {
 }
 
 const LOOPBACK = '127.0.0.1';
+const LOOPBACK_HOST = /^(?:127\.0\.0\.1|localhost|\[::1\])(?::\d{1,5})?$/i;
 const MAX_SOCKETS = 64;
 const HEADERS_MS = 5_000;
 const IDLE_MS = 10_000;
@@ -46,8 +48,11 @@ export const refusal = (status: number, why: string): Answer => ({ status, body:
 
 /** Refuses a request that was not meant for this address, or comes from another page. */
 function checkHostAndOrigin(request: IncomingMessage, port: number, isLocal: boolean): Answer | undefined {
-  const ours = [`${LOOPBACK}:${port}`, `localhost:${port}`];
   const { host = '', origin } = request.headers;
+  const direct = [`${LOOPBACK}:${port}`, `localhost:${port}`];
+  const isForwarded = LOOPBACK_HOST.test(host) && !direct.includes(host);
+  // At the other end of a tunnel, our own port number may belong to another program.
+  const ours = isForwarded ? [host] : direct;
   if (isLocal && !ours.includes(host)) return refusal(421, 'this port answers to its loopback address alone');
   if (origin !== undefined && !ours.some((name) => origin === `http://${name}`)) {
     return refusal(403, 'another page may not look in here');

@@ -7,6 +7,7 @@ import type { Browser, Page } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { readAddress, urlOf } from '../../src/inspector/address.ts';
 import { watchProcess } from '../../src/inspector/watch.ts';
+import { TcpProxy } from '../../src/torture/proxy.ts';
 import { CHROMIUM_MS, openChromium } from '../support/chromium.ts';
 import { startInProcess, TestJournal } from '../support/delivery/daemon.ts';
 import { servingManager } from '../support/manager/serving.ts';
@@ -75,16 +76,20 @@ const litStates = () =>
   page.locator('#chart g.node.lit > title').evaluateAll((titles) => titles.map(({ textContent }) => textContent));
 
 describe('the inspector in a browser', () => {
-  it('the daemon’s broker connection is shown as Disconnected when the broker is killed, and Connected once it is back', async () => {
+  it('through a forwarded port, the daemon’s broker connection is shown as Disconnected when the broker is killed, and Connected once it is back', async () => {
     workstation = new Workstation(PATIENT, { scaled: true });
     const up = await workstation.run(['up', '--detach', '--port', 0, '--inspect', '--json']);
     expect(up, up.stderr).toMatchObject({ code: 0 });
     const inspect = await workstation.run(['inspect', '--json']);
     expect(inspect, inspect.stderr).toMatchObject({ code: 0 });
-    const { url, process: what } = inspect.json<{ url: string; process: string }>();
+    const { url: direct, process: what } = inspect.json<{ url: string; process: string }>();
     expect(what).toBe('delivery');
+    const tunnel = await TcpProxy.to(new URL(direct).origin);
+    onTestFinished(() => tunnel.close());
+    const url = tunnel.urlOf('http') + new URL(direct).pathname;
 
     page = await openPage(url);
+    expect(complaints).toEqual([]);
     await page.click('#machines-tab');
     await shows('brokerWatch', 'Connected');
     await shows('daemon', 'Serving');

@@ -144,6 +144,24 @@ describe('access to the inspector', () => {
     expect(await asked(address.port, [get, `Host: 127.0.0.1:${address.port}`])).toMatch(/^HTTP\/1\.1 200 /);
   });
 
+  it('a forwarded port passes under a loopback name, but only with the token and for its own page', async () => {
+    const { url, address } = await inspectedProcess();
+    const socket = `${url.replace(/^http/, 'ws')}socket`;
+    const statusOf = async (headers, path = `/${address.token}/`) => {
+      const lines = Object.entries(headers).map(([name, value]) => `${name}: ${value}`);
+      return Number((await asked(address.port, [`GET ${path} HTTP/1.1`, ...lines])).split(' ')[1]);
+    };
+    const both = async (headers) => [await statusOf(headers), await refusedWith(socket, headers)];
+    for (const Host of ['127.0.0.1:8080', 'localhost:8080', '[::1]:8080', 'localhost']) {
+      expect(await both({ Host, Origin: `http://${Host}` }), Host).toEqual([200, 'open']);
+      expect(await statusOf({ Host }, '/'), Host).toBe(403);
+      for (const Origin of ['http://localhost:8081', new URL(url).origin, 'http://other.test:8080', 'null'])
+        expect(await both({ Host, Origin }), `${Host} from ${Origin}`).toEqual([403, 403]);
+    }
+    for (const Host of ['other.test:8080', 'localhost.other.test', 'other.localhost', '127.0.0.1.other.test:8080'])
+      expect(await both({ Host, Origin: `http://${Host}` }), Host).toEqual([421, 421]);
+  });
+
   it('the inspector is read-only: it refuses POST and disconnects a viewer that sends a message', async () => {
     const { url, actor } = await inspectedProcess();
     const root = actor();
