@@ -1,13 +1,18 @@
 /**
- * The address of a process's inspector, in `<root>/.cotal/inspect.<what>.<key>.json`. Only its owner can read the file,
- * because it contains the token. Readers check that the process still runs before they use it.
+ * The addresses of inspectors, under `<root>/.cotal/`. Only their owner can read the files, because they contain the
+ * token. Readers check that the process still runs before they use one.
+ *
+ *   inspect.<what>.<key>.<id>.json  one for each inspector, because several processes of a kind can run at once
+ *   inspect.<what>.<key>.json       the inspector that opened last. Releases up to 0.17.0 know only this file.
  */
+import { createHash } from 'node:crypto';
 import { join } from 'node:path';
 import { z } from 'zod';
 import { isSame } from '../domain/launcher/process-record.ts';
 import { spaceKey } from '../domain/names.ts';
+import { otherHost } from '../services/local/processes/mesh-locks.ts';
 import { inspectProcess, startOf } from '../services/local/processes/processes.ts';
-import { readJsonFile, SECRET_FILE, writeAtomic } from '../services/local/workspace/files.ts';
+import { namesIn, readJsonFile, SECRET_FILE, writeAtomic } from '../services/local/workspace/files.ts';
 import { cotalFolder } from '../services/local/workspace/workspace.ts';
 import { rmSync } from '../services/local/workspace/workspace-fs.ts';
 
@@ -29,24 +34,70 @@ const addressSchema = z.object({
 });
 export type Address = z.infer<typeof addressSchema>;
 
-export const addressPath = ({ root, what, space }: AddressName): string =>
-  join(cotalFolder(root), `inspect.${what}.${spaceKey(space)}.json`);
+const prefixOf = ({ what, space }: AddressName): string => `inspect.${what}.${spaceKey(space)}.`;
 
+/** The file of the inspector that opened last. */
+export const addressPath = (name: AddressName): string => join(cotalFolder(name.root), `${prefixOf(name)}json`);
+
+/** The file of one inspector. It is named after the token, because containers can have the same pids and ports. */
+function ownPath(name: AddressName, token: string): string {
+  const id = createHash('sha256').update(token).digest('hex').slice(0, 12);
+  return join(cotalFolder(name.root), `${prefixOf(name)}${id}.json`);
+}
+
+/** All address files, including those that killed processes have left. */
+export const addressFiles = (name: AddressName): string[] =>
+  namesIn(cotalFolder(name.root))
+    .filter((file) => file.startsWith(prefixOf(name)) && file.endsWith('.json'))
+    .map((file) => join(cotalFolder(name.root), file));
+
+/** Undefined if the file is missing or unreadable, so that one bad file hides no other process. */
+function addressIn(path: string): Address | undefined {
+  try {
+    return readJsonFile(path, addressSchema);
+  } catch {
+    return undefined;
+  }
+}
+
+const isRunning = (address: Address | undefined): address is Address =>
+  address !== undefined && isSame(address, inspectProcess(address.pid));
+
+const store = (path: string, address: Address): void => writeAtomic(path, `${JSON.stringify(address)}\n`, SECRET_FILE);
+
+/** Stores the address of an inspector of this process, and deletes those of processes that have ended. */
 export function writeAddress(name: AddressName, { port, token }: { port: number; token: string }): void {
   const address: Address = { pid: process.pid, start: startOf(process.pid), port, token };
-  writeAtomic(addressPath(name), `${JSON.stringify(address)}\n`, SECRET_FILE);
+  // A process of 0.17.0 or earlier has only the file that is about to be replaced.
+  const previous = addressIn(addressPath(name));
+  if (isRunning(previous)) store(ownPath(name, previous.token), previous);
+  store(ownPath(name, token), address);
+  store(addressPath(name), address);
+  for (const path of addressFiles(name)) {
+    const other = addressIn(path);
+    // If the mesh runs in another container, its pids prove nothing here.
+    if (other && !isRunning(other) && otherHost(name.root) === undefined) rmSync(path, { force: true });
+  }
 }
 
-/** Deletes the address file if it still belongs to this process. */
-export function removeAddress(name: AddressName): void {
-  const path = addressPath(name);
-  if (readJsonFile(path, addressSchema)?.pid === process.pid) rmSync(path, { force: true });
+/** Deletes the files that have the address with this token. */
+export function removeAddress(name: AddressName, token: string): void {
+  for (const path of [addressPath(name), ownPath(name, token)]) {
+    if (addressIn(path)?.token === token) rmSync(path, { force: true });
+  }
 }
 
-/** The address of a running process; undefined if it has ended. */
-export function readAddress(name: AddressName): Address | undefined {
-  const address = readJsonFile(addressPath(name), addressSchema);
-  return address !== undefined && isSame(address, inspectProcess(address.pid)) ? address : undefined;
+/**
+ * The addresses of the running processes. That of `addressPath` comes first.
+ * @throws Plane3Error `file.unreadable` if there is none and that file cannot be read, for example by another user.
+ */
+export function readAddresses(name: AddressName): Address[] {
+  const running = [addressPath(name), ...addressFiles(name)].map(addressIn).filter(isRunning);
+  if (running.length === 0) return [readJsonFile(addressPath(name), addressSchema)].filter(isRunning);
+  return [...new Map(running.map((address) => [address.token, address])).values()];
 }
+
+/** The address of a running process; undefined if all have ended. */
+export const readAddress = (name: AddressName): Address | undefined => readAddresses(name)[0];
 
 export const urlOf = ({ port, token }: Pick<Address, 'port' | 'token'>): string => `http://127.0.0.1:${port}/${token}/`;

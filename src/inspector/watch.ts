@@ -75,7 +75,7 @@ export function watchProcess(options: WatchOptions): Watch | undefined {
     closing.push(() => {
       inspector.close();
       door.send({ type: 'stop.requested' });
-      removeAddress(options);
+      removeAddress(options, inspector.token);
     });
   }
   const metrics = http === undefined ? undefined : new Metrics(tap);

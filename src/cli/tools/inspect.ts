@@ -2,7 +2,7 @@
 import { spawn } from 'node:child_process';
 import { join } from 'node:path';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
-import { type Address, type Inspected, inspected, readAddress, urlOf } from '../../inspector/address.ts';
+import { type Address, type Inspected, inspected, readAddresses, urlOf } from '../../inspector/address.ts';
 import { STATELY } from '../../inspector/inspector.ts';
 import { SECRET_FILE, writeAtomic } from '../../services/local/workspace/files.ts';
 import { cotalFolder } from '../../services/local/workspace/workspace.ts';
@@ -15,6 +15,8 @@ interface InspectFlags {
   readonly stately?: boolean;
   readonly open: boolean;
 }
+
+type Running = readonly [Inspected, Address];
 
 const ANSWER_MS = 5_000;
 
@@ -32,9 +34,10 @@ export const define: Define = (command, frame) => {
       const workspace = call.workspace();
       const running = await answering(workspace);
       const [what, address] = choose(workspace, running, wanted);
-      const url = `${urlOf(address)}${flags.stately === true ? 'stately' : ''}`;
+      const page = flags.stately === true ? 'stately' : '';
+      const url = urlOf(address) + page;
       const opened = flags.open && !call.out.json && openPage(workspace, url);
-      const others = [...running.keys()].filter((name) => name !== what);
+      const others = kindsOf(running).filter((name) => name !== what);
       call.out.answer(
         { process: what, pid: address.pid, url, opened, others },
         [
@@ -51,6 +54,10 @@ export const define: Define = (command, frame) => {
             : [`  Also available: ${others.map((name) => `cotal inspect ${name}`).join(', ')}`]),
         ].join('\n'),
       );
+      for (const [kind, other] of running) {
+        if (kind === what && other !== address)
+          call.out.remark(`  Another ${what} (pid ${other.pid}) is at ${urlOf(other)}${page}`);
+      }
       return 0;
     }),
   );
@@ -58,14 +65,17 @@ export const define: Define = (command, frame) => {
 };
 
 /** The processes of this space whose inspector answers. */
-async function answering({ root, space }: Workspace): Promise<Map<Inspected, Address>> {
-  const found = new Map<Inspected, Address>();
+async function answering({ root, space }: Workspace): Promise<Running[]> {
+  const found: Running[] = [];
   for (const what of inspected) {
-    const address = readAddress({ root, what, space });
-    if (address !== undefined && (await answers(address))) found.set(what, address);
+    for (const address of readAddresses({ root, what, space })) {
+      if (await answers(address)) found.push([what, address]);
+    }
   }
   return found;
 }
+
+const kindsOf = (running: readonly Running[]): Inspected[] => [...new Set(running.map(([what]) => what))];
 
 async function answers(address: Address): Promise<boolean> {
   try {
@@ -75,17 +85,13 @@ async function answers(address: Address): Promise<boolean> {
   }
 }
 
-function choose(
-  { root, space }: Workspace,
-  running: ReadonlyMap<Inspected, Address>,
-  wanted: Inspected | undefined,
-): readonly [Inspected, Address] {
+function choose({ root, space }: Workspace, running: readonly Running[], wanted: Inspected | undefined): Running {
   const [first] = running;
   if (first === undefined) throw new Plane3Error('inspect.none', { space, root });
   if (wanted === undefined) return first;
-  const address = running.get(wanted);
-  if (address !== undefined) return [wanted, address];
-  throw new Plane3Error('inspect.other', { what: wanted, space, running: [...running.keys()].join(', ') });
+  const found = running.find(([what]) => what === wanted);
+  if (found !== undefined) return found;
+  throw new Plane3Error('inspect.other', { what: wanted, space, running: kindsOf(running).join(', ') });
 }
 
 /**

@@ -1,0 +1,60 @@
+/** `cotal inspect` on one mesh, beside which other processes come and go. */
+import { globSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { afterAll, beforeAll, expect, it, vi } from 'vitest';
+import { until } from '../support/until.ts';
+import { Workstation } from '../support/workstation.ts';
+
+vi.setConfig({ testTimeout: 180_000, hookTimeout: 180_000 });
+
+const ws = new Workstation();
+const LATEST = 'inspect.delivery.KEY.json';
+const ownFiles = () => globSync(ws.file('inspect.delivery.KEY.*.json'));
+let address: string;
+
+beforeAll(async () => {
+  expect(await ws.run(['up', '--detach', '--port', 0, '--inspect'])).toMatchObject({ code: 0 });
+  address = await until(() => ws.read(LATEST), 'the address of the daemon');
+});
+afterAll(() => ws.dispose());
+
+const inspect = () => ws.run(['inspect', 'delivery', '--json']);
+const findsDaemon = async () => expect((await inspect()).json()).toMatchObject({ pid: ws.recorded('delivery') });
+
+async function startStandby() {
+  const standby = ws.start(['deliver', '--standby', '--inspect']);
+  await ws.said(standby, 'inspector at');
+  return standby;
+}
+
+function end(running, signal = 'SIGTERM') {
+  running.kill(signal);
+  return running.ended;
+}
+
+it.each(['SIGKILL', 'SIGTERM'])('the daemon is found after its standby has ended by %s', async (signal) => {
+  await end(await startStandby(), signal);
+  await findsDaemon();
+});
+
+it('a standby is shown with the daemon’s address, and removes the file of a killed one', async () => {
+  await end(await startStandby(), 'SIGKILL');
+  const standby = await startStandby();
+  const ran = await inspect();
+  await end(standby);
+  expect(ran.json()).toMatchObject({ pid: standby.pid, others: [] });
+  expect(ran.stderr).toContain(JSON.parse(address).token);
+  expect(ownFiles().map((path) => readFileSync(path, 'utf8'))).toEqual([address]);
+});
+
+it('a daemon with only the file of 0.17.0 is found, also after a standby', async () => {
+  for (const path of ownFiles()) rmSync(path);
+  writeFileSync(ws.file(LATEST), address);
+  await findsDaemon();
+  await end(await startStandby());
+  await findsDaemon();
+});
+
+it('a damaged address file does not hide the daemon', async () => {
+  writeFileSync(ws.file(LATEST), '{');
+  await findsDaemon();
+});
