@@ -116,7 +116,8 @@ export function openSite(of: {
     const why = error.code ?? error.message;
     tell(server.listening ? { type: 'door.lost', why } : { type: 'door.refused', why });
   });
-  server.listen({ host, port: of.port }, () => {
+  // Without `exclusive`, all workers of `node:cluster` that ask for a free port get the same one.
+  server.listen({ host, port: of.port, exclusive: of.port === 0 }, () => {
     const address = server.address();
     if (stopped || address === null || typeof address === 'string') return;
     port = address.port;

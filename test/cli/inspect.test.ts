@@ -1,6 +1,8 @@
 /** `cotal inspect` on one mesh, beside which other processes come and go. */
 import { globSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { resolve } from 'node:path';
 import { afterAll, beforeAll, expect, it, vi } from 'vitest';
+import { TcpProxy } from '../../src/torture/proxy.ts';
 import { until } from '../support/until.ts';
 import { Workstation } from '../support/workstation.ts';
 
@@ -57,4 +59,23 @@ it('a daemon with only the file of 0.17.0 is found, also after a standby', async
 it('a damaged address file does not hide the daemon', async () => {
   writeFileSync(ws.file(LATEST), '{');
   await findsDaemon();
+});
+
+async function addressesOfWorkers(httpPort: number) {
+  const ran = await ws.shell(
+    `"${process.execPath}" "${resolve('test/support/cluster-workers.ts')}" "${ws.root}" ${httpPort}`,
+  );
+  expect(ran.code, ran.stderr).toBe(0);
+  return ran.json<string[]>();
+}
+
+it('with port 0, each worker of node:cluster has its own inspector and metrics', async () => {
+  expect(new Set(await addressesOfWorkers(0)).size).toBe(6);
+});
+
+it('workers of node:cluster all open the same fixed port', async () => {
+  const placeholder = await TcpProxy.to('');
+  const { port } = placeholder;
+  await placeholder.close();
+  expect((await addressesOfWorkers(port)).filter((url) => url.endsWith(`:${port}`))).toHaveLength(3);
 });

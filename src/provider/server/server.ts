@@ -59,7 +59,7 @@ export async function listen(
     server.once('error', ({ code, message }: NodeJS.ErrnoException) =>
       reject(new Plane3Error('hosted.listen', { host, port, reason: code ?? message })),
     );
-    server.listen(port, host, resolve);
+    server.listen({ host, port, exclusive: port === 0 }, resolve);
   });
   const { port: taken } = server.address() as AddressInfo;
   return {
