@@ -1,5 +1,5 @@
 /** `cotal inspect` on one mesh, beside which other processes come and go. */
-import { globSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { globSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { afterAll, beforeAll, expect, it, vi } from 'vitest';
 import { TcpProxy } from '../../src/torture/proxy.ts';
@@ -32,6 +32,21 @@ function end(running, signal = 'SIGTERM') {
   running.kill(signal);
   return running.ended;
 }
+
+it('the address is printed, and no success claimed, if the opener fails or its file cannot be written', async () => {
+  for (const opener of ['xdg-open', 'open'])
+    writeFileSync(resolve(ws.folder, opener), '#!/bin/sh\nexit 3\n', { mode: 0o755 });
+  const printed = async () => {
+    const terminal = ws.terminal(`DISPLAY=:0 PATH="${ws.folder}:$PATH" cotal inspect`);
+    await terminal.ended;
+    expect(terminal.stdout()).toContain(JSON.parse(address).token);
+    return terminal.stdout();
+  };
+  expect(await printed()).not.toMatch(/opened|✓/);
+  rmSync(ws.file('inspect.html'));
+  mkdirSync(ws.file('inspect.html'));
+  expect(await printed()).not.toContain('browser');
+});
 
 it.each(['SIGKILL', 'SIGTERM'])('the daemon is found after its standby has ended by %s', async (signal) => {
   await end(await startStandby(), signal);

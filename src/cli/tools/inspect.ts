@@ -36,15 +36,14 @@ export const define: Define = (command, frame) => {
       const [what, address] = choose(workspace, running, wanted);
       const page = flags.stately === true ? 'stately' : '';
       const url = urlOf(address) + page;
-      const opened = flags.open && !call.out.json && openPage(workspace, url);
+      const isOpening = flags.open && !call.out.json && openPage(workspace, url);
       const others = kindsOf(running).filter((name) => name !== what);
       call.out.answer(
-        { process: what, pid: address.pid, url, opened, others },
+        { process: what, pid: address.pid, url, opened: false, others },
         [
-          opened
-            ? `✓ opened the inspector of ${what} (pid ${address.pid}) in your browser:`
-            : `The inspector of ${what} (pid ${address.pid}) is at:`,
+          `The inspector of ${what} (pid ${address.pid}) is at:`,
           `  ${url}`,
+          ...(isOpening ? ['  If no browser appears, open that address yourself.'] : []),
           '  The address works on this machine until the process ends. It only shows things; nothing can be changed.',
           ...(flags.stately === true
             ? [`  The page sends what it shows, without secrets, to ${STATELY}/inspect.`]
@@ -98,13 +97,19 @@ function choose({ root, space }: Workspace, running: readonly Running[], wanted:
  * Opens the browser, if this is a terminal on a machine with a desktop. The URL contains a token, and other users can
  * see the arguments of a process. So the browser gets the path of a file that only its owner can read, and the file
  * redirects to the URL.
+ * @returns Whether the opener has started. Its result is not awaited, because it may run as long as the browser does.
  */
 function openPage({ root }: Workspace, url: string): boolean {
   const isMac = process.platform === 'darwin';
   const hasDesktop = isMac || process.env.DISPLAY !== undefined || process.env.WAYLAND_DISPLAY !== undefined;
   if (process.stdout.isTTY !== true || !hasDesktop) return false;
   const page = join(cotalFolder(root), 'inspect.html');
-  writeAtomic(page, `<!doctype html><meta http-equiv="refresh" content="0; url=${url}" />\n`, SECRET_FILE);
+  try {
+    writeAtomic(page, `<!doctype html><meta http-equiv="refresh" content="0; url=${url}" />\n`, SECRET_FILE);
+  } catch {
+    // On a full or read-only disk, the address is still printed.
+    return false;
+  }
   const browser = spawn(isMac ? 'open' : 'xdg-open', [page], { stdio: 'ignore', detached: true });
   browser.on('error', () => {});
   browser.unref();
