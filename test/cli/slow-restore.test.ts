@@ -1,9 +1,10 @@
 /** A backup is restored on a disk whose syncs take 20 ms, beside another space of the same mesh. */
 import { globSync, readFileSync, truncateSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { connectAgent, textOf } from '../../src/client/client.ts';
 import { reuseProcess } from '../support/reused-process.ts';
+import { until } from '../support/until.ts';
 import { Workstation } from '../support/workstation.ts';
 
 reuseProcess();
@@ -16,6 +17,7 @@ const SLOW = {
   SYNC_MS: '20',
 };
 const UP = 'up --detach --port 0 --durability strict --space main';
+const NODE_OPTIONS = `--require ${resolve('test/support/kill-in-restore.cjs')}`;
 const SYNCED = join(ws.folder, 'synced');
 const texts = Array.from({ length: 3000 }, (_, n) => String(n));
 
@@ -32,7 +34,7 @@ const connect = (station, name) =>
 
 async function killAt(step, disk = {}) {
   writeFileSync(SYNCED, '');
-  const env = { NODE_OPTIONS: `--require ${resolve('test/support/kill-in-restore.cjs')}`, KILL_AT: step, SYNCED };
+  const env = { NODE_OPTIONS, KILL_AT: step, SYNCED };
   const up = ws.start(UP.split(' '), { env: { ...env, ...disk } });
   expect((await up.ended).signal, `${step}: ${up.stderr()}`).toBe('SIGKILL');
 }
@@ -60,6 +62,24 @@ it('a running strict broker that gives up the load keeps running, and cotal up n
   expect((await cotal(ws, UP, 1)).stderr).toMatch(/syncs each post.*\n.*"cotal down --space NAME/);
   expect((await cotal(ws, 'down --space other')).stdout).toContain('broker stopped');
 });
+
+it.each(['up --detach', 'up -d', 'up'])(
+  'a command does not advise stopping "%s" while that loads a backup',
+  async (start) => {
+    const env = { NODE_OPTIONS, KILL_AT: 'loading', KILL_WITH: 'SIGSTOP' };
+    const up = ws.start(UP.replace('up --detach', start).split(' '), { env });
+    onTestFinished(async () => {
+      up.kill('SIGKILL');
+      await up.ended;
+    });
+    await until(() => readFileSync(`/proc/${up.pid}/stat`, 'utf8').includes(') T '), up.stderr, 120_000);
+    const { stderr } = await cotal(ws, 'inspect --space main', 1);
+    expect(stderr).not.toContain('foreground');
+    expect(stderr).toContain(`a backup is being restored (pid ${up.pid}): let it finish`);
+    const beside = await cotal(ws, 'inspect --space other', 1);
+    expect(beside.stderr.includes('foreground'), beside.stderr).toBe(start === 'up');
+  },
+);
 
 it('a restore that is killed at each step ends with every post, on a strict broker', { timeout: 400_000 }, async () => {
   const [settings, notedBefore] = [ws.read('broker/mesh.json'), noted()];

@@ -1,4 +1,5 @@
 // For NODE_OPTIONS=--require: kills `cotal up` at a step of a restore (KILL_AT), and lists what it syncs in the file SYNCED.
+// KILL_WITH names another signal than SIGKILL.
 const processes = require('node:child_process');
 const fs = require('node:fs');
 const { syncBuiltinESMExports } = require('node:module');
@@ -8,7 +9,7 @@ function after(object, name, stepOf) {
   const usual = object[name];
   object[name] = function (...given) {
     const result = usual.apply(this, given);
-    if (stepOf(...given) === process.env.KILL_AT) process.kill(process.pid, 'SIGKILL');
+    if (stepOf(...given) === process.env.KILL_AT) process.kill(process.pid, process.env.KILL_WITH ?? 'SIGKILL');
     return result;
   };
 }

@@ -3,6 +3,7 @@ import type { RecordedProcess } from '../../domain/launcher/process-record.ts';
 import { isStandby } from '../../services/local/broker/saved-settings.ts';
 import { upLockPath } from '../../services/local/processes/mesh-locks.ts';
 import { hostOf } from '../../services/local/processes/process-record.ts';
+import { inspectProcess } from '../../services/local/processes/processes.ts';
 import { holderNow } from '../../services/local/processes/reservation.ts';
 import { meshElsewhere } from '../broker-of-root.ts';
 import { isContainerCommand, RESTART_CONTAINER } from '../container.ts';
@@ -20,9 +21,16 @@ export function wayOf({ root, space }: { root: string; space: string }): Way {
   const host = meshElsewhere(root);
   const pid = holderNow(upLockPath(root));
   if (host !== undefined) return { kind: 'elsewhere', host, isDetached: pid === undefined };
-  if (pid !== undefined) return { kind: isContainerCommand(pid) ? 'container' : 'foreground', pid };
+  if (pid !== undefined && !isDetaching(pid))
+    return { kind: isContainerCommand(pid) ? 'container' : 'foreground', pid };
   if (isContainerCommand(process.pid)) return { kind: 'elsewhere' };
   return { kind: hostOf({ root, what: 'delivery', space }) === undefined ? 'background' : 'embedded' };
+}
+
+/** Whether this `cotal up` has `--detach`. It holds the same lock as one in the foreground, until its start has ended. */
+function isDetaching(pid: number): boolean {
+  const seen = inspectProcess(pid);
+  return seen.kind === 'alive' && (seen.argv ?? []).some((word) => word === '--detach' || word === '-d');
 }
 
 /** Parts of a sentence, with each command in double quotes. */
