@@ -14,7 +14,7 @@ const { ws } = mesh;
 const { team, startWorker } = teamsOn(mesh);
 const { application } = applicationsOf(mesh);
 
-const VALUES = [{ count: 2, list: [-1.5, 2 ** 53, 6.02e23, 'é 😀\n\u2028\x1b"'] }, [], 0, false, null, '', '7'];
+const VALUES = [{ count: 2, list: [-1.5, 2 ** 53, 2.5e16, 6.02e23, 'é 😀\n\u2028\x1b"'] }, [], 0, false, null, '', '7'];
 const part = (data) => ({ kind: 'data', data });
 const echoData = ({ message }) => ({ data: dataOf(message) });
 const ask = (from, to, ...words: string[]) => ws.run(['ask', '--as', from.name, '--to', to.name, ...words]);

@@ -74,10 +74,10 @@ export function parseJson(text: string): unknown {
 }
 
 /**
- * Whether a number overflows a double, or is an integer beyond 2^53. A number with an exponent, such as 6.02e23, does not
- * count as an integer, because it is not meant to be exact.
+ * Whether a number overflows a double, or is an integer that `JSON.stringify` would write with other digits. A number with
+ * an exponent, such as 6.02e23, does not count as an integer, because it is not meant to be exact.
  */
 function isTooLarge(number: string): boolean {
   const digits = /^-?(\d+)(?:\.0+)?$/.exec(number)?.[1] ?? '0';
-  return !Number.isFinite(Number(number)) || BigInt(digits) > 2n ** 53n;
+  return !Number.isFinite(Number(number)) || JSON.stringify(Number(digits)) !== digits;
 }

@@ -12,6 +12,8 @@ it.each([
   ['{}\n{}', 'line 2, column 1: expected the end'],
   ['[-9007199254740993]', 'column 2: a number beyond 2^53'],
   ['9007199254740993.0', 'put it in quotes'],
+  // A double holds 2^60 exactly, but is written as 1152921504606847000.
+  ['1152921504606846976', 'put it in quotes'],
   ['1e999', 'put it in quotes'],
 ])('%j is refused with %s', (text, reason) => {
   expect(() => parseJson(text)).toThrow(reason);
@@ -20,6 +22,13 @@ it.each([
 it('digits in a string or a fraction are no large integer', () => {
   const text = '["\\"9007199254740993", 0.30000000000000004, -9007199254740992, 6.02e23]';
   expect(parseJson(text)).toEqual(JSON.parse(text));
+});
+
+it('reads the numbers of every size that JSON.stringify writes', () => {
+  for (let exponent = -320; exponent < 308; exponent++) {
+    const numbers = [1, 2.5, -Math.PI].map((factor) => factor * 10 ** exponent);
+    expect(parseJson(JSON.stringify(numbers))).toEqual(numbers);
+  }
 });
 
 it('neither a long string nor deep nesting overflows the stack', () => {
