@@ -123,8 +123,8 @@ export const define: Define = (command, frame) => {
     'cotal work --as bob -- ./handle.sh',
     'cotal work --as bob --reply --addressed -- codex exec --skip-git-repo-check -',
     'cotal work --as bob --concurrency 4 --drain 10m --max-deliveries 5 -- ./handle.sh',
-    'cotal work --as bob --input json --limit 1 -- jq .from',
-    `cotal work --as bob --reply --data -- jq '{total: (.count * 3)}'`,
+    'cotal work --as bob --input json --limit 1 -- jq -c .from',
+    `cotal work --as bob --reply --data -- jq -c '{total: (.count * 3)}'`,
   );
 };
 
