@@ -24,11 +24,14 @@ it('the README’s examples run one after the other: the post to an absent membe
   expect(code).toBe(0);
   expect(stdout.match(/(?<=local\.alice: ).*/g)).toEqual(['ship on Friday', 'ship on Friday', 'raises in May']);
 
+  // His file sorts between those of alice and carl.
+  expect(await station.shell('cotal agent add bob')).toMatchObject({ code: 0 });
   const program = blocksOf('README.md', 'js').find((block) => block.includes('plane3/client'));
-  const [, flag, files] = /^npx node (\S+) hello\.mjs \S+ (\S+)/m.exec(blocksOf('README.md', 'sh').join(''));
+  const [, flag, files] = /^npx node (\S+) hello\.mjs \S+ (.+?) +#/m.exec(blocksOf('README.md', 'sh').join(''));
   const [url] = /nats:\/\/[\d.:]+/.exec(stdout + stderr);
   const words = [flag, '--input-type=module', '--eval', program, 'hello.mjs', url];
-  const hello = await promisify(execFile)(process.execPath, [...words, ...globSync(join(station.root, files)).sort()]);
+  const paths = files.split(' ').flatMap((pattern) => globSync(join(station.root, pattern)).sort());
+  const hello = await promisify(execFile)(process.execPath, [...words, ...paths], { timeout: 60_000 });
   expect(hello).toEqual({ stdout: 'hello\n', stderr: '' });
 
   const [ask, work] = question.split('\n');
