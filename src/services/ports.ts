@@ -99,7 +99,7 @@ export interface DatedPost extends StoredPost {
 export type Walk = AsyncGenerator<readonly DatedPost[] | Silent, void>;
 
 /** A post delivered to the writer. It is acknowledged once all its entries are stored. */
-export interface DeliveredPost extends StoredPost {
+export interface DeliveredPost extends DatedPost {
   /** Identifies the delivery when it is acknowledged. It outlives the pull and the connection of the delivery. */
   readonly receipt: string;
 }

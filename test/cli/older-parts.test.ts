@@ -118,7 +118,7 @@ it('with an older DLV and a lost INBOX, the marks still keep finished jobs from 
   expect(jobs).toEqual(expect.arrayContaining(BACKLOG.slice(7)));
   expect(BACKLOG.slice(4)).toEqual(expect.arrayContaining(jobs));
   expect(await inbox('bob', 'team')).toEqual(BOBS);
-  expect(said).toContain(`lost for good with ${SHORT}`);
+  expect(said).toContain('DLV_main lacks its end');
 });
 
 it('with an older DLV and a mended INBOX, no post is lost, and none returns', async () => {
@@ -190,6 +190,43 @@ it.each([
   expect(await up(MAIN)).toContain('lost for good with stream CHAT_main');
   expect(await inbox('carol', 'solo')).toEqual([...CAROLS, ...news]);
   expect(await inbox('bob', 'team')).toEqual([...BOBS, ...news]);
+  await expectNothingBack();
+});
+
+it('an agent that is added after new posts to an older CHAT does not get those', async () => {
+  await shortenChat();
+  await startBroker();
+  await as('alice', (alice) => alice.post({ to: 'gone', text: 'for the predecessor' }));
+  await cotal(`agent add gone --direct ${MAIN}`);
+  await as('alice', (alice) => alice.post({ to: 'gone', text: 'for the successor' }));
+  await up(MAIN);
+  expect((await cotal(`inbox --as gone --limit 1 --wait 60s ${MAIN}`)).stdout).toContain('for the successor');
+});
+
+it('up only warns of an older DLV if no entry lacks its copy, and leaves a serving daemon alone', async () => {
+  copyOf('stopped');
+  const putBack = keep('DLV_main');
+  await up();
+  await giveJobs(as, BACKLOG);
+  await jobsOf(as);
+  await cotal('usage');
+  await cotal('down');
+  putBack();
+  expect(await up()).toContain('DLV_main lacks its end');
+  expect(await up()).toContain('delivery is already running');
+  await expectNothingBack();
+});
+
+it('if the rebuild stops a standby, the new daemon waits for the lease of the crashed one', async () => {
+  copyOf('stopped');
+  await up('--no-manager');
+  const standby = ws.start(['deliver', '--standby', '--root', ws.root]);
+  await until(() => ws.log().includes('standing by'), 'the standby', 60_000);
+  process.kill(ws.recorded('delivery'), 'SIGKILL');
+  await crashBroker('main');
+  emptyWriter();
+  expect(await up(`${MAIN} --no-manager`)).toContain(RESUMED);
+  await standby.ended;
   await expectNothingBack();
 });
 

@@ -59,6 +59,11 @@ export const launcherEvents = defineEvents({
     line: '! up: {reason}; whether its content is complete is unknown',
     meaning: 'The mesh starts and serves what it can read. `cotal doctor` repeats the check.',
   },
+  'up.short': {
+    level: 'warn',
+    line: '! up: stream {stream} lacks its end. Pending posts may be lost if a daemon has served since, or if INBOX has lost them too; "cotal history" may still have them',
+    meaning: 'No post that INBOX still has is lost. The warning ends once new copies have filled the stream up.',
+  },
   'up.replaying': {
     level: 'warn',
     line: '! up: {part} has lost its position, and resuming at the saved one could skip posts. The daemon will fan out the history again, so finished, cancelled and parked jobs can run again',

@@ -52,7 +52,8 @@ function restore(options: LoadOptions, link: BackupLink, loader: StreamLoader): 
         createRest: steps.do(() => options.create()),
         placeConsumers: steps.do(() =>
           withStore(options, async (store) => {
-            must(await store.rows.writeFloor(manifest.floor), 'stored');
+            // The backup may have raised the floor beyond the posts that `newest` covers.
+            must(await store.rows.writeFloor({ ...manifest.floor, newest: undefined }), 'stored');
             await resumeWriter(store);
             await restoreMarks(store);
             await restoreConsumers(store, await grantedMembers(store));

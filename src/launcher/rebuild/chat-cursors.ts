@@ -4,13 +4,13 @@ import { readJson, shaped } from '../../domain/wire/message.ts';
 import { floorRowSchema } from '../../domain/wire/rows.ts';
 import { type MemberRows, must, type Store } from './store.ts';
 
-/** CHAT had reached `seq` when the row was stored. */
-interface Cursor {
+/** A sequence of CHAT, and when the broker stored the row or post that has it. */
+interface Dated {
   readonly seq: number;
   readonly storedAt: number;
 }
 
-export async function chatCursors(store: Store, memberships: MemberRows['memberships']): Promise<Cursor[]> {
+export async function chatCursors(store: Store, memberships: MemberRows['memberships']): Promise<Dated[]> {
   const joins = memberships.map(({ row, storedAt }) => ({ seq: row.joinCursor, storedAt }));
   const grants = (await store.acls()).map(({ acl, storedAt }) => ({
     seq: acl.kind === 'grant' ? (acl.directAfter ?? acl.addedAfter ?? 0) : 0,
@@ -28,27 +28,26 @@ export async function chatCursors(store: Store, memberships: MemberRows['members
 }
 
 /**
- * Finds where a shortened CHAT ended before new posts got the sequences of the lost ones; `lastSeq` if no post is known to be new.
- * A post is new if it was stored after a cursor had reached its sequence. A clock that was set back makes old posts look
- * like that too. So a post counts as old if the writer has got it, has seen a later one, or if its time is still to come.
- * @param now The broker's time, read after `lastSeq`.
+ * Finds the new posts of a shortened CHAT, oldest first: those that have got the sequences of lost ones. Such a post was stored
+ * after a cursor had reached its sequence. After the clock was set back, old posts look like that too. So a new post must also
+ * be ahead of the writer, and have a later time than all that the writer has fanned out.
  */
-export async function endBeforeNewPosts(store: Store, lastSeq: number, now: number): Promise<number> {
-  const newestAt = must(await store.rows.floor(), 'read').row?.newestAt;
-  if (newestAt === undefined || store.isOnCluster) return lastSeq;
+export async function findNewPosts(store: Store, lastSeq: number): Promise<Dated[]> {
+  const newest = must(await store.rows.floor(), 'read').row?.newest;
+  if (newest === undefined || store.isOnCluster) return [];
   const cursors = await chatCursors(store, await store.memberships());
   const highest = cursors.reduce((most, { seq }) => Math.max(most, seq), 0);
   const { position } = must(await store.posts.consumerInfo(), 'info');
-  const range = { after: position, before: Math.min(highest, lastSeq) + 1 };
-  let end = lastSeq;
+  const range = { after: Math.max(position, newest.after), before: Math.min(highest, lastSeq) + 1 };
+  const found: Dated[] = [];
   for await (const page of store.posts.walk({ channel: '>', ...range, forwards: false, limit: 1 })) {
     if ('damaged' in page) break;
     if ('kind' in page) throw new Plane3Error('up.store-unread', { reason: page.why });
     for (const { seq, storedAt } of page) {
       const isReused = cursors.some((cursor) => cursor.seq >= seq && cursor.storedAt < storedAt);
-      if (!isReused || storedAt <= newestAt || storedAt > now) return end;
-      end = seq - 1;
+      if (!isReused || storedAt <= newest.at) return found.reverse();
+      found.push({ seq, storedAt });
     }
   }
-  return end;
+  return found.reverse();
 }

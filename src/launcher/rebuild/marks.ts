@@ -44,11 +44,11 @@ export async function lowerMarks(store: Store): Promise<void> {
 /**
  * Derives every member's mark from an INBOX that has all pending posts. `post` is set just below the oldest one without a copy.
  * @param isRefilled Does not lower the field `post` if it is at or below the writer's floor, so that a repeated refill adds no finished posts.
- * @param only Chooses the marks to replace. Default: all.
+ * @param only The keys of the members whose marks to replace. Default: all.
  */
 export async function restoreMarks(
   store: Store,
-  { isRefilled = false, only }: { isRefilled?: boolean; only?: (mark?: LaneMark) => boolean } = {},
+  { isRefilled = false, only }: { isRefilled?: boolean; only?: ReadonlySet<string> } = {},
 ): Promise<void> {
   const floor = await fannedOutTo(store);
   const copied = new Set<string>();
@@ -59,7 +59,7 @@ export async function restoreMarks(
     waiting.set(key, { after: Math.min(waiting.get(key)?.after ?? floor, post - 1), lastEntry: entrySeq });
   }
   for (const [key, { member, mark }] of await membersOf(store)) {
-    if (only !== undefined && !only(mark)) continue;
+    if (only !== undefined && !only.has(key)) continue;
     const { after = floor, lastEntry } = waiting.get(key) ?? {};
     const old = mark?.post ?? 0;
     await writeMark(store, member, {

@@ -1,38 +1,56 @@
 /**
  * Finds the parts of a store that are whole, but older than the bucket `lanes`. A file copy of a running workspace can leave
- * those, and so can a power cut under relaxed durability. Changes nothing, and holds while the mesh is in use: a row is
- * always read before the part that it refers to.
+ * those, and so can a power cut under relaxed durability. Changes nothing. A serving daemon causes no false alarm, because
+ * a row is always read before the part that it refers to.
  */
 import { z } from 'zod';
-import type { LaneMark, StreamEnds } from '../../domain/wire/rows.ts';
+import type { StreamEnds } from '../../domain/wire/rows.ts';
 import { FANOUT_CONSUMER, streams } from '../../domain/wire/subjects.ts';
 import { type MemberRows, must, type Store } from './store.ts';
 
+type Marks = MemberRows['marks'];
+
+const PAGE = 256;
 const deliveredSchema = z.object({ delivered: z.object({ consumer_seq: z.number(), stream_seq: z.number() }) });
 
 /** The names of the two parts, in messages and in the record of a rebuild. */
 export const dlvEndPart = (space: string): string => `the end of stream ${streams(space).dlv}`;
 export const writerPart = (space: string): string => `consumer ${FANOUT_CONSUMER} on ${streams(space).chat}`;
 
-/** @param lost The parts that have to be rebuilt anyway. */
+/**
+ * The older parts that a rebuild can repair.
+ * @param lost The parts that have to be rebuilt anyway.
+ */
 export async function olderParts(store: Store, { marks }: MemberRows, lost: readonly string[]): Promise<string[]> {
-  if (store.isOnCluster) return [];
   const { dlv, inbox } = streams(store.space);
+  // A refill of INBOX has all copies made again. And a reset writer is better left alone then: by fanning the history out
+  // again, it restores the lost entries.
+  if (lost.includes(`stream ${inbox}`)) return [];
   const found: string[] = [];
-  const lacksCopies = await testForLostCopies(store);
-  if (!lost.includes(`stream ${dlv}`) && marks.some(({ mark }) => lacksCopies(mark)))
+  if (!lost.includes(`stream ${dlv}`) && (await hasUncopiedEntry(store, await marksBeyondDlv(store, marks))))
     found.push(dlvEndPart(store.space));
-  // A reset writer that is left alone fans the history out again. That repeats finished posts, but it also restores every
-  // entry that INBOX has lost.
-  if (!lost.includes(`stream ${inbox}`) && (await isWriterReset(store)) && (await isFloorProven(store, marks)))
-    found.push(writerPart(store.space));
+  if ((await isWriterReset(store)) && (await isFloorProven(store, marks))) found.push(writerPart(store.space));
   return found;
 }
 
-/** Returns a test of whether DLV ends before the last copy that a mark names. */
-export async function testForLostCopies(store: Store): Promise<(mark?: LaneMark) => boolean> {
+/** The marks whose last copy is beyond the end of DLV. */
+export async function marksBeyondDlv(store: Store, marks: Marks): Promise<Marks> {
+  if (store.isOnCluster) return [];
   const { last_seq } = await store.state(streams(store.space).dlv);
-  return (mark) => (mark?.copy ?? 0) > last_seq;
+  return marks.filter(({ mark }) => (mark.copy ?? 0) > last_seq);
+}
+
+/** Whether one of the marks has passed an entry that has no copy. A daemon would take that entry for confirmed. */
+async function hasUncopiedEntry(store: Store, marks: Marks): Promise<boolean> {
+  for (const { member, mark } of marks) {
+    const copied = new Set(must(await store.copies.held({ member }), 'read').copies.map(({ entrySeq }) => entrySeq));
+    for (let after = 0; after < mark.handedTo; ) {
+      const { entries } = must(await store.entries.page({ member, after, limit: PAGE }), 'read');
+      if (entries.some(({ seq }) => seq <= mark.handedTo && !copied.has(seq))) return true;
+      after = entries.at(-1)?.seq ?? mark.handedTo;
+    }
+  }
+  return false;
 }
 
 /**
@@ -54,7 +72,7 @@ export async function isWriterReset(store: Store): Promise<boolean> {
 }
 
 /** Whether CHAT and INBOX still reach as far as when the floor was stored. Otherwise, resuming there could skip posts. */
-async function isFloorProven(store: Store, marks: MemberRows['marks']): Promise<boolean> {
+async function isFloorProven(store: Store, marks: Marks): Promise<boolean> {
   const stored = must(await store.rows.floor(), 'read').row?.ends;
   if (stored === undefined) return false;
   const { ends } = must(await store.posts.ends(), 'read');

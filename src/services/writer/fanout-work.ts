@@ -163,13 +163,13 @@ export class FanoutWork {
     const quota = await this.#ports.quota.read();
     if (quota.kind === 'silent') return quota;
     this.#losses.discarded = floor.row?.discarded;
-    this.#losses.newestAt = floor.row?.newestAt;
     this.#ports.invalid.resume(floor.row?.invalid);
     this.#ports.cancelled.resume(floor.row?.cancelled);
     const opened = await posts.open({ floor: floor.row?.floor ?? this.#smallestJoin() });
     if (opened.kind !== 'opened') return opened;
     this.#position = Math.max(this.#position, opened.position);
     this.#routedTo = this.#position;
+    this.#losses.proof.resume(floor.row, opened.position);
     if (opened.made) journal.tell('fanout.remade', { position: opened.position });
     if (floor.row === undefined) await this.#losses.saveFloor(opened.floor);
     const dropped = await this.#dropCopied(opened.floor);
@@ -452,6 +452,7 @@ export class FanoutWork {
     // while the round was stored.
     const settled = new Set(posts);
     this.#buffer = this.#buffer.filter((post) => !settled.has(post));
+    this.#losses.proof.noteFannedOut(posts);
     this.#ports.posts.settle({ posts: this.#early.settle(posts) });
     const waiting = this.#buffer.length;
     const isSmall = Math.max(entries.length, (waiting * entries.length) / posts.length) < this.#ports.batchSize / 2;

@@ -1,7 +1,8 @@
-import type { Discarded, Shortfall, StreamEnds } from '../../domain/wire/rows.ts';
+import type { Discarded, Shortfall } from '../../domain/wire/rows.ts';
 import type { Clock, Journal, Posts, Rows } from '../ports.ts';
 import type { Tally } from '../tally.ts';
 import type { CancelledPosts } from './cancelled-posts.ts';
+import { FloorProof } from './floor-proof.ts';
 import type { InvalidPosts } from './invalid-posts.ts';
 import { mergeShortfalls } from './shortfalls.ts';
 
@@ -27,9 +28,7 @@ export class RetentionLosses {
   readonly gaps: Set<Gap>;
   /** Posts that retention removed before they were copied, including those that earlier daemons reported. */
   discarded: Discarded | undefined;
-  /** The latest time of a post that this daemon or an earlier one has seen at the end of CHAT. */
-  newestAt: number | undefined;
-  #lastRead: { readonly floor: number; readonly ends: StreamEnds } | undefined;
+  readonly proof: FloorProof = new FloorProof();
 
   constructor(ports: RetentionPorts, gaps: readonly Gap[]) {
     this.#ports = ports;
@@ -46,25 +45,14 @@ export class RetentionLosses {
 
   /** Stores the consumer's floor, in case somebody deletes the consumer, with all that was discarded, invalid or cancelled. */
   async saveFloor(floor: number): ReturnType<Rows['writeFloor']> {
-    const ends = await this.#endsAt(floor);
+    const proof = await this.proof.toSave(this.#ports.posts, floor);
     return this.#ports.rows.writeFloor({
       floor,
-      ends,
-      newestAt: this.newestAt,
+      ...proof,
       ...(this.discarded === undefined ? {} : { discarded: this.discarded }),
       ...this.#ports.invalid.toSave(),
       ...this.#ports.cancelled.toSave(floor),
     });
-  }
-
-  /** Reads the ends once for each floor, so that an idle writer makes no request for them. */
-  async #endsAt(floor: number): Promise<StreamEnds | undefined> {
-    if (this.#lastRead?.floor === floor) return this.#lastRead.ends;
-    const read = await this.#ports.posts.ends();
-    if (read.kind === 'silent') return undefined;
-    this.#lastRead = { floor, ends: read.ends };
-    this.newestAt = Math.max(this.newestAt ?? 0, read.ends.postAt);
-    return read.ends;
   }
 
   /**

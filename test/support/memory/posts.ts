@@ -146,10 +146,11 @@ export function memoryPosts(wire: Wire): Posts {
   };
 }
 
-const asPost = ({ seq, subject, data }: Kept): StoredPost & DeliveredPost => ({
+const asPost = ({ seq, subject, data, storedAt }: Kept): StoredPost & DeliveredPost => ({
   seq,
   subject,
   data,
+  storedAt,
   receipt: String(seq),
 });
 

@@ -1,8 +1,9 @@
 /** The checks for parts of the store that are older than the rest, without a broker. */
 import { expect, it } from 'vitest';
-import { endBeforeNewPosts } from '../../../src/launcher/rebuild/chat-cursors.ts';
+import { findNewPosts } from '../../../src/launcher/rebuild/chat-cursors.ts';
 import { olderParts } from '../../../src/launcher/rebuild/older-parts.ts';
 import { Position } from '../../../src/services/reader/members/position.ts';
+import { FloorProof } from '../../../src/services/writer/floor-proof.ts';
 
 const DLV = 'the end of stream DLV_main';
 const WRITER = 'consumer fanout on CHAT_main';
@@ -12,7 +13,7 @@ const RESET = { delivered: { consumer_seq: 0, stream_seq: 0 } };
 /** By default a whole store. `times` are those of the posts 1, 2, …; the floor's row is stored at `rowAt`. */
 function storeWith({
   times = [10, 20, 30],
-  row = { floor: 3, ends: ENDS, newestAt: 30 },
+  row = { floor: 3, ends: ENDS, newest: { after: 0, at: 30 } },
   rowAt = 50,
   delivered = { consumer_seq: 3, stream_seq: 3 },
   ends = {},
@@ -26,6 +27,8 @@ function storeWith({
     state: async () => ({ last_seq: 5 }),
     postAfter: async (seq) => posts[seq],
     memberships: async () => memberships,
+    copies: { held: async () => ({ kind: 'read', copies: [{ entrySeq: 3 }] }) },
+    entries: { page: async ({ after }) => ({ kind: 'read', entries: [{ seq: Math.max(3, after + 1) }] }) },
     acls: async () => [],
     channels: async () => [],
     read: async (_, read) => [read('=fanout', { data: Buffer.from(JSON.stringify(row)), storedAt: rowAt })],
@@ -42,6 +45,7 @@ function storeWith({
 it.each([
   ['a whole store', {}, []],
   ['a mark beyond DLV', { mark: { copy: 6 } }, [DLV]],
+  ['a mark beyond DLV whose entries all have a copy', { mark: { copy: 6, handedTo: 3 } }, []],
   ['a mark that names no copy', { mark: { copy: undefined } }, []],
   ['a DLV that is lost anyway', { mark: { copy: 6 }, lost: ['stream DLV_main'] }, []],
   ['a reset writer', RESET, [WRITER]],
@@ -62,7 +66,7 @@ it.each([
   expect(await olderParts(storeWith(state), { marks }, lost)).toEqual(parts);
 });
 
-const LAGGING = { row: { floor: 1, newestAt: 10 }, rowAt: 15 };
+const LAGGING = { row: { floor: 1, newest: { after: 0, at: 10 } }, rowAt: 15 };
 
 it.each([
   ['two posts are newer than the floor', {}, 2],
@@ -74,13 +78,18 @@ it.each([
     2,
   ],
   ['the writer has got one of the two', { delivered: { stream_seq: 3 } }, 3],
-  ['the writer has seen a later post', { row: { floor: 9, newestAt: 70 } }, 4],
-  ['their time is still to come', { times: [10, 20, 160, 170] }, 4],
+  ['the writer has seen a later post', { row: { floor: 9, newest: { after: 0, at: 70 } } }, 4],
+  ['the writer does not know the times up to the third', { row: { floor: 9, newest: { after: 3, at: 40 } } }, 3],
   ['an earlier release has stored the floor', { row: { floor: 9 } }, 4],
   ['it is on a cluster', { isOnCluster: true }, 4],
 ])('where the old posts of a shortened CHAT end if %s', async (_, state, end) => {
-  const store = storeWith({ ...RESET, times: [10, 20, 60, 70], row: { floor: 9, newestAt: 40 }, ...state });
-  expect(await endBeforeNewPosts(store, 4, 100)).toBe(end);
+  const store = storeWith({
+    ...RESET,
+    times: [10, 20, 60, 70],
+    row: { floor: 9, newest: { after: 0, at: 40 } },
+    ...state,
+  });
+  expect((await findNewPosts(store, 4)).map(({ seq }) => seq)).toEqual([1, 2, 3, 4].slice(end));
 });
 
 it('a mark names its last copy, also after a batch without copies', () => {
@@ -88,4 +97,15 @@ it('a mark names its last copy, also after a batch without copies', () => {
   position.pass({ entries: [{ seq: 1 }], release: [], withheld: [] }, 12);
   position.pass({ entries: [{ seq: 2 }], release: [], withheld: [] });
   expect(position.mark).toMatchObject({ handedTo: 2, copy: 12 });
+});
+
+it.each([
+  ['continues with its row', { floor: 5, newest: { after: 2, at: 90 } }, { after: 2, at: 90 }],
+  ['begins anew if its row lags', { floor: 4, newest: { after: 2, at: 90 } }, { after: 5, at: 70 }],
+  ['begins anew after an earlier release', { floor: 5 }, { after: 5, at: 70 }],
+])('the writer’s latest time survives a step back, and %s', async (_, row, newest) => {
+  const proof = new FloorProof();
+  proof.resume(row, 5);
+  proof.noteFannedOut([{ storedAt: 70 }, { storedAt: 20 }]);
+  expect(await proof.toSave(storeWith({}).posts, 7)).toEqual({ ends: ENDS, newest });
 });

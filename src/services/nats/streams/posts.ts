@@ -141,7 +141,11 @@ export function natsPosts({ broker, space }: { broker: GatedBroker; space: strin
         const limit = Math.min(PAGE, upTo - at);
         const page = await store.page({ filter: '>', after: at, limit });
         if (page.kind !== 'read') return page;
-        const read = page.messages.map((message) => ({ ...asPost(message), receipt: receiptFor(stream, message.seq) }));
+        const read = page.messages.map((message) => ({
+          ...asPost(message),
+          storedAt: message.storedAt,
+          receipt: receiptFor(stream, message.seq),
+        }));
         posts.push(...read.filter((post) => post.seq <= upTo));
         for (const { data } of read) left -= data.length;
         const last = page.messages.at(-1)?.seq;
@@ -227,9 +231,10 @@ const remade = (floor: number) => ({
 
 const asPost = ({ seq, subject, data }: StoredMessage): StoredPost => ({ seq, subject, data });
 
-/** The subject on which a delivery is acknowledged also has the sequence of its post. */
+/** The subject on which a delivery is acknowledged also has the sequence of its post, and its time in nanoseconds. */
 function delivered({ subject, data, reply: receipt = '' }: Msg): DeliveredPost {
-  return { seq: Number(receipt.split('.')[5]), subject, data, receipt };
+  const tokens = receipt.split('.');
+  return { seq: Number(tokens[5]), storedAt: Number(tokens[7]?.slice(0, -6)) || 0, subject, data, receipt };
 }
 
 /**
