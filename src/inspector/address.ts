@@ -39,14 +39,14 @@ const prefixOf = ({ what, space }: AddressName): string => `inspect.${what}.${sp
 /** The file of the inspector that opened last. */
 export const addressPath = (name: AddressName): string => join(cotalFolder(name.root), `${prefixOf(name)}json`);
 
-/** The file of one inspector. It is named after the token, because containers can have the same pids and ports. */
+/** The file of one inspector. It is named after a hash of the token, because containers can have the same pids and ports. */
 function ownPath(name: AddressName, token: string): string {
   const id = createHash('sha256').update(token).digest('hex').slice(0, 12);
   return join(cotalFolder(name.root), `${prefixOf(name)}${id}.json`);
 }
 
 /** All address files, including those that killed processes have left. */
-export const addressFiles = (name: AddressName): string[] =>
+const addressFiles = (name: AddressName): string[] =>
   namesIn(cotalFolder(name.root))
     .filter((file) => file.startsWith(prefixOf(name)) && file.endsWith('.json'))
     .map((file) => join(cotalFolder(name.root), file));
@@ -88,11 +88,12 @@ export function removeAddress(name: AddressName, token: string): void {
 }
 
 /**
- * The addresses of the running processes. That of `addressPath` comes first.
- * @throws Plane3Error `file.unreadable` if there is none and that file cannot be read, for example by another user.
+ * The addresses of the running processes, beginning with the inspector that opened last.
+ * @throws Plane3Error `file.unreadable` if no process is found and `addressPath` is unreadable, as for another user.
  */
 export function readAddresses(name: AddressName): Address[] {
   const running = [addressPath(name), ...addressFiles(name)].map(addressIn).filter(isRunning);
+  // Unlike `addressIn`, this read reports an unreadable file.
   if (running.length === 0) return [readJsonFile(addressPath(name), addressSchema)].filter(isRunning);
   return [...new Map(running.map((address) => [address.token, address])).values()];
 }

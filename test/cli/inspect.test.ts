@@ -71,6 +71,12 @@ it('a daemon with only the file of 0.17.0 is found, also after a standby', async
   await findsDaemon();
 });
 
+it('an inspector is found although another one on its port has answered, as in node:cluster', async () => {
+  const token = 'x'.repeat(JSON.parse(address).token.length);
+  writeFileSync(ws.file(LATEST), JSON.stringify({ ...JSON.parse(address), token }));
+  expect((await inspect()).json().url).toContain(token);
+});
+
 it('a damaged address file does not hide the daemon', async () => {
   writeFileSync(ws.file(LATEST), '{');
   await findsDaemon();

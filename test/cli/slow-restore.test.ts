@@ -77,7 +77,8 @@ it.each(['up --detach', 'up -d', 'up'])(
     expect(stderr).not.toContain('foreground');
     expect(stderr).toContain(`a backup is being restored (pid ${up.pid}): let it finish`);
     const beside = await cotal(ws, 'inspect --space other', 1);
-    expect(beside.stderr.includes('foreground'), beside.stderr).toBe(start === 'up');
+    expect(beside.stderr).toContain('let it finish');
+    expect((await cotal(ws, UP, 1)).stderr).toContain('let it finish');
   },
 );
 

@@ -39,12 +39,13 @@ export const define: Define = (command, frame) => {
       const isOpening = flags.open && !call.out.json && openPage(workspace, url);
       const others = kindsOf(running).filter((name) => name !== what);
       call.out.answer(
+        // `opened` is a released field. With --json, no browser is opened.
         { process: what, pid: address.pid, url, opened: false, others },
         [
           `The inspector of ${what} (pid ${address.pid}) is at:`,
           `  ${url}`,
           ...(isOpening ? ['  If no browser appears, open that address yourself.'] : []),
-          '  The address works on this machine until the process ends. It only shows things; nothing can be changed.',
+          '  The address works on this machine, or through a tunnel, until the process ends. It only shows things; nothing can be changed.',
           ...(flags.stately === true
             ? [`  The page sends what it shows, without secrets, to ${STATELY}/inspect.`]
             : []),
@@ -65,20 +66,21 @@ export const define: Define = (command, frame) => {
 
 /** The processes of this space whose inspector answers. */
 async function answering({ root, space }: Workspace): Promise<Running[]> {
-  const found: Running[] = [];
-  for (const what of inspected) {
-    for (const address of readAddresses({ root, what, space })) {
-      if (await answers(address)) found.push([what, address]);
-    }
-  }
-  return found;
+  const all = inspected.flatMap((what) =>
+    readAddresses({ root, what, space }).map((address): Running => [what, address]),
+  );
+  const isShared = ({ port }: Address): boolean => all.filter(([, other]) => other.port === port).length > 1;
+  const answered = await Promise.all(all.map(([, address]) => answers(address, isShared(address))));
+  return all.filter((_, nth) => answered[nth]);
 }
 
 const kindsOf = (running: readonly Running[]): Inspected[] => [...new Set(running.map(([what]) => what))];
 
-async function answers(address: Address): Promise<boolean> {
+/** @param isShared Workers of `node:cluster` answer in turn on one port, and refuse each other's tokens. */
+async function answers(address: Address, isShared: boolean): Promise<boolean> {
   try {
-    return (await fetch(urlOf(address), { method: 'HEAD', signal: AbortSignal.timeout(ANSWER_MS) })).ok;
+    const { ok, status } = await fetch(urlOf(address), { method: 'HEAD', signal: AbortSignal.timeout(ANSWER_MS) });
+    return ok || (isShared && status === 403);
   } catch {
     return false;
   }

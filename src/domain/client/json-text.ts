@@ -54,7 +54,7 @@ export function parseJson(text: string): unknown {
   const takeValue = (depth: number): void => {
     if (takeString() || token(/true|false|null/y)) return;
     const number = token(NUMBER);
-    if (isTooLarge(number)) refuse('a number beyond 2^53 loses digits; put it in quotes', at - number.length);
+    if (isTooLarge(number)) refuse('this number beyond 2^53 would lose digits; put it in quotes', at - number.length);
     if (number) return;
     const isObject = (token(/[[{]/y) || refuse('expected a value; a string needs double quotes')) === '{';
     if (depth >= MAX_DEPTH) refuse(`it is nested more than ${MAX_DEPTH} levels deep`);

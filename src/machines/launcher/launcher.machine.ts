@@ -240,7 +240,7 @@ export const launcherMachine = launcher.createMachine({
                 params: ({ event: { pid } }) => ({
                   end: 'refused',
                   message: `another "cotal up" (process ${pid}) is starting or running this mesh`,
-                  help: 'Nothing was changed. Use that mesh, or stop it first with "cotal down".',
+                  help: 'Nothing was changed. If it is still starting or loading a backup, let it finish. Then use that mesh, or stop it with "cotal down".',
                 }),
               },
             },

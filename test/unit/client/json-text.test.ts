@@ -10,7 +10,7 @@ it.each([
   ['[1', 'column 3: expected "," or "]"'],
   ['"C:\\Users"', 'column 4: expected a closing quote, or an escape'],
   ['{}\n{}', 'line 2, column 1: expected the end'],
-  ['[-9007199254740993]', 'column 2: a number beyond 2^53'],
+  ['[-9007199254740993]', 'column 2: this number beyond 2^53'],
   ['9007199254740993.0', 'put it in quotes'],
   // A double holds 2^60 exactly, but is written as 1152921504606847000.
   ['1152921504606846976', 'put it in quotes'],
