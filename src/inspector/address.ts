@@ -89,7 +89,7 @@ export function removeAddress(name: AddressName, token: string): void {
 
 /**
  * The addresses of the running processes, beginning with the inspector that opened last.
- * @throws Plane3Error `file.unreadable` if no process is found and `addressPath` is unreadable, as for another user.
+ * @throws Plane3Error `file.unreadable` if no process is found and `addressPath` is unreadable, such as another user's.
  */
 export function readAddresses(name: AddressName): Address[] {
   const running = [addressPath(name), ...addressFiles(name)].map(addressIn).filter(isRunning);

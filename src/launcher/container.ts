@@ -16,5 +16,5 @@ export const RESTART_CONTAINER = '"docker restart CONTAINER"';
 export function containerHelp(root: string): string | undefined {
   const holder = holderOf(upLockPath(root));
   if (holder === undefined || holder.host !== undefined || !isContainerCommand(holder.pid)) return undefined;
-  return `Nothing was changed. That is the command of this container, so restart it from outside: ${RESTART_CONTAINER}. To change an option, add it to the container's command, and create the container again: "docker compose up --detach mesh".`;
+  return `Nothing was changed. That is the command of this container, so restart it from outside: ${RESTART_CONTAINER}. To change an option, add it to the container's command, and create the container again: "docker compose up --detach mesh". If it is still starting or loading a backup, let it finish first.`;
 }

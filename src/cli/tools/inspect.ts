@@ -39,7 +39,7 @@ export const define: Define = (command, frame) => {
       const isOpening = flags.open && !call.out.json && openPage(workspace, url);
       const others = kindsOf(running).filter((name) => name !== what);
       call.out.answer(
-        // `opened` is a released field. With --json, no browser is opened.
+        // `opened` stays for compatibility. It is always false, because --json opens no browser.
         { process: what, pid: address.pid, url, opened: false, others },
         [
           `The inspector of ${what} (pid ${address.pid}) is at:`,
@@ -76,7 +76,10 @@ async function answering({ root, space }: Workspace): Promise<Running[]> {
 
 const kindsOf = (running: readonly Running[]): Inspected[] => [...new Set(running.map(([what]) => what))];
 
-/** @param isShared Workers of `node:cluster` answer in turn on one port, and refuse each other's tokens. */
+/**
+ * @param isShared Whether another address has this port. Then 403 counts as an answer, because workers of `node:cluster`
+ *   refuse each other's tokens.
+ */
 async function answers(address: Address, isShared: boolean): Promise<boolean> {
   try {
     const { ok, status } = await fetch(urlOf(address), { method: 'HEAD', signal: AbortSignal.timeout(ANSWER_MS) });
