@@ -54,7 +54,7 @@ export interface ChildrenOptions {
   readonly brokerBefore?: BrokerAddress | undefined;
   /** Whether the daemon waits for a lease that another one holds. */
   readonly standby?: boolean;
-  /** Whether this run has stopped a daemon to repair the store. */
+  /** Whether this run has stopped a daemon before it started the broker. */
   hasStoppedDaemon?(): boolean;
   readonly progress?: (line: string) => void;
   /** Called before each start: issues credentials that are missing or about to expire. */

@@ -86,7 +86,6 @@ export class Mesh {
   #url = '';
   #process: ChildProcess | undefined;
   #loader: StreamLoader | undefined;
-  #hasRebuildStoppedDaemon = false;
   #checked: StoreCheck | undefined;
 
   constructor(options: MeshOptions) {
@@ -104,9 +103,9 @@ export class Mesh {
   get url(): string {
     return this.#url;
   }
-  /** Whether the check of the files or a rebuild has stopped this space's daemon. That daemon may have left its lease, or have waited for another's. */
+  /** Whether the check of the files has stopped this space's daemon. Without a broker, that daemon could not release its lease. */
   get hasStoppedDaemon(): boolean {
-    return this.#hasRebuildStoppedDaemon || this.#checked?.stoppedDaemons.includes(this.#space) === true;
+    return this.#checked?.stoppedDaemons.includes(this.#space) === true;
   }
   get #space(): string {
     return this.#options.asked.space;
@@ -293,9 +292,6 @@ export class Mesh {
         settings: this.settings,
         asked: this.#options.asked.layout,
         openBackup: () => this.#openBackup(),
-        onDaemonStop: () => {
-          this.#hasRebuildStoppedDaemon = true;
-        },
       });
     }
     saveSettings(root, this.settings);

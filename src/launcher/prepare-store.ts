@@ -12,12 +12,12 @@ import type { Journal } from '../services/ports.ts';
 import { loadBackup } from './backup/load.ts';
 import type { StreamLoader } from './backup/stream-loader.ts';
 import { confirmLoss, unready } from './cluster/leaders.ts';
-import { createOrRebuild, type RebuildOptions } from './rebuild/rebuild.ts';
+import { createOrRebuild } from './rebuild/rebuild.ts';
 import { PRINCIPAL, type StoreAccess } from './rebuild/store.ts';
 import { whyUncreated } from './rebuild/uncreated.ts';
 import { updateSpace } from './update-space.ts';
 
-interface PrepareOptions extends StoreAccess, Pick<RebuildOptions, 'onDaemonStop'> {
+interface PrepareOptions extends StoreAccess {
   readonly settings: MeshSettings;
   /** The options of this command for the space's layout. */
   readonly asked: AskedSettings['layout'];

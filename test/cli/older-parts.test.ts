@@ -34,6 +34,7 @@ import {
 import { reuseProcess } from '../support/reused-process.ts';
 import { flipBit } from '../support/store-files.ts';
 import { until } from '../support/until.ts';
+import { runs } from '../support/workstation.ts';
 
 reuseProcess();
 useDamagedWorkspace();
@@ -217,17 +218,19 @@ it('up only warns of an older DLV if no entry lacks its copy, and leaves a servi
   await expectNothingBack();
 });
 
-it('if the rebuild stops a standby, the new daemon waits for the lease of the crashed one', async () => {
+it('beside a waiting standby, up only warns of an emptied writer, and stops nothing', async () => {
   copyOf('stopped');
   await up('--no-manager');
-  const standby = ws.start(['deliver', '--standby', '--root', ws.root]);
-  await until(() => ws.log().includes('standing by'), 'the standby', 60_000);
+  const standby = ws.start(['deliver', '--standby']);
+  await ws.said(standby, 'standing by');
+  // While it is frozen, it cannot serve before `up` looks.
+  standby.kill('SIGSTOP');
   process.kill(ws.recorded('delivery'), 'SIGKILL');
   await crashBroker('main');
   emptyWriter();
-  expect(await up(`${MAIN} --no-manager`)).toContain(RESUMED);
-  await standby.ended;
-  await expectNothingBack();
+  const said = await up(`${MAIN} --no-delivery --no-manager`).finally(() => standby.kill('SIGCONT'));
+  expect(said).toContain(REPLAYED);
+  expect(runs(standby.pid)).toBe(true);
 });
 
 it('up, doctor and backup raise no alarm under traffic, nor after a restore', async () => {

@@ -61,14 +61,14 @@ export const launcherEvents = defineEvents({
   },
   'up.short': {
     level: 'warn',
-    line: '! up: stream {stream} lacks its end. Pending posts may be lost if a daemon has served since, or if INBOX has lost them too; "cotal history" may still have them',
-    meaning: 'No post that INBOX still has is lost. The warning ends once new copies have filled the stream up.',
+    line: '! up: stream {stream} lacks its end. Pending posts may be lost if a daemon ran before this check, or if INBOX has lost them too; "cotal history" may still have them',
+    meaning: 'Otherwise no pending post had its copy there. The warning ends once the affected members get a new post.',
   },
   'up.replaying': {
     level: 'warn',
-    line: '! up: {part} has lost its position, and resuming at the saved one could skip posts. The daemon will fan out the history again, so finished, cancelled and parked jobs can run again',
+    line: '! up: {part} has lost its position, and cannot safely resume at the saved one. The daemon will fan out the history again, so finished, cancelled and parked jobs can run again',
     meaning:
-      'INBOX or CHAT may be older than the saved position. To keep finished jobs from running twice, stop their workers and look at `cotal pending`.',
+      'A daemon is running already, or INBOX or CHAT may be older than the saved position. To keep finished jobs from running twice, stop their workers and look at `cotal pending`.',
   },
   'up.found': {
     level: 'warn',

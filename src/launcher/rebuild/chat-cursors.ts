@@ -4,13 +4,13 @@ import { readJson, shaped } from '../../domain/wire/message.ts';
 import { floorRowSchema } from '../../domain/wire/rows.ts';
 import { type MemberRows, must, type Store } from './store.ts';
 
-/** A sequence of CHAT, and when the broker stored the row or post that has it. */
-interface Dated {
+/** CHAT had reached `seq` when the row was stored. */
+interface Cursor {
   readonly seq: number;
   readonly storedAt: number;
 }
 
-export async function chatCursors(store: Store, memberships: MemberRows['memberships']): Promise<Dated[]> {
+export async function chatCursors(store: Store, memberships: MemberRows['memberships']): Promise<Cursor[]> {
   const joins = memberships.map(({ row, storedAt }) => ({ seq: row.joinCursor, storedAt }));
   const grants = (await store.acls()).map(({ acl, storedAt }) => ({
     seq: acl.kind === 'grant' ? (acl.directAfter ?? acl.addedAfter ?? 0) : 0,
@@ -28,26 +28,27 @@ export async function chatCursors(store: Store, memberships: MemberRows['members
 }
 
 /**
- * Finds the new posts of a shortened CHAT, oldest first: those that have got the sequences of lost ones. Such a post was stored
- * after a cursor had reached its sequence. After the clock was set back, old posts look like that too. So a new post must also
- * be ahead of the writer, and have a later time than all that the writer has fanned out.
+ * Where a shortened CHAT ended before new posts got the sequences of the lost ones; `lastSeq` if no post is known to be new.
+ * A new post was stored after a cursor had reached its sequence. If the clock was set back, old posts look like that too.
+ * So a new post must also have a later time than every post that the writer has fanned out.
  */
-export async function findNewPosts(store: Store, lastSeq: number): Promise<Dated[]> {
+export async function endBeforeNewPosts(store: Store, lastSeq: number): Promise<number> {
   const newest = must(await store.rows.floor(), 'read').row?.newest;
-  if (newest === undefined || store.isOnCluster) return [];
+  if (newest === undefined || store.isOnCluster) return lastSeq;
   const cursors = await chatCursors(store, await store.memberships());
   const highest = cursors.reduce((most, { seq }) => Math.max(most, seq), 0);
   const { position } = must(await store.posts.consumerInfo(), 'info');
+  // The writer has got the posts up to `position`, and has not recorded the times of those up to `newest.after`.
   const range = { after: Math.max(position, newest.after), before: Math.min(highest, lastSeq) + 1 };
-  const found: Dated[] = [];
+  let end = lastSeq;
   for await (const page of store.posts.walk({ channel: '>', ...range, forwards: false, limit: 1 })) {
     if ('damaged' in page) break;
     if ('kind' in page) throw new Plane3Error('up.store-unread', { reason: page.why });
     for (const { seq, storedAt } of page) {
       const isReused = cursors.some((cursor) => cursor.seq >= seq && cursor.storedAt < storedAt);
-      if (!isReused || storedAt <= newest.at) return found.reverse();
-      found.push({ seq, storedAt });
+      if (!isReused || storedAt <= newest.at) return end;
+      end = seq - 1;
     }
   }
-  return found.reverse();
+  return end;
 }

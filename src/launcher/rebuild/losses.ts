@@ -12,6 +12,7 @@ import { cotalFolder } from '../../services/local/workspace/workspace.ts';
 import { certainConsumers } from '../../services/nats/system/consumer-names.ts';
 import type { CheckName } from '../doctor/checks.ts';
 import { type Fact, fact } from '../doctor/fact.ts';
+import { unlessDaemonRuns } from './daemons.ts';
 import { emptiedStreams, lostConsumers } from './damage.ts';
 import { olderParts } from './older-parts.ts';
 import { PRINCIPAL, type StoreAccess, withStore } from './store.ts';
@@ -91,7 +92,7 @@ function lostParts(access: StoreAccess, fileClaims: () => ClaimsByPath): Promise
     const emptied = await emptiedStreams(store, rows);
     if (emptied.length > 0) return emptied;
     const consumers = await lostConsumers(store, { rows, fileClaims: fileClaims(), consumers: await listing });
-    return [...consumers, ...(await olderParts(store, rows, []))];
+    return [...consumers, ...(await unlessDaemonRuns(store, await olderParts(store, rows.marks, [])))];
   });
 }
 

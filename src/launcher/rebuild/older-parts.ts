@@ -1,11 +1,11 @@
 /**
  * Finds the parts of a store that are whole, but older than the bucket `lanes`. A file copy of a running workspace can leave
- * those, and so can a power cut under relaxed durability. Changes nothing. A serving daemon causes no false alarm, because
- * a row is always read before the part that it refers to.
+ * those, and so can a power cut under relaxed durability. Changes nothing. A row is always read before the part that it refers to,
+ * so traffic cannot make a whole store look short.
  */
 import { z } from 'zod';
 import type { StreamEnds } from '../../domain/wire/rows.ts';
-import { FANOUT_CONSUMER, streams } from '../../domain/wire/subjects.ts';
+import { bucketStream, buckets, FANOUT_CONSUMER, streams } from '../../domain/wire/subjects.ts';
 import { type MemberRows, must, type Store } from './store.ts';
 
 type Marks = MemberRows['marks'];
@@ -21,10 +21,10 @@ export const writerPart = (space: string): string => `consumer ${FANOUT_CONSUMER
  * The older parts that a rebuild can repair.
  * @param lost The parts that have to be rebuilt anyway.
  */
-export async function olderParts(store: Store, { marks }: MemberRows, lost: readonly string[]): Promise<string[]> {
+export async function olderParts(store: Store, marks: Marks, lost: readonly string[]): Promise<string[]> {
   const { dlv, inbox } = streams(store.space);
-  // A refill of INBOX has all copies made again. And a reset writer is better left alone then: by fanning the history out
-  // again, it restores the lost entries.
+  // If INBOX is refilled, the daemon makes all copies again anyway. A reset writer is left alone then, because fanning
+  // the history out again restores the lost entries.
   if (lost.includes(`stream ${inbox}`)) return [];
   const found: string[] = [];
   if (!lost.includes(`stream ${dlv}`) && (await hasUncopiedEntry(store, await marksBeyondDlv(store, marks))))
@@ -60,10 +60,11 @@ async function hasUncopiedEntry(store: Store, marks: Marks): Promise<boolean> {
 export async function isWriterReset(store: Store): Promise<boolean> {
   if (store.isOnCluster) return false;
   const { chat } = streams(store.space);
-  const stored = await store.rows.floor();
+  if ((await store.state(bucketStream(buckets(store.space).lanes))).messages === 0) return false;
+  const stored = must(await store.rows.floor(), 'read');
   const info = await store.daemon.api(`CONSUMER.INFO.${chat}.${FANOUT_CONSUMER}`, {}, deliveredSchema);
-  // The check of the layout reports a missing bucket or consumer.
-  if (stored.kind !== 'read' || info.kind === 'refused') return false;
+  // The check of the layout reports a missing consumer.
+  if (info.kind === 'refused') return false;
   const { consumer_seq, stream_seq } = must(info, 'reply').value.delivered;
   const floor = stored.row?.floor ?? 0;
   if (consumer_seq > 0 || stream_seq >= floor) return false;

@@ -1,6 +1,6 @@
 /** The checks for parts of the store that are older than the rest, without a broker. */
 import { expect, it } from 'vitest';
-import { findNewPosts } from '../../../src/launcher/rebuild/chat-cursors.ts';
+import { endBeforeNewPosts } from '../../../src/launcher/rebuild/chat-cursors.ts';
 import { olderParts } from '../../../src/launcher/rebuild/older-parts.ts';
 import { Position } from '../../../src/services/reader/members/position.ts';
 import { FloorProof } from '../../../src/services/writer/floor-proof.ts';
@@ -63,7 +63,7 @@ it.each([
   ['a cluster', { ...RESET, mark: { copy: 6 }, isOnCluster: true }, []],
 ])('the older parts of %s', async (_, { mark, lost = [], ...state }, parts) => {
   const marks = [{ mark: { handedTo: 4, copy: 5, ...mark } }];
-  expect(await olderParts(storeWith(state), { marks }, lost)).toEqual(parts);
+  expect(await olderParts(storeWith(state), marks, lost)).toEqual(parts);
 });
 
 const LAGGING = { row: { floor: 1, newest: { after: 0, at: 10 } }, rowAt: 15 };
@@ -89,7 +89,7 @@ it.each([
     row: { floor: 9, newest: { after: 0, at: 40 } },
     ...state,
   });
-  expect((await findNewPosts(store, 4)).map(({ seq }) => seq)).toEqual([1, 2, 3, 4].slice(end));
+  expect(await endBeforeNewPosts(store, 4)).toBe(end);
 });
 
 it('a mark names its last copy, also after a batch without copies', () => {
