@@ -41,6 +41,7 @@ useDamagedWorkspace();
 
 const SHORT = 'the end of stream DLV_main';
 const MAIN = '--space main';
+const NODE_OPTIONS = `--require ${join(import.meta.dirname, '../support/kill-in-rebuild.cjs')}`;
 const BACKLOG = numbered('backlog', 9);
 
 async function expectQuietRestart(): Promise<void> {
@@ -99,7 +100,6 @@ it('doctor names an older DLV and an emptied writer, backup works, and an up tha
   const { stdout } = await cotal(`doctor ${MAIN}`, { code: 1 });
   for (const part of [SHORT, 'consumer fanout on CHAT_main']) expect(stdout).toContain(`${part} has to be rebuilt`);
   await cotal(`backup ${join(ws.folder, 'backup')} ${MAIN}`);
-  const NODE_OPTIONS = `--require ${join(import.meta.dirname, '../support/kill-in-rebuild.cjs')}`;
   for (const KILL_BEFORE of ['CONSUMER.CREATE', 'handedTo', 'plane3-epoch']) {
     const env = { NODE_OPTIONS, KILL_ARMED: 'CONSUMER.DELETE', KILL_BEFORE };
     await cotal(`${UP} ${MAIN}`, { code: null, env });
@@ -204,7 +204,7 @@ it('an agent that is added after new posts to an older CHAT does not get those',
   expect((await cotal(`inbox --as gone --limit 1 --wait 60s ${MAIN}`)).stdout).toContain('for the successor');
 });
 
-it('up only warns of an older DLV if no entry lacks its copy, and leaves a serving daemon alone', async () => {
+it('up only warns of an older DLV if no entry lacks its copy, and does so once', async () => {
   copyOf('stopped');
   const putBack = keep('DLV_main');
   await up();
@@ -214,8 +214,16 @@ it('up only warns of an older DLV if no entry lacks its copy, and leaves a servi
   await cotal('down');
   putBack();
   expect(await up()).toContain('DLV_main lacks its end');
-  expect(await up()).toContain('delivery is already running');
+  await expectQuietRestart();
   await expectNothingBack();
+});
+
+it('a killed rebuild of an older part leaves no record, and the next up finds that part again', async () => {
+  await shortenDlv();
+  await cotal(UP, { code: null, env: { NODE_OPTIONS, KILL_ARMED: 'STREAM.INFO', KILL_BEFORE: 'handedTo' } });
+  expect(ws.read('space.KEY/losses.json')).toBeUndefined();
+  expect(await up(MAIN)).toContain(SHORT);
+  expect(await jobsOf(as)).toEqual(BACKLOG.slice(4));
 });
 
 it('beside a waiting standby, up only warns of an emptied writer, and stops nothing', async () => {

@@ -61,14 +61,15 @@ export const launcherEvents = defineEvents({
   },
   'up.short': {
     level: 'warn',
-    line: '! up: stream {stream} lacks its end. Pending posts may be lost if a daemon ran before this check, or if INBOX has lost them too; "cotal history" may still have them',
-    meaning: 'Otherwise no pending post had its copy there. The warning ends once the affected members get a new post.',
+    line: '! up: stream {stream} lacks its end. Pending posts may be lost if a daemon or an embedded manager has run since that loss, or if INBOX has lost them too; "cotal history" may still have them',
+    meaning:
+      'Otherwise no pending post had its copy there. Beside a daemon, the warning repeats until the affected members get a new post.',
   },
   'up.replaying': {
     level: 'warn',
     line: '! up: {part} has lost its position, and cannot safely resume at the saved one. The daemon will fan out the history again, so finished, cancelled and parked jobs can run again',
     meaning:
-      'A daemon is running already, or INBOX or CHAT may be older than the saved position. To keep finished jobs from running twice, stop their workers and look at `cotal pending`.',
+      'A daemon or an embedded manager is running already, or INBOX or CHAT may be older than the saved position. To keep finished jobs from running twice, stop their workers and look at `cotal pending`.',
   },
   'up.found': {
     level: 'warn',

@@ -18,12 +18,7 @@ export async function isInUse({ root, space, manager }: Store): Promise<boolean>
   return others.length > 0 || isEmbedded;
 }
 
-/**
- * Returns the older parts (`older-parts.ts`), or none if a daemon runs. They alone are no reason to stop a daemon, or to
- * refuse a start: that daemon may have acted on them already.
- */
-export async function unlessDaemonRuns(store: Store, older: string[]): Promise<string[]> {
-  const { root, space } = store;
-  if (older.length === 0 || hasProcess({ root, what: 'delivery', space })) return [];
-  return (await isInUse(store)) ? [] : older;
+/** Like `isInUse`, but also counts a daemon of the workspace that has not connected yet. */
+export async function mayBeServed(store: Store): Promise<boolean> {
+  return hasProcess({ root: store.root, what: 'delivery', space: store.space }) || isInUse(store);
 }

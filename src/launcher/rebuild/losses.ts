@@ -12,7 +12,7 @@ import { cotalFolder } from '../../services/local/workspace/workspace.ts';
 import { certainConsumers } from '../../services/nats/system/consumer-names.ts';
 import type { CheckName } from '../doctor/checks.ts';
 import { type Fact, fact } from '../doctor/fact.ts';
-import { unlessDaemonRuns } from './daemons.ts';
+import { mayBeServed } from './daemons.ts';
 import { emptiedStreams, lostConsumers } from './damage.ts';
 import { olderParts } from './older-parts.ts';
 import { PRINCIPAL, type StoreAccess, withStore } from './store.ts';
@@ -92,7 +92,9 @@ function lostParts(access: StoreAccess, fileClaims: () => ClaimsByPath): Promise
     const emptied = await emptiedStreams(store, rows);
     if (emptied.length > 0) return emptied;
     const consumers = await lostConsumers(store, { rows, fileClaims: fileClaims(), consumers: await listing });
-    return [...consumers, ...(await unlessDaemonRuns(store, await olderParts(store, rows.marks, [])))];
+    const older = await olderParts(store, rows.marks, []);
+    // Beside a daemon, `up` would not rebuild older parts.
+    return older.length === 0 || (await mayBeServed(store)) ? consumers : [...consumers, ...older];
   });
 }
 

@@ -1,7 +1,7 @@
 /**
  * Finds the parts of a store that are whole, but older than the bucket `lanes`. A file copy of a running workspace can leave
  * those, and so can a power cut under relaxed durability. Changes nothing. A row is always read before the part that it refers to,
- * so traffic cannot make a whole store look short.
+ * so traffic cannot make an intact stream look short.
  */
 import { z } from 'zod';
 import type { StreamEnds } from '../../domain/wire/rows.ts';

@@ -1,0 +1,50 @@
+/** What `up` does about the parts that `older-parts.ts` finds. */
+import { messageOf } from '../../domain/errors/catalogue.ts';
+import { memberKey } from '../../domain/names.ts';
+import { streams } from '../../domain/wire/subjects.ts';
+import type { Journal } from '../../services/ports.ts';
+import { mayBeServed } from './daemons.ts';
+import { restoreMarks } from './marks.ts';
+import { isWriterReset, marksBeyondDlv, olderParts, writerPart } from './older-parts.ts';
+import { must, type Store } from './store.ts';
+
+/**
+ * Returns the older parts to rebuild besides the `lost` ones, and warns of a short DLV that is not among them. Older parts
+ * alone never stop a running daemon or refuse a start, because the daemon may have acted on them already.
+ */
+export async function surveyOlderParts(store: Store, journal: Journal, lost: readonly string[]): Promise<string[]> {
+  const { dlv, inbox } = streams(store.space);
+  try {
+    const marks = await store.marks();
+    const beyond = await marksBeyondDlv(store, marks);
+    const found = await olderParts(store, marks, lost);
+    if (found.length === 0 && beyond.length === 0) return [];
+    const isServed = await mayBeServed(store);
+    const older = isServed && lost.length === 0 ? [] : found;
+    const isDlvRebuilt = [...lost, ...older].some((part) => part.endsWith(`stream ${dlv}`));
+    if (isDlvRebuilt || beyond.length === 0) return older;
+    journal.tell('up.short', { stream: dlv });
+    if (isServed || lost.includes(`stream ${inbox}`)) return older;
+    // No entry needs the missing copies. The marks forget them, or a later check would take a confirmed copy for a lost one.
+    for (const { member, mark } of beyond)
+      must(await store.rows.writeMark({ member, mark: { ...mark, copy: undefined } }), 'stored');
+    return older;
+  } catch (error) {
+    journal.tell('up.unchecked', { reason: messageOf(error) });
+    return [];
+  }
+}
+
+export async function restoreMarksBeyondDlv(store: Store): Promise<void> {
+  const marks = await marksBeyondDlv(store, await store.marks());
+  await restoreMarks(store, { only: new Set(marks.map(({ member }) => memberKey(member))) });
+}
+
+/** Warns of a reset writer that no rebuild has moved to its floor. */
+export async function warnOfReplay(store: Store, journal: Journal): Promise<void> {
+  try {
+    if (await isWriterReset(store)) journal.tell('up.replaying', { part: writerPart(store.space) });
+  } catch (error) {
+    journal.tell('up.unchecked', { reason: messageOf(error) });
+  }
+}
