@@ -100,7 +100,7 @@ it('doctor names an older DLV and an emptied writer, backup works, and an up tha
   const { stdout } = await cotal(`doctor ${MAIN}`, { code: 1 });
   for (const part of [SHORT, 'consumer fanout on CHAT_main']) expect(stdout).toContain(`${part} has to be rebuilt`);
   await cotal(`backup ${join(ws.folder, 'backup')} ${MAIN}`);
-  for (const KILL_BEFORE of ['CONSUMER.CREATE', 'handedTo', 'plane3-epoch']) {
+  for (const KILL_BEFORE of ['CONSUMER.CREATE', 'plane3-epoch', 'handedTo']) {
     const env = { NODE_OPTIONS, KILL_ARMED: 'CONSUMER.DELETE', KILL_BEFORE };
     await cotal(`${UP} ${MAIN}`, { code: null, env });
   }

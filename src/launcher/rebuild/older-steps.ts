@@ -4,30 +4,27 @@ import { memberKey } from '../../domain/names.ts';
 import { streams } from '../../domain/wire/subjects.ts';
 import type { Journal } from '../../services/ports.ts';
 import { mayBeServed } from './daemons.ts';
+import { noteWarned, withoutWarnedCopies } from './losses.ts';
 import { restoreMarks } from './marks.ts';
 import { isWriterReset, marksBeyondDlv, olderParts, writerPart } from './older-parts.ts';
-import { must, type Store } from './store.ts';
+import type { Store } from './store.ts';
 
 /**
- * Returns the older parts to rebuild besides the `lost` ones, and warns of a short DLV that is not among them. Older parts
- * alone never stop a running daemon or refuse a start, because the daemon may have acted on them already.
+ * Returns the older parts to rebuild besides the `lost` ones, and warns once of a short DLV that is not among them.
+ * Older parts alone never stop a running daemon or refuse a start, because the daemon may have acted on them already.
  */
 export async function surveyOlderParts(store: Store, journal: Journal, lost: readonly string[]): Promise<string[]> {
-  const { dlv, inbox } = streams(store.space);
+  const { dlv } = streams(store.space);
   try {
-    const marks = await store.marks();
+    const marks = withoutWarnedCopies(store, await store.marks());
     const beyond = await marksBeyondDlv(store, marks);
     const found = await olderParts(store, marks, lost);
-    if (found.length === 0 && beyond.length === 0) return [];
-    const isServed = await mayBeServed(store);
-    const older = isServed && lost.length === 0 ? [] : found;
+    const older = found.length > 0 && lost.length === 0 && (await mayBeServed(store)) ? [] : found;
     const isDlvRebuilt = [...lost, ...older].some((part) => part.endsWith(`stream ${dlv}`));
     if (isDlvRebuilt || beyond.length === 0) return older;
     journal.tell('up.short', { stream: dlv });
-    if (isServed || lost.includes(`stream ${inbox}`)) return older;
-    // No entry needs the missing copies. The marks forget them, or a later check would take a confirmed copy for a lost one.
-    for (const { member, mark } of beyond)
-      must(await store.rows.writeMark({ member, mark: { ...mark, copy: undefined } }), 'stored');
+    // A daemon serves with these marks from now on. A later check would take the copies confirmed meanwhile for lost ones.
+    noteWarned(store, beyond);
     return older;
   } catch (error) {
     journal.tell('up.unchecked', { reason: messageOf(error) });
@@ -36,7 +33,7 @@ export async function surveyOlderParts(store: Store, journal: Journal, lost: rea
 }
 
 export async function restoreMarksBeyondDlv(store: Store): Promise<void> {
-  const marks = await marksBeyondDlv(store, await store.marks());
+  const marks = await marksBeyondDlv(store, withoutWarnedCopies(store, await store.marks()));
   await restoreMarks(store, { only: new Set(marks.map(({ member }) => memberKey(member))) });
 }
 
