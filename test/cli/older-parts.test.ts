@@ -214,6 +214,7 @@ it('up only warns of an older DLV if no entry lacks its copy, and does so once',
   await cotal('down');
   putBack();
   expect(await up()).toContain('DLV_main lacks its end');
+  rmSync(ws.file('space.KEY/losses.json'), { force: true });
   await expectQuietRestart();
   await expectNothingBack();
 });

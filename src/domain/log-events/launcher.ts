@@ -62,7 +62,7 @@ export const launcherEvents = defineEvents({
   'up.short': {
     level: 'warn',
     line: '! up: stream {stream} lacks its end. Pending posts may be lost if a daemon or an embedded manager has run since that loss, or if INBOX has lost them too; "cotal history" may still have them',
-    meaning: 'Otherwise no pending post had its copy there. `up` warns only once.',
+    meaning: 'Otherwise no pending post had its copy there. `up` warns only once, and does not repair this loss later.',
   },
   'up.replaying': {
     level: 'warn',

@@ -2,7 +2,7 @@
 import { join } from 'node:path';
 import { z } from 'zod';
 import { describeError } from '../../domain/errors/catalogue.ts';
-import { memberKey, spaceKey } from '../../domain/names.ts';
+import { spaceKey } from '../../domain/names.ts';
 import { streams } from '../../domain/wire/subjects.ts';
 import type { ClaimsByPath } from '../../services/local/keys/agent-files.ts';
 import { accountsOf } from '../../services/local/keys/auth-store.ts';
@@ -15,7 +15,8 @@ import { type Fact, fact } from '../doctor/fact.ts';
 import { mayBeServed } from './daemons.ts';
 import { emptiedStreams, lostConsumers } from './damage.ts';
 import { olderParts } from './older-parts.ts';
-import { type MemberRows, PRINCIPAL, type StoreAccess, withStore } from './store.ts';
+import { PRINCIPAL, type StoreAccess, withStore } from './store.ts';
+import { withoutWarnedCopies } from './warned-marks.ts';
 
 /** The parts whose files were damaged. Only one that has kept its whole records has `lastSeq`: the sequence at which it ended. */
 const damagedSchema = z.record(z.string(), z.object({ lastSeq: z.number().optional() }));
@@ -32,8 +33,6 @@ const lossesSchema = z.object({
       damaged: damagedSchema.optional(),
     })
     .optional(),
-  /** The marks beyond the end of DLV of which `up` has only warned, each as `<member> <handedTo> <copy>`. */
-  warned: z.array(z.string()).optional(),
   /** What could not be rebuilt. */
   lost: z.array(z.object({ part: z.string(), what: z.string(), at: z.number() })),
 });
@@ -61,22 +60,6 @@ export function noteDamage(workspace: Workspace, part: string, kept: Damaged[str
       damaged: { ...damaged, [part]: damaged[part] ?? (wasLost ? {} : kept) },
     },
   });
-}
-
-type Marks = MemberRows['marks'];
-const nameOfMark = ({ member, mark }: Marks[number]): string => `${memberKey(member)} ${mark.handedTo} ${mark.copy}`;
-
-export function noteWarned(workspace: Workspace, marks: Marks): void {
-  const losses = readLosses(workspace);
-  keepLosses(workspace, { ...losses, warned: [...(losses.warned ?? []), ...marks.map(nameOfMark)] });
-}
-
-/** Leaves `copy` out of the marks that `noteWarned` has recorded, so that they no longer show a short DLV. */
-export function withoutWarnedCopies(workspace: Workspace, marks: Marks): Marks {
-  const warned = new Set(readLosses(workspace).warned);
-  return marks.map((each) =>
-    warned.has(nameOfMark(each)) ? { ...each, mark: { ...each.mark, copy: undefined } } : each,
-  );
 }
 
 /** How long the check fails after a loss. */

@@ -4,10 +4,10 @@ import { memberKey } from '../../domain/names.ts';
 import { streams } from '../../domain/wire/subjects.ts';
 import type { Journal } from '../../services/ports.ts';
 import { mayBeServed } from './daemons.ts';
-import { noteWarned, withoutWarnedCopies } from './losses.ts';
 import { restoreMarks } from './marks.ts';
 import { isWriterReset, marksBeyondDlv, olderParts, writerPart } from './older-parts.ts';
 import type { Store } from './store.ts';
+import { noteWarned, withoutWarnedCopies } from './warned-marks.ts';
 
 /**
  * Returns the older parts to rebuild besides the `lost` ones, and warns once of a short DLV that is not among them.
@@ -23,7 +23,6 @@ export async function surveyOlderParts(store: Store, journal: Journal, lost: rea
     const isDlvRebuilt = [...lost, ...older].some((part) => part.endsWith(`stream ${dlv}`));
     if (isDlvRebuilt || beyond.length === 0) return older;
     journal.tell('up.short', { stream: dlv });
-    // A daemon serves with these marks from now on. A later check would take the copies confirmed meanwhile for lost ones.
     noteWarned(store, beyond);
     return older;
   } catch (error) {

@@ -1,0 +1,34 @@
+/**
+ * Remembers the marks for which `up` has warned of a short DLV instead of rebuilding it. Without this record, a later check
+ * would take the copies that were confirmed meanwhile for lost ones. It is not in `losses.json`, which operators may delete.
+ */
+import { join } from 'node:path';
+import { z } from 'zod';
+import { memberKey, spaceKey } from '../../domain/names.ts';
+import { readJsonFile, SECRET_FILE, SECRET_FOLDER, writeAtomic } from '../../services/local/workspace/files.ts';
+import { cotalFolder } from '../../services/local/workspace/workspace.ts';
+import type { MemberRows, Store } from './store.ts';
+
+type Marks = MemberRows['marks'];
+
+/** Each such mark's `copy`, by its member's key. */
+const warnedSchema = z.record(z.string(), z.number());
+
+const pathOf = ({ root, space }: Store): string =>
+  join(cotalFolder(root), `space.${spaceKey(space)}`, 'warned-marks.json');
+const readWarned = (store: Store): Record<string, number> => readJsonFile(pathOf(store), warnedSchema) ?? {};
+
+export function noteWarned(store: Store, marks: Marks): void {
+  const warned = readWarned(store);
+  for (const { member, mark } of marks) warned[memberKey(member)] = mark.copy ?? 0;
+  writeAtomic(pathOf(store), `${JSON.stringify(warned)}\n`, SECRET_FILE, SECRET_FOLDER);
+}
+
+/** Leaves `copy` out of the recorded marks, so that they no longer show a short DLV. */
+export function withoutWarnedCopies(store: Store, marks: Marks): Marks {
+  const warned = readWarned(store);
+  return marks.map(({ member, mark }) => ({
+    member,
+    mark: warned[memberKey(member)] === mark.copy ? { ...mark, copy: undefined } : mark,
+  }));
+}
