@@ -1,5 +1,5 @@
 /** A part of the store is whole, but older than the rest: `up` notices that, and raises no false alarm. */
-import { rmSync } from 'node:fs';
+import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import {
@@ -216,6 +216,8 @@ it('up only warns of an older DLV if no entry lacks its copy, and does so once',
   expect(await up()).toContain('DLV_main lacks its end');
   rmSync(ws.file('space.KEY/losses.json'), { force: true });
   await expectQuietRestart();
+  writeFileSync(ws.file('space.KEY/warned-marks.json'), '');
+  expect((await ws.run(['doctor'])).stdout).toContain('✓ store.content');
   await expectNothingBack();
 });
 

@@ -62,7 +62,8 @@ export const launcherEvents = defineEvents({
   'up.short': {
     level: 'warn',
     line: '! up: stream {stream} lacks its end. Pending posts may be lost if a daemon or an embedded manager has run since that loss, or if INBOX has lost them too; "cotal history" may still have them',
-    meaning: 'Otherwise no pending post had its copy there. `up` warns only once, and does not repair this loss later.',
+    meaning:
+      'Otherwise no pending post had its copy there. `up` notes the warning in `warned-marks.json`, and then neither repeats it nor rebuilds the stream.',
   },
   'up.replaying': {
     level: 'warn',

@@ -11,12 +11,20 @@ import type { MemberRows, Store } from './store.ts';
 
 type Marks = MemberRows['marks'];
 
-/** Each such mark's `copy`, by its member's key. */
+/** The `copy` of each warned mark, by its member's key. */
 const warnedSchema = z.record(z.string(), z.number());
 
 const pathOf = ({ root, space }: Store): string =>
   join(cotalFolder(root), `space.${spaceKey(space)}`, 'warned-marks.json');
-const readWarned = (store: Store): Record<string, number> => readJsonFile(pathOf(store), warnedSchema) ?? {};
+
+function readWarned(store: Store): Record<string, number> {
+  try {
+    return readJsonFile(pathOf(store), warnedSchema) ?? {};
+  } catch {
+    // An unreadable file must not stop the checks. At worst, a short DLV is rebuilt after all.
+    return {};
+  }
+}
 
 export function noteWarned(store: Store, marks: Marks): void {
   const warned = readWarned(store);
