@@ -14,6 +14,7 @@ import {
   expectNothingBack,
   failingChecks,
   inbox,
+  LANES,
   post,
   UP,
   up,
@@ -42,6 +43,7 @@ useDamagedWorkspace();
 const SHORT = 'the end of stream DLV_main';
 const MAIN = '--space main';
 const NODE_OPTIONS = `--require ${join(import.meta.dirname, '../support/kill-in-rebuild.cjs')}`;
+const MOVES_WRITER = 'CONSUMER.(DELETE|RESET)';
 const BACKLOG = numbered('backlog', 9);
 
 async function expectQuietRestart(): Promise<void> {
@@ -100,8 +102,8 @@ it('doctor names an older DLV and an emptied writer, backup works, and an up tha
   const { stdout } = await cotal(`doctor ${MAIN}`, { code: 1 });
   for (const part of [SHORT, 'consumer fanout on CHAT_main']) expect(stdout).toContain(`${part} has to be rebuilt`);
   await cotal(`backup ${join(ws.folder, 'backup')} ${MAIN}`);
-  for (const KILL_BEFORE of ['CONSUMER.CREATE', 'plane3-epoch', 'handedTo']) {
-    const env = { NODE_OPTIONS, KILL_ARMED: 'CONSUMER.DELETE', KILL_BEFORE };
+  for (const KILL_BEFORE of [MOVES_WRITER, 'plane3-epoch', 'handedTo']) {
+    const env = { NODE_OPTIONS, KILL_ARMED: 'STREAM.INFO', KILL_BEFORE };
     await cotal(`${UP} ${MAIN}`, { code: null, env });
   }
   await up(MAIN);
@@ -227,6 +229,36 @@ it('a killed rebuild of an older part leaves no record, and the next up finds th
   expect(ws.read('space.KEY/losses.json')).toBeUndefined();
   expect(await up(MAIN)).toContain(SHORT);
   expect(await jobsOf(as)).toEqual(BACKLOG.slice(4));
+});
+
+it('a kill while up moves an emptied writer leaves no part missing, so backup still works', async () => {
+  copyOf('stopped');
+  emptyWriter();
+  await startBroker();
+  const env = { NODE_OPTIONS, KILL_ARMED: MOVES_WRITER, KILL_BEFORE: 'PUB' };
+  await cotal(`${UP} ${MAIN}`, { code: null, env });
+  await cotal(`backup ${join(ws.folder, 'backup')} ${MAIN}`);
+  await crashBroker('other');
+  expect(await up(MAIN)).not.toContain('fanout');
+  await expectNothingBack();
+  expect(await inbox('bob', 'team')).toEqual(BOBS);
+});
+
+it('an emptied writer that was once created above the stored floor resumes at that floor too', async () => {
+  copyOf('stopped');
+  const putBack = keep(LANES);
+  await up();
+  await post('team', ['late']);
+  await awaitFloor(LAST_POST + 1);
+  await cotal('down');
+  rmSync(pathOf(WRITER), { recursive: true });
+  await up('--no-delivery --no-manager');
+  await cotal('down');
+  putBack();
+  emptyWriter();
+  expect(await up()).toContain(RESUMED);
+  await expectNothingBack();
+  expect(await inbox('bob', 'team')).toEqual([...BOBS, 'late']);
 });
 
 it('beside a waiting standby, up only warns of an emptied writer, and stops nothing', async () => {

@@ -273,6 +273,7 @@ function backup(space: string): Permissions {
       ...[channels, members, acl, auth].map((name) => keySubject(name, '>')),
       `cotal.${space}.ept.>`,
       `cotal.${space}.dinbox.>`,
+      consumer('RESET', streams(space).chat, FANOUT_CONSUMER),
     ],
     subscribe: [],
   };

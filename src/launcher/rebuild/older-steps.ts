@@ -1,12 +1,14 @@
 /** What `up` does about the parts that `older-parts.ts` finds. */
 import { messageOf } from '../../domain/errors/catalogue.ts';
 import { memberKey } from '../../domain/names.ts';
-import { streams } from '../../domain/wire/subjects.ts';
+import { FANOUT_CONSUMER, streams } from '../../domain/wire/subjects.ts';
 import type { Journal } from '../../services/ports.ts';
+import { withBackupLink } from '../backup/access.ts';
 import { mayBeServed } from './daemons.ts';
 import { restoreMarks } from './marks.ts';
 import { isWriterReset, marksBeyondDlv, olderParts, writerPart } from './older-parts.ts';
-import type { Store } from './store.ts';
+import { resumeWriter } from './pending.ts';
+import { must, type Store, type StoreAccess } from './store.ts';
 import { noteWarned, withoutWarnedCopies } from './warned-marks.ts';
 
 /**
@@ -34,6 +36,18 @@ export async function surveyOlderParts(store: Store, journal: Journal, lost: rea
 export async function restoreMarksBeyondDlv(store: Store): Promise<void> {
   const marks = await marksBeyondDlv(store, withoutWarnedCopies(store, await store.marks()));
   await restoreMarks(store, { only: new Set(marks.map(({ member }) => memberKey(member))) });
+}
+
+/** Moves the writer's consumer to the stored floor in one request, so that a killed `up` cannot leave it deleted. */
+export async function moveWriterToFloor(store: Store, access: StoreAccess): Promise<void> {
+  const { chat } = streams(store.space);
+  const floor = must(await store.rows.floor(), 'read').row?.floor ?? 0;
+  try {
+    await withBackupLink(access, ({ api }) => api.consumers.reset(chat, FANOUT_CONSUMER, floor + 1));
+  } catch {
+    // The request needs nats-server 2.14, and cannot go below the consumer's start sequence. Recreating it always works.
+    await resumeWriter(store);
+  }
 }
 
 /** Warns of a reset writer that no rebuild has moved to its floor. */

@@ -28,6 +28,7 @@ export const backup: Part = {
       () => [...ROWS.map((bucket) => kv(bucket, 'a.b')), 'cotal.main.ept.flow.i1.3.pause.armed'],
     ],
     ['writing parked posts back to INBOX', () => ['cotal.main.dinbox.=parked.local/bob/u1.1/team']],
+    ['moving the writer to its stored floor', () => [api('CONSUMER.RESET.CHAT_main.fanout')]],
   ],
   subscribe: [],
   neverPublish: [
