@@ -1,3 +1,4 @@
+import { BATCH_BYTES } from '../../domain/wire/batches.ts';
 import type { Discarded, Shortfall } from '../../domain/wire/rows.ts';
 import type { Clock, Journal, Posts, Rows } from '../ports.ts';
 import type { Tally } from '../tally.ts';
@@ -62,20 +63,35 @@ export class RetentionLosses {
   async #lostInGaps(): Promise<Shortfall | undefined> {
     const { posts, clock } = this.#ports;
     const gaps = [...this.gaps];
-    const reads = await Promise.all(gaps.map(({ from, to }) => posts.between({ after: from - 1, upTo: to })));
+    const reads = await Promise.all(gaps.map((gap) => this.#storedIn(gap)));
     const trimmed = gaps.length === 0 ? undefined : await posts.trimmed();
     if (trimmed?.kind !== 'read') return undefined;
     const { after, upTo } = trimmed;
     let lost: Shortfall | undefined;
     for (const [i, gap] of gaps.entries()) {
       const left = reads[i];
-      if (left?.kind !== 'read' || !this.gaps.delete(gap)) continue;
+      if (left === undefined || !this.gaps.delete(gap)) continue;
       const excused = Math.max(0, Math.min(gap.to, upTo) - Math.max(gap.from - 1, after));
-      const count = gap.to - gap.from + 1 - excused - left.posts.filter(({ seq }) => seq <= after || seq > upTo).length;
+      const count = gap.to - gap.from + 1 - excused - left.filter((seq) => seq <= after || seq > upTo).length;
       if (count === 0) continue;
       lost = mergeShortfalls(lost, { since: clock.now().wallMs, count, firstSeq: gap.from, lastSeq: gap.to });
     }
     return lost;
+  }
+
+  /**
+   * The sequences in a gap that CHAT still has; undefined if the broker does not answer. Reads in batches, because a gap
+   * can span the whole history if `up` moves the consumer.
+   */
+  async #storedIn({ from, to }: Gap): Promise<number[] | undefined> {
+    const seqs: number[] = [];
+    for (;;) {
+      const read = await this.#ports.posts.between({ after: seqs.at(-1) ?? from - 1, upTo: to, bytes: BATCH_BYTES });
+      if (read.kind !== 'read') return undefined;
+      for (const { seq } of read.posts) seqs.push(seq);
+      const bytes = read.posts.reduce((sum, { data }) => sum + data.length, 0);
+      if (bytes < BATCH_BYTES) return seqs;
+    }
   }
 
   async #tellLost({ count, firstSeq: from, lastSeq: to }: Shortfall): Promise<void> {
