@@ -223,6 +223,15 @@ it('up only warns of an older DLV if no entry lacks its copy, and does so once',
   await expectNothingBack();
 });
 
+it('up only warns of an older DLV if it cannot read whether it has warned before', async () => {
+  await shortenDlv();
+  writeFileSync(ws.file('space.KEY/warned-marks.json'), '');
+  const said = await up('--no-delivery --no-manager');
+  expect(said).toContain('DLV_main lacks its end');
+  expect(said).not.toContain(SHORT);
+  await expectQuietRestart();
+});
+
 it('a killed rebuild of an older part leaves no record, and the next up finds that part again', async () => {
   await shortenDlv();
   await cotal(UP, { code: null, env: { NODE_OPTIONS, KILL_ARMED: 'STREAM.INFO', KILL_BEFORE: 'handedTo' } });
@@ -244,7 +253,7 @@ it('a kill while up moves an emptied writer leaves no part missing, so backup st
   expect(await inbox('bob', 'team')).toEqual(BOBS);
 });
 
-it('an emptied writer that was once created above the stored floor resumes at that floor too', async () => {
+it('an emptied writer that was once created above the stored floor fans the history out again, with a warning', async () => {
   copyOf('stopped');
   const putBack = keep(LANES);
   await up();
@@ -256,8 +265,7 @@ it('an emptied writer that was once created above the stored floor resumes at th
   await cotal('down');
   putBack();
   emptyWriter();
-  expect(await up()).toContain(RESUMED);
-  await expectNothingBack();
+  expect(await up()).toContain(REPLAYED);
   expect(await inbox('bob', 'team')).toEqual([...BOBS, 'late']);
 });
 

@@ -63,13 +63,13 @@ export const launcherEvents = defineEvents({
     level: 'warn',
     line: '! up: stream {stream} lacks its end. Pending posts may be lost if a daemon or an embedded manager has run since that loss, or if INBOX has lost them too; "cotal history" may still have them',
     meaning:
-      'Otherwise no pending post had its copy there. `up` notes the warning in `warned-marks.json`, and then neither repeats it nor rebuilds the stream.',
+      'Otherwise no pending post had its copy there. `up` notes the warning in `.cotal/space.KEY/warned-marks.json`. Keep that file: without it, a later `up` may rebuild the stream and repeat finished jobs.',
   },
   'up.replaying': {
     level: 'warn',
     line: '! up: {part} has lost its position, and cannot safely resume at the saved one. The daemon will fan out the history again, so finished, cancelled and parked jobs can run again',
     meaning:
-      'A daemon or an embedded manager is running already, or INBOX or CHAT may be older than the saved position. To keep finished jobs from running twice, stop their workers and look at `cotal pending`.',
+      'A daemon or an embedded manager is running already, INBOX or CHAT may be older than the saved position, or the broker did not move the consumer, which needs nats-server 2.14. To keep finished jobs from running twice, stop their workers and look at `cotal pending`.',
   },
   'up.found': {
     level: 'warn',

@@ -38,7 +38,7 @@ export async function endBeforeNewPosts(store: Store, lastSeq: number): Promise<
   const cursors = await chatCursors(store, await store.memberships());
   const highest = cursors.reduce((most, { seq }) => Math.max(most, seq), 0);
   const { position } = must(await store.posts.consumerInfo(), 'info');
-  // A post counts as old if the writer has got it, or if it is at or below `newest.after`: `newest.at` ignores those.
+  // Posts that the writer has got are old. So are posts up to `newest.after`, since `newest.at` covers only later ones.
   const range = { after: Math.max(position, newest.after), before: Math.min(highest, lastSeq) + 1 };
   let end = lastSeq;
   for await (const page of store.posts.walk({ channel: '>', ...range, forwards: false, limit: 1 })) {

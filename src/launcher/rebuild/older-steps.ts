@@ -7,9 +7,8 @@ import { withBackupLink } from '../backup/access.ts';
 import { mayBeServed } from './daemons.ts';
 import { restoreMarks } from './marks.ts';
 import { isWriterReset, marksBeyondDlv, olderParts, writerPart } from './older-parts.ts';
-import { resumeWriter } from './pending.ts';
 import { must, type Store, type StoreAccess } from './store.ts';
-import { noteWarned, withoutWarnedCopies } from './warned-marks.ts';
+import { marksToWarnOf, noteWarned, withoutWarnedCopies } from './warned-marks.ts';
 
 /**
  * Returns the older parts to rebuild besides the `lost` ones, and warns once of a short DLV that is not among them.
@@ -18,9 +17,9 @@ import { noteWarned, withoutWarnedCopies } from './warned-marks.ts';
 export async function surveyOlderParts(store: Store, journal: Journal, lost: readonly string[]): Promise<string[]> {
   const { dlv } = streams(store.space);
   try {
-    const marks = withoutWarnedCopies(store, await store.marks());
-    const beyond = await marksBeyondDlv(store, marks);
-    const found = await olderParts(store, marks, lost);
+    const marks = await store.marks();
+    const beyond = await marksBeyondDlv(store, marksToWarnOf(store, marks));
+    const found = await olderParts(store, withoutWarnedCopies(store, marks), lost);
     const older = found.length > 0 && lost.length === 0 && (await mayBeServed(store)) ? [] : found;
     const isDlvRebuilt = [...lost, ...older].some((part) => part.endsWith(`stream ${dlv}`));
     if (isDlvRebuilt || beyond.length === 0) return older;
@@ -45,8 +44,7 @@ export async function moveWriterToFloor(store: Store, access: StoreAccess): Prom
   try {
     await withBackupLink(access, ({ api }) => api.consumers.reset(chat, FANOUT_CONSUMER, floor + 1));
   } catch {
-    // The request needs nats-server 2.14, and cannot go below the consumer's start sequence. Recreating it always works.
-    await resumeWriter(store);
+    // This fails before nats-server 2.14, or below the consumer's start sequence. `warnOfReplay` then reports the replay.
   }
 }
 

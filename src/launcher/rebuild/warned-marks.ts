@@ -17,26 +17,35 @@ const warnedSchema = z.record(z.string(), z.number());
 const pathOf = ({ root, space }: Store): string =>
   join(cotalFolder(root), `space.${spaceKey(space)}`, 'warned-marks.json');
 
-function readWarned(store: Store): Record<string, number> {
+/** Undefined if the file is unreadable, which must not stop the other checks. */
+function readWarned(store: Store): Record<string, number> | undefined {
   try {
     return readJsonFile(pathOf(store), warnedSchema) ?? {};
   } catch {
-    // An unreadable file must not stop the checks. At worst, a short DLV is rebuilt after all.
-    return {};
+    return undefined;
   }
 }
 
 export function noteWarned(store: Store, marks: Marks): void {
-  const warned = readWarned(store);
+  const warned = readWarned(store) ?? {};
   for (const { member, mark } of marks) warned[memberKey(member)] = mark.copy ?? 0;
   writeAtomic(pathOf(store), `${JSON.stringify(warned)}\n`, SECRET_FILE, SECRET_FOLDER);
 }
 
-/** Leaves `copy` out of the recorded marks, so that they no longer show a short DLV. */
+/** The marks for which no warning is known. */
+export function marksToWarnOf(store: Store, marks: Marks): Marks {
+  const warned = readWarned(store) ?? {};
+  return marks.filter(({ member, mark }) => warned[memberKey(member)] !== mark.copy);
+}
+
+/**
+ * Leaves `copy` out of the recorded marks, so that they cause no rebuild, which could repeat finished jobs. If the file is
+ * unreadable, all marks count as recorded.
+ */
 export function withoutWarnedCopies(store: Store, marks: Marks): Marks {
   const warned = readWarned(store);
   return marks.map(({ member, mark }) => ({
     member,
-    mark: warned[memberKey(member)] === mark.copy ? { ...mark, copy: undefined } : mark,
+    mark: warned === undefined || warned[memberKey(member)] === mark.copy ? { ...mark, copy: undefined } : mark,
   }));
 }
