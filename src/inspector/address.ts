@@ -46,7 +46,7 @@ function ownPath(name: AddressName, token: string): string {
 }
 
 /** All address files, including those that killed processes have left. */
-const addressFiles = (name: AddressName): string[] =>
+export const addressFiles = (name: AddressName): string[] =>
   namesIn(cotalFolder(name.root))
     .filter((file) => file.startsWith(prefixOf(name)) && file.endsWith('.json'))
     .map((file) => join(cotalFolder(name.root), file));
@@ -68,14 +68,14 @@ const store = (path: string, address: Address): void => writeAtomic(path, `${JSO
 /** Stores the address of an inspector of this process, and deletes those of processes that have ended. */
 export function writeAddress(name: AddressName, { port, token }: { port: number; token: string }): void {
   const address: Address = { pid: process.pid, start: startOf(process.pid), port, token };
-  // A process of 0.17.0 or earlier has only the file that is about to be replaced.
+  // Copy the previous address before replacing it: a process of 0.17.0 or earlier has no file of its own.
   const previous = addressIn(addressPath(name));
   if (isRunning(previous)) store(ownPath(name, previous.token), previous);
   store(ownPath(name, token), address);
   store(addressPath(name), address);
   for (const path of addressFiles(name)) {
     const other = addressIn(path);
-    // If the mesh runs in another container, its pids prove nothing here.
+    // Delete nothing if the mesh runs in another container: its processes are invisible here, and would look ended.
     if (other && !isRunning(other) && otherHost(name.root) === undefined) rmSync(path, { force: true });
   }
 }
@@ -93,7 +93,7 @@ export function removeAddress(name: AddressName, token: string): void {
  */
 export function readAddresses(name: AddressName): Address[] {
   const running = [addressPath(name), ...addressFiles(name)].map(addressIn).filter(isRunning);
-  // Unlike `addressIn`, this read reports an unreadable file.
+  // Read the shared file again if nothing was found, so that the user gets an error if it is unreadable.
   if (running.length === 0) return [readJsonFile(addressPath(name), addressSchema)].filter(isRunning);
   return [...new Map(running.map((address) => [address.token, address])).values()];
 }

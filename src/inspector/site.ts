@@ -51,7 +51,7 @@ function checkHostAndOrigin(request: IncomingMessage, port: number, isLocal: boo
   const { host = '', origin } = request.headers;
   const direct = [`${LOOPBACK}:${port}`, `localhost:${port}`];
   const isForwarded = LOOPBACK_HOST.test(host) && !direct.includes(host);
-  // Through a tunnel, `Origin` must equal `Host`. On the browser's machine, our port number may belong to another program.
+  // Through a tunnel, accept only the tunnel's own origin. On the browser's machine, another program may listen on our port.
   const ours = isForwarded ? [host] : direct;
   if (isLocal && !ours.includes(host)) return refusal(421, 'this port answers to its loopback address alone');
   if (origin !== undefined && !ours.some((name) => origin === `http://${name}`)) {

@@ -8,7 +8,7 @@ import { Workstation } from '../support/workstation.ts';
 
 vi.setConfig({ testTimeout: 180_000, hookTimeout: 180_000 });
 
-const ws = new Workstation();
+const ws = new Workstation({}, { manager: true });
 const LATEST = 'inspect.delivery.KEY.json';
 const ownFiles = () => globSync(ws.file('inspect.delivery.KEY.*.json'));
 let address: string;
@@ -58,7 +58,7 @@ it('a standby is shown with the daemon’s address, and removes the file of a ki
   const standby = await startStandby();
   const ran = await inspect();
   await end(standby);
-  expect(ran.json()).toMatchObject({ pid: standby.pid, others: [] });
+  expect(ran.json()).toMatchObject({ pid: standby.pid, others: ['manager'] });
   expect(ran.stderr).toContain(JSON.parse(address).token);
   expect(ownFiles().map((path) => readFileSync(path, 'utf8'))).toEqual([address]);
 });
@@ -80,6 +80,12 @@ it('an inspector is found although another one on its port has answered, as in n
 it('a damaged address file does not hide the daemon', async () => {
   writeFileSync(ws.file(LATEST), '{');
   await findsDaemon();
+});
+
+it('doctor still advises --inspect after a standby has ended', async () => {
+  await end(await startStandby());
+  await ws.run(['down', 'manager']);
+  expect((await ws.run(['doctor'])).stderr).toContain('give each start --inspect again');
 });
 
 async function addressesOfWorkers(httpPort: number) {

@@ -76,6 +76,8 @@ it.each(['up --detach', 'up -d', 'up'])(
     const { stderr } = await cotal(ws, 'inspect --space main', 1);
     expect(stderr).not.toContain('foreground');
     expect(stderr).toContain(`a backup is being restored (pid ${up.pid}): let it finish`);
+    const { facts } = (await ws.run(['status', '--json', '--space', 'main'])).json();
+    expect(facts.map(({ name }) => name)).toContain('up.process');
     const beside = await cotal(ws, 'inspect --space other', 1);
     expect(beside.stderr).toContain('let it finish');
     expect((await cotal(ws, UP, 1)).stderr).toContain('let it finish');

@@ -3,8 +3,7 @@
  * `--fix` repairs what can be repaired on this machine.
  */
 
-import { existsSync } from 'node:fs';
-import { addressPath } from '../../inspector/address.ts';
+import { addressFiles } from '../../inspector/address.ts';
 import { adviceFor } from '../../launcher/doctor/advice.ts';
 import { factsOf } from '../../launcher/doctor/facts.ts';
 import { commandsOf } from '../../launcher/doctor/mesh-commands.ts';
@@ -38,7 +37,7 @@ export const define: Define = (command, frame) => {
       const checks = (process.stdout.isTTY ? problemsText : checksText)(call.out, shown);
       printFacts(call.out, shown, checks + agentsText(call.out, facts, call.shared));
       const advice = adviceFor(facts, asked);
-      const isInspected = existsSync(addressPath({ ...workspace, what: 'delivery' }));
+      const isInspected = addressFiles({ ...workspace, what: 'delivery' }).length > 0;
       if (advice.some((line) => line.includes('"cotal up')) && isInspected)
         advice.push('give each start --inspect again, or its inspector is off');
       // In a standby's folder no option is added, because some of the advised commands are for the main workspace.

@@ -19,6 +19,8 @@ interface InspectFlags {
 type Running = readonly [Inspected, Address];
 
 const ANSWER_MS = 5_000;
+/** How long to wait for older inspectors once the latest of their kind has answered, so that a hung one causes no long delay. */
+const OTHERS_MS = 250;
 
 export const define: Define = (command, frame) => {
   command
@@ -66,23 +68,32 @@ export const define: Define = (command, frame) => {
 
 /** The processes of this space whose inspector answers. */
 async function answering({ root, space }: Workspace): Promise<Running[]> {
-  const all = inspected.flatMap((what) =>
-    readAddresses({ root, what, space }).map((address): Running => [what, address]),
-  );
-  const isShared = ({ port }: Address): boolean => all.filter(([, other]) => other.port === port).length > 1;
-  const answered = await Promise.all(all.map(([, address]) => answers(address, isShared(address))));
-  return all.filter((_, nth) => answered[nth]);
+  const kinds = inspected.map((what) => readAddresses({ root, what, space }).map((each): Running => [what, each]));
+  const ports = kinds.flat().map(([, { port }]) => port);
+  const sharedPorts = new Set(ports.filter((port, nth) => ports.indexOf(port) !== nth));
+  return (await Promise.all(kinds.map((running) => answeringOfKind(running, sharedPorts)))).flat();
+}
+
+/** Probes the inspectors of one kind at once. `running` begins with the one that opened last. */
+async function answeringOfKind(running: readonly Running[], sharedPorts: ReadonlySet<number>): Promise<Running[]> {
+  const late = new AbortController();
+  const giveUpIn = (ms: number): void => void setTimeout(() => late.abort(), ms).unref();
+  giveUpIn(ANSWER_MS);
+  const probes = running.map(([, address]) => answers(address, sharedPorts.has(address.port), late.signal));
+  if (await probes[0]) giveUpIn(OTHERS_MS);
+  const answered = await Promise.all(probes);
+  return running.filter((_, nth) => answered[nth]);
 }
 
 const kindsOf = (running: readonly Running[]): Inspected[] => [...new Set(running.map(([what]) => what))];
 
 /**
- * @param isShared Whether another address has this port. Then 403 counts as an answer, because workers of `node:cluster`
- *   refuse each other's tokens.
+ * @param isShared Whether another inspector has the same port, as workers of `node:cluster` can. The probe may then reach
+ *   the wrong worker, so 403 also counts as an answer.
  */
-async function answers(address: Address, isShared: boolean): Promise<boolean> {
+async function answers(address: Address, isShared: boolean, signal: AbortSignal): Promise<boolean> {
   try {
-    const { ok, status } = await fetch(urlOf(address), { method: 'HEAD', signal: AbortSignal.timeout(ANSWER_MS) });
+    const { ok, status } = await fetch(urlOf(address), { method: 'HEAD', signal });
     return ok || (isShared && status === 403);
   } catch {
     return false;

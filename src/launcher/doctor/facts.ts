@@ -48,7 +48,7 @@ import { type Fact, type FactOptions, fact, type Opened } from './fact.ts';
 import { keyFacts } from './key-facts.ts';
 import { leaseFact } from './lease-fact.ts';
 import { linkFacts } from './link-fact.ts';
-import { commandsOf, startAlone } from './mesh-commands.ts';
+import { commandsOf, startAlone, upPidOf } from './mesh-commands.ts';
 import { OUTCOMES_FACT, outcomesFact, withHolders } from './outcomes-fact.ts';
 import { parkedFact } from './parked-fact.ts';
 import { pendingFact, withoutConfirmed } from './pending-fact.ts';
@@ -226,7 +226,7 @@ function processFacts({ root, space, way, isRepaired }: FactOptions, what: 'deli
   const name = { root, what, space };
   const { record, starting: known } = knownProcesses(name);
   const starting = known.map(({ pid }) => pid);
-  const up = 'pid' in way ? way.pid : undefined;
+  const up = upPidOf(way);
   const [unrecorded] = record.kind === 'running' ? [] : unrecordedProcesses(name);
   if (unrecorded !== undefined) {
     return [

@@ -9,8 +9,11 @@ import { meshElsewhere } from '../broker-of-root.ts';
 import { isContainerCommand, RESTART_CONTAINER } from '../container.ts';
 
 export type Way =
-  /** `background` is also a mesh that is stopped. `embedded`: another program runs its daemon. */
-  | { readonly kind: 'background' | 'embedded' | 'standby' }
+  /**
+   * `background` is also a mesh that is stopped. `embedded`: another program runs its daemon. `startedBy`: the pid
+   * of a `cotal up --detach` that is still starting it.
+   */
+  | { readonly kind: 'background' | 'embedded' | 'standby'; readonly startedBy?: number | undefined }
   /** The `cotal up` with this pid runs it. */
   | { readonly kind: 'foreground' | 'container'; readonly pid: number }
   /** It runs in another container, `host`. `host` is absent if this command is itself a container's first process, where nothing can be detached. */
@@ -24,13 +27,20 @@ export function wayOf({ root, space }: { root: string; space: string }): Way {
   if (pid !== undefined && !isDetaching(pid))
     return { kind: isContainerCommand(pid) ? 'container' : 'foreground', pid };
   if (isContainerCommand(process.pid)) return { kind: 'elsewhere' };
-  return { kind: hostOf({ root, what: 'delivery', space }) === undefined ? 'background' : 'embedded' };
+  const kind = hostOf({ root, what: 'delivery', space }) === undefined ? 'background' : 'embedded';
+  return { kind, startedBy: pid };
 }
 
-/** Whether this `cotal up` has `--detach`. It holds the same lock as one in the foreground, until its start has ended. */
+/** Whether this `cotal up` has `--detach`. The lock cannot tell, because a detaching `up` also holds it while it starts. */
 function isDetaching(pid: number): boolean {
   const seen = inspectProcess(pid);
   return seen.kind === 'alive' && (seen.argv ?? []).some((word) => word === '--detach' || word === '-d');
+}
+
+/** The pid of the `cotal up` that starts or runs the mesh on this host. */
+export function upPidOf(way: Way): number | undefined {
+  if ('pid' in way) return way.pid;
+  return 'startedBy' in way ? way.startedBy : undefined;
 }
 
 /** Parts of a sentence, with each command in double quotes. */
