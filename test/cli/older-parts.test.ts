@@ -2,6 +2,7 @@
 import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
+import { textOf } from '../../src/client/client.ts';
 import {
   as,
   awaitFloor,
@@ -94,6 +95,30 @@ it.each(['DLV_main', 'DLV_main/msgs'])(
     expect(await failingChecks()).toEqual([]);
   },
 );
+
+it('an older DLV repeats no job that was confirmed before its end, although INBOX still has its entry', async () => {
+  copyOf('stopped');
+  // The entries of confirmed jobs stay in INBOX, as they do for a worker that never pauses.
+  await up('', { COTAL_DELIVERY_REMOVAL_DELAY_MS: '600000', COTAL_DELIVERY_WINDOW_SIZE: '256' });
+  const awaitCopies = (count: number) =>
+    as('ida', (ida) => until(async () => (await ida.pendingCount()).handedOff === count, 'the copies', 60_000));
+  await giveJobs(as, ['running', ...BACKLOG]);
+  await as('ida', async (ida) => {
+    for await (const each of ida.read({ follow: true, limit: BACKLOG.length + 1 })) {
+      if (textOf(each.message) !== 'running') await each.confirm();
+    }
+  });
+  await awaitCopies(1);
+  const putBack = keep('DLV_main');
+  await giveJobs(as, ['late']);
+  await awaitCopies(2);
+  await cotal('down');
+  putBack();
+  expect(await up()).toContain(SHORT);
+  await awaitCopies(2);
+  // The running job comes again only once its delivery has timed out.
+  expect((await jobsOf(as)).filter((text) => text !== 'running')).toEqual(['late']);
+});
 
 it('doctor names an older DLV and an emptied writer, backup works, and an up that is killed is finished by the next', async () => {
   await shortenDlv();

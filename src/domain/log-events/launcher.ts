@@ -63,7 +63,7 @@ export const launcherEvents = defineEvents({
     level: 'warn',
     line: '! up: stream {stream} lacks its end. Pending posts may be lost if a daemon or an embedded manager has run since that loss, or if INBOX has lost them too; "cotal history" may still have them',
     meaning:
-      'Otherwise no pending post had its copy there. `up` notes the warning in `.cotal/space.KEY/warned-marks.json`. Keep that file: without it, a later `up` may rebuild the stream and repeat finished jobs.',
+      '`up` notes the warning in `.cotal/space.KEY/warned-marks.json`. Keep that file: without it, a later `up` may rebuild the stream and repeat finished jobs. If it is unreadable, `up` only warns, so posts may be lost then too.',
   },
   'up.replaying': {
     level: 'warn',

@@ -28,9 +28,9 @@ export async function chatCursors(store: Store, memberships: MemberRows['members
 }
 
 /**
- * Where a shortened CHAT ended before new posts got the sequences of the lost ones; `lastSeq` if no post is known to be new.
- * A new post was stored after a cursor had reached its sequence. If the clock was set back, old posts look like that too.
- * So a new post must also have a later time than every post that the writer has fanned out.
+ * Returns the last sequence of a shortened CHAT before new posts were added, or `lastSeq` if none is known to be new.
+ * A post is new if a cursor had reached its sequence before it was stored, and it is later than every post that was fanned
+ * out. The second test guards against a clock that was set back.
  */
 export async function endBeforeNewPosts(store: Store, lastSeq: number): Promise<number> {
   const newest = must(await store.rows.floor(), 'read').row?.newest;
@@ -38,7 +38,7 @@ export async function endBeforeNewPosts(store: Store, lastSeq: number): Promise<
   const cursors = await chatCursors(store, await store.memberships());
   const highest = cursors.reduce((most, { seq }) => Math.max(most, seq), 0);
   const { position } = must(await store.posts.consumerInfo(), 'info');
-  // Posts that the writer has got are old. So are posts up to `newest.after`, since `newest.at` covers only later ones.
+  // Skip the posts that the writer has received, and those up to `newest.after`, whose times cannot be compared.
   const range = { after: Math.max(position, newest.after), before: Math.min(highest, lastSeq) + 1 };
   let end = lastSeq;
   for await (const page of store.posts.walk({ channel: '>', ...range, forwards: false, limit: 1 })) {

@@ -44,18 +44,18 @@ export async function lowerMarks(store: Store): Promise<void> {
 /**
  * Derives every member's mark from an INBOX that has all pending posts. `post` is set just below the oldest one without a copy.
  * @param isRefilled Does not lower the field `post` if it is at or below the writer's floor, so that a repeated refill adds no finished posts.
- * @param only The keys of the members whose marks to replace. Default: all.
+ * @param only Replaces only the marks of these members, by key. Each one's entries up to the given sequence stay handed off.
  */
 export async function restoreMarks(
   store: Store,
-  { isRefilled = false, only }: { isRefilled?: boolean; only?: ReadonlySet<string> } = {},
+  { isRefilled = false, only }: { isRefilled?: boolean; only?: ReadonlyMap<string, number> } = {},
 ): Promise<void> {
   const floor = await fannedOutTo(store);
   const copied = new Set<string>();
   for await (const { key, entrySeq, post } of copiesOf(store)) copied.add(`${key} ${entrySeq} ${post}`);
   const waiting = new Map<string, { after: number; lastEntry: number }>();
   for await (const { key, entrySeq, post } of entriesOf(store)) {
-    if (copied.has(`${key} ${entrySeq} ${post}`)) continue;
+    if (copied.has(`${key} ${entrySeq} ${post}`) || entrySeq <= (only?.get(key) ?? 0)) continue;
     waiting.set(key, { after: Math.min(waiting.get(key)?.after ?? floor, post - 1), lastEntry: entrySeq });
   }
   for (const [key, { member, mark }] of await membersOf(store)) {
@@ -63,6 +63,7 @@ export async function restoreMarks(
     const { after = floor, lastEntry } = waiting.get(key) ?? {};
     const old = mark?.post ?? 0;
     await writeMark(store, member, {
+      handedTo: only?.get(key) ?? 0,
       post: isRefilled && old <= floor ? Math.max(old, after) : after,
       ...(lastEntry !== undefined && { rebuilt: { lastEntry, post: floor } }),
     });
@@ -70,7 +71,7 @@ export async function restoreMarks(
 }
 
 async function writeMark(store: Store, member: Member, fields: Partial<LaneMark>): Promise<void> {
-  must(await store.rows.writeMark({ member, mark: { ...fields, handedTo: 0 } }), 'stored');
+  must(await store.rows.writeMark({ member, mark: { handedTo: 0, ...fields } }), 'stored');
 }
 
 /** The writer has stored the entries of all posts up to this sequence. */

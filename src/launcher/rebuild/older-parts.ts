@@ -4,6 +4,8 @@
  * so traffic cannot make an intact stream look short.
  */
 import { z } from 'zod';
+import type { Member } from '../../domain/names.ts';
+import { type PlannedEntry, planLane } from '../../domain/reader/lane-plan.ts';
 import type { StreamEnds } from '../../domain/wire/rows.ts';
 import { bucketStream, buckets, FANOUT_CONSUMER, streams } from '../../domain/wire/subjects.ts';
 import { type MemberRows, must, type Store } from './store.ts';
@@ -23,11 +25,10 @@ export const writerPart = (space: string): string => `consumer ${FANOUT_CONSUMER
  */
 export async function olderParts(store: Store, marks: Marks, lost: readonly string[]): Promise<string[]> {
   const { dlv, inbox } = streams(store.space);
-  // If INBOX is refilled, the daemon makes all copies again anyway. A reset writer is left alone then, because fanning
-  // the history out again restores the lost entries.
+  // A refill of INBOX remakes all copies, so DLV needs no repair. Nor is the writer moved: its replay restores the lost entries.
   if (lost.includes(`stream ${inbox}`)) return [];
   const found: string[] = [];
-  if (!lost.includes(`stream ${dlv}`) && (await hasUncopiedEntry(store, await marksBeyondDlv(store, marks))))
+  if (!lost.includes(`stream ${dlv}`) && (await hasLostCopy(store, await marksBeyondDlv(store, marks))))
     found.push(dlvEndPart(store.space));
   if ((await isWriterReset(store)) && (await isFloorProven(store, marks))) found.push(writerPart(store.space));
   return found;
@@ -40,17 +41,35 @@ export async function marksBeyondDlv(store: Store, marks: Marks): Promise<Marks>
   return marks.filter(({ mark }) => (mark.copy ?? 0) > last_seq);
 }
 
-/** Whether one of the marks has passed an entry that has no copy. A daemon would take that entry for confirmed. */
-async function hasUncopiedEntry(store: Store, marks: Marks): Promise<boolean> {
-  for (const { member, mark } of marks) {
-    const copied = new Set(must(await store.copies.held({ member }), 'read').copies.map(({ entrySeq }) => entrySeq));
-    for (let after = 0; after < mark.handedTo; ) {
-      const { entries } = must(await store.entries.page({ member, after, limit: PAGE }), 'read');
-      if (entries.some(({ seq }) => seq <= mark.handedTo && !copied.has(seq))) return true;
-      after = entries.at(-1)?.seq ?? mark.handedTo;
-    }
-  }
+async function hasLostCopy(store: Store, marks: Marks): Promise<boolean> {
+  for (const { member } of marks) if ((await checkCopies(store, member)).hasLost) return true;
   return false;
+}
+
+/**
+ * Compares a member's mark with a short DLV. A copy is lost if the mark has it as unconfirmed, and DLV lacks it.
+ * `handedTo` is the member's last entry before the first one that has to be handed off.
+ */
+export async function checkCopies(store: Store, member: Member): Promise<{ hasLost: boolean; handedTo: number }> {
+  const { mark, storedAt } = must(await store.rows.mark({ member }), 'read');
+  const copied = new Set(must(await store.copies.held({ member }), 'read').copies.map(({ entrySeq }) => entrySeq));
+  const entries = await entriesUpTo(store, member, mark.handedTo);
+  const { settled, waiting } = planLane(entries, copied, { ...mark, storedAt });
+  const { unconfirmed = [[0, mark.handedTo]] } = mark;
+  const firstLost = settled.find((seq) => unconfirmed.some(([from, to]) => from <= seq && seq <= to));
+  const firstToHand = Math.min(firstLost ?? Infinity, waiting[0] ?? Infinity);
+  return { hasLost: firstLost !== undefined, handedTo: entries.findLast(({ seq }) => seq < firstToHand)?.seq ?? 0 };
+}
+
+async function entriesUpTo(store: Store, member: Member, upTo: number): Promise<PlannedEntry[]> {
+  const found: PlannedEntry[] = [];
+  for (let after = 0; after < upTo; ) {
+    const { entries } = must(await store.entries.page({ member, after, limit: PAGE }), 'read');
+    for (const { seq, storedAt, entry } of entries)
+      if (seq <= upTo) found.push({ seq, storedAt, channel: entry?.channel });
+    after = entries.at(-1)?.seq ?? upTo;
+  }
+  return found;
 }
 
 /**

@@ -6,7 +6,7 @@ import type { Journal } from '../../services/ports.ts';
 import { withBackupLink } from '../backup/access.ts';
 import { mayBeServed } from './daemons.ts';
 import { restoreMarks } from './marks.ts';
-import { isWriterReset, marksBeyondDlv, olderParts, writerPart } from './older-parts.ts';
+import { checkCopies, isWriterReset, marksBeyondDlv, olderParts, writerPart } from './older-parts.ts';
 import { must, type Store, type StoreAccess } from './store.ts';
 import { marksToWarnOf, noteWarned, withoutWarnedCopies } from './warned-marks.ts';
 
@@ -32,9 +32,12 @@ export async function surveyOlderParts(store: Store, journal: Journal, lost: rea
   }
 }
 
+/** Lowers each mark that is beyond DLV to just below its first lost copy, so that the jobs before that stay finished. */
 export async function restoreMarksBeyondDlv(store: Store): Promise<void> {
   const marks = await marksBeyondDlv(store, withoutWarnedCopies(store, await store.marks()));
-  await restoreMarks(store, { only: new Set(marks.map(({ member }) => memberKey(member))) });
+  const only = new Map<string, number>();
+  for (const { member } of marks) only.set(memberKey(member), (await checkCopies(store, member)).handedTo);
+  await restoreMarks(store, { only });
 }
 
 /** Moves the writer's consumer to the stored floor in one request, so that a killed `up` cannot leave it deleted. */

@@ -39,8 +39,8 @@ export function marksToWarnOf(store: Store, marks: Marks): Marks {
 }
 
 /**
- * Leaves `copy` out of the recorded marks, so that they cause no rebuild, which could repeat finished jobs. If the file is
- * unreadable, all marks count as recorded.
+ * Removes `copy` from the marks that `up` has warned of, so that they trigger no rebuild, which could repeat finished jobs.
+ * If the file is unreadable, removes it from all marks.
  */
 export function withoutWarnedCopies(store: Store, marks: Marks): Marks {
   const warned = readWarned(store);

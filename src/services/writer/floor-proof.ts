@@ -6,7 +6,10 @@ export class FloorProof {
   #newest: FloorRow['newest'];
   #lastRead: { readonly floor: number; readonly ends: StreamEnds } | undefined;
 
-  /** Continues with the stored row. If the consumer's `position` is beyond it, the times of some posts are unknown, so `newest` begins anew. */
+  /**
+   * Takes `newest` from the stored row. If the consumer is past that row's floor, the times of the posts in between are
+   * unknown, so it starts again at `position`.
+   */
   resume(row: FloorRow | undefined, position: number): void {
     const stored = row !== undefined && row.floor >= position ? row.newest : undefined;
     this.#newest = { after: Math.min(stored?.after ?? position, position), at: stored?.at ?? 0 };

@@ -80,8 +80,8 @@ export class RetentionLosses {
   }
 
   /**
-   * The sequences in a gap that CHAT still has; undefined if the broker does not answer. Reads in batches, because a gap
-   * can span the whole history if `up` moves the consumer.
+   * The sequences in a gap that CHAT still has; undefined if the broker does not answer. Reads in batches: if `up`
+   * moves the consumer under a running daemon, the gap can be the whole history.
    */
   async #storedIn({ from, to }: Gap): Promise<number[] | undefined> {
     const seqs: number[] = [];

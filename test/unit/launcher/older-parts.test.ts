@@ -1,8 +1,8 @@
 /** The checks for parts of the store that are older than the rest, without a broker. */
 import { expect, it } from 'vitest';
 import { endBeforeNewPosts } from '../../../src/launcher/rebuild/chat-cursors.ts';
-import { olderParts } from '../../../src/launcher/rebuild/older-parts.ts';
-import { Position } from '../../../src/services/reader/members/position.ts';
+import { checkCopies, olderParts } from '../../../src/launcher/rebuild/older-parts.ts';
+import { CopyWindow } from '../../../src/services/reader/members/copy-window.ts';
 import { FloorProof } from '../../../src/services/writer/floor-proof.ts';
 
 const DLV = 'the end of stream DLV_main';
@@ -18,6 +18,7 @@ function storeWith({
   delivered = { consumer_seq: 3, stream_seq: 3 },
   ends = {},
   memberships = [],
+  mark = {},
   isOnCluster = false,
 }) {
   const posts = times.map((storedAt, nth) => ({ seq: nth + 1, storedAt }));
@@ -28,11 +29,16 @@ function storeWith({
     postAfter: async (seq) => posts[seq],
     memberships: async () => memberships,
     copies: { held: async () => ({ kind: 'read', copies: [{ entrySeq: 3 }] }) },
-    entries: { page: async ({ after }) => ({ kind: 'read', entries: [{ seq: Math.max(3, after + 1) }] }) },
+    entries: {
+      page: async ({ after }) => ({
+        kind: 'read',
+        entries: [{ seq: Math.max(3, after + 1), storedAt: after, entry: { channel: 'ops' } }],
+      }),
+    },
     acls: async () => [],
     channels: async () => [],
     read: async (_, read) => [read('=fanout', { data: Buffer.from(JSON.stringify(row)), storedAt: rowAt })],
-    rows: { floor: async () => ({ kind: 'read', row }) },
+    rows: { floor: async () => ({ kind: 'read', row }), mark: async () => ({ kind: 'read', mark, storedAt: 6 }) },
     daemon: { api: async () => ({ kind: 'reply', value: { delivered } }) },
     posts: {
       ends: async () => ({ kind: 'read', ends: { ...ENDS, post: posts.length, postAt: times.at(-1), ...ends } }),
@@ -46,6 +52,7 @@ it.each([
   ['a whole store', {}, []],
   ['a mark beyond DLV', { mark: { copy: 6 } }, [DLV]],
   ['a mark beyond DLV whose entries all have a copy', { mark: { copy: 6, handedTo: 3 } }, []],
+  ['a mark beyond DLV whose unconfirmed entries all have a copy', { mark: { copy: 6, unconfirmed: [[3, 3]] } }, []],
   ['a mark that names no copy', { mark: { copy: undefined } }, []],
   ['a DLV that is lost anyway', { mark: { copy: 6 }, lost: ['stream DLV_main'] }, []],
   ['a reset writer', RESET, [WRITER]],
@@ -63,7 +70,7 @@ it.each([
   ['a cluster', { ...RESET, mark: { copy: 6 }, isOnCluster: true }, []],
 ])('the older parts of %s', async (_, { mark, lost = [], ...state }, parts) => {
   const marks = [{ mark: { handedTo: 4, copy: 5, ...mark } }];
-  expect(await olderParts(storeWith(state), marks, lost)).toEqual(parts);
+  expect(await olderParts(storeWith({ ...state, ...marks[0] }), marks, lost)).toEqual(parts);
 });
 
 const LAGGING = { row: { floor: 1, newest: { after: 0, at: 10 } }, rowAt: 15 };
@@ -92,11 +99,48 @@ it.each([
   expect(await endBeforeNewPosts(store, 4)).toBe(end);
 });
 
-it('a mark names its last copy, also after a batch without copies', () => {
-  const position = new Position();
-  position.pass({ entries: [{ seq: 1 }], release: [], withheld: [] }, 12);
-  position.pass({ entries: [{ seq: 2 }], release: [], withheld: [] });
-  expect(position.mark).toMatchObject({ handedTo: 2, copy: 12 });
+it.each([
+  [
+    'its first lost copy',
+    {
+      unconfirmed: [
+        [3, 3],
+        [6, 7],
+      ],
+    },
+    { hasLost: true, handedTo: 5 },
+  ],
+  ['any entry without a copy, if it has no ranges', {}, { hasLost: true, handedTo: 3 }],
+  ['a withheld entry', { unconfirmed: [], withheld: [['ops', 5]] }, { hasLost: false, handedTo: 4 }],
+  ['an entry that is newer than itself', { handedTo: 9, unconfirmed: [] }, { hasLost: false, handedTo: 7 }],
+  ['nothing else', { unconfirmed: [[3, 3]] }, { hasLost: false, handedTo: 7 }],
+])('a mark beyond DLV goes back before %s', async (_, mark, result) => {
+  expect(await checkCopies(storeWith({ mark: { handedTo: 7, ...mark } }), {})).toEqual(result);
+});
+
+/** The ranges after copies of these entries were added, and some were confirmed. */
+function rangesOf(entrySeqs, isConfirmed) {
+  const window = new CopyWindow();
+  for (const entrySeq of entrySeqs) window.add({ seq: entrySeq, entrySeq, channel: 'ops', bytes: 1 });
+  for (const seq of entrySeqs.filter(isConfirmed)) window.remove(seq);
+  return window.entryRanges;
+}
+
+it('the ranges of a window leave out confirmed copies, and cover one that is out of order', () => {
+  expect(rangesOf([10, 20, 30, 40, 50, 5], (seq) => seq === 30)).toEqual([
+    [10, 20],
+    [40, 50],
+    [5, 5],
+  ]);
+});
+
+it('too many ranges are merged at the oldest end', () => {
+  const ranges = rangesOf([...Array(256).keys()], (seq) => seq % 2 === 1);
+  expect(ranges).toHaveLength(64);
+  expect(ranges.slice(0, 2)).toEqual([
+    [0, 128],
+    [130, 130],
+  ]);
 });
 
 it.each([

@@ -5,10 +5,13 @@ export type HowSettled = 'confirmed' | 'terminated';
 
 /** A smaller copy counts as this. */
 const SMALL_BYTES = 512;
+/** Limits the size of a mark, which has `entryRanges`. */
+const MAX_RANGES = 64;
 
 export class CopyWindow {
-  /** By DLV sequence. */
-  readonly #copies = new Map<number, HeldCopy>();
+  /** By DLV sequence. `nth` numbers the copies as they are added, so a gap means that one has left the window. */
+  readonly #copies = new Map<number, HeldCopy & { readonly nth: number }>();
+  #added = 0;
   #bytes = 0;
   /** Copies of one channel share this string: in V8, a substring keeps the whole text that it was cut from in memory. */
   #lastChannel = '';
@@ -29,6 +32,23 @@ export class CopyWindow {
   get entrySeqs(): number[] {
     return this.all.map(({ entrySeq }) => entrySeq);
   }
+  /**
+   * Ranges of INBOX sequences that cover the entries of these copies. They leave out the copies that were confirmed in
+   * between, except in the oldest range if there are too many.
+   */
+  get entryRanges(): [number, number][] {
+    const ranges: [number, number][] = [];
+    let next = 0;
+    for (const { entrySeq, nth } of this.#copies.values()) {
+      const last = ranges.at(-1);
+      if (last !== undefined && nth === next && entrySeq > last[1]) last[1] = entrySeq;
+      else ranges.push([entrySeq, entrySeq]);
+      next = nth + 1;
+    }
+    if (ranges.length <= MAX_RANGES) return ranges;
+    const oldest = ranges.splice(0, ranges.length - MAX_RANGES + 1).flat();
+    return [[Math.min(...oldest), Math.max(...oldest)], ...ranges];
+  }
 
   get(seq: number): HeldCopy | undefined {
     return this.#copies.get(seq);
@@ -37,7 +57,7 @@ export class CopyWindow {
   add(copy: HeldCopy): void {
     this.remove(copy.seq);
     if (copy.channel !== this.#lastChannel) this.#lastChannel = copy.channel;
-    this.#copies.set(copy.seq, { ...copy, channel: this.#lastChannel });
+    this.#copies.set(copy.seq, { ...copy, channel: this.#lastChannel, nth: this.#added++ });
     this.#bytes += Math.max(copy.bytes, SMALL_BYTES);
   }
 
