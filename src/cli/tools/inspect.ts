@@ -19,7 +19,7 @@ interface InspectFlags {
 type Running = readonly [Inspected, Address];
 
 const ANSWER_MS = 5_000;
-/** How long to wait for older inspectors once the latest of their kind has answered, so that a hung one causes no long delay. */
+/** Once the newest inspector of a kind has answered, the others get this long, because one of them may hang. */
 const OTHERS_MS = 250;
 
 export const define: Define = (command, frame) => {

@@ -44,7 +44,7 @@ export async function lowerMarks(store: Store): Promise<void> {
 /**
  * Derives every member's mark from an INBOX that has all pending posts. `post` is set just below the oldest one without a copy.
  * @param isRefilled Does not lower the field `post` if it is at or below the writer's floor, so that a repeated refill adds no finished posts.
- * @param only Replaces only the marks of these members, by key. Each one's entries up to the given sequence stay handed off.
+ * @param only Maps a member's key to its new `handedTo`. The marks of other members stay unchanged.
  */
 export async function restoreMarks(
   store: Store,

@@ -47,13 +47,17 @@ async function hasLostCopy(store: Store, marks: Marks): Promise<boolean> {
 }
 
 /**
- * Compares a member's mark with a short DLV. A copy is lost if the mark has it as unconfirmed, and DLV lacks it.
- * `handedTo` is the member's last entry before the first one that has to be handed off.
+ * Compares a member's mark with a short DLV. A copy is lost if the mark lists its entry as unconfirmed, and DLV lacks it.
+ * Returns as `handedTo` the value to lower the mark to: the last entry before the first lost or waiting one.
  */
 export async function checkCopies(store: Store, member: Member): Promise<{ hasLost: boolean; handedTo: number }> {
   const { mark, storedAt } = must(await store.rows.mark({ member }), 'read');
-  const copied = new Set(must(await store.copies.held({ member }), 'read').copies.map(({ entrySeq }) => entrySeq));
+  const { copies } = must(await store.copies.held({ member }), 'read');
   const entries = await entriesUpTo(store, member, mark.handedTo);
+  // The sequence of a lost entry is assigned again, so a copy also has to be of the entry's post.
+  const posts = new Map(entries.map(({ seq, post }) => [seq, post]));
+  const matching = copies.filter(({ entrySeq, post }) => posts.get(entrySeq) === post);
+  const copied = new Set(matching.map(({ entrySeq }) => entrySeq));
   const { settled, waiting } = planLane(entries, copied, { ...mark, storedAt });
   const { unconfirmed = [[0, mark.handedTo]] } = mark;
   const firstLost = settled.find((seq) => unconfirmed.some(([from, to]) => from <= seq && seq <= to));
@@ -66,7 +70,7 @@ async function entriesUpTo(store: Store, member: Member, upTo: number): Promise<
   for (let after = 0; after < upTo; ) {
     const { entries } = must(await store.entries.page({ member, after, limit: PAGE }), 'read');
     for (const { seq, storedAt, entry } of entries)
-      if (seq <= upTo) found.push({ seq, storedAt, channel: entry?.channel });
+      if (seq <= upTo) found.push({ seq, storedAt, post: entry?.seq, channel: entry?.channel });
     after = entries.at(-1)?.seq ?? upTo;
   }
   return found;

@@ -19,6 +19,7 @@ function storeWith({
   ends = {},
   memberships = [],
   mark = {},
+  copiedPost = 1,
   isOnCluster = false,
 }) {
   const posts = times.map((storedAt, nth) => ({ seq: nth + 1, storedAt }));
@@ -28,11 +29,11 @@ function storeWith({
     state: async () => ({ last_seq: 5 }),
     postAfter: async (seq) => posts[seq],
     memberships: async () => memberships,
-    copies: { held: async () => ({ kind: 'read', copies: [{ entrySeq: 3 }] }) },
+    copies: { held: async () => ({ kind: 'read', copies: [{ entrySeq: 3, post: copiedPost }] }) },
     entries: {
       page: async ({ after }) => ({
         kind: 'read',
-        entries: [{ seq: Math.max(3, after + 1), storedAt: after, entry: { channel: 'ops' } }],
+        entries: [{ seq: Math.max(3, after + 1), storedAt: after, entry: { seq: 1, channel: 'ops' } }],
       }),
     },
     acls: async () => [],
@@ -53,6 +54,11 @@ it.each([
   ['a mark beyond DLV', { mark: { copy: 6 } }, [DLV]],
   ['a mark beyond DLV whose entries all have a copy', { mark: { copy: 6, handedTo: 3 } }, []],
   ['a mark beyond DLV whose unconfirmed entries all have a copy', { mark: { copy: 6, unconfirmed: [[3, 3]] } }, []],
+  [
+    'a mark beyond DLV whose entry has only the copy of another post',
+    { mark: { copy: 6, handedTo: 3 }, copiedPost: 2 },
+    [DLV],
+  ],
   ['a mark that names no copy', { mark: { copy: undefined } }, []],
   ['a DLV that is lost anyway', { mark: { copy: 6 }, lost: ['stream DLV_main'] }, []],
   ['a reset writer', RESET, [WRITER]],

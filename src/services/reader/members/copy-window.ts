@@ -5,11 +5,11 @@ export type HowSettled = 'confirmed' | 'terminated';
 
 /** A smaller copy counts as this. */
 const SMALL_BYTES = 512;
-/** Limits the size of a mark, which has `entryRanges`. */
+/** The most ranges that a mark stores, to keep it small. */
 const MAX_RANGES = 64;
 
 export class CopyWindow {
-  /** By DLV sequence. `nth` numbers the copies as they are added, so a gap means that one has left the window. */
+  /** By DLV sequence. `nth` is the order of adding: a gap in it means that a copy in between was removed. */
   readonly #copies = new Map<number, HeldCopy & { readonly nth: number }>();
   #added = 0;
   #bytes = 0;
@@ -33,8 +33,8 @@ export class CopyWindow {
     return this.all.map(({ entrySeq }) => entrySeq);
   }
   /**
-   * Ranges of INBOX sequences that cover the entries of these copies. They leave out the copies that were confirmed in
-   * between, except in the oldest range if there are too many.
+   * The INBOX sequences of these copies, as ranges. A range ends where a copy was removed. It can still cover confirmed
+   * entries after a recovery, or if the oldest ranges were merged.
    */
   get entryRanges(): [number, number][] {
     const ranges: [number, number][] = [];
