@@ -48,13 +48,13 @@ async function hasLostCopy(store: Store, marks: Marks): Promise<boolean> {
 
 /**
  * Compares a member's mark with a short DLV. A copy is lost if the mark lists its entry as unconfirmed, and DLV lacks it.
- * Returns as `handedTo` the value to lower the mark to: the last entry before the first lost or waiting one.
+ * `handedTo` is the mark's new value: the last entry before the first one that still needs a copy.
  */
 export async function checkCopies(store: Store, member: Member): Promise<{ hasLost: boolean; handedTo: number }> {
   const { mark, storedAt } = must(await store.rows.mark({ member }), 'read');
   const { copies } = must(await store.copies.held({ member }), 'read');
   const entries = await entriesUpTo(store, member, mark.handedTo);
-  // The sequence of a lost entry is assigned again, so a copy also has to be of the entry's post.
+  // INBOX reuses the sequences of lost entries, so match the post too.
   const posts = new Map(entries.map(({ seq, post }) => [seq, post]));
   const matching = copies.filter(({ entrySeq, post }) => posts.get(entrySeq) === post);
   const copied = new Set(matching.map(({ entrySeq }) => entrySeq));

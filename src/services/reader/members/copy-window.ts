@@ -34,7 +34,7 @@ export class CopyWindow {
   }
   /**
    * The INBOX sequences of these copies, as ranges. A range ends where a copy was removed. It can still cover confirmed
-   * entries after a recovery, or if the oldest ranges were merged.
+   * entries: a recovery forgets the removals, and the oldest ranges may be merged.
    */
   get entryRanges(): [number, number][] {
     const ranges: [number, number][] = [];
