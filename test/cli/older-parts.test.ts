@@ -120,6 +120,32 @@ it('an older DLV repeats no job that was confirmed before its end, although INBO
   expect((await jobsOf(as)).filter((text) => text !== 'running')).toEqual(['late']);
 });
 
+it('a retried job in an older DLV brings no finished one back if INBOX is lost before a daemon has served', async () => {
+  copyOf('stopped');
+  await up();
+  await giveJobs(as, ['retried', ...BACKLOG]);
+  await as('ida', async (ida) => {
+    for await (const each of ida.read({ follow: true, limit: BACKLOG.length + 1 })) {
+      await (textOf(each.message) === 'retried' ? each.park('by hand') : each.confirm());
+    }
+  });
+  await awaitFloor(LAST_POST + BACKLOG.length + 1);
+  await cotal('down');
+  const putBack = keep('DLV_main');
+  await up();
+  await as('ida', async (ida) => {
+    await ida.retryParked((await ida.parked()).items[0].key);
+    await until(async () => (await ida.pendingCount()).handedOff === 1, 'the copy', 60_000);
+  });
+  await cotal('down');
+  putBack();
+  expect(await up('--no-delivery --no-manager')).toContain(SHORT);
+  await cotal('down');
+  rmSync(pathOf('INBOX_main'), { recursive: true });
+  await up();
+  expect((await jobsOf(as)).filter((text) => text !== 'retried')).toEqual([]);
+});
+
 it('doctor names an older DLV and an emptied writer, backup works, and an up that is killed is finished by the next', async () => {
   await shortenDlv();
   emptyWriter();

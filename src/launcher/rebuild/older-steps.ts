@@ -37,7 +37,8 @@ export async function restoreMarksBeyondDlv(store: Store): Promise<void> {
   const marks = await marksBeyondDlv(store, withoutWarnedCopies(store, await store.marks()));
   const only = new Map<string, number>();
   for (const { member } of marks) only.set(memberKey(member), (await checkCopies(store, member)).handedTo);
-  await restoreMarks(store, { only });
+  // `isRefilled` keeps `post` from falling below a retried job. A refill of INBOX would repeat every job after that one.
+  await restoreMarks(store, { only, isRefilled: true });
 }
 
 /** Moves the writer's consumer to the stored floor in one request, so that a killed `up` cannot leave it deleted. */
