@@ -129,7 +129,6 @@ it('a retried job in an older DLV brings no finished one back if INBOX is lost b
       await (textOf(each.message) === 'retried' ? each.park('by hand') : each.confirm());
     }
   });
-  await awaitFloor(LAST_POST + BACKLOG.length + 1);
   await cotal('down');
   const putBack = keep('DLV_main');
   await up();

@@ -37,7 +37,8 @@ export async function restoreMarksBeyondDlv(store: Store): Promise<void> {
   const marks = await marksBeyondDlv(store, withoutWarnedCopies(store, await store.marks()));
   const only = new Map<string, number>();
   for (const { member } of marks) only.set(memberKey(member), (await checkCopies(store, member)).handedTo);
-  // `isRefilled` keeps `post` from falling below a retried job. A refill of INBOX would repeat every job after that one.
+  // Keep `post`, as after a refill. Otherwise a retried job would lower it, and a later refill of INBOX would repeat the
+  // finished jobs after that one. In return, a refill before the next hand-off skips the posts of the lost copies.
   await restoreMarks(store, { only, isRefilled: true });
 }
 
