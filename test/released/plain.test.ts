@@ -1,12 +1,12 @@
-/** What release 17c3602 stored: a workspace, its backup and an exported agent. */
+/** What release f93d59a stored: a workspace, its backup and an exported agent. */
 import { it } from 'vitest';
 import { reuseProcess } from '../support/reused-process.ts';
 import { MeshSample } from './mesh-sample.ts';
 
 reuseProcess();
 
-it('the workspace of release 17c3602 opens whole, and delivers', async () => {
-  const mesh = new MeshSample('17c3602').withWorkspace();
+it('the workspace of release f93d59a opens whole, and delivers', async () => {
+  const mesh = new MeshSample('f93d59a').withWorkspace();
   await mesh.expireCredentials();
   await mesh.up();
   await mesh.expectRecords();
@@ -14,8 +14,8 @@ it('the workspace of release 17c3602 opens whole, and delivers', async () => {
   await mesh.expectDelivering();
 });
 
-it('the backup of release 17c3602 is restored, and its exported agent reads', async () => {
-  const mesh = new MeshSample('17c3602');
+it('the backup of release f93d59a is restored, and its exported agent reads', async () => {
+  const mesh = new MeshSample('f93d59a');
   await mesh.cotal('restore mesh.backup');
   await mesh.expireCredentials();
   await mesh.up();

@@ -19,6 +19,7 @@ export const RELEASES = [
   '7303694',
   '9b8f58a',
   '17c3602',
+  'f93d59a',
 ] as const;
 
 export const samplePath = (name: string): string => join(import.meta.dirname, name);
