@@ -22,11 +22,17 @@ export function memoryCopies({ wire, incarnation }: { wire: Wire; incarnation: s
       ),
     // Nothing can be in flight here, because messages are stored at once.
     barrier: () => wire.ask('copies.barrier', () => ({ kind: 'stands' as const })),
-    held: ({ member }) =>
-      wire.look('copies.held', () => {
-        const { kept } = dlv.page({ filter: copiesOf(space, member), after: 0, limit: Number.POSITIVE_INFINITY });
+    async held({ member }) {
+      const filter = copiesOf(space, member);
+      const read = await wire.look('copies.held', () => {
+        const { kept } = dlv.page({ filter, after: 0, limit: Number.POSITIVE_INFINITY });
         return { kind: 'read', copies: kept.map((each) => heldCopy(space, member, each)) };
-      }),
+      });
+      if (read.kind === 'silent' || dlv.damaged(filter) === 0) return read;
+      // As on a real broker, the count comes after the read, so a confirmation in between hides the damage.
+      const count = [...dlv.subjects(filter).values()].reduce((sum, each) => sum + each, 0);
+      return count > read.copies.length ? { ...read, damaged: true } : { ...read, countAfter: count };
+    },
     page: ({ member, after, limit }) =>
       wire.look('copies.page', () => {
         const { kept } = dlv.page({ filter: copiesOf(space, member), after, limit });

@@ -40,6 +40,7 @@ export class MemoryStream {
   readonly #kept = new Map<number, Kept>();
   /** Sequences on each subject, ascending. */
   readonly #bySubject = new Map<string, number[]>();
+  readonly #damaged = new Set<number>();
   #ids = new Map<string, { seq: number; at: number }>();
   #lastSeq = 0;
   readonly #listeners = new Set<(kept: Kept) => void>();
@@ -58,7 +59,7 @@ export class MemoryStream {
     return this.#setting.perSubject ?? -1;
   }
   get(seq: number): Kept | undefined {
-    return this.#kept.get(seq);
+    return this.#damaged.has(seq) ? undefined : this.#kept.get(seq);
   }
   all(): Kept[] {
     return [...this.#kept.values()];
@@ -110,6 +111,7 @@ export class MemoryStream {
     const kept = this.#kept.get(seq);
     if (kept === undefined) return false;
     this.#kept.delete(seq);
+    this.#damaged.delete(seq);
     const left = (this.#bySubject.get(kept.subject) ?? []).filter((each) => each !== seq);
     if (left.length === 0) this.#bySubject.delete(kept.subject);
     else this.#bySubject.set(kept.subject, left);
@@ -132,8 +134,19 @@ export class MemoryStream {
     this.#lastSeq = Math.min(this.#lastSeq, to);
   }
 
+  /** Makes a message unreadable, as damage on disk does. It is still counted, but reads skip it without an error. */
+  damage(seq: number): void {
+    if (!this.#kept.has(seq)) throw new Error(`no message has the sequence ${seq}`);
+    this.#damaged.add(seq);
+  }
+
+  /** How many of the messages that match the filter are damaged. */
+  damaged(filter: string): number {
+    return [...this.#damaged].filter((seq) => covers(filter, this.#kept.get(seq).subject)).length;
+  }
+
   page({ filter, after, limit }: { filter: string; after: number; limit: number }): { kept: Kept[]; pending: number } {
-    const seqs = this.#fitting(filter).filter((seq) => seq > after);
+    const seqs = this.#fitting(filter).filter((seq) => seq > after && !this.#damaged.has(seq));
     const kept = seqs.slice(0, limit).flatMap((seq) => this.#kept.get(seq) ?? []);
     return { kept, pending: Math.max(0, seqs.length - limit) };
   }

@@ -1,17 +1,17 @@
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import { ChildIndex } from '../../../src/services/children/child-index.ts';
 import { keptOf } from '../../../src/services/children/keep.ts';
 import { ChildSweep } from '../../../src/services/requests/jobs/child-sweep.ts';
 
-/** Sweeps a store in which no job is pending. */
-async function sweep(children: ChildIndex, purge) {
+/** Sweeps a store in which no job is pending, unless the search for jobs answers `unknown`. */
+async function sweep(children: ChildIndex, purge, found: [] | 'unknown' = []) {
   const empty = async () => ({ kind: 'read', items: [], copies: [], seq: 300, lastSeq: 300 });
   await new ChildSweep({
     children,
     writer: { isSettled: () => true },
     moving: (_, work) => work(),
     members: { known: () => undefined },
-    record: { find: async () => [] },
+    record: { find: async () => found },
     rows: { acl: empty },
     posts: { frontier: empty },
     copies: { counts: empty, held: empty },
@@ -53,4 +53,13 @@ it('a sweep removes what is kept of every ended job, beyond a page of 128', asyn
   };
   await sweep(children, purge);
   expect(purged).toEqual(jobs);
+});
+
+it('a sweep keeps the outcomes of a job’s children while the backlog with that job is being listed', async () => {
+  const member = { owner: 'local', actor: 'planner', uid: 'a'.repeat(26) };
+  const children = new ChildIndex();
+  children.add(member, { parent: { channel: 'to.planner', seq: 1, id: 'top' }, id: `child-${'0'.repeat(24)}` });
+  const purge = vi.fn(async () => ({ kind: 'removed' }));
+  await sweep(children, purge, 'unknown');
+  expect([purge.mock.calls, children.has(member)]).toEqual([[], true]);
 });

@@ -82,6 +82,16 @@ it('entries that the purge of one channel has left in the range are removed too'
   expect([entries(ann), holders()]).toEqual([[1], []]);
 });
 
+it('an older pending entry stays if a shared purge finds fewer entries than it expects', async () => {
+  const { broker, store, tellAll, confirmBy, holders, entries } = await fleet();
+  await store(1, { channel: 'dev' });
+  await tellAll(2);
+  await tellAll(3);
+  broker.inbox.rewind(1 + FLEET.length);
+  await confirmBy(FLEET);
+  expect([entries(ann), holders()]).toEqual([[1], []]);
+});
+
 it('a removal yields to one broadcast after the other for ten seconds at most', async () => {
   const { tellAll, confirmBy, remove, entries } = await fleet();
   for (const seq of range(1, 25)) {

@@ -1,7 +1,8 @@
 import { expect, it, vi } from 'vitest';
 import { memberKey } from '../../../src/domain/names.ts';
 import { Access } from '../../../src/services/reader/access/access.ts';
-import { ann, handedOff } from '../../support/reader.ts';
+import { receiveAfterRestart, receiveAll } from '../../support/pending.ts';
+import { ann, handedOff, turn } from '../../support/reader.ts';
 
 const key = memberKey(ann);
 
@@ -142,4 +143,41 @@ it('nothing is repaired if the member has no consumer or the broker does not ans
   state().reviewAsked();
   await run();
   expect([await reviewed, seqs()]).toEqual([{ withdrawn: 0, removed: 0 }, [1, 2]]);
+});
+
+it.each([
+  ['its entry cannot be read', ({ faults }) => faults.silent('entries.page', 1)],
+  ['the new copy is refused', ({ faults }) => faults.refuse('copies.storeAll', '10077', 1)],
+])('the post of a skipped copy arrives, though at the first attempt %s', async (_, fail) => {
+  const reader = await passedOver(2);
+  await reader.surveys();
+  fail(reader);
+  await reader.lane();
+  if (reader.state().phase === 'lane') await reader.lane();
+  expect(await receiveAfterRestart(reader)).toEqual([1, 2]);
+});
+
+it('the post of a skipped copy arrives, though the grant is narrower for a moment during the repair', async () => {
+  const reader = await passedOver(2);
+  const { surveys, faults, lane, run, grant } = reader;
+  await surveys();
+  const release = faults.hold('entries.page', 1);
+  const repairing = lane();
+  await turn();
+  grant(ann, ['other']);
+  release();
+  await repairing;
+  grant(ann);
+  await turn().then(run);
+  await surveys();
+  expect(await receiveAll(reader)).toEqual([1, 2]);
+});
+
+it('a later review does not take a replaced copy for confirmed', async () => {
+  const { surveys, run, leave, remove, entries } = await passedOver(2);
+  await surveys().then(run);
+  void leave('dev');
+  await run();
+  await remove();
+  expect(entries()).toEqual([1, 2]);
 });
