@@ -23,6 +23,8 @@ export class HistoryPages {
   #filter: PostFilter;
   /** Whether the read began at the end of the history: the daemon found no later post, not even one that does not match. */
   #isAtEnd = false;
+  /** Whether the daemon found no post in the range, and said that `--retain` may have removed some. */
+  #isAgedOut = false;
 
   /** @param channel The name of a channel, or a pattern with wildcards. */
   constructor(channel: string, query: HistoryQuery) {
@@ -54,13 +56,14 @@ export class HistoryPages {
   }
 
   /**
-   * Whether a sender's limit may have removed posts that match. A read that goes back learns that only at its end.
-   * A sender at the limit has newer posts than those it has lost, so a read that began at the end need not ask. True if the
-   * request fails.
+   * Whether a sender's limit or `--retain` may have removed posts that match. A read that goes back learns that only at its end.
+   * A read that began at the end need not ask: a sender at the limit has newer posts than those it has lost, and the empty page
+   * has already told about `--retain`. True if the request fails.
    * @param more Whether the read has left posts for a further one.
    */
   async mayLackOlder(ask: AskTrimmed, more: boolean): Promise<boolean> {
     const { thread = 0, after = 0, before, since, from } = this.#query;
+    if (this.#isAgedOut) return true;
     if (this.#isAtEnd || (more && !goesForwards(this.#query)) || before === after + 2) return false;
     try {
       const answer = await ask({ channel: this.#channel, after: Math.max(after, thread), since, from, ...this.#sides });
@@ -84,7 +87,8 @@ export class HistoryPages {
     let [query, left] = [this.#query, limit];
     do {
       const answer = await ask({ channel: this.#channel, ...query, limit: Math.min(left, perRequest) });
-      const { next, readTo, ...all } = answer;
+      const { next, readTo, agedOut = false, ...all } = answer;
+      this.#isAgedOut = agedOut;
       const isEmpty = all.items.length === 0 && (all.omitted ?? next ?? readTo) === undefined;
       this.#isAtEnd = isEmpty && query === this.#query && goesForwards(query) && (before ?? until) === undefined;
       const page = { ...all, items: all.items.filter(({ storedAt }) => isInTime(this.#query, storedAt)) };

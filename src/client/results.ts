@@ -23,11 +23,11 @@ export type Recipients = DataOf<'postRecipients'>;
  * false if some posts did not fit into the daemon's reply, and `omitted` lists the posts that are too large for any
  * reply.
  */
-export type HistoryPage = Omit<DataOf<'readHistory'>, 'next' | 'readTo'> & {
+export type HistoryPage = Omit<DataOf<'readHistory'>, 'next' | 'readTo' | 'agedOut'> & {
   next?: HistoryQuery;
   /**
-   * Set if older matching posts may have been removed, because a sender has reached the history's limit. Also set if
-   * that could not be checked.
+   * Set if older matching posts may have been removed, because a sender has reached the history's limit or because they
+   * were older than `--retain`. Also set if that could not be checked.
    */
   olderMayBeGone?: true;
 };

@@ -25,6 +25,20 @@ export function ageText(ms: number): string {
   return `${Math.floor(ms / size)} ${unit}`;
 }
 
+/** A duration in full words, such as `6 minutes` or `1 day 12 hours`, so that nobody takes an `m` for months. */
+export function durationWords(ms: number): string {
+  const amounts = {
+    day: Math.floor(ms / 86_400_000),
+    hour: Math.floor(ms / 3_600_000) % 24,
+    minute: Math.floor(ms / 60_000) % 60,
+    second: (ms % 60_000) / 1_000,
+  };
+  return Object.entries(amounts)
+    .filter(([, amount]) => amount > 0)
+    .map(([unit, amount]) => `${amount} ${unit}${amount === 1 ? '' : 's'}`)
+    .join(' ');
+}
+
 const MONTHS = ['jan', 'feb', 'mar', 'apr', 'may', 'jun', 'jul', 'aug', 'sep', 'oct', 'nov', 'dec'];
 const MONTH = `(?<month>${MONTHS.join('|')})[a-z]*`;
 /** The forms in which day and month cannot be mistaken for each other. */

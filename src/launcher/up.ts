@@ -63,6 +63,8 @@ export interface UpReport {
   readonly manager: { readonly pid: number | null } | null;
   /** The parts that another program runs, each with the pid of that program. Absent if there is none. */
   readonly embedded?: Readonly<Partial<Record<ChildName, number>>>;
+  /** `--retain`: the age at which posts leave the history. Absent if it is off. */
+  readonly retainMs?: number;
   readonly log: string;
 }
 
@@ -115,6 +117,7 @@ export function createUp(options: UpOptions) {
   const reportUp = (standing: Readonly<Partial<Record<ChildName, ChildStatus>>>): void => {
     lock.endStart();
     const { mode, durability } = mesh.settings;
+    const retainMs = mode === 'auth' && mesh.settings.spaces[space]?.retainMs;
     if (mode === 'open') journal.tell('up.live-only');
     const { record, starting } = knownProcesses({ root, what: 'delivery', space });
     const manager = readProcess({ root, what: 'manager', space });
@@ -132,6 +135,7 @@ export function createUp(options: UpOptions) {
             },
       manager: standing.manager === undefined ? null : { pid: manager.kind === 'running' ? manager.pid : null },
       ...(Object.keys(embedded).length > 0 && { embedded }),
+      ...(retainMs && { retainMs }),
       log: logPath({ root, what: 'delivery', space }),
     });
   };

@@ -10,6 +10,7 @@ import type { Instant } from '../domain/daemon/lease.ts';
 import type { LogFacts, LogName } from '../domain/log-events/catalogue.ts';
 import type { StoreIdentity } from '../domain/manager/store-proof.ts';
 import type { Member } from '../domain/names.ts';
+import type { LastAged } from '../domain/storage/aged.ts';
 import type { BodyPart, HeldSpan } from '../domain/wire/body.ts';
 import type { Entry } from '../domain/wire/entry.ts';
 import type { KeptChild, KeptOutcome, KeptToStore } from '../domain/wire/kept.ts';
@@ -192,8 +193,11 @@ export interface Posts {
     /** If `among` is higher, none is listed. */
     most: number;
   }): Promise<{ kind: 'read'; subjects: string[]; among: number } | Silent>;
-  /** The range in which a post that is missing was a live one that nobody was owed. */
-  trimmed(): Promise<{ kind: 'read'; after: number; upTo: number } | Silent>;
+  /**
+   * The range in which a post that is missing was a live one that nobody was owed. `lastAged` is the newest post that `--retain`
+   * has removed.
+   */
+  trimmed(): Promise<{ kind: 'read'; after: number; upTo: number; lastAged?: LastAged } | Silent>;
 }
 
 /** An entry to be stored for a member. */
@@ -373,6 +377,8 @@ export interface CopyToStore {
   readonly entrySeq: number;
   readonly channel: string;
   readonly data: Uint8Array;
+  /** Set if the post was parked and retried. */
+  readonly isRetried?: true;
 }
 
 /** The state of a member's durable consumer on DLV. */

@@ -32,7 +32,7 @@ export const define: Define = (command, frame) => {
         });
         if (read.olderMayBeGone) out.remark(`• ${MAY_BE_GONE}`);
         if (!read.complete) out.remark('! some older posts did not fit into the reply');
-        if (read.items.length === 0) out.text('no posts yet');
+        if (read.items.length === 0) out.text(read.olderMayBeGone ? 'no posts found' : 'no posts yet');
         return 0;
       }),
     );

@@ -7,6 +7,7 @@ import { resolve } from 'node:path';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import type { AskedSettings, MeshSettings } from '../../domain/launcher/mesh-settings.ts';
 import { type AdvertisedAddress, parseAdvertised, parseServers, refuseLogin } from '../../domain/servers.ts';
+import { durationWords } from '../../domain/times.ts';
 import { containerHelp } from '../../launcher/container.ts';
 import { createUp, type UpReport } from '../../launcher/up.ts';
 import { refuseOtherOwner } from '../../services/local/broker/broker-owner.ts';
@@ -242,7 +243,7 @@ const settingsFromFlags = (space: string, flags: UpFlags): AskedSettings => {
 };
 
 function textOf(report: UpReport, space: string, stays: boolean): string {
-  const { healthy, mode, broker, delivery, manager, embedded = {}, log } = report;
+  const { healthy, mode, broker, delivery, manager, embedded = {}, retainMs, log } = report;
   return [
     healthy
       ? `✓ the mesh of space ${space} is up`
@@ -265,6 +266,7 @@ function textOf(report: UpReport, space: string, stays: boolean): string {
     ...(manager === null && embedded.manager === undefined && delivery !== null && !stays
       ? ['  manager   not started: run "cotal doctor --fix" every few hours, or the delivery daemon ends within a day']
       : []),
+    ...(retainMs ? [`  history   by --retain, a manager removes posts after ${durationWords(retainMs)}`] : []),
     `  log       ${log}`,
     stays ? '  Press Ctrl-C to stop it.' : '  Check it with "cotal status", stop it with "cotal down".',
     ...(stays

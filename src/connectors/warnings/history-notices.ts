@@ -4,16 +4,19 @@ import type { AskHistory } from '../../client/history.ts';
 import { recipientOf } from '../../domain/client/direct.ts';
 import { isChannel } from '../../domain/names.ts';
 
-export const MAY_BE_GONE = 'older posts may be gone: the history keeps only the newest posts of each sender';
+export const MAY_BE_GONE =
+  'older posts may be gone: the history keeps only the newest posts of each sender, and with --retain only for a time';
 
 /** Undefined if the channel or pattern has a post, or if the daemon does not answer. */
 export async function noPostsNotice(ask: AskHistory, channel: string): Promise<string | undefined> {
+  const isWhole = isChannel(channel) && recipientOf(channel) === undefined;
+  const visible = isWhole ? '' : ' that you can see';
   try {
     const page = await ask({ channel, limit: 1 });
     if (page.items.length > 0 || page.omitted || page.more) return undefined;
+    if (page.agedOut) return `the history of ${channel} now has no posts${visible}, but --retain may have removed some`;
   } catch (error) {
     return isRefusal(error, 'rail.not-readable') ? `the agent may not read ${channel}; check the name` : undefined;
   }
-  const isWhole = isChannel(channel) && recipientOf(channel) === undefined;
-  return `the history of ${channel} has no posts at all${isWhole ? '' : ' that you can see'}`;
+  return `the history of ${channel} has no posts at all${visible}`;
 }

@@ -5,6 +5,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { z } from 'zod';
 import { readManagerNumbers } from '../../domain/config.ts';
 import { isAtLeast, KEEPS_ABOVE_MAX_BYTES } from '../../domain/launcher/versions.ts';
+import { AGED_METADATA, type LastAged, lastAgedIn } from '../../domain/storage/aged.ts';
 import { type ChatLimit, isCloseEnough, limitIn, limitOf, type StreamRoom } from '../../domain/storage/chat-limit.ts';
 import { type Backlog, type Guarding, historyIn, withGuard, withHistory } from '../../domain/storage/history-limit.ts';
 import { shareOf } from '../../domain/storage/node-room.ts';
@@ -67,6 +68,8 @@ export class StoreLimit {
   readonly #members: MemberCounts;
   /** The saved `--history` at the first measurement, or when CHAT last agreed with it. */
   #saved: SavedHistory | undefined;
+  /** The newest post that `age` has removed. */
+  #lastAged: LastAged | undefined;
 
   constructor({ root, space }: Workspace, slack = readManagerNumbers(process.env).historySlack) {
     this.#root = root;
@@ -173,17 +176,31 @@ export class StoreLimit {
     const { retainMs = 0 } = limits;
     const { messages, first_seq, first_ts } = chat.state;
     const before = nowMs - retainMs;
+    // The last record is written again if its update has failed, or if an update by `up` has undone it.
+    const recorded = lastAgedIn(chat.config.metadata, first_seq)?.seq ?? 0;
+    if (recorded < Math.min(this.#lastAged?.seq ?? 0, first_seq - 1)) await this.#recordAged(broker);
     // Removing a hundredth of the history at a time spares the broker a write for every post.
     if (retainMs === 0 || messages === 0 || Date.parse(first_ts) > before - retainMs / 100) return undefined;
     const stream = streams(this.#space).chat;
-    const upTo = await lastBefore(
+    const last = await lastBefore(
       new StreamStore(broker, stream),
       { after: first_seq - 1, upTo: writer.floor },
       before,
     );
-    if (upTo === undefined) return undefined;
+    if (last === undefined) return undefined;
+    this.#lastAged = last;
+    await this.#recordAged(broker);
+    const upTo = last.seq;
     const { purged } = must(await broker.api(`STREAM.PURGE.${stream}`, { seq: upTo + 1 }, purgedSchema), 'reply').value;
     return { count: purged, upTo, before: new Date(before).toISOString() };
+  }
+
+  /** Writes `#lastAged` into CHAT's metadata. A refusal is ignored, so that posts are removed on a full disk too. */
+  async #recordAged(broker: GatedBroker): Promise<void> {
+    const { chat } = streams(this.#space);
+    const { config } = await readStreamRoom(broker, chat);
+    const metadata = { ...config.metadata, [AGED_METADATA]: JSON.stringify(this.#lastAged) };
+    await broker.api(`STREAM.UPDATE.${chat}`, { ...config, metadata }, z.object({}));
   }
 }
 
@@ -192,13 +209,16 @@ export class StoreLimit {
  * if it meets a block whose messages were removed.
  */
 async function lastBefore(store: StreamStore, range: { after: number; upTo: number }, timeMs: number) {
-  let last: number | undefined;
+  let last: LastAged | undefined;
   for (let { after, upTo } = range; after < upTo; ) {
     const middle = Math.floor((after + upTo) / 2);
     const page = await store.page({ filter: '>', after: middle, limit: 1 });
     const [next] = 'damaged' in page ? [] : must(page, 'read').messages;
     if (next === undefined || next.seq > upTo || next.storedAt >= timeMs) upTo = middle;
-    else after = last = next.seq;
+    else {
+      last = { seq: next.seq, storedAt: next.storedAt };
+      after = next.seq;
+    }
   }
   return last;
 }

@@ -46,10 +46,12 @@ export const historyOps = {
       next: rangeSchema.optional(),
       /** The last post that was read, if a page that goes forwards has reached the end and that post is not in it. */
       readTo: sequenceSchema.optional(),
+      /** Set if the range has no post, and `--retain` may have removed some from it. */
+      agedOut: z.boolean().optional(),
       omitted: z.array(z.object({ seq: sequenceSchema, bytes: z.int() })).optional(),
     }),
   },
-  /** Whether a sender's limit may have removed posts that `readHistory` would give from `after` and `since` on. */
+  /** Whether a sender's limit or `--retain` may have removed posts that `readHistory` would give from `after` and `since` on. */
   historyTrimmed: {
     readsStore: true,
     args: z.strictObject({

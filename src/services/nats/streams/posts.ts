@@ -2,6 +2,7 @@
 
 import type { Msg } from '@nats-io/nats-core';
 import { z } from 'zod';
+import { lastAgedIn } from '../../../domain/storage/aged.ts';
 import { historyIn, trimmedIn } from '../../../domain/storage/history-limit.ts';
 import { EPOCH_METADATA } from '../../../domain/wire/epoch.ts';
 import type { StoredMessage } from '../../../domain/wire/stored.ts';
@@ -188,7 +189,10 @@ export function natsPosts({ broker, space }: { broker: GatedBroker; space: strin
 
     async trimmed() {
       const info = await store.info();
-      return info.kind === 'reply' ? { kind: 'read', ...trimmedIn(info.value.config) } : silence(info);
+      if (info.kind !== 'reply') return silence(info);
+      const { config, state } = info.value;
+      const lastAged = lastAgedIn(config.metadata, state.first_seq);
+      return { kind: 'read', ...trimmedIn(config), ...(lastAged && { lastAged }) };
     },
 
     async fullSubjects(of) {

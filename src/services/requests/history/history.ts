@@ -13,6 +13,7 @@ import type { Answer } from '../../reader/access/released.ts';
 import { allAnswered, answered } from '../../silence.ts';
 import { PageFiller } from '../page-filler.ts';
 import { PostFilter } from './post-filter.ts';
+import { isAgedOut } from './trimmed.ts';
 import { COSTLY, postsOf, searchedPostsOf, type ViewPorts } from './view-posts.ts';
 
 type History = Answer<'readHistory'>;
@@ -20,7 +21,7 @@ type Args = ArgsOf<'readHistory'>;
 
 export interface HistoryPorts extends ViewPorts {
   readonly space: string;
-  readonly posts: ViewPorts['posts'] & Pick<Posts, 'firstSince'>;
+  readonly posts: ViewPorts['posts'] & Pick<Posts, 'firstSince' | 'trimmed'>;
 }
 
 /** A `readHistory` request stops after it has read this many posts, or as many bytes as fit into a reply. */
@@ -42,7 +43,11 @@ export async function readHistory(ports: HistoryPorts, scope: Scope, args: Args)
     const items = forwards ? page.items : page.items.toReversed();
     return { ...page.content, items, complete, more: next !== false, ...next };
   };
-  if (after === undefined) return answer();
+  const empty = async (): Promise<History> => ({
+    ...answer(),
+    ...((await isAgedOut(ports.posts, scope, args)) && { agedOut: true }),
+  });
+  if (after === undefined) return empty();
 
   const range = { after, before, forwards, limit: filter.chooses ? MOST_READ : limit + 1 };
   // If the caller asks for the newest posts without a filter, read at least `limit` posts, even if they are large or invalid.
@@ -76,6 +81,7 @@ export async function readHistory(ports: HistoryPorts, scope: Scope, args: Args)
     if (!page.addPost({ seq, storedAt, msg })) return answer(taken.seq, false);
     Object.assign(taken, { posts: taken.posts + 1, seq });
   }
+  if (read.posts === 0) return empty();
   return { ...answer(), ...(forwards && read.seq > taken.seq && { readTo: read.seq }) };
 }
 

@@ -1,6 +1,7 @@
 /**
- * Answers `historyTrimmed`. The history keeps the newest posts of each sender on each channel, and nothing records what it has
- * removed. So posts may be gone wherever a sender is at that limit, up to its oldest post that is left.
+ * Answers `historyTrimmed`. The history keeps the newest posts of each sender on each channel, and nothing records what that limit
+ * has removed. So posts may be gone wherever a sender is at that limit, up to its oldest post that is left. They may also be gone
+ * on any channel up to the newest post that `--retain` has removed.
  */
 import { isNamed } from '../../../domain/client/thread.ts';
 import type { ArgsOf, DataOf } from '../../../domain/wire/rail.ts';
@@ -11,7 +12,7 @@ import { answered } from '../../silence.ts';
 
 export interface TrimmedPorts {
   readonly space: string;
-  readonly posts: Pick<Posts, 'walk' | 'fullSubjects'>;
+  readonly posts: Pick<Posts, 'walk' | 'fullSubjects' | 'trimmed'>;
   maxPayload(): number;
 }
 
@@ -20,11 +21,23 @@ const MOST_SENDERS = 256;
 /** The most pairs of a sender and a channel that are listed, in all views together. Beyond them, likewise. */
 export const MOST_SUBJECTS = 10_000;
 
+/** Whether `--retain` has removed a post, of any channel, in the range that a read covers. */
+export async function isAgedOut(
+  posts: Pick<Posts, 'trimmed'>,
+  { views }: Scope,
+  { after = 0, since = 0 }: Pick<ArgsOf<'historyTrimmed'>, 'after' | 'since'>,
+): Promise<boolean> {
+  const { lastAged } = answered(await posts.trimmed());
+  if (lastAged === undefined || lastAged.storedAt < since) return false;
+  return views.some(({ floor }) => lastAged.seq > Math.max(after, floor));
+}
+
 export async function historyTrimmed(
   { space, posts, maxPayload }: TrimmedPorts,
   scope: Scope,
   { after = 0, since = 0, from }: ArgsOf<'historyTrimmed'>,
 ): Promise<DataOf<'historyTrimmed'>> {
+  if (await isAgedOut(posts, scope, { after, since })) return { olderMayBeGone: true };
   const read = { subjects: 0, senders: 0, bytes: 0 };
   for (const view of scope.views) {
     const { subjects, among } = answered(
