@@ -15,6 +15,7 @@ import type { Daemon } from '../daemon.ts';
 import type { Ignored } from '../ignored.ts';
 import type { Confirmed, OwnCopies } from './copies.ts';
 import { Demand, type DemandActor } from './demand.ts';
+import { Handover } from './handover.ts';
 import { LiveQueue } from './live-queue.ts';
 import { Puller, type PullTrouble } from './puller.ts';
 import { type Reading, ReadLoop } from './read-loop.ts';
@@ -122,6 +123,7 @@ const READ_OPTIONS = { limit: aLimit, idleMs: aWait, signal: aSignal };
 const TAKE_OPTIONS = { limit: aLimit, waitMs: aWait, signal: aSignal };
 
 export class Inbox {
+  readonly handover = new Handover();
   readonly #setting: InboxPorts;
   readonly #puller: Puller | undefined;
   readonly #demand: Demand | undefined;
@@ -225,8 +227,10 @@ export class Inbox {
    */
   async *read(options: ReadOptions = {}): AsyncGenerator<Surfaced, void, void> {
     checkOptions(options, READ_OPTIONS);
-    const { limit = Number.POSITIVE_INFINITY, idleMs = 0, follow = false } = options;
+    const { limit = Number.POSITIVE_INFINITY, idleMs = 0, follow = false, signal } = options;
+    if (this.handover.mustWait && !(await this.handover.wait(signal))) return;
     const { loop, end } = this.#begin(options);
+    let leave = this.handover.enter(signal);
     let current: Surfaced | undefined;
     try {
       for (let taken = 0; taken < limit; taken++) {
@@ -238,11 +242,16 @@ export class Inbox {
           return confirming;
         };
         current = post;
-        yield { ...post, confirm };
+        leave();
+        try {
+          yield { ...post, confirm };
+        } finally {
+          leave = this.handover.enter(signal);
+        }
         current = undefined;
       }
     } finally {
-      await end();
+      await end().finally(leave);
     }
   }
 
@@ -250,9 +259,13 @@ export class Inbox {
   async take(options: TakeOptions): Promise<Batch> {
     checkOptions(options, TAKE_OPTIONS);
     const { limit = 20, waitMs = 0, signal } = options;
+    if (this.handover.mustWait && !(await this.handover.wait(signal))) {
+      return { posts: [], giveBack: async () => {}, confirm: async () => [] };
+    }
     const { loop, end } = this.#begin(signal === undefined ? {} : { signal });
+    const leave = this.handover.enter(signal);
     const posts = await this.#gather(loop, limit, waitMs).catch(async (error: unknown) => {
-      await end();
+      await end().finally(leave);
       throw error;
     });
     const isOver = signal?.aborted === true || this.#setting.closed() !== null;
@@ -260,6 +273,7 @@ export class Inbox {
     if (isOver && posts.length < limit) posts.length = 0;
     if (posts.length === 0) await end();
     else loop.pause();
+    leave();
     return { posts, giveBack: end, confirm: () => Promise.all(posts.map((post) => post.confirm())).finally(end) };
   }
 

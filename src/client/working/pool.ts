@@ -35,7 +35,11 @@ export interface PoolOptions extends Pick<JobPorts, 'runner' | 'rules' | 'listen
 export async function runPool(client: Assembly, setting: PoolOptions): Promise<void> {
   if (client.open) throw new Plane3Error('mesh.open', { space: client.space });
   if (setting.drain?.aborted || setting.stop?.aborted) return;
-  await new Pool(client, setting).run();
+  const { handover } = client.inbox;
+  if (handover.mustWait && !(await handover.wait(setting.drain))) return;
+  const pool = new Pool(client, setting);
+  const leave = handover.enter(setting.drain);
+  await pool.run().finally(leave);
 }
 
 class Pool {
