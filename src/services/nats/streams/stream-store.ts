@@ -15,6 +15,7 @@ import { collect, type Page, type Single, single } from './direct-get.ts';
 import { KeptLasts } from './kept-lasts.ts';
 import { damaged, inRequests, READ_ATTEMPTS, readLasts } from './last-messages.ts';
 import { readByLeader } from './leader-reads.ts';
+import { Recount, type SeqRange } from './recount.ts';
 
 /** Largest page in bytes. It limits what one lane holds in memory. */
 const PAGE_BYTES = 4 * 1024 * 1024;
@@ -93,6 +94,10 @@ export class StreamStore {
 
   readonly #deletes: WriteWindow;
   readonly #kept: KeptLasts | undefined;
+  readonly #recount = new Recount({
+    subjects: (filter) => this.subjects(filter),
+    firstSeqs: (subject, limit) => this.#firstSeqs(subject, limit),
+  });
 
   /** @param keepsLasts `last` does not fetch messages again while the leader says that the stream is unchanged. */
   constructor(broker: GatedBroker, stream: string, { keepsLasts = false } = {}) {
@@ -182,20 +187,37 @@ export class StreamStore {
   }
 
   /** Whether a replica may have a message on these filters in a range of sequences, readable or not. False is proven. */
-  async holds(filters: readonly string[], range: { from: number; upTo?: number }): Promise<boolean | Silent> {
+  async holds(filters: readonly string[], range: SeqRange): Promise<boolean | Silent> {
     for (const part of inRequests(filters, this.#broker.maxPayload)) {
       const query = { multi_last: part, seq: range.from, up_to_seq: range.upTo, batch: 1, max_bytes: 1 };
       const read = await collect(this.#broker, this.stream, query);
       if (read.kind === 'silent') return read;
-      if (read.end === 'unread' || read.messages.length > 0) return true;
+      if (read.messages.length > 0) return true;
       if (read.end === 'counted') continue;
-      for (const filter of part) {
-        const listed = await this.subjects(filter);
-        const holds = listed.kind === 'read' ? await this.holds([...listed.subjects.keys()], range) : silence(listed);
-        if (holds !== false) return holds;
-      }
+      // Senders can give CHAT subjects that `subjects` leaves out, and the damage may be on one of those.
+      if (read.end === 'unread' && isChat(this.stream)) return true;
+      const holds = await this.#holdsInParts(part, range);
+      if (holds !== false) return holds;
     }
     return false;
+  }
+
+  /** Like `holds`, for filters that one request could not answer. It narrows them down to the subjects that are in doubt. */
+  async #holdsInParts(filters: readonly string[], range: SeqRange): Promise<boolean | Silent> {
+    if (filters.length > 1) {
+      const half = Math.ceil(filters.length / 2);
+      return (await this.holds(filters.slice(0, half), range)) || this.holds(filters.slice(half), range);
+    }
+    const [filter = ''] = filters;
+    if (isLiteralSubject(filter)) return this.#recount.holds(filter, range);
+    const listed = await this.subjects(filter);
+    return listed.kind === 'read' ? this.holds([...listed.subjects.keys()], range) : silence(listed);
+  }
+
+  async #firstSeqs(subject: string, limit: number): Promise<number[] | Silent> {
+    const query = { seq: 1, next_by_subj: subject, batch: limit, max_bytes: PAGE_BYTES };
+    const page = await collect(this.#broker, this.stream, query);
+    return page.kind === 'silent' ? page : page.messages.map(({ seq }) => seq);
   }
 
   /**
