@@ -7,6 +7,7 @@ import { listeningText } from '../../domain/wire/reports.ts';
 import { AGENTS_FACT } from '../../launcher/doctor/agents-fact.ts';
 import type { CheckName } from '../../launcher/doctor/checks.ts';
 import { type Fact, hostIn } from '../../launcher/doctor/fact.ts';
+import { isStoreSilent } from '../../launcher/doctor/silent-store.ts';
 import { inWorkspace } from '../shared/command-text.ts';
 import type { Output } from '../shared/output.ts';
 import { aligned, plural } from '../shared/table.ts';
@@ -61,7 +62,7 @@ export function statusText(out: Painter, checks: readonly Fact[], shared: Shared
   const agents = of(AGENTS_FACT);
   if (agents) summed.set(AGENTS_FACT, { ...agents, name: 'agents', isWarning: true });
   sumUp('delivery.listening', 'listening');
-  const delivery = deliveryLine(of, hostIn(facts));
+  const delivery = deliveryLine(of, facts);
   const { posts: waiting = 0 } = (of('delivery.waiting')?.value ?? {}) as { posts?: number };
   if (waiting > (delivery.ok ? UNDER_WAY : 0)) sumUp('delivery.waiting', 'fan-out');
   sumUp('delivery.parked', 'parked');
@@ -80,7 +81,7 @@ export function statusText(out: Painter, checks: readonly Fact[], shared: Shared
   return `${text}\n${more}"cotal doctor" says what to do.`;
 }
 
-function deliveryLine(of: (name: CheckName) => Fact | undefined, host: string | undefined): Line {
+function deliveryLine(of: (name: CheckName) => Fact | undefined, facts: readonly Fact[]): Line {
   const line = (ok: boolean | null, words: string): Line => ({ name: 'delivery', ok, words });
   if (of('broker.answers')?.ok === false) return line(false, 'not delivering: the broker does not answer');
   const mode = of('mode');
@@ -91,7 +92,9 @@ function deliveryLine(of: (name: CheckName) => Fact | undefined, host: string | 
   );
   if (serving.some(({ ok }) => ok === false)) return line(false, 'not delivering: no daemon is ready');
   if (of('store.writes')?.ok === false) return line(false, 'disrupted: the broker cannot write');
+  if (isStoreSilent(facts)) return line(null, 'unknown: the store does not answer');
   if (serving.length === 0 || serving.some(({ ok }) => ok === null)) return line(null, 'unknown');
+  const host = hostIn(facts);
   if (host !== undefined) return line(true, `delivering, in another container (host ${host})`);
   const own = of('delivery.process');
   const isOwn = own?.ok === true && !(own.value as { standby?: true }).standby;

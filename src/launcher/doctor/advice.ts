@@ -3,6 +3,7 @@ import { NODES, standbyAdvice, workspaceAdvice } from './advice-table.ts';
 import { type Fact, type FactOptions, hostIn, valueIn } from './fact.ts';
 import { floodAdvice } from './flood-fact.ts';
 import { commandsOf } from './mesh-commands.ts';
+import { isStoreSilent } from './silent-store.ts';
 import { UNDER_WAY_FACT } from './under-way.ts';
 
 const NODES_OFF =
@@ -13,6 +14,12 @@ const WAIT =
 
 const UNKNOWN =
   'the checks with "?" could not be made, for the reason beside each; that shows no fault, and the mesh may only be busy: check again';
+
+/** A standby cannot restart the broker. */
+const silentStoreAdvice = (restart: string, { kind }: FactOptions['way']): string =>
+  kind === 'standby'
+    ? 'if the store still does not answer after a minute, run "cotal doctor" in the workspace'
+    : `if the store still does not answer after a minute, the broker may hang; restart it: ${restart}, or one node of a cluster at a time`;
 
 type NodeStates = { size: number; online: string[]; off: string[] };
 
@@ -57,5 +64,6 @@ export function adviceFor(facts: readonly Fact[], options: FactOptions): string[
   // Without a majority, most other checks fail for that reason.
   if (first.length > 0 && online.length <= size / 2) return first;
   const others = due.filter((each) => each !== NODES || first.length === 0).map(({ say }) => say);
-  return [...new Set([...first, ...(isUnknown ? [UNKNOWN] : others), ...floodAdvice(facts)])];
+  const ofStore = isStoreSilent(facts) && !fails('cluster') ? [silentStoreAdvice(commands.restart, way)] : [];
+  return [...new Set([...first, ...(isUnknown ? [UNKNOWN] : others), ...ofStore, ...floodAdvice(facts)])];
 }
