@@ -91,11 +91,15 @@ export class Replies {
 
   /**
    * Tells the sender of a direct post that the post is parked. It tries only once, because `park` retries all of its steps.
+   * @param post Its `retry` is set if it was parked before, and differs for each retry.
    * @returns Whether the notice was sent.
    */
-  async tellParked(post: Pick<Surfaced, 'message' | 'isPending'>, options: NoticeOptions): Promise<boolean> {
+  async tellParked(
+    post: Pick<Surfaced, 'message' | 'isPending'> & { readonly retry?: number },
+    options: NoticeOptions,
+  ): Promise<boolean> {
     try {
-      const notice = this.#composeNotice(post.message, 'parked', options);
+      const notice = this.#composeNotice(post.message, 'parked', options, post.retry);
       if (notice === undefined) return false;
       return await this.#notify(notice, { signal: options.signal, waitMs: 0 }, () => post.isPending(options));
     } catch (error) {
@@ -121,13 +125,14 @@ export class Replies {
    * Builds the notice that tells a job's sender that the job is parked or gets no reply. Returns undefined if the job is not a
    * direct post to this agent, or is itself a reply.
    */
-  #composeNotice(job: Message, outcome: DirectOutcome, { id, exitCode }: NoticeOptions): Notice | undefined {
+  #composeNotice(job: Message, outcome: DirectOutcome, options: NoticeOptions, retry?: number): Notice | undefined {
+    const { id, exitCode } = options;
     const { principal, direct } = this.#setting;
     const mark = direct.markOfReceived(job);
     if (mark === undefined || mark.reply) return undefined;
     const what = outcome === 'parked' ? 'has parked this post' : 'is done with this post, and has no reply';
     const text = `${principal} ${what}${exitCode ? ` (exit code ${exitCode})` : ''}`;
-    const reply = direct.composeReply(job, { id: id ?? noticeId(job, mark, outcome), text });
+    const reply = direct.composeReply(job, { id: id ?? noticeId(job, mark, outcome, retry), text });
     return { ...reply, mark: { outcome, ...(exitCode !== undefined && { exitCode }) } };
   }
 
@@ -163,8 +168,12 @@ export class Replies {
  */
 const ignoreIfLasting = lastingAs(undefined);
 
-function noticeId({ from, id, ts }: Message, { uid }: DirectMark, outcome: DirectOutcome): string {
-  const identity = JSON.stringify([from.id, uid, id, ts]);
+/**
+ * A worker that repeats a notice after a crash gives it the same id, so the broker stores it once. Each retry of a parked job
+ * has another id, so the sender hears of every parking.
+ */
+function noticeId({ from, id, ts }: Message, { uid }: DirectMark, outcome: DirectOutcome, retry?: number): string {
+  const identity = JSON.stringify([from.id, uid, id, ts, ...(retry === undefined ? [] : [retry])]);
   const digest = createHash('sha256').update(identity).digest('base64url');
   return `${outcome}-${digest.slice(0, 32)}`;
 }

@@ -6,7 +6,7 @@ import type { Msg } from '@nats-io/nats-core';
 import { z } from 'zod';
 import { messageOf, Plane3Error } from '../../domain/errors/catalogue.ts';
 import { isSameMember, type Member } from '../../domain/names.ts';
-import { COPY_EARLIER_HEADER, COPY_RESTORE_HEADER, readCopy } from '../../domain/wire/copy.ts';
+import { COPY_EARLIER_HEADER, COPY_RESTORE_HEADER, COPY_RETRIED_HEADER, readCopy } from '../../domain/wire/copy.ts';
 import type { HeaderLookup } from '../../domain/wire/entry.ts';
 import { keyIn } from '../../domain/wire/epoch.ts';
 import type { Message } from '../../domain/wire/message.ts';
@@ -58,6 +58,8 @@ export interface PulledCopy {
   readonly restore?: string | undefined;
   /** The post is older than the latest restore or rebuild. */
   readonly isEarlier?: boolean;
+  /** The post was parked and retried. A daemon before 0.19.0 does not say so. */
+  readonly isRetried?: boolean;
   /** When the copy was delivered. */
   readonly epoch: Epoch;
   confirm(): Promise<Confirmed>;
@@ -247,6 +249,7 @@ export class OwnCopies {
         behind,
         restore: header(COPY_RESTORE_HEADER) || undefined,
         isEarlier: Boolean(header(COPY_EARLIER_HEADER)),
+        isRetried: Boolean(header(COPY_RETRIED_HEADER)),
         epoch,
         confirm: () => this.#confirm(delivered),
         giveBack: (delayMs) =>

@@ -85,7 +85,7 @@ export function judgeJob({ record, replies, isCancelled, isCut }: JobEvidence, n
   if (reply !== undefined) return { state: 'answered', reply };
   const lastNotice = replies.map(markOf).findLast((mark) => mark?.outcome);
   if (lastNotice?.outcome === 'no-reply') return { state: 'done', ...withExitCode(lastNotice.exitCode) };
-  // Only the notice of a job's first park is stored, so the exit code comes from the record.
+  // Before 0.19.0, only the notice of a job's first park is stored, so the exit code comes from the record.
   if (record.state === 'parked') return { state: 'parked', ...withExitCode(record.exitCode) };
   if (record.state === 'pending') return judgePending(record, now);
   if (isCancelled) return { state: 'gone', why: 'cancelled' };

@@ -15,6 +15,8 @@ export const COPY_FRAME_HEADER = 'Cotal-Delivery-Frame';
 export const COPY_RESTORE_HEADER = 'Plane3-Restore';
 /** The post is older than the latest restore or rebuild, so its member may have handled it although the copy is new. */
 export const COPY_EARLIER_HEADER = 'Plane3-Earlier';
+/** The post was parked and retried. Each retry stores a new entry, so the entry's sequence tells the retries apart. */
+export const COPY_RETRIED_HEADER = 'Plane3-Retried';
 const COPY_FRAME = '1';
 
 export const copySchema = z.object({
@@ -62,6 +64,7 @@ export const copyHeaders = (of: {
   incarnation: string;
   restore?: string | undefined;
   isEarlier?: boolean;
+  isRetried?: boolean | undefined;
 }): Record<string, string> => ({
   [COPY_FRAME_HEADER]: COPY_FRAME,
   [COPY_ENTRY_HEADER]: String(of.entrySeq),
@@ -69,6 +72,7 @@ export const copyHeaders = (of: {
   [MEMBER_HEADER]: memberKey(of.member),
   ...(of.restore && { [COPY_RESTORE_HEADER]: of.restore }),
   ...(of.isEarlier && { [COPY_EARLIER_HEADER]: '1' }),
+  ...(of.isRetried && { [COPY_RETRIED_HEADER]: '1' }),
 });
 
 const tailOf = (data: Uint8Array): RegExpExecArray | null =>

@@ -81,7 +81,7 @@ export function natsCopies({
   return {
     storeAll: ({ member, copies }) =>
       batcher.store(
-        copies.map(({ entrySeq, channel, data }) => ({
+        copies.map(({ entrySeq, channel, data, isRetried }) => ({
           subject: copySubject(space, member, channel),
           data,
           headers: copyHeaders({
@@ -90,6 +90,7 @@ export function natsCopies({
             incarnation,
             restore: restore?.value,
             isEarlier: isCopyUpTo(data, restore?.earlierUpTo ?? 0),
+            isRetried,
           }),
         })),
       ),

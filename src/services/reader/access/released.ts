@@ -26,12 +26,12 @@ export const toMessage = ({ post }: Released<{ readonly post: Uint8Array }>): Re
 /** The writer gives all members of a post the same entry, so their copy is encoded once. */
 const encoded = new WeakMap<Entry, Uint8Array>();
 
-export function toCopy({ seq, entry, post }: ReleasedEntry): { copy: CopyToStore; held: HeldCopy } {
+export function toCopy({ seq, entry, post, isRetried }: ReleasedEntry): { copy: CopyToStore; held: HeldCopy } {
   const { channel, generation } = entry;
   const data = encoded.get(entry) ?? encodeCopy(post, entry);
   encoded.set(entry, data);
   return {
-    copy: { entrySeq: seq, channel, data },
+    copy: { entrySeq: seq, channel, data, ...(isRetried && { isRetried }) },
     held: { seq: 0, channel, generation, post: entry.seq, entrySeq: seq, bytes: data.length },
   };
 }
