@@ -2,6 +2,7 @@
 
 import { setTimeout as pause } from 'node:timers/promises';
 import type { NatsConnection } from '@nats-io/nats-core';
+import { isEverybody } from '../domain/client/addressed.ts';
 import { Plane3Error } from '../domain/errors/catalogue.ts';
 import type { ManagerArgs } from '../domain/manager/manager-rail.ts';
 import type { RetirementInput, RetirementOutcome } from '../machines/manager/retirement.machine.ts';
@@ -52,9 +53,11 @@ export function agentWork(of: Required<ManagerWork>): AgentWork {
     return outcome;
   };
   return {
-    addAgent: (asked) => {
+    addAgent: async (asked) => {
       const by = { managerInstance: of.family.instance, processEpoch: of.processEpoch() };
-      return addAgent({ ...of, connection: of.goals() }, asked, by);
+      const added = await addAgent({ ...of, connection: of.goals() }, asked, by);
+      if (isEverybody(asked.name)) of.journal.tell('agent.named-all', { principal: added.principal });
+      return added;
     },
     grantAgent: async (asked) => {
       try {

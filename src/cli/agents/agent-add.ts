@@ -1,6 +1,7 @@
 /** `cotal agent add`: adds an agent with its permissions, writes its credential, and joins its channels. */
 import { dirname } from 'node:path';
 import type { Standing } from '../../client/client.ts';
+import { isEverybody } from '../../domain/client/addressed.ts';
 import { withDirect } from '../../domain/client/direct.ts';
 import { coveredByAny, parseToken, typedChannel } from '../../domain/names.ts';
 import { agentCredsPath } from '../../services/local/keys/mint.ts';
@@ -47,6 +48,7 @@ export const define: Define = (command, frame) => {
             ...(joined ?? []).map((standing) => textOf(out, principal, standing, false)),
           ].join('\n'),
         );
+        if (isEverybody(name)) out.remark(everybodyWarning(name));
         await warnOfReaders(out, workspace, { principal, read, direct: direct === true });
         return 0;
       }),
@@ -84,6 +86,9 @@ async function joinAll(call: Call, name: string, wanted: readonly string[]): Pro
   }
   return standings;
 }
+
+const everybodyWarning = (name: string): string =>
+  `! "${name}" stands for every member of a channel, so a mention of this agent or a reply to its post is addressed to them all; to avoid that, run "cotal agent retire ${name}", and add it under another name`;
 
 const NO_RIGHTS = '\n  Give it permissions with "cotal agent grant" and --add-read or --add-post.';
 

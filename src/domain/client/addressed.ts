@@ -8,6 +8,9 @@ import { questionMarkOf } from './thread.ts';
 /** As a name, it stands for every member of a durable channel. */
 export const EVERYBODY = 'all';
 
+/** Whether mentions and replies cannot tell an agent of this name from `EVERYBODY`. */
+export const isEverybody = (name: string): boolean => mentionName(name) === EVERYBODY;
+
 /** The field `addressees` of a post: whom it is for besides its `mentions`. Unlike those, it starts no run of a worker, except in a question. */
 export interface Addressees {
   /** The names in its text. */

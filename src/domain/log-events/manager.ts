@@ -52,6 +52,11 @@ export const managerEvents = defineEvents({
     line: '✓ manager: serving space {space}',
     meaning: 'The manager has the lease and answers requests.',
   },
+  'agent.named-all': {
+    level: 'warn',
+    line: '! manager: a mention of the new agent {principal}, or a reply to its post, is addressed to every member of the channel',
+    meaning: 'The name "all" stands for every member. To avoid that, retire the agent, and add it under another name.',
+  },
   'manager.doubt': {
     level: 'warn',
     line: '! manager: not serving at the moment: {why}',
