@@ -12,7 +12,7 @@ import { agentNamed } from '../../domain/client/thread.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { typedChannel } from '../../domain/names.ts';
 import { asAgent, inheritedTrace } from '../shared/as-agent.ts';
-import { names, nonEmpty } from '../shared/flags.ts';
+import { mentionNames, nonEmpty } from '../shared/flags.ts';
 import { type Call, type Define, examples } from '../shared/frame.ts';
 import { textToPost } from './post-text.ts';
 
@@ -40,7 +40,11 @@ export const withPostOptions = (command: Command): Command =>
     .argument('[text]', 'the text to post; - reads it from stdin')
     .requiredOption('--as <name>', 'the agent that posts')
     .option('--to <name>', 'send it to this agent alone; both need "agent add --direct"', agentNamed)
-    .option('--mention <names>', 'agents to mention, separated by commas; @name in the text does the same', names)
+    .option(
+      '--mention <names>',
+      'agents to mention, separated by commas; @name in the text does the same',
+      mentionNames,
+    )
     .option('--file <file>', 'post the text of this file')
     .option('--data', 'the text is JSON: send its value as data')
     .option(

@@ -5,6 +5,7 @@
  */
 import { randomUUID } from 'node:crypto';
 import { messageOf, Plane3Error } from '../../domain/errors/catalogue.ts';
+import { listWithoutLogin } from '../../domain/errors/url-secrets.ts';
 import { parseMap } from '../../domain/provider/bridge.ts';
 import { readLinkNumbers } from '../../domain/provider/link-numbers.ts';
 import type { HostPort } from '../../domain/servers.ts';
@@ -42,9 +43,12 @@ interface Flags {
   readonly http?: HostPort;
 }
 
-/** Reads `--map`. A hosted name may look like an address, so a text with "=" is always split. */
-const mappings = (text: string, before?: readonly string[]): string[] =>
-  text.includes('=') ? list(text, before) : unlessAddress(list)(text, before);
+/** Reads `--map`. A hosted name may look like an address, so a login is hidden only in a list that will be refused. */
+function mappings(text: string, before?: readonly string[]): string[] {
+  if (!text.includes('=')) return unlessAddress(list)(text, before);
+  const hidden = list(listWithoutLogin(text), before);
+  return hidden.every((part) => part.includes('=')) ? list(text, before) : hidden;
+}
 
 export const define: Define = (command, frame) => {
   command

@@ -7,6 +7,7 @@ import { mentionsIn } from '../../domain/client/mentions.ts';
 import { hopsInRun, hopsOf, idInRun } from '../../domain/client/reply.ts';
 import { isNamed, nameOf } from '../../domain/client/thread.ts';
 import { messageOf } from '../../domain/errors/catalogue.ts';
+import { nameWithoutSecrets } from '../../domain/errors/url-secrets.ts';
 import { typedChannel } from '../../domain/names.ts';
 import { WAKING_HOPS } from '../../domain/wire/sessions.ts';
 import { postWarnings } from '../warnings/post-warnings.ts';
@@ -98,7 +99,7 @@ export async function post(
   const asker = answered && nameOf(answered.from.id);
   const request = {
     ...content,
-    mentions: mention,
+    mentions: mention.map(nameWithoutSecrets),
     foundMentions: mentionsIn(content.text ?? ''),
     ...(id && { id }),
     ...(contextId && { contextId }),
