@@ -19,6 +19,7 @@ import {
   inbox,
   LANES,
   post,
+  sharedSteps,
   UP,
   up,
   useDamagedWorkspace,
@@ -85,12 +86,17 @@ function zeroState(consumer: string): string {
   return dirname(path);
 }
 
-it('the index of an empty stream that names a failed write, as after a full disk, is no damage', async () => {
-  copyOf('stopped');
+/** Leaves INBOX and DLV empty. */
+const confirmAll = sharedSteps(async () => {
   await up();
   await expectWhole();
   await removeConfirmed();
   await cotal('down');
+});
+
+it('the index of an empty stream that names a failed write, as after a full disk, is no damage', async () => {
+  copyOf('stopped');
+  await confirmAll();
   for (const stream of ['INBOX_main', 'DLV_main']) {
     // To remove its last message, the broker has begun a new block, and has failed to write the removal there.
     const newest = blocksOf(ws.root, stream).at(-1);
@@ -111,10 +117,7 @@ it('the index of an empty stream that names a failed write, as after a full disk
 
 it('after a crash, an emptied file is damage, although the stream was empty when its index was written', async () => {
   copyOf('stopped');
-  await up();
-  await expectWhole();
-  await removeConfirmed();
-  await cotal('down');
+  await confirmAll();
   const [path] = filesOf('INBOX_main/msgs/index.db');
   const index = readFileSync(path);
   await up('--no-manager');
@@ -162,15 +165,19 @@ it('a cancelled job stays cancelled if damage brings its copy back', async () =>
   await expectWhole();
 });
 
+const LATE = numbered('late', 100);
+const handOffLatePosts = sharedSteps(async () => {
+  await up('', { COTAL_DELIVERY_WINDOW_SIZE: '256' });
+  await post('team', LATE);
+  await awaitCopies('bob', BOBS.length + LATE.length);
+  await cotal('down');
+});
+
 it.each(['its index', "the writer's consumer"])(
   'a power cut that leaves %s ahead of CHAT, and other indexes ahead too, loses no post that is on disk',
   async (ahead) => {
     copyOf('stopped');
-    await up('', { COTAL_DELIVERY_WINDOW_SIZE: '256' });
-    const late = numbered('late', 100);
-    await post('team', late);
-    await awaitCopies('bob', BOBS.length + late.length);
-    await cotal('down');
+    await handOffLatePosts();
     for (const stream of ['CHAT_main', 'INBOX_main']) cutBefore(stream, '"late-46"');
     cutBefore('DLV_main', '"late-89"');
     cutBefore(LANES, 'handedTo');
@@ -180,7 +187,7 @@ it.each(['its index', "the writer's consumer"])(
     }
     const said = await up();
     await expectNothingBack();
-    expect(await inbox('bob', 'team')).toEqual([...BOBS, ...late.slice(0, 88)].sort());
+    expect(await inbox('bob', 'team')).toEqual([...BOBS, ...LATE.slice(0, 88)].sort());
     expect(said).toContain('power cut');
   },
 );

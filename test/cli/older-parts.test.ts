@@ -17,6 +17,7 @@ import {
   inbox,
   LANES,
   post,
+  sharedSteps,
   UP,
   up,
   useDamagedWorkspace,
@@ -52,10 +53,7 @@ async function expectQuietRestart(): Promise<void> {
   expect(await up(MAIN)).toBe('');
 }
 
-/** Ida finishes four jobs of a backlog. Then the part is put back as it was before the backlog. */
-async function shortenDlv(part = 'DLV_main'): Promise<void> {
-  copyOf('stopped');
-  const putBack = keep(part);
+const finishFourJobs = sharedSteps(async () => {
   await up();
   await giveJobs(as, BACKLOG);
   await as('ida', async (ida) => {
@@ -65,21 +63,39 @@ async function shortenDlv(part = 'DLV_main'): Promise<void> {
   // This has the daemon remove the entries of the finished jobs.
   await cotal('usage');
   await cotal('down');
+});
+
+/** Ida finishes four jobs of a backlog. Then the part is put back as it was before the backlog. */
+async function shortenDlv(part = 'DLV_main'): Promise<void> {
+  copyOf('stopped');
+  const putBack = keep(part);
+  await finishFourJobs();
   putBack();
 }
 
-/** Ida finishes 20 jobs, and carol then joins `team`. Then the part is put back as it was before those jobs. */
-async function shortenChat(part = 'CHAT_main'): Promise<void> {
-  copyOf('stopped');
-  const putBack = keep(part);
+const finishJobsAndJoin = sharedSteps(async () => {
   await up();
   await giveJobs(as, numbered('lost', 19));
   await jobsOf(as);
   await as('carol', (carol) => carol.join('team'));
   await awaitFloor(LAST_POST + 20);
   await cotal('down');
+});
+
+/** Ida finishes 20 jobs, and carol then joins `team`. Then the part is put back as it was before those jobs. */
+async function shortenChat(part = 'CHAT_main'): Promise<void> {
+  copyOf('stopped');
+  const putBack = keep(part);
+  await finishJobsAndJoin();
   putBack();
 }
+
+const postLate = sharedSteps(async () => {
+  await up();
+  await post('team', ['late']);
+  await awaitFloor(LAST_POST + 1);
+  await cotal('down');
+});
 
 it.each(['DLV_main', 'DLV_main/msgs'])(
   'an older %s loses no pending job, and repeats no finished one',
@@ -197,11 +213,8 @@ it.each(['stopped', 'crashed'])('an emptied writer of a %s mesh resumes at its f
 it('an emptied writer fans the history out again if INBOX is older, although no mark shows that', async () => {
   copyOf('stopped');
   const putBack = keep('INBOX_main');
-  await up();
   // Bob's window is full, so his mark stays.
-  await post('team', ['late']);
-  await awaitFloor(LAST_POST + 1);
-  await cotal('down');
+  await postLate();
   putBack();
   emptyWriter();
   const said = await up();
@@ -306,10 +319,7 @@ it('a kill while up moves an emptied writer leaves no part missing, so backup st
 it('an emptied writer that was once created above the stored floor fans the history out again, with a warning', async () => {
   copyOf('stopped');
   const putBack = keep(LANES);
-  await up();
-  await post('team', ['late']);
-  await awaitFloor(LAST_POST + 1);
-  await cotal('down');
+  await postLate();
   rmSync(pathOf(WRITER), { recursive: true });
   await up('--no-delivery --no-manager');
   await cotal('down');

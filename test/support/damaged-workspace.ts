@@ -2,7 +2,7 @@
  * A workspace for tests of damage, each of which takes a copy. Bob and carol have pending posts, and bob's grant was narrowed.
  * Ida is idle: she has finished 20 jobs, and one was cancelled.
  */
-import { cpSync, readFileSync } from 'node:fs';
+import { cpSync, existsSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, expect } from 'vitest';
 import { type Agent, connectAgent, textOf } from '../../src/client/client.ts';
@@ -90,6 +90,23 @@ export const failingChecks = async () =>
 export function copyOf(state: 'stopped' | 'crashed'): void {
   ws = new Workstation(ENV, { manager: true });
   cpSync(join(origin.folder, state), ws.root, { recursive: true });
+}
+
+/**
+ * For steps with which several tests begin. Only the first of those tests runs them, and each goes on with a copy of the result.
+ * So all have to call them on the same state and with equivalent arguments, and the steps have to leave the mesh stopped.
+ */
+export function sharedSteps(steps: (...args) => Promise<void>): (...args) => Promise<void> {
+  const result = join(origin.folder, crypto.randomUUID());
+  return async (...args) => {
+    if (!existsSync(result)) {
+      await steps(...args);
+      await ws.quiet();
+      cpSync(ws.root, result, { recursive: true });
+    }
+    rmSync(ws.root, { recursive: true });
+    cpSync(result, ws.root, { recursive: true });
+  };
 }
 
 export async function crashBroker(space: string): Promise<void> {
