@@ -115,7 +115,7 @@ export const groups: readonly Group[] = [
       'integration/{nats/store-contract,nats/hosted-entries,nats/duplicate-ids,client/rolled-back}',
       'cli/restore-story',
       // Data beyond each limit that splits a read or a write, whole and damaged.
-      'integration/nats/{size-limits,damaged-copies}',
+      'integration/nats/{size-limits,damaged-copies,deleted-last}',
       // "Where it runs".
       'integration/{daemon/daemon,daemon/expired-lease,manager/rail-wait,manager/both-accounts}',
       // The RFC: its acceptance list on workerd and on Node.js, the link, and the repair.

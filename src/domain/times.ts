@@ -25,18 +25,11 @@ export function ageText(ms: number): string {
   return `${Math.floor(ms / size)} ${unit}`;
 }
 
-/** A duration in full words, such as `6 minutes` or `1 day 12 hours`, so that nobody takes an `m` for months. */
+/** An exact duration in words, such as `6 minutes` or `36 hours`, so that nobody takes an `m` for months. */
 export function durationWords(ms: number): string {
-  const amounts = {
-    day: Math.floor(ms / 86_400_000),
-    hour: Math.floor(ms / 3_600_000) % 24,
-    minute: Math.floor(ms / 60_000) % 60,
-    second: (ms % 60_000) / 1_000,
-  };
-  return Object.entries(amounts)
-    .filter(([, amount]) => amount > 0)
-    .map(([unit, amount]) => `${amount} ${unit}${amount === 1 ? '' : 's'}`)
-    .join(' ');
+  const units = { day: 86_400_000, hour: 3_600_000, minute: 60_000 };
+  const [unit, size] = Object.entries(units).find(([, each]) => ms % each === 0) ?? ['second', 1_000];
+  return `${ms / size} ${unit}${ms === size ? '' : 's'}`;
 }
 
 const MONTHS = ['jan', 'feb', 'mar', 'apr', 'may', 'jun', 'jul', 'aug', 'sep', 'oct', 'nov', 'dec'];

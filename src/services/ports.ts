@@ -10,7 +10,7 @@ import type { Instant } from '../domain/daemon/lease.ts';
 import type { LogFacts, LogName } from '../domain/log-events/catalogue.ts';
 import type { StoreIdentity } from '../domain/manager/store-proof.ts';
 import type { Member } from '../domain/names.ts';
-import type { LastAged } from '../domain/storage/aged.ts';
+import type { LastAged } from '../domain/storage/history-limit.ts';
 import type { BodyPart, HeldSpan } from '../domain/wire/body.ts';
 import type { Entry } from '../domain/wire/entry.ts';
 import type { KeptChild, KeptOutcome, KeptToStore } from '../domain/wire/kept.ts';

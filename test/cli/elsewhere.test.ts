@@ -171,11 +171,17 @@ it.each([
   'up --port ann:s3cret@127.0.0.1',
   'agent add bob --read nats://ann:s3cret,s3cret@127.0.0.1',
   'agent add bob --join team,ann:s3cret,s3cret@127.0.0.1',
+  'agent add bob --read team,~nats://ann:s3cret,s3cret@127.0.0.1',
+  'agent add bob --join team~ann:s3cret@127.0.0.1',
+  'parked bob --drop 1,~2~ann:s3cret;s3cret@127.0.0.1',
+  'provider --node-id n --url ws://127.0.0.1:1 --map Ann=local.ann,~nats://ann:s3cret,s3cret@127.0.0.1',
   'parked bob --retry nats://ann:s3cret,s3cret@127.0.0.1',
   'parked bob --drop ann:s3cret;s3cret@127.0.0.1',
   'provider --node-id n --url ws://127.0.0.1:1 --map nats://ann:s3cret,s3cret@127.0.0.1',
 ])('cotal %s does not echo the password', LONG, async (line) => {
-  const { stdout, stderr } = await station.run([...line.split(' '), '--json']);
+  // A "~" stands for a space within a word.
+  const words = line.split(' ').map((word) => word.replaceAll('~', ' '));
+  const { stdout, stderr } = await station.run([...words, '--json']);
   expect(stdout + stderr).not.toContain('s3cret');
   expect(stderr).toContain('***@127.0.0.1');
 });

@@ -320,6 +320,34 @@ it('names that do not fit are left out with a warning, and the post is stored', 
   expect(outcomes.at(-1)).toMatchObject({ outcome: 'confirmed', reason: expect.stringContaining('no room for') });
 });
 
+it('agent add warns of the name all, in any letter case, and adds the agent', async () => {
+  const { stdout, stderr } = await cotal('agent', 'add', 'All', '--read', 'team.plan');
+  expect(stdout).toContain('local.All may read team.plan');
+  expect(stderr).toMatch(/^! "All" stands for every member.*cotal agent retire All/);
+  expect((await cotal('agent', 'add', 'allan', '--read', 'team.plan')).stderr).toBe('');
+});
+
+it('the password of an address that is given as a mention is neither shown nor stored, and the other names count', async () => {
+  const [sender, channel] = [await mesh.member('clumsy'), 'team.secret'];
+  const lists = {
+    'nats://ann:s3cret@10.0.0.1': ['***@10.0.0.1'],
+    'ann, nats://ann:s3cret,s3cret; s3cret@10.0.0.1 @bob,carol': ['ann', '***@10.0.0.1', 'bob', 'carol'],
+    'ann:s3cret@10.0.0.1,@bob': ['***@10.0.0.1', 'bob'],
+    'nats://ann:s3cret,@10.0.0.1': ['***@10.0.0.1'],
+    'https://s3cret@10.0.0.1': ['***@10.0.0.1'],
+    '@ann:example.org,@bob': ['ann:example.org', 'bob'],
+  };
+  for (const [typed, mentions] of Object.entries(lists)) {
+    const { stdout, stderr } = await cotal('post', channel, 'hello', '--as', 'clumsy', '--mention', typed);
+    expect(stdout + stderr).not.toContain('s3cret');
+    expect((await lastOf(sender, channel)).mentions).toEqual(mentions);
+  }
+  const { call } = await application('clumsy');
+  const posted = await call('post', { channel, text: 'hello', mention: ['nats://ann:s3cret@10.0.0.1', 'bob'] });
+  expect(JSON.stringify(posted)).not.toContain('s3cret');
+  expect((await lastOf(sender, channel)).mentions).toEqual(['nats://***@10.0.0.1', 'bob']);
+});
+
 it('while the daemon is away, a reply is stored with a warning, and a worker waits to learn whose a post is', async () => {
   const channel = 'team.away';
   const [boss, bob, asking] = [

@@ -90,3 +90,14 @@ export function trimmedIn(config: HistoryConfig): { after: number; upTo: number 
   const note = isGuarded(config) ? noteIn(config) : undefined;
   return { after: note?.since ?? 0, upTo: note?.trimmedTo ?? 0 };
 }
+
+/** CHAT's metadata that names the newest post that `--retain` has removed. The posts that are left do not show that. */
+export const AGED_METADATA = 'plane3-aged';
+const lastAgedSchema = z.object({ seq: z.int().min(1), storedAt: z.number() });
+export type LastAged = z.infer<typeof lastAgedSchema>;
+
+/** The metadata is written before the posts are removed, so its sequence counts only below the first post that CHAT still has. */
+export function lastAgedIn({ metadata }: HistoryConfig, firstSeq: number): LastAged | undefined {
+  const last = shaped(lastAgedSchema, readJson(new TextEncoder().encode(metadata?.[AGED_METADATA] ?? '')));
+  return last && { ...last, seq: Math.min(last.seq, firstSeq - 1) };
+}

@@ -5,9 +5,17 @@ import { isDeepStrictEqual } from 'node:util';
 import { z } from 'zod';
 import { readManagerNumbers } from '../../domain/config.ts';
 import { isAtLeast, KEEPS_ABOVE_MAX_BYTES } from '../../domain/launcher/versions.ts';
-import { AGED_METADATA, type LastAged, lastAgedIn } from '../../domain/storage/aged.ts';
 import { type ChatLimit, isCloseEnough, limitIn, limitOf, type StreamRoom } from '../../domain/storage/chat-limit.ts';
-import { type Backlog, type Guarding, historyIn, withGuard, withHistory } from '../../domain/storage/history-limit.ts';
+import {
+  AGED_METADATA,
+  type Backlog,
+  type Guarding,
+  historyIn,
+  type LastAged,
+  lastAgedIn,
+  withGuard,
+  withHistory,
+} from '../../domain/storage/history-limit.ts';
 import { shareOf } from '../../domain/storage/node-room.ts';
 import {
   type Disk,
@@ -177,7 +185,7 @@ export class StoreLimit {
     const { messages, first_seq, first_ts } = chat.state;
     const before = nowMs - retainMs;
     // The last record is written again if its update has failed, or if an update by `up` has undone it.
-    const recorded = lastAgedIn(chat.config.metadata, first_seq)?.seq ?? 0;
+    const recorded = lastAgedIn(chat.config, first_seq)?.seq ?? 0;
     if (recorded < Math.min(this.#lastAged?.seq ?? 0, first_seq - 1)) await this.#recordAged(broker);
     // Removing a hundredth of the history at a time spares the broker a write for every post.
     if (retainMs === 0 || messages === 0 || Date.parse(first_ts) > before - retainMs / 100) return undefined;

@@ -14,10 +14,10 @@ export function memoryCopies({ wire, incarnation }: { wire: Wire; incarnation: s
     storeAll: ({ member, copies }) =>
       storeAll(
         store,
-        copies.map(({ entrySeq, channel, data }) => ({
+        copies.map(({ entrySeq, channel, data, isRetried }) => ({
           subject: copySubject(space, member, channel),
           data,
-          headers: copyHeaders({ member, entrySeq, incarnation }),
+          headers: copyHeaders({ member, entrySeq, incarnation, isRetried }),
         })),
       ),
     // Nothing can be in flight here, because messages are stored at once.

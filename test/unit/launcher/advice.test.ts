@@ -103,3 +103,13 @@ it.each(['certificate.authority', 'revocations.sent', 'agents.added', 'agents.ro
     expect(repaired).toEqual([expect.not.stringContaining('cotal doctor')]);
   },
 );
+
+it('cotal doctor says how to restart a broker whose store answers nothing, also beside another failure', () => {
+  const silent = ['store.space', 'store.layout'].map((name) => fact(name, null, null, 'unknown: timeout'));
+  const facts = [fact('broker.answers', true, {}, ''), ...silent];
+  const restart = expect.stringMatching(/^if the store still does not answer.*"cotal down" and "cotal up --detach"/);
+  expect(adviceFor(facts, place)).toEqual([expect.stringContaining('may only be busy'), restart]);
+  expect(adviceFor([...facts, fact('delivery.parked', false, [], '')], place)).toEqual([expect.any(String), restart]);
+  expect(adviceFor(facts.slice(0, 2), place)).toEqual([expect.stringContaining('may only be busy')]);
+  expect(adviceFor([...facts, fact('cluster.nodes', false, {}, '')], place)).not.toContainEqual(restart);
+});

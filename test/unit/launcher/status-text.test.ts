@@ -178,3 +178,13 @@ it('status lists a crash loop and a dead worker before a long run and a job that
       .match(/(?<=^! )\w+/gm),
   ).toEqual(['crashes', 'dead', 'long', 'waits']);
 });
+
+it('the first line of status is unknown while the store answers nothing, although the daemon answers', () => {
+  const [space, layout] = ['store.space', 'store.layout'].map((name) => fact(name, null, null, 'unknown: timeout'));
+  const lines = status(space, layout);
+  expect(lines[0]).toBe('? delivery | unknown: the store does not answer');
+  expect(lines.join('')).not.toContain('✗');
+  expect(status(space, fact('store.layout', true, [], 'up to date'))[0]).toBe('✓ delivery | delivering');
+  const standby = [fact('mode', true, 'standby', ''), fact('delivery.owed', null, null, 'unknown: timeout')];
+  expect(status(...standby)[0]).toBe('? delivery | unknown: the store does not answer');
+});

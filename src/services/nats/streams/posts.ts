@@ -2,8 +2,7 @@
 
 import type { Msg } from '@nats-io/nats-core';
 import { z } from 'zod';
-import { lastAgedIn } from '../../../domain/storage/aged.ts';
-import { historyIn, trimmedIn } from '../../../domain/storage/history-limit.ts';
+import { historyIn, lastAgedIn, trimmedIn } from '../../../domain/storage/history-limit.ts';
 import { EPOCH_METADATA } from '../../../domain/wire/epoch.ts';
 import type { StoredMessage } from '../../../domain/wire/stored.ts';
 import { chatOfChannel, chatSubject, FANOUT_CONSUMER, streams } from '../../../domain/wire/subjects.ts';
@@ -191,7 +190,7 @@ export function natsPosts({ broker, space }: { broker: GatedBroker; space: strin
       const info = await store.info();
       if (info.kind !== 'reply') return silence(info);
       const { config, state } = info.value;
-      const lastAged = lastAgedIn(config.metadata, state.first_seq);
+      const lastAged = lastAgedIn(config, state.first_seq);
       return { kind: 'read', ...trimmedIn(config), ...(lastAged && { lastAged }) };
     },
 
