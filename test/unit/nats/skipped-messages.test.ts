@@ -1,5 +1,6 @@
-/** A read that finds no message proves little: nats-server skips a damaged one without an error. The ports have to count too. */
+/** The ports on nats-server must not take what they cannot read for gone. The broker skips a damaged message without an error. */
 import { expect, it, onTestFinished, vi } from 'vitest';
+import { natsRows } from '../../../src/services/nats/rows/stored-rows.ts';
 import { natsCopies } from '../../../src/services/nats/streams/copies.ts';
 import { natsEntries } from '../../../src/services/nats/streams/entries.ts';
 import { StreamStore } from '../../../src/services/nats/streams/stream-store.ts';
@@ -95,4 +96,16 @@ it('a shared purge leaves an older entry of its channel, though another removal 
 it('a body counts as used while the broker has yet to store its entries', async () => {
   const { broker } = await startReader();
   expect(await entriesOn(broker.inbox).anyBetween({ after: 2, upTo: 4 })).toEqual({ kind: 'read', isAny: true });
+});
+
+it('a post arrives though its member’s mark is malformed', async () => {
+  const before = await startReader();
+  await before.store(1);
+  const reader = await restart(before);
+  const message = { data: Buffer.from('{"handedTo":'), storedAt: reader.clock.now().wallMs, header: () => '' };
+  const last = vi.spyOn(StreamStore.prototype, 'last').mockResolvedValue({ kind: 'found', message });
+  onTestFinished(() => last.mockRestore());
+  vi.spyOn(reader.serving.ports.rows, 'mark').mockImplementation(natsRows({ broker: {}, space: SPACE }).mark);
+  await reader.recover();
+  expect(await receiveAll(reader)).toEqual([1]);
 });
