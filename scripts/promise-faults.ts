@@ -13,7 +13,7 @@ export interface Fault extends Edit {
 }
 
 const TAKEN_BACK = { guarantee: 'Nobody reads what they may not', row: 'removes the affected pending and parked' };
-const WAY_OUT = { guarantee: 'Nobody reads what they may not', row: 'The daemon never gives an agent a post' };
+const WAY_OUT = { guarantee: 'Nobody reads what they may not', row: 'The daemon gives an agent only posts' };
 const PARKING = { guarantee: 'Every member gets every post', row: 'A job stays pending or parked' };
 const CHILDREN = { guarantee: 'Every member gets every post', row: 'kept while all its ancestor jobs' };
 const READING = { guarantee: 'Every member gets every post', row: 'ends only when no further post is waiting' };
