@@ -172,6 +172,7 @@ it.each([
   'agent add bob --read nats://ann:s3cret,s3cret@127.0.0.1',
   'agent add bob --join team,ann:s3cret,s3cret@127.0.0.1',
   'agent add bob --read team,~nats://ann:s3cret,s3cret@127.0.0.1',
+  'agent add bob --read team,~ann:s3cret,~s3cret@127.0.0.1',
   'agent add bob --join team~ann:s3cret@127.0.0.1',
   'parked bob --drop 1,~2~ann:s3cret;s3cret@127.0.0.1',
   'provider --node-id n --url ws://127.0.0.1:1 --map Ann=local.ann,~nats://ann:s3cret,s3cret@127.0.0.1',

@@ -77,6 +77,7 @@ it('a read that reaches into the removed time warns, in the command, the library
     expect(said).toContain('now has no posts, but --retain may have removed some');
   }
   expect(await cotal('channel', 'history', channel, '--as', 'bob')).toMatch(/^no posts found\n.*may be gone/);
+  expect(await cotal('join', channel, '--as', 'bob')).toContain('has no posts in the history. Is the name right?');
   const { call } = await application('bob');
   expect(await call('history', { channel, since: '1h', search: 'deploy' })).toMatchObject({
     older_may_be_gone: true,

@@ -100,6 +100,7 @@ it('cotal up --retain expires old posts from the history, but no post that is pe
   expect((await measure()).chat.state.messages).toBe(1);
   await up();
   await until(async () => (await measure()).bytes.history === 0, 'the copied post stays');
+  expect(await frank.history('team.old')).toMatchObject({ items: [], olderMayBeGone: true });
   expect(await firstWords(erin, 2)).toEqual(upTo(2));
   expect((await measure()).use.used).toBeLessThan(MIB);
 });

@@ -17,16 +17,16 @@ export const define: Define = (command, frame) => {
     .requiredOption('--as <name>', 'the agent that joins')
     .action(
       frame.action<[channel: string, options: { as: string }]>(async (call, channel, { as }) => {
-        const { standing, member, open, isUnused } = await asAgent(call, as, async (agent, workspace) => {
+        const { standing, member, open, hint } = await asAgent(call, as, async (agent, workspace) => {
           const standing = await joinChannel(call.out, agent, workspace, channel);
           // The join stands, whether or not the daemon answers this.
-          const isUnused = standing.state === 'durable' && (await isOnlyUser(agent, channel).catch(() => false));
-          return { standing, member: agent.principal, open: agent.open, isUnused };
+          const hint = standing.state === 'durable' && (await unusedHint(agent, channel).catch(() => undefined));
+          return { standing, member: agent.principal, open: agent.open, hint };
         });
         const { channel: _channel, ...rest } = standing;
-        const note = isUnused ? `\n  It is the only member, and ${channel} has no posts yet. Is the name right?` : '';
+        const note = hint ? `\n  ${hint}` : '';
         call.out.answer(
-          { channel, member, ...rest, ...(isUnused && { unused: true }) },
+          { channel, member, ...rest, ...(hint && { unused: true }) },
           textOf(call.out, member, standing, open) + note,
         );
         return 0;
@@ -51,12 +51,13 @@ export async function joinChannel(out: Output, agent: Agent, workspace: Workspac
   return standing;
 }
 
-/** Whether the channel has no settings, no other member and no posts, as when its name is mistyped. */
-async function isOnlyUser(agent: Agent, channel: string): Promise<boolean> {
+/** A hint if the channel has no settings, no other member and no posts, as when its name is mistyped. */
+async function unusedHint(agent: Agent, channel: string): Promise<string | undefined> {
   const own = (await agent.members()).find((each) => each.channel === channel);
-  if (own?.count !== 0 || own.configured || isDirectChannelOf(channel, agent.principal)) return false;
-  const { items, omitted } = await agent.history(channel, { limit: 1 });
-  return items.length === 0 && omitted === undefined;
+  if (own?.count !== 0 || own.configured || isDirectChannelOf(channel, agent.principal)) return undefined;
+  const { items, omitted, olderMayBeGone } = await agent.history(channel, { limit: 1 });
+  if (items.length > 0 || omitted !== undefined) return undefined;
+  return `It is the only member, and ${channel} has no posts ${olderMayBeGone ? 'in the history' : 'yet'}. Is the name right?`;
 }
 
 const HINT =

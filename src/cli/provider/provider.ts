@@ -5,7 +5,7 @@
  */
 import { randomUUID } from 'node:crypto';
 import { messageOf, Plane3Error } from '../../domain/errors/catalogue.ts';
-import { listWithoutLogin } from '../../domain/errors/url-secrets.ts';
+import { listWithoutLogins } from '../../domain/errors/url-secrets.ts';
 import { parseMap } from '../../domain/provider/bridge.ts';
 import { readLinkNumbers } from '../../domain/provider/link-numbers.ts';
 import type { HostPort } from '../../domain/servers.ts';
@@ -43,10 +43,13 @@ interface Flags {
   readonly http?: HostPort;
 }
 
-/** Reads `--map`. A hosted name may look like an address, so a login is hidden only in a list that will be refused. */
+/**
+ * Reads `--map`. A hosted name may look like an address, so a list in which every part has a "=" stays as it is. Any other list is
+ * refused later, by an error that must not show a password.
+ */
 function mappings(text: string, before?: readonly string[]): string[] {
   if (!text.includes('=')) return unlessAddress(list)(text, before);
-  const hidden = list(listWithoutLogin(text), before);
+  const hidden = list(listWithoutLogins(text), before);
   return hidden.every((part) => part.includes('=')) ? list(text, before) : hidden;
 }
 

@@ -5,7 +5,7 @@
 import { onAbort } from '../abort.ts';
 
 export class Handover {
-  /** The current reader, while an abort would end it without any further step of its caller. */
+  /** The current reader. Undefined if there is none, or while its caller holds posts. */
   #reader: { readonly signal: AbortSignal | undefined } | undefined;
   #isClosed = false;
   readonly #waiting = new Set<() => void>();

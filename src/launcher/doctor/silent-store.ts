@@ -2,7 +2,7 @@
 import type { CheckName } from './checks.ts';
 import type { Fact } from './fact.ts';
 
-/** The checks that ask the broker about the streams. The folder of a standby has only one. */
+/** The checks that ask the broker about the streams: in a workspace, and in the folder of a standby. */
 const IN_WORKSPACE: readonly CheckName[] = ['store.space', 'store.layout'];
 const IN_STANDBY: readonly CheckName[] = ['delivery.owed'];
 

@@ -184,7 +184,7 @@ export class StoreLimit {
     const { retainMs = 0 } = limits;
     const { messages, first_seq, first_ts } = chat.state;
     const before = nowMs - retainMs;
-    // The last record is written again if its update has failed, or if an update by `up` has undone it.
+    // Writes `#lastAged` again if CHAT's metadata lacks it: the update may have failed, or one by `up` may have undone it.
     const recorded = lastAgedIn(chat.config, first_seq)?.seq ?? 0;
     if (recorded < Math.min(this.#lastAged?.seq ?? 0, first_seq - 1)) await this.#recordAged(broker);
     // Removing a hundredth of the history at a time spares the broker a write for every post.

@@ -88,6 +88,13 @@ it('a program adds, grants and retires agents through its manager, and an observ
   await expect(manager.listAgents()).rejects.toMatchObject({ code: 'manager.ended' });
 });
 
+it('an embedded manager adds an agent named all, and logs a warning for that name only', async () => {
+  const journal = new TestJournal();
+  const { manager } = await served({ journal });
+  for (const name of ['allan', 'all']) await manager.addAgent({ name });
+  expect(journal.count('agent.named-all')).toBe(1);
+});
+
 it('many calls to an embedded manager take turns, and one that is aborted in the queue does nothing', async () => {
   const { manager } = await served();
   const names = Array.from({ length: 12 }, (_, n) => `agent${n}`);

@@ -23,6 +23,7 @@ it('an agent that reads a pattern learns no sequence of a direct post to an earl
     });
   const posts = {
     firstSince: async ({ time }) => ({ kind: 'read', seq: stored.find(({ seq }) => seq >= time)?.seq }),
+    trimmed: async () => ({ kind: 'read', after: 0, upTo: 0 }),
     async *walk({ after, before = Number.POSITIVE_INFINITY, forwards }) {
       const found = stored.filter(({ seq }) => seq > after && seq < before);
       if (found.length > 0) yield forwards ? found : found.toReversed();

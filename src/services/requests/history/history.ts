@@ -1,6 +1,7 @@
 /**
  * Answers `readHistory` with one page of posts. Only channels that the caller may see are read, so the answer reveals nothing
- * about other channels, not even through its cursor, its `more` flag, or the point at which the page ends.
+ * about other channels, not even through its cursor, its `more` flag, or the point at which the page ends. The exception is
+ * `agedOut`, which depends on the newest post of any channel that `--retain` has removed.
  */
 import { goesForwards, isInTime } from '../../../domain/client/history-query.ts';
 import { readJson, readPost } from '../../../domain/wire/message.ts';
