@@ -135,3 +135,14 @@ it('a last message that is really damaged is never taken for a deleted one', asy
   expect(await store.page({ filter, after: seqs[1], limit: 10 })).toMatchObject({ kind: 'silent', damaged: true });
   expect(await store.holds([filter], { from: seqs[2], upTo: seqs[2] })).toBe(true);
 });
+
+it('nor is one whose damaged subject reads as another channel of its member', async () => {
+  const { store, publish, connection } = await storeOf();
+  const [member, seqs] = [memberNamed('gina'), []];
+  for (const channel of ['b', 'c', 'b', 'b']) seqs.push(await publish(entrySubject('main', member, channel), 'text'));
+  await publish('cotal.main.dinbox.filler', 'behind it');
+  // The flipped bit turns the last entry's "b" into a "c".
+  await flipBits(mesh, INBOX, [`${member.actor}.${member.uid}.`]);
+  await until(() => connection.flush().then(() => true), 'the reconnect');
+  expect(await store.holds([entriesOf('main', member)], { from: seqs[3], upTo: seqs[3] })).toBe(true);
+});

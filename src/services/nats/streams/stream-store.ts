@@ -186,8 +186,11 @@ export class StreamStore {
     return { ...silence(damaged(this.stream, filter)), damaged: true };
   }
 
-  /** Whether a replica may have a message on these filters in a range of sequences, readable or not. False is proven. */
-  async holds(filters: readonly string[], range: SeqRange): Promise<boolean | Silent> {
+  /**
+   * Whether a replica may have a message on these filters in a range of sequences, readable or not. False is proven.
+   * @param all The whole list, if `filters` is only a part of it.
+   */
+  async holds(filters: readonly string[], range: SeqRange, all = filters): Promise<boolean | Silent> {
     for (const part of inRequests(filters, this.#broker.maxPayload)) {
       const query = { multi_last: part, seq: range.from, up_to_seq: range.upTo, batch: 1, max_bytes: 1 };
       const read = await collect(this.#broker, this.stream, query);
@@ -196,20 +199,20 @@ export class StreamStore {
       if (read.end === 'counted') continue;
       // Senders can give CHAT subjects that `subjects` leaves out, and the damage may be on one of those.
       if (read.end === 'unread' && isChat(this.stream)) return true;
-      const holds = await this.#holdsInParts(part, range);
+      const holds = await this.#holdsInParts(part, range, all);
       if (holds !== false) return holds;
     }
     return false;
   }
 
   /** Like `holds`, for filters that one request could not answer. It narrows them down to the subjects that are in doubt. */
-  async #holdsInParts(filters: readonly string[], range: SeqRange): Promise<boolean | Silent> {
+  async #holdsInParts(filters: readonly string[], range: SeqRange, all: readonly string[]): Promise<boolean | Silent> {
     if (filters.length > 1) {
       const half = Math.ceil(filters.length / 2);
-      return (await this.holds(filters.slice(0, half), range)) || this.holds(filters.slice(half), range);
+      return (await this.holds(filters.slice(0, half), range, all)) || this.holds(filters.slice(half), range, all);
     }
     const [filter = ''] = filters;
-    if (isLiteralSubject(filter)) return this.#recount.holds(filter, range);
+    if (isLiteralSubject(filter)) return this.#recount.holds(filter, range, all);
     const listed = await this.subjects(filter);
     return listed.kind === 'read' ? this.holds([...listed.subjects.keys()], range) : silence(listed);
   }
