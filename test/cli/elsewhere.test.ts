@@ -176,6 +176,8 @@ it.each([
   'agent add bob --join team~ann:s3cret@127.0.0.1',
   'parked bob --drop 1,~2~ann:s3cret;s3cret@127.0.0.1',
   'provider --node-id n --url ws://127.0.0.1:1 --map Ann=local.ann,~nats://ann:s3cret,s3cret@127.0.0.1',
+  'provider --node-id n --url ws://127.0.0.1:1 --map Ann=nats://ann:s3cret,s3cret@127.0.0.1',
+  'provider --node-id n --url ws://127.0.0.1:1 --map nats://ann:s3cret,s3cret@127.0.0.1=local.bob',
   'parked bob --retry nats://ann:s3cret,s3cret@127.0.0.1',
   'parked bob --drop ann:s3cret;s3cret@127.0.0.1',
   'provider --node-id n --url ws://127.0.0.1:1 --map nats://ann:s3cret,s3cret@127.0.0.1',

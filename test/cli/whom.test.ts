@@ -332,7 +332,8 @@ it('the password of an address that is given as a mention is neither shown nor s
   const lists = {
     'nats://ann:s3cret@10.0.0.1': ['nats://***@10.0.0.1'],
     'ann, nats://ann:s3cret,s3cret; s3cret@10.0.0.1 @bob,carol': ['ann', 'nats://***@10.0.0.1', 'bob', 'carol'],
-    'nats://a:s3cret,@one,bob,tls://b:s3cret@s3cret@two': ['nats://***@one', 'bob', 'tls://***@two'],
+    'nats://a:1,s3cret@one,nats://x:port,ann,@cy': ['***@one', 'nats://x:port', 'ann', 'cy'],
+    'nats://a:s3cret@one,bob,tls://b:s3cret@s3cret@two': ['nats://***@one', 'bob', 'tls://***@two'],
     'ann:s3cret@one,@bob,ann:s3cret, s3cret@two': ['***@one', 'bob', '***@two'],
     'https://s3cret@10.0.0.1': ['https://***@10.0.0.1'],
     'https://x.y/a,tls://x:1,tls://[::1],bob,@cy': ['https://x.y/a', 'tls://x:1', 'tls://[::1]', 'bob', 'cy'],

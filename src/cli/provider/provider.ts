@@ -5,7 +5,6 @@
  */
 import { randomUUID } from 'node:crypto';
 import { messageOf, Plane3Error } from '../../domain/errors/catalogue.ts';
-import { listWithoutLogins } from '../../domain/errors/url-secrets.ts';
 import { parseMap } from '../../domain/provider/bridge.ts';
 import { readLinkNumbers } from '../../domain/provider/link-numbers.ts';
 import type { HostPort } from '../../domain/servers.ts';
@@ -43,14 +42,12 @@ interface Flags {
   readonly http?: HostPort;
 }
 
-/**
- * Reads `--map`. A hosted name may look like an address, so a list in which every part has a "=" stays as it is. Any other list is
- * refused later, by an error that must not show a password.
- */
+/** Reads `--map`. A hosted name may look like an address, so a list in which every part has a "=" stays as it is. */
 function mappings(text: string, before?: readonly string[]): string[] {
-  if (!text.includes('=')) return unlessAddress(list)(text, before);
-  const hidden = list(listWithoutLogins(text), before);
-  return hidden.every((part) => part.includes('=')) ? list(text, before) : hidden;
+  const parts = list(text, before);
+  if (parts.every((part) => part.includes('='))) return parts;
+  // The list is invalid. Hiding its login must not leave a valid mapping, such as `***@host=local.bob`.
+  return unlessAddress(list)(text, before).map((part) => part.replace(/(\*\*\*@[^=]*)=.*/s, '$1'));
 }
 
 export const define: Define = (command, frame) => {

@@ -5,7 +5,7 @@
 import { onAbort } from '../abort.ts';
 
 export class Handover {
-  /** The current reader. Undefined if there is none, or while its caller holds posts. */
+  /** The reader that a new one may wait for. `enter` says which that is. */
   #reader: { readonly signal: AbortSignal | undefined } | undefined;
   #isClosed = false;
   readonly #waiting = new Set<() => void>();

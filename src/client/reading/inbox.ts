@@ -45,8 +45,8 @@ export interface TakeOptions {
   /** The maximum number of posts. Default: 20. */
   readonly limit?: number;
   /**
-   * How long to wait for the first post, in milliseconds. A wait for an aborted earlier reader does not count. Default:
-   * 0.
+   * How long to wait for the first post, in milliseconds. Default: 0. A wait for an aborted earlier reader does not
+   * count.
    */
   readonly waitMs?: number;
   /** Aborts the wait for posts. The call then returns an empty batch. */

@@ -96,7 +96,7 @@ export const AGED_METADATA = 'plane3-aged';
 const lastAgedSchema = z.object({ seq: z.int().min(1), storedAt: z.number() });
 export type LastAged = z.infer<typeof lastAgedSchema>;
 
-/** Reads that metadata. It is written before the purge, which may fail, so its sequence is capped below CHAT's first post. */
+/** Reads `AGED_METADATA`. It is written before the purge, which may fail, so its sequence is capped below CHAT's first post. */
 export function lastAgedIn({ metadata }: HistoryConfig, firstSeq: number): LastAged | undefined {
   const last = shaped(lastAgedSchema, readJson(new TextEncoder().encode(metadata?.[AGED_METADATA] ?? '')));
   return last && { ...last, seq: Math.min(last.seq, firstSeq - 1) };
