@@ -42,11 +42,12 @@ interface Flags {
   readonly http?: HostPort;
 }
 
-/** Reads `--map`. A hosted name may look like an address, so a list in which every part has a "=" stays as it is. */
+/**
+ * Reads `--map`. A hosted name may look like an address, so only a part without "=" is taken for a piece of a login. That list is
+ * invalid, and its login is hidden. The rest is cut off at "=", or `***@host=local.bob` would be a valid mapping.
+ */
 function mappings(text: string, before?: readonly string[]): string[] {
-  const parts = list(text, before);
-  if (parts.every((part) => part.includes('='))) return parts;
-  // The list is invalid. Hiding its login must not leave a valid mapping, such as `***@host=local.bob`.
+  if (!list(text).some((part) => /[:@]/.test(part) && !part.includes('='))) return list(text, before);
   return unlessAddress(list)(text, before).map((part) => part.replace(/(\*\*\*@[^=]*)=.*/s, '$1'));
 }
 

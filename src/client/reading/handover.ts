@@ -5,7 +5,7 @@
 import { onAbort } from '../abort.ts';
 
 export class Handover {
-  /** The reader that a new one may wait for. `enter` says which that is. */
+  /** The current reader. It is unset while its caller holds posts, because nobody may wait for it then. */
   #reader: { readonly signal: AbortSignal | undefined } | undefined;
   #isClosed = false;
   readonly #waiting = new Set<() => void>();

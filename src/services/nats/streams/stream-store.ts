@@ -96,7 +96,8 @@ export class StreamStore {
   readonly #kept: KeptLasts | undefined;
   readonly #recount = new Recount({
     subjects: (filter) => this.subjects(filter),
-    firstSeqs: (subject, limit) => this.#firstSeqs(subject, limit),
+    first: (next_by_subj, batch, max_bytes) =>
+      collect(this.#broker, this.stream, { seq: 1, next_by_subj, batch, max_bytes }),
   });
 
   /** @param keepsLasts `last` does not fetch messages again while the leader says that the stream is unchanged. */
@@ -186,11 +187,8 @@ export class StreamStore {
     return { ...silence(damaged(this.stream, filter)), damaged: true };
   }
 
-  /**
-   * Whether a replica may have a message on these filters in a range of sequences, readable or not. False is proven.
-   * @param all The whole list, if `filters` is only a part of it.
-   */
-  async holds(filters: readonly string[], range: SeqRange, all = filters): Promise<boolean | Silent> {
+  /** Whether a replica may have a message on these filters in a range of sequences, readable or not. False is proven. */
+  async holds(filters: readonly string[], range: SeqRange): Promise<boolean | Silent> {
     for (const part of inRequests(filters, this.#broker.maxPayload)) {
       const query = { multi_last: part, seq: range.from, up_to_seq: range.upTo, batch: 1, max_bytes: 1 };
       const read = await collect(this.#broker, this.stream, query);
@@ -199,28 +197,22 @@ export class StreamStore {
       if (read.end === 'counted') continue;
       // Senders can give CHAT subjects that `subjects` leaves out, and the damage may be on one of those.
       if (read.end === 'unread' && isChat(this.stream)) return true;
-      const holds = await this.#holdsInParts(part, range, all);
+      const holds = await this.#holdsInParts(part, range);
       if (holds !== false) return holds;
     }
     return false;
   }
 
   /** Like `holds`, for filters that one request could not answer. It narrows them down to the subjects that are in doubt. */
-  async #holdsInParts(filters: readonly string[], range: SeqRange, all: readonly string[]): Promise<boolean | Silent> {
+  async #holdsInParts(filters: readonly string[], range: SeqRange): Promise<boolean | Silent> {
     if (filters.length > 1) {
       const half = Math.ceil(filters.length / 2);
-      return (await this.holds(filters.slice(0, half), range, all)) || this.holds(filters.slice(half), range, all);
+      return (await this.holds(filters.slice(0, half), range)) || this.holds(filters.slice(half), range);
     }
     const [filter = ''] = filters;
-    if (isLiteralSubject(filter)) return this.#recount.holds(filter, range, all);
+    if (isLiteralSubject(filter)) return this.#recount.holds(filter, range);
     const listed = await this.subjects(filter);
     return listed.kind === 'read' ? this.holds([...listed.subjects.keys()], range) : silence(listed);
-  }
-
-  async #firstSeqs(subject: string, limit: number): Promise<number[] | Silent> {
-    const query = { seq: 1, next_by_subj: subject, batch: limit, max_bytes: PAGE_BYTES };
-    const page = await collect(this.#broker, this.stream, query);
-    return page.kind === 'silent' ? page : page.messages.map(({ seq }) => seq);
   }
 
   /**
