@@ -42,12 +42,12 @@ interface Flags {
   readonly http?: HostPort;
 }
 
-/**
- * Reads `--map`. A hosted name may look like an address, so only a part without "=" is taken for a piece of a login. That list is
- * invalid, and its login is hidden. The rest is cut off at "=", or `***@host=local.bob` would be a valid mapping.
- */
+/** Reads `--map`. A hosted name may look like an address, so a list in which every part has a "=" is never changed. */
 function mappings(text: string, before?: readonly string[]): string[] {
-  if (!list(text).some((part) => /[:@]/.test(part) && !part.includes('='))) return list(text, before);
+  const isInvalid = list(text).some((part) => !part.includes('='));
+  const mayHaveLogin = text.includes('://') || !text.includes('=');
+  if (!isInvalid || !mayHaveLogin) return list(text, before);
+  // Drops a "=" and what follows it from the hidden text. Otherwise `***@host=local.bob` would be a valid mapping.
   return unlessAddress(list)(text, before).map((part) => part.replace(/(\*\*\*@[^=]*)=.*/s, '$1'));
 }
 

@@ -5,7 +5,7 @@
 import { onAbort } from '../abort.ts';
 
 export class Handover {
-  /** The current reader. It is unset while its caller holds posts, because nobody may wait for it then. */
+  /** The current reader. Undefined if there is none, and also while the program holds posts of that reader. */
   #reader: { readonly signal: AbortSignal | undefined } | undefined;
   #isClosed = false;
   readonly #waiting = new Set<() => void>();

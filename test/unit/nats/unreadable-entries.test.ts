@@ -80,6 +80,7 @@ function inboxOf(words: string, { announces = false, silentAt = '' } = {}) {
   const dial = async () => ({ connection, publicKey: 'link' });
   const link = new HostedEntries({ space: 'main', writer: 'test', timeoutMs, renewAfterMs: timeoutMs, dial });
   return {
+    broker,
     store: new StreamStore(broker, 'INBOX_main'),
     gone: (...entrySeqs: number[]) => link.gone({ member, entrySeqs, depth: 10 }),
   };
@@ -120,4 +121,16 @@ it.each(['leader', 'index'])('a link takes no entry for confirmed while the %s d
     kind: 'silent',
     why: expect.stringMatching(/timeout/i),
   });
+});
+
+it.each([
+  ['INBOX_main', false],
+  ['DLV_main', false],
+  ['CHAT_main', true],
+  ['KV_cotal_members_main', true],
+])('in %s, an unreadable last message that the counts leave out may be damaged: %s', async (stream, holds) => {
+  const store = new StreamStore(inboxOf('a a!').broker, stream);
+  const subjects = new Map([[entrySubject('main', member, 'hosted.a'), 1]]);
+  vi.spyOn(store, 'subjects').mockResolvedValue({ kind: 'read', subjects, lastSeq: 2 });
+  expect(await store.holds([entriesOf('main', member)], { from: 2 })).toBe(holds);
 });

@@ -1,13 +1,19 @@
 /**
  * Tells a deleted message from a damaged one. After it has compacted a file, nats-server 2.15.1 can name a deleted message as the
  * last one of its subject, and then fails to read it, as it does with a damaged one. Its counts stay right. So if all the counted
- * messages can be read, none of them is damaged.
+ * messages can be read, none of them is damaged. Only damage that happens to spell another agent's subject goes unseen.
  */
 import type { StoredMessage } from '../../../domain/wire/stored.ts';
 import type { Denied, Refused, Silent } from '../../ports.ts';
 import { silence } from '../connection/gated-broker.ts';
 
-/** The most that one recount reads. Beyond it, the message counts as damaged. */
+/**
+ * Only INBOX and DLV are recounted. In CHAT, senders can choose subjects that the list of counts leaves out. A bucket has one
+ * message on a subject, which is too few for the broker's fault.
+ */
+export const mayRecount = (stream: string): boolean => /^(INBOX|DLV)_/.test(stream);
+
+/** The most that one recount reads. If there is more, the unreadable message counts as damaged. */
 const MOST = { subjects: 32, messages: 10_000, bytes: 4 * 1024 * 1024 };
 
 /** Both ends are included. */
@@ -25,12 +31,12 @@ interface RecountPorts {
   first(subject: string, limit: number, bytes: number): Promise<Read | Silent>;
 }
 
-/** The filter for all subjects of the same agent, which the first five tokens of a subject name. */
+/** The filter for all of an agent's entries, parked posts or copies. A subject with at most five tokens is its own filter. */
 const ofSameAgent = (subject: string): string => subject.replace(/^((?:[^.]+\.){5}).*/, '$1>');
 
 export class Recount {
   readonly #ports: RecountPorts;
-  /** The count at which a subject's recount failed. Callers retry, so it is read again only when that count has changed. */
+  /** For each subject whose recount failed, how many messages were counted. Callers retry, so the same total is not read again. */
   readonly #failed = new Map<string, number>();
 
   constructor(ports: RecountPorts) {
@@ -38,8 +44,8 @@ export class Recount {
   }
 
   /**
-   * Whether a subject without wildcards may have a message in this range, readable or not. The agent's other subjects of the same
-   * length are recounted too: damage can turn `team.b` into `team.c`, while the broker still counts the message for `team.b`.
+   * Whether a subject without wildcards may have a message in this range, readable or not. Damage can turn `team.b` into `team.c`,
+   * while the broker still counts the message for `team.b`. It keeps the length, so the agent's equally long subjects are read too.
    */
   async holds(subject: string, { from, upTo = Number.POSITIVE_INFINITY }: SeqRange): Promise<boolean | Silent> {
     const listed = await this.#ports.subjects(ofSameAgent(subject));

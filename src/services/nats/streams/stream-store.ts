@@ -15,7 +15,7 @@ import { collect, type Page, type Single, single } from './direct-get.ts';
 import { KeptLasts } from './kept-lasts.ts';
 import { damaged, inRequests, READ_ATTEMPTS, readLasts } from './last-messages.ts';
 import { readByLeader } from './leader-reads.ts';
-import { Recount, type SeqRange } from './recount.ts';
+import { mayRecount, Recount, type SeqRange } from './recount.ts';
 
 /** Largest page in bytes. It limits what one lane holds in memory. */
 const PAGE_BYTES = 4 * 1024 * 1024;
@@ -195,8 +195,7 @@ export class StreamStore {
       if (read.kind === 'silent') return read;
       if (read.messages.length > 0) return true;
       if (read.end === 'counted') continue;
-      // Senders can give CHAT subjects that `subjects` leaves out, and the damage may be on one of those.
-      if (read.end === 'unread' && isChat(this.stream)) return true;
+      if (read.end === 'unread' && !mayRecount(this.stream)) return true;
       const holds = await this.#holdsInParts(part, range);
       if (holds !== false) return holds;
     }
