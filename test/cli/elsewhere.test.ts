@@ -189,6 +189,14 @@ it.each([
   expect(stderr).toContain('***@127.0.0.1');
 });
 
+it.each([
+  ['https://x.example/ann=local.ann,bob@corp=local.bob,Cy', 'Cy'],
+  ['urn:x:ann@corp=local.ann,b:c', 'b:c'],
+])('the error for --map %s names %s, although a hosted name looks like an address', LONG, async (map, part) => {
+  const { stderr } = await station.run(['provider', '--node-id', 'n', '--url', 'ws://127.0.0.1:1', '--map', map]);
+  expect(stderr).toContain(`"${part}" is not a valid mapping`);
+});
+
 it('the facts of an error hide the password of an address that was taken for a path, but keep an id whole', async () => {
   const address = 'nats://ann:s3cret@127.0.0.1';
   const error = await openManager({ root: address, signals: false }).catch((error) => error);

@@ -44,10 +44,10 @@ interface Flags {
 
 /** Reads `--map`. A hosted name may look like an address, so a list in which every part has a "=" is never changed. */
 function mappings(text: string, before?: readonly string[]): string[] {
-  const isInvalid = list(text).some((part) => !part.includes('='));
-  const mayHaveLogin = text.includes('://') || !text.includes('=');
-  if (!isInvalid || !mayHaveLogin) return list(text, before);
-  // Drops a "=" and what follows it from the hidden text. Otherwise `***@host=local.bob` would be a valid mapping.
+  const hasPieceOfLogin = list(text).some((part) => /[:@]/.test(part) && !part.includes('='));
+  const mayHaveAddress = text.includes('://') || !text.includes('=');
+  if (!hasPieceOfLogin || !mayHaveAddress) return list(text, before);
+  // Cuts the item off at the "=" after the host. Otherwise `***@host=local.bob` would be a valid mapping.
   return unlessAddress(list)(text, before).map((part) => part.replace(/(\*\*\*@[^=]*)=.*/s, '$1'));
 }
 

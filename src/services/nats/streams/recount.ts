@@ -8,8 +8,8 @@ import type { Denied, Refused, Silent } from '../../ports.ts';
 import { silence } from '../connection/gated-broker.ts';
 
 /**
- * Only INBOX and DLV are recounted. In CHAT, senders can choose subjects that the list of counts leaves out. A bucket has one
- * message on a subject, which is too few for the broker's fault.
+ * Only INBOX and DLV are recounted. In CHAT, senders can choose subjects that the list of counts leaves out. The broker's
+ * fault needs three messages on a subject, and a bucket keeps one.
  */
 export const mayRecount = (stream: string): boolean => /^(INBOX|DLV)_/.test(stream);
 
@@ -36,7 +36,7 @@ const ofSameAgent = (subject: string): string => subject.replace(/^((?:[^.]+\.){
 
 export class Recount {
   readonly #ports: RecountPorts;
-  /** For each subject whose recount failed, how many messages were counted. Callers retry, so the same total is not read again. */
+  /** For each subject whose recount failed, how many messages were counted. A retry reads again only if that number has changed. */
   readonly #failed = new Map<string, number>();
 
   constructor(ports: RecountPorts) {
@@ -45,7 +45,7 @@ export class Recount {
 
   /**
    * Whether a subject without wildcards may have a message in this range, readable or not. Damage can turn `team.b` into `team.c`,
-   * while the broker still counts the message for `team.b`. It keeps the length, so the agent's equally long subjects are read too.
+   * while the broker still counts the message for `team.b`. So the agent's subjects of the same length are read too.
    */
   async holds(subject: string, { from, upTo = Number.POSITIVE_INFINITY }: SeqRange): Promise<boolean | Silent> {
     const listed = await this.#ports.subjects(ofSameAgent(subject));
