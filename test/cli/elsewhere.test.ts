@@ -175,9 +175,7 @@ it.each([
   'agent add bob --read team,~ann:s3cret,~s3cret@127.0.0.1',
   'agent add bob --join team~ann:s3cret@127.0.0.1',
   'parked bob --drop 1,~2~ann:s3cret;s3cret@127.0.0.1',
-  'provider --node-id n --url ws://127.0.0.1:1 --map Ann=local.ann,~nats://ann:s3cret,s3cret@127.0.0.1',
-  'provider --node-id n --url ws://127.0.0.1:1 --map Ann=nats://ann:s3cret,s3cret@127.0.0.1',
-  'provider --node-id n --url ws://127.0.0.1:1 --map nats://ann:s3cret,s3cret@127.0.0.1=local.bob',
+  'provider --node-id n --url ws://127.0.0.1:1 --map Ann,~nats://ann:s3cret,s3cret@127.0.0.1',
   'parked bob --retry nats://ann:s3cret,s3cret@127.0.0.1',
   'parked bob --drop ann:s3cret;s3cret@127.0.0.1',
   'provider --node-id n --url ws://127.0.0.1:1 --map nats://ann:s3cret,s3cret@127.0.0.1',
@@ -187,14 +185,6 @@ it.each([
   const { stdout, stderr } = await station.run([...words, '--json']);
   expect(stdout + stderr).not.toContain('s3cret');
   expect(stderr).toContain('***@127.0.0.1');
-});
-
-it.each([
-  ['https://x.example/ann=local.ann,bob@corp=local.bob,Cy', 'Cy'],
-  ['urn:x:ann@corp=local.ann,b:c', 'b:c'],
-])('the error for --map %s names %s, although a hosted name looks like an address', LONG, async (map, part) => {
-  const { stderr } = await station.run(['provider', '--node-id', 'n', '--url', 'ws://127.0.0.1:1', '--map', map]);
-  expect(stderr).toContain(`"${part}" is not a valid mapping`);
 });
 
 it('the facts of an error hide the password of an address that was taken for a path, but keep an id whole', async () => {

@@ -42,14 +42,9 @@ interface Flags {
   readonly http?: HostPort;
 }
 
-/** Reads `--map`. A hosted name may look like an address, so a list in which every part has a "=" is never changed. */
-function mappings(text: string, before?: readonly string[]): string[] {
-  const hasPieceOfLogin = list(text).some((part) => /[:@]/.test(part) && !part.includes('='));
-  const mayHaveAddress = text.includes('://') || !text.includes('=');
-  if (!hasPieceOfLogin || !mayHaveAddress) return list(text, before);
-  // Cuts the item off at the "=" after the host. Otherwise `***@host=local.bob` would be a valid mapping.
-  return unlessAddress(list)(text, before).map((part) => part.replace(/(\*\*\*@[^=]*)=.*/s, '$1'));
-}
+/** Reads `--map`. A hosted name may look like an address, so a text with "=" is always split. */
+const mappings = (text: string, before?: readonly string[]): string[] =>
+  text.includes('=') ? list(text, before) : unlessAddress(list)(text, before);
 
 export const define: Define = (command, frame) => {
   command
