@@ -187,6 +187,13 @@ it.each([
   expect(stderr).toContain('***@127.0.0.1');
 });
 
+it.each([
+  ['agent add bob --read', 'team:a, ops, @bob', 'team:a'],
+  ['provider --node-id n --url ws://127.0.0.1:1 --map', 'https://x.example/ann=local.ann,bob@corp', 'bob@corp'],
+])('the error of cotal %s "%s" names %s, which is no login', LONG, async (command, list, part) => {
+  expect((await station.run([...command.split(' '), list])).stderr).toContain(`"${part}" is not a valid`);
+});
+
 it('the facts of an error hide the password of an address that was taken for a path, but keep an id whole', async () => {
   const address = 'nats://ann:s3cret@127.0.0.1';
   const error = await openManager({ root: address, signals: false }).catch((error) => error);
