@@ -331,7 +331,8 @@ it('the password of an address that is given as a mention is neither shown nor s
   const [sender, channel] = [await mesh.member('clumsy'), 'team.secret'];
   const lists = {
     'nats://ann:s3cret@10.0.0.1': ['nats://***@10.0.0.1'],
-    'ann, nats://ann:s3cret,s3cret; s3cret@10.0.0.1 @bob,carol': ['ann', 'nats://***@10.0.0.1', 'bob', 'carol'],
+    'ann, nats://ann:s3cret; s3cret@s3cret@10.0.0.1 @bob,carol': ['ann', '***@10.0.0.1', 'bob', 'carol'],
+    'nats://x:port,ann,bob@corp': ['nats://x:port', 'ann', 'bob@corp'],
     'nats://a:1,s3cret@one,nats://x:port,ann,@cy': ['***@one', 'nats://x:port', 'ann', 'cy'],
     'nats://a:s3cret@one,bob,tls://b:s3cret@s3cret@two': ['nats://***@one', 'bob', 'tls://***@two'],
     'ann:s3cret@one,@bob,ann:s3cret, s3cret@two': ['***@one', 'bob', '***@two'],
