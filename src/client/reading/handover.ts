@@ -17,8 +17,8 @@ export class Handover {
 
   /**
    * Registers the current reader.
-   * @returns The function to call when the reader has ended, or hands posts to its caller. Nobody may wait for a reader whose
-   *   caller holds posts, because that caller may be the one who waits.
+   * @returns A function that unregisters it. Call that function when the reader ends. Also call it when the reader hands posts to
+   *   the program: the code that holds those posts could start the new reader, and would then wait for itself.
    */
   enter(signal: AbortSignal | undefined): () => void {
     const reader = { signal };

@@ -1,15 +1,15 @@
 /**
  * Tells a deleted message from a damaged one. After it has compacted a file, nats-server 2.15.1 can name a deleted message as the
  * last one of its subject, and then fails to read it, as it does with a damaged one. Its counts stay right. So if all the counted
- * messages can be read, none of them is damaged. Only damage that happens to spell another agent's subject goes unseen.
+ * messages can be read, none of them is damaged. A recount covers one agent, and says nothing about the messages of others.
  */
 import type { StoredMessage } from '../../../domain/wire/stored.ts';
 import type { Denied, Refused, Silent } from '../../ports.ts';
 import { silence } from '../connection/gated-broker.ts';
 
 /**
- * Only INBOX and DLV are recounted. In CHAT, senders can choose subjects that the list of counts leaves out. The broker's
- * fault needs three messages on a subject, and a bucket keeps one.
+ * Only INBOX and DLV are recounted. In CHAT, senders can choose subjects that the list of counts leaves out. The key-value buckets
+ * need no recount: they keep one message on a subject, and the broker's fault needs three.
  */
 export const mayRecount = (stream: string): boolean => /^(INBOX|DLV)_/.test(stream);
 
@@ -31,7 +31,7 @@ interface RecountPorts {
   first(subject: string, limit: number, bytes: number): Promise<Read | Silent>;
 }
 
-/** The filter for all of an agent's entries, parked posts or copies. A subject with at most five tokens is its own filter. */
+/** Turns `cotal.SPACE.KIND.OWNER.ACTOR.…` into a filter for all such messages of that agent. A shorter subject stays as it is. */
 const ofSameAgent = (subject: string): string => subject.replace(/^((?:[^.]+\.){5}).*/, '$1>');
 
 export class Recount {
