@@ -63,7 +63,7 @@ it.each([
   ['1.5d', '36 hours', 129_600_000],
 ])('up and doctor name --retain %s as %s', async (typed, words, retainMs) => {
   expect(await cotal('up', '--detach', '--retain', typed)).toContain(`removes posts after ${words}\n`);
-  expect((await ws.run(['doctor'])).stdout).toContain(`removes posts after ${words}\n`);
+  expect((await ws.run(['doctor'])).stdout).toContain(`needs a manager, which removes posts after ${words}\n`);
   expect((await ws.run(['up', '--detach', '--json'])).json()).toMatchObject({ retainMs });
 });
 
@@ -74,7 +74,7 @@ it('a read that reaches into the removed time warns, in the command, the library
   for (const as of [[], ['--as', 'bob']]) {
     const said = await cotal('history', channel, '--since', '1h', '--search', 'deploy', ...as);
     expect(said).toContain('older posts may be gone');
-    expect(said).toContain('now has no posts, but --retain may have removed some');
+    expect(said).not.toContain('at all');
   }
   expect(await cotal('channel', 'history', channel, '--as', 'bob')).toMatch(/^no posts found\n.*may be gone/);
   expect(await cotal('join', channel, '--as', 'bob')).toContain('has no posts in the history. Is the name right?');
@@ -102,7 +102,7 @@ it('a read that begins after the removed time does not warn, whether or not it f
     for (const filters of [{ since: storedAt + 1 }, { after: seq }]) {
       expect(await carol.history(channel, filters)).not.toHaveProperty('olderMayBeGone');
     }
-    expect(await cotal('history', channel, '--after', seq)).not.toContain('may be gone');
+    expect(await cotal('history', channel, '--after', seq)).not.toMatch(/may be gone|--retain|at all/);
   };
   await expectNoWarning();
   await carol.post({ channel, text: 'later' });

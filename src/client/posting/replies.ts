@@ -91,7 +91,7 @@ export class Replies {
 
   /**
    * Tells the sender of a direct post that the post is parked. It tries only once, because `park` retries all of its steps.
-   * @param post Its `retry` is set if it was parked before, and differs for each retry.
+   * @param post If it was parked and retried, `retry` is the sequence of its new entry, which identifies that retry.
    * @returns Whether the notice was sent.
    */
   async tellParked(

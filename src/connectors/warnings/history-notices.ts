@@ -14,7 +14,7 @@ export async function noPostsNotice(ask: AskHistory, channel: string): Promise<s
   try {
     const page = await ask({ channel, limit: 1 });
     if (page.items.length > 0 || page.omitted || page.more) return undefined;
-    if (page.agedOut) return `the history of ${channel} now has no posts${visible}, but --retain may have removed some`;
+    if (page.agedOut) return `the history of ${channel} now has no posts${visible}`;
   } catch (error) {
     return isRefusal(error, 'rail.not-readable') ? `the agent may not read ${channel}; check the name` : undefined;
   }

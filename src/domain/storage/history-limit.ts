@@ -91,12 +91,15 @@ export function trimmedIn(config: HistoryConfig): { after: number; upTo: number 
   return { after: note?.since ?? 0, upTo: note?.trimmedTo ?? 0 };
 }
 
-/** CHAT's metadata that names the newest post that `--retain` has removed. The posts that are left do not show that. */
+/** The key of CHAT's metadata that names the newest post that `--retain` has removed. A removal leaves no other trace of its cause. */
 export const AGED_METADATA = 'plane3-aged';
 const lastAgedSchema = z.object({ seq: z.int().min(1), storedAt: z.number() });
 export type LastAged = z.infer<typeof lastAgedSchema>;
 
-/** Reads `AGED_METADATA`. It is written before the purge, which may fail, so its sequence is capped below CHAT's first post. */
+/**
+ * Reads `AGED_METADATA`. The manager writes it before the purge, and the purge may fail. So the sequence is capped below CHAT's
+ * first post, or posts that still exist would count as removed.
+ */
 export function lastAgedIn({ metadata }: HistoryConfig, firstSeq: number): LastAged | undefined {
   const last = shaped(lastAgedSchema, readJson(new TextEncoder().encode(metadata?.[AGED_METADATA] ?? '')));
   return last && { ...last, seq: Math.min(last.seq, firstSeq - 1) };

@@ -76,7 +76,7 @@ export class StoreLimit {
   readonly #members: MemberCounts;
   /** The saved `--history` at the first measurement, or when CHAT last agreed with it. */
   #saved: SavedHistory | undefined;
-  /** The newest post that `age` has removed. */
+  /** The newest post that `age` has chosen for removal. */
   #lastAged: LastAged | undefined;
 
   constructor({ root, space }: Workspace, slack = readManagerNumbers(process.env).historySlack) {
@@ -184,7 +184,7 @@ export class StoreLimit {
     const { retainMs = 0 } = limits;
     const { messages, first_seq, first_ts } = chat.state;
     const before = nowMs - retainMs;
-    // Writes `#lastAged` again if CHAT's metadata lacks it: the update may have failed, or one by `up` may have undone it.
+    // CHAT's metadata may lack `#lastAged`: the broker may have refused to store it, or `up` may have overwritten it.
     const recorded = lastAgedIn(chat.config, first_seq)?.seq ?? 0;
     if (recorded < Math.min(this.#lastAged?.seq ?? 0, first_seq - 1)) await this.#recordAged(broker);
     // Removing a hundredth of the history at a time spares the broker a write for every post.
