@@ -57,8 +57,8 @@ export class HistoryPages {
 
   /**
    * Whether a sender's limit or `--retain` may have removed posts that match. A read that goes back learns that only at its end.
-   * A sender at the limit has newer posts than those it has lost, so a read that began at the end need not ask. For such a read,
-   * the daemon's empty page has already said whether `--retain` removed any. True if the request fails.
+   * A read that began at the end need not ask. A sender at the limit keeps its newest posts, so the read would have found those.
+   * And the daemon's empty page has already said whether `--retain` removed any posts. True if the request fails.
    * @param more Whether the read has left posts for a further one.
    */
   async mayLackOlder(ask: AskTrimmed, more: boolean): Promise<boolean> {

@@ -62,8 +62,9 @@ it.each([
   ['1d', '1 day', 86_400_000],
   ['1.5d', '36 hours', 129_600_000],
 ])('up and doctor name --retain %s as %s', async (typed, words, retainMs) => {
-  expect(await cotal('up', '--detach', '--retain', typed)).toContain(`removes posts after ${words}\n`);
-  expect((await ws.run(['doctor'])).stdout).toContain(`needs a manager, which removes posts after ${words}\n`);
+  const line = `while a manager runs, --retain removes posts after ${words}\n`;
+  expect(await cotal('up', '--detach', '--retain', typed)).toContain(line);
+  expect((await ws.run(['doctor'])).stdout).toContain(line);
   expect((await ws.run(['up', '--detach', '--json'])).json()).toMatchObject({ retainMs });
 });
 

@@ -266,7 +266,7 @@ function textOf(report: UpReport, space: string, stays: boolean): string {
     ...(manager === null && embedded.manager === undefined && delivery !== null && !stays
       ? ['  manager   not started: run "cotal doctor --fix" every few hours, or the delivery daemon ends within a day']
       : []),
-    ...(retainMs ? [`  history   by --retain, a manager removes posts after ${durationWords(retainMs)}`] : []),
+    ...(retainMs ? [`  history   while a manager runs, --retain removes posts after ${durationWords(retainMs)}`] : []),
     `  log       ${log}`,
     stays ? '  Press Ctrl-C to stop it.' : '  Check it with "cotal status", stop it with "cotal down".',
     ...(stays

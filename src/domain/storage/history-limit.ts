@@ -91,7 +91,7 @@ export function trimmedIn(config: HistoryConfig): { after: number; upTo: number 
   return { after: note?.since ?? 0, upTo: note?.trimmedTo ?? 0 };
 }
 
-/** The key of CHAT's metadata that names the newest post that `--retain` has removed. A removal leaves no other trace of its cause. */
+/** The key of CHAT's metadata that names the newest post that `--retain` has removed. Reads use it to warn of missing posts. */
 export const AGED_METADATA = 'plane3-aged';
 const lastAgedSchema = z.object({ seq: z.int().min(1), storedAt: z.number() });
 export type LastAged = z.infer<typeof lastAgedSchema>;

@@ -22,7 +22,6 @@ export function historyFacts(measured: Measurement, full: readonly Sender[], has
   const refused = `full, so that posts wait or are refused: ${named.join(', ')}${more}`;
   const evicts = `${kept}; no manager of this version trims them, so the broker evicts the oldest, even if they wait for the daemon`;
   const words = full.length > 0 ? refused : guarded ? `${kept}, and all that wait for the daemon` : evicts;
-  const retain = guarded ? 'by --retain, a manager' : '--retain needs a manager, which';
   const senders = full.map(({ sender, channel }) => ({ sender, channel }));
   return [
     fact(HISTORY_FACTS[0], true, { posts, limit }, posts === 0 ? 'no post waits for the daemon' : waiting),
@@ -30,7 +29,7 @@ export function historyFacts(measured: Measurement, full: readonly Sender[], has
       HISTORY_FACTS[1],
       full.length === 0 && (guarded || !hasManager),
       { history, limit, guarded, full: senders, ...(retainMs > 0 && { retainMs }) },
-      retainMs > 0 ? `${words}; ${retain} removes posts after ${durationWords(retainMs)}` : words,
+      retainMs > 0 ? `${words}; while a manager runs, --retain removes posts after ${durationWords(retainMs)}` : words,
     ),
   ];
 }

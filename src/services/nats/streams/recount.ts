@@ -1,7 +1,7 @@
 /**
  * Tells a deleted message from a damaged one. After it has compacted a file, nats-server 2.15.1 can name a deleted message as the
  * last one of its subject, and then fails to read it, as it does with a damaged one. Its counts stay right. So if all the counted
- * messages can be read, none of them is damaged. A recount covers one agent, and says nothing about the messages of others.
+ * messages can be read, none of them is damaged. A recount misses damage that turns a message's subject into another agent's.
  */
 import type { StoredMessage } from '../../../domain/wire/stored.ts';
 import type { Denied, Refused, Silent } from '../../ports.ts';
@@ -31,7 +31,7 @@ interface RecountPorts {
   first(subject: string, limit: number, bytes: number): Promise<Read | Silent>;
 }
 
-/** Turns `cotal.SPACE.KIND.OWNER.ACTOR.…` into a filter for all such messages of that agent. A shorter subject stays as it is. */
+/** Turns `cotal.SPACE.KIND.OWNER.ACTOR.…` into the filter `cotal.SPACE.KIND.OWNER.ACTOR.>`. A shorter subject stays as it is. */
 const ofSameAgent = (subject: string): string => subject.replace(/^((?:[^.]+\.){5}).*/, '$1>');
 
 export class Recount {
