@@ -57,8 +57,8 @@ export class HistoryPages {
 
   /**
    * Whether a sender's limit or `--retain` may have removed posts that match. A read that goes back learns that only at its end.
-   * A read that began at the end need not ask. A sender at the limit keeps its newest posts, so the read would have found those.
-   * And the daemon's empty page has already said whether `--retain` removed any posts. True if the request fails.
+   * A forward read that found no post at all need not ask. A sender's limit always leaves newer posts, so it has removed none
+   * here. The daemon's empty page has already said whether `--retain` may have removed any. True if the request fails.
    * @param more Whether the read has left posts for a further one.
    */
   async mayLackOlder(ask: AskTrimmed, more: boolean): Promise<boolean> {

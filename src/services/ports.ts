@@ -194,8 +194,8 @@ export interface Posts {
     most: number;
   }): Promise<{ kind: 'read'; subjects: string[]; among: number } | Silent>;
   /**
-   * What CHAT records about removed posts. Between `after` and `upTo`, a post that is missing was on a live channel,
-   * and needed no delivery. `lastAged` is the newest post that `--retain` has removed.
+   * What CHAT records about removed posts. Between `after` and `upTo`, a post that was removed before the writer saw it
+   * was on a live channel, and needed no delivery. `lastAged` is the newest post that `--retain` has removed.
    */
   trimmed(): Promise<{ kind: 'read'; after: number; upTo: number; lastAged?: LastAged } | Silent>;
 }

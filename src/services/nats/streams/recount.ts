@@ -1,7 +1,8 @@
 /**
  * Tells a deleted message from a damaged one. After it has compacted a file, nats-server 2.15.1 can name a deleted message as the
  * last one of its subject, and then fails to read it, as it does with a damaged one. Its counts stay right. So if all the counted
- * messages can be read, none of them is damaged. A recount misses damage that turns a message's subject into another agent's.
+ * messages can be read, none of them is damaged.
+ * One exception: a recount reads only one agent's subjects, so it can miss damage that changes the agent in a subject.
  */
 import type { StoredMessage } from '../../../domain/wire/stored.ts';
 import type { Denied, Refused, Silent } from '../../ports.ts';
