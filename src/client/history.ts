@@ -57,8 +57,9 @@ export class HistoryPages {
 
   /**
    * Whether a sender's limit or `--retain` may have removed posts that match. A read that goes back learns that only at its end.
-   * A forward read that found no post at all need not ask. A sender's limit always leaves newer posts, so it has removed none
-   * here. The daemon's empty page has already said whether `--retain` may have removed any. True if the request fails.
+   * A forward read without `before` or `until` need not ask if it found no post at all. A sender's limit always leaves newer
+   * posts, so it has removed none here. The daemon's empty page has already said whether `--retain` may have removed any.
+   * True if the request fails.
    * @param more Whether the read has left posts for a further one.
    */
   async mayLackOlder(ask: AskTrimmed, more: boolean): Promise<boolean> {
