@@ -122,6 +122,57 @@ it('nothing waits for an aborted read or take whose caller holds posts', async (
   expect(await READERS.take(clerk)).toEqual(['held']);
 });
 
+it.each(['read', 'take'])('a %s by the handler of a draining worker throws, and the job ends once', async (way) => {
+  const [boss, clerk] = await team('boss', 'clerk');
+  const stop = new AbortController();
+  const handler = async () => {
+    await clerk.pendingCount();
+    stop.abort();
+    return READERS[way](clerk).then(String, ({ code }) => code);
+  };
+  const worked = clerk.work(handler, { signal: stop.signal, drainMs: 600_000 });
+  expect(textOf(await boss.ask({ to: clerk.name, text: 'job' }))).toBe('client.reading');
+  await worked;
+  await hasPending(clerk, 0);
+});
+
+it('a take that a handler has left behind waits for the drain, once that handler has ended', async () => {
+  const [boss, clerk] = await team('boss', 'clerk');
+  const [stop, slow, later] = [new AbortController(), Promise.withResolvers(), Promise.withResolvers()];
+  const seen = [];
+  let taken: Promise<string[]>;
+  const handler = ({ message }) => {
+    seen.push(message.id);
+    if (message.id === 'slow') return slow.promise;
+    taken = later.promise.then(() => READERS.take(clerk));
+    return 'done';
+  };
+  const worked = clerk.work(handler, { signal: stop.signal, drainMs: 600_000 });
+  await boss.ask({ to: clerk.name, text: 'quick', id: 'quick' });
+  await boss.post({ to: clerk.name, text: 'slow', id: 'slow' });
+  await until(() => seen.includes('slow'), 'the job has not begun');
+  stop.abort();
+  later.resolve();
+  await boss.post({ to: clerk.name, text: 'next' });
+  slow.resolve();
+  expect(await Promise.all([worked, taken])).toEqual([undefined, ['next']]);
+});
+
+it('a work that the handler of a draining worker starts, as through an XState event, waits', async () => {
+  const [boss, clerk] = await team('boss', 'clerk');
+  const stop = new AbortController();
+  let next: Promise<string[]>;
+  const handler = () => {
+    stop.abort();
+    next = READERS.work(clerk);
+    return 'done';
+  };
+  const worked = clerk.work(handler, { signal: stop.signal, drainMs: 600_000 });
+  expect(textOf(await boss.ask({ to: clerk.name, text: 'job' }))).toBe('done');
+  await boss.post({ to: clerk.name, text: 'next' });
+  expect(await Promise.all([worked, next])).toEqual([undefined, ['next']]);
+});
+
 it('the machine in agents.md is restarted, paused and resumed during a job, and runs each job once', async () => {
   const [boss, agent] = await team('boss', 'clerk');
   const [runs, slow] = [[], Promise.withResolvers()];

@@ -75,7 +75,7 @@ it('a read that reaches into the removed time warns, in the command, the library
   for (const as of [[], ['--as', 'bob']]) {
     const said = await cotal('history', channel, '--since', '1h', '--search', 'deploy', ...as);
     expect(said).toContain('older posts may be gone');
-    expect(said).not.toContain('at all');
+    expect(said).toContain(`the history of ${channel} now has no posts\n`);
   }
   expect(await cotal('channel', 'history', channel, '--as', 'bob')).toMatch(/^no posts found\n.*may be gone/);
   expect(await cotal('join', channel, '--as', 'bob')).toContain('has no posts in the history. Is the name right?');

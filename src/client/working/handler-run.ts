@@ -23,6 +23,7 @@ export interface HandlerPorts {
   readonly client: Assembly;
   readonly handler: JobHandler;
   readonly timeoutMs: number;
+  readonly drainMs: number;
   readonly journal: Journal;
   readonly ignored: Ignored;
 }
@@ -90,14 +91,17 @@ export class HandlerRun implements Run {
   async #call(post: Surfaced, attempt: number): Promise<RunEnd> {
     const { message, channel, seq } = post;
     const { signal } = this.#abort;
-    const { client, handler, ignored } = this.#setting;
+    const { client, handler, drainMs, ignored } = this.#setting;
     const progress = (text: string): void => this.#progress(text);
     const children = new HandlerChildren(client, post, signal);
     // The handler gets a clone, because the reply and the next attempt need the original message even if the
     // handler changes it.
     const item = { message: structuredClone(message), channel, seq, attempt, signal, progress, ask: children.ask };
     try {
-      const returned = await this.#span.enter(() => handler(item));
+      const call = () => this.#span.enter(() => handler(item));
+      // `runHandler` matters only during a drain. Other workers avoid it, because its `AsyncLocalStorage` slows the
+      // whole process a little before Node.js 24.
+      const returned = await (drainMs > 0 ? client.inbox.handover.runHandler(call) : call());
       this.#result = contentOf(returned);
       if (typeof returned === 'object' && !(this.#result && 'unfit' in this.#result)) {
         ignored.fields("a handler's result", returned, this.#result?.data === undefined ? ['text', 'parts'] : ['data']);

@@ -62,7 +62,8 @@ export async function work(client: Assembly, handler: JobHandler, options: WorkO
   }
   const { journal } = client;
   const rules = withDefaults(options);
-  const setting = { client, handler, timeoutMs: rules.timeoutMs, journal, ignored: client.ignored };
+  const { timeoutMs, drainMs } = rules;
+  const setting = { client, handler, timeoutMs, drainMs, journal, ignored: client.ignored };
   const bounded = rateBound(journal, (facts) => journal.tell('client.lines-omitted', facts));
   const runner: Runner = {
     replies: true,
