@@ -136,6 +136,20 @@ it.each(['read', 'take'])('a %s by the handler of a draining worker throws, and 
   await hasPending(clerk, 0);
 });
 
+it('a take throws too if the draining handler makes it through the worker of another client', async () => {
+  const [boss, clerk, aide] = await team('boss', 'clerk', 'aide');
+  const [stop, drainMs, codes] = [new AbortController(), 600_000, []];
+  const inner = () => READERS.take(clerk).catch(({ code }) => void codes.push(code));
+  const outer = () => {
+    stop.abort();
+    return aide.work(inner, { limit: 1, drainMs });
+  };
+  await Promise.all([clerk, aide].map(({ name }) => boss.post({ to: name, text: 'job' })));
+  await clerk.work(outer, { signal: stop.signal, drainMs });
+  expect(codes).toEqual(['client.reading']);
+  await hasPending(clerk, 0);
+});
+
 it('a take that a handler has left behind waits for the drain, once that handler has ended', async () => {
   const [boss, clerk] = await team('boss', 'clerk');
   const [stop, slow, later] = [new AbortController(), Promise.withResolvers(), Promise.withResolvers()];

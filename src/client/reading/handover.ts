@@ -5,16 +5,21 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { onAbort } from '../abort.ts';
 
-/** Identifies the call of a handler that the running code belongs to. */
-const handlerCall = new AsyncLocalStorage<symbol>();
+/** One call of a worker's handler. */
+interface HandlerCall {
+  readonly handover: Handover;
+  isRunning: boolean;
+}
+
+/** The handler calls that the current code descends from. There are several if a handler runs another client's worker. */
+const handlerCalls = new AsyncLocalStorage<readonly HandlerCall[]>();
+const runningCalls = (): HandlerCall[] => handlerCalls.getStore()?.filter(({ isRunning }) => isRunning) ?? [];
 
 export class Handover {
   /** The current reader. Undefined if there is none, and also while the program holds posts of that reader. */
   #reader: { readonly signal: AbortSignal | undefined } | undefined;
   #isClosed = false;
   readonly #waiting = new Set<() => void>();
-  /** The calls of this client's handlers that have not ended. */
-  readonly #handlerCalls = new Set<symbol | undefined>();
 
   /** Whether a new reader has to wait, because the current one was aborted and is ending. */
   get mustWait(): boolean {
@@ -22,22 +27,21 @@ export class Handover {
   }
 
   /**
-   * Like `mustWait`, for a new `read` or `take`. One that a running handler makes does not wait, and so fails: the handler would
-   * wait for its own worker, and lose its job at the end of the drain. A `work` does wait there, because a handler may restart its
-   * worker, for example by sending an event to an XState machine.
+   * Like `mustWait`, for a new `read` or `take`. It is false inside a running handler of this client, so the call fails at once.
+   * Otherwise the handler would wait for its own worker, and its job would run again after the drain. A new `work` always waits,
+   * because a handler may restart its worker, for example by sending an event to an XState machine.
    */
   get mustWaitToRead(): boolean {
-    return this.mustWait && !this.#handlerCalls.has(handlerCall.getStore());
+    return this.mustWait && !runningCalls().some(({ handover }) => handover === this);
   }
 
-  /** Runs one call of a handler, so that `mustWaitToRead` recognizes its code. */
+  /** Calls a handler, so that `mustWaitToRead` recognizes its code. */
   async runHandler<Result>(handler: () => Result): Promise<Awaited<Result>> {
-    const call = Symbol();
-    this.#handlerCalls.add(call);
+    const call: HandlerCall = { handover: this, isRunning: true };
     try {
-      return await handlerCall.run(call, handler);
+      return await handlerCalls.run([...runningCalls(), call], handler);
     } finally {
-      this.#handlerCalls.delete(call);
+      call.isRunning = false;
     }
   }
 

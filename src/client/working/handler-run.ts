@@ -99,8 +99,8 @@ export class HandlerRun implements Run {
     const item = { message: structuredClone(message), channel, seq, attempt, signal, progress, ask: children.ask };
     try {
       const call = () => this.#span.enter(() => handler(item));
-      // `runHandler` matters only during a drain. Other workers avoid it, because its `AsyncLocalStorage` slows the
-      // whole process a little before Node.js 24.
+      // `runHandler` matters only during a drain. A worker without `drainMs` skips it, because its
+      // `AsyncLocalStorage` slows the whole process a little.
       const returned = await (drainMs > 0 ? client.inbox.handover.runHandler(call) : call());
       this.#result = contentOf(returned);
       if (typeof returned === 'object' && !(this.#result && 'unfit' in this.#result)) {
