@@ -11,7 +11,7 @@ interface HandlerCall {
   isRunning: boolean;
 }
 
-/** The handler calls that the current code descends from. There are several if a handler runs another client's worker. */
+/** The calls of handlers that have started the current code, directly or not. Some of them may have ended. */
 const handlerCalls = new AsyncLocalStorage<readonly HandlerCall[]>();
 const runningCalls = (): HandlerCall[] => handlerCalls.getStore()?.filter(({ isRunning }) => isRunning) ?? [];
 
@@ -28,7 +28,7 @@ export class Handover {
 
   /**
    * Like `mustWait`, for a new `read` or `take`. It is false inside a running handler of this client, so the call fails at once.
-   * Otherwise the handler would wait for its own worker, and its job would run again after the drain. A new `work` always waits,
+   * If it waited, the handler would wait for its own worker, and its job would run again after the drain. A new `work` always waits,
    * because a handler may restart its worker, for example by sending an event to an XState machine.
    */
   get mustWaitToRead(): boolean {
