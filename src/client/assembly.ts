@@ -46,6 +46,7 @@ import { Receiver } from './reading/receiver.ts';
 import { Reporter } from './reading/reporter.ts';
 import { RouteWatch } from './reading/route-watch.ts';
 import { PassingOn, type Tracing } from './tracing/tracing.ts';
+import { Restarts } from './working/restarts.ts';
 
 const TIMEOUT_MS = 5_000;
 const REMEMBERED = 10_000;
@@ -123,6 +124,7 @@ interface ReadingParts {
 
 interface Parts extends Shared, PostingParts, AskingParts, ReadingParts {
   readonly presence: Presence;
+  readonly restarts: Restarts;
 }
 
 /** A running client. */
@@ -178,7 +180,7 @@ export function assemble(options: Connected): Assembly {
   const reading = readingParts(options, shared, { ...posting, ...asking });
   const card = { name: options.name, kind: options.presence?.kind ?? 'agent' };
   const presence = new Presence({ ...shared, card });
-  const parts = { ...shared, ...posting, ...asking, ...reading, presence };
+  const parts = { ...shared, ...posting, ...asking, ...reading, presence, restarts: new Restarts(shared.journal) };
 
   const { inspect } = options;
   const actor: Actor<typeof clientMachine> = createActor(rootMachine(options, parts), inspect && { inspect });

@@ -1,6 +1,6 @@
 /**
  * Lets a new `work`, `read` or `take` wait for an aborted one to end. A client has one reader at a time, but a caller such as
- * XState aborts the old call and starts the new one in the same tick.
+ * XState aborts the old call and starts the new one in the same tick, in either order.
  */
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { onAbort } from '../abort.ts';
@@ -16,14 +16,17 @@ const handlerCalls = new AsyncLocalStorage<readonly HandlerCall[]>();
 const runningCalls = (): HandlerCall[] => handlerCalls.getStore()?.filter(({ isRunning }) => isRunning) ?? [];
 
 export class Handover {
-  /** The current reader. Undefined if there is none, and also while the program holds posts of that reader. */
+  /**
+   * The current reader. Undefined if there is none, while the body of a `read` loop runs, and once a `take` has returned. A loop
+   * that waits for its next post is the current reader, even if it has called `hold()` on earlier posts.
+   */
   #reader: { readonly signal: AbortSignal | undefined } | undefined;
   #isClosed = false;
   readonly #waiting = new Set<() => void>();
 
-  /** Whether a new reader has to wait, because the current one was aborted and is ending. */
+  /** Whether a new reader has to call `wait` first, because the current one was aborted, or may yet be in this tick. */
   get mustWait(): boolean {
-    return !this.#isClosed && this.#reader?.signal?.aborted === true;
+    return !this.#isClosed && this.#reader?.signal !== undefined;
   }
 
   /**
@@ -47,8 +50,8 @@ export class Handover {
 
   /**
    * Registers the current reader.
-   * @returns A function that unregisters it. Call that function when the reader ends. Also call it when the reader hands posts to
-   *   the program: the code that holds those posts could start the new reader, and would then wait for itself.
+   * @returns A function that unregisters it. Call that function when the reader ends. Also call it when a `read` yields a
+   *   post or a `take` returns: the code that gets those posts could start the new reader, and would then wait for itself.
    */
   enter(signal: AbortSignal | undefined): () => void {
     const reader = { signal };
@@ -59,10 +62,17 @@ export class Handover {
     };
   }
 
-  /** Waits while `mustWait` is true. Returns false if the new reader's own signal or a close has ended the wait. */
+  /**
+   * Waits until an aborted reader has ended. It does not wait for a reader that stays live: the new one then fails as it begins.
+   * Returns false if the new reader's own signal or a close has ended the wait.
+   */
   async wait(signal: AbortSignal | undefined): Promise<boolean> {
+    const old = this.#reader?.signal;
+    // If a child machine asks its parent for a restart, XState starts the new child before it stops the old one.
+    if (!old?.aborted) await Promise.resolve();
+    if (!old?.aborted) return true;
     const stopListening = onAbort(signal, () => this.#wake());
-    while (this.mustWait && !signal?.aborted) await new Promise<void>((wake) => this.#waiting.add(wake));
+    while (this.#isEnding && !signal?.aborted) await new Promise<void>((wake) => this.#waiting.add(wake));
     stopListening();
     return !this.#isClosed && !signal?.aborted;
   }
@@ -71,6 +81,10 @@ export class Handover {
   close(): void {
     this.#isClosed = true;
     this.#wake();
+  }
+
+  get #isEnding(): boolean {
+    return !this.#isClosed && this.#reader?.signal?.aborted === true;
   }
 
   #wake(): void {

@@ -68,6 +68,12 @@ export const clientEvents = defineEvents({
     line: '! client: {streak} posts in a row have failed; pausing for {waitMs} ms',
     meaning: 'The fault is hardly that of the posts, so `work()` slows down until a run succeeds.',
   },
+  'client.work-restarted': {
+    level: 'warn',
+    line: '! client: {count} workers in a row have stopped during a run of {channel} #{seq}, or just after it; next run in {waitMs} ms. If the job restarts its own worker, set drainMs so that its run can finish, and maxDeliveries to park it if it never succeeds',
+    meaning:
+      'Each worker counts attempts anew, so the job is put off, and later jobs overtake it. At most ten of these are logged in a minute.',
+  },
   'client.work-waits': {
     level: 'warn',
     line: '! client: {channel} #{seq} waits: {reason}',

@@ -10,6 +10,7 @@ import { Patience } from '../../../src/client/patience.ts';
 import type { PulledCopy } from '../../../src/client/reading/copies.ts';
 import { Inbox } from '../../../src/client/reading/inbox.ts';
 import { Reporter } from '../../../src/client/reading/reporter.ts';
+import { Restarts } from '../../../src/client/working/restarts.ts';
 import { Plane3Error } from '../../../src/domain/errors/catalogue.ts';
 import { readJson } from '../../../src/domain/wire/message.ts';
 import { railSubject } from '../../../src/domain/wire/subjects.ts';
@@ -94,6 +95,7 @@ export function startClient(world: World, { member, principal }: Person, deliver
   );
   inbox.attach(actor.getSnapshot().children.reading);
   actor.start();
+  const journal = new MemoryJournal();
   return {
     ...shared,
     line,
@@ -105,7 +107,8 @@ export function startClient(world: World, { member, principal }: Person, deliver
     reporter,
     receiver,
     inbox,
-    journal: new MemoryJournal(),
+    journal,
+    restarts: new Restarts(journal),
     memberships: { isLeaving: () => false },
     direct: { replyChannel: async ({ channel }) => channel },
     close: async () => {
