@@ -1,9 +1,12 @@
 /** Direct posts through the library, the commands and MCP. */
 import { expect, it } from 'vitest';
 import { type Agent, type Surfaced, textOf } from '../../src/client/client.ts';
+import { replyTarget } from '../../src/connectors/warnings/reply-target.ts';
+import { directChannel } from '../../src/domain/client/direct.ts';
 import { addAgent, grantAgent, listAgents, retire, rotateAgent } from '../../src/manager/embed.ts';
 import { joinDurably } from '../support/agents.ts';
 import { applicationsOf, untilConfirmed } from '../support/mcp.ts';
+import { MemoryJournal } from '../support/memory/journal.ts';
 import { RunningMesh } from '../support/running-mesh.ts';
 
 const mesh = new RunningMesh();
@@ -276,6 +279,87 @@ it('MCP warns of a follow-up that counts as a reply, but not of a reply to a que
   const warnings = async (reply_to: string) => (await call('post', { to: 'nils', text: 'x', reply_to })).warnings;
   for (const each of [id, reply.id]) expect(await warnings(each)).toEqual([expect.stringContaining('follow-up')]);
   expect(await warnings((await nils.post({ to: 'mina', text: 'and you?' })).id)).toBeUndefined();
+});
+
+it('the number of one’s own direct post links a reply or a question to it, in the commands and in MCP', async () => {
+  const [alba, bert] = await all('alba', 'bert');
+  const { call } = await application('alba');
+  const { id, seq } = await alba.post({ to: 'bert', text: 'check it' });
+  const flags = ['--to', '@Bert', '--reply-to', `#${seq}`, '--as', 'alba'];
+  const posted = await mesh.ws.run(['post', 'command', ...flags]);
+  expect(posted.stderr).toMatch(/^• this is a reply[^\n]*\n$/);
+  const { warnings } = await call('post', { to: 'local.bert', text: 'MCP', reply_to: seq });
+  expect(warnings).toEqual([expect.stringContaining('follow-up')]);
+
+  const worked = bert.work(({ message }) => `did ${textOf(message)}`, { limit: 4 });
+  const asked = await mesh.ws.run(['ask', 'question', ...flags]);
+  await worked;
+  expect(asked).toMatchObject({ code: 0, stdout: 'did question\n' });
+  expect(texts(await bert.thread('to.bert', id))).toEqual(['check it', 'command', 'MCP', 'question']);
+  expect(texts(await alba.history('to.alba'))).toEqual(['did check it', 'did question']);
+});
+
+it('a number on the recipient’s channel yields to an id, reveals no post of another, and answers no other question', async () => {
+  const [cleo, dov, edna] = await all('cleo', 'dov', 'edna');
+  const auditor = await direct('auditor', { read: ['to.dov'] });
+  const target = (seq: number, agent = cleo) => replyTarget(agent, directChannel(agent.principal), `#${seq}`, 'dov');
+  const unlinked = (seq: number, why: string) => ({
+    replyTo: `#${seq}`,
+    posts: [],
+    warnings: [`this reply is linked to no post: ${why}`],
+  });
+
+  const secret = await edna.post({ to: 'dov', text: 'private' });
+  for (const seq of [secret.seq, 1_000_000]) {
+    expect(await target(seq)).toEqual(
+      unlinked(seq, `you can read no post #${seq} in the history of to.cleo or to.dov`),
+    );
+  }
+  expect(await target(secret.seq, auditor)).toMatchObject({ replyTo: secret.id, warnings: [] });
+
+  for (const [sender, to] of [
+    [cleo, 'dov'],
+    [dov, 'cleo'],
+  ]) {
+    const { seq } = await cleo.post({ to: 'dov', text: 'has the number' });
+    await sender.post({ to, text: 'has the id', id: `#${seq}` });
+    expect(await target(seq)).toMatchObject({ replyTo: `#${seq}`, warnings: [] });
+  }
+
+  const { seq } = await cleo.post({ to: 'dov', text: 'mine', id: 'same' });
+  await edna.post({ to: 'cleo', text: 'of another agent', id: 'same' });
+  expect(await target(seq)).toMatchObject({ replyTo: 'same', warnings: [] });
+  const question = await dov.post({ to: 'cleo', text: 'theirs', id: 'same' });
+  expect(await target(seq)).toEqual(unlinked(seq, `post #${seq} has the same id as a post that dov has sent you`));
+  expect(await target(question.seq)).toMatchObject({ replyTo: 'same', author: 'local.dov', warnings: [] });
+});
+
+it('reply() to one’s own direct post warns that no answer comes back, and the follow-up that it names is answered', async () => {
+  const journal = new MemoryJournal();
+  const add = async (name: string) =>
+    mesh.connect(await addAgent(mesh.station, { name, direct: true, read: ['team.>'], post: ['team.>'] }), { journal });
+  const [fern, gil] = [await add('fern'), await add('gil')];
+  const lastOf = async (channel: string) => (await fern.history(channel, { limit: 1 })).items[0].msg;
+  const worked = gil.work(({ message }) => `did ${textOf(message)}`, { limit: 4 });
+  const contextId = 'talk';
+  const reply = await fern.ask({ to: 'gil', text: 'first', contextId });
+  const own = await lastOf('to.gil');
+  await fern.reply(reply, { text: 'thanks' });
+  for (const channel of ['team.own', 'to.mailbox']) {
+    await fern.post({ channel, text: 'no direct post' });
+    await fern.reply(await lastOf(channel), { text: 'nor this' });
+  }
+  expect(journal.told('client.ignored')).toEqual([]);
+
+  await fern.reply(own, { text: 'second' });
+  expect(await lastOf('to.gil')).not.toHaveProperty('direct');
+  await fern.post({ to: 'gil', text: 'third', contextId });
+  await worked;
+  expect(texts(await gil.history('to.gil'))).toContain('did second');
+  expect(texts(await fern.history('to.fern'))).toEqual(['did first', 'did third']);
+  expect(journal.told('client.ignored')).toEqual([
+    { call: 'reply()', what: expect.stringMatching(/no answer can come back.*post\(\{ to, contextId \}\)/) },
+  ]);
 });
 
 it('a worker runs only what is for it, and ask ends with 69 if the run has no output', async () => {

@@ -29,6 +29,7 @@ it('every call names what it ignores', async () => {
   const { seq } = await boss.post({ channel, text: 'go' });
   await boss.post({ to, id: 'job', text: 'go' });
   const [{ message }] = (await clerk.take({ waitMs: 30_000 })).posts;
+  const onChannel = (await boss.history(channel)).items.at(-1).msg;
   const job = { to, id: 'other' };
   const odd = { timeout: 5 };
   const calls = [
@@ -38,7 +39,7 @@ it('every call names what it ignores', async () => {
     ['ask() ignores the option "timeout"', (a) => a.ask({ channel, text: 'x' }, { waitMs: 0, ...odd })],
     ['ask() ignores the option "from" beside "to"', (a) => a.ask({ to, text: 'x' }, { waitMs: 0, from })],
     ['ask() ignores the option "onProgress"', (a) => a.ask({ channel, text: 'x' }, { waitMs: 0, onProgress() {} })],
-    ['reply() ignores the field "channel"', (a) => a.reply(message, { text: 'x', channel }, { waitMs: 0 })],
+    ['reply() ignores the field "channel"', (a) => a.reply(onChannel, { text: 'x', channel }, { waitMs: 0 })],
     ['noReply() ignores the option "timeout"', (a) => a.noReply({ message, seq }, odd)],
     ['job() ignores the field "signal"', (a) => a.job({ ...job, signal })],
     ['cancel() ignores the option "timeout"', (a) => a.cancel(job, odd)],

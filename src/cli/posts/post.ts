@@ -92,7 +92,8 @@ export async function withReplyTarget(
 ): Promise<[request: PostRequest | DirectRequest, warnings: readonly string[]]> {
   if (request.replyTo === undefined) return [request, []];
   const channel = 'to' in request ? directChannel(agent.principal) : request.channel;
-  const { replyTo, author, warnings } = await replyAuthor(agent, channel, request.replyTo);
+  const to = 'to' in request ? request.to : undefined;
+  const { replyTo, author, warnings } = await replyAuthor(agent, channel, request.replyTo, to);
   return [{ ...request, replyTo, replyAuthor: author }, warnings];
 }
 

@@ -1,10 +1,18 @@
 /** Answers the sender of a post, with a reply or with a notice that no reply will come. */
 import { createHash } from 'node:crypto';
-import { type DirectMark, type DirectOutcome, directChannel, isReply, markOf } from '../../domain/client/direct.ts';
+import {
+  type DirectMark,
+  type DirectOutcome,
+  directChannel,
+  isReply,
+  markOf,
+  recipientOf,
+} from '../../domain/client/direct.ts';
 import { type Trace, traceOf, withTrace } from '../../domain/client/trace.ts';
 import { lastingAs } from '../../domain/errors/passing.ts';
 import type { Message } from '../../domain/wire/message.ts';
 import type { Abortable } from '../abort.ts';
+import type { Ignored } from '../ignored.ts';
 import type { Lookups } from '../lookups.ts';
 import { checkedWait, isDaemonAway, type Patience, type WaitOptions } from '../patience.ts';
 import type { Surfaced } from '../reading/receiver.ts';
@@ -32,6 +40,7 @@ export interface RepliesPorts {
   readonly entrance: Entrance;
   readonly addresses: Addresses;
   readonly direct: Direct;
+  readonly ignored: Ignored;
   readonly lookups: Lookups;
   readonly patience: Patience;
   readonly tracing: Tracing;
@@ -63,6 +72,7 @@ export class Replies {
     const { direct, tracing } = this.#setting;
     const { id } = request;
     const composed = direct.composeReply(message, request);
+    if (run === undefined) this.#warnIfOwnDirectPost(message);
     const sending = {
       operation: 'reply',
       post: composed.message,
@@ -78,6 +88,19 @@ export class Replies {
       // If the caller gave no id, the id is random. A duplicate is then only this call's own retry, and is not reported.
       return id === undefined ? { ...posted, duplicate: false } : posted;
     });
+  }
+
+  /**
+   * A reply to a direct post that this agent sent is an ordinary post on the recipient's channel, so it is answered there.
+   * It is not sent as a direct reply, because released programs rely on the recipient's worker running it.
+   */
+  #warnIfOwnDirectPost(message: Message): void {
+    const { principal, ignored } = this.#setting;
+    const isToAnother = recipientOf(message.channel) !== undefined && message.channel !== directChannel(principal);
+    if (message.from.id !== principal || !isToAnother || markOf(message) === undefined) return;
+    const effect = 'The reply is stored as an ordinary post, so no answer can come back';
+    const advice = 'For a follow-up, use post({ to, contextId })';
+    ignored.tell('reply()', `that this is the agent's own direct post. ${effect}. ${advice}`);
   }
 
   /** Tells the sender of a direct post that no reply will come, unless this agent has replied. */

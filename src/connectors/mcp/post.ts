@@ -92,7 +92,7 @@ export async function post(
   const where = destinationOf(input);
   const channel = 'to' in where ? directChannel(agent.principal) : where.channel;
   const isShown = !named || inbox.shown.takenAs(channel, named).length === 1;
-  const target = isShown ? undefined : await replyTarget(agent, channel, named);
+  const target = isShown ? undefined : await replyTarget(agent, channel, named, input.to);
   const replyTo = target?.replyTo ?? named;
   const question = replyTo ? questionOf(inbox, channel, replyTo, { to: input.to, author: target?.author }) : undefined;
   const answered = question?.head ?? (target && foundQuestion(agent, target, input.to));

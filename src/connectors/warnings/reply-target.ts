@@ -1,8 +1,9 @@
 /** Finds the post that a typed reply names, so that the reply is for its author, and warns if there is none. */
 import type { Agent, Message } from '../../client/client.ts';
 import { isHostedChannel } from '../../domain/client/addressed.ts';
-import { isDirectChannelOf, recipientOf } from '../../domain/client/direct.ts';
+import { directChannel, isDirectChannelOf, isReply, recipientOf } from '../../domain/client/direct.ts';
 import { authorInRun, isIdOfRun } from '../../domain/client/reply.ts';
+import { agentNamed, isNamed } from '../../domain/client/thread.ts';
 import { messageOf } from '../../domain/errors/catalogue.ts';
 import { idText } from '../../domain/terminal-text.ts';
 import { DAEMON_WAIT_MS } from './post-warnings.ts';
@@ -20,36 +21,68 @@ export interface ReplyTarget {
 }
 
 /** As `replyTarget`, for a sender that needs no post. It asks nothing for a direct reply or a run's own post. */
-export async function replyAuthor(agent: Agent, channel: string, typed: string): Promise<Omit<ReplyTarget, 'posts'>> {
+export async function replyAuthor(
+  agent: Agent,
+  channel: string,
+  typed: string,
+  to?: string,
+): Promise<Omit<ReplyTarget, 'posts'>> {
   const author = authorInRun(process.env, channel, typed);
   const isDirect = isDirectChannelOf(channel, agent.principal) && !NUMBER.test(typed);
-  return author || isDirect ? { replyTo: typed, author, warnings: [] } : replyTarget(agent, channel, typed);
+  return author || isDirect ? { replyTo: typed, author, warnings: [] } : replyTarget(agent, channel, typed, to);
 }
 
 /**
  * `#5` means the post of the channel with that number, unless a post has this id. Any other word is an id, and so is each
  * that a worker's run has from its post. The search ends within `DAEMON_WAIT_MS`.
+ * @param to The recipient of a direct reply. Its channel is searched for a number that the sender's own `channel` lacks.
  */
-export async function replyTarget(agent: Agent, channel: string, typed: string): Promise<ReplyTarget> {
-  const isOfRun = isIdOfRun(process.env, typed);
-  const seq = isOfRun ? Number.NaN : Number(NUMBER.exec(typed)?.[1]);
+export async function replyTarget(agent: Agent, channel: string, typed: string, to?: string): Promise<ReplyTarget> {
   const signal = AbortSignal.timeout(DAEMON_WAIT_MS);
-  if (Number.isNaN(seq)) return byId(agent, channel, typed, signal);
+  if (isIdOfRun(process.env, typed) || !NUMBER.test(typed)) return byId(agent, channel, typed, signal);
   try {
-    const [thread, page] = await Promise.all([
-      // A long history can outlast this search, which must not hide the post with that number.
-      postsWithId(agent, channel, typed, signal).catch(() => ({ posts: [] })),
-      agent.history(channel, { after: seq - 1, before: seq + 1, limit: 1, signal }),
-    ]);
-    if (thread.posts.length > 0) return targetOf(channel, typed, thread.posts);
-    const post = page.items[0]?.msg;
-    if (post?.id) return targetOf(channel, post.id, [post]);
-    const why = post ? `post ${typed} has no id` : `the history of ${channel} has no post ${typed}`;
-    return { replyTo: typed, posts: [], author: post?.from.id, warnings: [`this reply is linked to no post: ${why}`] };
+    const target = await byNumber(agent, channel, typed, signal);
+    if (target !== undefined) return target;
+    if (to) return await onRecipientChannel(agent, agentNamed(to), typed, signal);
+    return unlinked(typed, `the history of ${channel} has no post ${typed}`);
   } catch (error) {
     const why = `the post with that number cannot be read: ${whyUnread(error, signal)}`;
     return { replyTo: typed, posts: [], warnings: [`this reply names the id ${typed}, because ${why}`] };
   }
+}
+
+/** Undefined if the channel has no such post, or none that the agent may read. */
+async function byNumber(
+  agent: Agent,
+  channel: string,
+  typed: string,
+  signal: AbortSignal,
+): Promise<ReplyTarget | undefined> {
+  const seq = Number(typed.slice(1));
+  const [thread, page] = await Promise.all([
+    // A long history can outlast this search, which must not hide the post with that number.
+    postsWithId(agent, channel, typed, signal).catch(() => ({ posts: [] })),
+    agent.history(channel, { after: seq - 1, before: seq + 1, limit: 1, signal }),
+  ]);
+  if (thread.posts.length > 0) return targetOf(channel, typed, thread.posts);
+  const post = page.items[0]?.msg;
+  if (post?.id) return targetOf(channel, post.id, [post]);
+  return post && { ...unlinked(typed, `post ${typed} has no id`), author: post.from.id };
+}
+
+/** Finds a post that was sent to the recipient. If a question of the recipient has the same id, a link would answer that question. */
+async function onRecipientChannel(agent: Agent, to: string, typed: string, signal: AbortSignal): Promise<ReplyTarget> {
+  const [own, theirs] = [directChannel(agent.principal), directChannel(to)];
+  const target = await byNumber(agent, theirs, typed, signal);
+  if (target === undefined)
+    return unlinked(typed, `you can read no post ${typed} in the history of ${own} or ${theirs}`);
+  const { posts } = await postsWithId(agent, own, target.replyTo, signal);
+  const isAmbiguous = posts.some((post) => isNamed(post.from.id, to) && !isReply(post));
+  return isAmbiguous ? unlinked(typed, `post ${typed} has the same id as a post that ${to} has sent you`) : target;
+}
+
+function unlinked(typed: string, why: string): ReplyTarget {
+  return { replyTo: typed, posts: [], warnings: [`this reply is linked to no post: ${why}`] };
 }
 
 /** Hosted posts are never in the history. A direct post may name one of either side's channel, and is for its recipient anyway. */
