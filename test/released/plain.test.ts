@@ -1,12 +1,12 @@
-/** What release f93d59a stored: a workspace, its backup and an exported agent. */
+/** What release 5f06649 stored: a workspace, its backup and an exported agent. */
 import { it } from 'vitest';
 import { reuseProcess } from '../support/reused-process.ts';
 import { MeshSample } from './mesh-sample.ts';
 
 reuseProcess();
 
-it('the workspace of release f93d59a opens whole, and delivers', async () => {
-  const mesh = new MeshSample('f93d59a').withWorkspace();
+it('the workspace of release 5f06649 opens whole, and delivers', async () => {
+  const mesh = new MeshSample('5f06649').withWorkspace();
   await mesh.expireCredentials();
   await mesh.up();
   await mesh.expectRecords();
@@ -14,8 +14,8 @@ it('the workspace of release f93d59a opens whole, and delivers', async () => {
   await mesh.expectDelivering();
 });
 
-it('the backup of release f93d59a is restored, and its exported agent reads', async () => {
-  const mesh = new MeshSample('f93d59a');
+it('the backup of release 5f06649 is restored, and its exported agent reads', async () => {
+  const mesh = new MeshSample('5f06649');
   await mesh.cotal('restore mesh.backup');
   await mesh.expireCredentials();
   await mesh.up();

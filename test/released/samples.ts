@@ -20,6 +20,7 @@ export const RELEASES = [
   '9b8f58a',
   '17c3602',
   'f93d59a',
+  '5f06649',
 ] as const;
 
 export const samplePath = (name: string): string => join(import.meta.dirname, name);
