@@ -83,6 +83,7 @@ export const groups: readonly Group[] = [
   { name: 'browser', long: true, bundled: true, needs: [chromium, programs('cc')], files: ['browser/**/*'] },
   { name: 'relay', long: true, bundled: true, needs: [relayBrokers], files: ['provider/relay/**/*'] },
   { name: 'portable', long: true, bundled: true, needs: [programs('ps', 'lsof')], files: ['cli/portable'] },
+  { name: 'shells', long: true, bundled: true, needs: [programs('tmux', 'zsh', 'fish')], files: ['cli/completion'] },
   {
     name: 'installs',
     long: true,

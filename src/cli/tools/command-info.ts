@@ -19,10 +19,18 @@ export interface CommandInfo {
   readonly options: readonly OptionInfo[];
   /** The accepted words of its first argument, if they are limited. */
   readonly words: readonly string[];
+  /** Set if its first argument is a file or folder, or a program with its arguments. */
+  readonly takes: 'file' | 'program' | undefined;
   readonly command: Command;
 }
 
 const FILE = /<(?:file|dir)>/;
+const TAKES_BY_ARGUMENT: Readonly<Record<string, CommandInfo['takes']>> = {
+  file: 'file',
+  dir: 'file',
+  command: 'program',
+  application: 'program',
+};
 
 /**
  * Describes `cotal` and all its commands. Leaves out `--help`, which all have, and lists the shared options only for
@@ -64,6 +72,7 @@ function infoOf(path: readonly string[], command: Command, below: readonly Comma
     below: below.map(({ name, summary }) => ({ name, about: summary })),
     options,
     words: argument?.argChoices ?? choicesOf(argument?.parseArg) ?? [],
+    takes: argument && TAKES_BY_ARGUMENT[argument.name()],
     command,
   };
 }

@@ -29,12 +29,19 @@ const optionsOf = (one: CommandInfo, commands: readonly CommandInfo[]): readonly
 
 const longest = ({ long, short }: OptionInfo): string[] => (short === undefined ? [long] : [long, short]);
 
-/** For bash and zsh: finds the command in the words before the cursor, such as `agent add`. */
+/**
+ * For bash and zsh: finds the command in the words before the cursor, such as `agent add`. Leaves `i` at the first `--`, or else
+ * at the cursor.
+ */
 const walk = (words: string, from: number, to: string) => `  local at='' word
   for ((i = ${from}; i < ${to}; i++)); do
     word=\${${words}[i]}
+    [[ $word == -- ]] && break
     case "$known" in *"|\${at:+$at }$word|"*) at="\${at:+$at }$word" ;; esac
   done`;
+
+/** For bash and zsh: the words that begin such an argument. A program follows `--`, so an empty word still gets the options. */
+const ARGUMENT_TEST = { file: '[[ $cur != -* ]]', program: '[[ $cur == [^-]* ]]' } as const;
 
 const known = (commands: readonly CommandInfo[]): string =>
   `|${commands
@@ -53,19 +60,27 @@ function bash(commands: readonly CommandInfo[]): string {
           ? 'compopt -o default; COMPREPLY=()'
           : option.takes === 'anything'
             ? 'COMPREPLY=()'
-            : `COMPREPLY=($(compgen -W ${quoted(option.takes.join(' '))} -- "$cur"))`;
+            : `COMPREPLY=($(compgen -W ${quoted(option.takes.join(' '))} -- "\${cur#=}"))`;
       return [`        ${names}) ${reply}; return ;;`];
     });
     const words = [...one.below.map(({ name }) => name), ...one.words, ...options.map(({ long }) => long), '--help'];
     return [
       `    ${quoted(keyOf(one))})`,
+      ...(one.takes === 'program' ? ['      if ((i < COMP_CWORD)); then _cotal_program; return; fi'] : []),
       ...(taking.length === 0 ? [] : ['      case "$prev" in', ...taking, '      esac']),
+      ...(one.takes ? [`      if ${ARGUMENT_TEST[one.takes]}; then compopt -o default; COMPREPLY=(); return; fi`] : []),
       `      COMPREPLY=($(compgen -W ${quoted(words.join(' '))} -- "$cur")) ;;`,
     ].join('\n');
   });
   return `# cotal completions for bash: source <(cotal completion bash)
+_cotal_program() {
+  compopt -o default; COMPREPLY=()
+  if ((i + 1 == COMP_CWORD)) && [[ $cur != *[/~]* ]]; then COMPREPLY=($(compgen -c -- "$cur")); fi
+}
 _cotal() {
   local cur=\${COMP_WORDS[COMP_CWORD]} prev=\${COMP_WORDS[COMP_CWORD - 1]} i
+  # bash splits --option=value into three words.
+  [[ $prev == = ]] && prev=\${COMP_WORDS[COMP_CWORD - 2]}
   local known=${quoted(known(commands))}
 ${walk('COMP_WORDS', 1, 'COMP_CWORD')}
   case "$at" in
@@ -85,7 +100,7 @@ function zsh(commands: readonly CommandInfo[]): string {
       const names = longest(option).join('|');
       const reply =
         option.takes === 'file' ? '_files' : option.takes === 'anything' ? ':' : `compadd -- ${option.takes.join(' ')}`;
-      return [`        ${names}) ${reply}; return ;;`];
+      return [`        ${names}) compset -P 1 '--*='; ${reply}; return ;;`];
     });
     const words = [
       ...one.below.map(({ name, about }) => told(name, about)),
@@ -95,14 +110,17 @@ function zsh(commands: readonly CommandInfo[]): string {
     ];
     return [
       `    ${quoted(keyOf(one))})`,
+      ...(one.takes === 'program' ? ['      if ((i < CURRENT)); then compset -n $((i + 1)); _normal; return; fi'] : []),
       ...(taking.length === 0 ? [] : ['      case "$prev" in', ...taking, '      esac']),
+      ...(one.takes ? [`      if ${ARGUMENT_TEST[one.takes]}; then _files; return; fi`] : []),
       `      offered=(${words.join(' ')}) ;;`,
     ].join('\n');
   });
   return `#compdef cotal
 # cotal completions for zsh: cotal completion zsh > "\${fpath[1]}/_cotal"
 _cotal() {
-  local prev=\${words[CURRENT - 1]} i
+  local cur=$PREFIX prev=\${words[CURRENT - 1]} i
+  [[ $cur == --*=* ]] && prev=\${cur%%=*}
   local -a offered
   local known=${quoted(known(commands))}
 ${walk('words', 2, 'CURRENT')}
@@ -120,6 +138,8 @@ function fish(commands: readonly CommandInfo[]): string {
   const lines = commands.flatMap((one) => [
     ...one.below.map(({ name, about }) => `complete -c cotal -f ${at(one)} -a ${name} -d ${quoted(about)}`),
     ...(one.words.length === 0 ? [] : [`complete -c cotal -f ${at(one)} -a ${quoted(one.words.join(' '))}`]),
+    ...(one.takes ? [`complete -c cotal -F ${at(one)}`] : []),
+    ...(one.takes === 'program' ? [`complete -c cotal ${at(one)} -a '(__cotal_program)'`] : []),
     ...one.options.map(({ long, short, about, takes }) =>
       [
         'complete -c cotal',
@@ -146,6 +166,11 @@ function __cotal_at
     end
   end
   echo $at
+end
+function __cotal_program
+  set -l words (commandline -opc)
+  contains -- -- $words[1..-2]; and return
+  test $words[-1] = --; and __fish_complete_command
 end
 complete -c cotal -f
 complete -c cotal -l help -s h -d 'what it does, with examples'
