@@ -29,7 +29,7 @@ export const define: Define = (command, frame) => {
     .option('--tls', 'require TLS of clients; between the nodes it is always required')
     .option(
       '--durability <how>',
-      'strict or relaxed, as for "cotal up" (default: that of the cluster, or strict)',
+      'strict or relaxed, as for "cotal up"; with relaxed, a power cut can lose recent posts and older pending posts, and bring back confirmed ones (default: that of the cluster, or strict)',
       oneOf('--durability', ['strict', 'relaxed']),
     );
   command.action(

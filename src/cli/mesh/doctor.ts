@@ -33,7 +33,7 @@ export const define: Define = (command, frame) => {
       }
       const facts = await factsOf(asked);
       // The disk's speed is only shown: it changes neither the advice nor the exit code.
-      const shown = [...facts, ...syncFacts(workspace.root, commandsOf(asked.way))];
+      const shown = [...facts, ...syncFacts(workspace.root, commandsOf(asked.way), facts)];
       const checks = (process.stdout.isTTY ? problemsText : checksText)(call.out, shown);
       printFacts(call.out, shown, checks + agentsText(call.out, facts, call.shared));
       const advice = adviceFor(facts, asked);

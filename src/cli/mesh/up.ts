@@ -105,7 +105,7 @@ export const define: Define = (command, frame) => {
     )
     .option(
       '--durability <how>',
-      'strict: every acknowledged message is on disk; relaxed: synced every two minutes, faster (first start: strict)',
+      'strict: every acknowledged message is on disk; relaxed: synced every two minutes and faster, but a power cut can lose recent posts and older pending posts, and bring back confirmed ones (first start: strict)',
       oneOf('--durability', ['strict', 'relaxed']),
     )
     .option(

@@ -31,7 +31,7 @@ export const backupErrors = defineErrors({
     kind: 'fatal',
     template:
       'cannot load {stream} from the backup: strict servers sync each post, and give up when a part takes them 5 s ({reason})',
-    help: 'Repeat your "cotal cluster init" with --durability relaxed, copy the folders, restart one node at a time, and repeat this "cotal up". Then do all that again with --durability strict, and run "sync" on each machine while its node is stopped. Keep the backup until then: a power cut can lose the latest posts of every space on relaxed nodes.',
+    help: 'Repeat your "cotal cluster init" with --durability relaxed, copy the folders, restart one node at a time, and repeat this "cotal up". Then do all that again with --durability strict, and run "sync" on each machine while its node is stopped. Keep the backup until then: in every space on relaxed nodes, a power cut can lose recent posts and older pending posts, and bring back confirmed ones.',
   },
   'adopt.absent': {
     kind: 'refuse',

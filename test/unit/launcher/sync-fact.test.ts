@@ -20,21 +20,21 @@ function workspace(settings = {}) {
 }
 
 it('from a median of 2 ms, names the ceiling and the way to relaxed durability with its risk', () => {
-  expect(syncFact([1.9, 80, 0.3], commands)).toMatchObject({ ok: true, words: 'a sync takes 1.9 ms' });
-  const slow = syncFact([2, 80, 0.3], commands);
+  expect(syncFact([1.9, 80, 0.3], commands, true)).toMatchObject({ ok: true, words: 'a sync takes 1.9 ms' });
+  const slow = syncFact([2, 80, 0.3], commands, true);
   expect(slow).toMatchObject({ ok: true, value: { medianMs: 2, copiesPerSecond: 500 } });
-  expect(slow.words).toMatch(/500 copies a second\n!.*--durability relaxed.*power cut/);
+  expect(slow.words).toMatch(/500 copies a second\n!.*--durability relaxed.*power cut.*older pending posts/);
 });
 
 it('measures in the store and leaves no file; without a store, the time is unknown', () => {
   const { root, store } = workspace();
-  expect(syncFacts(root, commands)).toMatchObject([{ ok: true, value: { medianMs: expect.any(Number) } }]);
+  expect(syncFacts(root, commands, [])).toMatchObject([{ ok: true, value: { medianMs: expect.any(Number) } }]);
   expect(readdirSync(store)).toEqual([]);
   rmSync(store, { recursive: true });
-  expect(syncFacts(root, commands)).toMatchObject([{ ok: null }]);
+  expect(syncFacts(root, commands, [])).toMatchObject([{ ok: null }]);
 });
 
 it.each([{ durability: 'relaxed' }, { mode: 'open' }, { servers: ['nats://127.0.0.1:1'] }])(
   'measures nothing with %j',
-  (settings) => expect(syncFacts(workspace(settings).root, commands)).toEqual([]),
+  (settings) => expect(syncFacts(workspace(settings).root, commands, [])).toEqual([]),
 );
