@@ -30,7 +30,7 @@ const logEventsPage = (): string => `# Log events
 
 Each event with its level, its line in the log if it has one, and its meaning. A line begins with \`✗\` for a failure, \`!\` for
 a warning, \`•\` for a note and \`✓\` for good news. One that comes more than five times a minute is counted, and written with
-\`(N times)\` within ten seconds.
+\`(N times)\` within ten seconds. [Internals](internals.md#words-of-the-logs-and-charts) explains words such as _lane_ and _round_.
 
 The logs are \`delivery.<key>.log\`, \`manager.<key>.log\` and \`broker.<key>.log\` in \`.cotal\`, where \`<key>\` is the space's name in hexadecimal. In the first two, each line begins with the time in UTC.
 When a log reaches 8 MiB, it is renamed to \`NAME.1\`, which replaces the older file of that name.

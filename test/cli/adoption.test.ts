@@ -60,7 +60,7 @@ const expectRefused = (name: string) =>
 
 beforeAll(async () => {
   nodes = await startNodes(other, ['--tls', '--durability', 'relaxed', '--root', lost.root]);
-  book = new Runbook('repairing.md#the-workspaces-machine-is-lost', {
+  book = new Runbook('runbooks/cluster-repair.md#the-workspaces-machine-is-lost', {
     '10.0.0.1:4222,10.0.0.2:4222,10.0.0.3:4222': servers(),
     'rsync -a standby/ other:standby/': `cp -R standby/. ${other.root}`,
   });

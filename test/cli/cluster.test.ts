@@ -205,7 +205,10 @@ it('a cluster with a lost node works with its majority, also after the remaining
   writeFileSync(join(one.folder, 'node.key'), old.key);
   await Promise.all([one.start(), other.start()]);
   const addresses = { '10.0.0.1:4222': addressOf(one), '10.0.0.2:4222': addressOf(other) };
-  lostNode = new Runbook('repairing.md#a-node-is-down', { ...addresses, '10.0.0.3:4222': addressOf(lost) });
+  lostNode = new Runbook('runbooks/cluster-repair.md#a-node-is-down', {
+    ...addresses,
+    '10.0.0.3:4222': addressOf(lost),
+  });
   const { stdout } = await lostNode.run('A node is down', station);
   expect(stdout).toContain(`offline: ${lost.name}`);
   expect(stdout).toMatch(new RegExp(`✗ certificate.nodes +expires at \\S+; to renew: ${one.name}\n`));

@@ -94,7 +94,7 @@ it('a cluster whose disks are full says so and recovers, and one that tells its 
   expect(off.stderr.match(/^→ .*/gm)).toEqual([expect.stringContaining('#a-nodes-disk-is-full')]);
   expect((await ws.run(['up', '--detach'])).stderr).toContain('because JetStream is off on');
 
-  const runbook = new Runbook('repairing.md#a-nodes-disk-is-full');
+  const runbook = new Runbook('runbooks/cluster-repair.md#a-nodes-disk-is-full');
   // The daemon may have copied few of the posts yet, and its copies take as much room again.
   resize('400m');
   await restart();

@@ -16,9 +16,9 @@ import { Workstation } from '../support/workstation.ts';
 const mesh = new RunningMesh();
 const { start, startWith, expectAgent } = examplesOn(mesh);
 
-it('the commands of team.md and concepts.md succeed, and print what the pages show', async () => {
+it('the commands of team.md and timers.md succeed, and print what the pages show', async () => {
   writeFileSync(join(mesh.ws.root, 'bob.py'), blocksOf('docs/team.md', 'python')[0]);
-  const blocks = ['docs/team.md', 'docs/concepts.md'].flatMap((page) => blocksOf(page, 'console'));
+  const blocks = ['docs/team.md', 'docs/reference/timers.md'].flatMap((page) => blocksOf(page, 'console'));
   const printed = {};
   for (const step of blocks.join('').split(/^\$ /m).slice(1)) {
     const [line = '', ...shown] = step.split('\n');
