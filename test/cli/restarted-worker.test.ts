@@ -1,6 +1,6 @@
 /** A worker that its program restarts or shuts down, with the machine of agents.md and without XState. */
 import { once } from 'node:events';
-import { expect, it, onTestFinished } from 'vitest';
+import { expect, it, onTestFinished, vi } from 'vitest';
 import { createActor, createMachine, fromPromise, sendParent, toPromise } from 'xstate';
 import { NotNowError, textOf } from '../../src/client/client.ts';
 import { addAgent } from '../../src/manager/embed.ts';
@@ -120,6 +120,66 @@ it('four restarts in a row add no wait, and keep the order', async () => {
   expect(warnings()).toEqual([]);
 });
 
+/** Returns a function that makes two seconds pass on the monotonic clock. */
+function clockSkipper() {
+  const now = performance.now.bind(performance);
+  let skippedMs = 0;
+  const spy = vi.spyOn(performance, 'now').mockImplementation(() => now() + skippedMs);
+  onTestFinished(() => spy.mockRestore());
+  return () => {
+    skippedMs += 2_000;
+  };
+}
+
+it.each([
+  ['a failure', new Error('HTTP 401')],
+  ['"not now"', new NotNowError('rate limit')],
+])('a restart from outside, seconds after %s, runs the job at once every time', async (_, error) => {
+  const { clerk, warnings } = await office('bad');
+  const skip = clockSkipper();
+  let rests = 0;
+  const onOutcome = ({ outcome }) => outcome !== 'returned' && rests++;
+  const { restart } = manualsMachine(clerk, () => fail(error), { ...LONG, onOutcome });
+  for (let runs = 1; runs <= 7; runs++) {
+    await until(() => rests === runs, `run ${runs} has not ended`);
+    skip();
+    restart();
+  }
+  expect(warnings()).toEqual([]);
+});
+
+it('restarts that are far apart do not delay a job that polls', async () => {
+  const { clerk, answer, warnings } = await office('polls');
+  const skip = clockSkipper();
+  let runs = 0;
+  const handler = () => {
+    if (++runs > 10) return 'done';
+    if (runs % 2 === 1) skip();
+    else restart();
+    throw new NotNowError();
+  };
+  const { restart } = manualsMachine(clerk, handler, { backoffMs: 100 });
+  expect(await answer('polls')).toBe('done');
+  expect(warnings()).toMatchObject([{ count: 5, waitMs: 0 }]);
+});
+
+it('with a drain, the jobs beside one that restarts its worker run once each', async () => {
+  const others = [...'abcdefghij'];
+  const { clerk, warnings } = await office('bad', ...others);
+  const { runs } = startWith(manualsMachine, clerk, 'restarts and throws', { ...LONG, concurrency: 3 });
+  await until(() => warnings().length > 0, 'the job was not put off');
+  await hasPending(clerk, 1);
+  expect(runs.toSorted()).toEqual([...others, ...Array(5).fill('bad')].toSorted());
+});
+
+it('a close() during the fifth run is no restart', async () => {
+  const { clerk, warnings } = await office('bad');
+  const isBad = () => runs.length <= 4 || void clerk.close();
+  const { actor, runs } = startWith(manualsMachine, clerk, 'restarts and throws', LONG, isBad);
+  await toPromise(actor);
+  expect([runs.length, warnings()]).toEqual([5, []]);
+});
+
 it('jobs that restart their worker and succeed during the drain run once each', async () => {
   const jobs = [...'abcdefg'];
   const { clerk, answer, warnings } = await office(...jobs);
@@ -190,6 +250,15 @@ it('close() ends without an error a worker that began in the same tick, before t
   stop.abort();
   await clerk.close();
   expect(await Promise.all(workers)).toEqual([undefined, undefined]);
+});
+
+it('beside a live reader, a take throws even if its own signal has aborted', async () => {
+  const { clerk } = await office();
+  const stop = new AbortController();
+  const working = clerk.work(() => {}, { signal: stop.signal });
+  await expect(clerk.take({ signal: AbortSignal.abort() })).rejects.toMatchObject({ code: 'client.reading' });
+  stop.abort();
+  await working;
 });
 
 it('a read that follows an aborted one in the same tick gets the posts that the old loop held', async () => {

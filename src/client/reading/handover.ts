@@ -24,21 +24,21 @@ export class Handover {
   #isClosed = false;
   readonly #waiting = new Set<() => void>();
 
-  /** Whether a new reader has to call `wait` first, because the current one was aborted, or may yet be in this tick. */
-  get mustWait(): boolean {
+  /** Whether a new reader has to call `wait` first. That is so if the current one has a signal, which may abort later in this tick. */
+  get mayWait(): boolean {
     return !this.#isClosed && this.#reader?.signal !== undefined;
   }
 
   /**
-   * Like `mustWait`, for a new `read` or `take`. It is false inside a running handler of this client, so the call fails at once.
+   * Like `mayWait`, for a new `read` or `take`. It is false inside a running handler of this client, so the call fails at once.
    * If it waited, the handler would wait for its own worker, and its job would run again after the drain. A new `work` always waits,
    * because a handler may restart its worker, for example by sending an event to an XState machine.
    */
-  get mustWaitToRead(): boolean {
-    return this.mustWait && !runningCalls().some(({ handover }) => handover === this);
+  get mayWaitToRead(): boolean {
+    return this.mayWait && !runningCalls().some(({ handover }) => handover === this);
   }
 
-  /** Calls a handler, so that `mustWaitToRead` recognizes its code. */
+  /** Calls a handler, so that `mayWaitToRead` recognizes its code. */
   async runHandler<Result>(handler: () => Result): Promise<Awaited<Result>> {
     const call: HandlerCall = { handover: this, isRunning: true };
     try {
@@ -63,8 +63,8 @@ export class Handover {
   }
 
   /**
-   * Waits until an aborted reader has ended. It does not wait for a reader that stays live: the new one then fails as it begins.
-   * Returns false if the new reader's own signal or a close has ended the wait.
+   * Waits until an aborted reader has ended. Returns false if the new reader's own signal or a close has ended the wait.
+   * If the old reader stays live, this returns true without waiting, and the caller goes on to throw `client.reading`.
    */
   async wait(signal: AbortSignal | undefined): Promise<boolean> {
     const old = this.#reader?.signal;

@@ -231,7 +231,7 @@ export class Inbox {
   async *read(options: ReadOptions = {}): AsyncGenerator<Surfaced, void, void> {
     checkOptions(options, READ_OPTIONS);
     const { limit = Number.POSITIVE_INFINITY, idleMs = 0, follow = false, signal } = options;
-    if (this.handover.mustWaitToRead && !(await this.handover.wait(signal))) return;
+    if (this.handover.mayWaitToRead && !(await this.handover.wait(signal))) return;
     const { loop, end } = this.#begin(options);
     let leave = this.handover.enter(signal);
     let current: Surfaced | undefined;
@@ -262,7 +262,7 @@ export class Inbox {
   async take(options: TakeOptions): Promise<Batch> {
     checkOptions(options, TAKE_OPTIONS);
     const { limit = 20, waitMs = 0, signal } = options;
-    if (this.handover.mustWaitToRead && !(await this.handover.wait(signal))) {
+    if (this.handover.mayWaitToRead && !(await this.handover.wait(signal))) {
       return { posts: [], giveBack: async () => {}, confirm: async () => [] };
     }
     const { loop, end } = this.#begin(signal === undefined ? {} : { signal });

@@ -36,7 +36,7 @@ export async function runPool(client: Assembly, setting: PoolOptions): Promise<v
   if (client.open) throw new Plane3Error('mesh.open', { space: client.space });
   if (setting.drain?.aborted || setting.stop?.aborted) return;
   const { handover } = client.inbox;
-  if (handover.mustWait && !(await handover.wait(setting.drain))) return;
+  if (handover.mayWait && !(await handover.wait(setting.drain))) return;
   const pool = new Pool(client, setting);
   const leave = handover.enter(setting.drain);
   await pool.run().finally(leave);

@@ -20,10 +20,10 @@ const LONGEST_GAP_MS = 300_000;
  */
 const JITTER = 0.25;
 
-/** When a job's last run began, on the clock of `performance.now()`, and how long it took. */
-interface LastRun {
+/** When one worker's first run of a job began, and when its last run ended, on the clock of `performance.now()`. */
+interface Runs {
   readonly beganAt: number;
-  readonly durationMs: number;
+  readonly endedAt: number;
 }
 
 export class Restarts {
@@ -35,22 +35,25 @@ export class Restarts {
     this.#journal = rateBound(journal, (facts) => journal.tell('client.lines-omitted', facts));
   }
 
-  /** Counts a worker that stops after it has run the post. Returns for how many milliseconds the post should be put off. */
-  count(post: Surfaced, { beganAt, durationMs }: LastRun, backoffMs: number): number {
-    const sinceBeginMs = performance.now() - beganAt;
-    if (sinceBeginMs - durationMs > SOON_MS) {
+  /**
+   * Counts a worker that stops after it has run the post. Returns for how many milliseconds the post should be put off.
+   * The gap begins with that worker's first run, so restarts that are far apart do not delay a job that polls with `NotNowError`.
+   */
+  count(post: Surfaced, { beganAt, endedAt }: Runs, backoffMs: number): number {
+    const now = performance.now();
+    if (now - endedAt > SOON_MS) {
       this.forget(post);
       return 0;
     }
     const count = this.#increment(commonReplyId(post));
     if (count <= FREE_RESTARTS) return 0;
     const gapMs = backOff(count - FREE_RESTARTS, backoffMs, LONGEST_GAP_MS / (1 + JITTER));
-    const waitMs = Math.max(0, Math.ceil(gapMs * (1 + JITTER * Math.random()) - sinceBeginMs));
+    const waitMs = Math.max(0, Math.ceil(gapMs * (1 + JITTER * Math.random()) - (now - beganAt)));
     this.#journal.tell('client.work-restarted', { channel: post.channel, seq: post.seq ?? 0, count, waitMs });
     return waitMs;
   }
 
-  /** Resets the post's count, so that a parked post begins anew when it is retried. */
+  /** Resets the post's count, because its series of restarts is over. */
   forget(post: Surfaced): void {
     if (this.#counts.size > 0) this.#counts.delete(commonReplyId(post));
   }
@@ -59,7 +62,7 @@ export class Restarts {
     const count = (this.#counts.get(job) ?? 0) + 1;
     this.#counts.delete(job);
     this.#counts.set(job, count);
-    // Another process may finish a job, whose entry then stays. A member never has more unconfirmed posts than this.
+    // Drop the oldest count once there are more than a member can have unconfirmed posts: another process has finished that job.
     const [oldest = job] = this.#counts.keys();
     if (this.#counts.size > MAX_CONCURRENCY) this.#counts.delete(oldest);
     return count;

@@ -17,7 +17,8 @@ function client(random = 0) {
   /** A worker runs the job for `durationMs`, and stops `laterMs` after that. */
   const stop = ({ seq = 1, durationMs = 0, laterMs = 0, backoffMs = 1_000 } = {}) => {
     const post = { channel: 'to.bob', seq, message: { from: { id: 'alice' }, channel: 'to.bob', id: `${seq}`, ts: 1 } };
-    return restarts.count(post, { beganAt: performance.now() - durationMs - laterMs, durationMs }, backoffMs);
+    const endedAt = performance.now() - laterMs;
+    return restarts.count(post, { beganAt: endedAt - durationMs, endedAt }, backoffMs);
   };
   const stops = (length: number, run = {}) => Array.from({ length }, () => stop(run));
   return { journal, stop, stops };
