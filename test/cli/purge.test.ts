@@ -48,6 +48,7 @@ it('cotal purge lists a sender’s posts, and with --yes removes only those from
   await loud.post({ channel: 'team.a', text: 'later' });
   for (const member of [bob, carol]) expect(await firstWords(member, 4)).toEqual(['2', '12', '22', 'later']);
   expect((await bob.history('team.a')).items).toHaveLength(4);
+  expect(ws.log()).not.toContain('has lost its end');
 });
 
 it.each([

@@ -248,3 +248,8 @@ it('a key from before a rebuild of CHAT and INBOX removes nothing', async () => 
   await now.peeker.confirmAddressed(pages[0].items);
   expect(textsOf(await now.peeker.addressed())).toEqual(['second']);
 }, 120_000);
+
+it('the daemon takes neither the restore nor the rebuilds for a lost end of INBOX', () => {
+  expect(ws.log()).toContain('delivery:');
+  expect(ws.log()).not.toContain('has lost its end');
+});

@@ -111,6 +111,12 @@ export const deliveryEvents = defineEvents({
     meaning:
       'The broker lost the end of a stream (full disk, crashed machine) and reused its sequence numbers, or its clock was set back while copies were unconfirmed. Nothing is lost; the member may get a copy twice, with the same id.',
   },
+  'inbox.end-lost': {
+    level: 'warn',
+    line: '! delivery: INBOX has lost its end (sequences {from} to {to}): pending and parked posts may be lost, and so may the next new posts. Restart the mesh now with "cotal down" and "cotal up --detach", and check the disk. Then look for missed posts with "cotal history CHANNEL --as NAME", and have them sent again',
+    meaning:
+      'The broker has given new entries sequences that it had used before, for example after it cut off a damaged file. The daemon keeps serving. The numbers are sequences of INBOX, not the numbers of posts.',
+  },
   'lane.mark-ahead': {
     level: 'warn',
     line: '! delivery: entries of {member} from {seq} on are below its mark although they are newer; they are handed off',

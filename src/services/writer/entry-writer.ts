@@ -72,9 +72,16 @@ export class EntryWriter {
   readonly #ports: EntryWriterPorts;
   readonly #storing = new ConcurrentStores();
   readonly #gaps = new ForeignWriteDetector();
+  /** The highest sequence that INBOX is known to have given out. It goes back only when a loss is reported. */
+  #end = 0;
 
   constructor(ports: EntryWriterPorts) {
     this.#ports = ports;
+  }
+
+  /** Records that INBOX has given out this sequence. A batch that is sent later must get higher ones. */
+  noteEnd(seq: number): void {
+    this.#end = Math.max(this.#end, seq);
   }
 
   /**
@@ -100,13 +107,17 @@ export class EntryWriter {
     for (const batch of batchesOf(entries, this.#ports.batchSize, kept, this.#ports.batchBytes())) {
       const part = batch.filter((each) => 'key' in each);
       this.#storing.begin(part);
+      const endBefore = this.#end;
       const outcome = await this.#ports.entries.storeAll({ entries: batch });
       const alone = this.#storing.end(part);
       if (outcome.kind !== 'stored') {
         this.#notifyUnlisted(part, outcome.kind === 'duplicate');
         return outcome;
       }
-      this.#notifyStored(batch, outcome.lastSeq - batch.length + 1, alone);
+      const firstSeq = outcome.lastSeq - batch.length + 1;
+      this.#warnIfReused(firstSeq, endBefore);
+      this.noteEnd(outcome.lastSeq);
+      this.#notifyStored(batch, firstSeq, alone);
       this.#count(part);
     }
     return { kind: 'stored' } as const;
@@ -134,6 +145,17 @@ export class EntryWriter {
     const others = new Set([...outcome.known, ...outcome.refused.map(({ index }) => index)]);
     this.#count(entries.filter((_, index) => !others.has(index)));
     return { kind: 'stored' } as const;
+  }
+
+  /**
+   * Warns if a batch has got a sequence that INBOX had given out before, which means that INBOX has lost its end.
+   * Overlapping batches can be acknowledged in any order, so only `endBefore`, the end that was known when the batch was
+   * sent, proves a loss. The present end is lower if an overlapping batch has already reported that loss.
+   */
+  #warnIfReused(firstSeq: number, endBefore: number): void {
+    if (firstSeq > Math.min(endBefore, this.#end)) return;
+    this.#ports.journal.tell('inbox.end-lost', { from: firstSeq, to: endBefore });
+    this.#end = firstSeq;
   }
 
   /** Notifies the reader of entries whose INBOX sequences are unknown. The reader has to search INBOX for them. */

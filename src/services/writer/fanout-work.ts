@@ -160,6 +160,7 @@ export class FanoutWork {
     const counts = await entries.counts({});
     if (counts.kind === 'silent') return counts;
     owed.restart(counts.counts);
+    this.#ports.entryWriter.noteEnd(counts.lastSeq);
     const quota = await this.#ports.quota.read();
     if (quota.kind === 'silent') return quota;
     this.#losses.discarded = floor.row?.discarded;

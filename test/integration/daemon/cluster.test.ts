@@ -2,8 +2,10 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { jetstreamManager } from '@nats-io/jetstream';
 import { expect, it, onTestFinished } from 'vitest';
 import { type Agent, connectAgent } from '../../../src/client/client.ts';
+import { streams } from '../../../src/domain/wire/subjects.ts';
 import { createDaemon } from '../../../src/main.ts';
 import { credsText } from '../../../src/services/credential.ts';
 import { SPACE, TortureMesh } from '../../../src/torture/mesh.ts';
@@ -63,6 +65,22 @@ it('daemon and agents move to another server when one of three enters lame duck 
     confirmed.push(id);
   };
   await post('before');
+
+  // First INBOX changes its leader while the daemon keeps its connection, and stores entries.
+  const connection = await fixture.connect('everything');
+  const api = await jetstreamManager(connection, { checkAPI: false });
+  const { inbox } = streams(SPACE);
+  const leaderOfInbox = async () => (await api.streams.info(inbox)).cluster?.leader;
+  const leader = await until(leaderOfInbox, 'INBOX has no leader', PATIENCE_MS);
+  await until(async () => (await bob.pendingCount()).pending === 1, said, PATIENCE_MS);
+  const hasChanged = async () => {
+    if ((await leaderOfInbox()) === leader) await connection.request(`$JS.API.STREAM.LEADER.STEPDOWN.${inbox}`);
+    await post(`election ${confirmed.length}`);
+    return ![leader, undefined].includes(await leaderOfInbox());
+  };
+  await until(hasChanged, said, PATIENCE_MS);
+  await until(async () => (await bob.pendingCount()).pending === confirmed.length, said, PATIENCE_MS);
+
   // What `nats-server --signal ldm` sends.
   process.kill(lame.pid, 'SIGUSR2');
   for (let n = 0; lame.isUp; n++) {
@@ -80,5 +98,6 @@ it('daemon and agents move to another server when one of three enters lame duck 
     if (owed.size === 0) break;
   }
   expect(journal.count('daemon.quiesced')).toBeGreaterThan(0);
+  expect(journal.count('inbox.end-lost')).toBe(0);
   expect(journal.lines().filter((line) => line.startsWith('✗'))).toEqual([]);
 });

@@ -1,14 +1,16 @@
 /** Stores that lost their end and give sequences out again, and what comes late: nothing of it is taken for something else. */
+import { readFileSync, writeFileSync } from 'node:fs';
 import { jetstreamManager } from '@nats-io/jetstream';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished } from 'vitest';
 import { memberKey } from '../../../src/domain/names.ts';
 import { encodeEntry, MEMBER_HEADER, WRITER_HEADER } from '../../../src/domain/wire/entry.ts';
 import { entrySubject, streams } from '../../../src/domain/wire/subjects.ts';
 import { publishOne } from '../../../src/services/nats/streams/batch.ts';
 import { texts } from '../../support/delivery/agent.ts';
-import { owedTo, PATIENCE, passOver } from '../../support/delivery/store.ts';
+import { hasMark, owedTo, PATIENCE, passOver } from '../../support/delivery/store.ts';
 import { deliverySuite } from '../../support/delivery/suite.ts';
 import { connectAsAnybody } from '../../support/lease-history.ts';
+import { blocksOf, recordsOf } from '../../support/store-files.ts';
 import { until } from '../../support/until.ts';
 
 const CHANNEL = 'team.general';
@@ -68,6 +70,62 @@ describe('entries that are stored late', () => {
     expect(suite.running.journal.lines()).toContainEqual(
       expect.stringMatching(/^! delivery: entries of local\.bob\.\S+ from 1 on are below its mark/),
     );
+  });
+});
+
+describe('a running broker that cuts off a damaged file of INBOX', () => {
+  const suite = deliverySuite();
+
+  it('an absent member gets every later post, the daemon warns once, and no confirmed post comes again', async () => {
+    const [alice, bob, carl] = [await suite.agent('alice'), await suite.agent('bob'), await suite.agent('carl')];
+    for (const member of [bob, carl]) await member.join(CHANNEL);
+    const { mesh } = suite;
+    const { inbox } = streams(mesh.space);
+    const connection = await mesh.connect('delivery');
+    const posted: string[] = [];
+    const post = async (count: number) => {
+      let last = 0;
+      for (let n = 0; n < count; n++) {
+        posted.push(`post ${posted.length + 1}`);
+        last = await alice.post(CHANNEL, { text: posted.at(-1) });
+      }
+      await until(() => hasMark(mesh, connection, carl.member, last), suite.running.state);
+    };
+    await post(20);
+    expect(texts(await bob.read(20))).toEqual(posted);
+    await until(async () => (await owedTo(mesh, connection, bob.member)).entries === 0, suite.running.state);
+
+    // The broker meets damage only in a file that it has not cached. After a write it keeps the file for 10 s or more,
+    // but after a restart and some reads only until its next garbage collection.
+    await suite.running.stop();
+    await mesh.restartBroker();
+    await suite.restart();
+    for (const { connection } of [alice, bob, carl])
+      await until(() => connection.flush().then(() => true), 'no reconnect');
+    await until(async () => (await carl.asked('pendingCount', {})).pending === 20, suite.running.state);
+    const anybody = await connectAsAnybody({ url: mesh.url, keys: mesh.keys });
+    onTestFinished(() => anybody.close());
+    const api = (await jetstreamManager(anybody, { checkAPI: false, ...PATIENCE })).streams;
+    const [file] = blocksOf(mesh.root, inbox);
+    const bytes = readFileSync(file);
+    // The third byte of the length of the 19th record.
+    recordsOf(bytes)[18][2] ^= 0x40;
+    writeFileSync(file, bytes, { flag: 'r+' });
+    const isCut = async () => {
+      await Promise.allSettled([api.getMessage(inbox, { seq: 40 })]);
+      return (await api.info(inbox)).state.last_seq === 18;
+    };
+    await until(isCut, 'the broker has not cut the file');
+
+    await post(60);
+    expect(texts(await carl.read(80))).toEqual(posted);
+    expect(suite.running.journal.lines().filter((line) => line.includes('has lost its end'))).toEqual([
+      expect.stringContaining('(sequences 19 to 40)'),
+    ]);
+    // The broker cannot find those of bob's new entries that have the sequences of his removed ones.
+    const got: string[] = [];
+    await until(async () => got.push(...texts(await bob.read(1))) && got.includes('post 80'), suite.running.state);
+    expect(got.filter((text) => posted.indexOf(text) < 20)).toEqual([]);
   });
 });
 
