@@ -174,10 +174,11 @@ it('with a drain, the jobs beside one that restarts its worker run once each', a
 
 it('a close() during the fifth run is no restart', async () => {
   const { clerk, warnings } = await office('bad');
-  const isBad = () => runs.length <= 4 || void clerk.close();
-  const { actor, runs } = startWith(manualsMachine, clerk, 'restarts and throws', LONG, isBad);
+  let runs = 0;
+  const handler = ({ signal }) => (++runs <= 4 ? fail(restart()) : Promise.all([clerk.close(), once(signal, 'abort')]));
+  const { actor, restart } = manualsMachine(clerk, handler, LONG);
   await toPromise(actor);
-  expect([runs.length, warnings()]).toEqual([5, []]);
+  expect([runs, warnings()]).toEqual([5, []]);
 });
 
 it('jobs that restart their worker and succeed during the drain run once each', async () => {
