@@ -4,9 +4,10 @@ import { type Agent, type Surfaced, textOf } from '../../src/client/client.ts';
 import { replyTarget } from '../../src/connectors/warnings/reply-target.ts';
 import { directChannel } from '../../src/domain/client/direct.ts';
 import { addAgent, grantAgent, listAgents, retire, rotateAgent } from '../../src/manager/embed.ts';
-import { joinDurably } from '../support/agents.ts';
+import { joinDurably, untilHandedOff } from '../support/agents.ts';
 import { applicationsOf, untilConfirmed } from '../support/mcp.ts';
 import { MemoryJournal } from '../support/memory/journal.ts';
+import { withStreams } from '../support/outrun.ts';
 import { RunningMesh } from '../support/running-mesh.ts';
 
 const mesh = new RunningMesh();
@@ -330,8 +331,20 @@ it('a number on the recipient’s channel yields to an id, reveals no post of an
   await edna.post({ to: 'cleo', text: 'of another agent', id: 'same' });
   expect(await target(seq)).toMatchObject({ replyTo: 'same', warnings: [] });
   const question = await dov.post({ to: 'cleo', text: 'theirs', id: 'same' });
-  expect(await target(seq)).toEqual(unlinked(seq, `post #${seq} has the same id as a post that dov has sent you`));
+  const refusal = unlinked(
+    seq,
+    `dov has sent you a post with the same id as #${seq}, and a link would answer that one`,
+  );
+  expect(await target(seq)).toEqual(refusal);
   expect(await target(question.seq)).toMatchObject({ replyTo: 'same', author: 'local.dov', warnings: [] });
+
+  // The question stays pending when it leaves the history, as after `--retain`.
+  await untilHandedOff(cleo, 3);
+  await withStreams(mesh.ws, mesh.url, (streams) =>
+    streams.purge('CHAT_main', { filter: 'cotal.main.chat.*.*.to.cleo' }),
+  );
+  expect(texts(await cleo.history('to.cleo'))).not.toContain('theirs');
+  expect(await target(seq)).toEqual(refusal);
 });
 
 it('reply() to one’s own direct post warns that no answer comes back, and the follow-up that it names is answered', async () => {

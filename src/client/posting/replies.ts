@@ -91,8 +91,8 @@ export class Replies {
   }
 
   /**
-   * A reply to a direct post that this agent sent is an ordinary post on the recipient's channel, so it is answered there.
-   * It is not sent as a direct reply, because released programs rely on the recipient's worker running it.
+   * Warns if this agent replies to a direct post that it sent itself. That reply is an ordinary post, so its answer stays on
+   * the recipient's channel. The reply is still sent, because released programs rely on the recipient's worker running it.
    */
   #warnIfOwnDirectPost(message: Message): void {
     const { principal, ignored } = this.#setting;
@@ -100,7 +100,7 @@ export class Replies {
     if (message.from.id !== principal || !isToAnother || markOf(message) === undefined) return;
     const effect = 'The reply is stored as an ordinary post, so no answer can come back';
     const advice = 'For a follow-up, use post({ to, contextId })';
-    ignored.tell('reply()', `that this is the agent's own direct post. ${effect}. ${advice}`);
+    ignored.tell('reply()', `the direct mark of a post that this agent sent. ${effect}. ${advice}`);
   }
 
   /** Tells the sender of a direct post that no reply will come, unless this agent has replied. */

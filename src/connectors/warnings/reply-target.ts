@@ -58,27 +58,48 @@ async function byNumber(
   typed: string,
   signal: AbortSignal,
 ): Promise<ReplyTarget | undefined> {
-  const seq = Number(typed.slice(1));
-  const [thread, page] = await Promise.all([
-    // A long history can outlast this search, which must not hide the post with that number.
-    postsWithId(agent, channel, typed, signal).catch(() => ({ posts: [] })),
-    agent.history(channel, { after: seq - 1, before: seq + 1, limit: 1, signal }),
+  const [named, post] = await Promise.all([
+    postsNamed(agent, channel, typed, signal),
+    postAt(agent, channel, typed, signal),
   ]);
-  if (thread.posts.length > 0) return targetOf(channel, typed, thread.posts);
-  const post = page.items[0]?.msg;
+  if (named.length > 0) return targetOf(channel, typed, named);
   if (post?.id) return targetOf(channel, post.id, [post]);
   return post && { ...unlinked(typed, `post ${typed} has no id`), author: post.from.id };
 }
 
-/** Finds a post that was sent to the recipient. If a question of the recipient has the same id, a link would answer that question. */
+/**
+ * Finds a post that was sent to the recipient. The reply stays unlinked if the recipient may have asked a question with that
+ * post's id, because the reply would count as the answer.
+ */
 async function onRecipientChannel(agent: Agent, to: string, typed: string, signal: AbortSignal): Promise<ReplyTarget> {
   const [own, theirs] = [directChannel(agent.principal), directChannel(to)];
-  const target = await byNumber(agent, theirs, typed, signal);
-  if (target === undefined)
-    return unlinked(typed, `you can read no post ${typed} in the history of ${own} or ${theirs}`);
-  const { posts } = await postsWithId(agent, own, target.replyTo, signal);
-  const isAmbiguous = posts.some((post) => isNamed(post.from.id, to) && !isReply(post));
-  return isAmbiguous ? unlinked(typed, `post ${typed} has the same id as a post that ${to} has sent you`) : target;
+  const post = await postAt(agent, theirs, typed, signal);
+  if (post === undefined) return unlinked(typed, `you can read no post ${typed} in the history of ${own} or ${theirs}`);
+  if (post.id === '') return unlinked(typed, `post ${typed} has no id`);
+  const [named, reads] = await Promise.all([
+    postsNamed(agent, theirs, typed, signal),
+    agent.storedThread(own, post.id, signal),
+  ]);
+  if (named.length > 0) return targetOf(theirs, typed, named);
+  const isQuestion = ({ msg }: { msg: Message }): boolean =>
+    msg.id === post.id && isNamed(msg.from.id, to) && !isReply(msg);
+  if (!reads.some(({ items, isCut }) => isCut || items.some(isQuestion))) return targetOf(theirs, post.id, [post]);
+  return unlinked(typed, `${to} has sent you a post with the same id as ${typed}, and a link would answer that one`);
+}
+
+/** The post with a number such as `#5`. */
+async function postAt(agent: Agent, channel: string, typed: string, signal: AbortSignal): Promise<Message | undefined> {
+  const seq = Number(typed.slice(1));
+  const { items } = await agent.history(channel, { after: seq - 1, before: seq + 1, limit: 1, signal });
+  return items[0]?.msg;
+}
+
+/** The posts whose id is a text such as `#5`. A long history can outlast this search, which must not hide the post with that number. */
+function postsNamed(agent: Agent, channel: string, typed: string, signal: AbortSignal): Promise<Message[]> {
+  return postsWithId(agent, channel, typed, signal).then(
+    ({ posts }) => posts,
+    () => [],
+  );
 }
 
 function unlinked(typed: string, why: string): ReplyTarget {
