@@ -21,6 +21,9 @@ const CASES = {
   'restore ~/scr\t': 'HOME/script',
   'restore --js\t': '--json',
   'restore --space mai\t': 'mai',
+  'restore --space main --json mai\t': 'main.backup',
+  'adopt --server 127.0.0.1:4222 mai\t': 'main.backup',
+  'work --as= --conc\t': '--concurrency',
   '--json backup mai\t': 'main.backup',
   'adopt --tls-ca=ca.pem mai\t': 'main.backup',
   'replay mai\t': 'main.backup',
@@ -40,6 +43,9 @@ const CASES = {
   'work --as bob -- ./handle.sh -- on-the-p\t': 'on-the-p',
   'session --as bob -- on-the-p\t': 'on-the-path',
 };
+
+/** After the file, Tab offers the options, and so inserts their common `--`. fish offers options only after a `-`. */
+const AFTER_THE_FILE = { 'restore main.backup \t': '--', 'restore --json main.backup \t': '--' };
 
 it.each(SHELLS)('in $shell, Tab completes a file or a program where a command takes one', async (each) => {
   const ws = new Workstation();
@@ -66,10 +72,11 @@ it.each(SHELLS)('in $shell, Tab completes a file or a program where a command ta
   tmux('send-keys', '-l', `${each.load}\r`);
 
   const got = {};
+  const cases = { ...CASES, ...(each.shell !== 'fish' && AFTER_THE_FILE) };
   const lines = () => readFileSync(join(home, 'got'), 'utf8').split('\n').slice(0, -1);
-  for (const [n, typed] of Object.keys(CASES).entries()) {
+  for (const [n, typed] of Object.keys(cases).entries()) {
     tmux('send-keys', '-l', `cotal ${typed}\r`);
     got[typed] = (await until(() => lines()[n], screen, 60_000)).replace(home, 'HOME');
   }
-  expect(got).toEqual(CASES);
+  expect(got).toEqual(cases);
 });

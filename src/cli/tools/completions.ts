@@ -31,17 +31,28 @@ const longest = ({ long, short }: OptionInfo): string[] => (short === undefined 
 
 /**
  * For bash and zsh: finds the command in the words before the cursor, such as `agent add`. Leaves `i` at the first `--`, or else
- * at the cursor.
+ * at the cursor. Sets `given` if the command has an argument already.
  */
-const walk = (words: string, from: number, to: string) => `  local at='' word
+const walk = (words: string, from: number, to: string) => `  local at='' given='' word
   for ((i = ${from}; i < ${to}; i++)); do
     word=\${${words}[i]}
     [[ $word == -- ]] && break
-    case "$known" in *"|\${at:+$at }$word|"*) at="\${at:+$at }$word" ;; esac
+    case "$known" in *"|\${at:+$at }$word|"*) at="\${at:+$at }$word"; continue ;; esac
+    [[ $word == -?* || $word == [=:] || $valued == *"|\${${words}[i - 1]}|"* ]] || given=1
   done`;
 
-/** For bash and zsh: the words that begin such an argument. A program follows `--`, so an empty word still gets the options. */
-const ARGUMENT_TEST = { file: '[[ $cur != -* ]]', program: '[[ $cur == [^-]* ]]' } as const;
+/**
+ * For bash and zsh: a test that holds if the word at the cursor should be completed as a file. A program usually follows `--`,
+ * so before that an empty word gets the options.
+ */
+const FILE_TEST = { file: '[[ $cur != -* && -z $given ]]', program: '[[ $cur == [^-]* ]]' } as const;
+
+/** The words after which a value follows, in the commands that take a file. bash also splits a word at `=` and `:`. */
+function valued(commands: readonly CommandInfo[]): string {
+  const options = commands.filter(({ takes }) => takes === 'file').flatMap((one) => optionsOf(one, commands));
+  const names = new Set(options.filter(({ takes }) => takes !== 'nothing').flatMap(longest));
+  return `|${[...names, '=', ':'].join('|')}|`;
+}
 
 const known = (commands: readonly CommandInfo[]): string =>
   `|${commands
@@ -68,7 +79,7 @@ function bash(commands: readonly CommandInfo[]): string {
       `    ${quoted(keyOf(one))})`,
       ...(one.takes === 'program' ? ['      if ((i < COMP_CWORD)); then _cotal_program; return; fi'] : []),
       ...(taking.length === 0 ? [] : ['      case "$prev" in', ...taking, '      esac']),
-      ...(one.takes ? [`      if ${ARGUMENT_TEST[one.takes]}; then compopt -o default; COMPREPLY=(); return; fi`] : []),
+      ...(one.takes ? [`      if ${FILE_TEST[one.takes]}; then compopt -o default; COMPREPLY=(); return; fi`] : []),
       `      COMPREPLY=($(compgen -W ${quoted(words.join(' '))} -- "$cur")) ;;`,
     ].join('\n');
   });
@@ -80,8 +91,8 @@ _cotal_program() {
 _cotal() {
   local cur=\${COMP_WORDS[COMP_CWORD]} prev=\${COMP_WORDS[COMP_CWORD - 1]} i
   # bash splits --option=value into three words.
-  [[ $prev == = ]] && prev=\${COMP_WORDS[COMP_CWORD - 2]}
-  local known=${quoted(known(commands))}
+  [[ $prev == = && $cur != -* ]] && prev=\${COMP_WORDS[COMP_CWORD - 2]}
+  local known=${quoted(known(commands))} valued=${quoted(valued(commands))}
 ${walk('COMP_WORDS', 1, 'COMP_CWORD')}
   case "$at" in
 ${cases.join('\n')}
@@ -112,7 +123,7 @@ function zsh(commands: readonly CommandInfo[]): string {
       `    ${quoted(keyOf(one))})`,
       ...(one.takes === 'program' ? ['      if ((i < CURRENT)); then compset -n $((i + 1)); _normal; return; fi'] : []),
       ...(taking.length === 0 ? [] : ['      case "$prev" in', ...taking, '      esac']),
-      ...(one.takes ? [`      if ${ARGUMENT_TEST[one.takes]}; then _files; return; fi`] : []),
+      ...(one.takes ? [`      if ${FILE_TEST[one.takes]}; then _files; return; fi`] : []),
       `      offered=(${words.join(' ')}) ;;`,
     ].join('\n');
   });
@@ -122,7 +133,7 @@ _cotal() {
   local cur=$PREFIX prev=\${words[CURRENT - 1]} i
   [[ $cur == --*=* ]] && prev=\${cur%%=*}
   local -a offered
-  local known=${quoted(known(commands))}
+  local known=${quoted(known(commands))} valued=${quoted(valued(commands))}
 ${walk('words', 2, 'CURRENT')}
   case "$at" in
 ${cases.join('\n')}
