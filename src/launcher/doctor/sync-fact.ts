@@ -16,20 +16,21 @@ const SLOW_MS = 2;
 
 /**
  * Empty unless the mesh is strict and has its store in this workspace.
- * @param facts The other checks. Relaxed durability is offered only if the broker answers, since it cures no outage.
+ * @param facts The other checks. Relaxed durability is offered only while the broker and a daemon serve, since it cures no outage.
  */
 export function syncFacts(root: string, commands: MeshCommands, facts: readonly Fact[]): Fact[] {
   const settings = readSettings(root);
   if (settings?.mode !== 'auth' || settings.durability !== 'strict' || settings.servers) return [];
-  const isBrokerUp = facts.some(({ name, ok }) => name === 'broker.answers' && ok);
+  const passes = (check: string): boolean => facts.some(({ name, ok }) => name === check && ok);
+  const isServing = passes('broker.answers') && passes('delivery.rail');
   try {
-    return [syncFact(timeSyncs(join(brokerFolder(root), 'store')), commands, isBrokerUp)];
+    return [syncFact(timeSyncs(join(brokerFolder(root), 'store')), commands, isServing)];
   } catch (error) {
     return [fact(SYNC_FACT, null, null, `unknown: ${messageOf(error)}`)];
   }
 }
 
-export function syncFact(timesMs: readonly number[], { startWith }: MeshCommands, isBrokerUp: boolean): Fact {
+export function syncFact(timesMs: readonly number[], { startWith }: MeshCommands, isServing: boolean): Fact {
   const medianMs = Number(timesMs.toSorted((a, b) => a - b)[timesMs.length >> 1]?.toFixed(2));
   const words = `a sync takes ${medianMs} ms`;
   if (medianMs < SLOW_MS) return fact(SYNC_FACT, true, { medianMs, copiesPerSecond: null }, words);
@@ -37,7 +38,7 @@ export function syncFact(timesMs: readonly number[], { startWith }: MeshCommands
   const ceiling = `so all members together confirm at most ${copiesPerSecond} copies a second`;
   const way = `if that is too few, stop the mesh and start it with ${startWith('--durability relaxed')}`;
   const risk = 'a power cut can then lose recent posts and older pending posts, and bring back confirmed ones';
-  const offer = isBrokerUp ? `\n! ${way}; ${risk}` : '';
+  const offer = isServing ? `\n! ${way}; ${risk}` : '';
   return fact(SYNC_FACT, true, { medianMs, copiesPerSecond }, `${words}, ${ceiling}${offer}`);
 }
 
