@@ -4,10 +4,9 @@ import { type Agent, type Surfaced, textOf } from '../../src/client/client.ts';
 import { replyTarget } from '../../src/connectors/warnings/reply-target.ts';
 import { directChannel } from '../../src/domain/client/direct.ts';
 import { addAgent, grantAgent, listAgents, retire, rotateAgent } from '../../src/manager/embed.ts';
-import { joinDurably, untilHandedOff } from '../support/agents.ts';
+import { joinDurably } from '../support/agents.ts';
 import { applicationsOf, untilConfirmed } from '../support/mcp.ts';
 import { MemoryJournal } from '../support/memory/journal.ts';
-import { withStreams } from '../support/outrun.ts';
 import { RunningMesh } from '../support/running-mesh.ts';
 
 const mesh = new RunningMesh();
@@ -300,7 +299,7 @@ it('the number of one’s own direct post links a reply or a question to it, in 
   expect(texts(await alba.history('to.alba'))).toEqual(['did check it', 'did question']);
 });
 
-it('a number on the recipient’s channel yields to an id, reveals no post of another, and answers no other question', async () => {
+it('a number on the recipient’s channel yields to an id, and reveals no post of another', async () => {
   const [cleo, dov, edna] = await all('cleo', 'dov', 'edna');
   const auditor = await direct('auditor', { read: ['to.dov'] });
   const target = (seq: number, agent = cleo) => replyTarget(agent, directChannel(agent.principal), `#${seq}`, 'dov');
@@ -326,25 +325,37 @@ it('a number on the recipient’s channel yields to an id, reveals no post of an
     await sender.post({ to, text: 'has the id', id: `#${seq}` });
     expect(await target(seq)).toMatchObject({ replyTo: `#${seq}`, warnings: [] });
   }
+});
 
-  const { seq } = await cleo.post({ to: 'dov', text: 'mine', id: 'same' });
-  await edna.post({ to: 'cleo', text: 'of another agent', id: 'same' });
-  expect(await target(seq)).toMatchObject({ replyTo: 'same', warnings: [] });
-  const question = await dov.post({ to: 'cleo', text: 'theirs', id: 'same' });
-  const refusal = unlinked(
-    seq,
-    `dov has sent you a post with the same id as #${seq}, and a link would answer that one`,
-  );
-  expect(await target(seq)).toEqual(refusal);
-  expect(await target(question.seq)).toMatchObject({ replyTo: 'same', author: 'local.dov', warnings: [] });
+it('a follow-up answers no question of its recipient that has the same id, whether asked before or after it', async () => {
+  const [ines, joel] = await all('ines', 'joel');
+  const { call } = await application('ines');
+  const followUp = {
+    command: (seq) => mesh.ws.run(['post', 'PS', '--to', 'joel', '--reply-to', `#${seq}`, '--as', 'ines']),
+    MCP: (seq) => call('post', { to: 'joel', text: 'PS', reply_to: seq }),
+  };
+  const askedBack = [];
+  const answerTo = async (id: string) => {
+    const onQuestion = (question) => askedBack.push(question);
+    const [answer] = await Promise.all([
+      joel.ask({ to: 'ines', text: 'job', id }, { onQuestion }),
+      ines.work(() => 'the answer', { limit: 1 }),
+    ]);
+    return textOf(answer);
+  };
+  for (const [way, send] of Object.entries(followUp)) {
+    const [before, after] = [`${way}-before`, `${way}-after`];
+    await joel.post({ to: 'ines', text: 'job', id: before });
+    for (const id of [before, after]) await send((await ines.post({ to: 'joel', text: 'mine', id })).seq);
+    expect(texts(await joel.thread('to.joel', after))).toEqual(['mine', 'PS']);
+    expect((await joel.job({ to: 'ines', id: before })).state).toBe('queued');
+    expect([await answerTo(before), await answerTo(after)]).toEqual(['the answer', 'the answer']);
+  }
+  expect(askedBack).toEqual([]);
 
-  // The question stays pending when it leaves the history, as after `--retain`.
-  await untilHandedOff(cleo, 3);
-  await withStreams(mesh.ws, mesh.url, (streams) =>
-    streams.purge('CHAT_main', { filter: 'cotal.main.chat.*.*.to.cleo' }),
-  );
-  expect(texts(await cleo.history('to.cleo'))).not.toContain('theirs');
-  expect(await target(seq)).toEqual(refusal);
+  const { seq } = await joel.post({ to: 'ines', text: 'job', id: 'by-hand' });
+  await followUp.command(seq);
+  expect((await joel.job({ to: 'ines', id: 'by-hand' })).state).toBe('answered');
 });
 
 it('reply() to one’s own direct post warns that no answer comes back, and the follow-up that it names is answered', async () => {

@@ -1,5 +1,5 @@
 /** Routes posts to channels and agents. A message is built at the call, and published once its recipient has been looked up. */
-import { type DirectMark, directChannel, markOf, recipientOf } from '../../domain/client/direct.ts';
+import { type DirectMark, directChannel, isDirectChannelOf, markOf, recipientOf } from '../../domain/client/direct.ts';
 import { explicitMentionsOf } from '../../domain/client/mentions.ts';
 import { hopsOf } from '../../domain/client/reply.ts';
 import { agentNamed, isNamed, nameOf } from '../../domain/client/thread.ts';
@@ -137,10 +137,11 @@ export class Direct {
 
   async #post(request: PostRequest | DirectRequest, message: Message, { signal }: Abortable): Promise<Posted> {
     const { entrance } = this.#setting;
-    const { id, to, onlyFailures }: Partial<DirectRequest> = request;
+    const { id, to, onlyFailures, replyAuthor }: Partial<DirectRequest> = request;
     const posted = await entrance.enter({ channel: this.lineOf(message) }, async (ticket) => {
       if (to === undefined) return this.sendOnChannel(message, { ticket, signal });
-      const mark = onlyFailures === true ? { onlyFailures } : {};
+      const followsUp = replyAuthor !== undefined && !isDirectChannelOf(message.channel, replyAuthor);
+      const mark = { ...(onlyFailures === true && { onlyFailures }), ...(followsUp && { followsUp }) };
       return this.#postTo(await this.addressFor(to, message, { ticket, signal }), message, { ticket, signal, mark });
     });
     // If the caller gave no id, the id is random. A duplicate is then only this call's own retry, and is not reported.

@@ -100,7 +100,7 @@ export class Replies {
     if (message.from.id !== principal || !isToAnother || markOf(message) === undefined) return;
     const effect = 'The reply is stored as an ordinary post, so no answer can come back';
     const advice = 'For a follow-up, use post({ to, contextId })';
-    ignored.tell('reply()', `the direct mark of a post that this agent sent. ${effect}. ${advice}`);
+    ignored.tell('reply()', `that the post was direct, because this agent sent it. ${effect}. ${advice}`);
   }
 
   /** Tells the sender of a direct post that no reply will come, unless this agent has replied. */

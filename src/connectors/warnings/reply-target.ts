@@ -1,9 +1,9 @@
 /** Finds the post that a typed reply names, so that the reply is for its author, and warns if there is none. */
 import type { Agent, Message } from '../../client/client.ts';
 import { isHostedChannel } from '../../domain/client/addressed.ts';
-import { directChannel, isDirectChannelOf, isReply, recipientOf } from '../../domain/client/direct.ts';
+import { directChannel, isDirectChannelOf, recipientOf } from '../../domain/client/direct.ts';
 import { authorInRun, isIdOfRun } from '../../domain/client/reply.ts';
-import { agentNamed, isNamed } from '../../domain/client/thread.ts';
+import { agentNamed } from '../../domain/client/thread.ts';
 import { messageOf } from '../../domain/errors/catalogue.ts';
 import { idText } from '../../domain/terminal-text.ts';
 import { DAEMON_WAIT_MS } from './post-warnings.ts';
@@ -67,24 +67,14 @@ async function byNumber(
   return post && { ...unlinked(typed, `post ${typed} has no id`), author: post.from.id };
 }
 
-/**
- * Finds a post that was sent to the recipient. The reply stays unlinked if the recipient may have asked a question with that
- * post's id, because the reply would count as the answer.
- */
+/** Finds a post that was sent to the recipient. It reads the number first, so that a wrong one costs no search for an id. */
 async function onRecipientChannel(agent: Agent, to: string, typed: string, signal: AbortSignal): Promise<ReplyTarget> {
   const [own, theirs] = [directChannel(agent.principal), directChannel(to)];
   const post = await postAt(agent, theirs, typed, signal);
   if (post === undefined) return unlinked(typed, `you can read no post ${typed} in the history of ${own} or ${theirs}`);
   if (post.id === '') return unlinked(typed, `post ${typed} has no id`);
-  const [named, reads] = await Promise.all([
-    postsNamed(agent, theirs, typed, signal),
-    agent.storedThread(own, post.id, signal),
-  ]);
-  if (named.length > 0) return targetOf(theirs, typed, named);
-  const isQuestion = ({ msg }: { msg: Message }): boolean =>
-    msg.id === post.id && isNamed(msg.from.id, to) && !isReply(msg);
-  if (!reads.some(({ items, isCut }) => isCut || items.some(isQuestion))) return targetOf(theirs, post.id, [post]);
-  return unlinked(typed, `${to} has sent you a post with the same id as ${typed}, and a link would answer that one`);
+  const named = await postsNamed(agent, theirs, typed, signal);
+  return named.length > 0 ? targetOf(theirs, typed, named) : targetOf(theirs, post.id, [post]);
 }
 
 /** The post with a number such as `#5`. */
