@@ -72,7 +72,7 @@ export const clientEvents = defineEvents({
     level: 'warn',
     line: '! client: {count} workers in a row have stopped during a run of {channel} #{seq}, or just after it; next run in {waitMs} ms. If the job restarts its own worker, set drainMs so that its run can finish, and maxDeliveries to park it if it never succeeds',
     meaning:
-      'Each worker counts attempts anew, so the job is put off, and later jobs overtake it. At most ten of these are logged in a minute.',
+      'Each worker counts attempts anew, so the client keeps a growing gap between their runs of the job. While the job waits, later jobs overtake it. At most ten of these are logged in a minute.',
   },
   'client.work-waits': {
     level: 'warn',

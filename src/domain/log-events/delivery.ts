@@ -113,7 +113,7 @@ export const deliveryEvents = defineEvents({
   },
   'inbox.end-lost': {
     level: 'warn',
-    line: '! delivery: INBOX has lost its end (sequences {from} to {to}): pending and parked posts may be lost, and so may the next new posts. Restart the mesh now with "cotal down" and "cotal up --detach", and check the disk. Then look for missed posts with "cotal history CHANNEL --as NAME", and have them sent again',
+    line: '! delivery: INBOX has lost its end (sequences {from} to {to}): pending and parked posts may be lost, and so may the next new posts. Restart the mesh now with "cotal down" and "cotal up --detach", and check the disk. Once the members have read their pending posts, look for missed ones with "cotal history CHANNEL --as NAME", and have them sent again',
     meaning:
       'The broker has given new entries sequences that it had used before, for example after it cut off a damaged file. The daemon keeps serving. The numbers are sequences of INBOX, not the numbers of posts.',
   },

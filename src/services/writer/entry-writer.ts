@@ -72,7 +72,7 @@ export class EntryWriter {
   readonly #ports: EntryWriterPorts;
   readonly #storing = new ConcurrentStores();
   readonly #gaps = new ForeignWriteDetector();
-  /** The highest sequence that INBOX is known to have given out. It goes back only when a loss is reported. */
+  /** The highest sequence of INBOX that this writer has seen. It goes back only when a loss is reported. */
   #end = 0;
 
   constructor(ports: EntryWriterPorts) {
@@ -150,7 +150,7 @@ export class EntryWriter {
   /**
    * Warns if a batch has got a sequence that INBOX had given out before, which means that INBOX has lost its end.
    * Overlapping batches can be acknowledged in any order, so only `endBefore`, the end that was known when the batch was
-   * sent, proves a loss. The present end is lower if an overlapping batch has already reported that loss.
+   * sent, proves a loss. After a warning `#end` is lowered, so that an overlapping batch does not report the same loss again.
    */
   #warnIfReused(firstSeq: number, endBefore: number): void {
     if (firstSeq > Math.min(endBefore, this.#end)) return;

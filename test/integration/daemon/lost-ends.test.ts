@@ -96,7 +96,7 @@ describe('a running broker that cuts off a damaged file of INBOX', () => {
     await until(async () => (await owedTo(mesh, connection, bob.member)).entries === 0, suite.running.state);
 
     // The broker meets damage only in a file that it has not cached. After a write it keeps the file for 10 s or more,
-    // but after a restart and some reads only until its next garbage collection.
+    // but after a restart and some reads only until its next garbage collection. So the test restarts the broker.
     await suite.running.stop();
     await mesh.restartBroker();
     await suite.restart();

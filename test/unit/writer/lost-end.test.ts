@@ -23,6 +23,19 @@ describe('INBOX loses its end under a serving daemon', () => {
     expect(warnings(reader)).toEqual([{ from: 3, to: 5 }]);
   });
 
+  it('a late acknowledgement does not hide the loss of a newer entry', async () => {
+    const reader = await handedOff(2);
+    const acknowledge = reader.faults.hold('entries.storeAll', 1);
+    const late = reader.store(3);
+    await turn();
+    await reader.store(4, { to: [bob] });
+    acknowledge();
+    await late;
+    reader.broker.inbox.rewind(3);
+    await reader.store(5);
+    expect(warnings(reader)).toEqual([{ from: 4, to: 4 }]);
+  });
+
   it('overlapping batches warn once, and a second loss warns again', async () => {
     const reader = await handedOff(5);
     reader.broker.inbox.rewind(1);
