@@ -23,6 +23,7 @@ const CASES = {
   'restore --space mai\t': 'mai',
   'restore --space main --json mai\t': 'main.backup',
   'adopt --server 127.0.0.1:4222 mai\t': 'main.backup',
+  'adopt --server nats://me@host:4222 mai\t': 'main.backup',
   'work --as= --conc\t': '--concurrency',
   '--json backup mai\t': 'main.backup',
   'adopt --tls-ca=ca.pem mai\t': 'main.backup',

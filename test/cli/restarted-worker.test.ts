@@ -148,7 +148,7 @@ it.each([
   expect(warnings()).toEqual([]);
 });
 
-it('restarts that are far apart do not delay a job that polls', async () => {
+it('a job that polls is not delayed while its restarts are further apart than the back-off', async () => {
   const { clerk, answer, warnings } = await office('polls');
   const skip = clockSkipper();
   let runs = 0;

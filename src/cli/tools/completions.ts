@@ -38,20 +38,23 @@ const walk = (words: string, from: number, to: string) => `  local at='' given='
     word=\${${words}[i]}
     [[ $word == -- ]] && break
     case "$known" in *"|\${at:+$at }$word|"*) at="\${at:+$at }$word"; continue ;; esac
-    [[ $word == -?* || $word == [=:] || $valued == *"|\${${words}[i - 1]}|"* ]] || given=1
+    [[ $word == -?* || $word == [=:@]* || $valued == *"|\${${words}[i - 1]}|"* ]] || given=1
   done`;
 
 /**
- * For bash and zsh: a test that holds if the word at the cursor should be completed as a file. A program usually follows `--`,
- * so before that an empty word gets the options.
+ * For bash and zsh: a test that holds if the word at the cursor should be completed as a file. In a command that runs a program,
+ * an empty word before `--` is completed as an option.
  */
 const FILE_TEST = { file: '[[ $cur != -* && -z $given ]]', program: '[[ $cur == [^-]* ]]' } as const;
 
-/** The words after which a value follows, in the commands that take a file. bash also splits a word at `=` and `:`. */
+/**
+ * The options that take a value, in the commands that take a file. The word after one of them is not the command's file.
+ * `=`, `:` and `@` are listed too, because bash splits a value at those characters.
+ */
 function valued(commands: readonly CommandInfo[]): string {
   const options = commands.filter(({ takes }) => takes === 'file').flatMap((one) => optionsOf(one, commands));
   const names = new Set(options.filter(({ takes }) => takes !== 'nothing').flatMap(longest));
-  return `|${[...names, '=', ':'].join('|')}|`;
+  return `|${[...names, '=', ':', '::', '@'].join('|')}|`;
 }
 
 const known = (commands: readonly CommandInfo[]): string =>
