@@ -13,7 +13,9 @@ import { PassingOn } from './tracing/tracing.ts';
 /** Lists the keys of `T`. The compiler requires all of them, so a new option cannot be forgotten and then reported as ignored. */
 const namesOf = <T>(names: Record<keyof T, true>): string[] => Object.keys(names);
 
-const REPLY_FIELDS = POST_FIELDS.filter((name) => !['channel', 'to', 'replyTo', 'replyAuthor'].includes(name));
+const REPLY_FIELDS = POST_FIELDS.filter(
+  (name) => !['channel', 'to', 'replyTo', 'replyAuthor', 'addendum'].includes(name),
+);
 
 /** Those of `fields` that the call uses: `data` is ignored beside `text` or `parts`. */
 const usedOf = (request: ReplyRequest, fields: readonly string[]): readonly string[] =>

@@ -327,7 +327,7 @@ it('a number on the recipient’s channel yields to an id, and reveals no post o
   }
 });
 
-it('a follow-up answers no question of its recipient that has the same id, whether asked before or after it', async () => {
+it('an addendum answers no question of its recipient that has the same id, whether asked before or after it', async () => {
   const [ines, joel] = await all('ines', 'joel');
   const { call } = await application('ines');
   const followUp = {
@@ -353,7 +353,21 @@ it('a follow-up answers no question of its recipient that has the same id, wheth
   }
   expect(askedBack).toEqual([]);
 
-  const { seq } = await joel.post({ to: 'ines', text: 'job', id: 'by-hand' });
+  await joel.post({ to: 'ines', text: 'job', id: 'silent' });
+  const mine = await ines.post({ to: 'joel', text: 'mine', id: 'silent' });
+  await call('inbox', {});
+  expect((await followUp.MCP(mine.seq)).warnings).toEqual([expect.stringContaining('without a run')]);
+  await mesh.ws.run(['ask', 'PS?', '--to', 'joel', '--reply-to', `#${mine.seq}`, '--as', 'ines', '--wait', '1ms']);
+  const [, ...addenda] = (await joel.thread('to.joel', 'silent')).items;
+  expect(addenda.map(({ msg }) => msg.direct.addendum)).toEqual([true, true]);
+  const [question] = (await ines.thread('to.ines', 'silent')).items;
+  await ines.noReply({ message: question.msg, seq: question.seq });
+  expect((await joel.job({ to: 'ines', id: 'silent' })).state).toBe('done');
+
+  // A number on the sender's own channel names a question, even if another agent has asked it with the same id.
+  const [kurt] = await all('kurt');
+  await joel.post({ to: 'ines', text: 'job', id: 'by-hand' });
+  const { seq } = await kurt.post({ to: 'ines', text: 'job', id: 'by-hand' });
   await followUp.command(seq);
   expect((await joel.job({ to: 'ines', id: 'by-hand' })).state).toBe('answered');
 });

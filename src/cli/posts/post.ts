@@ -93,8 +93,8 @@ export async function withReplyTarget(
   if (request.replyTo === undefined) return [request, []];
   const channel = 'to' in request ? directChannel(agent.principal) : request.channel;
   const to = 'to' in request ? request.to : undefined;
-  const { replyTo, author, warnings } = await replyAuthor(agent, channel, request.replyTo, to);
-  return [{ ...request, replyTo, replyAuthor: author }, warnings];
+  const { replyTo, author, addendum, warnings } = await replyAuthor(agent, channel, request.replyTo, to);
+  return [{ ...request, replyTo, replyAuthor: author, addendum }, warnings];
 }
 
 export const define: Define = (command, frame) => {

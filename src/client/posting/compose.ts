@@ -47,6 +47,8 @@ export interface PostRequest {
   readonly replyTo?: string;
   /** @internal The principal of the author of that post, which a command has looked up. */
   readonly replyAuthor?: string | undefined;
+  /** @internal For a direct post: `replyTo` names a post on the recipient's channel, and so no question of the recipient. */
+  readonly addendum?: true | undefined;
   /** An id of your choice for the post's conversation. `agent.reply()` and workers copy it to their replies. */
   readonly contextId?: string;
   /**
@@ -70,6 +72,7 @@ export const POST_FIELDS: readonly string[] = Object.keys({
   to: true,
   replyTo: true,
   replyAuthor: true,
+  addendum: true,
 } satisfies Record<keyof PostRequest | 'to', true>);
 
 type Content = Pick<PostRequest, 'text' | 'data' | 'parts'>;

@@ -1,5 +1,5 @@
 /** Routes posts to channels and agents. A message is built at the call, and published once its recipient has been looked up. */
-import { type DirectMark, directChannel, isDirectChannelOf, markOf, recipientOf } from '../../domain/client/direct.ts';
+import { type DirectMark, directChannel, markOf, recipientOf } from '../../domain/client/direct.ts';
 import { explicitMentionsOf } from '../../domain/client/mentions.ts';
 import { hopsOf } from '../../domain/client/reply.ts';
 import { agentNamed, isNamed, nameOf } from '../../domain/client/thread.ts';
@@ -37,7 +37,7 @@ export interface DirectRequest extends Omit<PostRequest, 'channel'> {
   readonly onlyFailures?: boolean;
 }
 /** The content of a reply. `agent.reply()` takes the channel and `replyTo` from the original post. */
-export type ReplyRequest = Omit<PostRequest, 'channel' | 'replyTo' | 'replyAuthor'>;
+export type ReplyRequest = Omit<PostRequest, 'channel' | 'replyTo' | 'replyAuthor' | 'addendum'>;
 
 interface SendOptions extends PostOptions {
   /** Fields for the post's `direct` field, which marks it as a direct post. The sender's uid is added when it is sent. */
@@ -137,11 +137,10 @@ export class Direct {
 
   async #post(request: PostRequest | DirectRequest, message: Message, { signal }: Abortable): Promise<Posted> {
     const { entrance } = this.#setting;
-    const { id, to, onlyFailures, replyAuthor }: Partial<DirectRequest> = request;
+    const { id, to, onlyFailures, addendum }: Partial<DirectRequest> = request;
     const posted = await entrance.enter({ channel: this.lineOf(message) }, async (ticket) => {
       if (to === undefined) return this.sendOnChannel(message, { ticket, signal });
-      const followsUp = replyAuthor !== undefined && !isDirectChannelOf(message.channel, replyAuthor);
-      const mark = { ...(onlyFailures === true && { onlyFailures }), ...(followsUp && { followsUp }) };
+      const mark = { ...(onlyFailures === true && { onlyFailures }), ...(addendum === true && { addendum }) };
       return this.#postTo(await this.addressFor(to, message, { ticket, signal }), message, { ticket, signal, mark });
     });
     // If the caller gave no id, the id is random. A duplicate is then only this call's own retry, and is not reported.

@@ -8,6 +8,7 @@ import {
   markOf,
   recipientOf,
 } from '../../domain/client/direct.ts';
+import { isAnswer } from '../../domain/client/job.ts';
 import { type Trace, traceOf, withTrace } from '../../domain/client/trace.ts';
 import { lastingAs } from '../../domain/errors/passing.ts';
 import type { Message } from '../../domain/wire/message.ts';
@@ -100,7 +101,7 @@ export class Replies {
     if (message.from.id !== principal || !isToAnother || markOf(message) === undefined) return;
     const effect = 'The reply is stored as an ordinary post, so no answer can come back';
     const advice = 'For a follow-up, use post({ to, contextId })';
-    ignored.tell('reply()', `that the post was direct, because this agent sent it. ${effect}. ${advice}`);
+    ignored.tell('reply()', `that this agent sent the original as a direct post. ${effect}. ${advice}`);
   }
 
   /** Tells the sender of a direct post that no reply will come, unless this agent has replied. */
@@ -181,7 +182,7 @@ export class Replies {
     const thread = { id: message.id, after: seq ?? 0 };
     const { items } = await lookups.history(directChannel(message.from.id), thread, signal);
     const own = items.filter(({ msg }) => msg.from.id === principal && msg.replyTo === thread.id);
-    return own.some(({ msg }) => isReply(msg) && markOf(msg)?.outcome === undefined);
+    return own.some(({ msg }) => isReply(msg) && isAnswer(msg));
   }
 }
 

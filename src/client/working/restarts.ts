@@ -37,8 +37,8 @@ export class Restarts {
 
   /**
    * Counts a worker that stops after it has run the post. Returns for how many milliseconds the post should be put off.
-   * The gap begins with that worker's first run. So a job that polls with `NotNowError` is delayed only once the gap is longer
-   * than the time between two restarts.
+   * The delay keeps a gap between this worker's first run of the post and the next worker's. So a job that polls with
+   * `NotNowError` is delayed only once that gap is longer than the time between two restarts.
    */
   count(post: Surfaced, { beganAt, endedAt }: Runs, backoffMs: number): number {
     const now = performance.now();
@@ -63,7 +63,7 @@ export class Restarts {
     const count = (this.#counts.get(job) ?? 0) + 1;
     this.#counts.delete(job);
     this.#counts.set(job, count);
-    // A count stays if another process finishes its job. No more jobs than this can be open at once, so drop the oldest beyond that.
+    // Drop the oldest count beyond `MAX_CONCURRENCY`. A member has no more unconfirmed posts, so another process has finished one.
     const [oldest = job] = this.#counts.keys();
     if (this.#counts.size > MAX_CONCURRENCY) this.#counts.delete(oldest);
     return count;

@@ -94,7 +94,8 @@ export async function post(
   const isShown = !named || inbox.shown.takenAs(channel, named).length === 1;
   const target = isShown ? undefined : await replyTarget(agent, channel, named, input.to);
   const replyTo = target?.replyTo ?? named;
-  const question = replyTo ? questionOf(inbox, channel, replyTo, { to: input.to, author: target?.author }) : undefined;
+  const meant = { to: input.to, author: target?.author };
+  const question = replyTo && !target?.addendum ? questionOf(inbox, channel, replyTo, meant) : undefined;
   const answered = question?.head ?? (target && foundQuestion(agent, target, input.to));
   const asker = answered && nameOf(answered.from.id);
   const request = {
@@ -106,9 +107,10 @@ export async function post(
   };
   const inRun = replyTo && question === undefined ? hopsInRun(process.env) : {};
   const hops = Math.max(answered ? hopsOf(answered) + 1 : 0, inRun.hops ?? 0);
+  const link = replyTo && { replyTo, replyAuthor: target?.author, addendum: target?.addendum, ...inRun };
   const posted = await (answered
     ? agent.reply(answered, { ...request, hops }, { waitMs: 0 })
-    : agent.post({ ...where, ...request, ...(replyTo && { replyTo, replyAuthor: target?.author, ...inRun }) }));
+    : agent.post({ ...where, ...request, ...link }));
   const warnings = [
     ...(hops >= WAKING_HOPS ? [loopWarning(hops)] : []),
     ...(await postWarnings(agent, channel, posted, { asker })),
@@ -116,7 +118,8 @@ export async function post(
   ];
   const to = posted.direct && (posted.direct.to ?? recipientOf(posted.direct.channel));
   if (to && !replyTo) await session?.exchange({ watch: sentJob(to, posted.id) });
-  if (to && replyTo && (await isFollowUp(agent, replyTo, answered)) && !(await isListening(agent, to, posted.id))) {
+  const answersNothing = to && replyTo && (target?.addendum || (await isFollowUp(agent, replyTo, answered)));
+  if (answersNothing && !(await isListening(agent, to, posted.id))) {
     warnings.push('a worker confirms a reply without a run; for a follow-up, give context_id in place of reply_to');
   }
   if (session && question?.page.direct && (await inbox.explicit?.isCancelled(agent, question))) {

@@ -17,6 +17,8 @@ export interface ReplyTarget {
   readonly posts: readonly Message[];
   /** The principal of the agent that the reply is for, if that is known. */
   readonly author?: string | undefined;
+  /** Set if a number was found on the channel of a direct reply's recipient. */
+  readonly addendum?: true;
   readonly warnings: readonly string[];
 }
 
@@ -67,14 +69,15 @@ async function byNumber(
   return post && { ...unlinked(typed, `post ${typed} has no id`), author: post.from.id };
 }
 
-/** Finds a post that was sent to the recipient. It reads the number first, so that a wrong one costs no search for an id. */
+/** Finds a post that was sent to the recipient. As on every channel, a post whose id is the typed text wins over the number. */
 async function onRecipientChannel(agent: Agent, to: string, typed: string, signal: AbortSignal): Promise<ReplyTarget> {
   const [own, theirs] = [directChannel(agent.principal), directChannel(to)];
   const post = await postAt(agent, theirs, typed, signal);
   if (post === undefined) return unlinked(typed, `you can read no post ${typed} in the history of ${own} or ${theirs}`);
   if (post.id === '') return unlinked(typed, `post ${typed} has no id`);
   const named = await postsNamed(agent, theirs, typed, signal);
-  return named.length > 0 ? targetOf(theirs, typed, named) : targetOf(theirs, post.id, [post]);
+  if (named.length > 0) return targetOf(theirs, typed, named);
+  return { ...targetOf(theirs, post.id, [post]), addendum: true };
 }
 
 /** The post with a number such as `#5`. */

@@ -45,8 +45,8 @@ export interface DirectMark {
   readonly uid: string;
   /** It is a reply or an outcome, and expects neither. */
   readonly reply?: true;
-  /** It replies to a post that its recipient did not write, so it answers no question of the recipient with the same id. */
-  readonly followsUp?: true;
+  /** It adds to a post on its recipient's channel, so it answers no question that the recipient asks with that post's id. */
+  readonly addendum?: true;
   readonly outcome?: DirectOutcome;
   readonly exitCode?: number;
   /** It was sent by `ask`, so its sender waits for a reply or an outcome. */
@@ -59,12 +59,12 @@ export interface DirectMark {
 
 /** The field is the sender's own, and may hold anything. */
 export function markOf({ direct }: Message): DirectMark | undefined {
-  const { uid, reply, followsUp, outcome, exitCode, asks, onlyFailures, cancelled } = Object(direct);
+  const { uid, reply, addendum, outcome, exitCode, asks, onlyFailures, cancelled } = Object(direct);
   if (typeof uid !== 'string') return undefined;
   return {
     uid,
     ...(reply === true && { reply }),
-    ...(followsUp === true && { followsUp }),
+    ...(addendum === true && { addendum }),
     ...((outcome === 'parked' || outcome === 'no-reply') && { outcome }),
     ...(Number.isSafeInteger(exitCode) && { exitCode }),
     ...(asks === true && { asks }),

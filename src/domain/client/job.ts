@@ -67,10 +67,10 @@ export interface JobEvidence {
   readonly isCut: boolean;
 }
 
-/** Whether a post that names a job answers it. A notice does not, nor does a question in return or a follow-up. */
+/** Whether a post that names a job answers it. A notice does not, nor does a question in return or an addendum. */
 export function isAnswer(message: Message): boolean {
   const mark = markOf(message);
-  return mark === undefined || (mark.reply === true && mark.outcome === undefined && !mark.followsUp);
+  return mark === undefined || (mark.reply === true && mark.outcome === undefined && !mark.addendum);
 }
 
 const withExitCode = (exitCode: number | undefined): Pick<JobState, 'exitCode'> =>

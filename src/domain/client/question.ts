@@ -77,7 +77,7 @@ export class Findings {
   /** Whether the recipient of a direct question asks back with this post. */
   isAskingBack(message: Message): boolean {
     if (!this.#asked.isDirect || isAnswer(message) || this.isNotice(message)) return false;
-    if (markOf(message)?.followsUp) return false;
+    if (markOf(message)?.addendum) return false;
     return message.replyTo === this.#asked.id && this.#isFromRecipient(message);
   }
 
