@@ -1,7 +1,7 @@
 /** Finds the sequences of posts that are known only by their ids. */
 
 import { addresseesOf } from '../domain/client/addressed.ts';
-import { isDirectChannelOf } from '../domain/client/direct.ts';
+import { isDirectChannelOf, markOf } from '../domain/client/direct.ts';
 import { nameOf } from '../domain/client/thread.ts';
 import { type Message, mentionsOf } from '../domain/wire/message.ts';
 import { HISTORY_MAX } from '../domain/wire/ops/limits.ts';
@@ -21,12 +21,14 @@ export async function firstWithId(ask: AskHistory, channel: string, id: string):
   return undefined;
 }
 
-/** A direct post is answered on the channel of its sender. */
+/** A direct post is answered on the channel of its sender. An addendum is on the same channel as its post. */
 const mayAnswer = (reply: Item, { seq, msg }: Item): boolean =>
   seq < reply.seq &&
   msg.id === reply.msg.replyTo &&
   (msg.channel === reply.msg.channel ||
-    (isDirectChannelOf(msg.channel, reply.msg.from.id) && isDirectChannelOf(reply.msg.channel, msg.from.id)));
+    (!markOf(reply.msg)?.addendum &&
+      isDirectChannelOf(msg.channel, reply.msg.from.id) &&
+      isDirectChannelOf(reply.msg.channel, msg.from.id)));
 
 /**
  * Whether a reply answers this post, which is the only one with its id among those that were read. Another agent's post with

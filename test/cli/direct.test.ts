@@ -4,9 +4,10 @@ import { type Agent, type Surfaced, textOf } from '../../src/client/client.ts';
 import { replyTarget } from '../../src/connectors/warnings/reply-target.ts';
 import { directChannel } from '../../src/domain/client/direct.ts';
 import { addAgent, grantAgent, listAgents, retire, rotateAgent } from '../../src/manager/embed.ts';
-import { joinDurably } from '../support/agents.ts';
+import { joinDurably, untilHandedOff } from '../support/agents.ts';
 import { applicationsOf, untilConfirmed } from '../support/mcp.ts';
 import { MemoryJournal } from '../support/memory/journal.ts';
+import { withStreams } from '../support/outrun.ts';
 import { RunningMesh } from '../support/running-mesh.ts';
 
 const mesh = new RunningMesh();
@@ -325,6 +326,15 @@ it('a number on the recipient’s channel yields to an id, and reveals no post o
     await sender.post({ to, text: 'has the id', id: `#${seq}` });
     expect(await target(seq)).toMatchObject({ replyTo: `#${seq}`, warnings: [] });
   }
+
+  // A question stays pending when it leaves the history, as after `--retain`.
+  const { seq } = await cleo.post({ to: 'dov', text: 'has the number' });
+  await dov.post({ to: 'cleo', text: 'has the id', id: `#${seq}` });
+  await untilHandedOff(cleo, 2);
+  const filter = 'cotal.main.chat.*.*.to.cleo';
+  await withStreams(mesh.ws, mesh.url, (streams) => streams.purge('CHAT_main', { filter }));
+  expect(texts(await cleo.history('to.cleo'))).toEqual([]);
+  expect(await target(seq)).toEqual({ replyTo: `#${seq}`, posts: [], warnings: [] });
 });
 
 it('an addendum answers no question of its recipient that has the same id, whether asked before or after it', async () => {
@@ -357,9 +367,6 @@ it('an addendum answers no question of its recipient that has the same id, wheth
   const mine = await ines.post({ to: 'joel', text: 'mine', id: 'silent' });
   await call('inbox', {});
   expect((await followUp.MCP(mine.seq)).warnings).toEqual([expect.stringContaining('without a run')]);
-  await mesh.ws.run(['ask', 'PS?', '--to', 'joel', '--reply-to', `#${mine.seq}`, '--as', 'ines', '--wait', '1ms']);
-  const [, ...addenda] = (await joel.thread('to.joel', 'silent')).items;
-  expect(addenda.map(({ msg }) => msg.direct.addendum)).toEqual([true, true]);
   const [question] = (await ines.thread('to.ines', 'silent')).items;
   await ines.noReply({ message: question.msg, seq: question.seq });
   expect((await joel.job({ to: 'ines', id: 'silent' })).state).toBe('done');

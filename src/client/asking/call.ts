@@ -91,8 +91,6 @@ export interface Call {
   readonly named: boolean;
   /** The question's sequence, if the caller knows that it was posted before. It may have been trimmed from the history since. */
   readonly askedSeq?: number | undefined;
-  /** Whether the question adds to a post on its recipient's channel, and so is no question in return. */
-  readonly addendum?: true | undefined;
   readonly options: AskOptions;
   readonly id: string;
   /** The channel on which replies come. */

@@ -47,7 +47,7 @@ export interface PostRequest {
   readonly replyTo?: string;
   /** @internal The principal of the author of that post, which a command has looked up. */
   readonly replyAuthor?: string | undefined;
-  /** @internal For a direct post: `replyTo` names a post on the recipient's channel, and so no question of the recipient. */
+  /** @internal Sets the direct post's mark `addendum`. `ask` ignores it, because a question never counts as an answer. */
   readonly addendum?: true | undefined;
   /** An id of your choice for the post's conversation. `agent.reply()` and workers copy it to their replies. */
   readonly contextId?: string;

@@ -101,7 +101,7 @@ export class Replies {
     if (message.from.id !== principal || !isToAnother || markOf(message) === undefined) return;
     const effect = 'The reply is stored as an ordinary post, so no answer can come back';
     const advice = 'For a follow-up, use post({ to, contextId })';
-    ignored.tell('reply()', `that this agent sent the original as a direct post. ${effect}. ${advice}`);
+    ignored.tell('reply()', `that the original is your own direct post. ${effect}. ${advice}`);
   }
 
   /** Tells the sender of a direct post that no reply will come, unless this agent has replied. */

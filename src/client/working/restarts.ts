@@ -63,7 +63,8 @@ export class Restarts {
     const count = (this.#counts.get(job) ?? 0) + 1;
     this.#counts.delete(job);
     this.#counts.set(job, count);
-    // Drop the oldest count beyond `MAX_CONCURRENCY`. A member has no more unconfirmed posts, so another process has finished one.
+    // Drop the oldest count beyond `MAX_CONCURRENCY`. A member cannot have more unconfirmed posts than that, so
+    // another process has finished some of these jobs.
     const [oldest = job] = this.#counts.keys();
     if (this.#counts.size > MAX_CONCURRENCY) this.#counts.delete(oldest);
     return count;

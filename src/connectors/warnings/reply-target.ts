@@ -17,7 +17,7 @@ export interface ReplyTarget {
   readonly posts: readonly Message[];
   /** The principal of the agent that the reply is for, if that is known. */
   readonly author?: string | undefined;
-  /** Set if a number was found on the channel of a direct reply's recipient. */
+  /** Set if the reply is linked by its number to a post on the recipient's channel. */
   readonly addendum?: true;
   readonly warnings: readonly string[];
 }
@@ -69,13 +69,20 @@ async function byNumber(
   return post && { ...unlinked(typed, `post ${typed} has no id`), author: post.from.id };
 }
 
-/** Finds a post that was sent to the recipient. As on every channel, a post whose id is the typed text wins over the number. */
+/**
+ * Finds a post that was sent to the recipient. If the typed text is also the id of a post there, or of a post that is pending
+ * for the sender, the reply names that id instead, and may be an answer.
+ */
 async function onRecipientChannel(agent: Agent, to: string, typed: string, signal: AbortSignal): Promise<ReplyTarget> {
   const [own, theirs] = [directChannel(agent.principal), directChannel(to)];
   const post = await postAt(agent, theirs, typed, signal);
   if (post === undefined) return unlinked(typed, `you can read no post ${typed} in the history of ${own} or ${theirs}`);
   if (post.id === '') return unlinked(typed, `post ${typed} has no id`);
-  const named = await postsNamed(agent, theirs, typed, signal);
+  const [named, pending] = await Promise.all([
+    postsNamed(agent, theirs, typed, signal),
+    agent.pendingThread(own, typed),
+  ]);
+  if (pending.items.some(({ msg }) => msg.id === typed)) return { replyTo: typed, posts: [], warnings: [] };
   if (named.length > 0) return targetOf(theirs, typed, named);
   return { ...targetOf(theirs, post.id, [post]), addendum: true };
 }

@@ -15,3 +15,13 @@ it.each([
   const numberIf = async (more) => (await answeredPosts(async () => ({ items: [post], more }), '>', page)).get(8);
   expect([await numberIf(false), await numberIf(true)]).toEqual([ifAllRead, ifNot]);
 });
+
+it.each([
+  ['an answer', {}, 7],
+  ['an addendum', { addendum: true }, undefined],
+])('only an answer gets the number of its recipient’s question with that id: %s', async (_, mark, number) => {
+  const question = item(7, 'eve', { id: 'job', channel: 'to.bob', direct: { uid: 'e' } });
+  const direct = { uid: 'b', reply: true, ...mark };
+  const page = [question, item(8, 'bob', { id: 'r', channel: 'to.eve', replyTo: 'job', mentions: ['eve'], direct })];
+  expect((await answeredPosts(async () => ({ items: [question], more: false }), '>', page)).get(8)).toBe(number);
+});
