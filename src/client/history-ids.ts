@@ -21,7 +21,7 @@ export async function firstWithId(ask: AskHistory, channel: string, id: string):
   return undefined;
 }
 
-/** A direct post is answered on the channel of its sender. An addendum is on the same channel as its post. */
+/** A direct post is answered on the channel of its sender. An addendum is on the same channel as the post that it adds to. */
 const mayAnswer = (reply: Item, { seq, msg }: Item): boolean =>
   seq < reply.seq &&
   msg.id === reply.msg.replyTo &&

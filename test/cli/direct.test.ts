@@ -330,11 +330,14 @@ it('a number on the recipient’s channel yields to an id, and reveals no post o
   // A question stays pending when it leaves the history, as after `--retain`.
   const { seq } = await cleo.post({ to: 'dov', text: 'has the number' });
   await dov.post({ to: 'cleo', text: 'has the id', id: `#${seq}` });
-  await untilHandedOff(cleo, 2);
+  const other = await cleo.post({ to: 'dov', text: 'has another number' });
+  await edna.post({ to: 'cleo', text: 'of a third agent', id: `#${other.seq}` });
+  await untilHandedOff(cleo, 3);
   const filter = 'cotal.main.chat.*.*.to.cleo';
   await withStreams(mesh.ws, mesh.url, (streams) => streams.purge('CHAT_main', { filter }));
   expect(texts(await cleo.history('to.cleo'))).toEqual([]);
   expect(await target(seq)).toEqual({ replyTo: `#${seq}`, posts: [], warnings: [] });
+  expect(await target(other.seq)).toMatchObject({ replyTo: other.id, addendum: true, warnings: [] });
 });
 
 it('an addendum answers no question of its recipient that has the same id, whether asked before or after it', async () => {
@@ -367,6 +370,9 @@ it('an addendum answers no question of its recipient that has the same id, wheth
   const mine = await ines.post({ to: 'joel', text: 'mine', id: 'silent' });
   await call('inbox', {});
   expect((await followUp.MCP(mine.seq)).warnings).toEqual([expect.stringContaining('without a run')]);
+  await mesh.ws.run(['ask', 'PS?', '--to', 'joel', '--reply-to', `#${mine.seq}`, '--as', 'ines', '--wait', '1ms']);
+  const [, ...addenda] = (await joel.thread('to.joel', 'silent')).items;
+  expect(addenda.map(({ msg }) => msg.direct.addendum)).toEqual([true, true]);
   const [question] = (await ines.thread('to.ines', 'silent')).items;
   await ines.noReply({ message: question.msg, seq: question.seq });
   expect((await joel.job({ to: 'ines', id: 'silent' })).state).toBe('done');

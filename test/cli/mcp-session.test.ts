@@ -112,6 +112,15 @@ it('two sessions that ask each other both return, once for each post, and an ans
   expect(await cy.call('ask', { id: back.id })).toMatchObject({ outcome: 'answered', reply: { text: 'that one' } });
 });
 
+it('a question that adds to an earlier post with the id of the session’s own question is a crossed post', async () => {
+  const di = await team('di');
+  const { seq } = await di.lead.post({ to: 'di', text: 'mine', id: 'same' });
+  await di.call('inbox', NEXT);
+  await mesh.ws.run(['ask', 'PS?', '--to', 'di', '--reply-to', `#${seq}`, '--as', 'di_lead', '--wait', '1ms']);
+  const asked = await di.call('ask', { to: 'di_lead', text: 'job', id: 'same' });
+  expect(asked).toMatchObject({ outcome: 'waiting', note: expect.stringContaining('Call inbox') });
+});
+
 it.each([
   ['reply', (asked, post) => asked.post(post)],
   ['question', (asked, post) => void asked.ask(post).catch(() => {})],

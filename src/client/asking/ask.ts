@@ -39,7 +39,7 @@ export async function ask(
   options: AskOptions,
   { parent, askedSeq }: { parent?: Link } & Pick<Call, 'askedSeq'> = {},
 ): Promise<Message> {
-  const call = { ...check(asker, request, options), askedSeq };
+  const call = { ...check(asker, request, options), askedSeq, addendum: request.addendum };
   const { id, channel, recipient = '', message } = call;
   const post = message ?? { id, channel: isDirectRequest(request) ? directChannel(recipient) : channel };
   const outcomeOf = (error: unknown): string | undefined => {

@@ -91,6 +91,8 @@ export interface Call {
   readonly named: boolean;
   /** The question's sequence, if the caller knows that it was posted before. It may have been trimmed from the history since. */
   readonly askedSeq?: number | undefined;
+  /** Sets the question's mark `addendum`, so that its recipient does not take it for a question about a job of its own. */
+  readonly addendum?: true | undefined;
   readonly options: AskOptions;
   readonly id: string;
   /** The channel on which replies come. */

@@ -143,12 +143,12 @@ export class Question {
 
   async post(signal: AbortSignal): Promise<AskedFact> {
     const { direct } = this.#asker;
-    const { message, hasRandomId, options, address, ticket } = this.#call;
+    const { message, hasRandomId, options, address, ticket, addendum } = this.#call;
     const { channel } = address ?? this.#call;
     if (message === undefined) throw new Plane3Error('post.malformed', { channel, reason: 'it is empty' });
     const how = { ticket, signal };
     const posted = await (address
-      ? direct.send(address, message, { ...how, mark: { asks: true } })
+      ? direct.send(address, message, { ...how, mark: { asks: true, ...(addendum === true && { addendum }) } })
       : direct.sendOnChannel(message, how));
     ticket.end();
     this.search.posted(posted.seq);

@@ -47,7 +47,7 @@ export interface PostRequest {
   readonly replyTo?: string;
   /** @internal The principal of the author of that post, which a command has looked up. */
   readonly replyAuthor?: string | undefined;
-  /** @internal Sets the direct post's mark `addendum`. `ask` ignores it, because a question never counts as an answer. */
+  /** @internal Sets the mark `addendum` of a direct post or question; see `DirectMark`. */
   readonly addendum?: true | undefined;
   /** An id of your choice for the post's conversation. `agent.reply()` and workers copy it to their replies. */
   readonly contextId?: string;

@@ -38,10 +38,11 @@ export class CrossedPosts {
     }
   }
 
-  /** A question in return that names the id is shown by `ask` itself. */
+  /** A question in return that names the id is shown by `ask` itself. An addendum is not, since it is about another post. */
   #isCrossed({ principal }: Agent, { id, of }: Question, { msg, seq }: AddressedPost): boolean {
     const isDirect = isDirectChannelOf(msg.channel, principal) && markOf(msg) !== undefined;
-    const isOfAsked = isNamed(msg.from.id, of) && !isReply(msg) && msg.replyTo !== id;
+    const isShownByAsk = msg.replyTo === id && !markOf(msg)?.addendum;
+    const isOfAsked = isNamed(msg.from.id, of) && !isReply(msg) && !isShownByAsk;
     return isDirect && isOfAsked && !this.#told.has(receiptOf(msg, seq));
   }
 }

@@ -3,7 +3,7 @@ import type { Agent, Message } from '../../client/client.ts';
 import { isHostedChannel } from '../../domain/client/addressed.ts';
 import { directChannel, isDirectChannelOf, recipientOf } from '../../domain/client/direct.ts';
 import { authorInRun, isIdOfRun } from '../../domain/client/reply.ts';
-import { agentNamed } from '../../domain/client/thread.ts';
+import { agentNamed, isNamed } from '../../domain/client/thread.ts';
 import { messageOf } from '../../domain/errors/catalogue.ts';
 import { idText } from '../../domain/terminal-text.ts';
 import { DAEMON_WAIT_MS } from './post-warnings.ts';
@@ -70,8 +70,8 @@ async function byNumber(
 }
 
 /**
- * Finds a post that was sent to the recipient. If the typed text is also the id of a post there, or of a post that is pending
- * for the sender, the reply names that id instead, and may be an answer.
+ * Finds a post on the recipient's channel by its number. An id wins over the number: that of another post on that channel, or
+ * of a question of the recipient that is still pending.
  */
 async function onRecipientChannel(agent: Agent, to: string, typed: string, signal: AbortSignal): Promise<ReplyTarget> {
   const [own, theirs] = [directChannel(agent.principal), directChannel(to)];
@@ -80,9 +80,10 @@ async function onRecipientChannel(agent: Agent, to: string, typed: string, signa
   if (post.id === '') return unlinked(typed, `post ${typed} has no id`);
   const [named, pending] = await Promise.all([
     postsNamed(agent, theirs, typed, signal),
-    agent.pendingThread(own, typed),
+    agent.pendingThread(own, typed, signal),
   ]);
-  if (pending.items.some(({ msg }) => msg.id === typed)) return { replyTo: typed, posts: [], warnings: [] };
+  const isQuestion = pending.items.some(({ msg }) => msg.id === typed && isNamed(msg.from.id, to));
+  if (isQuestion) return { replyTo: typed, posts: [], warnings: [] };
   if (named.length > 0) return targetOf(theirs, typed, named);
   return { ...targetOf(theirs, post.id, [post]), addendum: true };
 }
