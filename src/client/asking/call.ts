@@ -91,7 +91,7 @@ export interface Call {
   readonly named: boolean;
   /** The question's sequence, if the caller knows that it was posted before. It may have been trimmed from the history since. */
   readonly askedSeq?: number | undefined;
-  /** Sets the question's mark `addendum`, so that its recipient does not take it for a question about a job of its own. */
+  /** Sets the question's mark `addendum`; see `DirectMark`. */
   readonly addendum?: true | undefined;
   readonly options: AskOptions;
   readonly id: string;

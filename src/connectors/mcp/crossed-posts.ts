@@ -38,9 +38,9 @@ export class CrossedPosts {
     }
   }
 
-  /** A question in return that names the id is shown by `ask` itself. An addendum is not, since it is about another post. */
   #isCrossed({ principal }: Agent, { id, of }: Question, { msg, seq }: AddressedPost): boolean {
     const isDirect = isDirectChannelOf(msg.channel, principal) && markOf(msg) !== undefined;
+    // `ask` shows a question in return itself, but not an addendum, which is about another post.
     const isShownByAsk = msg.replyTo === id && !markOf(msg)?.addendum;
     const isOfAsked = isNamed(msg.from.id, of) && !isReply(msg) && !isShownByAsk;
     return isDirect && isOfAsked && !this.#told.has(receiptOf(msg, seq));

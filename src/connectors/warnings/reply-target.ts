@@ -70,8 +70,8 @@ async function byNumber(
 }
 
 /**
- * Finds a post on the recipient's channel by its number. An id wins over the number: that of another post on that channel, or
- * of a question of the recipient that is still pending.
+ * Finds a post on the recipient's channel by its number. If the typed text is also the id of a post on that channel, or of a
+ * pending post from the recipient, the reply names that id.
  */
 async function onRecipientChannel(agent: Agent, to: string, typed: string, signal: AbortSignal): Promise<ReplyTarget> {
   const [own, theirs] = [directChannel(agent.principal), directChannel(to)];
