@@ -1,5 +1,6 @@
 /** Stores that lost their end and give sequences out again, and what comes late: nothing of it is taken for something else. */
 import { readFileSync, writeFileSync } from 'node:fs';
+import { setTimeout as pause } from 'node:timers/promises';
 import { jetstreamManager } from '@nats-io/jetstream';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { memberKey } from '../../../src/domain/names.ts';
@@ -14,6 +15,8 @@ import { blocksOf, recordsOf } from '../../support/store-files.ts';
 import { until } from '../../support/until.ts';
 
 const CHANNEL = 'team.general';
+/** How long nats-server caches a file after its last read or write: `defaultCacheBufferExpiration` in filestore.go. */
+const CACHE_EXPIRY_MS = 10_000;
 
 describe('entries that are stored late', () => {
   const suite = deliverySuite({ env: { COTAL_DELIVERY_LANE_REST_MS: '200' } });
@@ -94,15 +97,8 @@ describe('a running broker that cuts off a damaged file of INBOX', () => {
     await post(20);
     expect(texts(await bob.read(20))).toEqual(posted);
     await until(async () => (await owedTo(mesh, connection, bob.member)).entries === 0, suite.running.state);
-
-    // The broker meets damage only in a file that it has not cached. After a write it keeps the file for 10 s or more,
-    // but after a restart and some reads only until its next garbage collection. So the test restarts the broker.
-    await suite.running.stop();
-    await mesh.restartBroker();
-    await suite.restart();
-    for (const { connection } of [alice, bob, carl])
-      await until(() => connection.flush().then(() => true), 'no reconnect');
     await until(async () => (await carl.asked('pendingCount', {})).pending === 20, suite.running.state);
+
     const anybody = await connectAsAnybody({ url: mesh.url, keys: mesh.keys });
     onTestFinished(() => anybody.close());
     const api = (await jetstreamManager(anybody, { checkAPI: false, ...PATIENCE })).streams;
@@ -111,11 +107,14 @@ describe('a running broker that cuts off a damaged file of INBOX', () => {
     // The third byte of the length of the 19th record.
     recordsOf(bytes)[18][2] ^= 0x40;
     writeFileSync(file, bytes, { flag: 'r+' });
+    // The broker finds the damage only when it loads the file again, after its cache has expired. It does not report the
+    // expiry, and each read restarts the timer, so polling would keep the file cached. Hence the pause before each read.
     const isCut = async () => {
+      await pause(CACHE_EXPIRY_MS + 2_000);
       await Promise.allSettled([api.getMessage(inbox, { seq: 40 })]);
       return (await api.info(inbox)).state.last_seq === 18;
     };
-    await until(isCut, 'the broker has not cut the file');
+    await until(isCut, 'the broker has not cut the file', 120_000);
 
     await post(60);
     expect(texts(await carl.read(80))).toEqual(posted);
