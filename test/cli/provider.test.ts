@@ -1,6 +1,8 @@
 /** `cotal provider` and its bridge as processes. Longer than 300 lines: one set-up of server, mesh and link serves all of it. */
 import { createHash } from 'node:crypto';
+import { once } from 'node:events';
 import { existsSync, mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { createServer as createHttpServer } from 'node:http';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
@@ -349,6 +351,7 @@ describe('cotal provider', () => {
     const ran = await quick.run('provider', ...args, '--json');
     expect(ran.code).toBe(1);
     expect(ran.stderr).toContain('✗ provider: refused on node n: unauthorized');
+    expect(ran.stderr).toContain('with a valid token');
     expect(ran.stdout + ran.stderr).not.toContain('nt_live_wrong');
     rmSync(file);
   });
@@ -389,6 +392,47 @@ describe('cotal provider', () => {
     const ran = await keyed.run('provider', '--url', url, '--node-id', 'lost', '--agent', 'A');
     expect(ran.code).toBe(1);
     expect(ran.stderr).toContain('POST /v1/nodes/lost/rotate-token');
+    expect(ran.stderr).toContain('with a valid token');
+  });
+
+  it('cotal provider prints why the server makes no token, and asks for none', async () => {
+    const plane = await openPlane();
+    const words = (node, ...more) => ['provider', '--url', plane.url, '--node-id', node, '--agent', 'Eva', ...more];
+    const withKey = (key) => cotalOf(mesh, { env: { COTAL_WORKSPACE_KEY: key } });
+    const keyed = withKey(plane.key);
+    onTestFinished(() => keyed.dispose());
+    const expectRefusal = ({ code, stderr }, reason) => {
+      expect([code, stderr]).toEqual([1, expect.stringMatching(reason)]);
+      expect(stderr).not.toMatch(/valid token|_live_/);
+    };
+    expectRefusal(await keyed.run(...words('eu/box')), /invalid_request \(name: must not contain \/\).*--node-name/s);
+    expectRefusal(await withKey(`${plane.key}x`).run(...words('typo')), /unauthorized.*Correct COTAL_WORKSPACE_KEY/s);
+    keyed.start(...words('eu/box', '--node-name', 'box'));
+    await until(() => plane.agent('Eva'), 'the hosted agent is registered');
+    expectRefusal(await keyed.run(...words('box')), /another node of this workspace has that name.*--node-name/s);
+  });
+
+  it('cotal provider prints a server’s reason as a short line of plain text, and also ends without a reason', async () => {
+    let message: unknown;
+    const server = createHttpServer((_, response) => {
+      response.writeHead(402).end(JSON.stringify({ ok: false, error: { code: 'plan_limit', message } }));
+    }).listen(0, '127.0.0.1');
+    onTestFinished(() => server.close());
+    await once(server, 'listening');
+    const url = `http://127.0.0.1:${server.address().port}`;
+    const keyed = cotalOf(mesh, { env: { COTAL_WORKSPACE_KEY: 'rk_live_key' } });
+    for (const [node, sent, shown] of [
+      ['long', `\x1b[2Jtoo many\r\nnodes${'!'.repeat(5_000)}`, ` (${'too many nodes'.padEnd(300, '!')})`],
+      ['none', undefined, ''],
+      ['object', { text: 'no' }, ''],
+    ]) {
+      message = sent;
+      const { code, stderr } = await keyed.run('provider', '--url', url, '--node-id', node, '--agent', 'A');
+      expect(code).toBe(1);
+      expect(stderr).toContain(
+        `\n  the peer makes no token for this node: plan_limit${shown}\n  No message was lost.\n`,
+      );
+    }
   });
 });
 

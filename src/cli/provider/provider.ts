@@ -8,11 +8,10 @@ import { messageOf, Plane3Error } from '../../domain/errors/catalogue.ts';
 import { parseMap } from '../../domain/provider/bridge.ts';
 import { readLinkNumbers } from '../../domain/provider/link-numbers.ts';
 import type { HostPort } from '../../domain/servers.ts';
-import { terminalText } from '../../domain/terminal-text.ts';
+import { terminalLine } from '../../domain/terminal-text.ts';
 import type { LinkHealth } from '../../provider/link/health.ts';
 import { checkNames, parseBase, startHostedLink, type TokenFrom } from '../../provider/link/hosted-link.ts';
 import type { Deliveries, Delivery } from '../../provider/link/ports.ts';
-import { KEY_REFUSALS } from '../../provider/link/workspace-key.ts';
 import { version } from '../../services/local/processes/version.ts';
 import { readIfThere, writeAtomic } from '../../services/local/workspace/files.ts';
 import { hostedTokens } from '../../services/local/workspace/provider-files.ts';
@@ -26,6 +25,7 @@ import { httpAddress, httpFlag, inspectFlag, inspectPort, watched } from '../sha
 import { linkExhibit } from './link-exhibit.ts';
 import { keepNoted } from './link-note.ts';
 import { openBridge } from './open-bridge.ts';
+import { refusalAdvice } from './refusal-advice.ts';
 
 interface Flags {
   readonly url: string;
@@ -131,15 +131,10 @@ async function runProvider(call: Call, flags: Flags): Promise<ExitCode> {
   await bridge?.close();
   await watch?.close();
   if (ended.end === 'stopped') return 0;
-  if (ended.failure && KEY_REFUSALS.includes(ended.failure.code)) {
-    call.out.remark(`  ${terminalText(ended.failure.message)}`);
-    call.out.remark(
-      '  The stored token is unchanged. Correct COTAL_WORKSPACE_KEY, or give the node of another workspace its own --node-id.',
-    );
-    return 1;
+  if (ended.failure !== null) {
+    call.out.remark(`  ${terminalLine(ended.failure.message)}`);
+    call.out.remark(`  ${refusalAdvice(ended.failure)}`);
   }
-  if (ended.failure?.code === 'node_token_proof_required') call.out.remark(`  ${ended.failure.message}`);
-  call.out.remark('  No message was lost. Run the command again with a valid token for the node.');
   return 1;
 }
 

@@ -23,7 +23,7 @@ export const linkEvents = defineEvents({
   'link.refused': {
     level: 'error',
     line: '✗ provider: refused on node {node}: {code}',
-    meaning: 'The node accepts none of the tokens. The link has ended; it needs a new token.',
+    meaning: 'The server refuses the token, or refuses to make one. The link has ended, and `message` says why.',
   },
   'link.waiting': { level: 'info', meaning: 'The link waits `waitMs` before it connects again.' },
   'link.uncertified': {

@@ -1,15 +1,23 @@
 /** The client for the provider plane's HTTP API. Each call has a time limit and is made only once. */
 import { z } from 'zod';
+import { terminalLine } from '../../domain/terminal-text.ts';
 import type { Directory } from './ports.ts';
+
+const REASON_CHARS = 300;
+/** The server's reason for a refusal, as one line of plain text. A refusal counts even if it has no readable reason. */
+const reasonSchema = z
+  .string()
+  .transform((text) => terminalLine(text).trim().slice(0, REASON_CHARS))
+  .catch('');
 
 const envelope = z.union([
   z.looseObject({ ok: z.literal(true), data: z.unknown() }),
-  z.looseObject({ ok: z.literal(false), error: z.looseObject({ code: z.string().max(128) }) }),
+  z.looseObject({ ok: z.literal(false), error: z.looseObject({ code: z.string().max(128), message: reasonSchema }) }),
 ]);
 
 export type HttpAnswer =
   | { readonly kind: 'data'; readonly data: unknown }
-  | { readonly kind: 'refused'; readonly status: number; readonly code: string }
+  | { readonly kind: 'refused'; readonly status: number; readonly code: string; readonly reason?: string }
   /** There was no usable answer. The caller may try again. */
   | { readonly kind: 'unavailable'; readonly code: string };
 
@@ -56,7 +64,9 @@ function judge(status: number, text: string): HttpAnswer {
   if (status >= 500 || status === 429) return { kind: 'unavailable', code: `http_${status}` };
   const read = envelope.safeParse(jsonOf(text)).data;
   if (read === undefined) return { kind: 'unavailable', code: `http_${status}_unreadable` };
-  return read.ok ? { kind: 'data', data: read.data } : { kind: 'refused', status, code: read.error.code };
+  if (read.ok) return { kind: 'data', data: read.data };
+  const { code, message: reason } = read.error;
+  return { kind: 'refused', status, code, ...(reason && { reason }) };
 }
 
 function jsonOf(text: string): unknown {

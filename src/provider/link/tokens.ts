@@ -36,6 +36,9 @@ export const readTokens = (read: () => string | undefined): TokenSource => ({
 
 const made = z.looseObject({ token: z.string().min(1) });
 
+/** Begins the message of a refused request for a token. */
+export const NO_TOKEN_MADE = 'the peer makes no token for this node';
+
 const lost = (name: string): string =>
   `; if its token is lost, POST /v1/nodes/${encodeURIComponent(name)}/rotate-token with the workspace key returns a new one`;
 
@@ -85,7 +88,8 @@ export function madeTokens(of: {
         return { kind: 'unavailable', code: answer.code, message: 'no token could be had' };
       if (answer.kind === 'refused') {
         const remedy = answer.code === 'node_token_proof_required' ? lost(node.nodeName) : '';
-        const message = `the peer makes no token for this node: ${answer.code}${remedy}`;
+        const reason = answer.reason ? ` (${answer.reason})` : '';
+        const message = `${NO_TOKEN_MADE}: ${answer.code}${reason}${remedy}`;
         return { kind: 'refused', code: answer.code, message };
       }
       const read = made.safeParse(answer.data).data;
