@@ -113,6 +113,7 @@ it('cotal work parks a post after --attempts failed runs, and cotal parked can l
       '',
     ],
   ]);
+  expect((await ws.run(['parked', 'bea'])).stderr).toBe('');
   const { stdout, stderr } = await ws.run(['doctor']);
   expect(stdout).toMatch(/no posts are pending\n✗ delivery.parked +parked posts: 2 of local.bea\n/);
   expect(stderr).toContain(`"cotal parked --root ${ws.root}" shows why`);
@@ -124,6 +125,30 @@ it('cotal work parks a post after --attempts failed runs, and cotal parked can l
   );
   expect((await agent.take({ waitMs: 30_000 })).posts.map(({ seq }) => seq)).toEqual([broken]);
   expect((await agent.parked()).items).toEqual([]);
+});
+
+it('cotal parked shows the message and the user’s frames of a script and of a handler, and says once that there is more', async () => {
+  const { agent } = await member('pia', 'script', 'handler');
+  const script = join(ws.root, 'price.mjs');
+  writeFileSync(script, 'const total = (order) => order.items.length;\ntotal({});\n');
+  await ws.run(['work', '--as', 'pia', '--attempts', '1', '--limit', '1', '--', process.execPath, script], here);
+  const handler = () => {
+    throw new RangeError('no such price');
+  };
+  await agent.work(handler, { attempts: 1, limit: 1 });
+
+  const { stdout, stderr } = await ws.run(['parked', 'pia']);
+  expect(stdout.match(/(?<=│ ).*/g)).toEqual([
+    "TypeError: Cannot read properties of undefined (reading 'length')",
+    expect.stringMatching(/at total \(.*price\.mjs:1:\d+\)$/),
+    expect.stringMatching(/at .*price\.mjs:2:1$/),
+    'RangeError: no such price',
+    expect.stringMatching(/at .*handler \(.*work\.test\.ts/),
+  ]);
+  expect(stderr).toMatch(/^• some lines [^\n]* --json [^\n]*\n$/);
+  const json = await ws.run(['parked', 'pia', '--json']);
+  expect(json).toMatchObject({ stdout: expect.stringContaining(`Node.js ${process.version}`), stderr: '' });
+  await ws.run(['parked', 'pia', '--drop', 'all']);
 });
 
 it('cotal work --reply parks a post when the command’s output is endless, too large or not UTF-8', async () => {

@@ -12,6 +12,7 @@ import { type Call, type Define, examples } from '../shared/frame.ts';
 import { contentText } from '../shared/message-text.ts';
 import { withConnection } from '../shared/open-mesh.ts';
 import type { Output } from '../shared/output.ts';
+import { excerptOf } from './failure-excerpt.ts';
 import { readOwed } from './pending.ts';
 
 interface Options {
@@ -27,7 +28,6 @@ interface Choice {
 }
 
 const TEXT_CHARS = 100;
-const STDERR_LINES = 5;
 
 export const define: Define = (command, frame) => {
   command
@@ -70,15 +70,20 @@ async function* parkedOf(agent: Agent): AsyncGenerator<ParkedPost> {
 async function list(call: Call, as: string | undefined): Promise<0> {
   const { out } = call;
   let count = 0;
+  let hasOmitted = false;
   for (const name of as === undefined ? await whoHasParked(call) : [as]) {
     await forAgent(call, name, async (agent) => {
       for await (const post of parkedOf(agent)) {
-        out.answer({ member: agent.principal, ...post }, linesOf(out, agent.principal, post));
+        const stored = terminalText(post.stderr ?? '');
+        const excerpt = stored ? excerptOf(stored) : [];
+        out.answer({ member: agent.principal, ...post }, linesOf(out, agent.principal, post, excerpt));
+        hasOmitted ||= excerpt.join('\n') !== stored;
         count++;
       }
     });
   }
   if (count === 0) out.text('no posts are parked');
+  if (hasOmitted && !out.json) out.remark('• some lines of the stored output are left out; --json shows them all');
   return 0;
 }
 
@@ -106,14 +111,13 @@ function idLines({ msg, orphan }: ParkedPost): string[] {
   return [`  ${idText(msg.id)}${origin}${orphan ? '; an orphan, which a retry drops' : ''}`];
 }
 
-function linesOf(out: Output, member: string, parked: ParkedPost): string {
-  const { channel, seq, parkedAt, reason, stderr, msg } = parked;
+function linesOf(out: Output, member: string, parked: ParkedPost, excerpt: readonly string[]): string {
+  const { channel, seq, parkedAt, reason, msg } = parked;
   const post = `${out.paint('dim', `${channel} #${seq}`)}${startOf(msg)}`;
-  const end = stderr ? terminalText(stderr).split('\n').slice(-STDERR_LINES) : [];
   return [
     `${out.paint('bold', member)} ${post}`,
     `  parked at ${new Date(parkedAt).toISOString()}: ${oneLine(reason)}`,
-    ...end.map((line) => `  │ ${line}`),
+    ...excerpt.map((line) => `  │ ${line}`),
     ...idLines(parked),
   ].join('\n');
 }

@@ -1,0 +1,72 @@
+/** The lines that `cotal parked` shows of what real programs print when they fail. */
+import { spawnSync } from 'node:child_process';
+import { mkdirSync, mkdtempSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, expect, it } from 'vitest';
+import { excerptOf } from '../../../src/cli/posts/failure-excerpt.ts';
+import { STDERR_CHARS } from '../../../src/domain/wire/parked.ts';
+
+const folder = realpathSync(mkdtempSync(join(tmpdir(), 'excerpt-')));
+afterAll(() => rmSync(folder, { recursive: true }));
+mkdirSync(join(folder, 'node_modules'));
+writeFileSync(join(folder, 'node_modules', 'deep.js'), 'exports.go = (n) => (n ? exports.go(n - 1) : null.x);');
+
+/** Runs the script, and returns the end of its error output, as a worker stores it. */
+function storedOf(name, source) {
+  if (source !== undefined) writeFileSync(join(folder, name), source);
+  const { stderr } = spawnSync(process.execPath, [name], { cwd: folder, encoding: 'utf8' });
+  return stderr.slice(-STDERR_CHARS).trim();
+}
+
+/** A frame is reduced to its file. */
+const shortened = (line) => line.replace(/^ +at .*\/(\w+\.\w+):\d+:\d+\)?$/, 'at $1').replaceAll(`${folder}/`, '');
+const NULL = "TypeError: Cannot read properties of null (reading 'x')";
+
+it.each([
+  ['esm.mjs', 'const f = () => null.x;\nf();', [NULL, 'at esm.mjs', 'at esm.mjs']],
+  ['common.cjs', 'null.x', [NULL, 'at common.cjs']],
+  ['missing.js', undefined, ["Error: Cannot find module 'missing.js'"]],
+  ['syntax.cjs', '\nconst x = ;', ['syntax.cjs:2', "SyntaxError: Unexpected token ';'"]],
+  ['rejected.mjs', 'Promise.reject(new Error("no"))', ['Error: no', 'at rejected.mjs']],
+  ['lines.cjs', 'throw new Error("a\\n\\nError: b\\nc")', ['Error: a', '', 'Error: b', 'c', 'at lines.cjs']],
+  ['long.cjs', 'throw new Error([..."abcdefghijklm"].join("\\n"))', ['Error: a', ...'bcde…ijklm', 'at long.cjs']],
+  ['class.cjs', 'class Declined extends Error {}\nthrow new Declined("no")', [/^Declined.*: no$/, 'at class.cjs']],
+  ['package.cjs', 'require("deep").go(5)', [NULL, 'at package.cjs']],
+  ['recursion.cjs', 'const f = () => f();\nf();', [/^RangeError/, ...Array(3).fill('at recursion.cjs')]],
+  ['properties.mjs', 'import fs from "fs";\nfs.readFileSync("none")', [/^Error: ENOENT/, 'at properties.mjs']],
+  ['event.cjs', 'require("child_process").spawn("./none")', ['Error: spawn ./none ENOENT']],
+  [
+    'cause.cjs',
+    'try { null.x } catch (cause) { throw new Error("outer", { cause }) }',
+    ['Error: outer', 'at cause.cjs', `  [cause]: ${NULL}`],
+  ],
+  [
+    'caught.cjs',
+    'console.error("starting");\ntry { null.x } catch (error) { console.error("failed:", error) }',
+    [`failed: ${NULL}`, 'at caught.cjs'],
+  ],
+  ['second.cjs', 'console.error(new Error("harmless"));\nnull.x', [NULL, 'at second.cjs']],
+])('%s is shown with its message and its own frames', (name, source, expected) => {
+  const matchers = expected.map((line) => (line instanceof RegExp ? expect.stringMatching(line) : line));
+  expect(excerptOf(storedOf(name, source)).map(shortened)).toEqual(matchers);
+});
+
+it.each([
+  ['went-on.cjs', 'console.error(new Error("harmless"));\nconsole.error("the real reason")'],
+  ['indented.cjs', 'console.error(new Error("harmless"));\nconsole.error("  the real reason")'],
+  ['cut.cjs', 'throw new Error("a long message\\n".repeat(200))'],
+  ['trace.cjs', 'console.error(new Error("harmless"));\nconsole.trace("here")'],
+  ['text.cjs', 'throw "no error"'],
+])('%s keeps its last five lines', (name, source) => {
+  const stored = storedOf(name, source);
+  expect(excerptOf(stored)).toEqual(stored.split('\n').slice(-5));
+});
+
+it.each([
+  ['Python', `Traceback (most recent call last):\n${'  File "a.py", line 1, in f\n    f()\n'.repeat(3)}KeyError: 'x'`],
+  ['Java', `java.io.IOException: no${'\n    at com.example.Main.run(Main.java:12)'.repeat(6)}`],
+  ['a short output', 'order 17\nError: no\n    at f (/app/a.js:1:1)'],
+])('%s keeps its last five lines', (_, stored) => {
+  expect(excerptOf(stored)).toEqual(stored.split('\n').slice(-5));
+});
