@@ -16,6 +16,7 @@ const direct = async (name: string, more = {}) =>
   mesh.connect(await addAgent(mesh.station, { name, direct: true, ...more }));
 const all = (...names: string[]) => Promise.all(names.map((name) => direct(name)));
 const texts = ({ items }) => items.map(({ msg }) => textOf(msg));
+const addsTo = (seq) => expect.stringContaining(`this post adds to #${seq}, and answers no question`);
 const failure = (asking: Promise<unknown>) => asking.then(expect.fail, (error) => error);
 
 async function handle(agent: Agent, work: (post: Surfaced) => Promise<unknown>): Promise<Surfaced> {
@@ -287,15 +288,16 @@ it('the number of one’s own direct post links a reply or a question to it, in 
   const { call } = await application('alba');
   const { id, seq } = await alba.post({ to: 'bert', text: 'check it' });
   const flags = ['--to', '@Bert', '--reply-to', `#${seq}`, '--as', 'alba'];
-  const posted = await mesh.ws.run(['post', 'command', ...flags]);
-  expect(posted.stderr).toMatch(/^• this is a reply[^\n]*\n$/);
+  const posted = await mesh.ws.run(['post', 'command', ...flags, '--json']);
+  expect(posted).toMatchObject({ code: 0, stderr: addsTo(seq) });
+  expect(JSON.parse(posted.stdout).warnings).toEqual([addsTo(seq)]);
   const { warnings } = await call('post', { to: 'local.bert', text: 'MCP', reply_to: seq });
-  expect(warnings).toEqual([expect.stringContaining('follow-up')]);
+  expect(warnings).toEqual([addsTo(seq), expect.stringContaining('follow-up')]);
 
   const worked = bert.work(({ message }) => `did ${textOf(message)}`, { limit: 4 });
   const asked = await mesh.ws.run(['ask', 'question', ...flags]);
   await worked;
-  expect(asked).toMatchObject({ code: 0, stdout: 'did question\n' });
+  expect(asked).toMatchObject({ code: 0, stdout: 'did question\n', stderr: addsTo(seq) });
   expect(texts(await bert.thread('to.bert', id))).toEqual(['check it', 'command', 'MCP', 'question']);
   expect(texts(await alba.history('to.alba'))).toEqual(['did check it', 'did question']);
 });
@@ -316,7 +318,7 @@ it('a number on the recipient’s channel yields to an id, and reveals no post o
       unlinked(seq, `you can read no post #${seq} in the history of to.cleo or to.dov`),
     );
   }
-  expect(await target(secret.seq, auditor)).toMatchObject({ replyTo: secret.id, warnings: [] });
+  expect(await target(secret.seq, auditor)).toMatchObject({ replyTo: secret.id, warnings: [addsTo(secret.seq)] });
 
   for (const [sender, to] of [
     [cleo, 'dov'],
@@ -337,7 +339,7 @@ it('a number on the recipient’s channel yields to an id, and reveals no post o
   await withStreams(mesh.ws, mesh.url, (streams) => streams.purge('CHAT_main', { filter }));
   expect(texts(await cleo.history('to.cleo'))).toEqual([]);
   expect(await target(seq)).toEqual({ replyTo: `#${seq}`, posts: [], warnings: [] });
-  expect(await target(other.seq)).toMatchObject({ replyTo: other.id, addendum: true, warnings: [] });
+  expect(await target(other.seq)).toMatchObject({ replyTo: other.id, addendum: true, warnings: [addsTo(other.seq)] });
 });
 
 it('an addendum answers no question of its recipient that has the same id, whether asked before or after it', async () => {
@@ -369,7 +371,7 @@ it('an addendum answers no question of its recipient that has the same id, wheth
   await joel.post({ to: 'ines', text: 'job', id: 'silent' });
   const mine = await ines.post({ to: 'joel', text: 'mine', id: 'silent' });
   await call('inbox', {});
-  expect((await followUp.MCP(mine.seq)).warnings).toEqual([expect.stringContaining('without a run')]);
+  expect((await followUp.MCP(mine.seq)).warnings).toEqual([addsTo(mine.seq), expect.stringContaining('without a run')]);
   await mesh.ws.run(['ask', 'PS?', '--to', 'joel', '--reply-to', `#${mine.seq}`, '--as', 'ines', '--wait', '1ms']);
   const [, ...addenda] = (await joel.thread('to.joel', 'silent')).items;
   expect(addenda.map(({ msg }) => msg.direct.addendum)).toEqual([true, true]);
@@ -383,6 +385,23 @@ it('an addendum answers no question of its recipient that has the same id, wheth
   const { seq } = await kurt.post({ to: 'ines', text: 'job', id: 'by-hand' });
   await followUp.command(seq);
   expect((await joel.job({ to: 'ines', id: 'by-hand' })).state).toBe('answered');
+});
+
+it('an addendum is stored although a retired agent of the recipient’s name has used the same id', async () => {
+  const [lena, earlier] = await all('lena', 'milo');
+  await earlier.post({ to: 'lena', text: 'theirs', id: 'daily' });
+  await earlier.close();
+  await retire(mesh.station.ports, { principal: 'local.milo' });
+  const [milo] = await all('milo');
+  const { seq } = await lena.post({ to: 'milo', text: 'mine', id: 'daily' });
+  const { call } = await application('lena');
+  const flags = ['--to', 'milo', '--as', 'lena', '--reply-to'];
+  expect(await mesh.ws.run(['post', 'command', ...flags, `#${seq}`])).toMatchObject({ code: 0 });
+  await call('post', { to: 'milo', text: 'MCP', reply_to: seq });
+  expect(await mesh.ws.run(['ask', 'question', '--wait', '2s', ...flags, `#${seq}`])).toMatchObject({ code: 124 });
+  const answer = await mesh.ws.run(['post', 'for the retired agent', ...flags, 'daily']);
+  expect(answer).toMatchObject({ code: 1, stderr: expect.stringContaining('no longer takes direct posts') });
+  expect(texts(await milo.thread('to.milo', 'daily'))).toEqual(['mine', 'command', 'MCP', 'question']);
 });
 
 it('reply() to one’s own direct post warns that no answer comes back, and the follow-up that it names is answered', async () => {

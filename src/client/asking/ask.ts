@@ -55,14 +55,14 @@ export async function ask(
 function enter(asker: Asker, request: PostRequest | DirectRequest, call: CheckedCall): Promise<Message> {
   const { link, entrance, direct, addresses, space } = asker;
   const { signal } = call.options;
-  const { message, named, channel, waitMs } = call;
+  const { message, named, channel, waitMs, addendum } = call;
   const isDirect = isDirectRequest(request);
   // If the caller chose the id, the question is not sent until the daemon has searched for an earlier one with that id. On an
   // ordinary channel, such a question reserves no place in the sending order, or later posts would wait for the daemon too.
   const line = message === undefined || (named && !isDirect) ? undefined : direct.lineOf(message);
   return entrance.enter({ channel: line, waitMs }, async (ticket) => {
     const find = (to: string) =>
-      message?.replyTo ? direct.addressFor(to, message, { ticket, signal }) : addresses.findCached(to);
+      message?.replyTo && !addendum ? direct.addressFor(to, message, { ticket, signal }) : addresses.findCached(to);
     const address = isDirect ? await orAborted(find(request.to), signal) : undefined;
     const renewing = link.renewFor('sub', chatOfChannel(space, channel));
     if (renewing !== undefined) await orAborted(renewing, signal);

@@ -141,7 +141,8 @@ export class Direct {
     const posted = await entrance.enter({ channel: this.lineOf(message) }, async (ticket) => {
       if (to === undefined) return this.sendOnChannel(message, { ticket, signal });
       const mark = { ...(onlyFailures === true && { onlyFailures }), ...(addendum === true && { addendum }) };
-      return this.#postTo(await this.addressFor(to, message, { ticket, signal }), message, { ticket, signal, mark });
+      const options = { ticket, signal, mark };
+      return this.#postTo(await this.addressFor(to, message, options), message, options);
     });
     // If the caller gave no id, the id is random. A duplicate is then only this call's own retry, and is not reported.
     return id === undefined ? { ...posted, duplicate: false } : posted;
@@ -205,13 +206,14 @@ export class Direct {
    * Looks up the recipient of a direct post. If the post has `replyTo`, this also asks the daemon who sent the original post, so
    * that the reply does not reach a newer agent with the same name. If the connection is down, that check waits for it. If no
    * daemon is running, the check is skipped, because programs rely on direct posts being stored even without a daemon.
+   * It is also skipped for an addendum, which answers nobody.
    * @throws as `Addresses.find`; `direct.unknown` also if the original post came from an earlier agent with the same name.
    */
-  addressFor(to: string, message: Message, options: PostOptions): Promise<Address> {
+  addressFor(to: string, message: Message, options: SendOptions): Promise<Address> {
     const { addresses, lookups } = this.#setting;
     const { signal } = options;
     const { replyTo: id } = message;
-    if (!id) return addresses.find(to, { signal });
+    if (!id || options.mark?.addendum) return addresses.find(to, { signal });
     return this.#awaitDaemon(message, options, async () => {
       const address = await addresses.find(to, { signal, needsConnection: true });
       if (address.lifecycleUid === undefined) return address;

@@ -85,7 +85,8 @@ async function onRecipientChannel(agent: Agent, to: string, typed: string, signa
   const isQuestion = pending.items.some(({ msg }) => msg.id === typed && isNamed(msg.from.id, to));
   if (isQuestion) return { replyTo: typed, posts: [], warnings: [] };
   if (named.length > 0) return targetOf(theirs, typed, named);
-  return { ...targetOf(theirs, post.id, [post]), addendum: true };
+  const warning = `this post adds to ${typed}, and answers no question; to answer one, give the question's id or number`;
+  return { ...targetOf(theirs, post.id, [post]), addendum: true, warnings: [warning] };
 }
 
 /** The post with a number such as `#5`. */
