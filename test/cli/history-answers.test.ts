@@ -178,6 +178,31 @@ it('an empty result repeats what was searched, and says if the channel has no po
   expect(await call('history', { channel: 'team.plan', search: 'absent' })).not.toHaveProperty('note');
 });
 
+it('a search for several words that finds nothing says that it looked for the exact phrase', async () => {
+  const channel = 'team.phrase';
+  await (await mesh.member('seeker', channel)).post({ channel, text: 'the deploy of billing' });
+  const { call } = await application('seeker');
+  const advice = /exact phrase.*try one word/;
+  const command = (search, ...more) => ws.run(['history', channel, '--search', search, ...more]);
+  expect(await call('history', { channel, search: 'billing deploy' })).toMatchObject({
+    posts: [],
+    note: expect.stringMatching(advice),
+  });
+  expect(await command('billing deploy')).toMatchObject({
+    code: 0,
+    stdout: 'no posts found\n',
+    stderr: expect.stringMatching(advice),
+  });
+  expect(await command('billing deploy', '--json')).toMatchObject({
+    stdout: '',
+    stderr: expect.stringMatching(advice),
+  });
+  for (const search of ['deploy of', ' absent ']) {
+    expect(await call('history', { channel, search })).not.toHaveProperty('note');
+    expect((await command(search)).stderr).not.toMatch(advice);
+  }
+});
+
 it('a read says that older posts may be gone, if a sender that it can see is at the limit within its range', async () => {
   const [loud, channel] = [await mesh.member('loud'), 'team.full'];
   await postAll(loud, { channel }, 30);

@@ -3,7 +3,7 @@ import { Option } from 'commander';
 import { isRefusal } from '../../client/daemon.ts';
 import { type AskHistory, type AskTrimmed, HistoryPages } from '../../client/history.ts';
 import { firstWithId } from '../../client/history-ids.ts';
-import { MAY_BE_GONE, noPostsNotice } from '../../connectors/warnings/history-notices.ts';
+import { MAY_BE_GONE, noPostsNotice, phraseNotice } from '../../connectors/warnings/history-notices.ts';
 import {
   filterWarnings,
   goesForwards,
@@ -146,6 +146,8 @@ async function print(
     const none = await noPostsNotice(ask, channel);
     if (!follow) out.text('no posts found');
     if (!follow || none) out.remark(`• searched ${[searchedText(channel, query), none ?? []].flat().join('; ')}`);
+    const phrase = phraseNotice(query.search);
+    if (!follow && phrase) out.remark(`• ${phrase}`);
     if (omitsDirect) out.remark('• direct posts are left out; add --direct to include them');
   }
   if (await pages.mayLackOlder(askTrimmed, next !== undefined)) out.remark(`• ${MAY_BE_GONE}`);

@@ -12,7 +12,7 @@ import {
 } from '../../domain/client/history-query.ts';
 import { coveredByAny, typedChannel, typedPattern } from '../../domain/names.ts';
 import { HISTORY_MAX } from '../../domain/wire/ops/limits.ts';
-import { noPostsNotice } from '../warnings/history-notices.ts';
+import { noPostsNotice, phraseNotice } from '../warnings/history-notices.ts';
 import type { LongPosts } from './long-posts.ts';
 import { asPostNumber, integer, parameters, READS, unlessAnyZero, unlessZero, within } from './parameters.ts';
 import { fitting, LONGEST_ID, pageOf, type Shown, shareOf, shownSchema, shownTo } from './shown.ts';
@@ -111,8 +111,9 @@ export async function history(
   const isCut = posts.length < all.length;
   const cutAt = isCut ? posts.at(-1)?.seq : undefined;
   const next = cutAt ? continuedAt(page.next ?? query, cutAt) : page.next;
-  const none = all.length === 0 && !page.more && (await noPostsNotice(source.ask, channel));
-  const note = [...filterWarnings(input), none].filter(Boolean).join('. ');
+  const isEmpty = all.length === 0 && !page.more;
+  const none = isEmpty ? [await noPostsNotice(source.ask, channel), phraseNotice(query.search)] : [];
+  const note = [...filterWarnings(input), ...none].filter(Boolean).join('. ');
   shown.note({ posts: inOrder(posts) }, agent.epoch);
   return {
     posts: inOrder(posts),

@@ -7,6 +7,10 @@ import { isChannel } from '../../domain/names.ts';
 export const MAY_BE_GONE =
   'older posts may be gone: the history keeps only the newest posts of each sender, and with --retain only for a time';
 
+/** The advice after a search that found nothing. Undefined for one word, and if there was no search. */
+export const phraseNotice = (search = ''): string | undefined =>
+  /\S\s+\S/.test(search) ? 'the search looked for the exact phrase, not for each word; try one word' : undefined;
+
 /** Undefined if the channel or pattern has a post, or if the daemon does not answer. */
 export async function noPostsNotice(ask: AskHistory, channel: string): Promise<string | undefined> {
   const isWhole = isChannel(channel) && recipientOf(channel) === undefined;
