@@ -21,6 +21,7 @@ export const RELEASES = [
   '17c3602',
   'f93d59a',
   '5f06649',
+  '5aa8d62',
 ] as const;
 
 export const samplePath = (name: string): string => join(import.meta.dirname, name);
