@@ -36,11 +36,26 @@ ${markdownTable(table)}
 `;
 }
 
-const queryOf = ([name, { kind, labels = [], over = 'sum' }]: [string, MetricEntry]) => {
-  const by = labels.length === 0 ? '' : ` by (${labels.join(', ')})`;
+/** Panels with a line for each process, because a sum would not say which process has a problem. */
+const PER_PROCESS = ['Serving', 'Broker'];
+
+/** A process that is down reports no metric, so the dashboard also shows Prometheus's own `up`. */
+const UP: [string, MetricEntry] = ['up', { kind: 'gauge', help: '1 if the scrape succeeded.', panel: 'Serving' }];
+
+/** Label matchers for the jobs of deploy/prometheus.yml, by metric. */
+const MATCHERS: Record<string, string> = {
+  up: '{job=~"plane3-(delivery|manager|provider)"}',
+  // Only a daemon measures outages. The other processes always report 0.
+  plane3_outage_seconds: '{job!~"plane3-(manager|provider)"}',
+};
+
+const queryOf = ([name, { kind, panel, labels = [], over = 'sum' }]: [string, MetricEntry]) => {
+  const kept = ['space', ...(PER_PROCESS.includes(panel) ? ['job', 'instance'] : []), ...labels];
+  const by = `by (${kept.join(', ')})`;
+  const series = `${name}${MATCHERS[name] ?? ''}`;
   return {
-    expr: kind === 'counter' ? `sum${by} (rate(${name}[$__rate_interval]))` : `${over}${by} (${name})`,
-    legendFormat: labels.length === 0 ? name : `${name} ${labels.map((label) => `{{${label}}}`).join(' ')}`,
+    expr: kind === 'counter' ? `sum ${by} (rate(${series}[$__rate_interval]))` : `${over} ${by} (${series})`,
+    legendFormat: `${name} ${kept.map((label) => `{{${label}}}`).join(' ')}`,
   };
 };
 
@@ -50,7 +65,7 @@ const HIGH = 8;
 export function dashboard(): string {
   const titles = [...new Set(entries.map(([, { panel }]) => panel))];
   const panels = titles.map((title, n) => {
-    const shown = entries.filter(([, { panel }]) => panel === title);
+    const shown = [...entries, UP].filter(([, { panel }]) => panel === title);
     return {
       id: n + 1,
       title,

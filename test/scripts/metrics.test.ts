@@ -69,22 +69,25 @@ describe('the files generated from the catalogue of metrics', () => {
     expect(new Set(cells).size, 'panels lie on each other').toBe(cells.length);
   });
 
-  it('the Grafana dashboard has one query for each metric, grouped by that metric’s labels, with rate() for counters', () => {
-    const targets = readBoard().panels.flatMap((panel) => panel.targets);
-    const asked = targets.map(({ expr, legendFormat }) => {
+  it('the Grafana dashboard has one query for each metric and for up, grouped by space and the metric’s labels, with rate() for counters', () => {
+    const known: Record<string, Pick<MetricEntry, 'kind' | 'labels'>> = { ...metrics, up: { kind: 'gauge' } };
+    const targets = readBoard().panels.flatMap(({ title, targets }) => targets.map((each) => ({ title, ...each })));
+    const asked = targets.map(({ title, expr, legendFormat }) => {
+      const withoutJobs = expr.replace(/\{job[=!]~"[^"]+"\}/, '');
       const [, labels = '', rate, counted, gauge] =
-        /^(?:sum|min|max)(?: by \(([\w, ]+)\))? \((?:(rate)\((\w+)\[\$__rate_interval\]\)|(\w+))\)$/.exec(expr) ?? [];
+        /^(?:sum|min|max) by \(([\w, ]+)\) \((?:(rate)\((\w+)\[\$__rate_interval\]\)|(\w+))\)$/.exec(withoutJobs) ?? [];
       const name = counted ?? gauge ?? '';
-      const entry = Object.entries<MetricEntry>(metrics).find(([known]) => known === name)?.[1];
+      const entry = known[name];
       expect(entry, `${expr}: "${name}" is no metric of the catalogue`).toBeDefined();
       expect(rate === 'rate', expr).toBe(entry?.kind === 'counter');
-      const by = labels.split(', ').filter((label) => label !== '');
-      expect(by, expr).toEqual(entry?.labels ?? []);
+      const by = labels.split(', ');
+      const ofProcess = ['Serving', 'Broker'].includes(title) ? ['job', 'instance'] : [];
+      expect(by, expr).toEqual(['space', ...ofProcess, ...(entry?.labels ?? [])]);
       const shown = [...legendFormat.matchAll(/\{\{(\w+)\}\}/g)].map(([, label]) => label);
       expect(shown, legendFormat).toEqual(by);
       return name;
     });
-    expect([...asked].sort()).toEqual(Object.keys(metrics).sort());
+    expect([...asked].sort()).toEqual(Object.keys(known).sort());
   });
 
   it('each internal counter of the daemon maps to its metric, and an unknown one to plane3_other_total', () => {
