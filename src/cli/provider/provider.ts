@@ -13,7 +13,8 @@ import type { LinkHealth } from '../../provider/link/health.ts';
 import { checkNames, parseBase, startHostedLink, type TokenFrom } from '../../provider/link/hosted-link.ts';
 import type { Deliveries, Delivery } from '../../provider/link/ports.ts';
 import { version } from '../../services/local/processes/version.ts';
-import { readIfThere, writeAtomic } from '../../services/local/workspace/files.ts';
+import { whyNotReplaceable } from '../../services/local/workspace/file-kind.ts';
+import { writeAtomic } from '../../services/local/workspace/files.ts';
 import { hostedTokens } from '../../services/local/workspace/provider-files.ts';
 import type { Journal } from '../../services/ports.ts';
 import { Tally } from '../../services/tally.ts';
@@ -26,6 +27,7 @@ import { linkExhibit } from './link-exhibit.ts';
 import { keepNoted } from './link-note.ts';
 import { openBridge } from './open-bridge.ts';
 import { refusalAdvice } from './refusal-advice.ts';
+import { tokenReader } from './token-file.ts';
 
 interface Flags {
   readonly url: string;
@@ -139,21 +141,12 @@ async function runProvider(call: Call, flags: Flags): Promise<ExitCode> {
 }
 
 function tokensOf({ token, tokenFile, nodeId }: Flags): TokenFrom {
-  if (tokenFile !== undefined) return { kind: 'read', read: () => readText(tokenFile) };
+  if (tokenFile !== undefined) return { kind: 'read', read: tokenReader(tokenFile) };
   const given = token ?? process.env.COTAL_NODE_TOKEN ?? '';
   if (given !== '') return { kind: 'read', read: () => given };
   const workspaceKey = process.env.COTAL_WORKSPACE_KEY ?? '';
   if (workspaceKey === '') throw new Plane3Error('link.no-token', { node: nodeId });
   return { kind: 'made', workspaceKey, store: hostedTokens() };
-}
-
-/** Undefined if the file cannot be read now; the link tries again. */
-function readText(path: string): string | undefined {
-  try {
-    return readIfThere(path);
-  } catch {
-    return undefined;
-  }
 }
 
 const printingDeliveries = (call: Call): Deliveries => ({
@@ -180,6 +173,8 @@ function healthTo(call: Call, journal: Journal, file: string | undefined): (heal
     const text = JSON.stringify(steady);
     if (text === written) return;
     try {
+      const why = whyNotReplaceable(path);
+      if (why) throw new Error(`${path}: ${why}`);
       writeAtomic(path, `${JSON.stringify(health)}\n`, 0o600);
       written = text;
       isTold = false;

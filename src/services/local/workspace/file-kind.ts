@@ -1,0 +1,46 @@
+/** Tells what a path that a user has named leads to. */
+import { fstatSync, lstatSync, realpathSync, statSync } from 'node:fs';
+
+export type FileKind = 'file' | 'folder' | 'pipe' | 'socket' | 'device';
+
+/** Follows links. Undefined if the path leads nowhere or cannot be examined; opening it then reports the cause. */
+export function kindOf(path: string): FileKind | undefined {
+  try {
+    const stats = statSync(path);
+    if (stats.isFile()) return 'file';
+    if (stats.isDirectory()) return 'folder';
+    if (stats.isFIFO()) return 'pipe';
+    return stats.isSocket() ? 'socket' : 'device';
+  } catch {
+    return undefined;
+  }
+}
+
+/**
+ * Why a new file must not be renamed to this path: it would take the place of a pipe or a device, or of a link such as
+ * /dev/stdout. Undefined if it may.
+ * @param followsLinks Whether the caller replaces the target of a link, and not the link itself.
+ */
+export function whyNotReplaceable(path: string, { followsLinks = false } = {}): string | undefined {
+  const kind = kindOf(path);
+  if (kind === undefined || kind === 'folder') return undefined;
+  if (kind !== 'file') return `it is a ${kind}`;
+  if (followsLinks || !lstatSync(path).isSymbolicLink()) return undefined;
+  if (isOpenAs(1, path)) return 'it is a link to stdout';
+  return isOpenAs(2, path) ? 'it is a link to stderr' : undefined;
+}
+
+function isOpenAs(descriptor: number, path: string): boolean {
+  const [open, named] = [fstatSync(descriptor, { bigint: true }), statSync(path, { bigint: true })];
+  return open.dev === named.dev && open.ino === named.ino;
+}
+
+/** Whether it is a pipe without a name, as a shell's `<(…)` is. Its real path is missing on Linux, and in /dev/fd on macOS. */
+export function isAnonymousPipe(path: string): boolean {
+  if (kindOf(path) !== 'pipe') return false;
+  try {
+    return realpathSync.native(path).startsWith('/dev/fd/');
+  } catch {
+    return true;
+  }
+}
