@@ -125,6 +125,14 @@ describe('cotal deliver', () => {
     expect((await ws.run(['up', '--detach'])).code).toBe(0);
   });
 
+  it('without a recorded broker, cotal deliver finds the broker in the settings of its workspace', async () => {
+    await withoutDaemon();
+    const daemon = ws.start(DELIVER, { env: { COTAL_HOME: join(ws.folder, 'empty-home') } });
+    await until(() => ws.recorded('delivery') === daemon.pid, daemon.stderr);
+    daemon.kill('SIGINT');
+    expect(await daemon.ended).toEqual({ code: 0, signal: null });
+  });
+
   it('cotal deliver serves although its log cannot be written, and warns once', async () => {
     await withoutDaemon();
     mkdirSync(ws.file('delivery.KEY.log'));

@@ -3,6 +3,7 @@
  * with the broker's store is in broker-store.test.ts.
  */
 import { describe, it } from 'vitest';
+import { systemClock } from '../../../src/services/local/processes/clock.ts';
 import { Agent, texts } from '../../support/delivery/agent.ts';
 import { startProcess } from '../../support/delivery/daemon.ts';
 import {
@@ -15,6 +16,7 @@ import {
   serving,
   WINDOW_MS,
 } from '../../support/delivery/outage.ts';
+import { startStored } from '../../support/delivery/stored.ts';
 import { startMesh } from '../../support/mesh.ts';
 import { until } from '../../support/until.ts';
 
@@ -40,6 +42,20 @@ describe.concurrent('a daemon whose broker fails', () => {
     const running = await serving(fixture);
     const began = performance.now();
     await fixture.mesh.stopBroker();
+    await endsAsGone(running, context, began);
+  });
+
+  it('the daemon measures an outage on the monotonic clock, so a wall clock that is set back does not prolong it', async (context) => {
+    const { mesh, ends } = await open(context);
+    let stepMs = 0;
+    const clock = { now: () => ({ ...systemClock.now(), wallMs: Date.now() + stepMs }) };
+    const running = await startStored(mesh, { credential: await mesh.credsFor('delivery'), env: QUICK, clock });
+    ends.push(() => running.stop());
+    await running.started();
+    const began = performance.now();
+    await mesh.killBroker();
+    await until(() => running.journal.lines().some((line) => line.includes('lost the broker')), running.state);
+    stepMs = -3_600_000;
     await endsAsGone(running, context, began);
   });
 
