@@ -1,6 +1,6 @@
 /** Presses Tab in real shells that have loaded the output of `cotal completion`. */
 import { execFileSync } from 'node:child_process';
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { until } from '../support/until.ts';
@@ -48,7 +48,11 @@ const CASES = {
 /** After the file, Tab offers the options, and so inserts their common `--`. fish offers options only after a `-`. */
 const AFTER_THE_FILE = { 'restore main.backup \t': '--', 'restore --json main.backup \t': '--' };
 
-it.each(SHELLS)('in $shell, Tab completes a file or a program where a command takes one', async (each) => {
+/** Names of programs that a shell would split, expand or run, if they were inserted as they are. */
+const ODD_PROGRAMS = ['triage$(>ran)', 'spaced name', 'ticked`>ran`', 'listed;>ran', 'starred*', 'valued$HOME'];
+
+/** Starts a shell that has loaded the completions. `enter` types a command, and returns the last argument that it got. */
+async function openShell(each) {
   const ws = new Workstation();
   const [home, bin, project] = [ws.folder, join(ws.folder, 'bin'), join(ws.folder, 'project')];
   // Without its folder for generated completions, fish would start to read all manual pages in the background.
@@ -57,6 +61,7 @@ it.each(SHELLS)('in $shell, Tab completes a file or a program where a command ta
   for (const name of ['main.backup', 'my old.backup', 'nested/inner.txt', 'handle.sh', '../bin/on-the-path']) {
     writeFileSync(join(project, name), '', { mode: 0o755 });
   }
+  for (const name of [...ODD_PROGRAMS, 'plain_1.2+x']) writeFileSync(join(bin, name), '', { mode: 0o755 });
   writeFileSync(join(bin, 'cotal'), '#!/bin/sh\nfor last; do :; done\necho "$last" >> ~/got\n', { mode: 0o755 });
   writeFileSync(join(home, 'script'), (await ws.run(['completion', each.shell])).stdout);
 
@@ -72,12 +77,37 @@ it.each(SHELLS)('in $shell, Tab completes a file or a program where a command ta
   await until(() => screen().trim() !== '', 'a prompt', 60_000);
   tmux('send-keys', '-l', `${each.load}\r`);
 
+  const lines = () => readFileSync(join(home, 'got'), 'utf8').split('\n').slice(0, -1);
+  let entered = 0;
+  const enter = async (typed: string) => {
+    const n = entered++;
+    tmux('send-keys', '-l', `cotal ${typed}\r`);
+    return (await until(() => lines()[n], screen, 60_000)).replace(home, 'HOME');
+  };
+  return { enter, screen, project };
+}
+
+it.each(SHELLS)('in $shell, Tab completes a file or a program where a command takes one', async (each) => {
+  const { enter } = await openShell(each);
   const got = {};
   const cases = { ...CASES, ...(each.shell !== 'fish' && AFTER_THE_FILE) };
-  const lines = () => readFileSync(join(home, 'got'), 'utf8').split('\n').slice(0, -1);
-  for (const [n, typed] of Object.keys(cases).entries()) {
-    tmux('send-keys', '-l', `cotal ${typed}\r`);
-    got[typed] = (await until(() => lines()[n], screen, 60_000)).replace(home, 'HOME');
-  }
+  for (const typed of Object.keys(cases)) got[typed] = await enter(typed);
   expect(got).toEqual(cases);
+});
+
+it.each(SHELLS)('in $shell, the name of a program stays text: it is quoted, or not offered', async (each) => {
+  const { enter, project } = await openShell(each);
+  for (const name of ODD_PROGRAMS) {
+    const typed = name.slice(0, 6);
+    expect(await enter(`work -- ${typed}\t`)).toBe(each.shell === 'bash' ? typed : name);
+  }
+  expect(await enter('work -- plain_\t')).toBe('plain_1.2+x');
+  expect(existsSync(join(project, 'ran'))).toBe(false);
+});
+
+it('in a bash without compopt, such as 3.2, Tab prints no error', async () => {
+  const { enter, screen } = await openShell({ ...SHELLS[0], load: 'enable -n compopt; source ~/script' });
+  for (const words of ['restore', 'post --file', 'work']) expect(await enter(`${words} none\t`)).toBe('none');
+  expect(await enter('work -- on-the-p\t')).toBe('on-the-path');
+  expect(screen()).not.toContain('not found');
 });

@@ -63,6 +63,15 @@ const known = (commands: readonly CommandInfo[]): string =>
     .filter((key) => key !== '')
     .join('|')}|`;
 
+/** Has bash complete file names. bash 3.2, which macOS ships, has no `compopt`, and completes nothing there. */
+const BASH_FILES = 'compopt -o default 2>/dev/null; COMPREPLY=()';
+
+/**
+ * A pattern for the names that need quoting. They are not offered as programs, because bash inserts a name as it is, and
+ * even `compopt -o filenames` leaves a `$` unquoted.
+ */
+const NEEDS_QUOTING = `*[[:space:][:cntrl:]${'!"#$&\'()*;<>?[\\]`{|}~'.replace(/./g, '\\$&')}]*`;
+
 function bash(commands: readonly CommandInfo[]): string {
   const cases = commands.map((one) => {
     const options = optionsOf(one, commands);
@@ -71,7 +80,7 @@ function bash(commands: readonly CommandInfo[]): string {
       if (option.takes === 'nothing') return [];
       const reply =
         option.takes === 'file'
-          ? 'compopt -o default; COMPREPLY=()'
+          ? BASH_FILES
           : option.takes === 'anything'
             ? 'COMPREPLY=()'
             : `COMPREPLY=($(compgen -W ${quoted(option.takes.join(' '))} -- "\${cur#=}"))`;
@@ -82,14 +91,14 @@ function bash(commands: readonly CommandInfo[]): string {
       `    ${quoted(keyOf(one))})`,
       ...(one.takes === 'program' ? ['      if ((i < COMP_CWORD)); then _cotal_program; return; fi'] : []),
       ...(taking.length === 0 ? [] : ['      case "$prev" in', ...taking, '      esac']),
-      ...(one.takes ? [`      if ${FILE_TEST[one.takes]}; then compopt -o default; COMPREPLY=(); return; fi`] : []),
+      ...(one.takes ? [`      if ${FILE_TEST[one.takes]}; then ${BASH_FILES}; return; fi`] : []),
       `      COMPREPLY=($(compgen -W ${quoted(words.join(' '))} -- "$cur")) ;;`,
     ].join('\n');
   });
   return `# cotal completions for bash: source <(cotal completion bash)
 _cotal_program() {
-  compopt -o default; COMPREPLY=()
-  if ((i + 1 == COMP_CWORD)) && [[ $cur != *[/~]* ]]; then COMPREPLY=($(compgen -c -- "$cur")); fi
+  ${BASH_FILES}
+  if ((i + 1 == COMP_CWORD)) && [[ $cur != *[/~]* ]]; then COMPREPLY=($(compgen -c -X ${quoted(NEEDS_QUOTING)} -- "$cur")); fi
 }
 _cotal() {
   local cur=\${COMP_WORDS[COMP_CWORD]} prev=\${COMP_WORDS[COMP_CWORD - 1]} i
