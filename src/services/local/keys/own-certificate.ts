@@ -6,6 +6,7 @@ import { messageOf, Plane3Error } from '../../../domain/errors/catalogue.ts';
 import { type MeshSettings, reachableHost } from '../../../domain/launcher/mesh-settings.ts';
 import { parseAddress } from '../../../domain/servers.ts';
 import { encodingOf, readUpTo } from '../workspace/bounded-reads.ts';
+import { isAnonymousPipe } from '../workspace/file-kind.ts';
 
 /** @throws Plane3Error `tls.unusable` naming the file. */
 export function checkOwnCertificate({ certificate, caFile, host, servers }: MeshSettings): void {
@@ -28,6 +29,10 @@ export function checkOwnCertificate({ certificate, caFile, host, servers }: Mesh
 type Content = 'authority' | 'certificate' | 'private key';
 
 function read<T>(path: string, what: Content, parse: (pem: Buffer) => T): T {
+  if (isAnonymousPipe(path)) {
+    const reason = 'it is a pipe that can be read only once, but the mesh reads it again later; save it in a file';
+    throw new Plane3Error('tls.unusable', { path, reason });
+  }
   let reason: string | undefined;
   try {
     const bytes = readUpTo(path, 16);
