@@ -1,25 +1,21 @@
 /** `cotal backup`: saves a running space in one file. */
-import { createReadStream, createWriteStream, statSync } from 'node:fs';
-import { Socket } from 'node:net';
-import { join, resolve } from 'node:path';
-import { pipeline } from 'node:stream/promises';
-import { messageOf, Plane3Error } from '../../domain/errors/catalogue.ts';
+import { statSync } from 'node:fs';
+import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import type { Manifest } from '../../launcher/backup/archive.ts';
 import { backUp } from '../../launcher/backup/backup.ts';
 import { forCommand } from '../../launcher/cluster/command-connection.ts';
 import { meshKeys } from '../../services/local/keys/auth-store.ts';
 import { gitWarning } from '../../services/local/keys/git.ts';
-import { withScratch } from '../../services/local/keys/scratch.ts';
 import { connectOnce } from '../../services/nats/connection/connect.ts';
 import { dialError } from '../../services/nats/connection/dial-error.ts';
 import type { ExitCode } from '../shared/failure.ts';
 import { nonEmpty } from '../shared/flags.ts';
 import { type Call, type Define, examples } from '../shared/frame.ts';
 import { isOpen } from '../shared/open-mesh.ts';
+import { writeOutput } from '../shared/output-file.ts';
 import { Progress } from '../shared/progress.ts';
 import { removeConfirmed } from '../shared/remove-confirmed.ts';
 import { brokerOf } from '../shared/workspace.ts';
-import { STANDARD_STREAM } from './backup-file.ts';
 
 export const define: Define = (command, frame) => {
   command
@@ -30,13 +26,14 @@ export const define: Define = (command, frame) => {
     )
     .action(
       frame.action(async (call, file: string): Promise<ExitCode> => {
-        if (file === STANDARD_STREAM) return toStdout(call);
-        const path = resolve(file);
-        const { space, startedAt } = await save(call, path);
-        const bytes = statSync(path).size;
-        const warning = gitWarning(path);
-        if (warning !== undefined) call.out.remark(warning);
-        call.out.answer({ file: path, space, startedAt, bytes }, savedText(space, path, bytes));
+        await writeOutput(call, { file, followsLinks: true, code: 'backup.failed' }, async (path, isStdout) => {
+          const { space, startedAt } = await save(call, path);
+          const bytes = statSync(path).size;
+          const warning = isStdout ? undefined : gitWarning(path);
+          if (warning !== undefined) call.out.remark(warning);
+          const text = savedText(space, isStdout ? 'stdout' : path, bytes);
+          return { record: { file: path, space, startedAt, bytes }, text };
+        });
         return 0;
       }),
     );
@@ -45,27 +42,6 @@ export const define: Define = (command, frame) => {
 
 const savedText = (space: string, where: string, bytes: number): string =>
   `✓ saved space ${space} in ${where} (${bytes} bytes)\n  Keep it private: it has the keys of the mesh and all posts.`;
-
-/** The backup is complete before its first byte is sent, so a slow reader holds up no snapshot. */
-function toStdout(call: Call): Promise<ExitCode> {
-  const failed = (reason: string) => new Plane3Error('backup.failed', { path: 'stdout', reason });
-  if (process.stdout.isTTY) throw failed('it is a terminal');
-  if (process.env.COTAL_STDOUT_CLOSED) throw failed('it is closed');
-  if (call.out.json) throw failed('--json needs it for the answer');
-  return withScratch(async (folder): Promise<ExitCode> => {
-    const path = join(folder, 'backup');
-    const { space } = await save(call, path);
-    const { size } = statSync(path);
-    // For a file, Node's own stream would take a short write on a full disk for a whole one.
-    const stdout =
-      process.stdout instanceof Socket ? process.stdout : createWriteStream('', { fd: 1, autoClose: false });
-    await pipeline(createReadStream(path), stdout, { signal: call.stopped() }).catch((error: unknown) => {
-      throw failed(call.stopped().reason === 'stdout' ? 'its reader has ended' : messageOf(error));
-    });
-    call.out.remark(savedText(space, 'stdout', size));
-    return 0;
-  });
-}
 
 async function save(call: Call, path: string): Promise<Manifest> {
   const [workspace, bar, stopped] = [call.workspace(), new Progress(), call.stopped()];

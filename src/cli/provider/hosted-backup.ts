@@ -3,17 +3,24 @@ import { resolve } from 'node:path';
 import type { ExitCode } from '../shared/failure.ts';
 import { nonEmpty } from '../shared/flags.ts';
 import { type Define, examples } from '../shared/frame.ts';
+import { writeOutput } from '../shared/output-file.ts';
 import { backUpDatabase } from './database-backup.ts';
 
 export const define: Define = (command, frame) => {
   command
-    .argument('<file>', 'file to write; an older backup of that name is replaced', nonEmpty('the file'))
+    .argument(
+      '<file>',
+      'file to write, or - for stdout; an older backup of that name is replaced',
+      nonEmpty('the file'),
+    )
     .requiredOption('--db <file>', 'database file of "cotal hosted serve"', nonEmpty('--db'))
     .action(
-      frame.action<[file: string, flags: { db: string }]>(async (call, named, { db }): Promise<ExitCode> => {
-        const file = resolve(named);
-        const messages = backUpDatabase(resolve(db), file);
-        call.out.answer({ file, db, messages }, `✓ saved ${db} in ${file} (messages: ${messages})`);
+      frame.action<[file: string, flags: { db: string }]>(async (call, file, { db }): Promise<ExitCode> => {
+        await writeOutput(call, { file, followsLinks: true, code: 'backup.failed' }, async (path, isStdout) => {
+          const messages = backUpDatabase(resolve(db), path);
+          const text = `✓ saved ${db} in ${isStdout ? 'stdout' : path} (messages: ${messages})`;
+          return { record: { file: path, db, messages }, text };
+        });
         return 0;
       }),
     );

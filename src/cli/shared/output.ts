@@ -3,8 +3,9 @@
  * coloured on a terminal. Remarks, warnings and spinners always go to stderr. In a service with COTAL_LOG_FORMAT=json, each
  * answer and remark is a log record.
  */
-import { writeFileSync } from 'node:fs';
+import { createWriteStream, writeFileSync } from 'node:fs';
 import { Socket } from 'node:net';
+import type { Writable } from 'node:stream';
 import { styleText } from 'node:util';
 import { levelOfLine, recordLine } from '../../services/log/record-line.ts';
 import { Progress } from './progress.ts';
@@ -21,12 +22,13 @@ export class Output {
   readonly json: boolean;
   #closed: (() => void)[] = [];
   #service: string | undefined;
+  #isRaw = false;
 
   constructor({ json }: { json: boolean }) {
     this.json = json;
     process.stdout.on('error', (error: NodeJS.ErrnoException) => {
       // EIO: the terminal was closed.
-      if (error.code !== 'EPIPE' && error.code !== 'EIO') throw error;
+      if (error.code !== 'EPIPE' && error.code !== 'EIO' && !this.#isRaw) throw error;
       for (const tell of this.#closed.splice(0)) tell();
     });
     // Remarks that nobody reads any more do not end the command.
@@ -73,6 +75,16 @@ export class Output {
     }
   }
 
+  /**
+   * Returns stdout as a stream for a file's bytes. The caller handles its errors and awaits its writes, so a command that
+   * gives up can exit although the reader has stalled.
+   */
+  raw(): Writable {
+    this.#isRaw = true;
+    // For a file, Node's own stream would take a short write on a full disk for a whole one.
+    return process.stdout instanceof Socket ? process.stdout : createWriteStream('', { fd: STDOUT, autoClose: false });
+  }
+
   /** Clears the screen if stdout is a terminal. Does nothing otherwise, or with `--json`. */
   clear(): void {
     if (!this.json && process.stdout.isTTY === true) process.stdout.write('\x1b[H\x1b[2J');
@@ -113,7 +125,7 @@ export class Output {
     return new Promise((resolve) => {
       // A file was written synchronously, and a full device refuses even an empty write.
       if (!(process.stdout instanceof Socket)) return resolve();
-      if (process.stdout.destroyed || process.stdout.errored !== null) return resolve();
+      if (this.#isRaw || process.stdout.destroyed || process.stdout.errored !== null) return resolve();
       process.stdout.write('', () => resolve());
     });
   }

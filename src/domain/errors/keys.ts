@@ -37,6 +37,11 @@ export const keyErrors = defineErrors({
     template: 'the rotation of agent {principal} is not finished',
     help: 'Nothing was changed. "cotal doctor --fix" finishes it; then run this command again.',
   },
+  'export.failed': {
+    kind: 'fatal',
+    template: 'cannot export to {path}: {reason}',
+    help: 'The agent and its credential are unchanged.',
+  },
   'agent.refused': {
     kind: 'refuse',
     template: 'the servers refuse the credential that this workspace has for agent {principal}',
