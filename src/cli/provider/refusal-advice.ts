@@ -6,7 +6,7 @@ import { KEY_REFUSALS } from '../../provider/link/workspace-key.ts';
 export function refusalAdvice({ code, message }: Failure): string {
   if (KEY_REFUSALS.includes(code))
     return 'The stored token is unchanged. Correct COTAL_WORKSPACE_KEY, or give the node of another workspace its own --node-id.';
-  // A refused key has the same code as a refused token, but only the key is used to make a token.
+  // The request for a new token is authorized by the workspace key, so there these codes mean that the key was refused.
   if (['unauthorized', 'forbidden'].includes(code) && message.startsWith(NO_TOKEN_MADE))
     return 'No message was lost. Correct COTAL_WORKSPACE_KEY.';
   if (['unauthorized', 'node_token_proof_required'].includes(code))

@@ -26,16 +26,35 @@ const NULL = "TypeError: Cannot read properties of null (reading 'x')";
 it.each([
   ['esm.mjs', 'const f = () => null.x;\nf();', [NULL, 'at esm.mjs', 'at esm.mjs']],
   ['common.cjs', 'null.x', [NULL, 'at common.cjs']],
-  ['missing.js', undefined, ["Error: Cannot find module 'missing.js'"]],
+  ['missing.js', undefined, ["Error: Cannot find module 'missing.js'", /MODULE_NOT_FOUND/, /requireStack/]],
   ['syntax.cjs', '\nconst x = ;', ['syntax.cjs:2', "SyntaxError: Unexpected token ';'"]],
+  ['brace.cjs', 'if (true) {\n', ['brace.cjs:2', 'SyntaxError: Unexpected end of input']],
   ['rejected.mjs', 'Promise.reject(new Error("no"))', ['Error: no', 'at rejected.mjs']],
   ['lines.cjs', 'throw new Error("a\\n\\nError: b\\nc")', ['Error: a', '', 'Error: b', 'c', 'at lines.cjs']],
   ['long.cjs', 'throw new Error([..."abcdefghijklm"].join("\\n"))', ['Error: a', ...'bcde…ijklm', 'at long.cjs']],
   ['class.cjs', 'class Declined extends Error {}\nthrow new Declined("no")', [/^Declined.*: no$/, 'at class.cjs']],
   ['package.cjs', 'require("deep").go(5)', [NULL, 'at package.cjs']],
   ['recursion.cjs', 'const f = () => f();\nf();', [/^RangeError/, ...Array(3).fill('at recursion.cjs')]],
-  ['properties.mjs', 'import fs from "fs";\nfs.readFileSync("none")', [/^Error: ENOENT/, 'at properties.mjs']],
-  ['event.cjs', 'require("child_process").spawn("./none")', ['Error: spawn ./none ENOENT']],
+  [
+    'status.cjs',
+    'throw Object.assign(new Error("no"), { status: 402 })',
+    ['Error: no', 'at status.cjs', '  status: 402'],
+  ],
+  [
+    'event.cjs',
+    'const e = new Error("no");\nnew (require("events"))().emit("error", e)',
+    ['Error: no', 'at event.cjs', 'at event.cjs'],
+  ],
+  [
+    'any.mjs',
+    'await Promise.any([Promise.reject(new Error("down"))])',
+    [/AggregateError/, /errors/, '    Error: down'],
+  ],
+  [
+    'named.cjs',
+    'class Declined extends Error { name = "Declined" }\nconsole.error(new Declined("no"))',
+    ['Declined: no', 'at named.cjs'],
+  ],
   [
     'cause.cjs',
     'try { null.x } catch (cause) { throw new Error("outer", { cause }) }',
@@ -43,7 +62,7 @@ it.each([
   ],
   [
     'caught.cjs',
-    'console.error("starting");\ntry { null.x } catch (error) { console.error("failed:", error) }',
+    'console.error("Error: retrying");\ntry { null.x } catch (error) { console.error("failed:", error) }',
     [`failed: ${NULL}`, 'at caught.cjs'],
   ],
   ['second.cjs', 'console.error(new Error("harmless"));\nnull.x', [NULL, 'at second.cjs']],
@@ -56,7 +75,9 @@ it.each([
   ['went-on.cjs', 'console.error(new Error("harmless"));\nconsole.error("the real reason")'],
   ['indented.cjs', 'console.error(new Error("harmless"));\nconsole.error("  the real reason")'],
   ['cut.cjs', 'throw new Error("a long message\\n".repeat(200))'],
-  ['trace.cjs', 'console.error(new Error("harmless"));\nconsole.trace("here")'],
+  ['object.cjs', 'console.error(new Error("harmless"));\nconsole.error("  the reason:", { text: "x".repeat(80) })'],
+  ['at-least.cjs', 'console.error(new Error("harmless"));\nconsole.error("    at least one price is missing")'],
+  ['nameless.cjs', 'console.error(new Error("harmless"));\nconsole.error(new Error().stack.replace("Error", "here"))'],
   ['text.cjs', 'throw "no error"'],
 ])('%s keeps its last five lines', (name, source) => {
   const stored = storedOf(name, source);
