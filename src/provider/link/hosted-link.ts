@@ -10,7 +10,7 @@ import { wsDialer } from './ws-dialer.ts';
 
 /** Where the node's token comes from: read as it is, or created with the workspace key. */
 export type TokenFrom =
-  | { readonly kind: 'read'; readonly read: (renew: boolean) => string | undefined }
+  | { readonly kind: 'read'; readonly read: () => string | undefined }
   | { readonly kind: 'made'; readonly workspaceKey: string; readonly store: TokenStore };
 
 export interface HostedLinkOptions

@@ -25,9 +25,9 @@ export interface TokenStore {
 }
 
 /** Reads the token again for each attempt, so that a changed file takes effect. */
-export const readTokens = (read: (renew: boolean) => string | undefined): TokenSource => ({
-  async read({ renew }) {
-    const token = read(renew)?.trim();
+export const readTokens = (read: () => string | undefined): TokenSource => ({
+  async read() {
+    const token = read()?.trim();
     return token === undefined || token === ''
       ? { kind: 'unavailable', code: 'token_missing', message: 'there is no token to read' }
       : { kind: 'token', token };
