@@ -1,7 +1,6 @@
 /** `-`, pipes, devices and links where a command takes a file. The devices are terminals of the test's own. */
 import { execFileSync } from 'node:child_process';
 import { existsSync, lstatSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, symlinkSync } from 'node:fs';
-import { constants, open } from 'node:fs/promises';
 import { createServer } from 'node:http';
 import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
@@ -91,7 +90,7 @@ it('export refuses a link to its redirected stdout or stderr, and replaces any o
 });
 
 it('the backups save through a link to a redirected stdout', async () => {
-  await bash(`cotal backup to-stdout > mesh; ${HOSTED} to-stdout > hosted`);
+  expect(await bash(`cotal backup to-stdout > mesh && ${HOSTED} to-stdout > hosted`)).toMatchObject({ code: 0 });
   expect(readArchive(at('mesh'), () => {}).space).toBe('main');
   expect([workspacesIn(at('hosted')), isUntouched()]).toEqual([[{ name: 'acme' }], true]);
 });
@@ -154,29 +153,15 @@ describe('cotal provider', () => {
     expect([(await stop()).code, new Set(server.tokens)]).toEqual([0, new Set(['first'])]);
   });
 
-  it('takes each new token of a named pipe, and waits for a writer only after a refusal', async () => {
+  it('takes a new token from a named pipe for each connection, and the last one if the writer sends nothing', async () => {
     const { server, dialled, stop } = await provider('--token-file pipe');
-    const used = (token: string) =>
-      until(
-        () => server.tokens.includes(token),
-        () => server.tokens,
-        60_000,
-      );
-    await bash('echo first > pipe');
-    await dialled(3);
-    // This reader keeps the token in the pipe, even if the link has just finished a read.
-    const reader = await open(at('pipe'), constants.O_RDONLY | constants.O_NONBLOCK);
-    await bash('echo second > pipe');
-    await used('second').finally(() => reader.close());
-
-    server.status = 401;
-    await dialled(server.tokens.length + 1);
-    const before = server.tokens.length;
-    await bash('echo third > pipe');
-    await used('third');
-    expect(server.tokens.slice(before)).toEqual(['third']);
+    for (const [index, sent] of ['first', 'second', '', 'third'].entries()) {
+      await bash(`printf '${sent}' > pipe`);
+      await dialled(index + 1);
+    }
     // It waits for the next writer now, and handles no signal meanwhile.
     await stop('SIGKILL');
+    expect(server.tokens).toEqual(['first', 'second', 'second', 'third']);
   });
 
   it.each([

@@ -1,5 +1,5 @@
 /** `cotal backup`: saves a running space in one file. */
-import { statSync } from 'node:fs';
+import { existsSync, realpathSync, statSync } from 'node:fs';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import type { Manifest } from '../../launcher/backup/archive.ts';
 import { backUp } from '../../launcher/backup/backup.ts';
@@ -27,9 +27,11 @@ export const define: Define = (command, frame) => {
     .action(
       frame.action(async (call, file: string): Promise<ExitCode> => {
         await writeOutput(call, { file, followsLinks: true, code: 'backup.failed' }, async (path, isStdout) => {
+          // Resolve it first: after the save, a link to a redirected stdout still leads to the replaced file.
+          const target = existsSync(path) ? realpathSync(path) : path;
           const { space, startedAt } = await save(call, path);
-          const bytes = statSync(path).size;
-          const warning = isStdout ? undefined : gitWarning(path);
+          const bytes = statSync(target).size;
+          const warning = isStdout ? undefined : gitWarning(target);
           if (warning !== undefined) call.out.remark(warning);
           const text = savedText(space, isStdout ? 'stdout' : path, bytes);
           return { record: { file: path, space, startedAt, bytes }, text };
