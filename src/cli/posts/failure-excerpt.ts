@@ -22,9 +22,9 @@ const withoutMiddle = (lines: string[]): string[] =>
 /** Returns the last lines, unless a longer text ends in an error: then its message, first user frames and properties. */
 export function excerptOf(text: string): string[] {
   const lines = text.split('\n');
-  const { 0: ending = '', 1: frames = '', 2: properties = '', index } = ENDING.exec(text) ?? {};
+  const [ending = '', frames = '', properties = ''] = ENDING.exec(text) ?? [];
   // Look only below any earlier stack, so as not to show the message of another error.
-  const above = text.slice(0, index).replace(/^.*\n {4}at /s, '');
+  const above = text.slice(0, text.length - ending.length).replace(/^.*\n {4}at /s, '');
   const { place = '', message } = MESSAGES.map((pattern) => pattern.exec(above)?.groups).find(Boolean) ?? {};
   if (lines.length <= LAST_LINES || !/\n +at .*:\d+:\d+/.test(ending) || !message) return lines.slice(-LAST_LINES);
   return [

@@ -20,7 +20,7 @@ interface OutputFile {
 type Write = (path: string, isStdout: boolean) => Promise<{ record: object; text: string }>;
 
 /**
- * Has the file written, and prints the answer: on stderr, if the file goes to stdout. The file is complete before its
+ * Calls `write`, and prints the answer: on stderr, if the file goes to stdout. The file is complete before its
  * first byte is sent, so a slow reader holds up no snapshot.
  * @throws Plane3Error with `code`, before `write` is called if the place is unfit.
  */

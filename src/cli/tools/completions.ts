@@ -63,7 +63,7 @@ const known = (commands: readonly CommandInfo[]): string =>
     .filter((key) => key !== '')
     .join('|')}|`;
 
-/** Has bash complete file names. bash 3.2, which macOS ships, has no `compopt`, and completes nothing there. */
+/** Tells bash to complete file names. bash 3.2, which macOS ships, has no `compopt`, and completes nothing there. */
 const BASH_FILES = 'compopt -o default 2>/dev/null; COMPREPLY=()';
 
 /**

@@ -17,8 +17,8 @@ export function kindOf(path: string): FileKind | undefined {
 }
 
 /**
- * Why a new file must not be renamed to this path: it would take the place of a pipe or a device, or of a link such as
- * /dev/stdout. Undefined if it may.
+ * Says why a new file must not replace this path, or returns undefined if nothing speaks against that. A rename would
+ * destroy a pipe, a device, or a link such as /dev/stdout.
  * @param followsLinks Whether the caller replaces the target of a link, and not the link itself.
  */
 export function whyNotReplaceable(path: string, { followsLinks = false } = {}): string | undefined {
@@ -35,7 +35,7 @@ function isOpenAs(descriptor: number, path: string): boolean {
   return open.dev === named.dev && open.ino === named.ino;
 }
 
-/** Whether it is a pipe without a name, as a shell's `<(…)` is. Its real path is missing on Linux, and in /dev/fd on macOS. */
+/** Whether it is a pipe without a name, such as `<(…)`. On Linux that has no real path; on macOS its real path is in /dev/fd. */
 export function isAnonymousPipe(path: string): boolean {
   if (kindOf(path) !== 'pipe') return false;
   try {
