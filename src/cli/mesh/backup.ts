@@ -27,7 +27,7 @@ export const define: Define = (command, frame) => {
     .action(
       frame.action(async (call, file: string): Promise<ExitCode> => {
         await writeOutput(call, { file, followsLinks: true, code: 'backup.failed' }, async (path, isStdout) => {
-          // Resolve it first: after the save, a link to a redirected stdout still leads to the replaced file.
+          // Resolve it first: after the save, a link to a redirected stdout leads to the old, deleted file.
           const target = existsSync(path) ? realpathSync(path) : path;
           const { space, startedAt } = await save(call, path);
           const bytes = statSync(target).size;

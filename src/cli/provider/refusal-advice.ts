@@ -6,7 +6,7 @@ import { KEY_REFUSALS } from '../../provider/link/workspace-key.ts';
 export function refusalAdvice({ code, message }: Failure): string {
   if (KEY_REFUSALS.includes(code))
     return 'The stored token is unchanged. Correct COTAL_WORKSPACE_KEY, or give the node of another workspace its own --node-id.';
-  // The request for a new token is authorized by the workspace key, so there these codes mean that the key was refused.
+  // A request for a new token sends the workspace key. So if that request gets one of these codes, the key is wrong.
   if (['unauthorized', 'forbidden'].includes(code) && message.startsWith(NO_TOKEN_MADE))
     return 'No message was lost. Correct COTAL_WORKSPACE_KEY.';
   if (['unauthorized', 'node_token_proof_required'].includes(code))

@@ -76,8 +76,8 @@ export class Output {
   }
 
   /**
-   * Returns stdout as a stream for a file's bytes. The caller must handle its errors and await its writes. `flushed` then
-   * waits for nothing, so that a stalled reader cannot keep an interrupted command from exiting.
+   * Returns stdout as a stream for a file's bytes. The caller must handle its errors and await its writes. After this call,
+   * `flushed` waits for nothing, so that a stalled reader cannot keep an interrupted command from exiting.
    */
   raw(): Writable {
     this.#isRaw = true;

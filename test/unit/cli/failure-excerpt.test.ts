@@ -62,8 +62,18 @@ it.each([
   ],
   [
     'caught.cjs',
-    'console.error("Error: retrying");\ntry { null.x } catch (error) { console.error("failed:", error) }',
+    'console.error("retry 1 error: timeout");\ntry { null.x } catch (error) { console.error("failed:", error) }',
     [`failed: ${NULL}`, 'at caught.cjs'],
+  ],
+  [
+    'logged.cjs',
+    'console.error(new Error("a\\nb\\nstatus: Server Error"))',
+    ['Error: a', 'b', 'status: Server Error', 'at logged.cjs'],
+  ],
+  [
+    'script.cjs',
+    'throw Object.assign(new Error("no"), { why: ["я".repeat(80)] })',
+    ['Error: no', 'at script.cjs', '  why: [', /я/],
   ],
   ['second.cjs', 'console.error(new Error("harmless"));\nnull.x', [NULL, 'at second.cjs']],
 ])('%s is shown with its message and its own frames', (name, source, expected) => {
