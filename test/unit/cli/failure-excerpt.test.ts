@@ -30,7 +30,7 @@ it.each([
   ['syntax.cjs', '\nconst x = ;', ['syntax.cjs:2', "SyntaxError: Unexpected token ';'"]],
   ['brace.cjs', 'if (true) {\n', ['brace.cjs:2', 'SyntaxError: Unexpected end of input']],
   ['rejected.mjs', 'Promise.reject(new Error("no"))', ['Error: no', 'at rejected.mjs']],
-  ['lines.cjs', 'throw new Error("a\\n\\nError: b\\nc")', ['Error: a', '', 'Error: b', 'c', 'at lines.cjs']],
+  ['lines.cjs', 'throw new Error("a\\n\\nError: b\\nc")', ['Error: a', 'Error: b', 'c', 'at lines.cjs']],
   ['long.cjs', 'throw new Error([..."abcdefghijklm"].join("\\n"))', ['Error: a', ...'bcde…ijklm', 'at long.cjs']],
   ['class.cjs', 'class Declined extends Error {}\nthrow new Declined("no")', [/^Declined.*: no$/, 'at class.cjs']],
   ['package.cjs', 'require("deep").go(5)', [NULL, 'at package.cjs']],
@@ -62,7 +62,7 @@ it.each([
   ],
   [
     'caught.cjs',
-    'console.error("retry 1 error: timeout");\ntry { null.x } catch (error) { console.error("failed:", error) }',
+    'console.error("Retry: error: timeout");\ntry { null.x } catch (error) { console.error("failed:", error) }',
     [`failed: ${NULL}`, 'at caught.cjs'],
   ],
   [
@@ -83,6 +83,7 @@ it.each([
 
 it.each([
   ['went-on.cjs', 'console.error(new Error("harmless"));\nconsole.error("the real reason")'],
+  ['same-line.cjs', 'console.error(new Error("failed"), "cannot reach db:5432")'],
   ['indented.cjs', 'console.error(new Error("harmless"));\nconsole.error("  the real reason")'],
   ['cut.cjs', 'throw new Error("a long message\\n".repeat(200))'],
   ['object.cjs', 'console.error(new Error("harmless"));\nconsole.error("  the reason:", { text: "x".repeat(80) })'],
@@ -97,6 +98,7 @@ it.each([
 it.each([
   ['Python', `Traceback (most recent call last):\n${'  File "a.py", line 1, in f\n    f()\n'.repeat(3)}KeyError: 'x'`],
   ['Java', `java.io.IOException: no${'\n    at com.example.Main.run(Main.java:12)'.repeat(6)}`],
+  ['a log above a short stack', `${'page\n'.repeat(6)}FATAL: locked\nError: failed\n    at f (/app/a.js:1:1)`],
   ['a short output', 'order 17\nError: no\n    at f (/app/a.js:1:1)'],
 ])('%s keeps its last five lines', (_, stored) => {
   expect(excerptOf(stored)).toEqual(stored.split('\n').slice(-5));
