@@ -2,37 +2,49 @@
 const LAST_LINES = 5;
 const USER_FRAMES = 3;
 
+/** A stack frame, with no other text after its position. */
+const FRAME = String.raw`at (?:(?!:\d+:\d+\)? ).)*(?::\d+:\d+\)?|<anonymous>\)?|\(index \d+\))`;
+const FRAMES = String.raw`(?:\n {4}${FRAME}|\n {4}\.\.\. \d+ lines matching .*|\nEmitted 'error' event .*)*`;
 /** Matches the end of a text: stack frames, an error's properties in braces, and the version of Node.js. Each is optional. */
-const ENDING =
-  /((?:\n {4}(?:at .*(?::\d+:\d+|>|index \d+)\)?|\.\.\. .*)|\nEmitted .*)*)(?: \{((?:\n .*|\n)*)\n\})?(?:\n+Node\.js v\S+)?$/;
+const ENDING = new RegExp(String.raw`(${FRAMES})(?: \{((?:\n .*|\n)*)\n\})?(?:\n+Node\.js v\S+)?$`);
+/** Matches the lines among the properties that only close a bracket, or are frames of a nested error. */
+const CLUTTER = new RegExp(String.raw`^[ \]},]*$|^ +(${FRAME}|\.\.\. \d+ lines matching)`);
 /** Matches an uncaught error's message. Above it, Node.js prints the error's place, that line of code, and a caret. */
 const UNCAUGHT = /^(?<place>(\/|file:|node:).*:\d+)\n.*\n[ \t^]*\n+(?<message>[\s\S]+)/m;
-/** Matches a logged error's message, from the first line with a name such as `TypeError`. */
+/** Matches a logged error's message, from the first line that contains a name such as `TypeError`. */
 const LOGGED = /^(?<message>.*(Error|Exception)( \[\w+\]|\])?(:|$)[\s\S]*)/m;
-/** Matches the message of an error with any other name. It is tried last, because a log line can look the same. */
+/** Matches a message such as `Declined: …`. It is tried last, because a log line can look the same. */
 const NAMED = /^(?<message>([A-Z]\w*|error): [\s\S]*)/m;
-/** Marks the frames of Node.js, of packages, and of plane3, which in a clone is not under `node_modules`. */
-const FOREIGN = [' node:', '(node:', '/node_modules/', new URL('../../', import.meta.url).pathname];
+/** The folder of plane3's own code, which in a clone is not under `node_modules`. */
+const OWN_CODE = new URL('../../', import.meta.url).pathname;
 
-const isUserFrame = (line: string): boolean => /:\d+:\d+/.test(line) && !FOREIGN.some((mark) => line.includes(mark));
 const withoutMiddle = (lines: string[]): string[] =>
   lines.length > 2 * LAST_LINES ? [...lines.slice(0, LAST_LINES), '…', ...lines.slice(-LAST_LINES)] : lines;
 
-/** If the text ends in a JavaScript error, returns its message, first user frames and properties; otherwise the last lines. */
+/** The first frames of the user's code, or of packages if the user's code has none. */
+function firstFrames(frames: string): string[] {
+  const outsideNode = frames.split('\n').filter((line) => /:\d+:\d+/.test(line) && !/[ (]node:/.test(line));
+  const ofUser = outsideNode.filter((line) => !line.includes('/node_modules/') && !line.includes(OWN_CODE));
+  return (ofUser.length > 0 ? ofUser : outsideNode).slice(0, USER_FRAMES);
+}
+
+/** If the text ends in a JavaScript error, returns its message, first frames and properties; otherwise the last lines. */
 export function excerptOf(text: string): string[] {
+  const lines = text.split('\n');
   const [ending = '', frames = '', properties = ''] = ENDING.exec(text) ?? [];
   const before = text.slice(0, text.length - ending.length);
   // Look only below any earlier stack, so as not to show the message of another error.
   const own = before.replace(/^.*\n {4}at /s, '');
   const { place = '', message } = (UNCAUGHT.exec(own) ?? LOGGED.exec(own) ?? NAMED.exec(own))?.groups ?? {};
-  if (!message || !/\n +at .*:\d+:\d+/.test(ending)) return text.split('\n').slice(-LAST_LINES);
-  // If the error is short, the last lines also include output above it, which may name the cause.
-  const count = Math.max(message.split('\n').length, LAST_LINES + 1 - ending.split('\n').length);
+  if (lines.length <= LAST_LINES || !message || !/\n +at .*:\d+:\d+/.test(ending)) return lines.slice(-LAST_LINES);
+  const above = before.split('\n');
+  // Start no later than the last lines do, because the output just above a short stack may name the cause.
+  const start = Math.min(above.length - message.split('\n').length, lines.length - LAST_LINES);
   return [
     // The frames of a syntax error do not say where it is, so its place is shown.
     ...(message.startsWith('SyntaxError') && /^(\/|file:)/.test(place) ? [place] : []),
-    ...withoutMiddle(before.split('\n').slice(-count).filter(Boolean)),
-    ...frames.split('\n').filter(isUserFrame).slice(0, USER_FRAMES),
-    ...withoutMiddle(properties.split('\n').filter((line) => !/^ +(at|\.\.\.) |^[ \]},]*$/.test(line))),
+    ...withoutMiddle(above.slice(start).filter(Boolean)),
+    ...firstFrames(frames),
+    ...withoutMiddle(properties.split('\n').filter((line) => !CLUTTER.test(line))),
   ];
 }

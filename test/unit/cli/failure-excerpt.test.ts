@@ -34,6 +34,12 @@ it.each([
   ['long.cjs', 'throw new Error([..."abcdefghijklm"].join("\\n"))', ['Error: a', ...'bcde…ijklm', 'at long.cjs']],
   ['class.cjs', 'class Declined extends Error {}\nthrow new Declined("no")', [/^Declined.*: no$/, 'at class.cjs']],
   ['package.cjs', 'require("deep").go(5)', [NULL, 'at package.cjs']],
+  ['only-package.cjs', 'require("deep").go(20)', [NULL, ...Array(3).fill('at deep.js')]],
+  [
+    'nested.cjs',
+    'throw new Error("no", { cause: new Error("bad\\nat least one") })',
+    ['Error: no', 'at nested.cjs', /bad$/, /at least one$/],
+  ],
   ['recursion.cjs', 'const f = () => f();\nf();', [/^RangeError/, ...Array(3).fill('at recursion.cjs')]],
   [
     'status.cjs',
@@ -83,7 +89,8 @@ it.each([
 
 it.each([
   ['went-on.cjs', 'console.error(new Error("harmless"));\nconsole.error("the real reason")'],
-  ['same-line.cjs', 'console.error(new Error("failed"), "cannot reach db:5432")'],
+  ['same-line.cjs', 'console.error(new Error("failed"), "expired at 12:30:05")'],
+  ['emitted.cjs', 'console.error(new Error("harmless"));\nconsole.error("Emitted 0 rows: disk full")'],
   ['indented.cjs', 'console.error(new Error("harmless"));\nconsole.error("  the real reason")'],
   ['cut.cjs', 'throw new Error("a long message\\n".repeat(200))'],
   ['object.cjs', 'console.error(new Error("harmless"));\nconsole.error("  the reason:", { text: "x".repeat(80) })'],
