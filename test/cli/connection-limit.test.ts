@@ -74,7 +74,7 @@ it('at the limit, the operator lists, retries, drops and cancels jobs', async ()
   await clerk.work(() => Promise.reject(new Error('broken')), { attempts: 1, limit: 2 });
   expect(await leak('boss')).toMatchObject({ code: 'broker.full' });
 
-  expect((await ran('parked')).stdout.match(/: broken$/gm)).toHaveLength(2);
+  expect((await ran('parked')).stdout.match(/parked at .*: broken$/gm)).toHaveLength(2);
   expect((await ran('job one --retry')).stdout).toContain('is pending again');
   expect((await ran('parked --as clerk --drop all')).stdout).toContain('was dropped');
   const waiting = boss.ask({ to: 'clerk', id: 'one' }).catch((error) => error);
