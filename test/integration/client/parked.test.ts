@@ -76,8 +76,12 @@ it('a post of the maximum size is parked and retried intact after the channel’
   await post(text);
   for await (const each of bob.read({ limit: 1, follow: true })) await each.park('\0'.repeat(500), { stderr: text });
   await readAll(carol, { limit: 1, idleMs: 30_000 });
-  await until(async () => (await daemon.exhibit.owed())?.entries === 0, 'its entries stay');
-  expect(await daemon.exhibit.owed()).toEqual({ entries: 0, oldestAgeMs: 0, parked: 1 });
+  // Check the reading that had no entries: a later one can count an entry that is removed while the count is made.
+  const owed = await until(async () => {
+    const reading = await daemon.exhibit.owed();
+    return reading?.entries === 0 && reading;
+  }, 'its entries stay');
+  expect(owed).toEqual({ entries: 0, oldestAgeMs: 0, parked: 1 });
   const [{ key }] = await parkedOf(bob);
   expect(await carol.retryParked(key)).toBe(false);
   await bob.retryParked(key);
