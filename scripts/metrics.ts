@@ -42,17 +42,17 @@ const PER_PROCESS = ['Serving', 'Broker'];
 /** A process that is down reports no metric, so the dashboard also shows Prometheus's own `up`. */
 const UP: [string, MetricEntry] = ['up', { kind: 'gauge', help: '1 if the scrape succeeded.', panel: 'Serving' }];
 
-/** Label matchers for the jobs of deploy/prometheus.yml, by metric. */
-const MATCHERS: Record<string, string> = {
-  up: '{job=~"plane3-(delivery|manager|provider)"}',
-  // Only a daemon measures outages. The other processes always report 0.
-  plane3_outage_seconds: '{job!~"plane3-(manager|provider)"}',
+/** The series to show, for metrics whose panel needs only some jobs of deploy/prometheus.yml. */
+const SERIES: Record<string, string> = {
+  up: 'up{job=~"plane3-(delivery|manager|provider)"}',
+  // A manager or a link always reports 0. But a program that is scraped as a manager may embed a daemon too.
+  plane3_outage_seconds: 'plane3_outage_seconds{job!~"plane3-(manager|provider)"} or plane3_outage_seconds > 0',
 };
 
 const queryOf = ([name, { kind, panel, labels = [], over = 'sum' }]: [string, MetricEntry]) => {
   const kept = ['space', ...(PER_PROCESS.includes(panel) ? ['job', 'instance'] : []), ...labels];
   const by = `by (${kept.join(', ')})`;
-  const series = `${name}${MATCHERS[name] ?? ''}`;
+  const series = SERIES[name] ?? name;
   return {
     expr: kind === 'counter' ? `sum ${by} (rate(${series}[$__rate_interval]))` : `${over} ${by} (${series})`,
     legendFormat: `${name} ${kept.map((label) => `{{${label}}}`).join(' ')}`,

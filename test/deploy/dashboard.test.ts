@@ -63,6 +63,10 @@ describe.each([
     expectLines('Broker', 'plane3_outage_seconds', scraped, { [daemon]: 20, [standby]: 19 });
   });
 
+  it('"Broker" shows the outage of a program that embeds a daemon, and is scraped as a manager', () => {
+    expectLines('Broker', 'plane3_outage_seconds', { [manager]: '7x5' }, { [manager]: 7 });
+  });
+
   it('"Broker" shows the stalls of each process, the manager included', () => {
     const scraped = { [daemon]: '0+30x5', [standby]: '0x5', [manager]: '0+15x5' };
     expectLines('Broker', 'plane3_stall_seconds_total', scraped, { [daemon]: 0.5, [standby]: 0, [manager]: 0.25 });

@@ -73,7 +73,7 @@ describe('the files generated from the catalogue of metrics', () => {
     const known: Record<string, Pick<MetricEntry, 'kind' | 'labels'>> = { ...metrics, up: { kind: 'gauge' } };
     const targets = readBoard().panels.flatMap(({ title, targets }) => targets.map((each) => ({ title, ...each })));
     const asked = targets.map(({ title, expr, legendFormat }) => {
-      const withoutJobs = expr.replace(/\{job[=!]~"[^"]+"\}/, '');
+      const withoutJobs = expr.replace(/(\w+)\{job[=!]~"[^"]+"\}( or \1 > 0)?/, '$1');
       const [, labels = '', rate, counted, gauge] =
         /^(?:sum|min|max) by \(([\w, ]+)\) \((?:(rate)\((\w+)\[\$__rate_interval\]\)|(\w+))\)$/.exec(withoutJobs) ?? [];
       const name = counted ?? gauge ?? '';
