@@ -8,7 +8,7 @@ const FRAMES = String.raw`(?:\n {4}${FRAME}|\n {4}\.\.\. \d+ lines matching .*|\
 /** Matches the end of a text: stack frames, an error's properties in braces, and the version of Node.js. Each is optional. */
 const ENDING = new RegExp(String.raw`(${FRAMES})(?: \{((?:\n .*|\n)*)\n\})?(?:\n+Node\.js v\S+)?$`);
 /** Matches the lines among the properties that only close a bracket, or are frames of a nested error. */
-const CLUTTER = new RegExp(String.raw`^[ \]},]*$|^ +(${FRAME}|\.\.\. \d+ lines matching)`);
+const CLUTTER = new RegExp(String.raw`^[ \]},]*$|^ +(${FRAME}(,| \{)?$|\.\.\. \d+ lines matching)`);
 /** Matches an uncaught error's message. Above it, Node.js prints the error's place, that line of code, and a caret. */
 const UNCAUGHT = /^(?<place>(\/|file:|node:).*:\d+)\n.*\n[ \t^]*\n+(?<message>[\s\S]+)/m;
 /** Matches a logged error's message, from the first line that contains a name such as `TypeError`. */
@@ -21,7 +21,7 @@ const OWN_CODE = new URL('../../', import.meta.url).pathname;
 const withoutMiddle = (lines: string[]): string[] =>
   lines.length > 2 * LAST_LINES ? [...lines.slice(0, LAST_LINES), '…', ...lines.slice(-LAST_LINES)] : lines;
 
-/** The first frames of the user's code, or of packages if the user's code has none. */
+/** The first frames of the user's code, or, if it has none, the first that are not those of Node.js. */
 function firstFrames(frames: string): string[] {
   const outsideNode = frames.split('\n').filter((line) => /:\d+:\d+/.test(line) && !/[ (]node:/.test(line));
   const ofUser = outsideNode.filter((line) => !line.includes('/node_modules/') && !line.includes(OWN_CODE));
@@ -38,7 +38,7 @@ export function excerptOf(text: string): string[] {
   const { place = '', message } = (UNCAUGHT.exec(own) ?? LOGGED.exec(own) ?? NAMED.exec(own))?.groups ?? {};
   if (lines.length <= LAST_LINES || !message || !/\n +at .*:\d+:\d+/.test(ending)) return lines.slice(-LAST_LINES);
   const above = before.split('\n');
-  // Start no later than the last lines do, because the output just above a short stack may name the cause.
+  // Include any output among the text's last lines: just above a short stack, it may name the cause.
   const start = Math.min(above.length - message.split('\n').length, lines.length - LAST_LINES);
   return [
     // The frames of a syntax error do not say where it is, so its place is shown.

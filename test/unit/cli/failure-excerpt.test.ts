@@ -36,6 +36,11 @@ it.each([
   ['package.cjs', 'require("deep").go(5)', [NULL, 'at package.cjs']],
   ['only-package.cjs', 'require("deep").go(20)', [NULL, ...Array(3).fill('at deep.js')]],
   [
+    'time.cjs',
+    'throw new Error("no", { cause: new Error("bad\\nat 12:30:05 the disk was full") })',
+    ['Error: no', 'at time.cjs', /bad$/, /disk was full$/],
+  ],
+  [
     'nested.cjs',
     'throw new Error("no", { cause: new Error("bad\\nat least one") })',
     ['Error: no', 'at nested.cjs', /bad$/, /at least one$/],
