@@ -1,11 +1,12 @@
 /** `cotal backup`: saves a running space in one file. */
-import { existsSync, realpathSync, statSync } from 'node:fs';
+import { existsSync, statSync } from 'node:fs';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import type { Manifest } from '../../launcher/backup/archive.ts';
 import { backUp } from '../../launcher/backup/backup.ts';
 import { forCommand } from '../../launcher/cluster/command-connection.ts';
 import { meshKeys } from '../../services/local/keys/auth-store.ts';
 import { gitWarning } from '../../services/local/keys/git.ts';
+import { targetOf } from '../../services/local/workspace/files.ts';
 import { connectOnce } from '../../services/nats/connection/connect.ts';
 import { dialError } from '../../services/nats/connection/dial-error.ts';
 import type { ExitCode } from '../shared/failure.ts';
@@ -28,7 +29,7 @@ export const define: Define = (command, frame) => {
       frame.action(async (call, file: string): Promise<ExitCode> => {
         await writeOutput(call, { file, followsLinks: true, code: 'backup.failed' }, async (path, isStdout) => {
           // Resolve it first: after the save, a link to a redirected stdout leads to the old, deleted file.
-          const target = existsSync(path) ? realpathSync(path) : path;
+          const target = existsSync(path) ? targetOf(path) : path;
           const { space, startedAt } = await save(call, path);
           const bytes = statSync(target).size;
           const warning = isStdout ? undefined : gitWarning(target);
