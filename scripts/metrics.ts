@@ -45,7 +45,7 @@ const UP: [string, MetricEntry] = ['up', { kind: 'gauge', help: '1 if the scrape
 /** The series to show, for metrics whose panel needs only some jobs of deploy/prometheus.yml. */
 const SERIES: Record<string, string> = {
   up: 'up{job=~"plane3-(delivery|manager|provider)"}',
-  // A manager or a link always reports 0. But a program that is scraped as a manager may embed a daemon too.
+  // A manager or a provider always reports 0. `> 0` keeps the outage of an embedded daemon that is scraped as a manager.
   plane3_outage_seconds: 'plane3_outage_seconds{job!~"plane3-(manager|provider)"} or plane3_outage_seconds > 0',
 };
 

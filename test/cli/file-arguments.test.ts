@@ -95,6 +95,11 @@ it('the backups save through a link to a redirected stdout', async () => {
   expect([workspacesIn(at('hosted')), isUntouched()]).toEqual([[{ name: 'acme' }], true]);
 });
 
+it('a backup through a link to a deleted stdout fails, and names the link', async () => {
+  const ran = await bash('exec > gone; rm gone; cotal backup to-stdout');
+  expect(ran).toMatchObject({ code: 1, stderr: expect.stringMatching(/cannot back up to \S+to-stdout/) });
+});
+
 it('restore and adopt read a backup from a pipe, and name a folder as a folder', async () => {
   const adopt = `cotal adopt --server ${mesh.url}`;
   await bash('cotal backup saved');

@@ -1,5 +1,5 @@
 /** `cotal backup`: saves a running space in one file. */
-import { existsSync, statSync } from 'node:fs';
+import { statSync } from 'node:fs';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import type { Manifest } from '../../launcher/backup/archive.ts';
 import { backUp } from '../../launcher/backup/backup.ts';
@@ -29,7 +29,7 @@ export const define: Define = (command, frame) => {
       frame.action(async (call, file: string): Promise<ExitCode> => {
         await writeOutput(call, { file, followsLinks: true, code: 'backup.failed' }, async (path, isStdout) => {
           // Resolve it first: after the save, a link to a redirected stdout leads to the old, deleted file.
-          const target = existsSync(path) ? targetOf(path) : path;
+          const target = targetIfKnown(path);
           const { space, startedAt } = await save(call, path);
           const bytes = statSync(target).size;
           const warning = isStdout ? undefined : gitWarning(target);
@@ -42,6 +42,15 @@ export const define: Define = (command, frame) => {
     );
   examples(command, 'cotal backup main.backup', 'cotal backup - | gpg --symmetric --output main.backup.gpg');
 };
+
+/** Returns the path itself if its target cannot be found; the save then reports why. */
+function targetIfKnown(path: string): string {
+  try {
+    return targetOf(path);
+  } catch {
+    return path;
+  }
+}
 
 const savedText = (space: string, where: string, bytes: number): string =>
   `✓ saved space ${space} in ${where} (${bytes} bytes)\n  Keep it private: it has the keys of the mesh and all posts.`;

@@ -3,7 +3,7 @@ const LAST_LINES = 5;
 const USER_FRAMES = 3;
 
 /** A stack frame, with no other text after its position. */
-const FRAME = String.raw`at (?:(?!:\d+:\d+\)? ).)*(?::\d+:\d+\)?|<anonymous>\)?|\(index \d+\))`;
+const FRAME = String.raw`at (?!\d+:)(?:(?!:\d+:\d+\)? ).)*(?::\d+:\d+\)?|<anonymous>\)?|\(index \d+\))`;
 const FRAMES = String.raw`(?:\n {4}${FRAME}|\n {4}\.\.\. \d+ lines matching .*|\nEmitted 'error' event .*)*`;
 /** Matches the end of a text: stack frames, an error's properties in braces, and the version of Node.js. Each is optional. */
 const ENDING = new RegExp(String.raw`(${FRAMES})(?: \{((?:\n .*|\n)*)\n\})?(?:\n+Node\.js v\S+)?$`);
@@ -21,7 +21,7 @@ const OWN_CODE = new URL('../../', import.meta.url).pathname;
 const withoutMiddle = (lines: string[]): string[] =>
   lines.length > 2 * LAST_LINES ? [...lines.slice(0, LAST_LINES), '…', ...lines.slice(-LAST_LINES)] : lines;
 
-/** The first frames of the user's code, or, if it has none, the first that are not those of Node.js. */
+/** The first frames of the user's code, or else the first frames outside Node.js. */
 function firstFrames(frames: string): string[] {
   const outsideNode = frames.split('\n').filter((line) => /:\d+:\d+/.test(line) && !/[ (]node:/.test(line));
   const ofUser = outsideNode.filter((line) => !line.includes('/node_modules/') && !line.includes(OWN_CODE));
@@ -38,7 +38,7 @@ export function excerptOf(text: string): string[] {
   const { place = '', message } = (UNCAUGHT.exec(own) ?? LOGGED.exec(own) ?? NAMED.exec(own))?.groups ?? {};
   if (lines.length <= LAST_LINES || !message || !/\n +at .*:\d+:\d+/.test(ending)) return lines.slice(-LAST_LINES);
   const above = before.split('\n');
-  // Include any output among the text's last lines: just above a short stack, it may name the cause.
+  // Also keep the output within the last five lines, because it may name the cause.
   const start = Math.min(above.length - message.split('\n').length, lines.length - LAST_LINES);
   return [
     // The frames of a syntax error do not say where it is, so its place is shown.

@@ -76,7 +76,7 @@ it('a post of the maximum size is parked and retried intact after the channel’
   await post(text);
   for await (const each of bob.read({ limit: 1, follow: true })) await each.park('\0'.repeat(500), { stderr: text });
   await readAll(carol, { limit: 1, idleMs: 30_000 });
-  // Check this very reading. A reading is not atomic, so a later one can briefly count an entry that is being removed.
+  // Check the reading that had no entries. Readings are not atomic, so a later one can count an entry that is being removed.
   const owed = await until(async () => {
     const reading = await daemon.exhibit.owed();
     return reading?.entries === 0 && reading;

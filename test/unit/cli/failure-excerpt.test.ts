@@ -37,8 +37,8 @@ it.each([
   ['only-package.cjs', 'require("deep").go(20)', [NULL, ...Array(3).fill('at deep.js')]],
   [
     'time.cjs',
-    'throw new Error("no", { cause: new Error("bad\\nat 12:30:05 the disk was full") })',
-    ['Error: no', 'at time.cjs', /bad$/, /disk was full$/],
+    'throw new Error("no", { cause: new Error("bad\\nat 12:30:05 the disk was full\\nat 12:30:06") })',
+    ['Error: no', 'at time.cjs', /bad$/, /disk was full$/, /12:30:06$/],
   ],
   [
     'nested.cjs',
