@@ -1,11 +1,11 @@
-/** What releases 1e68fec, 7303694, 9b8f58a, 17c3602, f93d59a and 5f06649 stored: a workspace, its backup and an exported agent. */
+/** What the releases in `PLAIN` stored: a workspace, its backup and an exported agent. */
 import { it } from 'vitest';
 import { reuseProcess } from '../support/reused-process.ts';
 import { MeshSample } from './mesh-sample.ts';
 
 reuseProcess();
 
-const PLAIN = ['1e68fec', '7303694', '9b8f58a', '17c3602', 'f93d59a', '5f06649'];
+const PLAIN = ['1e68fec', '7303694', '9b8f58a', '17c3602', 'f93d59a', '5f06649', '5aa8d62'];
 
 it.each(PLAIN)('the workspace of release %s opens whole, and delivers', async (release) => {
   const mesh = new MeshSample(release).withWorkspace();

@@ -22,6 +22,7 @@ export const RELEASES = [
   'f93d59a',
   '5f06649',
   '5aa8d62',
+  '071d846',
 ] as const;
 
 export const samplePath = (name: string): string => join(import.meta.dirname, name);
