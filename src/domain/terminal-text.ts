@@ -19,7 +19,7 @@ export const terminalText = (text: string): string =>
 /** As `terminalText`, on one line. */
 export const terminalLine = (text: string): string => terminalText(text).replaceAll('\n', ' ');
 
-const jsonEscape = (character: string): string => `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`;
+export const jsonEscape = (character: string): string => `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`;
 
 /** Makes JSON safe for a terminal by escaping. `terminalText` would change its value, and may remove quotes and commas. */
 export const terminalJson = (json: string): string =>

@@ -146,7 +146,8 @@ it('Codex is woken through its queue, and a wake starts a turn only for a notice
   await postAndAwaitWake();
   reportTools({ COTAL_SESSION: folder });
   expect(await prompt('one', WAKE_PROMPT)).toMatchObject(noTurn);
-  expect(await prompt('two', 'hello')).toMatchObject(notice);
+  // JSON allows these line separators in a string.
+  expect(await prompt('two', 'pasted\u2028text\u2029\x85')).toMatchObject(notice);
 
   await postAndAwaitWake();
   expect(queued().at(-1)).toContain('--thread=two');

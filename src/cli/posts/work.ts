@@ -9,6 +9,7 @@ import { EXIT_LATER, EXIT_PARK } from '../../connectors/work/command-run.ts';
 import { work } from '../../connectors/work/worker.ts';
 import { postLabel } from '../../domain/client/addressed.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
+import { jsonLine } from '../../domain/json-line.ts';
 import { coveredByAny } from '../../domain/names.ts';
 import { idText } from '../../domain/terminal-text.ts';
 import { mustBeRunnable } from '../../services/local/processes/runnable.ts';
@@ -161,7 +162,7 @@ function workAs(call: Call, agent: Agent, command: string[], options: Options, s
       outcome: (outcome) => {
         const line = `${lineOf(outcome)} (${detailsOf(outcome)})`;
         const facts = { event: 'work.outcome', ...outcome };
-        if (out.json) void stdout.write(out.isLog ? out.remarkText(line, facts) : `${JSON.stringify(outcome)}\n`);
+        if (out.json) void stdout.write(out.isLog ? out.remarkText(line, facts) : jsonLine(outcome));
         else say(line, facts);
       },
       stalled: ({ channel, seq, message }, why) =>

@@ -7,6 +7,7 @@ import { createWriteStream, writeFileSync } from 'node:fs';
 import { Socket } from 'node:net';
 import type { Writable } from 'node:stream';
 import { styleText } from 'node:util';
+import { jsonLine } from '../../domain/json-line.ts';
 import { levelOfLine, recordLine } from '../../services/log/record-line.ts';
 import { Progress } from './progress.ts';
 
@@ -47,13 +48,13 @@ export class Output {
   /** Prints an answer: `record` with `--json`, otherwise `text`. `event` names it as a log record. */
   answer(record: object, text: string, event = 'command.answer'): void {
     if (this.isLog) this.#write(this.remarkText(text, { event, ...record }));
-    else this.#write(`${this.json ? JSON.stringify(record) : text}\n`);
+    else this.#write(this.json ? jsonLine(record) : `${text}\n`);
   }
 
   /** Like `answer`. Resolves when the system has accepted all of it; false if nobody reads stdout any more. */
   delivered(record: object, text: string): Promise<boolean> {
     return new Promise((resolve) => {
-      this.#write(`${this.json ? JSON.stringify(record) : text}\n`, (error) => resolve(error == null));
+      this.#write(this.json ? jsonLine(record) : `${text}\n`, (error) => resolve(error == null));
     });
   }
 

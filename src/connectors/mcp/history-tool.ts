@@ -15,7 +15,7 @@ import { HISTORY_MAX } from '../../domain/wire/ops/limits.ts';
 import { noPostsNotice, phraseNotice } from '../warnings/history-notices.ts';
 import type { LongPosts } from './long-posts.ts';
 import { asPostNumber, integer, parameters, READS, unlessAnyZero, unlessZero, within } from './parameters.ts';
-import { fitting, LONGEST_ID, pageOf, type Shown, shareOf, shownSchema, shownTo } from './shown.ts';
+import { fitting, isShownAs, LONGEST_ID, pageOf, type Shown, shareOf, shownSchema, shownTo } from './shown.ts';
 import type { ShownPosts } from './shown-posts.ts';
 import { rangeOf } from './shown-times.ts';
 
@@ -83,7 +83,8 @@ export async function history(
   signal: AbortSignal,
 ): Promise<Output> {
   // A post may have the id "", though.
-  const [id, seq, offset] = [input.id?.slice(0, LONGEST_ID), input.seq || undefined, Math.max(input.offset, 0)];
+  const id = input.id && shown.exactId(input.id.slice(0, LONGEST_ID));
+  const [seq, offset] = [input.seq || undefined, Math.max(input.offset, 0)];
   if (id || seq !== undefined || offset > 0) {
     const name = HISTORY_FILTERS.find((filter) => input[filter]);
     if (name && (id || seq)) throw new Plane3Error('mcp.unused', { name, other: id ? 'id' : 'seq' });
@@ -139,7 +140,7 @@ async function findPost(
 ): Promise<Shown> {
   if (id === undefined && seq === undefined) throw new Plane3Error('mcp.offset', {});
   const isMeant = (post: Shown): boolean =>
-    (post.id === id || (!id && seq !== undefined)) && (seq ?? post.seq) === post.seq;
+    ((id !== undefined && isShownAs(post.id, id)) || (!id && seq !== undefined)) && (seq ?? post.seq) === post.seq;
   const among = ({ items }: Pick<Awaited<ReturnType<Agent['history']>>, 'items'>): Shown[] =>
     items.map((item) => shownTo(agent, item.msg, item.seq)).filter(isMeant);
   const mayRead = coveredByAny((await agent.grant()).read, channel);

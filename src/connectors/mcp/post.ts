@@ -83,7 +83,7 @@ export async function post(
 ): Promise<z.infer<typeof postTool.outputSchema>> {
   const { mention = [], id } = given;
   const content = textOrData(given.text, given.data);
-  const [typedName, contextId] = [given.reply_to, given.context_id].map(
+  const [typedName, contextId] = [given.reply_to && inbox.shown.exactId(given.reply_to), given.context_id].map(
     (typed) => typed && (idInRun(process.env, typed) ?? typed),
   );
   const shown = typedName && !given.channel && !given.to ? await inbox.shown.directPost(agent, typedName) : undefined;

@@ -4,7 +4,7 @@ import type { Epoch } from '../../client/epochs.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { NUMBER } from '../warnings/reply-target.ts';
 import { type Item, RECENT_MAX } from './keeper.ts';
-import type { Shown } from './shown.ts';
+import { isShownAs, type Shown } from './shown.ts';
 
 export interface ShownPost extends Pick<Shown, 'id' | 'seq' | 'channel' | 'from' | 'at' | 'direct' | 'receipt'> {
   /** In which it had its `seq`. */
@@ -62,9 +62,18 @@ export class ShownPosts {
 
   /** The posts of this channel that were taken under this id or receipt; unconfirmed ones if there are any. */
   takenAs(channel: string, name: string): Item[] {
-    const isNamed = ({ receipt, page }: Item): boolean => page.channel === channel && [receipt, page.id].includes(name);
+    const isNamed = ({ receipt, page }: Item): boolean =>
+      page.channel === channel && (receipt === name || isShownAs(page.id, name));
     const held = this.#held().filter(isNamed);
     return held.length > 0 ? held : [...this.#posts.values()].flatMap(({ item }) => item ?? []).filter(isNamed);
+  }
+
+  /** The id that was shown as `name`. If there is none, or there are several, returns `name`. */
+  exactId(name: string): string {
+    const [id = name, ...others] = new Set(
+      [...this.#posts.values()].map(({ id }) => id).filter((id) => isShownAs(id, name)),
+    );
+    return others.length === 0 ? id : name;
   }
 
   sentAt(time: string): ShownPost | undefined {
@@ -77,7 +86,7 @@ export class ShownPosts {
    * @throws Plane3Error `mcp.destination` if no such post was shown; `mcp.which-channel`, `mcp.which-number`.
    */
   async directPost(agent: Agent, name: string): Promise<{ to: string; name: string }> {
-    const named = [...this.#posts.values()].filter(({ id, receipt }) => name === id || name === receipt);
+    const named = [...this.#posts.values()].filter(({ id, receipt }) => name === receipt || isShownAs(id, name));
     const posts = named.length > 0 ? named : await this.#numbered(agent, name);
     const [post] = posts;
     if (post === undefined) throw new Plane3Error('mcp.destination', {});

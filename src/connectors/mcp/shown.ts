@@ -45,6 +45,9 @@ export const shownTo = ({ member }: Agent, message: Message, seq: number | null)
   ...(isDirectChannelOf(message.channel, member.actor) && markOf(message) && { direct: true }),
 });
 
+/** Whether a model can mean this id by `name`. The transport shows an unpaired surrogate as U+FFFD. */
+export const isShownAs = (id: string, name: string): boolean => id === name || id.toWellFormed() === name;
+
 const sizeOf = (value: unknown): number => Buffer.byteLength(JSON.stringify(value)) + 1;
 
 export const fitsAnswer = (answer: object): boolean => sizeOf(answer) <= ANSWER_BYTES;

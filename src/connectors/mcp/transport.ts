@@ -1,8 +1,9 @@
 /** MCP on stdio, which also tells what became of an answer: whether it was written, and whether it was cancelled. */
 import { pipeline } from 'node:stream';
-import { type JSONRPCMessage, type RequestId, serializeMessage } from '@modelcontextprotocol/server';
+import type { JSONRPCMessage, RequestId } from '@modelcontextprotocol/server';
 import { StdioServerTransport } from '@modelcontextprotocol/server/stdio';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
+import { strictJsonLine } from '../../domain/json-line.ts';
 import { LONGEST_REQUEST, limitedLines } from './request-limit.ts';
 
 /**
@@ -55,7 +56,7 @@ export class WatchedStdio extends StdioServerTransport {
 
   /** The SDK's own `send` resolves while the answer may still be in this process's buffer. */
   override async send(message: JSONRPCMessage): Promise<void> {
-    const error = await new Promise((resolve) => process.stdout.write(serializeMessage(message), resolve));
+    const error = await new Promise((resolve) => process.stdout.write(strictJsonLine(message), resolve));
     if (!('method' in message)) {
       const isResult = !error && 'result' in message && message.result.isError !== true;
       this.#listeners.get(message.id)?.(isResult ? 'answer.written' : 'answer.lost');

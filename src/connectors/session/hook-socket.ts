@@ -7,7 +7,6 @@ import { existsSync, mkdtempSync, rmSync, statSync, writeFileSync } from 'node:f
 import { connect, createServer, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
-import { createInterface } from 'node:readline';
 import { json } from 'node:stream/consumers';
 import { fileURLToPath } from 'node:url';
 import { z } from 'zod';
@@ -75,10 +74,9 @@ async function openBelow(parent: string, answer: Answer): Promise<HookSocket> {
   const server = createServer((caller) => {
     callers.add(caller);
     caller.on('close', () => callers.delete(caller));
-    const lines = createInterface({ input: caller }).on('error', () => caller.destroy());
     caller.on('error', () => {});
-    lines.once('line', (line) => {
-      const call = shaped(callSchema, readJson(Buffer.from(line)));
+    onFirstLine(caller, (line) => {
+      const call = shaped(callSchema, readJson(line));
       if (call === undefined) caller.end();
       else answer(call, caller);
     });
@@ -96,6 +94,17 @@ async function openBelow(parent: string, answer: Answer): Promise<HookSocket> {
     throw error;
   }
   return { folder, isWhole: () => existsSync(path) && existsSync(script), close };
+}
+
+/** Only LF ends the line. `readline` would also end it at U+2028 or U+2029, which JSON allows in a string. */
+function onFirstLine(caller: Socket, take: (line: Buffer) => void): void {
+  const chunks: Buffer[] = [];
+  caller.on('data', function collect(chunk: Buffer) {
+    chunks.push(chunk);
+    if (!chunk.includes('\n')) return;
+    caller.off('data', collect);
+    take(Buffer.concat(chunks));
+  });
 }
 
 /** For the `cotal mcp` of a session. Undefined if the session does not answer. */

@@ -1,0 +1,147 @@
+/** A character that a reader's parser refuses in one post does not hide the other posts from that reader. */
+import { execFileSync } from 'node:child_process';
+import fc from 'fast-check';
+import { expect, it } from 'vitest';
+import { textOf } from '../../src/client/client.ts';
+import { addAgent } from '../../src/manager/embed.ts';
+import { untilHandedOff } from '../support/agents.ts';
+import { applicationsOf, untilConfirmed } from '../support/mcp.ts';
+import { oddText, withoutHighHalves } from '../support/odd-text.ts';
+import { reuseProcess } from '../support/reused-process.ts';
+import { RunningMesh } from '../support/running-mesh.ts';
+
+reuseProcess();
+const mesh = new RunningMesh();
+const { ws } = mesh;
+const { application, rawApplication } = applicationsOf(mesh);
+
+const HALF = 'build passed 🎉'.slice(0, 14);
+const SHOWN = 'build passed \ufffd';
+const BREAKS = 'a\u2028b\u2029c\x85d';
+
+/** Makes the agent `name` the only member of `team.NAME`, with these posts pending. */
+async function pending(name: string, posts: object[]) {
+  const channel = `team.${name}`;
+  const [reader, writer] = [await mesh.member(name, channel), await mesh.member(`${name}_writer`)];
+  for (const post of posts) await writer.post({ channel, ...post });
+  await untilHandedOff(reader, posts.length);
+  return { channel, reader, writer };
+}
+
+const run = (program: string, words: string[], input: string): string =>
+  execFileSync(program, words, { input, encoding: 'utf8' });
+
+const SPLIT = `import json, sys
+print(json.dumps([json.loads(line) for line in sys.stdin.buffer.read().decode().splitlines()]))`;
+const readByPython = (output: string) => JSON.parse(run('python3', ['-c', SPLIT], output));
+
+async function jsonOf(...words: string[]): Promise<string> {
+  const { code, stdout, stderr } = await ws.run([words[0], '--json', '--root', ws.root, ...words.slice(1)]);
+  expect(code, stderr).toBe(0);
+  return stdout;
+}
+
+it('MCP shows an unpaired surrogate as U+FFFD, and escapes the characters at which readers end a line', async () => {
+  const texts = ['first', HALF, 'caf\udce9', BREAKS, 'third'];
+  const { channel } = await pending(
+    'model',
+    texts.map((text) => ({ text })),
+  );
+  const { send, next } = await rawApplication('model');
+  const call = async (name: string, input: object) => {
+    send('tools/call', { name, arguments: input }, 1);
+    const line = await next();
+    expect(line).not.toMatch(/[\x85\u2028\u2029]/);
+    return JSON.parse(line, (key, value) => {
+      expect([key, value].filter((text) => typeof text === 'string' && !text.isWellFormed())).toEqual([]);
+      return value;
+    }).result;
+  };
+  for (const result of [await call('inbox', {}), await call('history', { channel })]) {
+    expect(result.structuredContent.posts.map(({ text }) => text)).toEqual(texts.map((text) => text.toWellFormed()));
+  }
+  expect(await call('history', { channel, [HALF]: 1 })).toMatchObject({ isError: true });
+});
+
+it('jq reads all records of inbox, history and work, while the library and a job get the exact strings', async () => {
+  const texts = ['first', HALF, 'third'];
+  const { channel, reader } = await pending(
+    'script',
+    texts.map((text) => ({ text, id: text })),
+  );
+  const idsIn = (output: string) => run('jq', ['-r', '.id'], output);
+  const all = `first\n${SHOWN}\nthird\n`;
+  expect(idsIn(await jsonOf('inbox', '--as', 'script', '--no-confirm'))).toBe(all);
+  expect(idsIn(await jsonOf('history', channel, '--as', 'script'))).toBe(all);
+  const worked = await ws.shell('cotal work --as script --json --input json --limit 3 -- sh -c "cat >> stdin"');
+  expect(idsIn(worked.stdout)).toBe(all);
+
+  expect(readByPython((await ws.shell('cat stdin')).stdout).map(({ id }) => id)).toEqual(texts);
+  expect((await reader.history(channel)).items.map(({ msg }) => textOf(msg))).toEqual(texts);
+});
+
+it('Python splits --json into whole records, and still gets the bytes of a Latin-1 file name', async () => {
+  const texts = ['first', BREAKS, 'caf\udce9'];
+  await pending(
+    'python',
+    texts.map((text) => ({ text, id: text })),
+  );
+  expect(readByPython(await jsonOf('inbox', '--as', 'python', '--no-confirm')).map(textOf)).toEqual(texts);
+  const outcomes = readByPython(await jsonOf('work', '--as', 'python', '--limit', '3', '--', 'true'));
+  expect(outcomes.map(({ id }) => id)).toEqual(texts);
+});
+
+it('jq and Python read every post of inbox --json, whatever its strings are', async () => {
+  const texts = fc.sample(oddText, 100);
+  await pending(
+    'random',
+    texts.map((text) => ({ data: { [text]: text } })),
+  );
+  const output = await jsonOf('inbox', '--as', 'random');
+  expect(run('jq', ['--slurp', 'length'], output)).toBe('100\n');
+  expect(readByPython(output).map(({ parts }) => parts[0].data)).toEqual(
+    texts.map(withoutHighHalves).map((text) => ({ [text]: text })),
+  );
+});
+
+it('an id that MCP shows with U+FFFD still reads on, answers and confirms its own post', async () => {
+  // The server itself cuts this id within its emoji.
+  const long = `${'x'.repeat(199)}🎉`;
+  const { channel, reader, writer } = await pending('ids', [
+    { id: HALF, text: 'question' },
+    { id: long, text: 'long id' },
+    { id: 'note \udce9', text: 'y'.repeat(8_000) },
+  ]);
+  const { call } = await application('ids', { confirm: 'explicit' });
+  const posts = [...(await call('inbox', { limit: 2 })).posts, ...(await call('inbox')).posts];
+  expect(posts.map(({ id }) => id)).toEqual([SHOWN, `${'x'.repeat(199)}\ufffd`, 'note \ufffd']);
+
+  for (const { id } of posts.slice(0, 2)) {
+    expect(await call('post', { channel, reply_to: id, text: 'yes' })).toMatchObject({ confirmed: true });
+  }
+  expect((await writer.history(channel, { limit: 2 })).items.map(({ msg }) => msg.replyTo)).toEqual([HALF, long]);
+  const readOn = { channel, id: posts[2].id, offset: posts[2].next_offset };
+  expect(await call('history', readOn)).toMatchObject({ complete: true });
+  expect(await (await application('ids')).call('history', readOn)).toMatchObject({ complete: true });
+  expect(await call('confirm', { receipts: [posts[2].id] })).toEqual({ unconfirmed: 0 });
+  await untilConfirmed(reader);
+});
+
+it('a direct reply finds such an id, and two ids that look the same are never guessed', async () => {
+  const [asker, model] = await Promise.all(
+    ['asker', 'asked'].map(async (name) => mesh.connect(await addAgent(mesh.station, { name, direct: true }))),
+  );
+  const { call } = await application('asked', { confirm: 'explicit' });
+  await asker.post({ to: 'asked', id: HALF, text: 'seen in the history' });
+  await call('history', { channel: 'to.asked' });
+  await call('post', { reply_to: SHOWN, text: 'yes' });
+  expect(await asker.job({ to: 'asked', id: HALF })).toMatchObject({ state: 'answered' });
+
+  for (const id of ['twin \ud83c', 'twin \ufffd']) await asker.post({ to: 'asked', id, text: 'twin' });
+  await untilHandedOff(model, 3);
+  const { posts } = await call('inbox');
+  await expect(call('confirm', { receipts: ['twin \ufffd'] })).rejects.toThrow(/2 /);
+  await expect(call('post', { to: 'asker', reply_to: 'twin \ufffd', text: 'no' })).rejects.toThrow(/receipt/);
+  expect(await call('post', { reply_to: posts[1].receipt, text: 'yes' })).toMatchObject({ confirmed: true });
+  expect(await asker.job({ to: 'asked', id: 'twin \ud83c' })).toMatchObject({ state: 'answered' });
+});
