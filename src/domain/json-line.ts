@@ -1,7 +1,4 @@
-/**
- * Writes a value as one line of JSON for another program. Posts are confirmed once they are written, so a reader that
- * refuses one character would lose a whole page of them.
- */
+/** JSON lines that every common parser accepts. Written posts are confirmed, so a reader that refused a line would lose them. */
 import { strictJson } from './provider/json.ts';
 import { jsonEscape } from './terminal-text.ts';
 

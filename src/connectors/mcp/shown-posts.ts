@@ -70,10 +70,8 @@ export class ShownPosts {
 
   /** The id that was shown as `name`. If there is none, or there are several, returns `name`. */
   exactId(name: string): string {
-    const [id = name, ...others] = new Set(
-      [...this.#posts.values()].map(({ id }) => id).filter((id) => isShownAs(id, name)),
-    );
-    return others.length === 0 ? id : name;
+    const ids = [...this.#posts.values()].map(({ id }) => id).filter((id) => isShownAs(id, name));
+    return new Set(ids).size === 1 ? (ids[0] ?? name) : name;
   }
 
   sentAt(time: string): ShownPost | undefined {

@@ -75,8 +75,13 @@ async function openBelow(parent: string, answer: Answer): Promise<HookSocket> {
     callers.add(caller);
     caller.on('close', () => callers.delete(caller));
     caller.on('error', () => {});
-    onFirstLine(caller, (line) => {
-      const call = shaped(callSchema, readJson(line));
+    // `readline` would also end a line at U+2028 or U+2029, which JSON allows in a string.
+    let line = '';
+    caller.setEncoding('utf8').on('data', function collect(text: string) {
+      line += text;
+      if (!text.includes('\n')) return;
+      caller.off('data', collect);
+      const call = shaped(callSchema, readJson(Buffer.from(line)));
       if (call === undefined) caller.end();
       else answer(call, caller);
     });
@@ -94,17 +99,6 @@ async function openBelow(parent: string, answer: Answer): Promise<HookSocket> {
     throw error;
   }
   return { folder, isWhole: () => existsSync(path) && existsSync(script), close };
-}
-
-/** Only LF ends the line. `readline` would also end it at U+2028 or U+2029, which JSON allows in a string. */
-function onFirstLine(caller: Socket, take: (line: Buffer) => void): void {
-  const chunks: Buffer[] = [];
-  caller.on('data', function collect(chunk: Buffer) {
-    chunks.push(chunk);
-    if (!chunk.includes('\n')) return;
-    caller.off('data', collect);
-    take(Buffer.concat(chunks));
-  });
 }
 
 /** For the `cotal mcp` of a session. Undefined if the session does not answer. */
