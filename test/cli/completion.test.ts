@@ -7,7 +7,7 @@ import { until } from '../support/until.ts';
 import { Workstation } from '../support/workstation.ts';
 
 const SHELLS = [
-  { shell: 'bash', flags: ['--norc'], load: 'source ~/script' },
+  { shell: 'bash', flags: ['--norc'], load: 'eval "$(cat ~/script)"' },
   { shell: 'zsh', flags: ['-f'], load: 'autoload compinit; compinit -u -D; source ~/script' },
   { shell: 'fish', flags: ['--no-config'], load: 'source ~/script' },
 ];
@@ -106,7 +106,7 @@ it.each(SHELLS)('in $shell, the name of a program stays text: it is quoted, or n
 });
 
 it('in a bash without compopt, such as 3.2, Tab prints no error', async () => {
-  const { enter, screen } = await openShell({ ...SHELLS[0], load: 'enable -n compopt; source ~/script' });
+  const { enter, screen } = await openShell({ ...SHELLS[0], load: `enable -n compopt; ${SHELLS[0].load}` });
   for (const words of ['restore', 'post --file', 'work']) expect(await enter(`${words} none\t`)).toBe('none');
   expect(await enter('work -- on-the-p\t')).toBe('on-the-path');
   expect(screen()).not.toContain('not found');

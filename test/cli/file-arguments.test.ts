@@ -1,8 +1,18 @@
 /** `-`, pipes, devices and links where a command takes a file. The devices are terminals of the test's own. */
-import { execFileSync } from 'node:child_process';
-import { existsSync, lstatSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, symlinkSync } from 'node:fs';
+import { execFileSync, spawnSync } from 'node:child_process';
+import {
+  existsSync,
+  lstatSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { createServer } from 'node:http';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { brokerIn } from '../../src/domain/client/agent-file.ts';
@@ -10,6 +20,8 @@ import { quoted } from '../../src/domain/terminal-text.ts';
 import { readArchive } from '../../src/launcher/backup/archive.ts';
 import { addHostedWorkspace } from '../../src/provider/server/serve.ts';
 import { selfSigned } from '../support/certificate.ts';
+import { COTAL } from '../support/cli.ts';
+import { blocksOf } from '../support/examples.ts';
 import { RunningMesh } from '../support/running-mesh.ts';
 import { until } from '../support/until.ts';
 
@@ -64,6 +76,28 @@ describe.each([
     expect([existsSync(at('-')), readdirSync(at('tmp'))]).toEqual([false, []]);
   });
 
+  it('writes nothing but the file if stderr is joined to stdout, and still prints a failure', async () => {
+    // The repeated option causes a warning before the command's own work begins.
+    const line = `${command} - --space other --space main`;
+    for (const joined of [`${line} > got 2>&1`, `${line} 2>&1 | cat > got`]) {
+      expect(await bash(joined), joined).toMatchObject({ code: 0, stdout: '', stderr: '' });
+      expect(textOf('got')).not.toMatch(/given twice|✓ (saved|wrote)/);
+      check();
+    }
+    expect((await bash(`${line} > got`)).stderr).toContain('! --space is given twice');
+    expect(await bash(`${command} - --json > got 2>&1`)).toMatchObject({ code: 1 });
+    expect(textOf('got')).toMatch(/^✗ .*--json needs it/);
+  });
+
+  it.each(['', '2>&1'])('leaves a socket on stdout open for the rest of a script: - %s', async (joining) => {
+    const env = { ...process.env, PATH: `${dirname(COTAL)}:${process.env.PATH}`, COTAL_HOME: ws.home };
+    const { status, stdout } = spawnSync('sh', ['-c', `${command} - ${joining} && echo done`], { cwd: folder, env });
+    expect([status, stdout.subarray(-5).toString()]).toEqual([0, 'done\n']);
+    expect(stdout.toString()).not.toMatch(/✓ (saved|wrote)/);
+    writeFileSync(at('got'), stdout.subarray(0, -5));
+    check();
+  });
+
   it('refuses a pipe, a device and a link to one, and advises -', async () => {
     const advice = 'name a regular file, or - for stdout';
     for (const file of ['to-stdout | cat', 'pipe', 'to-pipe', '>(cat)'])
@@ -71,6 +105,18 @@ describe.each([
     await ws.said(ws.terminal(inFolder(`${command} to-stdout`)), `it is a device; ${advice}`);
     expect(isUntouched()).toBe(true);
   });
+});
+
+it('a backup under nohup in a terminal is whole, although nohup joins stderr to stdout', async () => {
+  expect(await ws.terminal(inFolder('nohup cotal backup - | cat > got')).ended).toMatchObject({ code: 0 });
+  expect(readArchive(at('got'), () => {}).space).toBe('main');
+});
+
+it('the manual’s command takes a backup out of a file that has messages before and after it', async () => {
+  const [command] = blocksOf('docs/reference/failures.md', 'sh').filter((block) => block.includes('plane3 backup'));
+  await bash(`cotal backup got 2> log; { echo '! a warning'; cat got; echo '✓ saved'; } > nightly`);
+  await bash(command.replace(/(?<=head -c )\d+/, String(statSync(at('got')).size)));
+  expect(readArchive(at('main.backup'), () => {}).space).toBe('main');
 });
 
 it('a backup to a reader that has stalled ends at SIGTERM, and leaves no temporary file', async () => {

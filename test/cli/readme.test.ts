@@ -35,7 +35,7 @@ it('the README’s examples run one after the other: the post to an absent membe
   expect(hello).toEqual({ stdout: 'hello\n', stderr: '' });
 
   const [ask, work] = question.split('\n');
-  const answer = station.shell(`${ask}\nwait $!`);
+  const answer = station.shell(ask);
   await until(
     async () => (await station.shell('cotal pending carl')).stdout.includes('1 pending'),
     'no question waits',

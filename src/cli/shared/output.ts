@@ -3,9 +3,9 @@
  * coloured on a terminal. Remarks, warnings and spinners always go to stderr. In a service with COTAL_LOG_FORMAT=json, each
  * answer and remark is a log record.
  */
-import { createWriteStream, writeFileSync } from 'node:fs';
+import { createWriteStream, fstatSync, writeFileSync } from 'node:fs';
 import { Socket } from 'node:net';
-import type { Writable } from 'node:stream';
+import { Writable } from 'node:stream';
 import { styleText } from 'node:util';
 import { jsonLine } from '../../domain/json-line.ts';
 import { levelOfLine, recordLine } from '../../services/log/record-line.ts';
@@ -19,8 +19,16 @@ export type LineFacts = Readonly<Record<string, unknown>> & { readonly event: st
 const STDOUT = 1;
 const REMARK: LineFacts = { event: 'command.remark' };
 
+/** Whether stderr is the same file as stdout, as after `2>&1`. */
+export function areStreamsJoined(): boolean {
+  const [stdout, stderr] = [fstatSync(STDOUT, { bigint: true }), fstatSync(2, { bigint: true })];
+  return stdout.dev === stderr.dev && stdout.ino === stderr.ino;
+}
+
 export class Output {
   readonly json: boolean;
+  /** Whether remarks are dropped, because they would end up in a file that is written to stdout. */
+  isQuiet = false;
   #closed: (() => void)[] = [];
   #service: string | undefined;
   #isRaw = false;
@@ -83,7 +91,9 @@ export class Output {
   raw(): Writable {
     this.#isRaw = true;
     // For a file, Node's own stream would take a short write on a full disk for a whole one.
-    return process.stdout instanceof Socket ? process.stdout : createWriteStream('', { fd: STDOUT, autoClose: false });
+    if (!(process.stdout instanceof Socket)) return createWriteStream('', { fd: STDOUT, autoClose: false });
+    // Ending stdout itself would shut a socket down for all processes that share it.
+    return new Writable({ write: (bytes, _, done) => void process.stdout.write(bytes, done) });
   }
 
   /** Clears the screen if stdout is a terminal. Does nothing otherwise, or with `--json`. */
@@ -93,7 +103,7 @@ export class Output {
 
   /** Prints a remark on stderr. Prefixes: ! warning, • note, ✓ success, ✗ failure. */
   remark(line: string, facts?: LineFacts): void {
-    process.stderr.write(this.remarkText(line, facts));
+    if (!this.isQuiet) process.stderr.write(this.remarkText(line, facts));
   }
 
   /** What `remark` prints. */

@@ -17,7 +17,7 @@ export const define: Define = (command, frame) => {
   );
   examples(
     command,
-    'source <(cotal completion bash)',
+    'eval "$(cotal completion bash)"',
     'source <(cotal completion zsh)',
     'cotal completion fish > ~/.config/fish/completions/cotal.fish',
   );
