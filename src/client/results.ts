@@ -47,7 +47,7 @@ export type ThreadPage = DataOf<'readThread'>;
  * - `nearQuota` is set once three quarters of the agent's quota are pending.
  * - `shortfall` describes the posts that the agent has missed because its quota was full. `behind` is set until it has
  *   confirmed everything that was pending then.
- * - `daemonBehind` is set if nothing was found, but the daemon has yet to fan out some earlier posts.
+ * - `daemonBehind` is set if nothing was found, but the daemon may have yet to fan out some earlier posts.
  */
 export type PendingCount = DataOf<'pendingCount'>;
 /**

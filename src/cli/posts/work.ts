@@ -39,6 +39,7 @@ interface Options {
   readonly concurrency?: number;
   readonly drain?: number;
   readonly limit?: number;
+  readonly untilEmpty?: true;
   readonly wait?: true;
 }
 
@@ -89,6 +90,7 @@ export const define: Define = (command, frame) => {
       time('--drain'),
     )
     .option('--limit <n>', 'stop after this many posts', integerIn('--limit', 1))
+    .option('--until-empty', 'stop once no post is pending for the agent')
     .option('--wait', 'at the start, wait for a broker that cannot be reached yet')
     .action(
       frame.action<[words: string[], options: Options]>(async (call, words, options) => {
@@ -156,6 +158,7 @@ function workAs(call: Call, agent: Agent, command: string[], options: Options, s
     ...stops,
     input: options.data ? 'data' : (options.input ?? 'text'),
     replies: options.reply === true,
+    untilEmpty: options.untilEmpty,
     output: out.json ? stderr : stdout,
     rules: rulesOf(options),
     listener: {

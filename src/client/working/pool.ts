@@ -19,6 +19,7 @@ import { Intake, type IntakeActor } from './intake.ts';
 import { Job, type JobPorts } from './job.ts';
 import { Outages } from './outages.ts';
 import type { WorkOutcome } from './outcome.ts';
+import { queueCounter } from './queue-count.ts';
 import { Streaks } from './streaks.ts';
 
 export interface PoolOptions extends Pick<JobPorts, 'runner' | 'rules' | 'listener'> {
@@ -26,6 +27,8 @@ export interface PoolOptions extends Pick<JobPorts, 'runner' | 'rules' | 'listen
   readonly drain?: AbortSignal | undefined;
   /** When this aborts, the current runs are ended at once. */
   readonly stop?: AbortSignal | undefined;
+  /** If given, the worker ends once no post is pending. `say` prints a warning. */
+  readonly untilEmpty?: { say(line: string): void } | undefined;
 }
 
 /**
@@ -78,7 +81,8 @@ class Pool {
 
     const { concurrency, drainMs, attempts, graceMs, backoffMs, pauseMs } = rules;
     const limit = Number.isFinite(rules.limit) ? rules.limit : null;
-    const input = { concurrency, drainMs, limit, attempts, graceMs, backOffMs: backoffMs, pauseMs };
+    const untilEmpty = setting.untilEmpty !== undefined;
+    const input = { concurrency, drainMs, limit, untilEmpty, attempts, graceMs, backOffMs: backoffMs, pauseMs };
     this.#actor = createActor(this.#poolMachine(), { input, parent: client.actor, id: WORK_POOL, systemId: WORK_POOL });
     this.#intake = new Intake(read, this.#actor.getSnapshot().children.intake as IntakeActor);
   }
@@ -101,10 +105,13 @@ class Pool {
   }
 
   #poolMachine(): typeof workPoolMachine {
+    const count = queueCounter(this.#client.daemon, this.#setting.untilEmpty?.say);
+    const isIdle = (): boolean => [...this.#jobs.keys()].every((worker) => worker.getSnapshot().hasTag('idle'));
     return workPoolMachine.provide({
       actors: {
         intake: this.#intakeMachine(),
         worker: this.#workerMachine(),
+        countPending: ask(async (_, signal) => (isIdle() ? count(signal) : { type: 'count.other' })),
         endRead: ask(async () => {
           await this.#intake.end();
           return { type: 'read.ended' };

@@ -19,6 +19,7 @@ export interface WorkerOptions extends Omit<CommandOptions, 'orphans' | 'openPip
   /** No further run begins. */
   readonly drain: AbortSignal;
   readonly stdout: Outlet;
+  readonly untilEmpty?: true | undefined;
 }
 
 /** With `--data`, a post without data gets this run. It starts no process and rejects the post, which parks it at once. */
@@ -59,7 +60,7 @@ export async function work(setting: WorkerOptions): Promise<void> {
   const ended = new AbortController();
   void watchMesh(agent, say, ended.signal);
   try {
-    await agent.workWith({ runner, rules, listener, drain, stop });
+    await agent.workWith({ runner, rules, listener, drain, stop, untilEmpty: setting.untilEmpty && { say } });
   } finally {
     ended.abort();
     orphans.close();

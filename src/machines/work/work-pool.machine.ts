@@ -6,6 +6,7 @@
  *   J11  a drain becomes a stop after `drainMs`, and a stop waits only so long for the mesh
  *   J12  after a fault no run starts, and the runs that have begun may finish
  *   J13  the read stays open until the last worker has ended, so no other reader gets a post that is still running
+ *   J14  with `untilEmpty`, a count of no pending posts ends the workers as the limit does, so no run is cut short
  */
 import { type EventObject, enqueueActions, raise, setup } from 'xstate';
 import { type EffectFailed, effect, fact, failuresOf, ignoreLateErrors, promiseEffect, reasonOf } from '../effects.ts';
@@ -15,8 +16,12 @@ import { type WorkerInput, workerMachine } from './worker.machine.ts';
 /** What the pool passes on to its workers. */
 type Order = { type: 'limit.reached' } | { type: 'drain.requested' } | { type: 'stop.requested' };
 
+/** `count.other`: a post is pending, or that is unknown. */
+export type CountFact = { type: 'count.zero' } | { type: 'count.other' };
+
 export type WorkPoolEvent =
   | Order
+  | CountFact
   /** An error has occurred that no repetition mends. */
   | { type: 'fault.found' }
   | { type: 'connection.restored' }
@@ -27,6 +32,7 @@ export interface WorkPoolInput extends WorkerInput, IntakeInput {
   readonly concurrency: number;
   /** How long runs may go on after a drain has begun. */
   readonly drainMs: number;
+  readonly untilEmpty: boolean;
 }
 
 export interface WorkPoolContext extends WorkPoolInput {
@@ -47,6 +53,7 @@ const pool = setup({
   actors: {
     intake: intakeMachine,
     worker: workerMachine,
+    countPending: promiseEffect<CountFact, undefined>('countPending'),
     endRead: promiseEffect<{ type: 'read.ended' }, undefined>('endRead'),
   },
   actions: {
@@ -73,11 +80,13 @@ const pool = setup({
   },
   guards: {
     isEmpty: ({ context }) => context.workers.length === 0,
+    endsWhenEmpty: ({ context }) => context.untilEmpty,
     mayDrain: ({ context }) => context.drainMs > 0,
   },
   delays: {
     drain: ({ context }) => context.drainMs,
     lastTry: ({ context }) => context.graceMs + LAST_TRY_MS,
+    countAgain: 500,
   },
 });
 
@@ -124,6 +133,13 @@ export const workPoolMachine = pool.createMachine({
       states: {
         Working: {
           tags: 'serving',
+          initial: 'Following',
+          states: {
+            Following: { always: { guard: 'endsWhenEmpty', target: 'Counting' } },
+            Counting: { invoke: effect('countPending'), on: { 'count.zero': 'Emptied', 'count.other': 'Resting' } },
+            Resting: { after: { countAgain: 'Counting' } },
+            Emptied: { entry: broadcast('limit.reached') },
+          },
           on: {
             'limit.reached': { actions: broadcast('limit.reached') },
             'fault.found': 'Failing',

@@ -119,7 +119,7 @@ const worker = setup({
     input: {} as WorkerInput,
     context: {} as WorkerContext,
     events: {} as WorkerEvent,
-    tags: {} as 'serving',
+    tags: {} as 'serving' | 'idle',
   },
   actors: {
     takePost: promiseEffect<TakeFact, Traced>('takePost'),
@@ -214,7 +214,7 @@ export const workerMachine = worker.createMachine({
   },
   states: {
     Waiting: {
-      tags: 'serving',
+      tags: ['serving', 'idle'],
       invoke: effect('takePost', traced()),
       on: {
         'post.taken': { target: 'Checking', actions: { type: 'keepSibling', params: fact } },
@@ -354,6 +354,7 @@ export const workerMachine = worker.createMachine({
     },
 
     Paused: {
+      tags: 'idle',
       entry: { type: 'tellPause', params: ({ context }) => ({ waitMs: restMs(context), streak: context.streak }) },
       after: { rest: 'Waiting' },
       on: { 'limit.reached': 'Stopped', 'drain.requested': 'Stopped', 'stop.requested': 'Stopped' },

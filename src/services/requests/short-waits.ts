@@ -50,9 +50,10 @@ export async function onceRouted<T>(
   const floor = ports.writer.floor;
   const first = await read();
   if (!isEmpty(first)) return first;
-  // Pending posts can be read without CHAT, so the answer stands if that stream is silent.
   const frontier = await briefly(ports, ports.posts.frontier());
-  if (frontier?.kind !== 'frontier' || frontier.seq <= floor) return first;
+  // While CHAT is silent, it may hold posts that the writer has not seen.
+  if (frontier?.kind !== 'frontier') return { ...first, daemonBehind: true };
+  if (frontier.seq <= floor) return first;
   const isRouted = await awaitWriter(ports, aside, frontier.seq);
   const second = await read();
   return isRouted ? second : { ...second, daemonBehind: true };

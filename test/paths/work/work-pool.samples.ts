@@ -19,19 +19,25 @@ function allHear({ effects, after }: PoolStep, type: string): boolean {
 const isFirstDrain = (step: PoolStep): boolean =>
   step.received('drain.requested') && ['Reading.Working', 'Reading.Failing'].some(step.before.is);
 const isCrash = (step: PoolStep): boolean =>
-  step.received('effect.failed') && [...WORKERS, 'intake'].includes(step.from);
+  step.received('effect.failed') && [...WORKERS, 'intake', 'countPending'].includes(step.from);
 
 export const samples = samplesOf(workPoolMachine, {
   inputs: {
-    'with a drain': { ...rules, concurrency: 2, limit: 5, drainMs: 60_000 },
-    'without a drain': { ...rules, concurrency: 2, limit: null, drainMs: 0 },
+    'with a drain': { ...rules, concurrency: 2, limit: 5, drainMs: 60_000, untilEmpty: false },
+    'without a drain': { ...rules, concurrency: 2, limit: null, drainMs: 0, untilEmpty: false },
+    'until empty': { ...rules, concurrency: 2, limit: null, drainMs: 60_000, untilEmpty: true },
   },
   events: ['limit.reached', 'drain.requested', 'stop.requested', 'fault.found', 'connection.restored'].map((type) => ({
     type,
   })),
-  answers: { 'worker.1': [undefined], 'worker.2': [undefined], endRead: [{ type: 'read.ended' }] },
+  answers: {
+    'worker.1': [undefined],
+    'worker.2': [undefined],
+    countPending: [{ type: 'count.zero' }, { type: 'count.other' }],
+    endRead: [{ type: 'read.ended' }],
+  },
   spawned: WORKERS,
-  abstractContext: ({ workers, drainMs }) => ({ workers, drainMs }),
+  abstractContext: ({ workers, drainMs, untilEmpty }) => ({ workers, drainMs, untilEmpty }),
   happyPath: ['Reading.Working', 'Reading.Draining', 'EndingRead', 'read.ended → Stopped'],
   invariants: [
     {
@@ -127,6 +133,26 @@ export const samples = samplesOf(workPoolMachine, {
       says: 'the pool has stopped once its read has ended',
       when: ({ before }) => before.status === 'active',
       holds: (step) => (step.after.status === 'done') === (step.from === 'endRead') || 'it is too early, or never',
+    },
+    {
+      clause: 'J14',
+      says: 'with untilEmpty the pool counts at its start and after each rest, and without it never',
+      when: () => true,
+      holds: (step) => {
+        const isDue = step.after.context.untilEmpty && (!step.before.begun || step.elapsed === 'countAgain');
+        return (
+          (step.after.running('countPending') && !step.before.running('countPending')) === isDue ||
+          'it counts in vain, or never'
+        );
+      },
+    },
+    {
+      clause: 'J14',
+      says: 'a count of zero ends the workers as the limit does, and any other count is repeated',
+      when: (step) => step.from === 'countPending' && !isCrash(step),
+      holds: (step) =>
+        (step.received('count.zero') ? allHear(step, 'limit.reached') : step.armed('countAgain')) ||
+        'a run is cut short, or the pool never ends',
     },
   ],
 });

@@ -55,6 +55,17 @@ it('listMemberships waits for an earlier join and shows its membership', async (
   ]);
 });
 
+it('a count of zero says that the daemon may be behind while CHAT does not answer', async () => {
+  const { grant, ask, faults, wait } = await serving();
+  grant();
+  const lift = faults.silent('posts.frontier');
+  const uncertain = await ask('pendingCount', {});
+  await wait(1_000);
+  lift();
+  expect(uncertain).toMatchObject([{ pending: 0, daemonBehind: true }]);
+  expect(await ask('pendingCount', {})).toEqual([{ pending: 0, handedOff: 0, oldestAgeMs: null, givenUp: 0 }]);
+});
+
 it('a leave is not undone by a join that came before it', async () => {
   const { grant, ask, faults, wait } = await serving();
   grant();

@@ -1,0 +1,20 @@
+/** Asks the daemon whether a post is pending, for `cotal work --until-empty`. */
+import type { CountFact } from '../../machines/work/work-pool.machine.ts';
+import type { Daemon } from '../daemon.ts';
+
+/** If the daemon refuses to count, or has given up on the agent, `say` gets a warning, once for each reason. */
+export function queueCounter(daemon: Daemon, say?: (line: string) => void) {
+  const explained = new Set<string>();
+  const explainOnce = (reason: string, why: string): void => {
+    if (!explained.has(reason)) say?.(`! the worker cannot end yet: ${why}; "cotal doctor" says more`);
+    explained.add(reason);
+  };
+  return async (signal: AbortSignal): Promise<CountFact> => {
+    const answer = await daemon.request('pendingCount', {}, { signal });
+    if (answer.kind === 'refused') explainOnce(answer.code, `the daemon refuses to count: ${answer.message}`);
+    if (answer.kind !== 'answered') return { type: 'count.other' };
+    const { pending, givenUp, daemonBehind } = answer.data;
+    if (givenUp > 0) explainOnce('given-up', 'the daemon keeps posts back, because it finds no grant for the agent');
+    return { type: pending === 0 && givenUp === 0 && !daemonBehind ? 'count.zero' : 'count.other' };
+  };
+}
