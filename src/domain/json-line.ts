@@ -9,10 +9,7 @@ const ESCAPES = /\\(?:\\|ud[89ab][0-9a-f]{2})/g;
 
 const lineOf = (json: string): string => `${json.replace(LINE_BREAKS, jsonEscape)}\n`;
 
-/**
- * For `--json`. An unpaired high surrogate becomes U+FFFD, because jq refuses it. A low one stays: jq accepts it, and
- * Python uses low surrogates for the bytes of a file name that is not UTF-8.
- */
+/** For `--json`. jq refuses an unpaired high surrogate. A low one stays, because Python uses those in file names. */
 export const jsonLine = (value: object): string =>
   lineOf(JSON.stringify(value).replace(ESCAPES, (found) => (found === '\\\\' ? found : '\ufffd')));
 

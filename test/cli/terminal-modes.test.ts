@@ -13,12 +13,13 @@ beforeAll(async () => {
   for (const name of ['alice', 'answerer', 'absent', 'worker']) await addAgent(mesh.station, { name, direct: true });
 });
 
-/** Runs the lines in a bash with job control. Returns what the terminal showed, and whether it echoes afterwards. */
+/** Runs the lines with job control. Returns what the terminal showed, and whether it echoes afterwards. */
 async function inTerminal(lines: string) {
   const folder = mkdtempSync(join(ws.root, 'case-'));
   const start = `set -m; cd ${folder}; PATH=${ws.folder}/bin:$PATH; await() { until eval "$1"; do sleep 0.05; done; }`;
   writeFileSync(join(folder, 'script'), `${start}\n${lines}\nstty -a; echo finished`);
-  const terminal = ws.terminal(`bash ${folder}/script`);
+  // Not bash, which resets the modes itself after `fg`, and would hide a fault there.
+  const terminal = ws.terminal(`dash ${folder}/script`);
   await ws.said(terminal, 'finished');
   await terminal.ended;
   const [, off] = /\s(-?)echo\s/.exec(terminal.stdout());
@@ -32,7 +33,9 @@ const isPendingFor = (name: string) => `cotal pending ${name} --json < script 2>
 
 it('an ask in the background prints its reply, and leaves the modes alone', async () => {
   const ask = startedAtPrompt('cotal ask --to answerer hello --as alice', isPendingFor('answerer'));
-  const ran = await inTerminal(`${ask}; cotal work --as answerer --reply --limit 1 -- tr a-z A-Z <script &>log; wait`);
+  const ran = await inTerminal(
+    `${ask}; cotal work --as answerer --reply --limit 1 -- tr a-z A-Z <script >log 2>&1; wait`,
+  );
   expect(ran).toMatchObject({ echoes: true, shown: expect.stringContaining('HELLO') });
 });
 

@@ -3,7 +3,7 @@
  * coloured on a terminal. Remarks, warnings and spinners always go to stderr. In a service with COTAL_LOG_FORMAT=json, each
  * answer and remark is a log record.
  */
-import { createWriteStream, fstatSync, writeFileSync } from 'node:fs';
+import { createWriteStream, writeFileSync } from 'node:fs';
 import { Socket } from 'node:net';
 import { Writable } from 'node:stream';
 import { styleText } from 'node:util';
@@ -19,15 +19,9 @@ export type LineFacts = Readonly<Record<string, unknown>> & { readonly event: st
 const STDOUT = 1;
 const REMARK: LineFacts = { event: 'command.remark' };
 
-/** Whether stderr is the same file as stdout, as after `2>&1`. */
-export function areStreamsJoined(): boolean {
-  const [stdout, stderr] = [fstatSync(STDOUT, { bigint: true }), fstatSync(2, { bigint: true })];
-  return stdout.dev === stderr.dev && stdout.ino === stderr.ino;
-}
-
 export class Output {
   readonly json: boolean;
-  /** Whether remarks are dropped, because they would end up in a file that is written to stdout. */
+  /** Whether remarks are dropped. */
   isQuiet = false;
   #closed: (() => void)[] = [];
   #service: string | undefined;

@@ -1,7 +1,6 @@
 /**
- * Keeps Node.js from resetting the terminal's modes, such as echo. It saves them at its start and restores them at its
- * exit (nodejs/node#35536). After `cotal ask … &`, it has saved those of the shell's prompt, and restoring them hides
- * what the user types.
+ * Keeps Node.js from restoring the terminal's modes at its exit (nodejs/node#35536). A command that starts in the
+ * background has saved the modes of the shell's prompt, and restoring those turns echo off.
  */
 import { closeSync, fstatSync } from 'node:fs';
 import { isatty } from 'node:tty';

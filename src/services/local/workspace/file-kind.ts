@@ -30,8 +30,10 @@ export function whyNotReplaceable(path: string, { followsLinks = false } = {}): 
   return isOpenAs(2, path) ? 'it is a link to stderr' : undefined;
 }
 
-function isOpenAs(descriptor: number, path: string): boolean {
-  const [open, named] = [fstatSync(descriptor, { bigint: true }), statSync(path, { bigint: true })];
+/** Whether the descriptor leads to the same file as a path, or as another descriptor. */
+export function isOpenAs(descriptor: number, other: string | number): boolean {
+  const open = fstatSync(descriptor, { bigint: true });
+  const named = typeof other === 'number' ? fstatSync(other, { bigint: true }) : statSync(other, { bigint: true });
   return open.dev === named.dev && open.ino === named.ino;
 }
 
