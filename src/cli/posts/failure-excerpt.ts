@@ -21,11 +21,22 @@ const OWN_CODE = new URL('../../', import.meta.url).pathname;
 const withoutMiddle = (lines: string[]): string[] =>
   lines.length > 2 * LAST_LINES ? [...lines.slice(0, LAST_LINES), '…', ...lines.slice(-LAST_LINES)] : lines;
 
+const isOutsideNode = (line: string): boolean => /:\d+:\d+/.test(line) && !/[ (]node:/.test(line);
+const isOfUser = (frame: string): boolean => !frame.includes('/node_modules/') && !frame.includes(OWN_CODE);
+
 /** The first frames of the user's code, or else the first frames outside Node.js. */
 function firstFrames(frames: string): string[] {
-  const outsideNode = frames.split('\n').filter((line) => /:\d+:\d+/.test(line) && !/[ (]node:/.test(line));
-  const ofUser = outsideNode.filter((line) => !line.includes('/node_modules/') && !line.includes(OWN_CODE));
+  const outsideNode = frames.split('\n').filter(isOutsideNode);
+  const ofUser = outsideNode.filter(isOfUser);
   return (ofUser.length > 0 ? ofUser : outsideNode).slice(0, USER_FRAMES);
+}
+
+/** The first frame of the user's code in the innermost cause, if any. The outer frames show only where it was thrown again. */
+function frameOfCause(properties: string): string[] {
+  const lines = properties.split('\n');
+  const start = lines.findLastIndex((line) => ['[cause]:', 'cause:'].some((key) => line.trim().startsWith(key)));
+  const frames = start < 0 ? [] : lines.slice(start).filter((line) => CLUTTER.test(line) && isOutsideNode(line));
+  return frames.filter(isOfUser).slice(0, 1);
 }
 
 /** If the text ends in a JavaScript error, returns its message, first frames and properties; otherwise the last lines. */
@@ -46,5 +57,6 @@ export function excerptOf(text: string): string[] {
     ...withoutMiddle(above.slice(start).filter(Boolean)),
     ...firstFrames(frames),
     ...withoutMiddle(properties.split('\n').filter((line) => !CLUTTER.test(line))),
+    ...frameOfCause(properties),
   ];
 }

@@ -38,12 +38,12 @@ it.each([
   [
     'time.cjs',
     'throw new Error("no", { cause: new Error("bad\\nat 12:30:05 the disk was full\\nat 12:30:06") })',
-    ['Error: no', 'at time.cjs', /bad$/, /disk was full$/, /12:30:06$/],
+    ['Error: no', 'at time.cjs', /bad$/, /disk was full$/, /12:30:06$/, 'at time.cjs'],
   ],
   [
     'nested.cjs',
     'throw new Error("no", { cause: new Error("bad\\nat least one") })',
-    ['Error: no', 'at nested.cjs', /bad$/, /at least one$/],
+    ['Error: no', 'at nested.cjs', /bad$/, /at least one$/, 'at nested.cjs'],
   ],
   ['recursion.cjs', 'const f = () => f();\nf();', [/^RangeError/, ...Array(3).fill('at recursion.cjs')]],
   [
@@ -69,7 +69,19 @@ it.each([
   [
     'cause.cjs',
     'try { null.x } catch (cause) { throw new Error("outer", { cause }) }',
-    ['Error: outer', 'at cause.cjs', `  [cause]: ${NULL}`],
+    ['Error: outer', 'at cause.cjs', `  [cause]: ${NULL}`, 'at cause.cjs'],
+  ],
+  [
+    'rethrown.mjs',
+    `async function price() { await 0; null.x }
+async function total() { await price().catch((cause) => { throw new Error("no total", { cause }) }) }
+await total().catch((cause) => { throw new Error("order 17 failed", { cause }) })`,
+    ['Error: order 17 failed', 'at rethrown.mjs', 'at rethrown.mjs', /no total$/, /TypeError/, 'at rethrown.mjs'],
+  ],
+  [
+    'assigned.cjs',
+    'try { require("deep").go(2) } catch (cause) { throw Object.assign(new Error("outer"), { cause }) }',
+    ['Error: outer', 'at assigned.cjs', `  cause: ${NULL}`, 'at assigned.cjs'],
   ],
   [
     'caught.cjs',
@@ -90,6 +102,12 @@ it.each([
 ])('%s is shown with its message and its own frames', (name, source, expected) => {
   const matchers = expected.map((line) => (line instanceof RegExp ? expect.stringMatching(line) : line));
   expect(excerptOf(storedOf(name, source)).map(shortened)).toEqual(matchers);
+});
+
+it('the frame of a cause is that of the bug, and not of a rethrow', () => {
+  const source = `async function price() { await 0; null.x }
+try { await price() } catch (cause) { throw new Error('order 17 failed', { cause }) }`;
+  expect(excerptOf(storedOf('order.mjs', source)).at(-1)).toMatch(/at price \(.*order\.mjs:1:\d+\)$/);
 });
 
 it.each([
