@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { type AnyEventObject, type AnyStateMachine, assign, createMachine } from 'xstate';
+import { workerMachine } from '../../../src/machines/work/worker.machine.ts';
 import {
   crashes,
   deadEnds,
@@ -22,6 +23,7 @@ import { notJson, unrestorable, unsaveable } from '../../support/paths/restore.t
 import type { AnySamples } from '../../support/paths/samples.ts';
 import type { Step } from '../../support/paths/step.ts';
 import { happyPathTitle } from '../../support/paths/titles.ts';
+import { samples as workerSamples } from '../work/worker.samples.ts';
 import { switchboardMachine } from './switchboard.machine.ts';
 import { samples } from './switchboard.samples.ts';
 
@@ -213,6 +215,13 @@ describe('the path test kit on faulty machines', () => {
     expect(faults(switchboardMachine, unsoundAbstraction, blind as unknown as AnySamples)).toContain(
       'abstractContext hides',
     );
+  });
+
+  it('the path test kit reports an ignored context value also in a graph of more than 1,500 states', () => {
+    const abstractContext = (context) => ({ ...workerSamples.abstractContext(context), isClosing: undefined });
+    const graph = explore(workerMachine, { ...workerSamples, abstractContext });
+    expect(graph.states.length).toBeGreaterThan(1_500);
+    expect(asText(unsoundAbstraction(graph))).toContain('abstractContext hides');
   });
 
   it('the path test kit reports an impure machine, whose running actor differs from the prediction', () => {

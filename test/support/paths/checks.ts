@@ -218,16 +218,16 @@ export function unsoundAbstraction(graph: StateGraph): string[] {
   const { edges, states, sampleEvents } = graph;
   const stepOver = stepsOver(graph);
   const chosen = new Map(states.map((state) => [state.key, state]));
-  const compared = new Set<string>();
+  const seen = new Set<string>();
   const waiting: { state: State; depth: number }[] = [];
   const pairOf = ({ key, snapshot }: State) => `${key}\n${JSON.stringify(snapshot.context)}`;
   const compare = (state: State, depth: number) => {
-    if (state.snapshot.status !== 'active' || depth > comparing.depth || compared.size >= comparing.snapshots) return;
+    if (state.snapshot.status !== 'active' || depth > comparing.depth || waiting.length >= comparing.snapshots) return;
     const pair = pairOf(state);
-    if (!compared.has(pair)) waiting.push({ state, depth });
-    compared.add(pair);
+    if (!seen.has(pair)) waiting.push({ state, depth });
+    seen.add(pair);
   };
-  for (const state of states) compared.add(pairOf(state));
+  for (const state of states) seen.add(pairOf(state));
   for (const { to } of edges) compare(to, 1);
   for (const { state, depth } of waiting) {
     const one = chosen.get(state.key);
