@@ -23,7 +23,8 @@ export function bindDoor({ journal, process, what, host, ...door }: DoorServices
     actions: {
       tellOpened: (_, { port }) => {
         door.opened(port);
-        journal.tell('door.opened', { process, what, url: `http://${addressText({ host, port })}` });
+        const advice = what === 'inspector' ? ` (open it with "cotal inspect ${process}")` : '';
+        journal.tell('door.opened', { process, what, url: `http://${addressText({ host, port })}`, advice });
       },
       tellRefused: (_, { port, why }) => journal.tell('door.refused', { process, what, port, why }),
     },

@@ -127,7 +127,8 @@ export function childServices(options: ChildrenOptions): ChildServices {
       const words = options.wordsFor?.(what) ?? [];
       const had = argv && (optionOf(argv, '--http') === undefined ? [...argv, '--http', 'off'] : argv);
       if (words.some((word) => had?.includes(word) === false)) {
-        journal.tell('up.unheeded', { what, options: words.join(' ') });
+        // Port 0 is how we pass on an `--inspect` without a port.
+        journal.tell('up.unheeded', { what, options: words.join(' ').replace('--inspect 0', '--inspect') });
       }
       return pid;
     },

@@ -24,7 +24,7 @@ const findsDaemon = async () => expect((await inspect()).json()).toMatchObject({
 
 async function startStandby() {
   const standby = ws.start(['deliver', '--standby', '--inspect']);
-  await ws.said(standby, 'inspector at');
+  await ws.said(standby, '(open it with "cotal inspect delivery")');
   return standby;
 }
 

@@ -172,7 +172,7 @@ describe('one mesh without a manager, whose daemon is stopped in the end', () =>
   it('cotal manager --http serves health, readiness and metrics, and cotal replay accepts the file that --record wrote', async () => {
     const file = join(ws.folder, 'manager.jsonl');
     const manager = ws.start(['manager', '--http', 0, '--record', file]);
-    const door = await until(() => /manager: metrics at (\S+)/.exec(manager.stderr())?.[1], manager.stderr, WAIT_MS);
+    const door = await until(() => /manager: metrics at (\S+)\n/.exec(manager.stderr())?.[1], manager.stderr, WAIT_MS);
     await until(async () => (await fetch(`${door}/readyz`)).status === 200, manager.stderr, WAIT_MS);
     expect((await fetch(`${door}/healthz`)).status).toBe(200);
     const metrics = await (await fetch(`${door}/metrics`)).text();

@@ -84,6 +84,7 @@ describe('cotal up', () => {
     expect(second.stderr).not.toContain('was already running, without');
     const late = await ws.run(['up', '--detach', '--http', 0]);
     expect([late.code, late.stderr]).toEqual([0, expect.stringContaining('was already running, without --http 0;')]);
+    expect((await ws.run(['up', '--detach', '--inspect'])).stderr).toMatch(/already running, without --inspect(;| --)/);
     expect(late.stdout).toMatch(/manager +not started: run "cotal doctor --fix --root .*" every few hours/);
 
     await until(

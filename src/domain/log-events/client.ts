@@ -4,7 +4,7 @@ import { defineEvents } from './define.ts';
 export const clientEvents = defineEvents({
   'client.plane-not-ready': {
     level: 'warn',
-    line: '! client: no delivery daemon is ready in space {space} (its lease is {condition}); posts for {durable} arrive once one is. If another plane serves this space, reconnect to that one: it re-binds the durable there',
+    line: '! client: no delivery daemon is ready in space {space} at the moment (its lease is {condition}). Posts for {durable} stay pending, and arrive by themselves once a daemon is ready. If another plane serves this space instead, reconnect to that one: it re-binds the durable there',
     meaning: 'The agent is connected to a plane where no delivery daemon is ready. Its posts stay pending.',
   },
   'client.unestablished': {

@@ -8,8 +8,9 @@ export const inspectorEvents = defineEvents({
   },
   'door.opened': {
     level: 'info',
-    line: '• {process}: {what} at {url}',
-    meaning: 'The page is available on this machine. The inspector also needs a token, which "cotal inspect" adds.',
+    line: '• {process}: {what} at {url}{advice}',
+    meaning:
+      'The page is available on this machine. The inspector also needs a token, so its line names "cotal inspect", which adds the token.',
   },
   'door.refused': {
     level: 'warn',

@@ -108,7 +108,7 @@ describe('a membership', () => {
     const bob = await fixture.add('bob');
     await fixture.connect(bob, { journal });
     expect(journal.lines()).toEqual([
-      `! client: no delivery daemon is ready in space main (its lease is missing); posts for dlv_local-bob-${bob.member.uid} arrive once one is. If another plane serves this space, reconnect to that one: it re-binds the durable there`,
+      `! client: no delivery daemon is ready in space main at the moment (its lease is missing). Posts for dlv_local-bob-${bob.member.uid} stay pending, and arrive by themselves once a daemon is ready. If another plane serves this space instead, reconnect to that one: it re-binds the durable there`,
     ]);
     await fixture.serve();
     const quiet = new TestJournal();
