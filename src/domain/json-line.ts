@@ -1,4 +1,4 @@
-/** JSON lines that every common parser accepts. Written posts are confirmed, so a reader that refused a line would lose them. */
+/** JSON lines that every common parser accepts. A post is confirmed once it is printed, so a refused line would be lost. */
 import { strictJson } from './provider/json.ts';
 import { jsonEscape } from './terminal-text.ts';
 

@@ -105,6 +105,15 @@ it.each(SHELLS)('in $shell, the name of a program stays text: it is quoted, or n
   expect(existsSync(join(project, 'ran'))).toBe(false);
 });
 
+it('the help and the script advise eval for bash, because source <(…) loads nothing in 3.2', async () => {
+  const ws = new Workstation();
+  onTestFinished(async () => void (await ws.dispose()));
+  for (const word of ['--help', 'bash']) {
+    const { stdout } = await ws.run(['completion', word]);
+    expect(stdout.match(/\S+ \S+cotal completion bash\S+/g)).toEqual(['eval "$(cotal completion bash)"']);
+  }
+});
+
 it('in a bash without compopt, such as 3.2, Tab prints no error', async () => {
   const { enter, screen } = await openShell({ ...SHELLS[0], load: `enable -n compopt; ${SHELLS[0].load}` });
   for (const words of ['restore', 'post --file', 'work']) expect(await enter(`${words} none\t`)).toBe('none');

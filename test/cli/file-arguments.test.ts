@@ -7,7 +7,6 @@ import {
   mkdtempSync,
   readdirSync,
   readFileSync,
-  statSync,
   symlinkSync,
   writeFileSync,
 } from 'node:fs';
@@ -114,9 +113,11 @@ it('a backup under nohup in a terminal is whole, although nohup joins stderr to 
 
 it('the manual’s command takes a backup out of a file that has messages before and after it', async () => {
   const [command] = blocksOf('docs/reference/failures.md', 'sh').filter((block) => block.includes('plane3 backup'));
-  await bash(`cotal backup got 2> log; { echo '! a warning'; cat got; echo '✓ saved'; } > nightly`);
-  await bash(command.replace(/(?<=head -c )\d+/, String(statSync(at('got')).size)));
-  expect(readArchive(at('main.backup'), () => {}).space).toBe('main');
+  await bash(`{ echo '! a warning'; cotal backup - 2> log; cat log; } > nightly`);
+  const [showSize, recover] = command.split('\n');
+  const size = Number.parseInt((await bash(showSize)).stdout, 10);
+  await bash(recover.replace(/(?<=head -c )\d+/, String(size)));
+  expect(readArchive(at('recovered.backup'), () => {}).space).toBe('main');
 });
 
 it('a backup to a reader that has stalled ends at SIGTERM, and leaves no temporary file', async () => {

@@ -9,6 +9,7 @@ import { applicationsOf, untilConfirmed } from '../support/mcp.ts';
 import { oddText, withoutHighHalves } from '../support/odd-text.ts';
 import { reuseProcess } from '../support/reused-process.ts';
 import { RunningMesh } from '../support/running-mesh.ts';
+import '../support/seed.ts';
 
 reuseProcess();
 const mesh = new RunningMesh();
@@ -144,4 +145,27 @@ it('a direct reply finds such an id, and two ids that look the same are never gu
   await expect(call('post', { to: 'asker', reply_to: 'twin \ufffd', text: 'no' })).rejects.toThrow(/receipt/);
   expect(await call('post', { reply_to: posts[1].receipt, text: 'yes' })).toMatchObject({ confirmed: true });
   expect(await asker.job({ to: 'asked', id: 'twin \ud83c' })).toMatchObject({ state: 'answered' });
+});
+
+it('without receipts, two ids that look the same are refused, and their numbers tell them apart', async () => {
+  const ids = ['twin \ud83c', 'twin \ufffd'];
+  const { channel, writer } = await pending(
+    'twins',
+    ids.map((id) => ({ id, text: 'twin' })),
+  );
+  const { call } = await application('twins');
+  const { posts } = await call('inbox');
+  await expect(call('post', { channel, reply_to: posts[0].id, text: 'no' })).rejects.toThrow(/its seq/);
+  for (const { seq } of posts) await call('post', { channel, reply_to: seq, text: 'yes' });
+  expect((await writer.history(channel, { from: 'twins' })).items.map(({ msg }) => msg.replyTo)).toEqual(ids);
+});
+
+it('a context id that MCP shows with U+FFFD continues its conversation', async () => {
+  const { channel, writer } = await pending('context', [{ id: 'first', contextId: HALF, text: 'question' }]);
+  const { call } = await application('context');
+  const [{ id, context_id }] = (await call('inbox')).posts;
+  await call('post', { channel, reply_to: id, context_id, text: 'reply' });
+  await call('post', { channel, context_id, text: 'follow-up' });
+  await call('ask', { channel, context_id, text: 'question', wait_seconds: 0 });
+  expect((await writer.history(channel)).items.map(({ msg }) => msg.contextId)).toEqual(Array(4).fill(HALF));
 });

@@ -3,6 +3,7 @@ import { mkdtempSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeAll, expect, it } from 'vitest';
 import { addAgent } from '../../src/manager/embed.ts';
+import { COTAL } from '../support/cli.ts';
 import { RunningMesh } from '../support/running-mesh.ts';
 import { install } from '../support/sessions.ts';
 
@@ -13,13 +14,13 @@ beforeAll(async () => {
   for (const name of ['alice', 'answerer', 'absent', 'worker']) await addAgent(mesh.station, { name, direct: true });
 });
 
-/** Runs the lines with job control. Returns what the terminal showed, and whether it echoes afterwards. */
+/** Runs the lines in an interactive shell. Returns what the terminal showed, and whether it echoes afterwards. */
 async function inTerminal(lines: string) {
   const folder = mkdtempSync(join(ws.root, 'case-'));
-  const start = `set -m; cd ${folder}; PATH=${ws.folder}/bin:$PATH; await() { until eval "$1"; do sleep 0.05; done; }`;
+  const start = `cd ${folder}; PATH=${ws.folder}/bin:$PATH; await() { until eval "$1"; do sleep 0.05; done; }`;
   writeFileSync(join(folder, 'script'), `${start}\n${lines}\nstty -a; echo finished`);
   // Not bash, which resets the modes itself after `fg`, and would hide a fault there.
-  const terminal = ws.terminal(`dash ${folder}/script`);
+  const terminal = ws.terminal(`dash -i ${folder}/script`);
   await ws.said(terminal, 'finished');
   await terminal.ended;
   const [, off] = /\s(-?)echo\s/.exec(terminal.stdout());
@@ -31,8 +32,11 @@ const startedAtPrompt = (command: string, isRunning: string) =>
   `stty -echo; ${command} & await '${isRunning}'; stty echo`;
 const isPendingFor = (name: string) => `cotal pending ${name} --json < script 2>&1 | grep -q pending.:[1-9]`;
 
-it('an ask in the background prints its reply, and leaves the modes alone', async () => {
-  const ask = startedAtPrompt('cotal ask --to answerer hello --as alice', isPendingFor('answerer'));
+it.each([
+  ['cotal', 'cotal'],
+  ['node bin/cotal', `${process.execPath} ${COTAL}`],
+])('%s ask in the background prints its reply, and leaves the modes alone', async (_, cotal) => {
+  const ask = startedAtPrompt(`${cotal} ask --to answerer hello --as alice`, isPendingFor('answerer'));
   const ran = await inTerminal(
     `${ask}; cotal work --as answerer --reply --limit 1 -- tr a-z A-Z <script >log 2>&1; wait`,
   );
@@ -50,10 +54,21 @@ const WORK = `cotal work --as worker --limit 1 -- sh -c 'touch runs; until [ -e 
 
 it.each([
   ['stays there', 'touch go; wait'],
+  ['ends while the shell is busy', `sh -c "touch go; while ps -o stat= -p $! | grep -qv Z; do sleep 0.05; done"`],
   ['is brought to the foreground', `{ await '[ $(ps -o tpgid= -p $$) = '$!' ]'; touch go; } & fg %1`],
 ])('a worker that starts in the background and %s leaves the modes alone', async (_, end) => {
   const ran = await inTerminal(`${POST}; ${startedAtPrompt(WORK, '[ -e runs ]')}; ${end}`);
   expect(ran).toMatchObject({ echoes: true, shown: expect.stringContaining(': done') });
+});
+
+it('a worker that a script runs under timeout restores the modes, and one under timeout in the background does not', async () => {
+  const script = `timeout 600 cotal work --as worker --limit 1 -- sh -c 'stty -echo <&1 && echo changed'; true`;
+  const inScript = await inTerminal(`${POST}; sh -c "${script}"`);
+  expect(inScript).toMatchObject({ echoes: true, shown: expect.stringContaining('changed') });
+  const inBackground = await inTerminal(
+    `${POST}; ${startedAtPrompt(`timeout 600 ${WORK}`, '[ -e runs ]')}; touch go; wait`,
+  );
+  expect(inBackground).toMatchObject({ echoes: true, shown: expect.stringContaining(': done') });
 });
 
 it('a worker that is moved to the background leaves the modes alone', async () => {

@@ -9,25 +9,36 @@ import { PROC, readOr } from '../../services/local/processes/processes.ts';
 const STDIO = [0, 1, 2];
 /** These commands change the modes, or give the terminal to a program that may. */
 const CHANGERS = ['session', 'work', 'repair'];
+/** The bit of SIGTTOU in a mask of signals. */
+const SIGTTOU = 1 << 21;
 const ignore = (): void => {};
 
-/** False if that is unknown: without /proc, or without a controlling terminal. */
+function statOf(pid: number | 'self') {
+  const stat = readOr(`${PROC}/${pid}/stat`) ?? '';
+  const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
+  const [, parent = 0, group = 0, , , foregroundGroup = 0] = fields.map(Number);
+  return { parent, group, foregroundGroup, ignoredSignals: Number(fields[30]) };
+}
+
+/** Whether this process is a background job. Without /proc or a controlling terminal, it counts as a foreground job. */
 function isInBackground(): boolean {
-  const stat = readOr(`${PROC}/self/stat`) ?? '';
-  const [, , group, , , foregroundGroup] = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
-  return Number(foregroundGroup) > 0 && foregroundGroup !== group;
+  const { group, foregroundGroup } = statOf('self');
+  if (foregroundGroup <= 0 || foregroundGroup === group) return false;
+  // `timeout` leaves the foreground group of the script that runs it. Unlike a script, an interactive shell ignores SIGTTOU.
+  const caller = statOf(statOf(group).parent);
+  return caller.group !== foregroundGroup || (caller.ignoredSignals & SIGTTOU) !== 0;
 }
 
 /** Call it before the command runs. Returns the function that ends the process. */
 export function exitFor(command = ''): (code: number) => void {
   const mayRestore = CHANGERS.includes(command) && !isInBackground();
   // Node.js's own signal handler restores the modes too. Adding and removing a listener uninstalls that handler.
-  // With a pipe or a socket, the handler has to stay, because it also restores their blocking mode.
+  // If a standard stream is a pipe or a socket, the handler has to stay, because it also makes that stream blocking again.
   if (!mayRestore && !STDIO.some((fd) => fstatSync(fd).isFIFO() || fstatSync(fd).isSocket())) {
     for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, ignore).off(signal, ignore);
   }
   return (code) => {
-    // Node.js skips a closed descriptor. This listener comes last, so the others can still print.
+    // Node.js restores no modes through a closed descriptor. This listener runs last, so the others can still print.
     if (!mayRestore || isInBackground()) process.on('exit', () => STDIO.filter(isatty).forEach(closeSync));
     process.exit(code);
   };

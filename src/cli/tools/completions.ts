@@ -95,7 +95,7 @@ function bash(commands: readonly CommandInfo[]): string {
       `      COMPREPLY=($(compgen -W ${quoted(words.join(' '))} -- "$cur")) ;;`,
     ].join('\n');
   });
-  return `# cotal completions for bash: source <(cotal completion bash)
+  return `# cotal completions for bash: eval "$(cotal completion bash)"
 _cotal_program() {
   ${BASH_FILES}
   if ((i + 1 == COMP_CWORD)) && [[ $cur != *[/~]* ]]; then COMPREPLY=($(compgen -c -X ${quoted(NEEDS_QUOTING)} -- "$cur")); fi

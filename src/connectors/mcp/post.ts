@@ -83,9 +83,9 @@ export async function post(
 ): Promise<z.infer<typeof postTool.outputSchema>> {
   const { mention = [], id } = given;
   const content = textOrData(given.text, given.data);
-  const [typedName, contextId] = [given.reply_to && inbox.shown.exactId(given.reply_to), given.context_id].map(
-    (typed) => typed && (idInRun(process.env, typed) ?? typed),
-  );
+  const idOf = (typed: string | undefined, field?: 'context_id'): string | undefined =>
+    typed && (idInRun(process.env, typed) ?? inbox.shown.exactId(typed, field));
+  const [typedName, contextId] = [idOf(given.reply_to), idOf(given.context_id, 'context_id')];
   const shown = typedName && !given.channel && !given.to ? await inbox.shown.directPost(agent, typedName) : undefined;
   const named = shown?.name ?? typedName;
   const input = shown ? { ...given, to: shown.to } : given;
@@ -94,7 +94,7 @@ export async function post(
   const isShown = !named || inbox.shown.takenAs(channel, named).length === 1;
   const target = isShown ? undefined : await replyTarget(agent, channel, named, input.to);
   const replyTo = target?.replyTo ?? named;
-  const meant = { to: input.to, author: target?.author };
+  const meant = { to: input.to, author: target?.author, isByNumber: replyTo !== named };
   const question = replyTo && !target?.addendum ? questionOf(inbox, channel, replyTo, meant) : undefined;
   const answered = question?.head ?? (target && foundQuestion(agent, target, input.to));
   const asker = answered && nameOf(answered.from.id);
@@ -174,12 +174,14 @@ function questionOf(
   inbox: McpInbox,
   channel: string,
   name: string,
-  { to, author }: { to: string | undefined; author: string | undefined },
+  { to, author, isByNumber }: { to: string | undefined; author: string | undefined; isByNumber: boolean },
 ): Item | undefined {
   const [only, ...others] = inbox.shown
     .takenAs(channel, name)
+    .filter(({ page }) => !isByNumber || page.id === name)
     .filter(({ page }) => (!to || (page.direct && isNamed(page.from, to))) && (!author || page.from === author));
   if (others.length === 0) return only;
-  if (inbox.explicit === undefined) return undefined;
+  // Without receipts, a shared id still links the reply. Different ids that only look the same do not.
+  if (inbox.explicit === undefined && others.every(({ page }) => page.id === only?.page.id)) return undefined;
   throw new Plane3Error('mcp.which-post', { count: others.length + 1, id: JSON.stringify(name) });
 }

@@ -71,9 +71,10 @@ export async function serveMcp(
     server.registerTool('post', postTool, (input) =>
       resultOf(withAgent((agent) => post(agent, { inbox, session }, input))),
     );
-    server.registerTool('ask', askTool, (input, { mcpReq }) =>
-      resultOf(questions.ask(input, mcpReq.signal).then((answer) => shown.note(answer))),
-    );
+    server.registerTool('ask', askTool, (given, { mcpReq }) => {
+      const input = { ...given, context_id: given.context_id && shown.exactId(given.context_id, 'context_id') };
+      return resultOf(questions.ask(input, mcpReq.signal).then((answer) => shown.note(answer)));
+    });
     server.registerTool('cancel', cancelTool, (input) => resultOf(withAgent((agent) => cancel(agent, input, session))));
     server.registerTool('channels', channelsTool, () => resultOf(inbox.lastAnswered.then(() => withAgent(channels))));
     server.registerTool('history', historyTool, (input, { mcpReq }) =>

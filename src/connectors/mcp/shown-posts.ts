@@ -6,7 +6,8 @@ import { NUMBER } from '../warnings/reply-target.ts';
 import { type Item, RECENT_MAX } from './keeper.ts';
 import { isShownAs, type Shown } from './shown.ts';
 
-export interface ShownPost extends Pick<Shown, 'id' | 'seq' | 'channel' | 'from' | 'at' | 'direct' | 'receipt'> {
+export interface ShownPost
+  extends Pick<Shown, 'id' | 'seq' | 'channel' | 'from' | 'at' | 'direct' | 'receipt' | 'context_id'> {
   /** In which it had its `seq`. */
   readonly epoch: Epoch | undefined;
   /** If `inbox` has shown it. */
@@ -43,12 +44,12 @@ export class ShownPosts {
   }
 
   #keep(post: Shown, epoch: Epoch | undefined, item?: Item): void {
-    const { id, seq, channel, from, at, direct, receipt } = post;
+    const { id, seq, channel, from, at, direct, receipt, context_id } = post;
     const known = this.#posts.get(keyOf(post));
     const number = known && epoch?.value === undefined ? { seq: known.seq ?? seq, epoch: known.epoch } : { seq, epoch };
     const taken = { receipt: receipt ?? known?.receipt, item: item ?? known?.item };
     this.#posts.delete(keyOf(post));
-    this.#posts.set(keyOf(post), { id, channel, from, at, direct, ...number, ...taken });
+    this.#posts.set(keyOf(post), { id, channel, from, at, direct, context_id, ...number, ...taken });
   }
 
   /** The posts of `inbox` are counted apart, so that pages of the history displace none of them. */
@@ -68,9 +69,9 @@ export class ShownPosts {
     return held.length > 0 ? held : [...this.#posts.values()].flatMap(({ item }) => item ?? []).filter(isNamed);
   }
 
-  /** The id that was shown as `name`. If there is none, or there are several, returns `name`. */
-  exactId(name: string): string {
-    const ids = [...this.#posts.values()].map(({ id }) => id).filter((id) => isShownAs(id, name));
+  /** The id or context id that was shown as `name`. If there is none, or there are several, returns `name`. */
+  exactId(name: string, field: 'id' | 'context_id' = 'id'): string {
+    const ids = [...this.#posts.values()].flatMap((post) => post[field] ?? []).filter((id) => isShownAs(id, name));
     return new Set(ids).size === 1 ? (ids[0] ?? name) : name;
   }
 

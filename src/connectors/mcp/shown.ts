@@ -45,7 +45,7 @@ export const shownTo = ({ member }: Agent, message: Message, seq: number | null)
   ...(isDirectChannelOf(message.channel, member.actor) && markOf(message) && { direct: true }),
 });
 
-/** Whether a model can mean this id by `name`. The transport shows an unpaired surrogate as U+FFFD. */
+/** Whether `name` is this id, either exactly or as the transport shows it, with U+FFFD for an unpaired surrogate. */
 export const isShownAs = (id: string, name: string): boolean => id === name || id.toWellFormed() === name;
 
 const sizeOf = (value: unknown): number => Buffer.byteLength(JSON.stringify(value)) + 1;
