@@ -47,13 +47,13 @@ export type ThreadPage = DataOf<'readThread'>;
  * - `nearQuota` is set once three quarters of the agent's quota are pending.
  * - `shortfall` describes the posts that the agent has missed because its quota was full. `behind` is set until it has
  *   confirmed everything that was pending then.
- * - `daemonBehind` is set if nothing was found, but the daemon may have yet to fan out some earlier posts.
+ * - `daemonBehind` is set if nothing was found, but the daemon may not have fanned out all earlier posts yet.
  */
 export type PendingCount = DataOf<'pendingCount'>;
 /**
  * A page of `agent.peek()`. If `more` is true, pass `after` to get the next page, even if this one is empty. `omitted`
  * lists the posts that are too large for a reply of the daemon. `daemonBehind` is set if nothing was found, but the
- * daemon has yet to fan out some earlier posts.
+ * daemon may not have fanned out all earlier posts yet.
  */
 export type PendingPage = DataOf<'peekPending'>;
 /** A pending post with its sequence. `delivered` is true if a reader has received it before, or holds it now. */

@@ -68,6 +68,7 @@ it('a refusal and posts that were given up are no empty queue, and each is expla
   const answers = [
     ...[1, 2].map((posts) => ({ ok: false, error: { code: 'rail.uncopied', message: `${posts} posts wait` } })),
     ...[1, 2].map((givenUp) => ({ ok: true, data: { ...ZERO, givenUp } })),
+    'no answer of a daemon',
     { ok: true, data: ZERO },
   ];
   for (const answer of answers) {
@@ -79,6 +80,7 @@ it('a refusal and posts that were given up are no empty queue, and each is expla
     [
       'the daemon refuses to count: 1 posts wait',
       'the daemon keeps posts back, because it finds no grant for the agent',
+      'the count is unreadable',
     ],
   ]);
 });
@@ -108,6 +110,22 @@ it('a worker without the option does not count', async () => {
   await cotal.run('post', '--to', 'bob', 'plain', '--as', 'ann');
   expect(await work(['--limit', '1'], 'cat').ended).toMatchObject({ code: 0, stdout: 'plain' });
   expect(counts).toEqual([]);
+});
+
+it('a worker does not count during a run', async () => {
+  await startDaemon();
+  await cotal.run('post', '--to', 'bob', 'long', '--as', 'ann');
+  const running = work(['--until-empty'], 'sh', '-c', 'until [ -e end ]; do sleep 0.05; done');
+  await running.said('attempt 1 starts');
+  // The worker asks for its memberships every 2 s, to notice an outage.
+  const countsAtLook = [];
+  const { counts } = await listenOnRail((request) => {
+    if (request.json().op === 'listMemberships') countsAtLook.push(counts.length);
+  });
+  await until(() => countsAtLook.length >= 2, 'the worker does not look at the mesh', 60_000);
+  writeFileSync(join(mesh.root, 'end'), '');
+  expect(await running.ended).toMatchObject({ code: 0 });
+  expect(countsAtLook[1]).toBe(countsAtLook[0]);
 });
 
 it('a run that begins while a count of zero is on its way is not cut short', async () => {

@@ -27,7 +27,7 @@ export interface PoolOptions extends Pick<JobPorts, 'runner' | 'rules' | 'listen
   readonly drain?: AbortSignal | undefined;
   /** When this aborts, the current runs are ended at once. */
   readonly stop?: AbortSignal | undefined;
-  /** If given, the worker ends once no post is pending. `say` prints a warning. */
+  /** If given, the worker ends once no posts are pending. `say` is told if the daemon cannot count them. */
   readonly untilEmpty?: { say(line: string): void } | undefined;
 }
 

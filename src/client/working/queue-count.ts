@@ -1,8 +1,7 @@
-/** Asks the daemon whether a post is pending, for `cotal work --until-empty`. */
 import type { CountFact } from '../../machines/work/work-pool.machine.ts';
 import type { Daemon } from '../daemon.ts';
 
-/** If the daemon refuses to count, or has given up on the agent, `say` gets a warning, once for each reason. */
+/** Counts the pending posts for `--until-empty`. If an answer cannot be used, `say` gets a warning, once for each reason. */
 export function queueCounter(daemon: Daemon, say?: (line: string) => void) {
   const explained = new Set<string>();
   const explainOnce = (reason: string, why: string): void => {
@@ -12,6 +11,7 @@ export function queueCounter(daemon: Daemon, say?: (line: string) => void) {
   return async (signal: AbortSignal): Promise<CountFact> => {
     const answer = await daemon.request('pendingCount', {}, { signal });
     if (answer.kind === 'refused') explainOnce(answer.code, `the daemon refuses to count: ${answer.message}`);
+    if (['denied', 'unreadable'].includes(answer.kind)) explainOnce(answer.kind, `the count is ${answer.kind}`);
     if (answer.kind !== 'answered') return { type: 'count.other' };
     const { pending, givenUp, daemonBehind } = answer.data;
     if (givenUp > 0) explainOnce('given-up', 'the daemon keeps posts back, because it finds no grant for the agent');

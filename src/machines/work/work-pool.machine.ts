@@ -6,7 +6,7 @@
  *   J11  a drain becomes a stop after `drainMs`, and a stop waits only so long for the mesh
  *   J12  after a fault no run starts, and the runs that have begun may finish
  *   J13  the read stays open until the last worker has ended, so no other reader gets a post that is still running
- *   J14  with `untilEmpty`, a count of no pending posts ends the workers as the limit does, so no run is cut short
+ *   J14  with `untilEmpty`, a count of zero ends the workers as the limit does, so no run is cut short
  */
 import { type EventObject, enqueueActions, raise, setup } from 'xstate';
 import { type EffectFailed, effect, fact, failuresOf, ignoreLateErrors, promiseEffect, reasonOf } from '../effects.ts';
@@ -16,7 +16,7 @@ import { type WorkerInput, workerMachine } from './worker.machine.ts';
 /** What the pool passes on to its workers. */
 type Order = { type: 'limit.reached' } | { type: 'drain.requested' } | { type: 'stop.requested' };
 
-/** `count.other`: a post is pending, or that is unknown. */
+/** `count.other`: a slot has a post, a post is pending, or the number is unknown. */
 export type CountFact = { type: 'count.zero' } | { type: 'count.other' };
 
 export type WorkPoolEvent =

@@ -40,7 +40,7 @@ export type EntryName = z.infer<typeof entryNameSchema>;
 const entryStateSchema = z.enum(['pending', 'absent', 'cancelled', 'other-epoch']);
 export type EntryState = z.infer<typeof entryStateSchema>;
 
-/** The daemon has not yet fanned out all posts that were stored before the request. It checks that only if it finds none. */
+/** The daemon may not yet have fanned out all posts that were stored before the request. It checks that only if it finds none. */
 const daemonBehind = z.literal(true).optional();
 
 export const pendingOps = {
