@@ -31,12 +31,16 @@ function firstFrames(frames: string): string[] {
   return (ofUser.length > 0 ? ofUser : outsideNode).slice(0, USER_FRAMES);
 }
 
-/** The first frame of the user's code in the innermost cause, if any. The outer frames show only where it was thrown again. */
+/** The first frame of the user's code in the innermost cause, if any. An outer error's frames show only the rethrow. */
 function frameOfCause(properties: string): string[] {
   const lines = properties.split('\n');
   const start = lines.findLastIndex((line) => ['[cause]:', 'cause:'].some((key) => line.trim().startsWith(key)));
-  const frames = start < 0 ? [] : lines.slice(start).filter((line) => CLUTTER.test(line) && isOutsideNode(line));
-  return frames.filter(isOfUser).slice(0, 1);
+  const cause = lines[start];
+  // A cause that ends in a comma is a plain value, and the frames below it belong to another property.
+  if (cause === undefined || cause.endsWith(',')) return [];
+  const frameStart = `${' '.repeat(cause.length - cause.trimStart().length)}    at `;
+  const frames = lines.slice(start).filter((line) => line.startsWith(frameStart));
+  return frames.filter(isOutsideNode).filter(isOfUser).slice(0, 1);
 }
 
 /** If the text ends in a JavaScript error, returns its message, first frames and properties; otherwise the last lines. */

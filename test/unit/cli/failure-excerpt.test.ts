@@ -79,6 +79,16 @@ await total().catch((cause) => { throw new Error("order 17 failed", { cause }) }
     ['Error: order 17 failed', 'at rethrown.mjs', 'at rethrown.mjs', /no total$/, /TypeError/, 'at rethrown.mjs'],
   ],
   [
+    'several.mjs',
+    'await Promise.any([Promise.reject(new Error("down"))]).catch((cause) => { throw new Error("outer", { cause }) })',
+    ['Error: outer', 'at several.mjs', 'at several.mjs', /AggregateError/, /errors/, /Error: down/],
+  ],
+  [
+    'beside.cjs',
+    'throw Object.assign(new Error("outer"), { cause: "timeout", rollback: new Error("too") })',
+    ['Error: outer', 'at beside.cjs', /timeout/, /rollback/],
+  ],
+  [
     'assigned.cjs',
     'try { require("deep").go(2) } catch (cause) { throw Object.assign(new Error("outer"), { cause }) }',
     ['Error: outer', 'at assigned.cjs', `  cause: ${NULL}`, 'at assigned.cjs'],
