@@ -61,14 +61,23 @@ it.each([
   expect(ran).toMatchObject({ echoes: true, shown: expect.stringContaining(': done') });
 });
 
-it('a worker that a script runs under timeout restores the modes, and one under timeout in the background does not', async () => {
-  const script = `timeout 600 cotal work --as worker --limit 1 -- sh -c 'stty -echo <&1 && echo changed'; true`;
-  const inScript = await inTerminal(`${POST}; sh -c "${script}"`);
-  expect(inScript).toMatchObject({ echoes: true, shown: expect.stringContaining('changed') });
-  const inBackground = await inTerminal(
-    `${POST}; ${startedAtPrompt(`timeout 600 ${WORK}`, '[ -e runs ]')}; touch go; wait`,
-  );
-  expect(inBackground).toMatchObject({ echoes: true, shown: expect.stringContaining(': done') });
+const TIMED = `timeout 600 cotal work --as worker --limit 1 -- sh -c 'stty -echo <&1 && echo changed'`;
+
+it.each([
+  ['in a script', `sh -c "${TIMED}; true"`],
+  ['in a pipeline', `true | ${TIMED}`],
+  ['in a script that has a timeout too', `timeout 600 sh -c "${TIMED}; true"`],
+])('a worker under timeout %s restores the modes', async (_, line) => {
+  expect(await inTerminal(`${POST}; ${line}`)).toMatchObject({
+    echoes: true,
+    shown: expect.stringContaining('changed'),
+  });
+});
+
+it('a worker under timeout in the background leaves the modes alone', async () => {
+  // The shell must have the terminal when the worker ends, so only built-in commands follow.
+  const ran = await inTerminal(`${POST}; ${startedAtPrompt(`timeout 600 ${WORK}`, '[ -e runs ]')}; : > go; wait`);
+  expect(ran).toMatchObject({ echoes: true, shown: expect.stringContaining(': done') });
 });
 
 it('a worker that is moved to the background leaves the modes alone', async () => {

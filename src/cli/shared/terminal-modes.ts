@@ -9,24 +9,23 @@ import { PROC, readOr } from '../../services/local/processes/processes.ts';
 const STDIO = [0, 1, 2];
 /** These commands change the modes, or give the terminal to a program that may. */
 const CHANGERS = ['session', 'work', 'repair'];
-/** The bit of SIGTTOU in a mask of signals. */
-const SIGTTOU = 1 << 21;
+/** The bit of SIGTSTP in a mask of signals. An interactive shell ignores that signal. */
+const SIGTSTP = 1 << 19;
 const ignore = (): void => {};
 
 function statOf(pid: number | 'self') {
   const stat = readOr(`${PROC}/${pid}/stat`) ?? '';
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
-  const [, parent = 0, group = 0, , , foregroundGroup = 0] = fields.map(Number);
-  return { parent, group, foregroundGroup, ignoredSignals: Number(fields[30]) };
+  const [group = 0, foregroundGroup = 0, ignoredSignals = 0] = [2, 5, 30].map((at) => Number(fields[at] ?? 0));
+  return { isTimeout: stat.includes(' (timeout) '), group, foregroundGroup, ignoredSignals };
 }
 
 /** Whether this process is a background job. Without /proc or a controlling terminal, it counts as a foreground job. */
 function isInBackground(): boolean {
   const { group, foregroundGroup } = statOf('self');
   if (foregroundGroup <= 0 || foregroundGroup === group) return false;
-  // `timeout` leaves the foreground group of the script that runs it. Unlike a script, an interactive shell ignores SIGTTOU.
-  const caller = statOf(statOf(group).parent);
-  return caller.group !== foregroundGroup || (caller.ignoredSignals & SIGTTOU) !== 0;
+  // `timeout` makes its own group even in the foreground. So its command is in the background only while a shell prompts.
+  return !statOf(group).isTimeout || (statOf(foregroundGroup).ignoredSignals & SIGTSTP) !== 0;
 }
 
 /** Call it before the command runs. Returns the function that ends the process. */
