@@ -169,3 +169,27 @@ it('a context id that MCP shows with U+FFFD continues its conversation', async (
   await call('ask', { channel, context_id, text: 'question', wait_seconds: 0 });
   expect((await writer.history(channel)).items.map(({ msg }) => msg.contextId)).toEqual(Array(4).fill(HALF));
 });
+
+it('a reply keeps the context of its own post, although another context looks the same', async () => {
+  const contexts = ['talk \ud83c', 'talk \ud83d'];
+  const { channel, writer } = await pending(
+    'talks',
+    contexts.map((contextId) => ({ contextId, text: 'question' })),
+  );
+  const { call } = await application('talks');
+  for (const { id, context_id } of (await call('inbox')).posts) {
+    await call('post', { channel, reply_to: id, context_id, text: 'reply' });
+  }
+  expect((await writer.history(channel, { from: 'talks' })).items.map(({ msg }) => msg.contextId)).toEqual(contexts);
+});
+
+it('the id that ask shows with U+FFFD waits for the same job again, and cancels it', async () => {
+  for (const name of ['boss', 'clerk']) await addAgent(mesh.station, { name, direct: true });
+  const { call } = await application('boss');
+  const question = { to: 'clerk', text: 'question', wait_seconds: 0 };
+  const { id } = await call('ask', { ...question, id: HALF });
+  await call('ask', { ...question, id });
+  expect(await call('post', { to: 'clerk', text: 'question', id })).toMatchObject({ id: SHOWN, duplicate: true });
+  expect(await call('cancel', { to: 'clerk', id })).toMatchObject({ cancelled: true });
+  expect((await ws.run(['inbox', '--as', 'clerk', '--json'])).stdout).toBe('');
+});

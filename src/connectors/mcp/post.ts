@@ -16,7 +16,7 @@ import type { McpInbox } from './inbox.ts';
 import type { Item } from './keeper.ts';
 import { asPostName, parameters, WRITES } from './parameters.ts';
 import { type Session, sentJob } from './session.ts';
-import { fitting, LONGEST_ID } from './shown.ts';
+import { fitting, isShownAs, LONGEST_ID } from './shown.ts';
 
 export const destination = {
   channel: z.string().optional().describe('The full name, such as team.plan'),
@@ -83,9 +83,9 @@ export async function post(
 ): Promise<z.infer<typeof postTool.outputSchema>> {
   const { mention = [], id } = given;
   const content = textOrData(given.text, given.data);
-  const idOf = (typed: string | undefined, field?: 'context_id'): string | undefined =>
-    typed && (idInRun(process.env, typed) ?? inbox.shown.exactId(typed, field));
-  const [typedName, contextId] = [idOf(given.reply_to), idOf(given.context_id, 'context_id')];
+  const [typedName, contextId] = [given.reply_to && inbox.shown.exactId(given.reply_to), given.context_id].map(
+    (typed) => typed && (idInRun(process.env, typed) ?? typed),
+  );
   const shown = typedName && !given.channel && !given.to ? await inbox.shown.directPost(agent, typedName) : undefined;
   const named = shown?.name ?? typedName;
   const input = shown ? { ...given, to: shown.to } : given;
@@ -103,7 +103,8 @@ export async function post(
     mentions: mention.map(nameWithoutSecrets),
     foundMentions: mentionsIn(content.text ?? ''),
     ...(id && { id }),
-    ...(contextId && { contextId }),
+    // Without the field, a reply keeps the exact context of its post.
+    ...(contextId && !isShownAs(answered?.contextId ?? '', contextId) && { contextId }),
   };
   const inRun = replyTo && question === undefined ? hopsInRun(process.env) : {};
   const hops = Math.max(answered ? hopsOf(answered) + 1 : 0, inRun.hops ?? 0);
@@ -181,7 +182,7 @@ function questionOf(
     .filter(({ page }) => !isByNumber || page.id === name)
     .filter(({ page }) => (!to || (page.direct && isNamed(page.from, to))) && (!author || page.from === author));
   if (others.length === 0) return only;
-  // Without receipts, a shared id still links the reply. Different ids that only look the same do not.
+  // If the posts share one id, the reply can carry that id. Different ids that only look the same are refused.
   if (inbox.explicit === undefined && others.every(({ page }) => page.id === only?.page.id)) return undefined;
   throw new Plane3Error('mcp.which-post', { count: others.length + 1, id: JSON.stringify(name) });
 }

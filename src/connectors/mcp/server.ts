@@ -69,13 +69,14 @@ export async function serveMcp(
       server.registerTool('confirm', tool, ({ receipts }) => resultOf(confirming.confirm(receipts)));
     }
     server.registerTool('post', postTool, (input) =>
-      resultOf(withAgent((agent) => post(agent, { inbox, session }, input))),
+      resultOf(withAgent((agent) => post(agent, { inbox, session }, shown.exactInput(input)))),
     );
-    server.registerTool('ask', askTool, (given, { mcpReq }) => {
-      const input = { ...given, context_id: given.context_id && shown.exactId(given.context_id, 'context_id') };
-      return resultOf(questions.ask(input, mcpReq.signal).then((answer) => shown.note(answer)));
-    });
-    server.registerTool('cancel', cancelTool, (input) => resultOf(withAgent((agent) => cancel(agent, input, session))));
+    server.registerTool('ask', askTool, (input, { mcpReq }) =>
+      resultOf(questions.ask(shown.exactInput(input), mcpReq.signal).then((answer) => shown.note(answer))),
+    );
+    server.registerTool('cancel', cancelTool, (input) =>
+      resultOf(withAgent((agent) => cancel(agent, shown.exactInput(input), session))),
+    );
     server.registerTool('channels', channelsTool, () => resultOf(inbox.lastAnswered.then(() => withAgent(channels))));
     server.registerTool('history', historyTool, (input, { mcpReq }) =>
       resultOf(withAgent((agent) => history(agent, { kept: longPosts, shown }, input, mcpReq.signal))),

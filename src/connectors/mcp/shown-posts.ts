@@ -3,7 +3,7 @@ import type { Agent } from '../../client/client.ts';
 import type { Epoch } from '../../client/epochs.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { NUMBER } from '../warnings/reply-target.ts';
-import { type Item, RECENT_MAX } from './keeper.ts';
+import { type Item, RECENT_MAX, Recent } from './keeper.ts';
 import { isShownAs, type Shown } from './shown.ts';
 
 export interface ShownPost
@@ -22,6 +22,7 @@ const keyOf = ({ id, channel, from, at }: Shown): string => JSON.stringify([id, 
 export class ShownPosts {
   /** The post that was shown last is at the end; of one answer, that is its first post. */
   readonly #posts = new Map<string, ShownPost>();
+  readonly #sent = new Recent<Pick<Shown, 'id' | 'context_id'>>();
   readonly #held: () => readonly Item[];
 
   /** @param held The shown posts that are not confirmed. They are never forgotten. */
@@ -71,8 +72,20 @@ export class ShownPosts {
 
   /** The id or context id that was shown as `name`. If there is none, or there are several, returns `name`. */
   exactId(name: string, field: 'id' | 'context_id' = 'id'): string {
-    const ids = [...this.#posts.values()].flatMap((post) => post[field] ?? []).filter((id) => isShownAs(id, name));
+    const known = [...this.#posts.values(), ...this.#sent.values()].flatMap((post) => post[field] ?? []);
+    const ids = known.filter((id) => isShownAs(id, name));
     return new Set(ids).size === 1 ? (ids[0] ?? name) : name;
+  }
+
+  /** A tool's input with its exact ids. The tool's answer shows the id, so that is remembered. */
+  exactInput<Input extends Partial<Record<'id' | 'context_id', string | undefined>>>(input: Input): Input {
+    const { id, context_id: context } = input;
+    if (id?.isWellFormed() === false) this.#sent.set(id, { id });
+    return {
+      ...input,
+      ...(id && { id: this.exactId(id) }),
+      ...(context && { context_id: this.exactId(context, 'context_id') }),
+    };
   }
 
   sentAt(time: string): ShownPost | undefined {
