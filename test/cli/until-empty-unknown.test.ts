@@ -80,7 +80,7 @@ it('a refusal and posts that were given up are no empty queue, and each is expla
     [
       'the daemon refuses to count: 1 posts wait',
       'the daemon keeps posts back, because it finds no grant for the agent',
-      'the count is unreadable',
+      "the daemon's count cannot be read",
     ],
   ]);
 });

@@ -11,7 +11,8 @@ export function queueCounter(daemon: Daemon, say?: (line: string) => void) {
   return async (signal: AbortSignal): Promise<CountFact> => {
     const answer = await daemon.request('pendingCount', {}, { signal });
     if (answer.kind === 'refused') explainOnce(answer.code, `the daemon refuses to count: ${answer.message}`);
-    if (['denied', 'unreadable'].includes(answer.kind)) explainOnce(answer.kind, `the count is ${answer.kind}`);
+    if (answer.kind === 'denied') explainOnce('denied', 'the broker denies the request for the count');
+    if (answer.kind === 'unreadable') explainOnce('unreadable', "the daemon's count cannot be read");
     if (answer.kind !== 'answered') return { type: 'count.other' };
     const { pending, givenUp, daemonBehind } = answer.data;
     if (givenUp > 0) explainOnce('given-up', 'the daemon keeps posts back, because it finds no grant for the agent');

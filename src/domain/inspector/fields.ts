@@ -166,6 +166,7 @@ export const shownFields: Readonly<Record<string, Shown>> = {
   graceMs: 'name',
   drainMs: 'name',
   concurrency: 'name',
+  untilEmpty: 'name',
   workers: 'name',
   pauseMs: 'name',
   delayMs: 'name',

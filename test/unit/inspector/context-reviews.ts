@@ -119,7 +119,9 @@ export const contextReviews: Readonly<Record<string, ContextReview>> = {
   posting: { shown: [] },
   'room-wait': { shown: ['limit', 'awaited', 'isOverdue'] },
   'reconnect-wait': { shown: [] },
-  'work-pool': { shown: ['concurrency', 'drainMs', 'limit', 'attempts', 'graceMs', 'backOffMs', 'pauseMs', 'workers'] },
+  'work-pool': {
+    shown: ['concurrency', 'drainMs', 'limit', 'untilEmpty', 'attempts', 'graceMs', 'backOffMs', 'pauseMs', 'workers'],
+  },
   intake: { shown: ['remaining', 'streak', 'gap', 'untilPage', 'isOverdue', 'isStopping'] },
   worker: {
     shown: [
