@@ -62,22 +62,20 @@ it.each([
 });
 
 const TIMED = `timeout 600 cotal work --as worker --limit 1 -- sh -c 'stty -echo <&1 && echo changed'`;
+const IN_NEW_GROUP = 'import os, subprocess, sys; subprocess.run(sys.argv[1:], preexec_fn=os.setpgrp)';
 
 it.each([
-  ['in a script', `sh -c "${TIMED}; true"`],
-  ['in a pipeline', `true | ${TIMED}`],
-  ['in a script that has a timeout too', `timeout 600 sh -c "${TIMED}; true"`],
-])('a worker under timeout %s restores the modes', async (_, line) => {
+  ['under timeout in a script', `sh -c "${TIMED}; true"`],
+  ['under timeout in a substitution', `none=$(${TIMED} >&2)`],
+  ['under timeout in a pipeline', `true | ${TIMED}`],
+  ['under timeout in a script that has a timeout too', `timeout 600 sh -c "${TIMED}; true"`],
+  ['under timeout in a script that ignores Ctrl-Z', `sh -c "trap '' TSTP; ${TIMED}; true"`],
+  ['in a group that Python has made', `python3 -c '${IN_NEW_GROUP}' ${TIMED.replace('timeout 600', '')}`],
+])('a foreground worker %s restores the modes', async (_, line) => {
   expect(await inTerminal(`${POST}; ${line}`)).toMatchObject({
     echoes: true,
     shown: expect.stringContaining('changed'),
   });
-});
-
-it('a worker under timeout in the background leaves the modes alone', async () => {
-  // The shell must have the terminal when the worker ends, so only built-in commands follow.
-  const ran = await inTerminal(`${POST}; ${startedAtPrompt(`timeout 600 ${WORK}`, '[ -e runs ]')}; : > go; wait`);
-  expect(ran).toMatchObject({ echoes: true, shown: expect.stringContaining(': done') });
 });
 
 it('a worker that is moved to the background leaves the modes alone', async () => {

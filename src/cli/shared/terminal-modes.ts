@@ -9,23 +9,32 @@ import { PROC, readOr } from '../../services/local/processes/processes.ts';
 const STDIO = [0, 1, 2];
 /** These commands change the modes, or give the terminal to a program that may. */
 const CHANGERS = ['session', 'work', 'repair'];
-/** The bit of SIGTSTP in a mask of signals. An interactive shell ignores that signal. */
-const SIGTSTP = 1 << 19;
+/** SIGTSTP and SIGTTOU in a mask of signals. An interactive shell ignores both. */
+const OF_SHELL = (1 << 19) | (1 << 21);
 const ignore = (): void => {};
 
+/** The numbers are 0 if the process cannot be read. */
 function statOf(pid: number | 'self') {
   const stat = readOr(`${PROC}/${pid}/stat`) ?? '';
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
-  const [group = 0, foregroundGroup = 0, ignoredSignals = 0] = [2, 5, 30].map((at) => Number(fields[at] ?? 0));
-  return { isTimeout: stat.includes(' (timeout) '), group, foregroundGroup, ignoredSignals };
+  const [parent = 0, group = 0, foreground = 0, ignored = 0] = [1, 2, 5, 30].map((at) => Number(fields[at] ?? 0));
+  return {
+    parent,
+    group,
+    foreground,
+    isShell: (ignored & OF_SHELL) === OF_SHELL,
+    isTimeout: stat.includes('timeout)'),
+  };
 }
 
-/** Whether this process is a background job. Without /proc or a controlling terminal, it counts as a foreground job. */
+/** Whether this process is known to be a background job of an interactive shell. That takes /proc. */
 function isInBackground(): boolean {
-  const { group, foregroundGroup } = statOf('self');
-  if (foregroundGroup <= 0 || foregroundGroup === group) return false;
-  // `timeout` makes its own group even in the foreground. So its command is in the background only while a shell prompts.
-  return !statOf(group).isTimeout || (statOf(foregroundGroup).ignoredSignals & SIGTSTP) !== 0;
+  const { group, foreground } = statOf('self');
+  if (foreground <= 0 || foreground === group) return false;
+  const leader = statOf(group);
+  const isLeaderGone = leader.group === 0;
+  // A script may give a command its own group, and still wait for it. `timeout` takes its own group even in the foreground.
+  return isLeaderGone || (statOf(leader.parent).isShell && !leader.isTimeout);
 }
 
 /** Call it before the command runs. Returns the function that ends the process. */
