@@ -193,3 +193,23 @@ it('the id that ask shows with U+FFFD waits for the same job again, and cancels 
   expect(await call('cancel', { to: 'clerk', id })).toMatchObject({ cancelled: true });
   expect((await ws.run(['inbox', '--as', 'clerk', '--json'])).stdout).toBe('');
 });
+
+it('the id of a model’s own job is not confused with one that it has received, or sent to another agent', async () => {
+  const [peer] = await Promise.all(
+    ['peer', 'lead', 'one', 'two'].map(async (name) =>
+      mesh.connect(await addAgent(mesh.station, { name, direct: true })),
+    ),
+  );
+  const { call } = await application('lead');
+  const jobs = [
+    { to: 'one', id: 'job \ud83c' },
+    { to: 'two', id: 'job \ud83d' },
+    { to: 'one', id: 'real \ufffd' },
+  ];
+  for (const job of jobs) await call('post', { ...job, text: 'work' });
+  await peer.post({ to: 'lead', id: 'real \ud83c', text: 'hello' });
+  await call('history', { channel: 'to.lead' });
+  for (const { to, id } of jobs) {
+    expect(await call('cancel', { to: `local.${to}`, id: id.toWellFormed() })).toMatchObject({ cancelled: true });
+  }
+});

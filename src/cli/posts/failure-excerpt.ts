@@ -34,10 +34,11 @@ function firstFrames(frames: string): string[] {
 /** The first frame of the user's code in the innermost cause, if any. An outer error's frames show only the rethrow. */
 function frameOfCause(properties: string): string[] {
   const lines = properties.split('\n');
-  const start = lines.findLastIndex((line) => ['[cause]:', 'cause:'].some((key) => line.trim().startsWith(key)));
+  // A `cause:` that ends in a comma is a plain value, and the frames below it belong to another property.
+  const isCause = (line: string) => line.startsWith('[cause]:') || (line.startsWith('cause:') && !line.endsWith(','));
+  const start = lines.findLastIndex((line) => isCause(line.trim()));
   const cause = lines[start];
-  // A cause that ends in a comma is a plain value, and the frames below it belong to another property.
-  if (cause === undefined || cause.endsWith(',')) return [];
+  if (cause === undefined) return [];
   const frameStart = `${' '.repeat(cause.length - cause.trimStart().length)}    at `;
   const frames = lines.slice(start).filter((line) => line.startsWith(frameStart));
   return frames.filter(isOutsideNode).filter(isOfUser).slice(0, 1);

@@ -103,7 +103,7 @@ export async function post(
     mentions: mention.map(nameWithoutSecrets),
     foundMentions: mentionsIn(content.text ?? ''),
     ...(id && { id }),
-    // Without the field, a reply keeps the exact context of its post.
+    // If `contextId` names the answered post's context, leave it out, so that the reply inherits the exact one.
     ...(contextId && !isShownAs(answered?.contextId ?? '', contextId) && { contextId }),
   };
   const inRun = replyTo && question === undefined ? hopsInRun(process.env) : {};

@@ -1,6 +1,7 @@
 /** The server's memory of the posts that its tools have shown, by which a model names them later: id, receipt, number or time. */
 import type { Agent } from '../../client/client.ts';
 import type { Epoch } from '../../client/epochs.ts';
+import { isNamed } from '../../domain/client/thread.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { NUMBER } from '../warnings/reply-target.ts';
 import { type Item, RECENT_MAX, Recent } from './keeper.ts';
@@ -19,10 +20,17 @@ type Showing = { posts?: readonly Shown[]; reply?: Shown | undefined; question?:
 
 const keyOf = ({ id, channel, from, at }: Shown): string => JSON.stringify([id, channel, from, at]);
 
+/** The one id that is shown as `name`. If there is none, or there are several, returns `name`. */
+function exactAmong(ids: readonly string[], name: string): string {
+  const [id = name, ...others] = new Set(ids.filter((each) => isShownAs(each, name)));
+  return others.length === 0 ? id : name;
+}
+
 export class ShownPosts {
   /** The post that was shown last is at the end; of one answer, that is its first post. */
   readonly #posts = new Map<string, ShownPost>();
-  readonly #sent = new Recent<Pick<Shown, 'id' | 'context_id'>>();
+  /** The model's own posts whose id has an unpaired surrogate. A tool's answer shows such an id with U+FFFD. */
+  readonly #sent = new Recent<{ id: string; to: string | undefined }>();
   readonly #held: () => readonly Item[];
 
   /** @param held The shown posts that are not confirmed. They are never forgotten. */
@@ -70,20 +78,23 @@ export class ShownPosts {
     return held.length > 0 ? held : [...this.#posts.values()].flatMap(({ item }) => item ?? []).filter(isNamed);
   }
 
-  /** The id or context id that was shown as `name`. If there is none, or there are several, returns `name`. */
+  /** The id or context id of a shown post that `name` stands for. */
   exactId(name: string, field: 'id' | 'context_id' = 'id'): string {
-    const known = [...this.#posts.values(), ...this.#sent.values()].flatMap((post) => post[field] ?? []);
-    const ids = known.filter((id) => isShownAs(id, name));
-    return new Set(ids).size === 1 ? (ids[0] ?? name) : name;
+    const ids = [...this.#posts.values()].flatMap((post) => post[field] ?? []);
+    return exactAmong(ids, name);
   }
 
-  /** A tool's input with its exact ids. The tool's answer shows the id, so that is remembered. */
-  exactInput<Input extends Partial<Record<'id' | 'context_id', string | undefined>>>(input: Input): Input {
-    const { id, context_id: context } = input;
-    if (id?.isWellFormed() === false) this.#sent.set(id, { id });
+  /** The input of a tool that sends or cancels a post, with the exact ids in place of the shown ones. */
+  exactInput<Input extends Partial<Record<'id' | 'to' | 'context_id', string | undefined>>>(input: Input): Input {
+    const { id, to, context_id: context } = input;
+    if (id?.isWellFormed() === false) this.#sent.set(`${to} ${id}`, { id, to });
+    const sent = [...this.#sent.values()].filter(
+      ({ to: other = '' }) => !to || isNamed(other, to) || isNamed(to, other),
+    );
+    const ids = sent.map((post) => post.id);
     return {
       ...input,
-      ...(id && { id: this.exactId(id) }),
+      ...(id && { id: exactAmong(ids, id) }),
       ...(context && { context_id: this.exactId(context, 'context_id') }),
     };
   }

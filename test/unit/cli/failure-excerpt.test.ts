@@ -84,6 +84,11 @@ await total().catch((cause) => { throw new Error("order 17 failed", { cause }) }
     ['Error: outer', 'at several.mjs', 'at several.mjs', /AggregateError/, /errors/, /Error: down/],
   ],
   [
+    'comma.cjs',
+    'throw new Error("outer", { cause: new Error("bad row: 17,alice,") })',
+    ['Error: outer', 'at comma.cjs', /alice,$/, 'at comma.cjs'],
+  ],
+  [
     'beside.cjs',
     'throw Object.assign(new Error("outer"), { cause: "timeout", rollback: new Error("too") })',
     ['Error: outer', 'at beside.cjs', /timeout/, /rollback/],
