@@ -213,3 +213,12 @@ it('the id of a model’s own job is not confused with one that it has received,
     expect(await call('cancel', { to: `local.${to}`, id: id.toWellFormed() })).toMatchObject({ cancelled: true });
   }
 });
+
+it('a new server cancels a job of its agent by the id that history shows', async () => {
+  const sender = await mesh.connect(await addAgent(mesh.station, { name: 'chief', direct: true, read: ['to.>'] }));
+  await addAgent(mesh.station, { name: 'aide', direct: true });
+  await sender.post({ to: 'aide', id: HALF, text: 'work' });
+  const { call } = await application('chief');
+  const [{ id }] = (await call('history', { channel: 'to.aide' })).posts;
+  expect(await call('cancel', { to: 'aide', id })).toMatchObject({ cancelled: true });
+});

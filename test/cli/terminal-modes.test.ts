@@ -78,6 +78,18 @@ it.each([
   });
 });
 
+it('a foreground worker restores the modes, although timeout has ended before it', async () => {
+  // The job ends the group's leader, and waits until it is gone.
+  const job =
+    'stty -echo <&1; leader=$(ps -o pgid= -p $PPID); kill -KILL $leader; while kill -0 $leader; do sleep 0.05; done';
+  writeFileSync(join(ws.root, 'job'), job);
+  const work = 'timeout 600 cotal work --as worker --limit 1 -- sh ../job 2>&1 >/dev/tty | cat';
+  expect(await inTerminal(`${POST}; sh -c '${work}'`)).toMatchObject({
+    echoes: true,
+    shown: expect.stringContaining(': done'),
+  });
+});
+
 it('a worker that is moved to the background leaves the modes alone', async () => {
   const work = `cotal work --as worker --limit 1 -- sh -c 'kill -STOP $PPID; until [ -e go ]; do sleep 0.05; done'`;
   const ran = await inTerminal(`${POST}; ${work}\nstty -echo; bg; touch go; wait`);

@@ -34,8 +34,8 @@ function firstFrames(frames: string): string[] {
 /** The first frame of the user's code in the innermost cause, if any. An outer error's frames show only the rethrow. */
 function frameOfCause(properties: string): string[] {
   const lines = properties.split('\n');
-  // A `cause:` that ends in a comma is a plain value, and the frames below it belong to another property.
-  const isCause = (line: string) => line.startsWith('[cause]:') || (line.startsWith('cause:') && !line.endsWith(','));
+  // A `cause:` can be a string, and the frames below it then belong to another property.
+  const isCause = (line: string) => line.startsWith('[cause]:') || (line.startsWith('cause:') && !line.endsWith("',"));
   const start = lines.findLastIndex((line) => isCause(line.trim()));
   const cause = lines[start];
   if (cause === undefined) return [];

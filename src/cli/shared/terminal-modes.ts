@@ -10,7 +10,7 @@ const STDIO = [0, 1, 2];
 /** These commands change the modes, or give the terminal to a program that may. */
 const CHANGERS = ['session', 'work', 'repair'];
 /** SIGTSTP and SIGTTOU in a mask of signals. An interactive shell ignores both. */
-const OF_SHELL = (1 << 19) | (1 << 21);
+const IGNORED_BY_SHELL = (1 << 19) | (1 << 21);
 const ignore = (): void => {};
 
 /** The numbers are 0 if the process cannot be read. */
@@ -22,24 +22,25 @@ function statOf(pid: number | 'self') {
     parent,
     group,
     foreground,
-    isShell: (ignored & OF_SHELL) === OF_SHELL,
+    isShell: (ignored & IGNORED_BY_SHELL) === IGNORED_BY_SHELL,
     isTimeout: stat.includes('timeout)'),
   };
 }
 
-/** Whether this process is known to be a background job of an interactive shell. That takes /proc. */
-function isInBackground(): boolean {
+/** Whether an interactive shell runs this process as a background job. Without /proc, returns false. */
+function isInBackground(when: 'start' | 'exit'): boolean {
   const { group, foreground } = statOf('self');
   if (foreground <= 0 || foreground === group) return false;
   const leader = statOf(group);
-  const isLeaderGone = leader.group === 0;
-  // A script may give a command its own group, and still wait for it. `timeout` takes its own group even in the foreground.
-  return isLeaderGone || (statOf(leader.parent).isShell && !leader.isTimeout);
+  // After `(cotal work &)`, the group's leader is gone from the start. A leader that ends later proves nothing.
+  if (leader.group === 0) return when === 'start';
+  // A group that a script or `timeout` has made is no job of the shell, and the user may be waiting for it.
+  return statOf(leader.parent).isShell && !leader.isTimeout;
 }
 
 /** Call it before the command runs. Returns the function that ends the process. */
 export function exitFor(command = ''): (code: number) => void {
-  const mayRestore = CHANGERS.includes(command) && !isInBackground();
+  const mayRestore = CHANGERS.includes(command) && !isInBackground('start');
   // Node.js's own signal handler restores the modes too. Adding and removing a listener uninstalls that handler.
   // If a standard stream is a pipe or a socket, the handler has to stay, because it also makes that stream blocking again.
   if (!mayRestore && !STDIO.some((fd) => fstatSync(fd).isFIFO() || fstatSync(fd).isSocket())) {
@@ -47,7 +48,7 @@ export function exitFor(command = ''): (code: number) => void {
   }
   return (code) => {
     // Node.js restores no modes through a closed descriptor. This listener runs last, so the others can still print.
-    if (!mayRestore || isInBackground()) process.on('exit', () => STDIO.filter(isatty).forEach(closeSync));
+    if (!mayRestore || isInBackground('exit')) process.on('exit', () => STDIO.filter(isatty).forEach(closeSync));
     process.exit(code);
   };
 }

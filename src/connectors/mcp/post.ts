@@ -103,7 +103,7 @@ export async function post(
     mentions: mention.map(nameWithoutSecrets),
     foundMentions: mentionsIn(content.text ?? ''),
     ...(id && { id }),
-    // If `contextId` names the answered post's context, leave it out, so that the reply inherits the exact one.
+    // A reply inherits the context id of its post, so do not replace that id by its shown form with U+FFFD.
     ...(contextId && !isShownAs(answered?.contextId ?? '', contextId) && { contextId }),
   };
   const inRun = replyTo && question === undefined ? hopsInRun(process.env) : {};

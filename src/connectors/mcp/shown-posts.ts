@@ -1,6 +1,7 @@
 /** The server's memory of the posts that its tools have shown, by which a model names them later: id, receipt, number or time. */
 import type { Agent } from '../../client/client.ts';
 import type { Epoch } from '../../client/epochs.ts';
+import { recipientOf } from '../../domain/client/direct.ts';
 import { isNamed } from '../../domain/client/thread.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { NUMBER } from '../warnings/reply-target.ts';
@@ -20,6 +21,12 @@ type Showing = { posts?: readonly Shown[]; reply?: Shown | undefined; question?:
 
 const keyOf = ({ id, channel, from, at }: Shown): string => JSON.stringify([id, channel, from, at]);
 
+type Sending = Partial<Record<'id' | 'to' | 'channel' | 'context_id', string | undefined>>;
+
+/** Whether the post has the destination that a tool's input names. True if the input names none. */
+const goesTo = (post: Sending, { to, channel }: Sending): boolean =>
+  to ? isNamed(post.to ?? '', to) || isNamed(to, post.to ?? '') : !channel || post.channel === channel;
+
 /** The one id that is shown as `name`. If there is none, or there are several, returns `name`. */
 function exactAmong(ids: readonly string[], name: string): string {
   const [id = name, ...others] = new Set(ids.filter((each) => isShownAs(each, name)));
@@ -29,8 +36,8 @@ function exactAmong(ids: readonly string[], name: string): string {
 export class ShownPosts {
   /** The post that was shown last is at the end; of one answer, that is its first post. */
   readonly #posts = new Map<string, ShownPost>();
-  /** The model's own posts whose id has an unpaired surrogate. A tool's answer shows such an id with U+FFFD. */
-  readonly #sent = new Recent<{ id: string; to: string | undefined }>();
+  /** The model's own posts whose id a tool's answer shows with U+FFFD. */
+  readonly #sent = new Recent<Sending>();
   readonly #held: () => readonly Item[];
 
   /** @param held The shown posts that are not confirmed. They are never forgotten. */
@@ -78,25 +85,20 @@ export class ShownPosts {
     return held.length > 0 ? held : [...this.#posts.values()].flatMap(({ item }) => item ?? []).filter(isNamed);
   }
 
-  /** The id or context id of a shown post that `name` stands for. */
+  /** Turns an id or context id, as a tool has shown it, back into the exact one. */
   exactId(name: string, field: 'id' | 'context_id' = 'id'): string {
     const ids = [...this.#posts.values()].flatMap((post) => post[field] ?? []);
     return exactAmong(ids, name);
   }
 
   /** The input of a tool that sends or cancels a post, with the exact ids in place of the shown ones. */
-  exactInput<Input extends Partial<Record<'id' | 'to' | 'context_id', string | undefined>>>(input: Input): Input {
-    const { id, to, context_id: context } = input;
-    if (id?.isWellFormed() === false) this.#sent.set(`${to} ${id}`, { id, to });
-    const sent = [...this.#sent.values()].filter(
-      ({ to: other = '' }) => !to || isNamed(other, to) || isNamed(to, other),
-    );
-    const ids = sent.map((post) => post.id);
-    return {
-      ...input,
-      ...(id && { id: exactAmong(ids, id) }),
-      ...(context && { context_id: this.exactId(context, 'context_id') }),
-    };
+  exactInput<Input extends Sending>(input: Input): Input {
+    const { to, channel, context_id: context } = input;
+    const shown = [...this.#posts.values()].map((post) => ({ ...post, to: recipientOf(post.channel) }));
+    const ids = [...this.#sent.values(), ...shown].flatMap((post) => (goesTo(post, input) ? (post.id ?? []) : []));
+    const id = input.id && exactAmong(ids, input.id);
+    if (id?.toWellFormed().includes('\ufffd')) this.#sent.set(JSON.stringify([id, to, channel]), { id, to, channel });
+    return { ...input, ...(id && { id }), ...(context && { context_id: this.exactId(context, 'context_id') }) };
   }
 
   sentAt(time: string): ShownPost | undefined {

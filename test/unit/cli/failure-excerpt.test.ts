@@ -89,6 +89,11 @@ await total().catch((cause) => { throw new Error("order 17 failed", { cause }) }
     ['Error: outer', 'at comma.cjs', /alice,$/, 'at comma.cjs'],
   ],
   [
+    'assigned_comma.cjs',
+    'throw Object.assign(new Error("outer"), { cause: new Error("bad row: 17,alice,") })',
+    ['Error: outer', 'at assigned_comma.cjs', /alice,$/, 'at assigned_comma.cjs'],
+  ],
+  [
     'beside.cjs',
     'throw Object.assign(new Error("outer"), { cause: "timeout", rollback: new Error("too") })',
     ['Error: outer', 'at beside.cjs', /timeout/, /rollback/],
