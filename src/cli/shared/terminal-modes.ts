@@ -47,8 +47,9 @@ export function exitFor(command = ''): (code: number) => void {
     for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, ignore).off(signal, ignore);
   }
   return (code) => {
-    // Node.js restores no modes through a closed descriptor. This listener runs last, so the others can still print.
-    if (!mayRestore || isInBackground('exit')) process.on('exit', () => STDIO.filter(isatty).forEach(closeSync));
+    // Node.js restores no modes through a closed descriptor. These listeners run last, so the others can still print.
+    if (!mayRestore || isInBackground('exit'))
+      for (const fd of STDIO.filter(isatty)) process.on('exit', () => closeSync(fd));
     process.exit(code);
   };
 }
