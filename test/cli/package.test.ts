@@ -13,7 +13,7 @@ import { createTestHarness } from 'wrangler';
 import { addAgent, openWorkstation } from '../../src/manager/embed.ts';
 import { RELEASES, samplePath } from '../released/samples.ts';
 import { CHROMIUM_MS, openChromium } from '../support/chromium.ts';
-import { withoutSourceTree } from '../support/examples.ts';
+import { inOneShell, withoutSourceTree } from '../support/examples.ts';
 import { commitWorkingTree, findNode, pathOfUser } from '../support/installs.ts';
 import { deployAndCrash } from '../support/service.ts';
 import { install, STAND_IN, startLine } from '../support/sessions.ts';
@@ -120,7 +120,7 @@ it('the installed package runs the README’s first commands', () => {
   const examples = blocks.filter((block) => block.startsWith('sh\nbin/cotal')).join('');
   const lines = examples.match(/(?<=^(bin\/|npx )?)cotal .*/gm) ?? [];
   expect(lines.length).toBeGreaterThan(5);
-  const script = ['cotal --version', ...lines, 'wait $!', 'cotal down']
+  const script = ['cotal --version', ...lines.map(inOneShell), 'wait $!', 'cotal down']
     .join('\n')
     .replace('cotal up', 'cotal up --port 0');
   const PATH = [dirname(cotal), dirname(node), process.env.PATH].join(delimiter);

@@ -3,7 +3,7 @@ import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { findNatsServer } from '../../src/services/local/broker/nats-binary.ts';
-import { blocksOf } from '../support/examples.ts';
+import { blocksOf, inOneShell } from '../support/examples.ts';
 import { install } from '../support/sessions.ts';
 import { Workstation } from '../support/workstation.ts';
 
@@ -26,7 +26,7 @@ it('projects below the home have their own meshes after a session, and a mesh in
   await run(one, sessions);
   expect(existsSync(join(home, '.cotal', 'sessions'))).toBe(true);
   writeFileSync(join(home, '.cotal', 'of-a-later-release'), '');
-  expect(await run(two, `${talk}${question}wait $!`)).toMatch(/ship on Friday.*IS ANYBODY THERE/s);
+  expect(await run(two, `${talk}${inOneShell(question)}wait $!`)).toMatch(/ship on Friday.*IS ANYBODY THERE/s);
   expect(existsSync(join(two, '.cotal'))).toBe(true);
 
   const lost = await run(three, 'cotal status 2>&1 || true');

@@ -3,6 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, beforeEach, expect, it } from 'vitest';
+import { inOneShell } from '../support/examples.ts';
 import { until } from '../support/until.ts';
 import type { Container } from './container.ts';
 import { Engine } from './engine.ts';
@@ -50,7 +51,7 @@ it('the README’s first examples run in the image, not as root', async () => {
     .split('```')
     .filter((block) => block.startsWith('sh\nbin/cotal'))
     .join('');
-  const script = `${example.replace(/^sh\n/gm, '').replaceAll('bin/cotal', 'cotal')}wait $!`;
+  const script = `${inOneShell(example).replace(/^sh\n/gm, '').replaceAll('bin/cotal', 'cotal')}wait $!`;
   const container = await engine.start('readme', { volumes: services.mesh.volumes, command: ['sh', '-ec', script] });
   expect(await container.succeeded()).toContain('IS ANYBODY THERE?');
   expect(container.stderr).not.toContain('downloading');

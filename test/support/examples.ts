@@ -54,3 +54,7 @@ export function examplesOn(mesh: RunningMesh) {
 
   return { start, startWith, expectAgent };
 }
+
+/** The README has `cotal ask` wait in one terminal, while a second runs the worker. In a script, it goes to the background. */
+export const inOneShell = (script: string): string =>
+  script.replace(/^(bin\/)?cotal ask [^#\n]*/m, (ask) => `${ask} & `);
