@@ -31,17 +31,15 @@ function firstFrames(frames: string): string[] {
   return (ofUser.length > 0 ? ofUser : outsideNode).slice(0, USER_FRAMES);
 }
 
-/** The first frame of the user's code in the innermost cause, if any. An outer error's frames show only the rethrow. */
+/** The first frame of the user's code in the innermost cause that has one. An outer error's frames show only the rethrow. */
 function frameOfCause(properties: string): string[] {
   const lines = properties.split('\n');
-  // A `cause:` can be a string, and the frames below it then belong to another property.
-  const isCause = (line: string) => line.startsWith('[cause]:') || (line.startsWith('cause:') && !line.endsWith("',"));
-  const start = lines.findLastIndex((line) => isCause(line.trim()));
-  const cause = lines[start];
-  if (cause === undefined) return [];
-  const frameStart = `${' '.repeat(cause.length - cause.trimStart().length)}    at `;
-  const frames = lines.slice(start).filter((line) => line.startsWith(frameStart));
-  return frames.filter(isOutsideNode).filter(isOfUser).slice(0, 1);
+  const frames = lines.flatMap((line, at) => {
+    if (!['[cause]:', 'cause:'].some((key) => line.trim().startsWith(key))) return [];
+    const frameStart = `${' '.repeat(line.length - line.trimStart().length)}    at `;
+    return lines.slice(at).find((each) => each.startsWith(frameStart) && isOutsideNode(each) && isOfUser(each)) ?? [];
+  });
+  return frames.slice(-1);
 }
 
 /** If the text ends in a JavaScript error, returns its message, first frames and properties; otherwise the last lines. */

@@ -94,9 +94,9 @@ await total().catch((cause) => { throw new Error("order 17 failed", { cause }) }
     ['Error: outer', 'at assigned_comma.cjs', /alice,$/, 'at assigned_comma.cjs'],
   ],
   [
-    'beside.cjs',
-    'throw Object.assign(new Error("outer"), { cause: "timeout", rollback: new Error("too") })',
-    ['Error: outer', 'at beside.cjs', /timeout/, /rollback/],
+    'unset.cjs',
+    'throw new Error("outer", { cause: new Error("db down", { cause: undefined }) })',
+    ['Error: outer', 'at unset.cjs', /db down$/, /undefined$/, 'at unset.cjs'],
   ],
   [
     'assigned.cjs',
