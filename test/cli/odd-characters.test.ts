@@ -219,6 +219,16 @@ it('a new server cancels a job of its agent by the id that history shows', async
   await addAgent(mesh.station, { name: 'aide', direct: true });
   await sender.post({ to: 'aide', id: HALF, text: 'work' });
   const { call } = await application('chief');
+  const other = await mesh.connect(await addAgent(mesh.station, { name: 'rival', direct: true }));
+  await other.post({ to: 'aide', id: 'build passed \ud83d', text: 'looks the same' });
+  expect(await call('cancel', { to: 'aide', id: SHOWN })).toMatchObject({ cancelled: false });
   const [{ id }] = (await call('history', { channel: 'to.aide' })).posts;
   expect(await call('cancel', { to: 'aide', id })).toMatchObject({ cancelled: true });
+});
+
+it('a retry with the shown id is a duplicate, however it spells its channel', async () => {
+  await mesh.add('retrier');
+  const { call } = await application('retrier');
+  const { id } = await call('post', { channel: 'team.retry', id: HALF, text: 'once' });
+  expect(await call('post', { channel: '#team.retry', id, text: 'once' })).toMatchObject({ duplicate: true });
 });

@@ -32,9 +32,9 @@ function isInBackground(when: 'start' | 'exit'): boolean {
   const { group, foreground } = statOf('self');
   if (foreground <= 0 || foreground === group) return false;
   const leader = statOf(group);
-  // After `(cotal work &)`, the group's leader is gone from the start. A leader that ends later proves nothing.
+  // After `(cotal work &)`, the group's leader is gone from the start. One that ends later may be a foreground `timeout`.
   if (leader.group === 0) return when === 'start';
-  // A group that a script or `timeout` has made is no job of the shell, and the user may be waiting for it.
+  // A script or `timeout` can make a group for a command that the user waits for, so their groups count as foreground.
   return statOf(leader.parent).isShell && !leader.isTimeout;
 }
 

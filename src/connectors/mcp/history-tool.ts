@@ -89,6 +89,7 @@ export async function history(
     const name = HISTORY_FILTERS.find((filter) => input[filter]);
     if (name && (id || seq)) throw new Plane3Error('mcp.unused', { name, other: id ? 'id' : 'seq' });
     const page = pageOf(await findPost(agent, kept, { channel: typedChannel(input.channel), id, seq }), offset);
+    if (page.from === agent.principal) shown.noteSent(page);
     // A saved text may be from before a restore, so the epoch of its number is unknown.
     return shown.note({ posts: [page], complete: page.truncated !== true });
   }
@@ -116,6 +117,7 @@ export async function history(
   const none = isEmpty ? [await noPostsNotice(source.ask, channel), phraseNotice(query.search)] : [];
   const note = [...filterWarnings(input), ...none].filter(Boolean).join('. ');
   shown.note({ posts: inOrder(posts) }, agent.epoch);
+  for (const post of posts) if (post.from === agent.principal) shown.noteSent(post);
   return {
     posts: inOrder(posts),
     ...(note && { note }),

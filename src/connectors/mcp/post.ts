@@ -103,7 +103,7 @@ export async function post(
     mentions: mention.map(nameWithoutSecrets),
     foundMentions: mentionsIn(content.text ?? ''),
     ...(id && { id }),
-    // A reply inherits the context id of its post, so do not replace that id by its shown form with U+FFFD.
+    // A reply inherits its post's exact context id, whereas the model may have seen that id with U+FFFD.
     ...(contextId && !isShownAs(answered?.contextId ?? '', contextId) && { contextId }),
   };
   const inRun = replyTo && question === undefined ? hopsInRun(process.env) : {};

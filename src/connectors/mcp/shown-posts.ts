@@ -23,10 +23,6 @@ const keyOf = ({ id, channel, from, at }: Shown): string => JSON.stringify([id, 
 
 type Sending = Partial<Record<'id' | 'to' | 'channel' | 'context_id', string | undefined>>;
 
-/** Whether the post has the destination that a tool's input names. True if the input names none. */
-const goesTo = (post: Sending, { to, channel }: Sending): boolean =>
-  to ? isNamed(post.to ?? '', to) || isNamed(to, post.to ?? '') : !channel || post.channel === channel;
-
 /** The one id that is shown as `name`. If there is none, or there are several, returns `name`. */
 function exactAmong(ids: readonly string[], name: string): string {
   const [id = name, ...others] = new Set(ids.filter((each) => isShownAs(each, name)));
@@ -36,8 +32,7 @@ function exactAmong(ids: readonly string[], name: string): string {
 export class ShownPosts {
   /** The post that was shown last is at the end; of one answer, that is its first post. */
   readonly #posts = new Map<string, ShownPost>();
-  /** The model's own posts whose id a tool's answer shows with U+FFFD. */
-  readonly #sent = new Recent<Sending>();
+  readonly #sent = new Recent<{ id: string; to: string }>();
   readonly #held: () => readonly Item[];
 
   /** @param held The shown posts that are not confirmed. They are never forgotten. */
@@ -91,14 +86,24 @@ export class ShownPosts {
     return exactAmong(ids, name);
   }
 
+  /** Remembers the id of a post that this agent has sent, if a tool's answer would change it. */
+  noteSent({ id, to, channel = '' }: Sending): void {
+    if (id?.isWellFormed() === false)
+      this.#sent.set(`${to} ${channel} ${id}`, { id, to: to || recipientOf(channel) || '' });
+  }
+
   /** The input of a tool that sends or cancels a post, with the exact ids in place of the shown ones. */
   exactInput<Input extends Sending>(input: Input): Input {
-    const { to, channel, context_id: context } = input;
-    const shown = [...this.#posts.values()].map((post) => ({ ...post, to: recipientOf(post.channel) }));
-    const ids = [...this.#sent.values(), ...shown].flatMap((post) => (goesTo(post, input) ? (post.id ?? []) : []));
-    const id = input.id && exactAmong(ids, input.id);
-    if (id?.toWellFormed().includes('\ufffd')) this.#sent.set(JSON.stringify([id, to, channel]), { id, to, channel });
-    return { ...input, ...(id && { id }), ...(context && { context_id: this.exactId(context, 'context_id') }) };
+    const { id = '', to = '', context_id: context } = input;
+    this.noteSent(input);
+    const alike = [...this.#sent.values()].filter((post) => isShownAs(post.id, id));
+    const toRecipient = alike.filter((post) => isNamed(post.to, to) || isNamed(to, post.to));
+    const ids = (toRecipient.length > 0 ? toRecipient : alike).map((post) => post.id);
+    return {
+      ...input,
+      ...(id && { id: exactAmong(ids, id) }),
+      ...(context && { context_id: this.exactId(context, 'context_id') }),
+    };
   }
 
   sentAt(time: string): ShownPost | undefined {
