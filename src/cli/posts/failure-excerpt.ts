@@ -31,15 +31,16 @@ function firstFrames(frames: string): string[] {
   return (ofUser.length > 0 ? ofUser : outsideNode).slice(0, USER_FRAMES);
 }
 
-/** The first frame of the user's code in the innermost cause that has one. An outer error's frames show only the rethrow. */
+/** The first frame of the user's code in the innermost cause with a stack. An outer error's frames show only the rethrow. */
 function frameOfCause(properties: string): string[] {
   const lines = properties.split('\n');
-  const frames = lines.flatMap((line, at) => {
+  const stacks = lines.map((line, at) => {
     if (!['[cause]:', 'cause:'].some((key) => line.trim().startsWith(key))) return [];
     const frameStart = `${' '.repeat(line.length - line.trimStart().length)}    at `;
-    return lines.slice(at).find((each) => each.startsWith(frameStart) && isOutsideNode(each) && isOfUser(each)) ?? [];
+    return lines.slice(at).filter((each) => each.startsWith(frameStart));
   });
-  return frames.slice(-1);
+  const innermost = stacks.findLast((frames) => frames.length > 0) ?? [];
+  return innermost.filter(isOutsideNode).filter(isOfUser).slice(0, 1);
 }
 
 /** If the text ends in a JavaScript error, returns its message, first frames and properties; otherwise the last lines. */

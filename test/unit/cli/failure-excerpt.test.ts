@@ -94,6 +94,13 @@ await total().catch((cause) => { throw new Error("order 17 failed", { cause }) }
     ['Error: outer', 'at assigned_comma.cjs', /alice,$/, 'at assigned_comma.cjs'],
   ],
   [
+    'inner.mjs',
+    `const cause = await (await import("node:fs/promises")).rmdir("none").catch((error) => error);
+cause.stack = cause.stack.split("\\n").slice(0, 2).join("\\n");
+throw new Error("outer", { cause: new Error("load failed", { cause }) })`,
+    ['Error: outer', 'at inner.mjs', /load failed$/, /ENOENT/, /errno/, /code/, /syscall/, /path/],
+  ],
+  [
     'unset.cjs',
     'throw new Error("outer", { cause: new Error("db down", { cause: undefined }) })',
     ['Error: outer', 'at unset.cjs', /db down$/, /undefined$/, 'at unset.cjs'],
