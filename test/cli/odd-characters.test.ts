@@ -232,3 +232,22 @@ it('a retry with the shown id is a duplicate, however it spells its channel', as
   const { id } = await call('post', { channel: 'team.retry', id: HALF, text: 'once' });
   expect(await call('post', { channel: '#team.retry', id, text: 'once' })).toMatchObject({ duplicate: true });
 });
+
+it('ids that look the same stay apart if their posts have different destinations', async () => {
+  await addAgent(mesh.station, { name: 'spreader', direct: true, read: ['team.>'], post: ['team.>'] });
+  for (const name of ['first', 'second']) await addAgent(mesh.station, { name, direct: true });
+  const { call } = await application('spreader');
+  const sent = [
+    [{ channel: 'team.literal' }, 'same \ufffd'],
+    [{ channel: 'team.high' }, 'same \ud83c'],
+    [{ channel: 'team.low' }, 'same \udce9'],
+    [{ to: 'first' }, 'job \ud83d'],
+    [{ to: 'second' }, 'job \ufffd'],
+    [{ channel: 'team.high' }, 'job \ud83c'],
+  ];
+  for (const [where, id] of sent) await call('post', { ...where, id, text: 'once' });
+  for (const [where, id] of sent) {
+    const retry = await call('post', { ...where, id: id.toWellFormed(), text: 'once' });
+    expect(retry, JSON.stringify(where)).toMatchObject({ duplicate: true });
+  }
+});

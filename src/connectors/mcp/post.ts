@@ -103,7 +103,7 @@ export async function post(
     mentions: mention.map(nameWithoutSecrets),
     foundMentions: mentionsIn(content.text ?? ''),
     ...(id && { id }),
-    // A reply inherits its post's exact context id, whereas the model may have seen that id with U+FFFD.
+    // Drop the model's copy of the answered post's context id. It may have U+FFFD, and the reply inherits the exact one.
     ...(contextId && !isShownAs(answered?.contextId ?? '', contextId) && { contextId }),
   };
   const inRun = replyTo && question === undefined ? hopsInRun(process.env) : {};

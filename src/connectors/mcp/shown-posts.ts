@@ -21,7 +21,14 @@ type Showing = { posts?: readonly Shown[]; reply?: Shown | undefined; question?:
 
 const keyOf = ({ id, channel, from, at }: Shown): string => JSON.stringify([id, channel, from, at]);
 
-type Sending = Partial<Record<'id' | 'to' | 'channel' | 'context_id', string | undefined>>;
+type Sending = Partial<Record<'id' | 'to' | 'channel' | 'context_id' | 'text', string | undefined>>;
+
+/** A model may spell a recipient as `bob`, `local.bob` or the channel `to.bob`, and a channel with or without `#`. */
+function haveOneDestination(one: Sending, other: Sending): boolean {
+  const [a = '', b = ''] = [one, other].map(({ channel = '' }) => channel.trim().replace(/^#/, ''));
+  const [toA, toB] = [one.to || recipientOf(a), other.to || recipientOf(b)];
+  return toA && toB ? isNamed(toA, toB) || isNamed(toB, toA) : !toA && !toB && a === b;
+}
 
 /** The one id that is shown as `name`. If there is none, or there are several, returns `name`. */
 function exactAmong(ids: readonly string[], name: string): string {
@@ -32,7 +39,7 @@ function exactAmong(ids: readonly string[], name: string): string {
 export class ShownPosts {
   /** The post that was shown last is at the end; of one answer, that is its first post. */
   readonly #posts = new Map<string, ShownPost>();
-  readonly #sent = new Recent<{ id: string; to: string }>();
+  readonly #sent = new Recent<Sending>();
   readonly #held: () => readonly Item[];
 
   /** @param held The shown posts that are not confirmed. They are never forgotten. */
@@ -86,24 +93,22 @@ export class ShownPosts {
     return exactAmong(ids, name);
   }
 
-  /** Remembers the id of a post that this agent has sent, if a tool's answer would change it. */
-  noteSent({ id, to, channel = '' }: Sending): void {
-    if (id?.isWellFormed() === false)
-      this.#sent.set(`${to} ${channel} ${id}`, { id, to: to || recipientOf(channel) || '' });
+  /** Remembers a post of this agent, if an answer shows its id with U+FFFD. */
+  noteSent({ id = '', to = '', channel = '' }: Sending): void {
+    if (id.toWellFormed().includes('\ufffd')) this.#sent.set(JSON.stringify([id, to, channel]), { id, to, channel });
   }
 
   /** The input of a tool that sends or cancels a post, with the exact ids in place of the shown ones. */
   exactInput<Input extends Sending>(input: Input): Input {
-    const { id = '', to = '', context_id: context } = input;
-    this.noteSent(input);
-    const alike = [...this.#sent.values()].filter((post) => isShownAs(post.id, id));
-    const toRecipient = alike.filter((post) => isNamed(post.to, to) || isNamed(to, post.to));
-    const ids = (toRecipient.length > 0 ? toRecipient : alike).map((post) => post.id);
-    return {
-      ...input,
-      ...(id && { id: exactAmong(ids, id) }),
-      ...(context && { context_id: this.exactId(context, 'context_id') }),
-    };
+    const alike = [...this.#sent.values()].filter((post) => isShownAs(post.id ?? '', input.id ?? ''));
+    const here = alike.filter((post) => haveOneDestination(post, input));
+    // A direct reply names no destination, so the other posts count if none is known to have this one.
+    const ids = (here.length > 0 ? here : alike).flatMap((post) => post.id ?? []);
+    const id = input.id && exactAmong(ids, input.id);
+    // Without a text, the call only waits or cancels, and its id may name no post.
+    if (input.text) this.noteSent({ ...input, id });
+    const context = input.context_id && this.exactId(input.context_id, 'context_id');
+    return { ...input, ...(id && { id }), ...(context && { context_id: context }) };
   }
 
   sentAt(time: string): ShownPost | undefined {
