@@ -251,3 +251,13 @@ it('ids that look the same stay apart if their posts have different destinations
     expect(retry, JSON.stringify(where)).toMatchObject({ duplicate: true });
   }
 });
+
+it('a new server remembers the id that a wait has shown, and not that of a refused post', async () => {
+  const sender = await mesh.connect(await addAgent(mesh.station, { name: 'waiter', direct: true }));
+  await addAgent(mesh.station, { name: 'cook', direct: true });
+  await sender.post({ to: 'cook', id: HALF, text: 'work' });
+  const { call } = await application('waiter');
+  await expect(call('post', { to: 'cook', id: SHOWN, text: '{', data: true })).rejects.toThrow(/JSON/);
+  const { id } = await call('ask', { to: 'cook', id: HALF, wait_seconds: 0 });
+  expect(await call('cancel', { to: 'cook', id })).toMatchObject({ id: SHOWN, cancelled: true });
+});

@@ -32,7 +32,7 @@ function isInBackground(when: 'start' | 'exit'): boolean {
   const { group, foreground } = statOf('self');
   if (foreground <= 0 || foreground === group) return false;
   const leader = statOf(group);
-  // After `(cotal work &)`, the leader is gone from the start. If it ends later, it may have been a foreground `timeout`.
+  // After `(cotal work &)`, the leader is gone from the start. A leader that ends later may be a foreground `timeout`.
   if (leader.group === 0) return when === 'start';
   // A script or `timeout` can make a group for a command that the user waits for, so their groups count as foreground.
   return statOf(leader.parent).isShell && !leader.isTimeout;

@@ -69,10 +69,12 @@ export async function serveMcp(
       server.registerTool('confirm', tool, ({ receipts }) => resultOf(confirming.confirm(receipts)));
     }
     server.registerTool('post', postTool, (input) =>
-      resultOf(withAgent((agent) => post(agent, { inbox, session }, shown.exactInput(input)))),
+      resultOf(shown.sending(input, (exact) => withAgent((agent) => post(agent, { inbox, session }, exact)))),
     );
     server.registerTool('ask', askTool, (input, { mcpReq }) =>
-      resultOf(questions.ask(shown.exactInput(input), mcpReq.signal).then((answer) => shown.note(answer))),
+      resultOf(
+        shown.sending(input, (exact) => questions.ask(exact, mcpReq.signal)).then((answer) => shown.note(answer)),
+      ),
     );
     server.registerTool('cancel', cancelTool, (input) =>
       resultOf(withAgent((agent) => cancel(agent, shown.exactInput(input), session))),

@@ -21,10 +21,11 @@ type Showing = { posts?: readonly Shown[]; reply?: Shown | undefined; question?:
 
 const keyOf = ({ id, channel, from, at }: Shown): string => JSON.stringify([id, channel, from, at]);
 
-type Sending = Partial<Record<'id' | 'to' | 'channel' | 'context_id' | 'text', string | undefined>>;
+type Sending = Partial<Record<'id' | 'to' | 'channel' | 'context_id', string | undefined>>;
 
-/** A model may spell a recipient as `bob`, `local.bob` or the channel `to.bob`, and a channel with or without `#`. */
-function haveOneDestination(one: Sending, other: Sending): boolean {
+/** Whether two calls name the same recipient or channel, however spelled. True if one names none, as a direct reply may. */
+function mayShareDestination(one: Sending, other: Sending): boolean {
+  if ([one, other].some(({ to, channel }) => !to && !channel)) return true;
   const [a = '', b = ''] = [one, other].map(({ channel = '' }) => channel.trim().replace(/^#/, ''));
   const [toA, toB] = [one.to || recipientOf(a), other.to || recipientOf(b)];
   return toA && toB ? isNamed(toA, toB) || isNamed(toB, toA) : !toA && !toB && a === b;
@@ -93,22 +94,25 @@ export class ShownPosts {
     return exactAmong(ids, name);
   }
 
-  /** Remembers a post of this agent, if an answer shows its id with U+FFFD. */
+  /** Remembers a post of this agent whose id has been shown with U+FFFD. Ignores any other. */
   noteSent({ id = '', to = '', channel = '' }: Sending): void {
     if (id.toWellFormed().includes('\ufffd')) this.#sent.set(JSON.stringify([id, to, channel]), { id, to, channel });
   }
 
   /** The input of a tool that sends or cancels a post, with the exact ids in place of the shown ones. */
   exactInput<Input extends Sending>(input: Input): Input {
-    const alike = [...this.#sent.values()].filter((post) => isShownAs(post.id ?? '', input.id ?? ''));
-    const here = alike.filter((post) => haveOneDestination(post, input));
-    // A direct reply names no destination, so the other posts count if none is known to have this one.
-    const ids = (here.length > 0 ? here : alike).flatMap((post) => post.id ?? []);
+    const ids = [...this.#sent.values()].flatMap((post) => (mayShareDestination(post, input) ? (post.id ?? []) : []));
     const id = input.id && exactAmong(ids, input.id);
-    // Without a text, the call only waits or cancels, and its id may name no post.
-    if (input.text) this.noteSent({ ...input, id });
     const context = input.context_id && this.exactId(input.context_id, 'context_id');
     return { ...input, ...(id && { id }), ...(context && { context_id: context }) };
+  }
+
+  /** Calls `post` or `ask` with the exact ids. Remembers the id only after a success, since a failure shows none. */
+  async sending<Input extends Sending, Answer>(given: Input, tool: (input: Input) => Promise<Answer>): Promise<Answer> {
+    const input = this.exactInput(given);
+    const answer = await tool(input);
+    this.noteSent(input);
+    return answer;
   }
 
   sentAt(time: string): ShownPost | undefined {
