@@ -261,3 +261,17 @@ it('a new server remembers the id that a wait has shown, and not that of a refus
   const { id } = await call('ask', { to: 'cook', id: HALF, wait_seconds: 0 });
   expect(await call('cancel', { to: 'cook', id })).toMatchObject({ id: SHOWN, cancelled: true });
 });
+
+it('the id of a direct reply is not confused with that of a job for another agent', async () => {
+  const curious = await mesh.connect(await addAgent(mesh.station, { name: 'curious', direct: true }));
+  for (const name of ['replier', 'hand']) await addAgent(mesh.station, { name, direct: true });
+  await curious.post({ to: 'replier', id: 'question', text: 'well?' });
+  const { call } = await application('replier');
+  await call('inbox', { wait_seconds: 50 });
+  const reply = await call('post', { reply_to: 'question', id: 'own \ud83d', text: 'yes' });
+  const job = await call('post', { to: 'hand', id: 'own \ud83c', text: 'work' });
+  expect(await call('cancel', { to: 'hand', id: job.id })).toMatchObject({ cancelled: true });
+  expect(await call('post', { to: 'curious', reply_to: 'question', id: reply.id, text: 'yes' })).toMatchObject({
+    duplicate: true,
+  });
+});

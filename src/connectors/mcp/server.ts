@@ -76,9 +76,10 @@ export async function serveMcp(
         shown.sending(input, (exact) => questions.ask(exact, mcpReq.signal)).then((answer) => shown.note(answer)),
       ),
     );
-    server.registerTool('cancel', cancelTool, (input) =>
-      resultOf(withAgent((agent) => cancel(agent, shown.exactInput(input), session))),
-    );
+    server.registerTool('cancel', cancelTool, (input) => {
+      if (!input.id.isWellFormed()) shown.noteSent(input);
+      return resultOf(withAgent((agent) => cancel(agent, shown.exactInput(input), session)));
+    });
     server.registerTool('channels', channelsTool, () => resultOf(inbox.lastAnswered.then(() => withAgent(channels))));
     server.registerTool('history', historyTool, (input, { mcpReq }) =>
       resultOf(withAgent((agent) => history(agent, { kept: longPosts, shown }, input, mcpReq.signal))),

@@ -23,11 +23,11 @@ const keyOf = ({ id, channel, from, at }: Shown): string => JSON.stringify([id, 
 
 type Sending = Partial<Record<'id' | 'to' | 'channel' | 'context_id', string | undefined>>;
 
-/** Whether two calls name the same recipient or channel, however spelled. True if one names none, as a direct reply may. */
-function mayShareDestination(one: Sending, other: Sending): boolean {
-  if ([one, other].some(({ to, channel }) => !to && !channel)) return true;
-  const [a = '', b = ''] = [one, other].map(({ channel = '' }) => channel.trim().replace(/^#/, ''));
-  const [toA, toB] = [one.to || recipientOf(a), other.to || recipientOf(b)];
+/** Whether a call names the recipient or channel of a post, however spelled. Also true if the call names no destination. */
+function mayShareDestination(post: Sending, call: Sending): boolean {
+  if (!call.to && !call.channel) return true;
+  const [a = '', b = ''] = [post, call].map(({ channel = '' }) => channel.trim().replace(/^#/, ''));
+  const [toA, toB] = [post.to || recipientOf(a), call.to || recipientOf(b)];
   return toA && toB ? isNamed(toA, toB) || isNamed(toB, toA) : !toA && !toB && a === b;
 }
 
@@ -94,7 +94,7 @@ export class ShownPosts {
     return exactAmong(ids, name);
   }
 
-  /** Remembers a post of this agent whose id has been shown with U+FFFD. Ignores any other. */
+  /** Remembers a post of this agent if its id has U+FFFD or an unpaired surrogate. */
   noteSent({ id = '', to = '', channel = '' }: Sending): void {
     if (id.toWellFormed().includes('\ufffd')) this.#sent.set(JSON.stringify([id, to, channel]), { id, to, channel });
   }
@@ -107,11 +107,15 @@ export class ShownPosts {
     return { ...input, ...(id && { id }), ...(context && { context_id: context }) };
   }
 
-  /** Calls `post` or `ask` with the exact ids. Remembers the id only after a success, since a failure shows none. */
-  async sending<Input extends Sending, Answer>(given: Input, tool: (input: Input) => Promise<Answer>): Promise<Answer> {
+  /** Calls `post` or `ask` with the exact ids. A call that fails may have made no post, so its id is not remembered. */
+  async sending<Input extends Sending, Answer extends Sending>(
+    given: Input,
+    tool: (input: Input) => Promise<Answer>,
+  ): Promise<Answer> {
     const input = this.exactInput(given);
     const answer = await tool(input);
-    this.noteSent(input);
+    // Only the answer names the recipient of a direct reply.
+    this.noteSent({ ...input, to: input.to || answer.to });
     return answer;
   }
 
