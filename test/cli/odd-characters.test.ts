@@ -275,3 +275,54 @@ it('the id of a direct reply is not confused with that of a job for another agen
     duplicate: true,
   });
 });
+
+it('a retry of a direct reply that names its channel is a duplicate', async () => {
+  const sender = await mesh.connect(await addAgent(mesh.station, { name: 'inquirer', direct: true }));
+  await addAgent(mesh.station, { name: 'expert', direct: true });
+  await sender.post({ to: 'expert', id: 'question', text: 'well?' });
+  const { call } = await application('expert');
+  await call('inbox', { wait_seconds: 50 });
+  const reply = { channel: 'to.expert', reply_to: 'question', text: 'yes' };
+  const { id } = await call('post', { ...reply, id: HALF });
+  expect(await call('post', { ...reply, id })).toMatchObject({ duplicate: true });
+});
+
+it('a cancel that finds no job leaves no id behind, and one that finds its job does', async () => {
+  const sender = await mesh.connect(await addAgent(mesh.station, { name: 'fickle', direct: true }));
+  await addAgent(mesh.station, { name: 'patient', direct: true });
+  await sender.post({ to: 'patient', id: HALF, text: 'work' });
+  const { call } = await application('fickle');
+  expect(await call('cancel', { to: 'patient', id: 'build passed \ud83d' })).toMatchObject({ cancelled: false });
+  const { id } = await call('cancel', { to: 'patient', id: HALF });
+  expect(await call('post', { to: 'patient', id, text: 'work' })).toMatchObject({ duplicate: true });
+});
+
+it('an id that may mean two of the model’s own posts is refused, and the exact one works', async () => {
+  for (const name of ['doubler', 'doubled']) await addAgent(mesh.station, { name, direct: true });
+  const { call } = await application('doubler');
+  const [to, ids] = ['doubled', ['job \ud83c', 'job \ud83d']];
+  for (const id of ids) await call('post', { to, id, text: 'work' });
+  const shown = { to, id: 'job \ufffd' };
+  const refusal = /2 of your posts.*"job \\ud83c", "job \\ud83d"/;
+  await expect(call('post', { ...shown, text: 'work' })).rejects.toThrow(refusal);
+  await expect(call('ask', { id: shown.id, wait_seconds: 0 })).rejects.toThrow(refusal);
+  await expect(call('cancel', shown)).rejects.toThrow(refusal);
+  for (const id of ids) expect(await call('cancel', { to, id })).toMatchObject({ cancelled: true });
+  expect((await ws.run(['inbox', '--as', to, '--json'])).stdout).toBe('');
+});
+
+it('an id with a real U+FFFD is not taken for one that looks the same on another channel', async () => {
+  const { channel, writer } = await pending('elsewhere', [{ id: HALF, text: 'half' }]);
+  await writer.post({ channel: 'team.real', id: SHOWN, text: 'real' });
+  const { call } = await application('elsewhere');
+  await call('history', { channel });
+  await call('post', { channel: 'team.real', reply_to: SHOWN, text: 'yes' });
+  expect((await writer.history('team.real')).items.at(-1).msg.replyTo).toBe(SHOWN);
+  expect((await call('history', { channel: 'team.real', id: SHOWN })).posts).toMatchObject([{ text: 'real' }]);
+});
+
+it('a search finds a post by its text as MCP shows it', async () => {
+  const { channel } = await pending('seeker', [{ text: HALF }, { text: 'build passed 🎉' }]);
+  const { call } = await application('seeker');
+  expect((await call('history', { channel, search: SHOWN })).posts).toMatchObject([{ text: SHOWN }]);
+});

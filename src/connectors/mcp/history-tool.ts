@@ -82,14 +82,14 @@ export async function history(
   input: Input,
   signal: AbortSignal,
 ): Promise<Output> {
-  // A post may have the id "", though.
-  const id = input.id && shown.exactId(input.id.slice(0, LONGEST_ID));
+  // An `id` of "" is kept, because a post may have that id.
+  const id = input.id && shown.exactId(input.id.slice(0, LONGEST_ID), input.channel);
   const [seq, offset] = [input.seq || undefined, Math.max(input.offset, 0)];
   if (id || seq !== undefined || offset > 0) {
     const name = HISTORY_FILTERS.find((filter) => input[filter]);
     if (name && (id || seq)) throw new Plane3Error('mcp.unused', { name, other: id ? 'id' : 'seq' });
     const page = pageOf(await findPost(agent, kept, { channel: typedChannel(input.channel), id, seq }), offset);
-    if (page.from === agent.principal) shown.noteSent(page);
+    if (page.from === agent.principal) shown.sent.note(page);
     // A saved text may be from before a restore, so the epoch of its number is unknown.
     return shown.note({ posts: [page], complete: page.truncated !== true });
   }
@@ -117,7 +117,7 @@ export async function history(
   const none = isEmpty ? [await noPostsNotice(source.ask, channel), phraseNotice(query.search)] : [];
   const note = [...filterWarnings(input), ...none].filter(Boolean).join('. ');
   shown.note({ posts: inOrder(posts) }, agent.epoch);
-  for (const post of posts) if (post.from === agent.principal) shown.noteSent(post);
+  for (const post of posts) if (post.from === agent.principal) shown.sent.note(post);
   return {
     posts: inOrder(posts),
     ...(note && { note }),

@@ -83,7 +83,8 @@ export async function post(
 ): Promise<z.infer<typeof postTool.outputSchema>> {
   const { mention = [], id } = given;
   const content = textOrData(given.text, given.data);
-  const [typedName, contextId] = [given.reply_to && inbox.shown.exactId(given.reply_to), given.context_id].map(
+  const exactName = given.reply_to && inbox.shown.exactId(given.reply_to, given.channel);
+  const [typedName, contextId] = [exactName, given.context_id].map(
     (typed) => typed && (idInRun(process.env, typed) ?? typed),
   );
   const shown = typedName && !given.channel && !given.to ? await inbox.shown.directPost(agent, typedName) : undefined;
@@ -182,7 +183,7 @@ function questionOf(
     .filter(({ page }) => !isByNumber || page.id === name)
     .filter(({ page }) => (!to || (page.direct && isNamed(page.from, to))) && (!author || page.from === author));
   if (others.length === 0) return only;
-  // If the posts share one id, the reply can carry that id. Different ids that only look the same are refused.
+  // Posts with the same id need no choice, because the reply links to that id. Ids that only look the same do.
   if (inbox.explicit === undefined && others.every(({ page }) => page.id === only?.page.id)) return undefined;
   throw new Plane3Error('mcp.which-post', { count: others.length + 1, id: JSON.stringify(name) });
 }

@@ -8,7 +8,7 @@ import type { Parent } from '../../client/working/parent.ts';
 import { describeError, Plane3Error } from '../../domain/errors/catalogue.ts';
 import type { WithAgent } from '../connection.ts';
 import { askTool, McpAsk } from './ask.ts';
-import { cancel, cancelTool } from './cancel.ts';
+import { cancel, cancelTool, hasFoundJob } from './cancel.ts';
 import { ChildQuestions } from './child-questions.ts';
 import { confirmTool, McpConfirm, sessionConfirmTool } from './confirm.ts';
 import { history, historyTool } from './history-tool.ts';
@@ -69,17 +69,16 @@ export async function serveMcp(
       server.registerTool('confirm', tool, ({ receipts }) => resultOf(confirming.confirm(receipts)));
     }
     server.registerTool('post', postTool, (input) =>
-      resultOf(shown.sending(input, (exact) => withAgent((agent) => post(agent, { inbox, session }, exact)))),
+      resultOf(shown.withExactIds(input, (exact) => withAgent((agent) => post(agent, { inbox, session }, exact)))),
     );
     server.registerTool('ask', askTool, (input, { mcpReq }) =>
       resultOf(
-        shown.sending(input, (exact) => questions.ask(exact, mcpReq.signal)).then((answer) => shown.note(answer)),
+        shown.withExactIds(input, (exact) => questions.ask(exact, mcpReq.signal)).then((answer) => shown.note(answer)),
       ),
     );
-    server.registerTool('cancel', cancelTool, (input) => {
-      if (!input.id.isWellFormed()) shown.noteSent(input);
-      return resultOf(withAgent((agent) => cancel(agent, shown.exactInput(input), session)));
-    });
+    server.registerTool('cancel', cancelTool, (input) =>
+      resultOf(shown.withExactIds(input, (exact) => withAgent((agent) => cancel(agent, exact, session)), hasFoundJob)),
+    );
     server.registerTool('channels', channelsTool, () => resultOf(inbox.lastAnswered.then(() => withAgent(channels))));
     server.registerTool('history', historyTool, (input, { mcpReq }) =>
       resultOf(withAgent((agent) => history(agent, { kept: longPosts, shown }, input, mcpReq.signal))),

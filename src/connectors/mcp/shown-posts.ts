@@ -2,11 +2,11 @@
 import type { Agent } from '../../client/client.ts';
 import type { Epoch } from '../../client/epochs.ts';
 import { recipientOf } from '../../domain/client/direct.ts';
-import { isNamed } from '../../domain/client/thread.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { NUMBER } from '../warnings/reply-target.ts';
-import { type Item, RECENT_MAX, Recent } from './keeper.ts';
-import { isShownAs, type Shown } from './shown.ts';
+import { type Item, RECENT_MAX } from './keeper.ts';
+import { type Sent, SentIds } from './sent-ids.ts';
+import { bareChannel, isShownAs, type Shown } from './shown.ts';
 
 export interface ShownPost
   extends Pick<Shown, 'id' | 'seq' | 'channel' | 'from' | 'at' | 'direct' | 'receipt' | 'context_id'> {
@@ -21,16 +21,6 @@ type Showing = { posts?: readonly Shown[]; reply?: Shown | undefined; question?:
 
 const keyOf = ({ id, channel, from, at }: Shown): string => JSON.stringify([id, channel, from, at]);
 
-type Sending = Partial<Record<'id' | 'to' | 'channel' | 'context_id', string | undefined>>;
-
-/** Whether a call names the recipient or channel of a post, however spelled. Also true if the call names no destination. */
-function mayShareDestination(post: Sending, call: Sending): boolean {
-  if (!call.to && !call.channel) return true;
-  const [a = '', b = ''] = [post, call].map(({ channel = '' }) => channel.trim().replace(/^#/, ''));
-  const [toA, toB] = [post.to || recipientOf(a), call.to || recipientOf(b)];
-  return toA && toB ? isNamed(toA, toB) || isNamed(toB, toA) : !toA && !toB && a === b;
-}
-
 /** The one id that is shown as `name`. If there is none, or there are several, returns `name`. */
 function exactAmong(ids: readonly string[], name: string): string {
   const [id = name, ...others] = new Set(ids.filter((each) => isShownAs(each, name)));
@@ -38,9 +28,9 @@ function exactAmong(ids: readonly string[], name: string): string {
 }
 
 export class ShownPosts {
+  readonly sent = new SentIds();
   /** The post that was shown last is at the end; of one answer, that is its first post. */
   readonly #posts = new Map<string, ShownPost>();
-  readonly #sent = new Recent<Sending>();
   readonly #held: () => readonly Item[];
 
   /** @param held The shown posts that are not confirmed. They are never forgotten. */
@@ -88,35 +78,34 @@ export class ShownPosts {
     return held.length > 0 ? held : [...this.#posts.values()].flatMap(({ item }) => item ?? []).filter(isNamed);
   }
 
-  /** Turns an id or context id, as a tool has shown it, back into the exact one. */
-  exactId(name: string, field: 'id' | 'context_id' = 'id'): string {
-    const ids = [...this.#posts.values()].flatMap((post) => post[field] ?? []);
+  /** Turns a post's id, as a tool has shown it, back into the exact one. With a `channel`, only its posts count. */
+  exactId(name: string, channel?: string): string {
+    const bare = bareChannel(channel);
+    // A direct post and its reply are on different channels.
+    const isAnywhere = bare === '' || recipientOf(bare) !== undefined;
+    const ids = [...this.#posts.values()].flatMap((post) => (isAnywhere || post.channel === bare ? post.id : []));
     return exactAmong(ids, name);
   }
 
-  /** Remembers a post of this agent if its id has U+FFFD or an unpaired surrogate. */
-  noteSent({ id = '', to = '', channel = '' }: Sending): void {
-    if (id.toWellFormed().includes('\ufffd')) this.#sent.set(JSON.stringify([id, to, channel]), { id, to, channel });
-  }
-
-  /** The input of a tool that sends or cancels a post, with the exact ids in place of the shown ones. */
-  exactInput<Input extends Sending>(input: Input): Input {
-    const ids = [...this.#sent.values()].flatMap((post) => (mayShareDestination(post, input) ? (post.id ?? []) : []));
-    const id = input.id && exactAmong(ids, input.id);
-    const context = input.context_id && this.exactId(input.context_id, 'context_id');
-    return { ...input, ...(id && { id }), ...(context && { context_id: context }) };
-  }
-
-  /** Calls `post` or `ask` with the exact ids. A call that fails may have made no post, so its id is not remembered. */
-  async sending<Input extends Sending, Answer extends Sending>(
+  /**
+   * Calls `post`, `ask` or `cancel` with the exact ids in place of the shown ones. The call's id is remembered only if
+   * its post exists. So nothing is remembered if the tool throws.
+   */
+  async withExactIds<Input extends Sent & { context_id?: string | undefined }, Result extends Sent>(
     given: Input,
-    tool: (input: Input) => Promise<Answer>,
-  ): Promise<Answer> {
-    const input = this.exactInput(given);
-    const answer = await tool(input);
-    // Only the answer names the recipient of a direct reply.
-    this.noteSent({ ...input, to: input.to || answer.to });
-    return answer;
+    tool: (input: Input) => Promise<Result>,
+    postExists: (result: Result) => boolean = () => true,
+  ): Promise<Result> {
+    const contexts = [...this.#posts.values()].flatMap((post) => post.context_id ?? []);
+    const input = {
+      ...given,
+      ...(given.id && { id: this.sent.exactId({ ...given, id: given.id }) }),
+      ...(given.context_id && { context_id: exactAmong(contexts, given.context_id) }),
+    };
+    const result = await tool(input);
+    // A direct reply needs no `to` in its input, but its result has one.
+    if (postExists(result)) this.sent.note({ ...input, to: input.to || result.to });
+    return result;
   }
 
   sentAt(time: string): ShownPost | undefined {

@@ -27,6 +27,11 @@ export const mcpErrors = defineErrors({
     template: '{count} posts of this channel have the id {id}',
     help: 'Nothing was sent. Give the receipt of the post as reply_to, or its seq if it has no receipt.',
   },
+  'mcp.which-id': {
+    kind: 'refuse',
+    template: '{count} of your posts have ids that look the same: {ids}',
+    help: 'Nothing was done. Give one of these ids exactly, with its escape.',
+  },
   'mcp.which-channel': {
     kind: 'refuse',
     template: 'a reply to {id} needs its destination: {places}',

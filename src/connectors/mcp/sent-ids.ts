@@ -1,0 +1,42 @@
+/**
+ * The ids of the agent's own posts that MCP shows with U+FFFD. A model repeats an id as it was shown. If that form went to
+ * the mesh, a retry would store a second post, and a cancel would miss its job.
+ */
+import { recipientOf } from '../../domain/client/direct.ts';
+import { isNamed } from '../../domain/client/thread.ts';
+import { Plane3Error } from '../../domain/errors/catalogue.ts';
+import { Recent } from './keeper.ts';
+import { bareChannel, isShownAs } from './shown.ts';
+
+/** The id and the destination of a post, or of a call that sends or cancels one. */
+export type Sent = Partial<Record<'id' | 'to' | 'channel', string | undefined>>;
+
+/** Whether the call names the post's channel or its recipient, or names no destination at all. */
+function mayShareDestination(post: Sent, call: Sent): boolean {
+  if (!call.to && !call.channel) return true;
+  const [postChannel, callChannel] = [bareChannel(post.channel), bareChannel(call.channel)];
+  if (callChannel && callChannel === postChannel) return true;
+  const [postTo, callTo] = [post.to || recipientOf(postChannel), call.to || recipientOf(callChannel)];
+  return !!postTo && !!callTo && (isNamed(postTo, callTo) || isNamed(callTo, postTo));
+}
+
+export class SentIds {
+  readonly #posts = new Recent<Sent>();
+
+  /** An id with a real U+FFFD is remembered too, so that it is not taken for another one that looks the same. */
+  note({ id = '', to = '', channel = '' }: Sent): void {
+    if (id.toWellFormed().includes('\ufffd')) this.#posts.set(JSON.stringify([id, to, channel]), { id, to, channel });
+  }
+
+  /**
+   * The exact id of the post that a call means. If no such post is known, returns the call's own id.
+   * @throws Plane3Error `mcp.which-id` if the call can mean several posts.
+   */
+  exactId(call: Sent & { id: string }): string {
+    const posts = [...this.#posts.values()].filter((post) => mayShareDestination(post, call));
+    const ids = [...new Set(posts.flatMap(({ id = '' }) => (isShownAs(id, call.id) ? id : [])))];
+    if (ids.includes(call.id)) return call.id;
+    if (ids.length <= 1) return ids[0] ?? call.id;
+    throw new Plane3Error('mcp.which-id', { count: ids.length, ids: ids.map((id) => JSON.stringify(id)).join(', ') });
+  }
+}
