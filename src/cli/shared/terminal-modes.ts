@@ -13,7 +13,7 @@ const CHANGERS = ['session', 'work', 'repair'];
 const IGNORED_BY_SHELL = (1 << 19) | (1 << 21);
 const ignore = (): void => {};
 
-/** The numbers are 0 if the process cannot be read. */
+/** Reads ppid, pgrp, tpgid and sigignore of proc_pid_stat(5). Each is 0 if the process cannot be read. */
 function statOf(pid: number | 'self') {
   const stat = readOr(`${PROC}/${pid}/stat`) ?? '';
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
@@ -32,24 +32,32 @@ function isInBackground(when: 'start' | 'exit'): boolean {
   const { group, foreground } = statOf('self');
   if (foreground <= 0 || foreground === group) return false;
   const leader = statOf(group);
-  // After `(cotal work &)`, the leader is gone from the start. A leader that ends later may be a foreground `timeout`.
+  // If the group's leader is gone at the start, as after `(cotal work &)`, this is a background job.
+  // If it has ended since, it may have been a `timeout` in the foreground.
   if (leader.group === 0) return when === 'start';
-  // A script or `timeout` can make a group for a command that the user waits for, so their groups count as foreground.
+  // Only a group that a shell has made counts. A script or `timeout` also makes one for a command that the user waits for.
   return statOf(leader.parent).isShell && !leader.isTimeout;
+}
+
+function isInForeground(): boolean {
+  const { group, foreground } = statOf('self');
+  return foreground > 0 && foreground === group;
 }
 
 /** Call it before the command runs. Returns the function that ends the process. */
 export function exitFor(command = ''): (code: number) => void {
-  const mayRestore = CHANGERS.includes(command) && !isInBackground('start');
+  const isChanger = CHANGERS.includes(command);
+  const mayRestore = isChanger && !isInBackground('start');
   // Node.js's own signal handler restores the modes too. Adding and removing a listener uninstalls that handler.
-  // If a standard stream is a pipe or a socket, the handler has to stay, because it also makes that stream blocking again.
+  // Node.js makes a pipe or a socket non-blocking, and that handler undoes this, so with such a stream it has to stay.
   if (!mayRestore && !STDIO.some((fd) => fstatSync(fd).isFIFO() || fstatSync(fd).isSocket())) {
     for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, ignore).off(signal, ignore);
   }
   return (code) => {
+    // After `fg`, the modes are restored, because dash would keep a job's change. bash, zsh and fish reset them anyway.
+    const restores = mayRestore ? !isInBackground('exit') : isChanger && isInForeground();
     // Node.js restores no modes through a closed descriptor. These listeners run last, so the others can still print.
-    if (!mayRestore || isInBackground('exit'))
-      for (const fd of STDIO.filter(isatty)) process.on('exit', () => closeSync(fd));
+    if (!restores) for (const fd of STDIO.filter(isatty)) process.on('exit', () => closeSync(fd));
     process.exit(code);
   };
 }

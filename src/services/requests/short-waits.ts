@@ -51,7 +51,7 @@ export async function onceRouted<T>(
   const first = await read();
   if (!isEmpty(first)) return first;
   const frontier = await briefly(ports, ports.posts.frontier());
-  // While CHAT is silent, it may hold posts that the writer has not seen.
+  // If CHAT does not answer, it may hold posts that the writer has not seen.
   if (frontier?.kind !== 'frontier') return { ...first, daemonBehind: true };
   if (frontier.seq <= floor) return first;
   const isRouted = await awaitWriter(ports, aside, frontier.seq);
