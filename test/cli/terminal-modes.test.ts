@@ -55,18 +55,10 @@ const WORK = `cotal work --as worker --limit 1 -- sh -c 'touch runs; until [ -e 
 it.each([
   ['stays there', 'touch go; wait'],
   ['ends while the shell is busy', `sh -c "touch go; while ps -o stat= -p $! | grep -qv Z; do sleep 0.05; done"`],
+  ['is brought to the foreground', `{ await '[ $(ps -o tpgid= -p $$) = '$!' ]'; touch go; } & fg %1`],
 ])('a worker that starts in the background and %s leaves the modes alone', async (_, end) => {
   const ran = await inTerminal(`${POST}; ${startedAtPrompt(WORK, '[ -e runs ]')}; ${end}`);
   expect(ran).toMatchObject({ echoes: true, shown: expect.stringContaining(': done') });
-});
-
-it('a worker that is brought to the foreground restores the modes that its job has changed', async () => {
-  const job = 'until [ $(ps -o tpgid= -p $PPID) = $PPID ]; do sleep 0.05; done; stty -echo <&1 && echo changed';
-  const work = `cotal work --as worker --limit 1 -- sh -c 'touch runs; ${job}'`;
-  expect(await inTerminal(`${POST}; ${work} & await '[ -e runs ]'; fg >resumed`)).toMatchObject({
-    echoes: true,
-    shown: expect.stringMatching(/changed\s*$/m),
-  });
 });
 
 const TIMED = `timeout 600 cotal work --as worker --limit 1 -- sh -c 'stty -echo <&1 && echo changed'`;

@@ -35,29 +35,22 @@ function isInBackground(when: 'start' | 'exit'): boolean {
   // If the group's leader is gone at the start, as after `(cotal work &)`, this is a background job.
   // If it has ended since, it may have been a `timeout` in the foreground.
   if (leader.group === 0) return when === 'start';
-  // Only a group that a shell has made counts. A script or `timeout` also makes one for a command that the user waits for.
+  // A script or `timeout` also makes a group, for a command that the user waits for. Only a shell's group is a background job.
   return statOf(leader.parent).isShell && !leader.isTimeout;
-}
-
-function isInForeground(): boolean {
-  const { group, foreground } = statOf('self');
-  return foreground > 0 && foreground === group;
 }
 
 /** Call it before the command runs. Returns the function that ends the process. */
 export function exitFor(command = ''): (code: number) => void {
-  const isChanger = CHANGERS.includes(command);
-  const mayRestore = isChanger && !isInBackground('start');
+  const mayRestore = CHANGERS.includes(command) && !isInBackground('start');
   // Node.js's own signal handler restores the modes too. Adding and removing a listener uninstalls that handler.
-  // Node.js makes a pipe or a socket non-blocking, and that handler undoes this, so with such a stream it has to stay.
+  // Keep the handler if a standard stream is a pipe or a socket: Node.js has made that non-blocking, and the handler resets it.
   if (!mayRestore && !STDIO.some((fd) => fstatSync(fd).isFIFO() || fstatSync(fd).isSocket())) {
     for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, ignore).off(signal, ignore);
   }
   return (code) => {
-    // After `fg`, the modes are restored, because dash would keep a job's change. bash, zsh and fish reset them anyway.
-    const restores = mayRestore ? !isInBackground('exit') : isChanger && isInForeground();
     // Node.js restores no modes through a closed descriptor. These listeners run last, so the others can still print.
-    if (!restores) for (const fd of STDIO.filter(isatty)) process.on('exit', () => closeSync(fd));
+    if (!mayRestore || isInBackground('exit'))
+      for (const fd of STDIO.filter(isatty)) process.on('exit', () => closeSync(fd));
     process.exit(code);
   };
 }
