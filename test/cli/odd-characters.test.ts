@@ -287,29 +287,38 @@ it('a retry of a direct reply that names its channel is a duplicate', async () =
   expect(await call('post', { ...reply, id })).toMatchObject({ duplicate: true });
 });
 
-it('a cancel that finds no job leaves no id behind, and one that finds its job does', async () => {
+it('a cancel remembers the id that it shows, even if its job is gone', async () => {
   const sender = await mesh.connect(await addAgent(mesh.station, { name: 'fickle', direct: true }));
   await addAgent(mesh.station, { name: 'patient', direct: true });
   await sender.post({ to: 'patient', id: HALF, text: 'work' });
+  await sender.cancel({ to: 'patient', id: HALF });
   const { call } = await application('fickle');
-  expect(await call('cancel', { to: 'patient', id: 'build passed \ud83d' })).toMatchObject({ cancelled: false });
   const { id } = await call('cancel', { to: 'patient', id: HALF });
   expect(await call('post', { to: 'patient', id, text: 'work' })).toMatchObject({ duplicate: true });
 });
 
-it('an id that may mean two of the model’s own posts is refused, and the exact one works', async () => {
-  for (const name of ['doubler', 'doubled']) await addAgent(mesh.station, { name, direct: true });
-  const { call } = await application('doubler');
-  const [to, ids] = ['doubled', ['job \ud83c', 'job \ud83d']];
-  for (const id of ids) await call('post', { to, id, text: 'work' });
-  const shown = { to, id: 'job \ufffd' };
-  const refusal = /2 of your posts.*"job \\ud83c", "job \\ud83d"/;
-  await expect(call('post', { ...shown, text: 'work' })).rejects.toThrow(refusal);
-  await expect(call('ask', { id: shown.id, wait_seconds: 0 })).rejects.toThrow(refusal);
-  await expect(call('cancel', shown)).rejects.toThrow(refusal);
-  for (const id of ids) expect(await call('cancel', { to, id })).toMatchObject({ cancelled: true });
-  expect((await ws.run(['inbox', '--as', to, '--json'])).stdout).toBe('');
-});
+it.each([
+  ['half', ['job \ud83c', 'job \ud83d'], ['job \\ud83c', 'job \\ud83d']],
+  ['real', ['job \ufffd', 'job \ud83d'], ['job \\ufffd', 'job \\ud83d']],
+])(
+  'an id that may mean two of the model’s own posts is refused, and the listed ids work: %s',
+  async (kind, ids, listed) => {
+    const [from, to] = [`${kind}_sender`, `${kind}_worker`];
+    for (const name of [from, to]) await addAgent(mesh.station, { name, direct: true });
+    const { call } = await application(from);
+    for (const id of ids) await call('post', { to, id, text: 'work' });
+    const shown = { to, id: 'job \ufffd' };
+    const refusal = `2 of your posts have ids that look the same: "${listed[0]}", "${listed[1]}"`;
+    await expect(call('post', { ...shown, text: 'work' })).rejects.toThrow(refusal);
+    await expect(call('ask', { id: shown.id, wait_seconds: 0 })).rejects.toThrow(/"to" or "channel"/);
+    await expect(call('cancel', shown)).rejects.toThrow(refusal);
+    for (const id of listed) {
+      expect(await call('post', { to, id, text: 'work' })).toMatchObject({ duplicate: true });
+      expect(await call('cancel', { to, id })).toMatchObject({ cancelled: true });
+    }
+    expect((await ws.run(['inbox', '--as', to, '--json'])).stdout).toBe('');
+  },
+);
 
 it('an id with a real U+FFFD is not taken for one that looks the same on another channel', async () => {
   const { channel, writer } = await pending('elsewhere', [{ id: HALF, text: 'half' }]);

@@ -35,9 +35,6 @@ export const cancelTool = {
   annotations: { ...WRITES, destructiveHint: true },
 };
 
-export const hasFoundJob = ({ cancelled, state }: z.infer<typeof cancelTool.outputSchema>): boolean =>
-  cancelled || (state !== 'gone' && state !== 'unknown');
-
 export async function cancel(
   agent: Agent,
   input: z.infer<typeof cancelTool.inputSchema>,

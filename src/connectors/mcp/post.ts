@@ -183,7 +183,7 @@ function questionOf(
     .filter(({ page }) => !isByNumber || page.id === name)
     .filter(({ page }) => (!to || (page.direct && isNamed(page.from, to))) && (!author || page.from === author));
   if (others.length === 0) return only;
-  // Posts with the same id need no choice, because the reply links to that id. Ids that only look the same do.
+  // If the posts have the same id, the reply links to that id, and no post is chosen. If their ids differ, refuse.
   if (inbox.explicit === undefined && others.every(({ page }) => page.id === only?.page.id)) return undefined;
   throw new Plane3Error('mcp.which-post', { count: others.length + 1, id: JSON.stringify(name) });
 }

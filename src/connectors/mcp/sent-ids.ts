@@ -20,6 +20,9 @@ function mayShareDestination(post: Sent, call: Sent): boolean {
   return !!postTo && !!callTo && (isNamed(postTo, callTo) || isNamed(callTo, postTo));
 }
 
+/** An id as a refusal lists it: with `\u` escapes as plain text, because some applications cannot send an unpaired surrogate. */
+const spelledOut = (id: string): string => JSON.stringify(id).slice(1, -1).replaceAll('\ufffd', '\\ufffd');
+
 export class SentIds {
   readonly #posts = new Recent<Sent>();
 
@@ -34,9 +37,10 @@ export class SentIds {
    */
   exactId(call: Sent & { id: string }): string {
     const posts = [...this.#posts.values()].filter((post) => mayShareDestination(post, call));
-    const ids = [...new Set(posts.flatMap(({ id = '' }) => (isShownAs(id, call.id) ? id : [])))];
-    if (ids.includes(call.id)) return call.id;
+    const isMeant = (id: string): boolean => isShownAs(id, call.id) || spelledOut(id) === call.id;
+    const ids = [...new Set(posts.flatMap(({ id }) => id ?? []).filter(isMeant))];
     if (ids.length <= 1) return ids[0] ?? call.id;
-    throw new Plane3Error('mcp.which-id', { count: ids.length, ids: ids.map((id) => JSON.stringify(id)).join(', ') });
+    const listed = ids.map((id) => `"${spelledOut(id)}"`).join(', ');
+    throw new Plane3Error('mcp.which-id', { count: ids.length, ids: listed });
   }
 }

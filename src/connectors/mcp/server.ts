@@ -8,7 +8,7 @@ import type { Parent } from '../../client/working/parent.ts';
 import { describeError, Plane3Error } from '../../domain/errors/catalogue.ts';
 import type { WithAgent } from '../connection.ts';
 import { askTool, McpAsk } from './ask.ts';
-import { cancel, cancelTool, hasFoundJob } from './cancel.ts';
+import { cancel, cancelTool } from './cancel.ts';
 import { ChildQuestions } from './child-questions.ts';
 import { confirmTool, McpConfirm, sessionConfirmTool } from './confirm.ts';
 import { history, historyTool } from './history-tool.ts';
@@ -76,9 +76,11 @@ export async function serveMcp(
         shown.withExactIds(input, (exact) => questions.ask(exact, mcpReq.signal)).then((answer) => shown.note(answer)),
       ),
     );
-    server.registerTool('cancel', cancelTool, (input) =>
-      resultOf(shown.withExactIds(input, (exact) => withAgent((agent) => cancel(agent, exact, session)), hasFoundJob)),
-    );
+    server.registerTool('cancel', cancelTool, (input) => {
+      // The result shows this id with U+FFFD. An id that is already in that form may name no post, so it is not remembered.
+      if (!input.id.isWellFormed()) shown.sent.note(input);
+      return resultOf(withAgent((agent) => cancel(agent, { ...input, id: shown.sent.exactId(input) }, session)));
+    });
     server.registerTool('channels', channelsTool, () => resultOf(inbox.lastAnswered.then(() => withAgent(channels))));
     server.registerTool('history', historyTool, (input, { mcpReq }) =>
       resultOf(withAgent((agent) => history(agent, { kept: longPosts, shown }, input, mcpReq.signal))),

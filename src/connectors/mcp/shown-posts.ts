@@ -78,23 +78,19 @@ export class ShownPosts {
     return held.length > 0 ? held : [...this.#posts.values()].flatMap(({ item }) => item ?? []).filter(isNamed);
   }
 
-  /** Turns a post's id, as a tool has shown it, back into the exact one. With a `channel`, only its posts count. */
+  /** Turns a post's id, as a tool has shown it, back into the exact one. An ordinary `channel` narrows the search. */
   exactId(name: string, channel?: string): string {
     const bare = bareChannel(channel);
-    // A direct post and its reply are on different channels.
+    // A direct channel does not narrow it, because a direct post and its reply are on different channels.
     const isAnywhere = bare === '' || recipientOf(bare) !== undefined;
     const ids = [...this.#posts.values()].flatMap((post) => (isAnywhere || post.channel === bare ? post.id : []));
     return exactAmong(ids, name);
   }
 
-  /**
-   * Calls `post`, `ask` or `cancel` with the exact ids in place of the shown ones. The call's id is remembered only if
-   * its post exists. So nothing is remembered if the tool throws.
-   */
+  /** Calls `post` or `ask` with the exact ids. A call that fails may have made no post, so its id is not remembered. */
   async withExactIds<Input extends Sent & { context_id?: string | undefined }, Result extends Sent>(
     given: Input,
     tool: (input: Input) => Promise<Result>,
-    postExists: (result: Result) => boolean = () => true,
   ): Promise<Result> {
     const contexts = [...this.#posts.values()].flatMap((post) => post.context_id ?? []);
     const input = {
@@ -104,7 +100,7 @@ export class ShownPosts {
     };
     const result = await tool(input);
     // A direct reply needs no `to` in its input, but its result has one.
-    if (postExists(result)) this.sent.note({ ...input, to: input.to || result.to });
+    this.sent.note({ ...input, to: input.to || result.to });
     return result;
   }
 

@@ -30,7 +30,7 @@ export const mcpErrors = defineErrors({
   'mcp.which-id': {
     kind: 'refuse',
     template: '{count} of your posts have ids that look the same: {ids}',
-    help: 'Nothing was done. Give one of these ids exactly, with its escape.',
+    help: 'Nothing was done. If the posts have different destinations, give "to" or "channel". Otherwise give the id as it is listed here, with its backslash as plain text.',
   },
   'mcp.which-channel': {
     kind: 'refuse',
