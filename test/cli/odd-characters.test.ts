@@ -335,3 +335,11 @@ it('a search finds a post by its text as MCP shows it', async () => {
   const { call } = await application('seeker');
   expect((await call('history', { channel, search: SHOWN })).posts).toMatchObject([{ text: SHOWN }]);
 });
+
+it('an id with a real backslash is no spelling of another id, as long as no refusal has listed it', async () => {
+  for (const name of ['speller', 'spelled']) await addAgent(mesh.station, { name, direct: true });
+  const { call } = await application('speller');
+  for (const id of ['job \ud83c', 'job \\ud83c']) await call('post', { to: 'spelled', id, text: 'work' });
+  await call('cancel', { to: 'spelled', id: 'job \\ud83c' });
+  expect(readByPython(await jsonOf('inbox', '--as', 'spelled'))).toMatchObject([{ id: 'job \ufffd' }]);
+});

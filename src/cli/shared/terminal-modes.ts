@@ -43,7 +43,7 @@ function isInBackground(when: 'start' | 'exit'): boolean {
 export function exitFor(command = ''): (code: number) => void {
   const mayRestore = CHANGERS.includes(command) && !isInBackground('start');
   // Node.js's own signal handler restores the modes too. Adding and removing a listener uninstalls that handler.
-  // Keep the handler if a standard stream is a pipe or a socket: Node.js has made that non-blocking, and the handler resets it.
+  // Node.js makes pipes and sockets non-blocking, and the handler undoes that. So it stays if a standard stream is one.
   if (!mayRestore && !STDIO.some((fd) => fstatSync(fd).isFIFO() || fstatSync(fd).isSocket())) {
     for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, ignore).off(signal, ignore);
   }

@@ -25,6 +25,8 @@ const spelledOut = (id: string): string => JSON.stringify(id).slice(1, -1).repla
 
 export class SentIds {
   readonly #posts = new Recent<Sent>();
+  /** The ids that refusals have listed, by their spelling. Other text with a backslash is an id of its own. */
+  readonly #listed = new Recent<string>();
 
   /** An id with a real U+FFFD is remembered too, so that it is not taken for another one that looks the same. */
   note({ id = '', to = '', channel = '' }: Sent): void {
@@ -37,9 +39,10 @@ export class SentIds {
    */
   exactId(call: Sent & { id: string }): string {
     const posts = [...this.#posts.values()].filter((post) => mayShareDestination(post, call));
-    const isMeant = (id: string): boolean => isShownAs(id, call.id) || spelledOut(id) === call.id;
+    const isMeant = (id: string): boolean => isShownAs(id, call.id) || id === this.#listed.get(call.id);
     const ids = [...new Set(posts.flatMap(({ id }) => id ?? []).filter(isMeant))];
     if (ids.length <= 1) return ids[0] ?? call.id;
+    for (const id of ids) this.#listed.set(spelledOut(id), id);
     const listed = ids.map((id) => `"${spelledOut(id)}"`).join(', ');
     throw new Plane3Error('mcp.which-id', { count: ids.length, ids: listed });
   }

@@ -77,7 +77,7 @@ export async function serveMcp(
       ),
     );
     server.registerTool('cancel', cancelTool, (input) => {
-      // The result shows this id with U+FFFD. An id that is already in that form may name no post, so it is not remembered.
+      // The result shows such an id with U+FFFD, and the model may use it again in that form.
       if (!input.id.isWellFormed()) shown.sent.note(input);
       return resultOf(withAgent((agent) => cancel(agent, { ...input, id: shown.sent.exactId(input) }, session)));
     });

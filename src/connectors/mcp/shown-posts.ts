@@ -78,7 +78,7 @@ export class ShownPosts {
     return held.length > 0 ? held : [...this.#posts.values()].flatMap(({ item }) => item ?? []).filter(isNamed);
   }
 
-  /** Turns a post's id, as a tool has shown it, back into the exact one. An ordinary `channel` narrows the search. */
+  /** Turns a post's id, as a tool has shown it, back into the exact one. `channel` narrows the search. */
   exactId(name: string, channel?: string): string {
     const bare = bareChannel(channel);
     // A direct channel does not narrow it, because a direct post and its reply are on different channels.
