@@ -43,7 +43,7 @@ function isInBackground(when: 'start' | 'exit'): boolean {
 export function exitFor(command = ''): (code: number) => void {
   const mayRestore = CHANGERS.includes(command) && !isInBackground('start');
   // Node.js's own signal handler restores the modes too. Adding and removing a listener uninstalls that handler.
-  // Node.js makes pipes and sockets non-blocking, and the handler undoes that. So it stays if a standard stream is one.
+  // The handler also makes pipes and sockets blocking again, so keep it if a standard stream is a pipe or a socket.
   if (!mayRestore && !STDIO.some((fd) => fstatSync(fd).isFIFO() || fstatSync(fd).isSocket())) {
     for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, ignore).off(signal, ignore);
   }

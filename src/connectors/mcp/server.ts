@@ -77,7 +77,7 @@ export async function serveMcp(
       ),
     );
     server.registerTool('cancel', cancelTool, (input) => {
-      // The result shows such an id with U+FFFD, and the model may use it again in that form.
+      // The result shows an unpaired surrogate as U+FFFD, and the model may use the id again in that form.
       if (!input.id.isWellFormed()) shown.sent.note(input);
       return resultOf(withAgent((agent) => cancel(agent, { ...input, id: shown.sent.exactId(input) }, session)));
     });
