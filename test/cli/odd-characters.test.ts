@@ -334,6 +334,7 @@ it('a search finds a post by its text as MCP shows it', async () => {
   const { channel } = await pending('seeker', [{ text: HALF }, { text: 'build passed 🎉' }]);
   const { call } = await application('seeker');
   expect((await call('history', { channel, search: SHOWN })).posts).toMatchObject([{ text: SHOWN }]);
+  expect((await call('history', { channel, search: 'build passed \ud83d' })).posts).toEqual([]);
 });
 
 it('an id with a real backslash is no spelling of another id, as long as no refusal has listed it', async () => {
@@ -342,4 +343,12 @@ it('an id with a real backslash is no spelling of another id, as long as no refu
   for (const id of ['job \ud83c', 'job \\ud83c']) await call('post', { to: 'spelled', id, text: 'work' });
   await call('cancel', { to: 'spelled', id: 'job \\ud83c' });
   expect(readByPython(await jsonOf('inbox', '--as', 'spelled'))).toMatchObject([{ id: 'job \ufffd' }]);
+});
+
+it('a cancel for an id that no post has does not get in the way of the right one', async () => {
+  for (const name of ['guesser', 'guessed']) await addAgent(mesh.station, { name, direct: true });
+  const { call } = await application('guesser');
+  const { id } = await call('post', { to: 'guessed', id: HALF, text: 'work' });
+  expect(await call('cancel', { to: 'guessed', id: 'build passed \ud83d' })).toMatchObject({ cancelled: false });
+  expect(await call('cancel', { to: 'guessed', id })).toMatchObject({ cancelled: true });
 });

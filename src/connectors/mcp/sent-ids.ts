@@ -5,8 +5,9 @@
 import { recipientOf } from '../../domain/client/direct.ts';
 import { isNamed } from '../../domain/client/thread.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
+import { bareChannel } from '../../domain/names.ts';
 import { Recent } from './keeper.ts';
-import { bareChannel, isShownAs } from './shown.ts';
+import { isShownAs } from './shown.ts';
 
 /** The id and the destination of a post, or of a call that sends or cancels one. */
 export type Sent = Partial<Record<'id' | 'to' | 'channel', string | undefined>>;

@@ -3,10 +3,11 @@ import type { Agent } from '../../client/client.ts';
 import type { Epoch } from '../../client/epochs.ts';
 import { recipientOf } from '../../domain/client/direct.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
+import { bareChannel } from '../../domain/names.ts';
 import { NUMBER } from '../warnings/reply-target.ts';
 import { type Item, RECENT_MAX } from './keeper.ts';
 import { type Sent, SentIds } from './sent-ids.ts';
-import { bareChannel, isShownAs, type Shown } from './shown.ts';
+import { isShownAs, type Shown } from './shown.ts';
 
 export interface ShownPost
   extends Pick<Shown, 'id' | 'seq' | 'channel' | 'from' | 'at' | 'direct' | 'receipt' | 'context_id'> {

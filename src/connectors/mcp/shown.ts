@@ -48,9 +48,6 @@ export const shownTo = ({ member }: Agent, message: Message, seq: number | null)
 /** Whether `name` is this id, either exactly or as the transport shows it, with U+FFFD for an unpaired surrogate. */
 export const isShownAs = (id: string, name: string): boolean => id === name || id.toWellFormed() === name;
 
-/** A channel as a model has typed it, trimmed and without a leading `#`. Unlike `typedChannel`, it refuses nothing. */
-export const bareChannel = (typed = ''): string => typed.trim().replace(/^#/, '');
-
 const sizeOf = (value: unknown): number => Buffer.byteLength(JSON.stringify(value)) + 1;
 
 export const fitsAnswer = (answer: object): boolean => sizeOf(answer) <= ANSWER_BYTES;

@@ -13,7 +13,7 @@ const KEYS: readonly (readonly [RegExp, string])[] = [
 ];
 const INVISIBLE = /\p{Default_Ignorable_Code_Point}/gu;
 /** A text without any of these is printed as it is stored. */
-const UNPRINTED = /[^\P{Cc}\t\n]|[\u2028\u2029\p{Cs}\p{Default_Ignorable_Code_Point}]/u;
+const UNPRINTED = /[^\P{Cc}\t\n]|[\u2028\u2029\p{Default_Ignorable_Code_Point}]/u;
 
 /**
  * The form in which texts are compared. Lower and then upper case joins ß, ẞ and SS, both sigmas, and i and ı, and the dot
@@ -26,7 +26,7 @@ function folded(text: string): string {
   return decomposed.toLowerCase().toUpperCase().replaceAll('I\u0307', 'I').normalize('NFC');
 }
 
-const visible = (text: string): string => terminalText(text.toWellFormed()).replace(INVISIBLE, '');
+const visible = (text: string): string => terminalText(text).replace(INVISIBLE, '');
 
 /** The keys and values in a value of JSON, without their escapes. */
 function* textsIn(data: unknown): Generator<string> {
@@ -67,6 +67,8 @@ export function searchFor(text: string): (parts: unknown) => boolean {
   const mayBeJson = JSON_SIGN.test(wanted);
   const has = (each: string): boolean => {
     if (folded(each).includes(wanted)) return true;
+    // An unpaired surrogate is printed as U+FFFD.
+    if (!each.isWellFormed() && has(each.toWellFormed())) return true;
     const differs = wantedVisible !== wanted || UNPRINTED.test(each);
     return differs && wantedVisible !== '' && folded(visible(each)).includes(wantedVisible);
   };
