@@ -345,10 +345,11 @@ it('an id with a real backslash is no spelling of another id, as long as no refu
   expect(readByPython(await jsonOf('inbox', '--as', 'spelled'))).toMatchObject([{ id: 'job \ufffd' }]);
 });
 
-it('a cancel for an id that no post has does not get in the way of the right one', async () => {
+it('repeating a cancel that has missed removes no job whose id looks the same', async () => {
   for (const name of ['guesser', 'guessed']) await addAgent(mesh.station, { name, direct: true });
   const { call } = await application('guesser');
-  const { id } = await call('post', { to: 'guessed', id: HALF, text: 'work' });
-  expect(await call('cancel', { to: 'guessed', id: 'build passed \ud83d' })).toMatchObject({ cancelled: false });
-  expect(await call('cancel', { to: 'guessed', id })).toMatchObject({ cancelled: true });
+  await call('post', { to: 'guessed', id: HALF, text: 'work' });
+  const { id } = await call('cancel', { to: 'guessed', id: 'build passed \ud83d' });
+  await expect(call('cancel', { to: 'guessed', id })).rejects.toThrow(/look the same/);
+  expect(await call('cancel', { to: 'guessed', id: 'build passed \\ud83c' })).toMatchObject({ cancelled: true });
 });

@@ -3,7 +3,6 @@ import { z } from 'zod';
 import type { Agent, Cancelled, Job } from '../../client/client.ts';
 import { JOB_STATES, jobText } from '../../domain/client/job.ts';
 import { parameters, WRITES } from './parameters.ts';
-import type { SentIds } from './sent-ids.ts';
 import { type Session, sentJob } from './session.ts';
 import { LONGEST_ID } from './shown.ts';
 
@@ -38,10 +37,9 @@ export const cancelTool = {
 
 export async function cancel(
   agent: Agent,
-  { session, sentIds }: { session: Session | undefined; sentIds: SentIds },
-  given: z.infer<typeof cancelTool.inputSchema>,
+  input: z.infer<typeof cancelTool.inputSchema>,
+  session: Session | undefined,
 ): Promise<z.infer<typeof cancelTool.outputSchema>> {
-  const input = { ...given, id: sentIds.exactId(given) };
   // The model is not woken for a cancel of its own.
   const sent = sentJob(input.to, input.id);
   const before = await session?.exchange({ forget: [sent] });
@@ -51,8 +49,6 @@ export async function cancel(
   } finally {
     if (before?.wasWatched && job?.state !== 'gone') await session?.exchange({ watch: sent });
   }
-  // The result shows an unpaired surrogate as U+FFFD, so remember the id. `removed` means that no post has it.
-  if (!input.id.isWellFormed() && job.why !== 'removed') sentIds.note(input);
   const next = job.state === 'answered' ? '; ask with this id has the reply' : '';
   return { id: job.id, cancelled: job.cancelled, ...shownJob(job), note: `${jobText(job, Date.now())}${next}` };
 }

@@ -76,9 +76,11 @@ export async function serveMcp(
         shown.withExactIds(input, (exact) => questions.ask(exact, mcpReq.signal)).then((answer) => shown.note(answer)),
       ),
     );
-    server.registerTool('cancel', cancelTool, (input) =>
-      resultOf(withAgent((agent) => cancel(agent, { session, sentIds: shown.sent }, input))),
-    );
+    server.registerTool('cancel', cancelTool, (input) => {
+      // The result shows an unpaired surrogate as U+FFFD, and the model may use the id again in that form.
+      if (!input.id.isWellFormed()) shown.sent.note(input);
+      return resultOf(withAgent((agent) => cancel(agent, { ...input, id: shown.sent.exactId(input) }, session)));
+    });
     server.registerTool('channels', channelsTool, () => resultOf(inbox.lastAnswered.then(() => withAgent(channels))));
     server.registerTool('history', historyTool, (input, { mcpReq }) =>
       resultOf(withAgent((agent) => history(agent, { kept: longPosts, shown }, input, mcpReq.signal))),
